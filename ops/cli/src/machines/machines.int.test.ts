@@ -21,7 +21,9 @@ test(
   { timeout: 60_000 },
   async () => {
     expect((await patina("fleet", "init", "iad")).status).toBe(0);
-    expect((await patina("fleet", "add", "global", "g", "--address", "127.0.0.2")).status).toBe(0);
+    expect(
+      (await patina("fleet", "add", "global", "g", "--address", "127.0.0.2", "--out", join(dir, "g"))).status,
+    ).toBe(0);
     const add = async (): Promise<number> =>
       (await patina("fleet", "add", "iad", "a", "--address", "127.0.0.1", "--out", file)).status;
     expect(await add()).toBe(0);

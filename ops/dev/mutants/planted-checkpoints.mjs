@@ -36,7 +36,7 @@ export const PLANTED_CHECKPOINTS = [
   {
     name: "a claim never expires",
     file: `${CHECKPOINT}/schedule/claim.ts`,
-    from: "if ((await objects.now()) - found.modifiedAtMs <= claim.ttlMs) return false;",
+    from: "if (nowMs - found.modifiedAtMs <= claim.ttlMs && !isFutureDated(found.modifiedAtMs, nowMs)) return false;",
     to: "if (found.bytes > 0) return false;",
     test: SCHEDULE,
   },

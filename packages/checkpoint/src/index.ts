@@ -49,3 +49,5 @@ export { isRotated, retireOldKeys, rewrapStoreKey } from "./sealing/store-key.js
 export { packInCallingThread, unpackInCallingThread } from "./taking/chunking.js";
 export { takeCheckpoint, type TakeCheckpoint } from "./taking/take.js";
 export { verifyCheckpoint, type VerifyOptions, type VerifyReport } from "./restoring/verify.js";
+export { DEFAULT_S3_LIMITS, type S3Limits } from "./s3/s3-limits.js";
+export { UPLOAD_MS_MAX } from "./gc/gc-timing.js";

@@ -11,6 +11,8 @@ export interface ObjectFacts {
   readonly bytes: number;
   /** When the object was created, by the clock of `now()`, rounded down to at most a second. */
   readonly modifiedAtMs: number;
+  /** A lifecycle rule has moved the object to where it cannot be read at once. Only `head` reports it. */
+  readonly isArchived?: true;
 }
 
 export interface StoredObject extends ObjectFacts {

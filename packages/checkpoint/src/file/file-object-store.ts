@@ -213,7 +213,8 @@ async function linkIfAbsent(from: string, to: string): Promise<"created" | "exis
   } catch (error) {
     if (!isErrno(error, "EEXIST")) throw error;
     await syncPath(dirname(to));
-    return "exists";
+    // NFS repeats a request whose answer was lost, and then finds its own link.
+    return (await stat(from)).nlink > 1 ? "created" : "exists";
   }
 }
 

@@ -2,7 +2,7 @@
 import { statfs } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { expect, test } from "vitest";
-import { assertDiskSpace } from "./disk-space.js";
+import { assertDiskSpace, freeBytes } from "./disk-space.js";
 
 test("a copy that leaves the reserve free is accepted, and a larger one is refused", async () => {
   const { bavail, bsize } = await statfs(tmpdir());
@@ -11,4 +11,13 @@ test("a copy that leaves the reserve free is accepted, and a larger one is refus
     code: "disk-full",
     hint: expect.any(String),
   });
+});
+
+test.each([
+  ["ext4", { type: 0xef53, bsize: 4096 }, 4096],
+  ["ZFS", { type: 0x2fc12fc1, bsize: 128 << 10 }, 128 << 10],
+  ["virtiofs", { type: 0x65735546, bsize: 1 << 20 }, 4096],
+  ["a file system whose fragment size is known", { type: 0x65735546, bsize: 1 << 20, frsize: 512 }, 512],
+])("counts the free blocks of %s in their own size", (_, facts, blockBytes) => {
+  expect(freeBytes({ ...facts, bavail: 10 })).toBe(10 * blockBytes);
 });

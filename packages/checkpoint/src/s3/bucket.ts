@@ -22,6 +22,9 @@ export interface Page {
   readonly next: string | undefined;
 }
 
+/** Storage classes whose objects cannot be read at once. */
+const ARCHIVES = new Set(["GLACIER", "DEEP_ARCHIVE"]);
+
 /** Throws the SDK's errors, and those of `s3-error.ts` for invalid replies that the SDK accepts. */
 export class Bucket {
   readonly #sdk = s3Sdk();
@@ -35,40 +38,33 @@ export class Bucket {
     this.#limits = limits;
   }
 
-  async put(key: string, bytes: Uint8Array, abortSignal: AbortSignal): Promise<"created" | "exists"> {
+  /** After an earlier attempt whose answer was lost, an existing object with these bytes counts as created. */
+  async put(key: string, bytes: Uint8Array, abortSignal: AbortSignal, isRepeat = false): Promise<"created" | "exists"> {
     const body = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
     const hash = createHash("md5");
     for await (const slice of yieldingSlices(body)) hash.update(slice);
     const digest = hash.digest();
     const request = { ...this.#named(key), Body: body, ContentMD5: digest.toString("base64") };
     const condition = this.#place.isCreateOnly ? { IfNoneMatch: "*" } : {};
-    for (let attempt = 1; ; attempt++) {
-      try {
-        const reply = await this.#client.send(new this.#sdk.PutObjectCommand({ ...request, ...condition }), {
-          abortSignal,
-        });
-        checkDigest(reply.ETag, reply.ServerSideEncryption, digest.toString("hex"));
-        return "created";
-      } catch (error) {
-        // AWS answers 409 to one of two concurrent writes, and expects a retry.
-        if (statusOf(error) === 409 && attempt < this.#limits.attempts) continue;
-        if (statusOf(error) !== 412) throw error;
-        return (await this.#isOurs(error, key, body, abortSignal)) ? "created" : "exists";
-      }
+    try {
+      const command = new this.#sdk.PutObjectCommand({ ...request, ...condition });
+      const reply = await this.#client.send(command, { abortSignal });
+      checkDigest(reply.ETag, reply.ServerSideEncryption, digest.toString("hex"));
+      return "created";
+    } catch (error) {
+      if (statusOf(error) !== 412) throw error;
+      const stored = isRepeat ? await this.get(key, abortSignal) : undefined;
+      return stored !== undefined && body.equals(stored) ? "created" : "exists";
     }
   }
 
-  /** Retries if the body is truncated or changed. The SDK only retries failures before the body. */
   async get(key: string, abortSignal: AbortSignal): Promise<Uint8Array | undefined> {
-    for (let attempt = 1; ; attempt++) {
-      try {
-        const reply = await this.#client.send(new this.#sdk.GetObjectCommand(this.#named(key)), { abortSignal });
-        return await this.#readBody(reply, abortSignal);
-      } catch (error) {
-        if (nameOf(error) === "NoSuchKey") return undefined;
-        const isTransferError = error instanceof TruncatedError || error instanceof CorruptError;
-        if (!isTransferError || attempt >= this.#limits.attempts) throw error;
-      }
+    try {
+      const reply = await this.#client.send(new this.#sdk.GetObjectCommand(this.#named(key)), { abortSignal });
+      return await this.#readBody(reply, abortSignal);
+    } catch (error) {
+      if (nameOf(error) === "NoSuchKey") return undefined;
+      throw error;
     }
   }
 
@@ -83,7 +79,8 @@ export class Bucket {
       if (bytes === undefined || LastModified === undefined || ETag === undefined) {
         throw new NotS3Error("the reply has no length, time or tag");
       }
-      return { bytes, modifiedAtMs: wholeSeconds(LastModified) };
+      const isArchived = reply.ArchiveStatus !== undefined || ARCHIVES.has(reply.StorageClass ?? "");
+      return { bytes, modifiedAtMs: wholeSeconds(LastModified), ...(isArchived && { isArchived }) };
     } catch (error) {
       if (![400, 403, 404].includes(statusOf(error) ?? 0)) throw error;
       const { objects } = await this.list(key, { most: 1 }, abortSignal);
@@ -107,19 +104,14 @@ export class Bucket {
       }),
       { abortSignal },
     );
-    return { objects: objectsIn(page, own.length), next: page.NextContinuationToken };
+    // Some servers send a token, often an empty one, with the last page too.
+    const next = page.IsTruncated === true ? (page.NextContinuationToken ?? "") : undefined;
+    if (next === "" || (next !== undefined && next === from)) throw new NotS3Error("the list cannot be continued");
+    return { objects: objectsIn(page, own.length), next };
   }
 
   async delete(key: string, abortSignal: AbortSignal): Promise<void> {
     await this.#client.send(new this.#sdk.DeleteObjectCommand(this.#named(key)), { abortSignal });
-  }
-
-  /** Whether the precondition failed because of our own earlier attempt, whose acknowledgement was lost. */
-  async #isOurs(error: unknown, key: string, body: Buffer, signal: AbortSignal): Promise<boolean> {
-    const { $metadata: metadata } = error as { $metadata?: { attempts?: number } };
-    if ((metadata?.attempts ?? 1) < 2) return false;
-    const stored = await this.get(key, signal);
-    return stored !== undefined && body.equals(stored);
   }
 
   async #readBody(reply: GetObjectCommandOutput, signal: AbortSignal): Promise<Uint8Array> {
@@ -155,8 +147,7 @@ export class Bucket {
 }
 
 function objectsIn(page: ListObjectsV2CommandOutput, prefixLength: number): StoredObject[] {
-  const isCutShort = page.IsTruncated === true && page.NextContinuationToken === undefined;
-  if (page.Name === undefined || page.IsTruncated === undefined || isCutShort) throw notAListError();
+  if (page.Name === undefined || page.IsTruncated === undefined) throw notAListError();
   return (page.Contents ?? []).map(({ Key, Size, LastModified }) => {
     if (Key === undefined || Size === undefined || LastModified === undefined) throw notAListError();
     return { key: Key.slice(prefixLength), bytes: Size, modifiedAtMs: wholeSeconds(LastModified) };

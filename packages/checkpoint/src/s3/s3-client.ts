@@ -12,6 +12,7 @@ export interface ReplyFacts {
   readonly dateMs: number | undefined;
 }
 
+/** With an `idleMs` of 0, silence ends no request. */
 export function createS3Client(place: S3Place, limits: S3Limits, onReply: (facts: ReplyFacts) => void): S3Client {
   const checksums = place.checksums === "required" ? "WHEN_REQUIRED" : "WHEN_SUPPORTED";
   const { S3Client } = s3Sdk();
@@ -21,14 +22,12 @@ export function createS3Client(place: S3Place, limits: S3Limits, onReply: (facts
     ...regionOf(place),
     forcePathStyle: place.isPathStyle,
     followRegionRedirects: false,
-    maxAttempts: limits.attempts,
-    retryMode: "standard",
+    maxAttempts: 1, // `Retries` repeats requests.
+    expectContinueHeader: false, // Some servers and proxies never answer it.
     requestChecksumCalculation: checksums,
     responseChecksumValidation: checksums,
     requestHandler: {
       connectionTimeout: limits.connectMs,
-      requestTimeout: limits.idleMs,
-      throwOnRequestTimeout: true,
       socketTimeout: limits.idleMs,
       httpAgent: { keepAlive: true, maxSockets: limits.concurrency },
       httpsAgent: { keepAlive: true, maxSockets: limits.concurrency },

@@ -83,7 +83,7 @@ const CORRUPT: Remedy = {
 const REGION: Remedy = {
   code: "object-store-region",
   what: "the bucket is in another region",
-  hint: "Put the bucket's region in the URL: region=….",
+  hint: "Put the bucket's region in the URL: region=…. If the store names another host, make that the endpoint=….",
 };
 const UNSUPPORTED: Remedy = {
   code: "object-store-unsupported",
@@ -124,6 +124,13 @@ const REMEDIES: Readonly<Record<string, Remedy>> = {
     hint: "Set the clock: run an NTP client.",
   },
   PermanentRedirect: REGION,
+  TemporaryRedirect: REGION,
+  Redirect: REGION,
+  InvalidObjectState: {
+    code: "object-store-archived",
+    what: "the object was moved to an archive",
+    hint: "Bring it back with `aws s3api restore-object`, and exclude the prefix from lifecycle rules that archive.",
+  },
   AuthorizationHeaderMalformed: REGION,
   IllegalLocationConstraintException: REGION,
   SlowDown: THROTTLED,
@@ -133,6 +140,8 @@ const REMEDIES: Readonly<Record<string, Remedy>> = {
   QuotaExceeded: FULL,
   InsufficientStorage: FULL,
   XMinioStorageFull: FULL,
+  XMinioAdminBucketQuotaExceeded: FULL,
+  InsufficientCapacity: FULL,
   NotImplemented: UNSUPPORTED,
   BadDigest: CORRUPT,
   InvalidDigest: CORRUPT,
@@ -171,6 +180,9 @@ const REMEDIES: Readonly<Record<string, Remedy>> = {
 /** For replies that name no error: to a HEAD request, or from a gateway in front of the store. */
 const REMEDIES_BY_STATUS: Readonly<Record<number, Remedy>> = {
   301: REGION,
+  302: REGION,
+  307: REGION,
+  308: REGION,
   403: DENIED,
   429: THROTTLED,
   501: UNSUPPORTED,
@@ -186,7 +198,9 @@ export function s3Error(thrown: unknown, { verb, key, url, bucket, skewMs }: S3C
   const remedy = remedyOf(thrown);
   const skew = remedy?.code === "object-store-clock" ? skewMs : undefined;
   const what = remedy === undefined ? messageOf(thrown) : `${remedy.what} (${saidBy(thrown)})`;
-  const by = skew === undefined ? "" : `, by ${(skew / 1000).toFixed(0)} s`;
+  const { Endpoint: host } = (thrown ?? {}) as { Endpoint?: unknown };
+  const elsewhere = typeof host === "string" ? `; the store names ${host}` : "";
+  const by = skew === undefined ? elsewhere : `, by ${(skew / 1000).toFixed(0)} s`;
   return new AppError(
     remedy?.code ?? "object-store",
     `cannot ${verb} ${key || "the objects"} in ${url}: ${what}${by}`,
@@ -196,6 +210,18 @@ export function s3Error(thrown: unknown, { verb, key, url, bucket, skewMs }: S3C
       details: { object: key, store: url, bucket, ...(skew === undefined ? {} : { skewMs: skew }) },
     },
   );
+}
+
+/** `outage`: the store is down or overloaded. `mishap`: the next attempt may succeed at once. `lasting`: a person has to act. */
+export function prospectOf(thrown: unknown): "outage" | "mishap" | "lasting" {
+  if (thrown instanceof AppError) return "lasting";
+  const [remedy, status = 0] = [remedyOf(thrown), statusOf(thrown)];
+  if (remedy === UNREACHABLE || remedy === TIMEOUT || remedy === THROTTLED) return "outage";
+  if (thrown instanceof TruncatedError || (remedy === undefined && status >= 500)) return "outage";
+  // The SDK signs the next request with the store's time. AWS answers 409 to one of two concurrent writes.
+  const { $metadata: metadata } = (thrown ?? {}) as { $metadata?: { clockSkewCorrected?: boolean } };
+  const isClock = metadata?.clockSkewCorrected === true || remedy?.code === "object-store-clock";
+  return isClock || status === 409 || remedy === CORRUPT ? "mishap" : "lasting";
 }
 
 export function statusOf(thrown: unknown): number | undefined {

@@ -23,7 +23,7 @@ describe("S3", needs(...CEPH_PROGRAMS), () => {
   });
 
   /** Long timeouts, so that a busy machine causes no failure. Short ones only for tests with silent servers. */
-  const PATIENT: Partial<S3Limits> = { idleMs: 10_000, operationMs: 25_000, attempts: 2 };
+  const PATIENT: Partial<S3Limits> = { idleMs: 10_000, attemptMs: 25_000, attempts: 2, outageMs: 0 };
   const open = (url: string, fault?: Fault): ObjectStore => {
     const isSilent = fault?.kind === "hang" || fault?.kind === "stall";
     return openObjectStore(url, { wallMs: Date.now, s3Limits: isSilent ? { ...PATIENT, idleMs: 1000 } : PATIENT });
@@ -113,6 +113,9 @@ describe("S3", needs(...CEPH_PROGRAMS), () => {
     ["access denied", answered(403, "AccessDenied"), "object-store-access-denied", ALL],
     ["expired credentials", answered(400, "ExpiredToken"), "object-store-credentials-expired", ALL],
     ["another region", answered(301, "PermanentRedirect"), "object-store-region", ALL],
+    ["a new bucket's redirect", answered(307, "TemporaryRedirect"), "object-store-region", ["put", "head"]],
+    ["MinIO's quota", answered(400, "XMinioAdminBucketQuotaExceeded"), "object-store-full", ["put"]],
+    ["an archived object", answered(403, "InvalidObjectState"), "object-store-archived", ["get"]],
     ["no room", answered(507, "InsufficientStorage"), "object-store-full", ["put"]],
     ["no preconditions", answered(501, "NotImplemented"), "object-store-unsupported", ["put"]],
     ["a login page", { kind: "page", status: 200 }, "object-store-not-s3", ALL],

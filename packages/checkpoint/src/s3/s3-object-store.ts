@@ -15,6 +15,7 @@ import {
 } from "../object-store.js";
 import { Bucket } from "./bucket.js";
 import { ConcurrencyLimit } from "./concurrency-limit.js";
+import { type Attempt, Retries } from "./retries.js";
 import { createS3Client } from "./s3-client.js";
 import { NotS3Error, s3Error } from "./s3-error.js";
 import { DEFAULT_S3_LIMITS, type S3Limits } from "./s3-limits.js";
@@ -25,6 +26,12 @@ import type { S3Place } from "./s3-url.js";
  * need no right to delete.
  */
 const CREATE_ONLY_PROBE = ".create-only";
+
+/**
+ * Buffers of the kernel and of proxies take megabytes at once and pass them on unseen, so a slow upload looks silent. From this size
+ * on, an upload is limited by a time that follows from its size, and not by silence.
+ */
+const LARGE_BYTES = 128 << 10;
 
 export interface S3Options {
   readonly limits?: Partial<S3Limits>;
@@ -38,6 +45,8 @@ export class S3ObjectStore implements ObjectStore {
   readonly place: S3Place;
   readonly #limits: S3Limits;
   readonly #bucket: Bucket;
+  #largeUploads: Bucket | undefined;
+  readonly #retries: Retries;
   readonly #concurrency: ConcurrencyLimit;
   readonly #wallMs: (() => number) | undefined;
   /** The server's clock in the last reply, and how far this machine's clock was ahead of it. */
@@ -50,6 +59,7 @@ export class S3ObjectStore implements ObjectStore {
     this.url = place.url;
     this.#limits = { ...DEFAULT_S3_LIMITS, ...limits };
     this.#concurrency = new ConcurrencyLimit(this.#limits.concurrency, this.#limits.waiting);
+    this.#retries = new Retries(this.#limits);
     this.#wallMs = wallMs;
     this.client = createS3Client(place, this.#limits, ({ dateMs }) => this.#onReply(dateMs));
     this.#bucket = new Bucket(this.client, place, this.#limits);
@@ -59,7 +69,11 @@ export class S3ObjectStore implements ObjectStore {
     checkKey(key);
     if (this.place.isCreateOnly) await this.#assertCreateOnly();
     else if ((await this.head(key)) !== undefined) return "exists";
-    return this.#operation("write", key, (signal) => this.#bucket.put(key, bytes, signal));
+    const { idleMs, uploadBytesPerSecondMin } = this.#limits;
+    const isLarge = bytes.length >= LARGE_BYTES;
+    const bucket = isLarge ? (this.#largeUploads ??= this.#withoutIdleLimit()) : this.#bucket;
+    const attemptMs = isLarge ? idleMs + Math.ceil((bytes.length / uploadBytesPerSecondMin) * 1000) : undefined;
+    return this.#operation("write", key, (signal, isRepeat) => bucket.put(key, bytes, signal, isRepeat), attemptMs);
   }
 
   async get(key: string): Promise<Uint8Array | undefined> {
@@ -101,11 +115,16 @@ export class S3ObjectStore implements ObjectStore {
     return sha256;
   }
 
+  #withoutIdleLimit(): Bucket {
+    const client = createS3Client(this.place, { ...this.#limits, idleMs: 0 }, ({ dateMs }) => this.#onReply(dateMs));
+    return new Bucket(client, this.place, this.#limits);
+  }
+
   /** Runs `work` within the limits on concurrency and time, and converts its errors to `AppError`. */
-  async #operation<T>(verb: string, key: string, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  async #operation<T>(verb: string, key: string, work: Attempt<T>, attemptMs?: number): Promise<T> {
     return this.#concurrency.run(async () => {
       try {
-        return await work(AbortSignal.timeout(this.#limits.operationMs));
+        return await this.#retries.run(work, attemptMs);
       } catch (error) {
         const { url, bucket } = this.place;
         throw s3Error(error, { verb, key, url, bucket, skewMs: this.#skewMs });

@@ -4,6 +4,7 @@
  * next attempt is a new object.
  */
 import { canonicalBytes } from "../manifest/canonical-json.js";
+import { isFutureDated } from "../manifest/future-dated.js";
 import { claimKey, type Work } from "../manifest/keys.js";
 import type { ObjectStore } from "../object-store.js";
 
@@ -28,7 +29,9 @@ export async function claimPeriod(objects: ObjectStore, cluster: string, claim: 
     if ((await objects.putIfAbsent(key, bytes)) === "created") return true;
     const found = await objects.head(key);
     if (found === undefined) return false; // The claim was garbage-collected meanwhile, so the period is long over.
-    if ((await objects.now()) - found.modifiedAtMs <= claim.ttlMs) return false;
+    const nowMs = await objects.now();
+    // A claim from before the clock was set back would otherwise hold for as long as the step.
+    if (nowMs - found.modifiedAtMs <= claim.ttlMs && !isFutureDated(found.modifiedAtMs, nowMs)) return false;
   }
   return false;
 }

@@ -59,6 +59,7 @@ async function putChunk(
     if (unusable.has(key)) continue;
     const described = { id, bytes, stored: stored.length, codec, ...(copy === 0 ? {} : { copy }) };
     const present = await objects.head(key);
+    if (present?.isArchived === true) continue; // A new checkpoint must be restorable at once.
     if (present?.bytes === stored.length) return described;
     if (present === undefined && (await objects.putIfAbsent(key, stored)) === "created") return described;
     // If it is damaged, the next copy is used. Older checkpoints may still refer to this object.

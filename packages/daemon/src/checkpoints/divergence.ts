@@ -5,6 +5,7 @@
  */
 import type { AgentEvent } from "@patina/agent";
 import { AppError, type NodeId } from "@patina/base";
+import { isFutureDated } from "@patina/checkpoint";
 import type { AgentDriver } from "../agent-driver.js";
 import type { StoreClock } from "./store-clock.js";
 
@@ -39,6 +40,8 @@ export class Divergence {
 
   /** Whether a delta may build on a base of this time. After a divergence, the cluster needs a new base. */
   isSound(baseTakenAtMs: number): boolean {
+    // After the clock was set back, no new base would be later than the divergence.
+    if (isFutureDated(this.#lastMs, this.#nowMs())) this.#lastMs = this.#nowMs();
     return baseTakenAtMs > this.#lastMs;
   }
 }

@@ -104,3 +104,24 @@ test("a base is taken outside its schedule when no delta can follow the newest c
   await member.takeBase();
   expect(bases).toBe(1);
 });
+
+test("a claim from before the store's clock was set back does not hold up the next base", async () => {
+  const region = new Region();
+  const base = async (): Promise<never> => Promise.reject(new Error("begun"));
+  const member = region.member(MEMBERS[0] ?? "", { base, delta: async () => "base", isTakingBase: false });
+  await expect(member.takeBase()).rejects.toThrow("begun");
+  region.notes = [BASE];
+  region.nowMs -= 2 * 3_600_000;
+  await expect(member.takeBase()).rejects.toThrow("begun");
+});
+
+test.each([-30, 30])(
+  "the store's time stays right when only this machine's clock jumps by %i minutes",
+  async (minutes) => {
+    let wallMs = START;
+    const clock = new StoreClock(new Region().objects, () => wallMs);
+    await clock.nowMs();
+    wallMs += minutes * 60_000;
+    expect(await clock.nowMs()).toBe(START);
+  },
+);

@@ -1,6 +1,6 @@
 /** Connects an agent with the object store of its checkpoints: before its data directory is opened, and once it runs. */
 import type { AppError } from "@patina/base";
-import { type ObjectStore, openCheckpointStore } from "@patina/checkpoint";
+import { DEFAULT_S3_LIMITS, type ObjectStore, openCheckpointStore, type S3Limits } from "@patina/checkpoint";
 import type { SqliteStore } from "@patina/store";
 import { newBytes, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
@@ -10,11 +10,15 @@ import type { DataDir } from "../data-dir.js";
 import { prepareDataDir } from "./prepare-data-dir.js";
 import { CheckpointService } from "./service.js";
 
-export async function openCheckpoints({
-  store,
-  key_file,
-}: NonNullable<DaemonConfig["checkpoint"]>): Promise<ObjectStore> {
-  return openCheckpointStore(store, { wallMs: () => systemNow().wallMs, keyFile: key_file, entropy: newBytes });
+/**
+ * By default, requests do not wait for a store that is down: callers of the API want an answer, and the next delta is seconds away.
+ * Bases and restores have much to lose, and open the store with its own limits.
+ */
+export async function openCheckpoints(
+  { store, key_file: keyFile }: NonNullable<DaemonConfig["checkpoint"]>,
+  s3Limits: Partial<S3Limits> = { outageMs: 0 },
+): Promise<ObjectStore> {
+  return openCheckpointStore(store, { wallMs: () => systemNow().wallMs, keyFile, entropy: newBytes, s3Limits });
 }
 
 /** Restores the data directory if necessary. `isDamaged`: a checkpoint could not be used. */
@@ -25,7 +29,7 @@ export async function restoreIfNecessary(
 ): Promise<{ generation: number; isDamaged: boolean }> {
   let isDamaged = false;
   const generation = await prepareDataDir({
-    objects,
+    objects: objects && config.checkpoint && (await openCheckpoints(config.checkpoint, DEFAULT_S3_LIMITS)),
     cluster: config.cluster.name,
     nodeDir: config.node_dir,
     bootstrap: config.checkpoint?.bootstrap ?? true,

@@ -2,8 +2,8 @@
  * Starts checkpoint work on one clock, in two queues. Deltas are short and bound how much data a loss costs, so they never wait for
  * long work: bases, test restores and pruning.
  */
-import { schedule, type ScheduledTask } from "node-cron";
 import pLimit, { type LimitFunction } from "p-limit";
+import { startAlarm } from "./alarm.js";
 
 export interface SchedulerOptions {
   /** True while this copy is as complete as any other. Until then other members do the work. */
@@ -19,7 +19,7 @@ export interface SchedulerOptions {
 
 export class CheckpointScheduler {
   readonly #options: SchedulerOptions;
-  readonly #task: ScheduledTask;
+  readonly #stopAlarm: () => Promise<void>;
   readonly #deltas = pLimit(1);
   readonly #longWork = pLimit(1);
   #isClosed = false;
@@ -27,7 +27,7 @@ export class CheckpointScheduler {
   /** `expression` has cron's syntax, with seconds first. */
   constructor(expression: string, options: SchedulerOptions) {
     this.#options = options;
-    this.#task = schedule(expression, async () => this.tick(), { timezone: "UTC" });
+    this.#stopAlarm = startAlarm(expression, () => void this.tick());
   }
 
   /** Never throws. Resolves when the work that it started is done. */
@@ -40,7 +40,7 @@ export class CheckpointScheduler {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    await this.#task.destroy();
+    await this.#stopAlarm();
   }
 
   /** A busy queue takes nothing more: the next tick offers the work again. */

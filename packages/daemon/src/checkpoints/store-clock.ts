@@ -3,11 +3,14 @@ import type { ObjectStore } from "@patina/checkpoint";
 
 /** How long an estimate is used. */
 const KNOWN_FOR_MS = 3_600_000;
+/** The clock is read every second. A longer step, or one backwards, may be a jump that the store's clock has not made. */
+const STEP_MS_MAX = 15_000;
 
 export class StoreClock {
   readonly #objects: Pick<ObjectStore, "now">;
   readonly #wallMs: () => number;
   #seen: { readonly atMs: number; readonly aheadMs: number } | undefined;
+  #readAtMs = 0;
 
   constructor(objects: Pick<ObjectStore, "now">, wallMs: () => number) {
     this.#objects = objects;
@@ -16,10 +19,13 @@ export class StoreClock {
 
   /** Throws as the object store does. */
   async nowMs(): Promise<number> {
-    if (this.#seen === undefined || Math.abs(this.#wallMs() - this.#seen.atMs) > KNOWN_FOR_MS) {
+    const wallMs = this.#wallMs();
+    const mayHaveJumped = wallMs < this.#readAtMs || wallMs - this.#readAtMs > STEP_MS_MAX;
+    if (this.#seen === undefined || mayHaveJumped || wallMs - this.#seen.atMs > KNOWN_FOR_MS) {
       const storeMs = await this.#objects.now();
       this.#seen = { atMs: this.#wallMs(), aheadMs: storeMs - this.#wallMs() };
     }
+    this.#readAtMs = wallMs;
     return this.estimateMs();
   }
 

@@ -12,6 +12,7 @@ import { freePorts } from "@patina/security/testing";
 import { createS3Client } from "../../s3/s3-client.js";
 import { DEFAULT_S3_LIMITS } from "../../s3/s3-limits.js";
 import { parseS3Url } from "../../s3/s3-url.js";
+import { Retries } from "../../s3/retries.js";
 
 const run = promisify(execFile);
 
@@ -188,7 +189,7 @@ async function writeCredentials(dir: string): Promise<Record<string, string>> {
 
 async function createBucket(endpoint: string, bucket: string): Promise<void> {
   const client = createS3Client(parseS3Url(`s3://${bucket}?endpoint=${endpoint}`), DEFAULT_S3_LIMITS, () => undefined);
-  await client.send(new CreateBucketCommand({ Bucket: bucket }));
+  await new Retries(DEFAULT_S3_LIMITS).run(async () => client.send(new CreateBucketCommand({ Bucket: bucket })));
   client.destroy();
 }
 

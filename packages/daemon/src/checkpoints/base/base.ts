@@ -20,6 +20,8 @@ export interface BaseRequest {
 /** Returns the checkpoint's id. Throws `not-ready` while the database is incomplete. */
 export async function takeBase(objects: ObjectStore, request: BaseRequest): Promise<string> {
   const { databasePath, imagePath, taker } = request;
+  // A store that is down now costs no image, and one that has answered is waited for if it goes down later.
+  await objects.now();
   const pace = new Pace(databasePath);
   const image = await pacedImage(databasePath, imagePath, pace);
   if (!image.isWhole) {

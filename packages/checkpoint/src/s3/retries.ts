@@ -1,0 +1,46 @@
+/**
+ * Repeats requests that failed for a reason that may pass. The SDK's own retries are over in half a second, and stop altogether once
+ * a few dozen requests have failed.
+ *
+ * A store that has never answered gets only a few attempts, since its address is probably wrong. A store that has answered is
+ * probably restarting, and is waited for.
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { prospectOf } from "./s3-error.js";
+import type { S3Limits } from "./s3-limits.js";
+
+const FIRST_PAUSE_MS = 100;
+const PAUSE_MS_MAX = 3000;
+
+/** `isRepeat`: an earlier attempt may have reached the store. */
+export type Attempt<T> = (signal: AbortSignal, isRepeat: boolean) => Promise<T>;
+
+export class Retries {
+  readonly #limits: S3Limits;
+  #hasWorked = false;
+
+  constructor(limits: S3Limits) {
+    this.#limits = limits;
+  }
+
+  /** Throws the error of the last attempt. */
+  async run<T>(attempt: Attempt<T>, attemptMs = this.#limits.attemptMs): Promise<T> {
+    const { attempts, outageMs } = this.#limits;
+    let patience: AbortSignal | undefined;
+    for (let count = 1; ; count++) {
+      try {
+        const result = await attempt(AbortSignal.timeout(attemptMs), count > 1);
+        this.#hasWorked = true;
+        return result;
+      } catch (thrown) {
+        const prospect = prospectOf(thrown);
+        if (prospect === "lasting") throw thrown;
+        patience ??= AbortSignal.timeout(outageMs);
+        // Requests that follow a given-up outage, such as those that clean up, must not wait for it again.
+        if (prospect === "outage" && patience.aborted) this.#hasWorked = false;
+        if (count >= attempts && !(prospect === "outage" && this.#hasWorked)) throw thrown;
+      }
+      await delay(Math.min(PAUSE_MS_MAX, FIRST_PAUSE_MS * 2 ** (count - 1)));
+    }
+  }
+}

@@ -1,0 +1,34 @@
+/**
+ * Rings in the seconds that a cron expression names, however the wall clock jumps. node-cron only matches the expression here: its
+ * own timer visits every second that a jump skipped, and sleeps for as long as the clock was set back.
+ */
+import { systemNow } from "@patina/system";
+import { createTask } from "node-cron";
+
+/** Skipped seconds are matched one by one up to this many. After a longer jump the alarm rings once, in case one of them matched. */
+const SKIPPED_SECONDS_MAX = 60;
+
+/** `expression` has seconds first, and is in UTC. The returned function stops the alarm. */
+export function startAlarm(expression: string, ring: () => void): () => Promise<void> {
+  const pattern = createTask(expression, ring, { timezone: "UTC" });
+  const matches = (second: number): boolean => pattern.match(new Date(second * 1000));
+  let last = Math.floor(systemNow().wallMs / 1000);
+  const atNextSecond = (): NodeJS.Timeout => setTimeout(look, 1000 - (systemNow().wallMs % 1000));
+  const look = (): void => {
+    const before = last;
+    last = Math.floor(systemNow().wallMs / 1000);
+    timer = atNextSecond();
+    if (isDue(before, last, matches)) ring();
+  };
+  let timer = atNextSecond();
+  return async () => {
+    clearTimeout(timer);
+    await pattern.destroy();
+  };
+}
+
+function isDue(before: number, now: number, matches: (second: number) => boolean): boolean {
+  if (now < before) return matches(now);
+  if (now - before > SKIPPED_SECONDS_MAX) return true;
+  return Array.from({ length: now - before }, (_, i) => now - i).some(matches);
+}

@@ -7,6 +7,7 @@ export type { AccessPort, TokensPort } from "./routes/access-routes.js";
 export { agentRoutes, type AgentRoutes, type ApiLimits, defaultApiLimits } from "./routes/agent-routes.js";
 export type { Operation, Operations } from "./openapi/document.js";
 export { placementDocument } from "./openapi/placement-document.js";
+export { JSON_DEPTH_MAX, parseExactly, stringifyExactly } from "./bodies/exact-json.js";
 export { jsonBody } from "./bodies/json-body.js";
 export { toValues } from "./bodies/object-line.js";
 export { type Line, linesOf } from "./bodies/ndjson-lines.js";
@@ -34,3 +35,4 @@ export { errorOf, type Problem, problemOf, problemResponse } from "./problem.js"
 export type { DirectAnswer, DirectRoute } from "./server/direct-route.js";
 export { type Certificate, type ExtraHandlers, type HttpServer, type ListenAt, serveApi } from "./server/server.js";
 export type { ApiSocket, SocketHandler } from "./server/sockets.js";
+export { defaultServerLimits } from "./server/server-limits.js";

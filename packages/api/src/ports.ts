@@ -36,10 +36,7 @@ export interface AgentPort {
   /** The current tables, and the applied schema versions, latest first. */
   schema(): { readonly hash: string; readonly sql: string; readonly history: readonly SchemaVersion[] };
   /** What another schema would change, with the write that applies it; without a write if nothing changes. */
-  planSchema(
-    sql: string,
-    ignored: readonly string[],
-  ): { readonly plan: SchemaPlan; readonly version: number; readonly write: RowWrite | undefined };
+  planSchema(sql: string, ignored: readonly string[]): PlannedSchema | Promise<PlannedSchema>;
   /** The write that erases hidden tables and columns. Throws `bad-request` for names that are not hidden. */
   planDrop(names: readonly string[]): RowWrite;
   /** The write that evicts a node; undefined for an unknown node. */
@@ -215,4 +212,10 @@ export interface OwnersPort {
   ownership(table: string, key: readonly SqlValue[]): Ownership | undefined;
   /** Rows that two workers claim, and this agent's writes that lost to another owner, oldest first. */
   conflicts(): { readonly doubtful: readonly DoubtfulRow[]; readonly fenced: readonly FencedWrite[] };
+}
+
+interface PlannedSchema {
+  readonly plan: SchemaPlan;
+  readonly version: number;
+  readonly write: RowWrite | undefined;
 }

@@ -4,6 +4,7 @@ export { type ErrorCode, ERRORS, EXIT } from "./error-codes.js";
 export { assert, must, unreachable } from "./assert.js";
 export { ByteReader, ByteWriter, MalformedError } from "./bytes.js";
 export { type Change, changeBytes, HLC_MAX, readChange, readHlc, VERSION_MAX, writeChange } from "./change.js";
+export { exactInteger, exactReal, isDecimal, plainNumber } from "./decimal.js";
 export { hash32, rendezvous } from "./hash.js";
 export { type Hlc, HlcClock, hlcFromMs, hlcToMs } from "./hlc.js";
 export {
@@ -40,6 +41,8 @@ export {
 } from "./ids.js";
 export type { Now } from "./now.js";
 export type { Cut, DoubtfulRow, FencedWrite, Handoff, Ownership, OwnershipConflict } from "./ownership.js";
+export { type Place, placeOf } from "./place.js";
+export { printable, printableJson, printableLines, quoted } from "./printable.js";
 export { APP_CHARS_MAX, appNameProblem, usableApi } from "./published-names.js";
 export { type Range, Ranges } from "./ranges.js";
 export { Rng } from "./rng.js";

@@ -11,6 +11,8 @@ export interface Statement {
   readonly sql: string;
   /** By position, or by name without the prefix. */
   readonly params: readonly SqlValue[] | Readonly<Record<string, SqlValue>>;
+  /** The values come from a user: each is converted by the rule of the column that it is stored in, or refused. */
+  readonly typed?: true;
 }
 
 /**
@@ -24,6 +26,8 @@ export type RowCondition =
 export interface RowWrite {
   readonly table: string;
   readonly values: Readonly<Record<string, SqlValue>>;
+  /** As for a statement. Names of columns may then be in any case. */
+  readonly typed?: true;
   readonly deleted?: boolean;
   /** This member's worker takes the row over, whoever owns it. */
   readonly claim?: true;

@@ -133,8 +133,7 @@ export class SqliteStore {
       const parts = { sql, plain, ...data, clock, sync, owners: this.owners, moves: this.moves, limits, onRow, self };
       const context = { ...parts, guard: this.#guard, engine: new Engine(schema, readDrops(sql), parts) };
       this.#context = context;
-      const rebuild = (): void => this.#rebuild(context.engine.schema);
-      this.schemas = new Schemas({ db: plain, author: options.node, adoption: this.#adoption, context, rebuild });
+      this.schemas = new Schemas({ db: plain, author: options.node, adoption: this.#adoption, context });
       this.apps = new Apps(context, (text, params) => this.read(text, params));
       this.repairs = new Repairs(context);
       this.deletions = new Deletions(context);

@@ -45,8 +45,8 @@ export type OnError = "stop" | "continue";
 
 export interface BulkParts {
   readonly table: string;
-  /** What every row gets in addition to its values: `deleted`, or a condition. */
-  readonly row: Pick<RowWrite, "deleted" | "condition">;
+  /** What every row gets in addition to its values. */
+  readonly row: Pick<RowWrite, "typed" | "deleted" | "condition">;
   readonly write: (write: Write) => Promise<WriteOutcome>;
   /** Shared by all loads of an agent. */
   readonly turns: LimitFunction;

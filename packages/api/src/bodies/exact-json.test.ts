@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { Hono } from "hono";
 import { expect, test } from "vitest";
 import { defaultBulkLimits } from "./bulk-load.js";
-import { parseExactly, stringifyExactly } from "./exact-json.js";
+import { LongNumber, parseExactly, stringifyExactly } from "./exact-json.js";
 import { addObjectRoutes } from "../routes/object-routes.js";
 import { problemResponse } from "../problem.js";
 import { parseStatement } from "./statement.js";
@@ -13,8 +13,11 @@ test.each([
   ["9007199254740991", 9007199254740991],
   ["9007199254740993", 9007199254740993n],
   ["-9223372036854775808", -9223372036854775808n],
-  ["9223372036854775808", 9223372036854775808], // SQLite stores such a number as a real, too.
-  ["1000000000000000000.5", 1e18],
+  ["9223372036854775808", new LongNumber("9223372036854775808")],
+  ["1000000000000000000.5", new LongNumber("1000000000000000000.5")],
+  ["[1e999, -1E-999]", [new LongNumber("1e999"), new LongNumber("-1E-999")]],
+  ["9007199254740993.0", 9007199254740993n],
+  ["[0.30000000000000004, 0.10000000000000001, 1e300]", [0.1 + 0.2, 0.1, 1e300]],
   ["1000000000000000000e2", 1e20],
   ['"9007199254740993"', "9007199254740993"],
   [String.raw`["\\", 9007199254740993, "\":9007199254740993,"]`, ["\\", 9007199254740993n, '":9007199254740993,']],
@@ -49,6 +52,13 @@ test("every written value is read back", () => {
 test("in parameters of statements, and in JSON that is stored as text", () => {
   const body = parseExactly('["SELECT ?, ?", [9007199254740993, {"n": 9007199254740993}]]');
   expect(parseStatement(body, 10).params).toEqual([9007199254740993n, '{"n":9007199254740993}']);
+});
+
+test("a number that would be rounded keeps its digits within JSON, and is refused as a parameter", () => {
+  const params = (json: string): unknown => parseStatement(parseExactly(`["SELECT ?", [${json}]]`), 1).params;
+  expect(params('{"n":1e999}')).toEqual(['{"n":1e999}']);
+  expect(() => params("18446744073709551615")).toThrow("without rounding");
+  expect(() => params("[".repeat(100_000) + "]".repeat(100_000))).toThrow("nested more than 1000 levels");
 });
 
 test("in objects, alone and in a stream; both refuse invalid text", async () => {

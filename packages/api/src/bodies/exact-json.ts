@@ -1,43 +1,73 @@
 /**
- * JSON with exact integers. JSON.parse rounds numbers beyond 2^53, so two rows with such ids would become one. Here they become
- * `bigint` within SQLite's range.
+ * JSON with exact numbers. JSON.parse rounds integers beyond 2^53, so two rows with such ids would become one, and it reads 1e999 as
+ * infinity. Here integers of 64 bits become `bigint`, and other numbers that would change keep their text.
  */
+import { AppError, exactInteger, exactReal } from "@patina/base";
+
+/** A number that neither an integer of 64 bits nor a floating-point number holds. */
+export class LongNumber {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+}
+
+/** As in SQLite's JSON functions. Much deeper values would overflow the stack. */
+export const JSON_DEPTH_MAX = 1000;
 
 /**
  * Marks such a number as text while JSON.parse processes it. The mark is a lone surrogate, which cannot occur in UTF-8, and
  * which tables refuse.
  */
 const MARK = "\udbff";
-const MARKED = /^\udbff-?\d+$/;
-const MARKED_IN_JSON = /"\\udbff(-?\d+)"/g;
+const MARKED = /^\udbff-?\d+(\.\d+)?(e[+-]?\d+)?$/i;
+const MARKED_IN_JSON = /"\\udbff(-?\d+(?:\.\d+)?(?:e[+-]?\d+)?)"/gi;
 
-/** Shorter numbers are never rounded. */
-const LONG = /\d{16}/;
-const LONG_INTEGERS = /(?<![\d.eE+-])-?\d{16,}(?![\d.eE])/g;
+/** Other numbers are never rounded. */
+const LONG = /[\d.]{16}|\de[+-]?\d{3}/i;
+const NUMBERS = /-?\d[\d.eE+-]*/g;
 
-/** Throws JSON.parse's own errors. */
+/** Throws JSON.parse's own errors, and `bad-request` for a value that is nested too deeply. */
 export function parseExactly(text: string): unknown {
+  if (text.length > JSON_DEPTH_MAX) assertShallow(text);
   const rounded: unknown = JSON.parse(text);
   if (!LONG.test(text)) return rounded;
-  const marked = markIntegers(text);
+  const marked = markNumbers(text);
   return marked === undefined ? rounded : unmark(JSON.parse(marked));
 }
 
-/** Like JSON.stringify, with `bigint` values as numbers. */
+/** Like JSON.stringify, with `bigint` and `LongNumber` values as numbers. */
 export function stringifyExactly(value: unknown): string {
-  const text = JSON.stringify(value, (_, it: unknown) => (typeof it === "bigint" ? `${MARK}${it}` : it));
+  const text = JSON.stringify(value, (_, it: unknown) => {
+    if (it instanceof LongNumber) return MARK + it.text;
+    return typeof it === "bigint" ? `${MARK}${it}` : it;
+  });
   return text.replaceAll(MARKED_IN_JSON, "$1");
 }
 
+function assertShallow(text: string): void {
+  for (let at = 0, depth = 0; at < text.length; at++) {
+    const character = text[at];
+    if (character === '"') at = endOfString(text, at) - 1;
+    else if (character === "]" || character === "}") depth--;
+    else if ((character === "[" || character === "{") && ++depth > JSON_DEPTH_MAX) {
+      throw new AppError("bad-request", `the JSON is nested more than ${JSON_DEPTH_MAX} levels deep`, {
+        hint: "Flatten the value, or send it as text.",
+      });
+    }
+  }
+}
+
 /** Returns undefined if there is nothing to mark. Only text between strings is searched. */
-function markIntegers(text: string): string | undefined {
+function markNumbers(text: string): string | undefined {
   const pieces: string[] = [];
   let from = 0;
   for (let at = 0; at < text.length;) {
     const quote = text.indexOf('"', at);
     const end = quote === -1 ? text.length : quote;
     const between = text.slice(at, end);
-    const marked = LONG.test(between) ? between.replaceAll(LONG_INTEGERS, markRounded) : between;
+    const marked = LONG.test(between) ? between.replaceAll(NUMBERS, markRounded) : between;
     if (marked !== between) {
       pieces.push(text.slice(from, at), marked);
       from = end;
@@ -47,15 +77,21 @@ function markIntegers(text: string): string | undefined {
   return pieces.length === 0 ? undefined : pieces.join("") + text.slice(from);
 }
 
-function markRounded(digits: string): string {
-  const integer = BigInt(digits);
-  const isKept = Number.isSafeInteger(Number(digits)) || BigInt.asIntN(64, integer) !== integer;
-  return isKept ? digits : `"${MARK}${digits}"`;
+function markRounded(text: string): string {
+  const isKept = /^-?\d+$/.test(text) ? Number.isSafeInteger(Number(text)) : isKeptAsReal(text);
+  return isKept ? text : `"${MARK}${text}"`;
+}
+
+/** A whole number such as 1152921504606846976.0 fits, but would be printed with other digits. */
+function isKeptAsReal(text: string): boolean {
+  const real = Number(text);
+  return String(real) === text || (exactReal(text) !== undefined && exactInteger(text) === exactInteger(String(real)));
 }
 
 /** The position after the quote that closes the string starting at `quote`. */
 function endOfString(text: string, quote: number): number {
   for (let end = text.indexOf('"', quote + 1); ; end = text.indexOf('"', end + 1)) {
+    if (end === -1) return text.length;
     let escapes = end;
     while (text.charAt(escapes - 1) === "\\") escapes--;
     if ((end - escapes) % 2 === 0) return end + 1;
@@ -63,7 +99,8 @@ function endOfString(text: string, quote: number): number {
 }
 
 function unmark(value: unknown): unknown {
-  if (typeof value === "string") return MARKED.test(value) ? BigInt(value.slice(1)) : value;
+  if (typeof value === "string")
+    return MARKED.test(value) ? (exactInteger(value.slice(1)) ?? new LongNumber(value.slice(1))) : value;
   if (Array.isArray(value)) return value.map(unmark);
   if (typeof value !== "object" || value === null) return value;
   return Object.fromEntries(Object.entries(value).map(([name, it]) => [name, unmark(it)]));

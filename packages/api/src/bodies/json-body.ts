@@ -17,6 +17,7 @@ export async function jsonBody(c: Context): Promise<unknown> {
   try {
     return parseExactly(text);
   } catch (cause) {
+    if (cause instanceof AppError) throw cause;
     throw new AppError("bad-request", "the body is not JSON", { cause, hint: "Send a JSON document." });
   }
 }

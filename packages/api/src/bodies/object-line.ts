@@ -19,9 +19,9 @@ export function readObjectLine(bytes: Uint8Array): Record<string, SqlValue> | un
   try {
     value = parseExactly(text);
   } catch (cause) {
-    throw malformed(text, cause);
+    throw cause instanceof AppError ? cause : malformed(text, cause);
   }
-  if (typeof value === "object" && value !== null && !Array.isArray(value)) return toValues(value);
+  if (typeof value === "object" && value !== null && text.trimStart().startsWith("{")) return toValues(value);
   throw new AppError("bad-request", "it is not a JSON object", {
     hint: "Send one object of column names and values a line, without a list around them.",
     details: { column: text.search(/\S/) + 1 },

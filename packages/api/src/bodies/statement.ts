@@ -2,9 +2,9 @@
  * Parses statements in the forms that Corrosion's clients send:
  *   `"SQL"` · `["SQL", [positional…]]` · `["SQL", {named}]` · `{"query": "SQL", "params": […], "named_params": {…}}`
  */
-import { AppError, type SqlValue, type Statement } from "@patina/base";
+import { AppError, quoted, type SqlValue, type Statement } from "@patina/base";
 import { z } from "zod";
-import { stringifyExactly } from "./exact-json.js";
+import { LongNumber, stringifyExactly } from "./exact-json.js";
 
 const params = z.union([z.array(z.unknown()), z.record(z.string(), z.unknown())]);
 export const statement = z.union([
@@ -26,7 +26,7 @@ export function parseStatement(body: unknown, parametersMax: number): Statement 
 
 /** Throws `bad-request` unless the body is a list of at least one statement. */
 export function parseTransaction(body: unknown, parametersMax: number): Statement[] {
-  return parse(transaction, body).map((item) => toStatement(item, parametersMax));
+  return parse(transaction, body).map((item) => ({ ...toStatement(item, parametersMax), typed: true }));
 }
 
 function parse<T>(schema: z.ZodType<T>, body: unknown): T {
@@ -47,12 +47,28 @@ function toStatement(item: z.infer<typeof statement>, parametersMax: number): St
     const message = `the statement has ${count} parameters; at most ${parametersMax} are allowed`;
     throw new AppError("bad-request", message, { hint: "Send several statements." });
   }
-  if (Array.isArray(given)) return { sql, params: given.map(toSqlValue) };
-  const named = Object.entries(given).map(([name, value]) => [name.replace(/^[:@$]/, ""), toSqlValue(value)]);
+  if (Array.isArray(given)) return { sql, params: given.map(toParameter) };
+  const named = Object.entries(given).map(([name, value]) => [name.replace(/^[:@$]/, ""), toParameter(value)]);
   return { sql, params: Object.fromEntries(named) as Record<string, SqlValue> };
 }
 
-/** Converts JSON to SQLite values: true becomes 1, and objects and lists become JSON text. */
+/** A long number cannot be passed on as text here: a statement may compare it, and in SQL all text is greater than any number. */
+function toParameter(value: unknown): SqlValue {
+  if (!(value instanceof LongNumber)) return toSqlValue(value);
+  if (String(Number(value.text)) === value.text) return Number(value.text); // JavaScript writes 1e20 with all its zeros.
+  throw new AppError(
+    "bad-request",
+    `the parameter ${quoted(value.text)} cannot be stored as a number without rounding`,
+    {
+      hint: "Round it, or send it as text.",
+    },
+  );
+}
+
+/**
+ * Converts JSON to SQLite values: true becomes 1, and objects and lists become JSON text. A number that SQLite cannot hold becomes
+ * text too, for its column to keep or refuse.
+ */
 export function toSqlValue(value: unknown): SqlValue {
   if (value === null || value === undefined) return null;
   if (typeof value === "string" || typeof value === "bigint") return value;

@@ -91,8 +91,11 @@ function onErrorOf(c: Context): OnError {
   throw new AppError("bad-request", `on_error is ${JSON.stringify(text)}`, { hint: "It is stop or continue." });
 }
 
-function rowPart(deleted: boolean, condition: RowWrite["condition"]): Pick<RowWrite, "deleted" | "condition"> {
-  return condition === undefined ? { deleted } : { deleted, condition };
+function rowPart(
+  deleted: boolean,
+  condition: RowWrite["condition"],
+): Pick<RowWrite, "typed" | "deleted" | "condition"> {
+  return { typed: true, deleted, ...(condition && { condition }) };
 }
 
 /** The loads in progress at this agent. */

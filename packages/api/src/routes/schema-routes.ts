@@ -26,11 +26,11 @@ export function addSchemaRoutes(app: Hono, agent: AgentPort): void {
       });
     }
     const { sql, ignore } = parsed.data;
-    const { plan, version, write } = agent.planSchema(sql, ignore);
+    const { plan, version, write } = await agent.planSchema(sql, ignore);
     const isApplied = write !== undefined && c.req.query("plan") !== "true";
     if (isApplied) {
       const outcome = await agent.write({ kind: "rows", rows: [write] });
-      if (!outcome.ok) throw outcome.error;
+      if (!outcome.ok) throw outcome.error.code === "version-mismatch" ? overtaken(version) : outcome.error;
     }
     return c.json({ plan, version, applied: isApplied, ...schemaOf(agent) });
   });
@@ -50,4 +50,14 @@ export function addSchemaRoutes(app: Hono, agent: AgentPort): void {
 
 function schemaOf(agent: AgentPort): { readonly hash: string; readonly node: string } {
   return { hash: agent.schema().hash, node: agent.nodeId };
+}
+
+function overtaken(version: number): AppError {
+  return new AppError(
+    "schema-conflict",
+    `another schema was applied as version ${version} while this one was planned`,
+    {
+      hint: "Nothing was changed. Look with `patina schema show`, update the file, and apply it again.",
+    },
+  );
 }

@@ -12,6 +12,8 @@ import type { Guard } from "../access/guard.js";
 import { apiRequestOf, quickRequestOf } from "../access/node-request.js";
 import type { Level } from "../rights.js";
 import { type DirectRoute, inFront } from "./direct-route.js";
+import { refuseUnreadable } from "./refusal.js";
+import { defaultServerLimits, type ServerLimits } from "./server-limits.js";
 import { type SocketHandler, serveSockets } from "./sockets.js";
 
 /** How long a client may take to send a request: an import can be many gigabytes. */
@@ -54,6 +56,7 @@ export interface ExtraHandlers {
   readonly guard?: Guard | undefined;
   /** What callers without a credential may do here. */
   readonly anonymous?: Level | undefined;
+  readonly limits?: Partial<ServerLimits>;
 }
 
 export type ListenAt = { readonly host: string; readonly port: number } | { readonly path: string };
@@ -71,13 +74,17 @@ export async function serveApi(app: Hono, at: ListenAt, extra: ExtraHandlers = {
   const admit = async (request: IncomingMessage): Promise<void> => {
     await guard?.admit(apiRequestOf(request, anonymous), "read", `GET ${request.url ?? ""}`);
   };
-  const plain = createServer(LIMITS, listener);
-  const closeSockets = [serveSockets(plain, sockets, admit)];
-  let secure: HttpsServer | undefined;
-  if (certificate !== undefined) {
-    secure = createHttpsServer({ ...LIMITS, ...certificate, requestCert: true, rejectUnauthorized: false }, listener);
-    closeSockets.push(serveSockets(secure, sockets, admit));
+  const { socketsMax, headerBytesMax } = { ...defaultServerLimits, ...extra.limits };
+  const options = { ...LIMITS, maxHeaderSize: headerBytesMax };
+  const plain = createServer(options, listener);
+  const secure =
+    certificate &&
+    createHttpsServer({ ...options, ...certificate, requestCert: true, rejectUnauthorized: false }, listener);
+  const servers = secure === undefined ? [plain] : [plain, secure];
+  for (const server of servers) {
+    server.on("clientError", (error: Error, stream: Socket) => refuseUnreadable(error, stream, headerBytesMax));
   }
+  const closeSockets = serveSockets(servers, sockets, admit, socketsMax);
   const silent = new Set<Socket>();
   const front = secure === undefined ? plain : sharedPort(plain, secure, silent);
   front.listen("path" in at ? { path: at.path } : { host: at.host, port: at.port });
@@ -87,8 +94,8 @@ export async function serveApi(app: Hono, at: ListenAt, extra: ExtraHandlers = {
     port: address !== null && typeof address === "object" ? address.port : 0,
     renew: (renewed) => secure?.setSecureContext(renewed),
     close: async () => {
-      for (const close of closeSockets) close();
-      const closed = closeAll(front, secure === undefined ? [plain] : [plain, secure]);
+      closeSockets();
+      const closed = closeAll(front, servers);
       for (const socket of silent) socket.destroy();
       await closed;
     },

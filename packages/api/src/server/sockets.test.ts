@@ -1,9 +1,9 @@
-/** Upgrade requests that are not for our sockets. */
+/** Upgrade requests that are not for our sockets, and requests beyond a listener's limits. */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { Hono } from "hono";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { WebSocket } from "ws";
 import { type HttpServer, serveApi } from "./server.js";
 import type { SocketHandler } from "./sockets.js";
@@ -16,7 +16,7 @@ let server: HttpServer;
 beforeEach(async () => {
   const echo: SocketHandler = (socket) => socket.onMessage((message) => socket.send(message));
   const sockets = new Map([["/v1/echo", echo]]);
-  server = await serveApi(app, { host: "127.0.0.1", port: 0 }, { sockets });
+  server = await serveApi(app, { host: "127.0.0.1", port: 0 }, { sockets, limits: { socketsMax: 2 } });
 });
 afterEach(() => server.close());
 
@@ -65,4 +65,22 @@ test("a client that never closes its side does not delay the server's stop", asy
   await once(socket, "data");
   await server.close();
   socket.destroy();
+});
+
+test("a socket beyond the limit is refused until another one is closed", async () => {
+  const open = async (): Promise<WebSocket> => {
+    const socket = new WebSocket(`ws://127.0.0.1:${server.port}/v1/echo`);
+    await once(socket, "open");
+    return socket;
+  };
+  const [first] = await Promise.all([open(), open()]);
+  expect(await answerTo(head("GET", "/v1/echo", WEBSOCKET))).toMatch(/^HTTP\/1\.1 429 .*"code":"too-many"/s);
+  first.close();
+  await vi.waitFor(open, { timeout: 20_000 });
+});
+
+test("a path that is too long is refused with a code", async () => {
+  expect(await answerTo(head("GET", `/${"a".repeat(20_000)}`, ""))).toMatch(
+    /^HTTP\/1\.1 431 .*"code":"headers-too-large"/s,
+  );
 });

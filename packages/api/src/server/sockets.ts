@@ -1,9 +1,10 @@
 /** WebSockets on the API's port: one handler per path, with limits on incoming messages. */
-import { type IncomingMessage, type Server, ServerResponse, STATUS_CODES } from "node:http";
+import { type IncomingMessage, type Server, ServerResponse } from "node:http";
 import type { Server as HttpsServer } from "node:https";
 import type { Socket } from "node:net";
+import { AppError } from "@patina/base";
 import { type RawData, WebSocket, WebSocketServer } from "ws";
-import { problemResponse } from "../problem.js";
+import { refuse } from "./refusal.js";
 
 /** One client's socket. */
 export interface ApiSocket {
@@ -26,16 +27,17 @@ const LOOK_EVERY_MS = 10;
 
 /** The returned function closes every socket. `admit` rejects with the reason if the caller may not open one. */
 export function serveSockets(
-  server: Server | HttpsServer,
+  servers: readonly (Server | HttpsServer)[],
   handlers: ReadonlyMap<string, SocketHandler>,
-  admit: (request: IncomingMessage) => Promise<void> = async () => undefined,
+  admit: (request: IncomingMessage) => Promise<void>,
+  socketsMax: number,
 ): () => void {
   // Without a listener Node ignores upgrade offers, and answers such requests normally.
   if (handlers.size === 0) return () => undefined;
   const sockets = new WebSocketServer({ noServer: true, maxPayload: MESSAGE_BYTES_MAX });
   /** Node no longer tracks upgraded connections, so the server would wait for them forever. */
   const refused = new Set<Socket>();
-  server.on("upgrade", (request: IncomingMessage, stream: Socket, head: Buffer) => {
+  const onUpgrade = (server: Server | HttpsServer, request: IncomingMessage, stream: Socket, head: Buffer): void => {
     stream.on("error", () => stream.destroy()); // The client may be gone before it reads the answer.
     const [path = "/"] = (request.url ?? "/").split("?");
     const handler = handlers.get(path);
@@ -48,14 +50,17 @@ export function serveSockets(
       answerWithoutUpgrade(server, request, stream);
       return;
     }
-    admit(request).then(
-      () => sockets.handleUpgrade(request, stream, head, (socket) => handler(apiSocketOf(socket))),
-      (thrown: unknown) => {
+    admit(request)
+      .then(() => {
+        if (sockets.clients.size >= socketsMax) throw tooMany(socketsMax);
+        sockets.handleUpgrade(request, stream, head, (socket) => handler(apiSocketOf(socket)));
+      })
+      .catch(async (thrown: unknown) => {
         leave();
-        void refuseUpgrade(problemResponse(thrown), stream);
-      },
-    );
-  });
+        await refuse(thrown, stream);
+      });
+  };
+  for (const server of servers) server.on("upgrade", onUpgrade.bind(undefined, server));
   return () => {
     for (const socket of sockets.clients) socket.terminate();
     for (const stream of refused) stream.destroy();
@@ -63,13 +68,10 @@ export function serveSockets(
   };
 }
 
-/** Answers like the routes do, since the client sees only this. */
-async function refuseUpgrade(problem: Response, stream: Socket): Promise<void> {
-  const body = await problem.text();
-  const headers = [...problem.headers].map(([name, value]) => `${name}: ${value}\r\n`).join("");
-  const length = `connection: close\r\ncontent-length: ${Buffer.byteLength(body)}\r\n`;
-  const head = `HTTP/1.1 ${problem.status} ${STATUS_CODES[problem.status] ?? "Refused"}\r\n${headers}${length}\r\n`;
-  stream.end(head + body, () => stream.destroy());
+function tooMany(socketsMax: number): AppError {
+  return new AppError("too-many", `${socketsMax} WebSockets are open at this agent`, {
+    hint: "Watch several apps on one socket, or ask another agent.",
+  });
 }
 
 function isOfWebSocket({ headers }: IncomingMessage): boolean {

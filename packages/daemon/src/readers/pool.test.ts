@@ -130,3 +130,26 @@ test("large rows get batches of their own, since the length of a string is limit
   for await (const lines of batches) lengths.push(lines.length);
   expect(lengths.filter((length) => length > 0)).toHaveLength(30);
 });
+
+test("a query that needs 2 GiB fails alone, and the queries beside and after it succeed", async () => {
+  open({ deadlineMs: 60_000 });
+  const parts = Array.from({ length: 8 }, (_, i) => `length(group_concat(hex(zeroblob(${70_000 + i}))))`);
+  const greedy = codeOf(rows(`SELECT ${parts.join(", ")} FROM t`));
+  expect(await rows("SELECT count(*) FROM t")).toEqual([[1, [2000]]]);
+  expect(await greedy).toBe("sql-memory");
+  expect(await Promise.all([rows("SELECT 1"), rows("SELECT 2")])).toEqual([[[1, [1]]], [[1, [2]]]]);
+});
+
+test("the rows before a row that is too large are delivered", async () => {
+  const { batches } = await open({ rowBytesMax: 100 }).query("VALUES ('a'), (hex(zeroblob(100)))", []);
+  expect((await batches.next()).value).toBe('{"row":[1,["a"]]}\n');
+  expect(await codeOf(batches.next())).toBe("row-too-large");
+});
+
+test("a cancelled query frees its process", async () => {
+  const cancel = new AbortController();
+  const { batches } = await open({ workers: 1 }).query(ENDLESS, [], 600_000, cancel.signal);
+  const ended = codeOf(batches.next());
+  cancel.abort();
+  expect([await ended, await rows("SELECT 1")]).toEqual(["sql-deadline", [[1, [1]]]]);
+});

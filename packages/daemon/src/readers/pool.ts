@@ -1,9 +1,11 @@
 /**
- * Runs users' queries in a few separate processes with read-only connections. A query past its deadline is ended by killing its
- * process; the agent itself goes on.
+ * Runs users' queries and schema plans in a few separate processes with read-only connections. Work past its deadline or its memory
+ * limit is ended by killing its process; the agent itself goes on.
  */
 import { type ChildProcess, fork } from "node:child_process";
-import { AppError, type SqlValue } from "@patina/base";
+import { AppError, assert, type SqlValue } from "@patina/base";
+import type { PlannedSchema, SchemaChange } from "@patina/store";
+import { memoryBytes, watchMemory } from "./memory.js";
 import type { ReaderReply, ReaderRequest, ReaderSettings } from "./protocol.js";
 
 export interface ReaderPoolConfig {
@@ -12,7 +14,13 @@ export interface ReaderPoolConfig {
   readonly queriesQueuedMax: number;
   readonly rowsMax: number;
   readonly batchRows: number;
+  /** One row of an answer, as text. It passes through the agent's main thread in one piece. */
+  readonly rowBytesMax: number;
+  /** The memory of one process. */
+  readonly memoryBytesMax: number;
   readonly deadlineMs: number;
+  /** A plan may have to try a new CHECK on every row of a table. */
+  readonly planDeadlineMs: number;
 }
 
 export const defaultReaderPoolConfig: ReaderPoolConfig = {
@@ -20,50 +28,84 @@ export const defaultReaderPoolConfig: ReaderPoolConfig = {
   queriesQueuedMax: 256,
   rowsMax: 1_000_000,
   batchRows: 500,
+  rowBytesMax: 16 << 20,
+  memoryBytesMax: 256 << 20,
   deadlineMs: 10_000,
+  planDeadlineMs: 120_000,
 };
 
 export interface QueryResult {
   readonly columns: readonly string[];
+  /** The types of the columns, if the dialect reports them. */
+  readonly types?: readonly string[];
   /** Row lines as NDJSON, in batches. When the consumer stops early, the process is free again. */
   readonly batches: AsyncGenerator<string, void, void>;
 }
 
+/** How errors name a kind of work, and their hints. */
+type Work = Readonly<Record<"name" | "ifLate" | "ifLarge", string>>;
+
+const QUERY: Work = {
+  name: "the query",
+  ifLate: "Narrow it, add an index, or ask for more time with ?timeout=SECONDS.",
+  ifLarge: "Narrow it, or select rows instead of joining them into large values.",
+};
+const IN_STEPS = "Change the schema in several steps.";
+const PLAN: Work = { name: "the plan", ifLate: IN_STEPS, ifLarge: IN_STEPS };
+
 export class ReaderPool {
   readonly #path: string;
   readonly #config: ReaderPoolConfig;
+  readonly #program: URL;
   readonly #idle: Reader[] = [];
   readonly #all = new Set<Reader>();
   readonly #waiting: ((reader: Reader) => void)[] = [];
   #isClosed = false;
 
-  constructor(path: string, config: ReaderPoolConfig = defaultReaderPoolConfig) {
+  /** `program` calls `serveQueries`. */
+  constructor(
+    path: string,
+    config: ReaderPoolConfig = defaultReaderPoolConfig,
+    program = new URL("./reader.worker.js", import.meta.url),
+  ) {
+    this.#program = program;
     this.#path = path;
     this.#config = config;
   }
 
   /**
-   * Runs one SELECT. Throws `sql-not-allowed`, `sql-error`, `sql-deadline`, or `too-many` when the queue is full. Reading the
-   * batches may throw the same.
+   * Runs one SELECT. Throws `sql-not-allowed`, `sql-error`, `sql-deadline`, `sql-memory`, or `too-many` when the queue is full.
+   * Reading the batches may throw the same. `signal` ends the query like its deadline.
    */
   async query(
     sql: string,
     params: readonly SqlValue[] | Readonly<Record<string, SqlValue>>,
     deadlineMs = this.#config.deadlineMs,
+    signal?: AbortSignal,
   ): Promise<QueryResult> {
     const reader = await this.#acquire();
-    const deadline = setTimeout(() => this.#replace(reader, deadlineMs), deadlineMs);
-    const finish = (): void => {
-      clearTimeout(deadline);
-      this.#release(reader);
-    };
+    const finish = this.#supervise(reader, QUERY, deadlineMs, signal);
     try {
       const reply = await reader.ask({ kind: "start", sql, params });
-      const columns = reply.kind === "started" ? reply.columns : [];
-      return { columns, batches: batchesOf(reader, finish) };
+      assert(reply.kind === "started", "a reader answers a query with its columns");
+      const { columns, types } = reply;
+      return { columns, ...(types && { types }), batches: batchesOf(reader, finish) };
     } catch (thrown) {
       finish();
       throw thrown;
+    }
+  }
+
+  /** What a schema would change. Throws like `planChange` of the store, and like `query` at a limit. */
+  async plan(change: SchemaChange): Promise<PlannedSchema> {
+    const reader = await this.#acquire();
+    const finish = this.#supervise(reader, PLAN, this.#config.planDeadlineMs);
+    try {
+      const reply = await reader.ask({ kind: "plan", change });
+      assert(reply.kind === "planned", "a reader answers a schema with its plan");
+      return reply.planned;
+    } finally {
+      finish();
     }
   }
 
@@ -85,17 +127,41 @@ export class ReaderPool {
   }
 
   #release(reader: Reader): void {
-    if (!this.#all.has(reader)) return; // The process was killed at its deadline, and has been replaced.
+    if (!this.#all.has(reader)) return; // The process was killed at a limit, and has been replaced.
     const next = this.#waiting.shift();
     if (next === undefined) this.#idle.push(reader);
     else next(reader);
   }
 
-  #replace(reader: Reader, deadlineMs: number): void {
-    this.#all.delete(reader);
-    const error = new AppError("sql-deadline", `the query ran longer than ${deadlineMs} ms`, {
-      hint: "Narrow it, add an index, or ask for more time with ?timeout=SECONDS.",
-    });
+  /** Holds the process to its limits until the returned function gives it back. */
+  #supervise(reader: Reader, work: Work, deadlineMs: number, signal?: AbortSignal): () => void {
+    const { memoryBytesMax } = this.#config;
+    const kill = (code: AppError["code"], what: string, hint: string): void => {
+      stopWatching();
+      this.#replace(reader, new AppError(code, `${work.name} ${what}`, { hint }));
+    };
+    const onLarge = (): void =>
+      kill("sql-memory", `needs more than ${memoryBytesMax / 2 ** 20} MiB of memory`, work.ifLarge);
+    const onAbort = (): void => kill("sql-deadline", "was cancelled", "Send it again.");
+    const stopWatching = watchMemory(reader.pid, memoryBytesMax, onLarge);
+    const deadline = setTimeout(
+      () => kill("sql-deadline", `ran longer than ${deadlineMs} ms`, work.ifLate),
+      deadlineMs,
+    );
+    signal?.addEventListener("abort", onAbort);
+    if (signal?.aborted === true) onAbort();
+    return () => {
+      clearTimeout(deadline);
+      stopWatching();
+      signal?.removeEventListener("abort", onAbort);
+      // Memory that a process keeps would count against the next query.
+      if (memoryBytes(reader.pid) > memoryBytesMax / 2) onLarge();
+      else this.#release(reader);
+    };
+  }
+
+  #replace(reader: Reader, error: AppError): void {
+    if (!this.#all.delete(reader)) return;
     void reader.end(error);
     this.#serveNext();
   }
@@ -114,8 +180,9 @@ export class ReaderPool {
   }
 
   #spawn(): Reader {
-    const { rowsMax, batchRows } = this.#config;
-    const reader: Reader = new Reader({ path: this.#path, rowsMax, batchRows }, () => this.#onGone(reader));
+    const { rowsMax, rowBytesMax, batchRows } = this.#config;
+    const settings = { path: this.#path, rowsMax, rowBytesMax, batchRows };
+    const reader: Reader = new Reader(this.#program, settings, () => this.#onGone(reader));
     this.#all.add(reader);
     return reader;
   }
@@ -167,11 +234,13 @@ class Reader {
   readonly #gone: Promise<void>;
   #isGone = false;
 
-  constructor(settings: ReaderSettings, onGone: () => void) {
-    this.#process = fork(new URL("./reader.worker.js", import.meta.url), {
+  constructor(program: URL, settings: ReaderSettings, onGone: () => void) {
+    this.#process = fork(program, {
       serialization: "advanced",
-      stdio: ["ignore", "ignore", "inherit", "ipc"],
+      stdio: ["ignore", "ignore", "pipe", "ipc"],
     });
+    // A child that inherits a pipe makes it blocking for the agent, too.
+    this.#process.stderr?.on("data", (text: Buffer) => process.stderr.write(text));
     this.#process.on("message", (reply) => this.#onReply(reply as ReaderReply));
     this.#gone = new Promise((resolve) => {
       const gone = (why: string): void => {
@@ -184,6 +253,10 @@ class Reader {
       this.#process.on("error", (thrown) => gone(thrown.message)); // The process never started, so no `exit` event follows.
     });
     this.#send({ kind: "open", settings });
+  }
+
+  get pid(): number | undefined {
+    return this.#process.pid;
   }
 
   async ask(request: ReaderRequest): Promise<ReaderReply> {
@@ -218,6 +291,6 @@ class Reader {
     this.#pending = undefined;
     if (reply.kind !== "failed") return pending?.resolve(reply);
     const hint = reply.hint === undefined ? {} : { hint: reply.hint };
-    pending?.reject(new AppError(reply.code, reply.message, hint));
+    pending?.reject(new AppError(reply.code, reply.message, { ...hint, details: reply.details }));
   }
 }

@@ -1,9 +1,11 @@
 /** Messages between the reader pool and its processes. */
-import type { ErrorCode, SqlValue } from "@patina/base";
+import type { AppError, ErrorCode, SqlValue } from "@patina/base";
+import type { PlannedSchema, SchemaChange } from "@patina/store";
 
 export interface ReaderSettings {
   readonly path: string;
   readonly rowsMax: number;
+  readonly rowBytesMax: number;
   readonly batchRows: number;
 }
 
@@ -14,11 +16,19 @@ export type ReaderRequest =
       readonly sql: string;
       readonly params: readonly SqlValue[] | Readonly<Record<string, SqlValue>>;
     }
+  | { readonly kind: "plan"; readonly change: SchemaChange }
   | { readonly kind: "next" }
   | { readonly kind: "cancel" };
 
 export type ReaderReply =
-  | { readonly kind: "started"; readonly columns: readonly string[] }
+  | { readonly kind: "started"; readonly columns: readonly string[]; readonly types?: readonly string[] }
+  | { readonly kind: "planned"; readonly planned: PlannedSchema }
   /** NDJSON lines `{"row":[n,[…]]}`. */
   | { readonly kind: "rows"; readonly lines: string; readonly isLast: boolean }
-  | { readonly kind: "failed"; readonly code: ErrorCode; readonly message: string; readonly hint: string | undefined };
+  | {
+      readonly kind: "failed";
+      readonly code: ErrorCode;
+      readonly message: string;
+      readonly hint: string | undefined;
+      readonly details: AppError["details"];
+    };

@@ -8,8 +8,6 @@ import type Database from "better-sqlite3";
 import { forgetTemporary } from "../sqlite/forget-temporary.js";
 import { readMeta } from "../tables/layout.js";
 import { isFatal, transactionError } from "../sqlite/sqlite-error.js";
-import { UnknownRows } from "../rows/unknown-rows.js";
-import { UnknownColumns } from "../rows/unknown-columns.js";
 import type { UnknownData } from "../rows/rows.js";
 import { migrate } from "./migrate.js";
 import { parseSchema, type Schema } from "../tables/schema.js";
@@ -45,24 +43,6 @@ export class Adoption {
     return this.#take(() => (sql === current.sql ? current : parseSchema(sql)), current);
   }
 
-  /**
-   * Adopts the schema in a transaction and rolls it back. Throws `schema-invalid` if this file cannot take it,
-   * `store-busy` and `store-failed`. Make the engine anew afterwards.
-   */
-  tryOut(schema: Schema): void {
-    // New objects, since their memory of tables is wrong after the rollback.
-    const unknownData = { columns: new UnknownColumns(this.#db), rows: new UnknownRows(this.#db) };
-    forgetTemporary(this.#db);
-    try {
-      this.#db.exec("BEGIN IMMEDIATE");
-      migrate(this.#db, schema, unknownData);
-    } catch (thrown) {
-      throw isFatal(thrown) ? transactionError(thrown) : refusalOf(thrown);
-    } finally {
-      if (this.#db.inTransaction) this.#db.exec("ROLLBACK");
-    }
-  }
-
   /** `read` may throw: another release's schema may be one that this release cannot read. */
   #take(read: () => Schema, otherwise: Schema | undefined): Schema {
     try {
@@ -79,7 +59,7 @@ export class Adoption {
 }
 
 /** `store-busy` if a retry may help, otherwise `schema-invalid`. */
-function refusalOf(thrown: unknown): AppError {
+export function refusalOf(thrown: unknown): AppError {
   const error = transactionError(thrown);
   if (thrown instanceof AppError || error.code === "store-busy") return error;
   return new AppError("schema-invalid", `this agent's rows violate it: ${messageOf(thrown)}`, {

@@ -19,9 +19,10 @@ import {
 } from "../tables/layout.js";
 import { isSameValue } from "../tables/affinity.js";
 import { rowsOf, type UnknownData } from "../rows/rows.js";
-import { type Column, type NamedStatement, parseSchema, type Schema, type TableSchema } from "../tables/schema.js";
+import { type Column, parseSchema, type Schema, type TableSchema } from "../tables/schema.js";
 import { DroppedNames } from "../rows/dropped-names.js";
 import { readDrops } from "../tables/schema-history.js";
+import { byName } from "../tables/schema-plan.js";
 import { SYSTEM_TABLES } from "../tables/system-tables.js";
 import { moveColumnOut, moveStaleDataOut, moveTableOut, moveDataIn } from "./move-data.js";
 import { isWord, nameOf, quoteName, type Token, tokenize } from "../sql/tokens.js";
@@ -40,23 +41,8 @@ export function migrate(db: Database.Database, schema: Schema, unknownData: Unkn
   if (missing.length === 0 && before === schema.sql && past === readMeta(db, "past")) return;
   const old = before === undefined ? undefined : parseSchema(before);
   const change = db.transaction(() => {
-    for (const { name } of [...(old?.views ?? []), ...(old?.tables ?? [])]) {
-      db.exec(`DROP VIEW IF EXISTS ${quoteName(name)}`);
-    }
-    const [indexesBefore, indexes] = [old?.indexes ?? [], schema.indexes];
-    for (const { name } of except(indexesBefore, indexes)) db.exec(`DROP INDEX IF EXISTS ${quoteName(name)}`);
-    for (const table of old?.tables ?? []) {
-      if (!schema.tables.some(({ name }) => name === table.name))
-        hide(db, table.name, "", { definition: table.createSql });
-    }
-    for (const table of schema.tables) {
-      const visible = old?.tables.find(({ name }) => name === table.name);
-      const own = indexes.filter(({ table: of }) => of === table.name);
-      migrateTable(db, visible ?? hiddenTable(db, table.name), table, { unknownData, indexes: own });
-      createView(db, table);
-    }
-    // A table that was created again has lost its indexes.
-    for (const { name, sql, table } of indexes) if (!isIndexThere(db, name)) db.exec(indexOnRows(sql, table));
+    for (const { name } of old?.views ?? []) db.exec(`DROP VIEW IF EXISTS ${quoteName(name)}`);
+    changeTables(db, old ?? { tables: [], indexes: [] }, schema, unknownData);
     for (const view of schema.views) db.exec(view.sql);
     const tables = rowsOf(db, tablesOf(db, schema), unknownData);
     moveStaleDataOut(db, tables, unknownData, drops.names);
@@ -67,15 +53,35 @@ export function migrate(db: Database.Database, schema: Schema, unknownData: Unkn
   change.immediate();
 }
 
-function except<T extends { readonly name: string; readonly sql: string }>(
-  from: readonly T[],
-  without: readonly T[],
-): T[] {
-  return from.filter(({ name, sql }) => !without.some((it) => it.name === name && it.sql === sql));
+/** Some or all tables of a schema, with their indexes. */
+export type Tables = Pick<Schema, "tables" | "indexes">;
+
+/** Changes the definitions of tables and indexes. A table whose text is the same costs nothing. */
+export function changeTables(db: Database.Database, old: Tables, wanted: Tables, unknownData: UnknownData): void {
+  const [before, after, indexes] = [byName(old.tables), byName(wanted.tables), byName(wanted.indexes)];
+  const views = namesOf(db, "view");
+  const isChanged = ({ name }: TableSchema): boolean =>
+    before.get(name)?.createSql !== after.get(name)?.createSql || !views.has(name);
+  for (const { name, sql } of old.indexes) {
+    if (indexes.get(name)?.sql !== sql) db.exec(`DROP INDEX IF EXISTS ${quoteName(name)}`);
+  }
+  for (const { name, createSql } of old.tables.filter(isChanged)) {
+    db.exec(`DROP VIEW IF EXISTS ${quoteName(name)}`);
+    if (!after.has(name)) hide(db, name, "", { definition: createSql });
+  }
+  for (const table of wanted.tables.filter(isChanged)) {
+    migrateTable(db, before.get(table.name) ?? hiddenTable(db, table.name), table, {
+      unknownData,
+      indexes: wanted.indexes,
+    });
+    createView(db, table);
+  }
+  const there = namesOf(db, "index"); // A table that was created again has lost its indexes.
+  for (const { name, sql, table } of wanted.indexes) if (!there.has(name)) db.exec(indexOnRows(sql, table));
 }
 
-function isIndexThere(db: Database.Database, name: string): boolean {
-  return db.prepare("SELECT 1 FROM sqlite_schema WHERE type = 'index' AND name = ?").get(name) !== undefined;
+function namesOf(db: Database.Database, type: "index" | "view"): Set<unknown> {
+  return new Set(db.prepare("SELECT name FROM sqlite_schema WHERE type = ?").pluck().all(type));
 }
 
 function isThere(db: Database.Database, { name }: TableSchema): boolean {
@@ -85,10 +91,10 @@ function isThere(db: Database.Database, { name }: TableSchema): boolean {
 interface TableParts {
   readonly unknownData: UnknownData;
   /**
-   * The table's indexes in the new schema. An index keeps its column from being moved out, so it is dropped and created
+   * The indexes of the new schema. An index keeps its column from being moved out, so it is dropped and created
    * again.
    */
-  readonly indexes: readonly NamedStatement[];
+  readonly indexes: Schema["indexes"];
 }
 
 function migrateTable(
@@ -116,7 +122,8 @@ function migrateTable(
   const generated = before.columns.filter((it) => it.isGenerated && !stays.includes(it));
   // Columns leave before others are renamed, while all have the names that they are known by.
   if ([...redefined, ...generated].some((it) => wantedOf(it) !== undefined)) {
-    for (const { name } of indexes) db.exec(`DROP INDEX IF EXISTS ${quoteName(name)}`);
+    for (const { name, table } of indexes)
+      if (table === wanted.name) db.exec(`DROP INDEX IF EXISTS ${quoteName(name)}`);
   }
   for (const { name } of generated.toReversed()) alter(db, wanted, `DROP COLUMN ${quoteName(name)}`);
   // A hidden column with a CHECK would still check the writes of members that no longer have the column.
@@ -189,11 +196,22 @@ function renaming(from: string, to: string): string {
   return `RENAME COLUMN ${quoteName(from)} TO ${quoteName(to)}`;
 }
 
-function createTable(db: Database.Database, table: TableSchema): void {
-  const rows = quoteName(rowsTable(table.name));
-  db.exec(table.createSql);
-  db.exec(`ALTER TABLE ${quoteName(table.name)} RENAME TO ${rows}`);
-  for (const definition of CLOCK_DEFINITIONS) db.exec(`ALTER TABLE ${rows} ADD COLUMN ${definition}`);
+/** Creates the table in its final form, because SQLite reads the whole schema again after each ALTER TABLE. */
+function createTable(db: Database.Database, { name, createSql: sql }: TableSchema): void {
+  const rows = quoteName(rowsTable(name));
+  const all = tokenize(sql);
+  const tokens = all.slice(all.findIndex(({ text }) => text === "("));
+  const afterColumns = tokens.findIndex(({ text, depth }, i) => {
+    const isConstraint = isWord(tokens[i + 1], "CONSTRAINT", "CHECK", "PRIMARY", "UNIQUE", "FOREIGN");
+    return (depth === 1 && text === "," && isConstraint) || (depth === 0 && text === ")");
+  });
+  const pieces = tokens.map((token, i) => {
+    const isTable =
+      tokens[i + 1]?.text === "." && tokens[i + 3]?.text !== "." && nameOf(token)?.toLowerCase() === name.toLowerCase();
+    const clock = i === afterColumns ? `, ${CLOCK_DEFINITIONS.join(", ")}` : "";
+    return clock + (isTable ? rows : token.text) + sql.slice(token.end, tokens[i + 1]?.start);
+  });
+  db.exec(`CREATE TABLE ${rows} ${pieces.join("")}`);
 }
 
 function createView(db: Database.Database, table: TableSchema): void {

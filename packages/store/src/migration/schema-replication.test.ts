@@ -84,7 +84,7 @@ describe("an additive schema", () => {
     expect(codeOf(() => a.schemas.plan(WIDER.replace("n INTEGER", "n TEXT")))).toBe("schema-destructive");
     expect(codeOf(() => a.schemas.plan(BASE))).toBe("schema-destructive");
     expect(codeOf(() => a.schemas.plan(WIDER, ["t.a"]))).toBe("bad-request");
-    expect(a.schemas.plan(`${WIDER} CREATE INDEX by_n ON t (n); CREATE TABLE u (id TEXT NOT NULL PRIMARY KEY);`).plan).toEqual({ adds: ["table u", "index by_n"], removes: [], conflicts: [], apps: [] }); // prettier-ignore
+    expect(a.schemas.plan(`${WIDER} CREATE INDEX by_n ON t (n); CREATE TABLE u (id TEXT NOT NULL PRIMARY KEY);`).plan).toEqual({ adds: ["table u", "index by_n"], removes: [], conflicts: [], warnings: [], apps: [] }); // prettier-ignore
   });
 
   test("that ships with a newer program is adopted unless the cluster has applied another", () => {

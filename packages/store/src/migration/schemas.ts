@@ -5,16 +5,9 @@ import type { Adoption } from "./adoption.js";
 import { withRecords } from "./drop-records.js";
 import type { Eraser } from "./eraser.js";
 import { hiddenNames } from "../tables/hidden.js";
-import { parseSchema, type Schema } from "../tables/schema.js";
-import { dropVersion, nextVersion, schemaHistory, type SchemaVersion, schemaWrite } from "../tables/schema-history.js";
-import type { SchemaPlan } from "../tables/schema-plan.js";
-
-export interface PlannedSchema {
-  readonly plan: SchemaPlan;
-  readonly version: number;
-  /** The write that applies the schema everywhere; undefined if it changes nothing. */
-  readonly write: RowWrite | undefined;
-}
+import type { Schema } from "../tables/schema.js";
+import { dropVersion, schemaHistory, type SchemaVersion, schemaWrite } from "../tables/schema-history.js";
+import { planChange, type PlannedSchema } from "./trial.js";
 
 export interface SchemasParts {
   readonly db: Database.Database;
@@ -23,8 +16,6 @@ export interface SchemasParts {
   readonly adoption: Adoption;
   /** The store's context: a schema change replaces its engine. */
   readonly context: { readonly engine: { readonly schema: Schema; readonly eraser: Pick<Eraser, "isDue"> } };
-  /** Makes the engine anew: trying out a schema drops the engine's triggers. */
-  readonly rebuild: () => void;
 }
 
 export class Schemas {
@@ -54,12 +45,9 @@ export class Schemas {
     return { sql, hash, history: schemaHistory(this.#parts.db) };
   }
 
-  /** What applying this schema would change. Throws `schema-invalid`, `schema-destructive` or `bad-request`. */
+  /** What applying this schema would change. Throws like `planChange`, which an agent calls in a reader process instead. */
   plan(sql: string, ignored: readonly string[] = []): PlannedSchema {
-    const history = schemaHistory(this.#parts.db);
-    const { plan, next } = nextVersion(this.#schema, history, { sql, ignored, author: this.#parts.author });
-    if (next !== undefined) this.#tryOut(parseSchema(next.sql));
-    return { plan, version: next?.version ?? history[0]?.version ?? 0, write: next && schemaWrite(next) };
+    return planChange(this.#parts.db, { sql, ignored, author: this.#parts.author });
   }
 
   /** The write that erases hidden tables and columns everywhere. Throws `bad-request` for names that are not hidden. */
@@ -72,13 +60,5 @@ export class Schemas {
   /** Adds the records of dropped and added names to schema versions in local writes. */
   withRecords(writes: readonly Write[]): readonly Write[] {
     return writes.map((write) => withRecords(this.#parts.db, this.#schema, write));
-  }
-
-  #tryOut(wanted: Schema): void {
-    try {
-      this.#parts.adoption.tryOut(wanted);
-    } finally {
-      this.#parts.rebuild();
-    }
   }
 }

@@ -2,7 +2,7 @@
  * Splits SQL into tokens like SQLite's own tokenizer (tokenize.c): enough to find a statement's verb, target table and
  * clauses without guessing inside strings or comments. SQLite still compiles everything that passes.
  */
-import { AppError } from "@patina/base";
+import { AppError, placeOf } from "@patina/base";
 
 export type TokenKind = "word" | "quoted" | "string" | "number" | "blob" | "parameter" | "punctuation";
 
@@ -69,6 +69,11 @@ export function nameOf(token: Token | undefined): string | undefined {
   return token.kind === "quoted" || token.kind === "string" ? token.value : undefined;
 }
 
+/** Names that SQLite takes for the same have the same result: it ignores the case of ASCII letters only. */
+export function foldName(name: string): string {
+  return name.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
+}
+
 export function quoteName(name: string): string {
   return `"${name.replaceAll('"', '""')}"`;
 }
@@ -114,7 +119,10 @@ function quotedEnd(sql: string, start: number): number {
     if (close !== "]" && sql.charAt(at + 1) === close) at++;
     else return at + 1;
   }
-  throw new AppError("sql-error", `unclosed ${sql.charAt(start)} in the SQL text`, { hint: "Close the quote." });
+  throw new AppError("sql-error", `unclosed ${sql.charAt(start)} in the SQL text`, {
+    hint: "Close the quote.",
+    details: placeOf(sql, start),
+  });
 }
 
 function valueOf(kind: TokenKind, text: string): string {

@@ -8,6 +8,7 @@ import { type Table, tableOf } from "./layout.js";
 import { type Column, parseSchema, type Schema, type TableSchema } from "./schema.js";
 import { SYSTEM_TABLES } from "./system-tables.js";
 import { quoteName } from "../sql/tokens.js";
+import { SharedStatement } from "../sqlite/shared-statement.js";
 
 interface Hidden {
   readonly tbl: string;
@@ -36,14 +37,14 @@ const ASIDE = "";
 
 /** A hidden table with its last definition. */
 export function hiddenTable(db: Database.Database, name: string): TableSchema | undefined {
-  const row = hiddenIn(db).find((it) => it.tbl === name && it.name === "");
+  const row = hiddenOf(db, name).find((it) => it.name === "");
   return row && parseTable(row.definition);
 }
 
 /** The hidden columns that are still in the table. */
 export function hiddenColumns(db: Database.Database, { name: table, options }: TableSchema): Column[] {
-  return hiddenIn(db)
-    .filter(({ tbl, name, definition }) => tbl === table && name !== "" && definition !== ASIDE)
+  return hiddenOf(db, table)
+    .filter(({ name, definition }) => name !== "" && definition !== ASIDE)
     .map(({ name, definition }) => {
       const sql = `CREATE TABLE t (${quoteName(`key of ${name}`)} TEXT NOT NULL PRIMARY KEY, ${definition}) ${options}`;
       return must(parseSchema(sql).tables[0]?.columns[1], "a hidden column");
@@ -82,4 +83,10 @@ function parseTable(definition: string): TableSchema {
 
 function hiddenIn(db: Database.Database): Hidden[] {
   return db.prepare("SELECT tbl, name, definition FROM _patina_hidden ORDER BY tbl, name").all() as Hidden[];
+}
+
+const OF_TABLE = new SharedStatement("SELECT tbl, name, definition FROM _patina_hidden WHERE tbl = ? ORDER BY name");
+
+function hiddenOf(db: Database.Database, table: string): Hidden[] {
+  return OF_TABLE.on(db).all(table) as Hidden[];
 }

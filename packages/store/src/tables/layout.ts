@@ -23,6 +23,9 @@
 import { must, type SqlValue } from "@patina/base";
 import type Database from "better-sqlite3";
 import type { Affinity } from "./affinity.js";
+import { kindOf } from "./column-kind.js";
+import type { TypedColumn } from "./column-value.js";
+import { foldName } from "../sql/tokens.js";
 import type { Column, TableSchema } from "./schema.js";
 import { RESERVED_PREFIX } from "../sql/reserved.js";
 import { SharedStatement } from "../sqlite/shared-statement.js";
@@ -142,6 +145,8 @@ export interface Table {
   readonly insertColumns: readonly string[];
   /** The same names as a set. */
   readonly writable: ReadonlySet<string>;
+  /** The same columns by their names as SQLite compares them (`foldName`). */
+  readonly typed: ReadonlyMap<string, TypedColumn>;
   readonly appColumn: string | undefined;
   /** The app column's index in `values`; -1 if it is not there. */
   readonly appIndex: number;
@@ -176,6 +181,7 @@ export function tableOf(schema: TableSchema, hidden: readonly Column[] = []): Ta
     }),
     insertColumns: stored.map(({ name }) => name),
     writable: new Set(stored.map(({ name }) => name)),
+    typed: new Map(stored.map((it) => [foldName(it.name), { name: it.name, kind: kindOf(it) }])),
     appColumn: schema.appColumn,
     appIndex: values.findIndex(({ name }) => name === schema.appColumn),
     appKeyIndex: schema.key.findIndex((name) => name === schema.appColumn),

@@ -7,6 +7,7 @@ import type Database from "better-sqlite3";
 import { CLOCK_COLUMNS, readMeta, rowsTable } from "./layout.js";
 import { parseSchema, type Schema, type TableSchema } from "./schema.js";
 import { assertAdditive, assertUsable, isAnnotation, planSchema, type SchemaPlan } from "./schema-plan.js";
+import { assertChangeSize, assertSchemaSize } from "./schema-limits.js";
 import type { HiddenName } from "./hidden.js";
 import { quoteName } from "../sql/tokens.js";
 
@@ -186,10 +187,12 @@ export function nextVersion(
   history: readonly SchemaVersion[],
   { sql, author, ignored }: { readonly sql: string; readonly author: NodeId; readonly ignored: readonly string[] },
 ): { readonly plan: SchemaPlan; readonly next: SchemaVersion | undefined } {
+  assertSchemaSize(sql, current);
   const wanted = parseSchema(sql);
   assertUsable(wanted);
   const plan = planSchema(current, wanted);
   assertAdditive(plan, ignored);
+  assertChangeSize(plan, wanted);
   const isChanged = plan.adds.length + plan.removes.length > 0 || history.length === 0;
   const version = (history[0]?.version ?? 0) + 1;
   const names = namesIn(wanted);

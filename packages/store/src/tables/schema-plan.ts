@@ -4,6 +4,7 @@
  */
 import { AppError } from "@patina/base";
 import { NAME_BYTES_MAX } from "../sqlite/limits.js";
+import { typeWarning } from "./column-kind.js";
 import type { NamedStatement, Schema, TableSchema } from "./schema.js";
 
 /** Whether a removed name is a comment such as `machines.@app`. */
@@ -21,22 +22,33 @@ export interface SchemaPlan {
   readonly apps: readonly string[];
   /** Columns and keys whose definition changes. */
   readonly conflicts: readonly string[];
+  /** New columns whose type SQLite reads differently than its name suggests. */
+  readonly warnings: readonly string[];
+}
+
+export function byName<T extends { readonly name: string }>(items: readonly T[]): Map<string, T> {
+  return new Map(items.map((item) => [item.name, item]));
 }
 
 export function planSchema(current: Schema, wanted: Schema): SchemaPlan {
   const adds: string[] = [];
   const removes: string[] = [];
   const conflicts: string[] = [];
+  const [before, after] = [byName(current.tables), byName(wanted.tables)];
   for (const table of wanted.tables) {
-    const known = current.tables.find(({ name }) => name === table.name);
+    const known = before.get(table.name);
     if (known === undefined) adds.push(`table ${table.name}`);
     else planTable(known, table, { adds, removes, conflicts });
   }
-  for (const { name } of current.tables) if (!wanted.tables.some((table) => table.name === name)) removes.push(name);
+  for (const { name } of current.tables) if (!after.has(name)) removes.push(name);
   adds.push(...changed(current.indexes, wanted.indexes).map((name) => `index ${name}`));
   adds.push(...changed(current.views, wanted.views).map((name) => `view ${name}`));
   const apps = wanted.tables.flatMap(({ name, appColumn }) => (appColumn === undefined ? [] : [name]));
-  return { adds, removes, conflicts, apps };
+  const warnings = wanted.tables.flatMap(({ name, columns }) => {
+    const known = byName(before.get(name)?.columns ?? []);
+    return columns.flatMap((column) => (known.has(column.name) ? [] : (typeWarning(name, column) ?? [])));
+  });
+  return { adds, removes, conflicts, apps, warnings };
 }
 
 /**
@@ -74,7 +86,8 @@ export function assertAdditive({ removes, conflicts }: SchemaPlan, ignored: read
  * Throws `schema-invalid` for a schema that compiles but would not work as written. Only new schemas are checked: a
  * cluster that already has such a schema keeps it.
  */
-export function assertUsable({ tables }: Schema): void {
+export function assertUsable({ tables, indexes, views }: Schema): void {
+  for (const { name } of [...indexes, ...views]) refuseLongName(name);
   for (const { name, columns, appColumn } of tables) {
     refuseLongName(name);
     for (const column of columns) refuseLongName(column.name);

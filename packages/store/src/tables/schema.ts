@@ -14,11 +14,14 @@ import { createHash } from "node:crypto";
 import { AppError, messageOf, type SqlValue } from "@patina/base";
 import Database from "better-sqlite3";
 import { type Affinity, affinityOf, isStoredAsIs } from "./affinity.js";
+import { located } from "../sql/located.js";
 import { isReserved } from "../sql/reserved.js";
 import { isWord, nameOf, quoteName, statementsOf, type Token, tokenize } from "../sql/tokens.js";
 
 export interface Column {
   readonly name: string;
+  /** The declared type in capitals; empty if there is none. */
+  readonly type: string;
   /** As written in the CREATE TABLE, for ALTER TABLE ADD COLUMN. */
   readonly definition: string;
   /** Type, NOT NULL, default and kind in one text. Members must agree on it. */
@@ -84,15 +87,26 @@ const compiled = new Map<string, Schema>();
 
 function compileSchema(sql: string, isInternal: boolean): Schema {
   const scratch = new Database(":memory:");
+  const defaults = new Map<string, SqlValue>();
   try {
-    const statements = statementsOf(tokenize(sql)).map((tokens) => classify(sql, tokens, isInternal));
-    for (const { sql: statement } of statements) execute(scratch, statement);
-    const tables = statements.filter(({ kind }) => kind === "TABLE").map((it) => readTable(scratch, it, sql));
+    const statements = statementsOf(tokenize(sql)).map((tokens) =>
+      located(sql, tokens, () => classify(sql, tokens, isInternal)),
+    );
+    const tables = statements.flatMap((statement) =>
+      located(sql, statement.tokens, () => {
+        execute(scratch, statement.sql);
+        return statement.kind === "TABLE" ? [readTable(scratch, defaults, statement, sql)] : [];
+      }),
+    );
+    const indexed = scratch.prepare("SELECT name, tbl_name FROM sqlite_schema WHERE type = 'index'").raw();
+    const tableOf = new Map(indexed.all() as [string, string][]);
     return {
       sql,
       hash: createHash("sha256").update(sql).digest("hex"),
       tables,
-      indexes: statements.filter(({ kind }) => kind === "INDEX").map((it) => readIndex(scratch, it)),
+      indexes: statements
+        .filter(({ kind }) => kind === "INDEX")
+        .map(({ name, sql: text }) => ({ name, sql: text, table: String(tableOf.get(name)) })),
       views: statements.filter(({ kind }) => kind === "VIEW").map(({ name, sql: text }) => ({ name, sql: text })),
     };
   } finally {
@@ -112,13 +126,12 @@ function invalid(message: string, hint: string): AppError {
 function classify(sql: string, tokens: readonly Token[], isInternal: boolean): Statement {
   const start = tokens[0]?.start ?? 0;
   const text = sql.slice(start, tokens.at(-1)?.end ?? start);
-  const line = sql.slice(0, start).split("\n").length;
   const kind = tokens[1]?.value;
   if (!isWord(tokens[0], "CREATE") || (kind !== "TABLE" && kind !== "INDEX" && kind !== "VIEW")) {
     const unique = isWord(tokens[1], "UNIQUE");
     const what = unique ? "a unique index" : `${tokens[0]?.text ?? ""} ${tokens[1]?.text ?? ""}`.trim();
     throw invalid(
-      `line ${line}: ${what} is not allowed in a schema`,
+      `${what} is not allowed in a schema`,
       unique
         ? "Uniqueness beside the primary key cannot hold across replicas; make it part of the key."
         : "A schema holds CREATE TABLE, CREATE INDEX and CREATE VIEW only.",
@@ -127,13 +140,13 @@ function classify(sql: string, tokens: readonly Token[], isInternal: boolean): S
   const nameAt = isWord(tokens[2], "IF") ? 5 : 2;
   const name = nameOf(tokens[nameAt]) ?? "";
   if (isReserved(name) && !isInternal) {
-    throw invalid(`line ${line}: the name ${name} is reserved`, "Choose another name.");
+    throw invalid(`the name ${name} is reserved`, "Choose another name.");
   }
   if (tokens[nameAt + 1]?.text === ".") {
-    throw invalid(`line ${line}: ${name}.… names a database`, "Leave the database out: there is one.");
+    throw invalid(`${name}.… names a database`, "Leave the database out: there is one.");
   }
   if (kind === "TABLE" && tokens[nameAt + 1]?.text !== "(") {
-    throw invalid(`line ${line}: table ${name} has no column list`, "CREATE TABLE … AS SELECT is not replicated.");
+    throw invalid(`table ${name} has no column list`, "CREATE TABLE … AS SELECT is not replicated.");
   }
   return { kind, name, sql: text, tokens };
 }
@@ -144,7 +157,7 @@ function execute(scratch: Database.Database, sql: string): void {
   } catch (cause) {
     throw new AppError("schema-invalid", `the schema does not compile: ${messageOf(cause)}`, {
       cause,
-      hint: "Try the file with the sqlite3 command line first.",
+      hint: "Correct the statement: a schema is written in SQLite's dialect.",
     });
   }
 }
@@ -158,7 +171,12 @@ interface ColumnInfo {
   hidden: number;
 }
 
-function readTable(scratch: Database.Database, statement: Statement, sql: string): TableSchema {
+function readTable(
+  scratch: Database.Database,
+  defaults: TableContext["defaults"],
+  statement: Statement,
+  sql: string,
+): TableSchema {
   const { name } = statement;
   const table = quoteName(name);
   const infos = scratch.pragma(`table_xinfo(${table})`) as ColumnInfo[];
@@ -184,9 +202,9 @@ function readTable(scratch: Database.Database, statement: Statement, sql: string
   const pkIndex = indexes.find(({ origin }) => origin === "pk");
   refuseCollation(scratch, name, pkIndex?.name);
   const { definitions, checks } = partsOf(statement, sql);
-  const options = tableOptions(scratch, name);
+  const options = tableOptions(statement);
   const isRowidKey = pkIndex === undefined;
-  const context = { scratch, table: name, isStrict: options.includes("STRICT"), isRowidKey };
+  const context = { scratch, defaults, table: name, isStrict: options.includes("STRICT"), isRowidKey };
   const columns = infos.map((info) => readColumn(context, info, definitions.get(info.name.toLowerCase()) ?? ""));
   const key = infos.filter(({ pk }) => pk > 0).sort((a, b) => a.pk - b.pk);
   if (key.length === 0) throw invalid(`table ${name} has no primary key`, "Every replicated row needs a key.");
@@ -222,15 +240,18 @@ function annotatedColumn(
 
 interface TableContext {
   readonly scratch: Database.Database;
+  /** Evaluated defaults, by the statement that found them. Most columns share a few. */
+  readonly defaults: Map<string, SqlValue>;
   readonly table: string;
   readonly isStrict: boolean;
   /** The key is the rowid, which is never null and always an integer. */
   readonly isRowidKey: boolean;
 }
 
-function tableOptions(scratch: Database.Database, table: string): string {
-  const [info] = scratch.pragma(`table_list(${quoteName(table)})`) as { strict: number; wr: number }[];
-  return [...(info?.strict === 1 ? ["STRICT"] : []), ...(info?.wr === 1 ? ["WITHOUT ROWID"] : [])].join(", ");
+function tableOptions({ tokens }: Statement): string {
+  const options = tokens.slice(tokens.findLastIndex(({ text }) => text === ")"));
+  const has = (word: string): boolean => options.some((token) => isWord(token, word));
+  return [...(has("STRICT") ? ["STRICT"] : []), ...(has("WITHOUT") ? ["WITHOUT ROWID"] : [])].join(", ");
 }
 
 /** Keys that SQLite takes for equal must have equal bytes, or members would keep one row under two keys. */
@@ -259,11 +280,12 @@ function readColumn(context: TableContext, info: ColumnInfo, definition: string)
       "Give it a DEFAULT: peers may write rows without it.",
     );
   }
-  const signature = [info.type.toUpperCase(), notnull, dflt ?? "", pk, hidden, rulesOf(definition)].join("|");
+  const type = info.type.toUpperCase();
+  const signature = [type, notnull, dflt ?? "", pk, hidden, rulesOf(definition)].join("|");
   const defaultValue = pk > 0 || isGenerated ? null : evaluateDefault(context, info);
   const affinity = affinityOf(info.type, context.isStrict);
   const isNullable = notnull === 0 && pk === 0;
-  return { name, definition, signature, affinity, isKey: pk > 0, isGenerated, isNullable, defaultValue };
+  return { name, type, definition, signature, affinity, isKey: pk > 0, isGenerated, isNullable, defaultValue };
 }
 
 /** The rest of a definition beside type, null, default and key: CHECK, COLLATE, a generated column's expression. */
@@ -275,7 +297,7 @@ function rulesOf(definition: string): string {
 
 /** The default as the column stores it. It must be the same on every node at any time. */
 function evaluateDefault(
-  { scratch, table, isStrict: strict }: TableContext,
+  { scratch, defaults, table, isStrict: strict }: TableContext,
   { name, dflt_value: written, type }: ColumnInfo,
 ): SqlValue {
   if (written === null) return null;
@@ -290,18 +312,14 @@ function evaluateDefault(
   if (isName && !isWord(tokens[0], "NULL", "TRUE", "FALSE")) {
     throw invalid(`${table}.${name} has the name ${dflt} as its default`, "Write text in 'single quotes'.");
   }
-  execute(scratch, "DROP TABLE IF EXISTS temp.probe");
-  execute(scratch, `CREATE TEMP TABLE probe (k INTEGER, v ${type} DEFAULT (${dflt})) ${strict ? "STRICT" : ""}`);
-  execute(scratch, "INSERT INTO temp.probe (k) VALUES (1)");
-  return scratch.prepare("SELECT v FROM temp.probe").safeIntegers(true).pluck().get() as SqlValue;
-}
-
-function readIndex(scratch: Database.Database, { name, sql }: Statement): NamedStatement & { table: string } {
-  const found = scratch
-    .prepare("SELECT tbl_name FROM sqlite_schema WHERE type = 'index' AND name = ?")
-    .pluck()
-    .get(name);
-  return { name, sql, table: String(found) };
+  const probe = `CREATE TEMP TABLE _patina_probe (k INTEGER, v ${type} DEFAULT (${dflt})) ${strict ? "STRICT" : ""}`;
+  const known = defaults.get(probe);
+  if (known !== undefined) return known;
+  execute(scratch, `${probe}; INSERT INTO _patina_probe (k) VALUES (1)`);
+  const value = scratch.prepare("SELECT v FROM _patina_probe").safeIntegers(true).pluck().get() as SqlValue;
+  execute(scratch, "DROP TABLE _patina_probe");
+  defaults.set(probe, value);
+  return value;
 }
 
 /** The parts of a column list, split at its commas. */
@@ -343,10 +361,10 @@ function checksIn(part: readonly Token[]): string[] {
 
 /** Finds `-- @key value` in the comment lines just above a statement. */
 function annotation(sql: string, statement: Statement, key: string): string | undefined {
-  const above = sql.slice(0, statement.tokens[0]?.start ?? 0).split("\n");
-  above.pop();
-  while (above.length > 0) {
-    const line = above.pop()?.trim() ?? "";
+  for (let end = sql.lastIndexOf("\n", statement.tokens[0]?.start ?? 0); end > 0;) {
+    const start = sql.lastIndexOf("\n", end - 1);
+    const line = sql.slice(start + 1, end).trim();
+    end = start;
     if (!line.startsWith("--")) return undefined;
     const match = /^--\s*@(\w+)\s+(\S+)/.exec(line);
     if (match?.[1] === key) return match[2];

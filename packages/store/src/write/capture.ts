@@ -39,6 +39,11 @@ const EVENT = { written: 0n, gone: 1n, movedHere: 2n, appChanged: 3n, ownerChang
 const NO_KEY = -1n;
 
 export class Capture {
+  readonly #db: Database.Database;
+  readonly #hasTrigger: Database.Statement;
+  /** Tables whose triggers are committed, and tables whose triggers a rollback may have removed again. */
+  readonly #watched = new Set<Table>();
+  readonly #unsettled = new Set<Table>();
   readonly #tables: readonly Table[];
   readonly #eventsMax: number;
   /** The row that is being inserted seems to have no key. */
@@ -53,7 +58,24 @@ export class Capture {
     // Without this, REPLACE deletes rows without firing triggers.
     db.pragma("recursive_triggers = ON");
     db.function(TOUCH, { varargs: true, safeIntegers: true }, (...event: unknown[]) => this.#note(event as SqlValue[]));
-    tables.forEach((table, index) => createTriggers(db, table, index));
+    this.#db = db;
+    this.#hasTrigger = db.prepare("SELECT 1 FROM sqlite_temp_schema WHERE name = '_patina_insert_' || ?");
+  }
+
+  /**
+   * Call it before each statement. A table gets its triggers when SQL first writes to it: those of a thousand tables would take
+   * seconds at every start and schema change.
+   */
+  watch(table: Table): void {
+    if (this.#watched.has(table)) return;
+    this.#unsettled.add(table);
+    if (this.#hasTrigger.get(table.name) === undefined) createTriggers(this.#db, table, this.#tables.indexOf(table));
+  }
+
+  /** Call it between transactions, when no rollback can remove a trigger any more. */
+  settle(): void {
+    for (const table of this.#unsettled) if (this.#hasTrigger.get(table.name) !== undefined) this.#watched.add(table);
+    this.#unsettled.clear();
   }
 
   /** Starts to capture, and forgets earlier events. */

@@ -22,6 +22,11 @@ export class CapturedWrites {
     this.#tables = tables;
   }
 
+  /** Call it before a transaction begins. */
+  prepare(): void {
+    this.#capture.settle();
+  }
+
   /** Runs the statements and returns the rows that they changed. Throws what SQLite throws: the caller rolls back. */
   run(statements: readonly Statement[]): { pending: PendingRow[]; rowsAffected: number[] } {
     const rowsAffected: number[] = [];
@@ -36,7 +41,8 @@ export class CapturedWrites {
   }
 
   #runStatement(statement: Statement): number {
-    const compiled = this.#statements.get(statement.sql);
+    const { compiled, table } = this.#statements.get(statement);
+    this.#capture.watch(table);
     for (const value of Object.values(statement.params)) assertUnicode(value, "a parameter");
     return compiled.run(...bindable(statement)).changes;
   }

@@ -71,6 +71,7 @@ export class LocalWriter {
   commit(writes: readonly Write[], wallMs: number): WriteOutcome[] {
     const { origins, self, captured, plain } = this.#parts;
     const connection = writes.every(({ kind }) => kind !== "statements") ? plain : captured;
+    if (connection === captured) this.#parts.statements.prepare();
     const work = (db: Database.Database): WriteOutcome[] => {
       origins.indexOf(self, db); // Before any savepoint: a rollback must not take the number back.
       return writes.map((write) => this.#outcome(connection, write, wallMs));

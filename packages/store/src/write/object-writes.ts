@@ -10,6 +10,7 @@ import { unknownColumnsLeft, isUnchanged, type PendingRow } from "../rows/pendin
 import { encodeKey, encodeState, rowId } from "../rows/row-codec.js";
 import { changedColumns, type HashedClock, type StoredRow, type TableRows, UNSTAMPED } from "../rows/rows.js";
 import { assertKeyText, notUnicode } from "../rows/unicode.js";
+import { typedRow } from "./typed-values.js";
 
 /** A write and its row, with the key as the table stores it. */
 interface Target {
@@ -162,10 +163,11 @@ function targetsOf(writes: readonly RowWrite[], tables: ReadonlyMap<string, Tabl
   return targets.values();
 }
 
-function targetOf(write: RowWrite, tables: ReadonlyMap<string, TableRows>): Target {
-  const { table: name, values } = write;
-  const rows = tableNamed(name, tables);
+function targetOf(sent: RowWrite, tables: ReadonlyMap<string, TableRows>): Target {
+  const rows = tableNamed(sent.table, tables);
   const { table } = rows;
+  const write = sent.typed === true ? typedRow(sent, table) : sent;
+  const { values } = write;
   for (const column of Object.keys(values)) {
     if (!table.writable.has(column)) throw columnUnknown(table, column);
   }

@@ -1,0 +1,38 @@
+/** Answers requests that never reach a route in the way that routes do, since the client sees only this. */
+import { STATUS_CODES } from "node:http";
+import type { Socket } from "node:net";
+import { AppError } from "@patina/base";
+import { problemResponse } from "../problem.js";
+
+/** How long a refused client may go on sending. A connection that is closed with unread bytes is reset, and the answer is lost. */
+const LINGER_MS = 1000;
+const TIMED_OUT = "ERR_HTTP_REQUEST_TIMEOUT";
+
+const refused = new WeakSet<Socket>();
+
+/** Sends the error and closes the connection. */
+export async function refuse(thrown: unknown, stream: Socket): Promise<void> {
+  refused.add(stream);
+  const problem = problemResponse(thrown);
+  const body = await problem.text();
+  const headers = [...problem.headers].map(([name, value]) => `${name}: ${value}\r\n`).join("");
+  const length = `connection: close\r\ncontent-length: ${Buffer.byteLength(body)}\r\n`;
+  const head = `HTTP/1.1 ${problem.status} ${STATUS_CODES[problem.status] ?? "Refused"}\r\n${headers}${length}\r\n`;
+  stream.end(head + body);
+  setTimeout(() => stream.destroy(), LINGER_MS).unref();
+}
+
+/** For the errors of Node's HTTP parser, which reports each further piece of a refused request again. */
+export function refuseUnreadable({ code = "" }: NodeJS.ErrnoException, stream: Socket, headerBytesMax: number): void {
+  if (refused.has(stream)) return;
+  if (stream.writable && code === "HPE_HEADER_OVERFLOW") {
+    const message = `the path and the headers have more than ${headerBytesMax} bytes`;
+    return void refuse(new AppError("headers-too-large", message, { hint: "Send long values in the body." }), stream);
+  }
+  // An answer may be under way on a connection that has been written to.
+  if (stream.writable && stream.bytesWritten === 0 && (code.startsWith("HPE_") || code === TIMED_OUT)) {
+    const status = code === TIMED_OUT ? 408 : 400;
+    stream.write(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\nConnection: close\r\n\r\n`);
+  }
+  stream.destroy();
+}

@@ -1,0 +1,124 @@
+/**
+ * The inside of a reader process: runs one query at a time on a read-only connection. Rows are sent in batches of finished lines,
+ * and only on request, so that a slow client uses no memory.
+ */
+import { AppError, must, type SqlValue, type Statement } from "@patina/base";
+import { sqlError } from "@patina/store/threads";
+import Database from "better-sqlite3";
+import { becomeExpendable } from "./expendable.js";
+import type { ReaderReply, ReaderRequest, ReaderSettings } from "./protocol.js";
+
+/** Which SQL a listener accepts, and how it writes rows. */
+export interface Dialect {
+  open?(db: Database.Database): void;
+  /** Checks, compiles and binds the query. Rows are arrays. */
+  start(
+    db: Database.Database,
+    sql: string,
+    params: Statement["params"],
+  ): { readonly columns: readonly string[]; readonly types?: readonly string[]; readonly rows: Iterator<unknown> };
+  /** One row with its line end. `number` starts at 1. */
+  line(number: number, cells: SqlValue[]): string;
+}
+
+/** A batch ends at this many characters, however few rows it has: JavaScript limits the length of a string. */
+const BATCH_CHARS = 1 << 20;
+
+export function serveQueries(dialect: Dialect): void {
+  becomeExpendable();
+  let connection: Connection | undefined;
+  const answer = async (request: ReaderRequest): Promise<void> => {
+    try {
+      if (request.kind === "open") connection = new Connection(request.settings, dialect);
+      else if (request.kind === "cancel") connection?.cancel();
+      else process.send?.(await must(connection, "an open database").perform(request));
+    } catch (thrown) {
+      connection?.cancel();
+      const { code, message, hint, details } = errorOf(thrown);
+      process.send?.({ kind: "failed", code, message, hint, details } satisfies ReaderReply);
+    }
+  };
+  process.on("message", (request: ReaderRequest) => void answer(request));
+}
+
+interface Running {
+  readonly rows: Iterator<unknown>;
+  sent: number;
+  /** Waits for the next request, so that the rows before it are delivered. */
+  error?: AppError;
+}
+
+class Connection {
+  readonly #settings: ReaderSettings;
+  readonly #dialect: Dialect;
+  readonly #db: Database.Database;
+  /** Makes the connection reload the schema. */
+  readonly #refresh: Database.Statement;
+  #running: Running | undefined;
+
+  constructor(settings: ReaderSettings, dialect: Dialect) {
+    this.#settings = settings;
+    this.#dialect = dialect;
+    this.#db = new Database(settings.path, { readonly: true, fileMustExist: true });
+    this.#refresh = this.#db.prepare("SELECT 1 FROM sqlite_schema LIMIT 1");
+    dialect.open?.(this.#db);
+  }
+
+  async perform(request: Exclude<ReaderRequest, { kind: "open" | "cancel" }>): Promise<ReaderReply> {
+    if (request.kind === "next") return this.#next(must(this.#running, "a running query"));
+    // Compiles and reads in one snapshot. With an older schema the column names would not fit the rows.
+    this.#db.exec("BEGIN");
+    this.#refresh.get();
+    if (request.kind === "plan") {
+      const { planChange } = await import("@patina/store"); // Queries need only a small part of the package.
+      const planned = planChange(this.#db, request.change);
+      this.cancel();
+      return { kind: "planned", planned };
+    }
+    const { rows, ...heading } = this.#dialect.start(this.#db, request.sql, request.params);
+    this.#running = { rows, sent: 0 };
+    return { kind: "started", ...heading };
+  }
+
+  cancel(): void {
+    this.#running?.rows.return?.();
+    this.#running = undefined;
+    if (this.#db.inTransaction) this.#db.exec("ROLLBACK");
+  }
+
+  #next(query: Running): ReaderReply {
+    if (query.error !== undefined) throw query.error;
+    let lines = "";
+    try {
+      for (let count = 0; count < this.#settings.batchRows && lines.length < BATCH_CHARS; count++) {
+        const { done, value } = query.rows.next();
+        if (done === true) {
+          this.cancel();
+          return { kind: "rows", lines, isLast: true };
+        }
+        lines += this.#line(++query.sent, value as SqlValue[]);
+      }
+    } catch (thrown) {
+      query.error = errorOf(thrown);
+    }
+    return { kind: "rows", lines, isLast: false };
+  }
+
+  #line(number: number, cells: SqlValue[]): string {
+    const { rowsMax, rowBytesMax } = this.#settings;
+    if (number > rowsMax) {
+      throw new AppError("too-many", `the query has more than ${rowsMax} rows`, {
+        hint: "Add a LIMIT or a narrower WHERE.",
+      });
+    }
+    const line = this.#dialect.line(number, cells);
+    if (Buffer.byteLength(line) <= rowBytesMax) return line;
+    throw new AppError("row-too-large", `row ${number} of the answer has more than ${rowBytesMax} bytes`, {
+      hint: "Select the values as several rows, not joined into one.",
+    });
+  }
+}
+
+function errorOf(thrown: unknown): AppError {
+  return thrown instanceof AppError ? thrown : sqlError(thrown);
+}

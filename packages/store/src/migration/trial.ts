@@ -1,0 +1,118 @@
+/**
+ * Plans a schema change, and tries it on copies of the tables that it touches. The member's file is only read, so this runs in any
+ * process, and holds up no write. Tables are tried a few at a time, since each of SQLite's schema statements takes longer the more
+ * tables there are.
+ */
+import { AppError, messageOf, must, type NodeId, type RowWrite } from "@patina/base";
+import Database from "better-sqlite3";
+import { UnknownColumns } from "../rows/unknown-columns.js";
+import { UnknownRows } from "../rows/unknown-rows.js";
+import { isWord, quoteName, tokenize } from "../sql/tokens.js";
+import { isFatal } from "../sqlite/sqlite-error.js";
+import { createEngineTables, readMeta, rowsTable } from "../tables/layout.js";
+import { parseSchema, type Schema } from "../tables/schema.js";
+import { nextVersion, schemaHistory, schemaWrite } from "../tables/schema-history.js";
+import { byName, type SchemaPlan } from "../tables/schema-plan.js";
+import { refusalOf } from "./adoption.js";
+import { changeTables, type Tables } from "./migrate.js";
+
+export interface SchemaChange {
+  readonly sql: string;
+  /** The names that the schema may remove. */
+  readonly ignored: readonly string[];
+  readonly author: NodeId;
+}
+
+export interface PlannedSchema {
+  readonly plan: SchemaPlan;
+  readonly version: number;
+  /** The write that applies the schema everywhere; undefined if it changes nothing. */
+  readonly write: RowWrite | undefined;
+}
+
+const TABLES_PER_TRIAL = 32;
+
+/** Throws `schema-invalid`, `schema-destructive`, `schema-too-large`, `bad-request`, or `disk-full` without room for the copies. */
+export function planChange(db: Database.Database, change: SchemaChange): PlannedSchema {
+  const current = parseSchema(must(readMeta(db, "schema"), "a schema"));
+  const history = schemaHistory(db);
+  const { plan, next } = nextVersion(current, history, change);
+  if (next !== undefined) {
+    const wanted = parseSchema(next.sql);
+    const touched = [...touchedTables(current, wanted)];
+    for (let at = 0; at < touched.length; at += TABLES_PER_TRIAL) {
+      tryOut(db, new Map(touched.slice(at, at + TABLES_PER_TRIAL)), current, wanted);
+    }
+  }
+  return { plan, version: next?.version ?? history[0]?.version ?? 0, write: next && schemaWrite(next) };
+}
+
+/**
+ * By each table's name in lower case, whether its trial needs all rows. Only a new expression can fail for one row and not for
+ * another. For everything else, SQLite asks only whether there are rows.
+ */
+function touchedTables(current: Schema, wanted: Schema): Map<string, boolean> {
+  const touched = new Map<string, boolean>();
+  const touch = (table: string, hasExpression: boolean): void => {
+    touched.set(table.toLowerCase(), hasExpression || touched.get(table.toLowerCase()) === true);
+  };
+  const [tables, indexes] = [byName(current.tables), byName(current.indexes)];
+  for (const { name, createSql, columns } of wanted.tables) {
+    if (tables.get(name)?.createSql === createSql) continue;
+    const known = byName(tables.get(name)?.columns ?? []);
+    const added = columns.flatMap((column) => (known.has(column.name) ? [] : tokenize(column.definition)));
+    touch(
+      name,
+      added.some((token) => isWord(token, "CHECK", "AS")),
+    );
+  }
+  const generating = byName(wanted.tables.filter(({ columns }) => columns.some(({ isGenerated }) => isGenerated)));
+  for (const { name, sql, table } of wanted.indexes) {
+    const isOfColumns = /^[^(]*\([\w\s,"]*\)$/.test(sql) && !generating.has(table);
+    if (indexes.get(name)?.sql !== sql) touch(table, !isOfColumns);
+  }
+  return touched;
+}
+
+function tryOut(db: Database.Database, touched: ReadonlyMap<string, boolean>, current: Schema, wanted: Schema): void {
+  const partOf = ({ tables, indexes }: Schema): Tables => ({
+    tables: tables.filter(({ name }) => touched.has(name.toLowerCase())),
+    indexes: indexes.filter(({ table }) => touched.has(table.toLowerCase())),
+  });
+  const copy = new Database(""); // In memory while it is small, then in a temporary file that has no name.
+  try {
+    copy.exec("BEGIN");
+    createEngineTables(copy);
+    copyRows(db, copy, "_patina_hidden", true);
+    const needsAll = new Map([...touched].map(([name, isWhole]) => [rowsTable(name), isWhole]));
+    const objects = db.prepare(
+      "SELECT type, tbl_name, sql FROM sqlite_schema WHERE sql NOTNULL ORDER BY type <> 'table'",
+    );
+    for (const [type, table, sql] of objects.raw().all() as [string, string, string][]) {
+      const isWhole = needsAll.get(table.toLowerCase());
+      if (isWhole === undefined || type === "trigger") continue;
+      copy.exec(sql);
+      if (type === "table") copyRows(db, copy, table, isWhole);
+    }
+    changeTables(copy, partOf(current), partOf(wanted), {
+      columns: new UnknownColumns(copy),
+      rows: new UnknownRows(copy),
+    });
+  } catch (cause) {
+    if (!isFatal(cause)) throw refusalOf(cause);
+    throw new AppError("disk-full", `cannot copy the changed tables to try the schema: ${messageOf(cause)}`, {
+      cause,
+      hint: "Nothing was changed. Make room in the agent's TMPDIR, or in /var/tmp if it has none.",
+    });
+  } finally {
+    copy.close();
+  }
+}
+
+function copyRows(from: Database.Database, to: Database.Database, table: string, isWhole: boolean): void {
+  const stored = to.prepare("SELECT name FROM pragma_table_info(?)").pluck().all(table) as string[];
+  const [name, columns] = [quoteName(table), stored.map(quoteName).join(", ")];
+  const insert = to.prepare(`INSERT INTO ${name} (${columns}) VALUES (${stored.map(() => "?").join(", ")})`);
+  const rows = from.prepare(`SELECT ${columns} FROM ${name} ${isWhole ? "" : "LIMIT 1"}`);
+  for (const row of rows.raw().safeIntegers(true).iterate()) insert.run(row);
+}

@@ -1,0 +1,79 @@
+/** Finds the expressions that an INSERT or an UPDATE stores, and the column of each. */
+import { isWord, nameOf, type Token } from "./tokens.js";
+
+export interface Assignment {
+  /** As written in the statement. */
+  readonly column: string;
+  readonly expression: readonly Token[];
+}
+
+type Tokens = readonly Token[];
+
+const CLAUSES = ["FROM", "WHERE", "ON", "GROUP", "ORDER", "LIMIT", "UNION", "EXCEPT", "INTERSECT", "RETURNING"];
+
+/**
+ * In the order of the text. `columnsOf` gives the columns of an INSERT that lists none. Values that pass through a subquery in FROM
+ * or WITH are not followed.
+ */
+export function assignmentsOf(tokens: Tokens, columnsOf: (table: string) => readonly string[]): Assignment[] {
+  let columns: readonly string[] = [];
+  return tokens.flatMap((token, i) => {
+    if (token.depth > 0) return [];
+    if (isWord(token, "INTO")) columns = insertedColumns(tokens, i + 1, columnsOf);
+    if (isWord(token, "VALUES")) return listAt(tokens, i + 1).flatMap((row) => paired(columns, listAt(row, 1)));
+    if (isWord(token, "SET")) return listAt(tokens, i + 1).flatMap(setOf);
+    return isWord(token, "SELECT") ? paired(columns, selected(tokens, i + 1)) : [];
+  });
+}
+
+function insertedColumns(
+  tokens: Tokens,
+  at: number,
+  columnsOf: (table: string) => readonly string[],
+): readonly string[] {
+  const nameAt = tokens[at + 1]?.text === "." ? at + 2 : at;
+  const after = nameAt + (isWord(tokens[nameAt + 1], "AS") ? 3 : 1);
+  return tokens[after]?.text === "(" ? namesAt(tokens, after + 1) : columnsOf(nameOf(tokens[nameAt]) ?? "");
+}
+
+/** `a = 1` or `(a, b) = (1, 2)`. */
+function setOf(item: Tokens): Assignment[] {
+  const equals = item.findIndex(({ text }) => text === "=");
+  const value = item.slice(equals + (item[equals + 1]?.text === "=" ? 2 : 1));
+  const columns = item[0]?.text === "(" ? namesAt(item, 1) : [nameOf(item[0]) ?? ""];
+  if (columns.length === 1) return paired(columns, [value]);
+  if (isWord(value[1], "WITH", "VALUES")) return [];
+  return paired(columns, isWord(value[1], "SELECT") ? selected(value, 2) : listAt(value, 1));
+}
+
+/** The results of a SELECT. One that may end with an alias without AS is left empty, since its end is not certain. */
+function selected(tokens: Tokens, at: number): Tokens[] {
+  return listAt(tokens, isWord(tokens[at], "DISTINCT", "ALL") ? at + 1 : at).map((item) => {
+    if (isWord(item.at(-2), "AS")) return item.slice(0, -2);
+    return item.length === 1 || nameOf(item.at(-1)) === undefined ? item : [];
+  });
+}
+
+/** A `*` or a mistake makes the numbers differ. Then no pair is certain. */
+function paired(columns: readonly string[], expressions: readonly Tokens[]): Assignment[] {
+  return columns.length === expressions.length
+    ? columns.map((column, i) => ({ column, expression: expressions[i] ?? [] }))
+    : [];
+}
+
+function namesAt(tokens: Tokens, at: number): string[] {
+  return listAt(tokens, at).map(([name]) => nameOf(name) ?? "");
+}
+
+/** The items between commas, up to the next clause or the closing parenthesis. */
+function listAt(tokens: Tokens, start: number): Tokens[] {
+  const depth = tokens[start]?.depth ?? 0;
+  const items: Token[][] = [[]];
+  for (let at = start, token = tokens[at]; token !== undefined && token.depth >= depth; token = tokens[++at]) {
+    const isClause = isWord(token, ...CLAUSES) && !isWord(tokens[at - 1], "DISTINCT");
+    if (token.depth === depth && (isClause || token.text === ";")) break;
+    if (token.depth === depth && token.text === ",") items.push([]);
+    else items.at(-1)?.push(token);
+  }
+  return items;
+}

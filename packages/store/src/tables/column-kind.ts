@@ -1,0 +1,43 @@
+/**
+ * What a declared type means to the person who wrote it. SQLite looks only for a few letters in the name, so it takes STRING, UUID
+ * and JSON for numeric types, and POINT for an integer.
+ */
+import type { Column } from "./schema.js";
+
+/** `time` holds dates as text or as numbers. `json` and `other` hold text, which SQLite turns into a number if it looks like one. */
+export type ColumnKind =
+  "text" | "integer" | "boolean" | "real" | "decimal" | "time" | "json" | "other" | "blob" | "any";
+
+export function kindOf({ type, affinity }: Pick<Column, "type" | "affinity">): ColumnKind {
+  if (affinity === "text") return "text";
+  if (affinity === "blob") return type.includes("BLOB") ? "blob" : "any";
+  if (/\[|ARRAY|^JSON/.test(type)) return "json";
+  if (affinity === "real") return "real";
+  if (/^(DEC|NUMERIC|NUMBER|(SMALL)?MONEY|FLOATING)/.test(type)) return "decimal";
+  if (/POINT|INTERVAL|PRINT|RANGE/.test(type)) return "other";
+  if (affinity === "integer" || /SERIAL|^LONG$/.test(type)) return "integer";
+  if (/^(BOOL|BIT$)/.test(type)) return "boolean";
+  return /DATE|TIME|YEAR/.test(type) ? "time" : "other";
+}
+
+/** Undefined if the type does what its name says. */
+export function typeWarning(table: string, column: Column): string | undefined {
+  const difference = differenceOf(column);
+  return difference && `${table}.${column.name}: ${column.type} ${difference}`;
+}
+
+function differenceOf(column: Column): string | undefined {
+  const kind = kindOf(column);
+  if (column.type.includes("SERIAL"))
+    return "generates no values in SQLite; write INTEGER, and give each row its value";
+  if (/UNSIGNED|^UINT/.test(column.type))
+    return "is signed in SQLite, and ends at 2^63 - 1; write TEXT for larger values";
+  if (/BYTEA|BINARY/.test(column.type) && kind === "other") return "holds numbers in SQLite; write BLOB";
+  if (kind === "decimal")
+    return "is a floating-point number in SQLite, exact to 15 digits; for exact sums write INTEGER, and count the smallest unit";
+  if (kind === "time")
+    return "is no type of its own in SQLite, which compares dates as they are written; write TEXT for ISO 8601, or INTEGER for Unix time";
+  return kind === "json" || kind === "other"
+    ? "holds numbers in SQLite, so text such as 007 or 5e12 cannot be stored; write TEXT"
+    : undefined;
+}

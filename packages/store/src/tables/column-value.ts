@@ -1,0 +1,100 @@
+/**
+ * The one rule by which a user's value becomes a value of its column, whether it comes from a file, an object or a parameter. A
+ * value keeps its meaning, or it is refused. SQLite alone would store "four" among integers, and the id 5e1234 as infinity.
+ */
+import {
+  AppError,
+  exactInteger,
+  exactReal,
+  isDecimal,
+  plainNumber,
+  quoted,
+  type SqlValue,
+  valueToJson,
+} from "@patina/base";
+import type { ColumnKind } from "./column-kind.js";
+
+export interface TypedColumn {
+  readonly name: string;
+  readonly kind: ColumnKind;
+}
+
+const AS_TEXT = "Store it in a TEXT column, which keeps it as it is written.";
+const TRUE = /^(true|t|yes|y|on)$/i;
+const FALSE = /^(false|f|no|n|off)$/i;
+
+/** Throws `bad-request`, with the column as `field`. */
+export function columnValue(column: TypedColumn, value: SqlValue): SqlValue {
+  const { kind } = column;
+  if (value === null || kind === "any" || kind === "blob") return value;
+  if (value instanceof Uint8Array) {
+    // JSON has no bytes, so they are sent as a list of small numbers. For text, such a list is a list like any other.
+    return kind === "other" ? value : columnValue(column, `[${value.join(",")}]`);
+  }
+  switch (kind) {
+    case "text":
+      return String(value);
+    case "integer":
+      return typeof value === "bigint" ? value : integerOf(column, numeral(column, value));
+    case "boolean":
+      return booleanOf(column, String(value).trim());
+    case "real":
+      return typeof value === "number" ? value : realOf(column, numeral(column, value));
+    case "decimal":
+      return decimalOf(column, numeral(column, value));
+    case "time":
+      return looksNumeric(value) ? decimalOf(column, numeral(column, value)) : value;
+    case "json":
+    case "other":
+      if (!looksNumeric(value) || plainNumber(String(value)) !== undefined) return value;
+      throw refusal(column, value, "which SQLite would turn into a number in a column of this type", AS_TEXT);
+  }
+}
+
+function looksNumeric(value: SqlValue): boolean {
+  return typeof value === "string" && isDecimal(value.trim());
+}
+
+/** The value as the text of a number. */
+function numeral(column: TypedColumn, value: string | number | bigint): string {
+  const text = String(value).trim();
+  if (/^(true|false)$/i.test(text)) return TRUE.test(text) ? "1" : "0";
+  const isInteger = column.kind === "integer";
+  if (!isDecimal(text)) {
+    const hint = "Write digits, with a point before decimals, and without units or separators of thousands.";
+    throw refusal(column, text, isInteger ? "not a whole number" : "not a number", hint);
+  }
+  if (/^[+-]?0\d/.test(text)) {
+    throw refusal(column, text, "whose leading zeros would be lost", "Remove them, or use a TEXT column.");
+  }
+  return text;
+}
+
+function integerOf(column: TypedColumn, text: string): bigint {
+  const integer = exactInteger(text);
+  if (integer !== undefined) return integer;
+  if (Math.abs(Number(text)) >= 2 ** 63) throw refusal(column, text, "which does not fit in 64 bits", AS_TEXT);
+  throw refusal(column, text, "not a whole number", "Round it, or use a REAL column.");
+}
+
+function booleanOf(column: TypedColumn, text: string): bigint {
+  const integer = TRUE.test(text) ? 1n : FALSE.test(text) ? 0n : exactInteger(text);
+  if (integer === 0n || integer === 1n) return integer;
+  throw refusal(column, text, "neither true nor false", "Write true, t, yes, y, on or 1, or their opposites.");
+}
+
+function realOf(column: TypedColumn, text: string): number {
+  const real = Number(text);
+  // Answers spell infinity in one way, so that a row that was read can be written back.
+  if (exactReal(text) !== undefined || valueToJson(real) === text) return real;
+  if (!Number.isFinite(real)) throw refusal(column, text, "which is too large for a number", AS_TEXT);
+  throw refusal(column, text, `which would be rounded to ${real}`, "Round it, or use a TEXT column.");
+}
+
+function decimalOf(column: TypedColumn, text: string): bigint | number {
+  return exactInteger(text) ?? realOf(column, text);
+}
+
+function refusal({ name }: TypedColumn, value: string | number | bigint, why: string, hint: string): AppError {
+  return new AppError("bad-request", `${name} is ${quoted(String(value))}, ${why}`, { hint, details: { field: name } });
+}

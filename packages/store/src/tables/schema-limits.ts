@@ -1,0 +1,57 @@
+/**
+ * Limits on new schemas. Every member adopts a schema in one transaction on its main thread, so its size bounds that pause. A
+ * cluster that is beyond a limit already keeps its schema, and may change it as long as it does not grow.
+ */
+import { AppError } from "@patina/base";
+import { isWord, statementsOf, tokenize } from "../sql/tokens.js";
+import { defaultStoreLimits, NAME_BYTES_MAX } from "../sqlite/limits.js";
+import type { Schema } from "./schema.js";
+import { isAnnotation, type SchemaPlan } from "./schema-plan.js";
+
+export const schemaLimits = {
+  tablesMax: 1024,
+  indexesAndViewsMax: 2048,
+  /** Added and removed columns of one change, times the tables: SQLite reads the whole schema again for each such column. */
+  columnChangesTimesTablesMax: 50_000,
+  /** A schema is replicated as one row. */
+  textBytesMax: defaultStoreLimits.rowBytesMax,
+  nameBytesMax: NAME_BYTES_MAX,
+} as const;
+
+/** Throws `schema-too-large`. Counts without compiling, so that a schema of any size is refused at once. */
+export function assertSchemaSize(sql: string, { tables, indexes, views }: Schema): void {
+  const { tablesMax, indexesAndViewsMax, textBytesMax } = schemaLimits;
+  refuseBeyond(Buffer.byteLength(sql), textBytesMax, "bytes", "Shorten it, for example by its comments.");
+  const kinds = statementsOf(tokenize(sql)).map(([, kind]) => kind);
+  const count = (...words: string[]): number => kinds.filter((kind) => isWord(kind, ...words)).length;
+  refuseBeyond(
+    count("TABLE"),
+    Math.max(tablesMax, tables.length),
+    "tables",
+    "Keep rows of one shape in one table, with a column that tells them apart.",
+  );
+  refuseBeyond(
+    count("INDEX", "VIEW"),
+    Math.max(indexesAndViewsMax, indexes.length + views.length),
+    "indexes and views",
+    "Remove those that no query needs.",
+  );
+}
+
+/** Throws `schema-too-large`. */
+export function assertChangeSize({ adds, removes }: SchemaPlan, { tables }: Schema): void {
+  const added = adds.filter((what) => what.startsWith("column "));
+  const removed = removes.filter((name) => name.includes(".") && !isAnnotation(name));
+  const most = Math.floor(schemaLimits.columnChangesTimesTablesMax / tables.length);
+  refuseBeyond(
+    added.length + removed.length,
+    most,
+    `changed columns among ${tables.length} tables`,
+    "Apply it in several steps.",
+  );
+}
+
+function refuseBeyond(count: number, most: number, what: string, hint: string): void {
+  if (count <= most) return;
+  throw new AppError("schema-too-large", `the schema has ${count} ${what}; at most ${most} are allowed`, { hint });
+}

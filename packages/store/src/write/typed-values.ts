@@ -1,0 +1,79 @@
+/**
+ * Applies the rule of each column to the values of a user's write. It has to come before SQLite's own conversion, after which a
+ * trigger could no longer tell 007 from 7. So statements call a function around the values that they store:
+ *
+ *   UPDATE t SET n = ?   →   UPDATE t SET n = _patina_value(0, ?)
+ */
+import { AppError, must, type RowWrite, type SqlValue } from "@patina/base";
+import type Database from "better-sqlite3";
+import { assignmentsOf } from "../sql/assignments.js";
+import { foldName, type Token, tokenize } from "../sql/tokens.js";
+import { columnValue, type TypedColumn } from "../tables/column-value.js";
+import type { Table } from "../tables/layout.js";
+import { columnUnknown } from "./object.js";
+
+/** Throws `bad-request`, and `sql-error` for an unknown column. */
+export function typedRow(write: RowWrite, table: Table): RowWrite {
+  const values = Object.create(null) as Record<string, SqlValue>;
+  for (const [name, value] of Object.entries(write.values)) {
+    const column = table.typed.get(name) ?? table.typed.get(foldName(name));
+    if (column === undefined) throw columnUnknown(table, name);
+    if (column.name in values) {
+      throw new AppError("bad-request", `${column.name} is named twice`, {
+        hint: "Remove one of the two.",
+        details: { field: name },
+      });
+    }
+    values[column.name] = write.deleted === true ? keyToDelete(column, value) : columnValue(column, value);
+  }
+  return { ...write, values };
+}
+
+/** SQL may have stored a key that the rule refuses, and its row must still be deletable. */
+function keyToDelete(column: TypedColumn, value: SqlValue): SqlValue {
+  try {
+    return columnValue(column, value);
+  } catch {
+    return value;
+  }
+}
+
+const VALUE = "_patina_value";
+/** For computed values. A number that SQL has computed is SQL's matter, so only text is checked. */
+const RESULT = "_patina_result";
+
+export class TypedStatements {
+  /** The functions' first argument is an index of this list. It has each column of the schema once at most. */
+  readonly #columns: TypedColumn[] = [];
+
+  constructor(db: Database.Database) {
+    const convert = (index: unknown, value: unknown): SqlValue =>
+      columnValue(must(this.#columns[Number(index)], "a column"), value as SqlValue);
+    db.function(VALUE, { safeIntegers: true }, convert);
+    db.function(RESULT, { safeIntegers: true }, (index, value) =>
+      typeof value === "string" ? convert(index, value) : value,
+    );
+  }
+
+  rewrite(sql: string, table: Table): string {
+    let [rewritten, from] = ["", 0];
+    for (const { column: name, expression } of assignmentsOf(tokenize(sql), () => table.insertColumns)) {
+      const column = table.typed.get(foldName(name));
+      const check = column && checkOf(column, expression);
+      if (column === undefined || check === undefined) continue;
+      if (!this.#columns.includes(column)) this.#columns.push(column);
+      const [start = from, end = from] = [expression[0]?.start, expression.at(-1)?.end];
+      rewritten += `${sql.slice(from, start)} ${check}(${this.#columns.indexOf(column)}, ${sql.slice(start, end)})`;
+      from = end;
+    }
+    return rewritten + sql.slice(from);
+  }
+}
+
+/** The function that checks the expression; undefined if it holds no value of the user that its column could change. */
+function checkOf({ kind }: TypedColumn, expression: readonly Token[]): string | undefined {
+  if (kind === "any" || kind === "blob") return undefined;
+  if (expression.length === 1 && expression[0]?.kind === "parameter") return VALUE;
+  const isGiven = expression.some((token) => token.kind === "parameter" || token.kind === "string");
+  return isGiven && kind !== "text" ? RESULT : undefined;
+}

@@ -1,45 +1,48 @@
-/** Output of all commands: the result goes to stdout, as a table or as JSON, and everything else to stderr. */
-import Table from "cli-table3";
-import pc from "picocolors";
+/**
+ * Output of all commands: the result goes to stdout, as a table or as JSON, and everything else to stderr. Control characters are
+ * shown as escapes, since rows, names and files may hold commands for the terminal.
+ */
+import { printable, printableJson, printableLines } from "@patina/base";
+import { eastAsianWidth } from "get-east-asian-width";
+import { pc, withColours, withoutColours } from "./colours.js";
 
 export type OutputFormat = "table" | "json";
 
-const PLAIN_BORDER = {
-  top: "",
-  "top-mid": "",
-  "top-left": "",
-  "top-right": "",
-  bottom: "",
-  "bottom-mid": "",
-  "bottom-left": "",
-  "bottom-right": "",
-  left: "",
-  "left-mid": "",
-  mid: "",
-  "mid-mid": "",
-  right: "",
-  "right-mid": "",
-  middle: "  ",
-};
+/** A wider cell is printed whole, but does not widen its column: one large value would otherwise be paid for in every row. */
+const COLUMN_WIDTH_MAX = 120;
 
 /** Prints `json`, or the same data as a table. */
 export function print(format: OutputFormat, json: unknown, table: () => string): void {
-  process.stdout.write(format === "json" ? `${JSON.stringify(json, undefined, 2)}\n` : table());
+  if (format === "json") printJson(json, 2);
+  else printText(table());
+}
+
+/** Without `indent`, the document is one line. */
+export function printJson(json: unknown, indent?: number): void {
+  process.stdout.write(printableJson(`${JSON.stringify(json, undefined, indent)}\n`));
+}
+
+export function printText(text: string): void {
+  process.stdout.write(withColours(printableLines(text)));
 }
 
 export function renderTable(head: readonly string[], rows: readonly (readonly unknown[])[]): string {
-  const table = new Table({
-    head: head.map((name) => pc.bold(name)),
-    chars: PLAIN_BORDER,
-    style: { head: [], border: [], "padding-left": 0, "padding-right": 0 },
-  });
-  for (const row of rows) table.push(row.map(cell));
-  return rows.length === 0 ? `${head.join("  ")}\n${pc.dim("(none)")}\n` : `${table.toString()}\n`;
+  if (rows.length === 0) return `${head.map(printable).join("  ")}\n${pc.dim("(none)")}\n`;
+  const lines = [head.map(pc.bold), ...rows].filter((row) => row.length > 0).map((row) => row.map(cell));
+  const widths: number[] = [];
+  for (const cells of lines) {
+    cells.map(widthOf).forEach((width, i) => {
+      if (width <= COLUMN_WIDTH_MAX) widths[i] = Math.max(widths[i] ?? 0, width);
+    });
+  }
+  const padded = (text: string, i: number, cells: readonly string[]): string =>
+    i === cells.length - 1 ? text : text + " ".repeat(Math.max(0, (widths[i] ?? 0) - widthOf(text)));
+  return lines.map((cells) => `${cells.map(padded).join("  ")}\n`).join("");
 }
 
 /** Prints a line of progress or a warning. */
 export function note(text: string): void {
-  process.stderr.write(`${text}\n`);
+  process.stderr.write(`${withColours(printableLines(text))}\n`);
 }
 
 /** `1 row`, `2 rows`. */
@@ -53,5 +56,15 @@ export function seconds(ms: number): string {
 
 function cell(value: unknown): string {
   if (value === null || value === undefined) return pc.dim("-");
-  return typeof value === "string" ? value : JSON.stringify(value);
+  return printable(typeof value === "string" ? value : JSON.stringify(value));
+}
+
+/** The columns that a terminal gives to the text: two for most Chinese characters and emoji, none for accents. */
+function widthOf(coloured: string): number {
+  const text = withoutColours(coloured);
+  if (!/[^ -~]/.test(text)) return text.length;
+  let width = 0;
+  for (const character of text.replace(/[\p{Mn}\p{Me}\p{Cf}]/gu, ""))
+    width += eastAsianWidth(character.codePointAt(0) ?? 0);
+  return width;
 }

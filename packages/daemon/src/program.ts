@@ -3,7 +3,7 @@
  */
 import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { AppError, asAppError, messageOf } from "@patina/base";
+import { AppError, asAppError, messageOf, printableLines } from "@patina/base";
 import { lowerHelperThreadPriority } from "./workers/thread-priority.js";
 
 export interface Stoppable {
@@ -95,6 +95,6 @@ function readArguments(argv: readonly string[]): { configPath: string; exitWithP
 
 function exitWith(error: AppError): void {
   const hint = error.hint === undefined ? "" : `\n  ${error.hint}`;
-  process.stderr.write(`${error.code}: ${error.message}${hint}\n`);
+  process.stderr.write(printableLines(`${error.code}: ${error.message}${hint}\n`));
   process.exit(CONFIG_CODES.has(error.code) ? EXIT_CONFIG : EXIT_FAILED);
 }

@@ -2,11 +2,12 @@
 import type { AgentEvent } from "@patina/agent";
 import { valueToJson } from "@patina/base";
 import { type Logger, pino } from "pino";
+import { writeLogLine } from "./log-output.js";
 
 export type { Logger } from "pino";
 
 export function createLogger(level: string, name: string): Logger {
-  return pino({ level, base: { name } }, pino.destination({ fd: 2, sync: true }));
+  return pino({ level, base: { name } }, { write: writeLogLine });
 }
 
 /** Why a database continues under a new origin id. */

@@ -1,8 +1,8 @@
 /** `patina apps list|resolve|withdraw`: in which regions apps run, according to the global tier and the regions. */
 import type { Command } from "commander";
-import pc from "picocolors";
 import { PatinaClient } from "@patina/api/client";
 import { messageOf, EXIT } from "@patina/base";
+import { pc } from "../colours.js";
 import { appSegment } from "../app-segment.js";
 import { agentsOf } from "../fleet/fleet-file.js";
 import { findRouter } from "../fleet/find-agent.js";

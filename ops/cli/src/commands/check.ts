@@ -1,6 +1,6 @@
 /** `patina check FILE`: finds what would keep an agent from starting or working, without starting it. */
 import type { Command } from "commander";
-import pc from "picocolors";
+import { pc } from "../colours.js";
 import { checkAgent } from "../check/check-agent.js";
 import type { Finding } from "../check/finding.js";
 import { type OutputFormat, print } from "../output.js";

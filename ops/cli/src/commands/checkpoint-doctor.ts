@@ -1,9 +1,9 @@
 /** `patina checkpoint doctor URL`: tests whether an object store is fit for checkpoints. */
 import type { Command } from "commander";
-import pc from "picocolors";
 import { examineStore, type Examination, openObjectStore, type Probe } from "@patina/checkpoint";
 import { newDbId, systemNow } from "@patina/system";
 import { EXIT } from "@patina/base";
+import { pc } from "../colours.js";
 import { type OutputFormat, print, renderTable } from "../output.js";
 import { outputOption } from "./output-option.js";
 
@@ -18,7 +18,8 @@ export function addCheckpointDoctor(checkpoint: Command): void {
 
 async function examine(url: string, { output }: { output: OutputFormat }): Promise<void> {
   const wallMs = (): number => systemNow().wallMs;
-  const examination = await examineStore(openObjectStore(url, { wallMs }), { wallMs, nonce: newDbId() });
+  const objects = openObjectStore(url, { wallMs, s3Limits: { outageMs: 0 } }); // An outage is a finding here.
+  const examination = await examineStore(objects, { wallMs, nonce: newDbId() });
   print(output, examination, () => tableOf(examination));
   if (examination.level === "unusable") process.exitCode = EXIT.findings;
 }

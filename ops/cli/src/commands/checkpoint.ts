@@ -3,7 +3,6 @@
  * running agent; the others read the object store.
  */
 import type { Command } from "commander";
-import pc from "picocolors";
 import { AppError, EXIT } from "@patina/base";
 import {
   type CatalogEntry,
@@ -14,9 +13,11 @@ import {
   readManifest,
   verifyCheckpoint,
   type VerifyReport,
+  UPLOAD_MS_MAX,
 } from "@patina/checkpoint";
 import { restoreAside, verifyByRestore } from "@patina/daemon";
 import { systemNow } from "@patina/system";
+import { pc } from "../colours.js";
 import { checkpointStoreOf, testRestorePrefix } from "../fleet/checkpoint-store.js";
 import type { Fleet } from "../fleet/fleet-file.js";
 import { note, type OutputFormat, print, renderTable, seconds } from "../output.js";
@@ -61,7 +62,7 @@ async function create(options: ClusterFlags): Promise<void> {
   for (const cluster of clustersOf(fleet, options)) {
     const client = await findClusterAgent(fleet, cluster);
     const began = systemNow().monotonicMs;
-    taken.push(await client.request<Manifest>("/v1/checkpoints", { method: "POST", timeoutMs: 600_000 }));
+    taken.push(await client.request<Manifest>("/v1/checkpoints", { method: "POST", timeoutMs: UPLOAD_MS_MAX }));
     note(pc.dim(`${cluster}: ${seconds(systemNow().monotonicMs - began)}`));
   }
   print(options.output, taken, () =>

@@ -1,6 +1,6 @@
 /** The summary that `patina dev` prints when the fleet is ready: regions, apps, addresses and commands to try. */
-import pc from "picocolors";
 import { must } from "@patina/base";
+import { pc } from "../colours.js";
 import type { Layout } from "../fleet/layout.js";
 import { findRouter } from "../fleet/find-agent.js";
 import { renderTable } from "../output.js";

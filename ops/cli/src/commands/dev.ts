@@ -1,14 +1,14 @@
 /** `patina dev`: runs a two-tier fleet with sample data on this machine until Ctrl-C. */
 import type { Command } from "commander";
-import pc from "picocolors";
 import { AppError, EXIT } from "@patina/base";
 import { systemNow } from "@patina/system";
+import { pc } from "../colours.js";
 import { DEFAULT_DIR } from "../fleet/fleet-file.js";
 import { DEFAULT_SHAPE } from "../fleet/layout.js";
 import { LocalFleet } from "../fleet/local-fleet.js";
 import { findRouter } from "../fleet/find-agent.js";
 import { waitUntilConsistent } from "../fleet/consistency.js";
-import { note, seconds } from "../output.js";
+import { note, printText, seconds } from "../output.js";
 import { Loader, startJobs } from "../workload/loader.js";
 import { SAMPLE, sampleFleet } from "../workload/sample.js";
 import { readTrace, type TraceEvent } from "../workload/trace.js";
@@ -69,7 +69,7 @@ async function dev(flags: DevFlags): Promise<void> {
   try {
     const problem = await Promise.race([fill(fleet, events, machines, speed), interrupted.promise]);
     if (interrupted.happened) return;
-    process.stdout.write(await devSummary(fleet.layout));
+    printText(await devSummary(fleet.layout));
     note(
       `${problem === undefined ? pc.green("ready") : pc.red(problem)} in ${seconds(systemNow().monotonicMs - began)}`,
     );

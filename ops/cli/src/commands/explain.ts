@@ -2,8 +2,8 @@
  * `patina explain APP`: shows on one screen what each tier knows about an app, how old that is, and which rows are quarantined.
  */
 import type { Command } from "commander";
-import pc from "picocolors";
 import { EXIT } from "@patina/base";
+import { pc } from "../colours.js";
 import { appSegment } from "../app-segment.js";
 import { findRouter } from "../fleet/find-agent.js";
 import { print, renderTable } from "../output.js";

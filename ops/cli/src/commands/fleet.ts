@@ -3,7 +3,7 @@ import { isIP } from "node:net";
 import { join } from "node:path";
 import { AppError } from "@patina/base";
 import { type Command, Option } from "commander";
-import pc from "picocolors";
+import { pc } from "../colours.js";
 import { GLOBAL_CLUSTER } from "../fleet/fleet-file.js";
 import { CLUSTER_NAME, FleetDir, type Machine } from "../machines/fleet-dir.js";
 import { apiOf, machineFileOf } from "../machines/machine-file.js";

@@ -1,7 +1,7 @@
 /** `patina members` lists the members of a cluster as one of its agents sees them; `patina members evict` removes one. */
 import { AppError, messageOf, EXIT } from "@patina/base";
 import type { Command } from "commander";
-import pc from "picocolors";
+import { pc } from "../colours.js";
 import type { Fleet } from "../fleet/fleet-file.js";
 import { findRegionAgent, findRouter, isUnreachable } from "../fleet/find-agent.js";
 import { note, print, renderTable } from "../output.js";

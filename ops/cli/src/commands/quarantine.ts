@@ -3,9 +3,9 @@
  * map, with the reason. Each agent has its own quarantine, since agents may differ in their schema.
  */
 import type { Command } from "commander";
-import pc from "picocolors";
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, EXIT } from "@patina/base";
+import { pc } from "../colours.js";
 import { askEach } from "../fleet/ask-each.js";
 import { agentsOf, type Fleet, type FleetAgent } from "../fleet/fleet-file.js";
 import { note, print, renderTable } from "../output.js";

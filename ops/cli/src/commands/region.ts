@@ -3,8 +3,8 @@
  * checkpoint, or from nothing.
  */
 import { type Command, Option } from "commander";
-import pc from "picocolors";
 import { systemNow } from "@patina/system";
+import { pc } from "../colours.js";
 import { checkpointStoreOf } from "../fleet/checkpoint-store.js";
 import { GLOBAL_CLUSTER } from "../fleet/fleet-file.js";
 import { planRestore, restoreCluster, type RestoredCluster } from "../fleet/restore-cluster.js";

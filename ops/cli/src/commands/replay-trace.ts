@@ -2,9 +2,9 @@
  * Replays a trace into a fleet and checks the result: equal digests, a correct index, and no more index writes than class
  * changes.
  */
-import pc from "picocolors";
 import { PatinaClient } from "@patina/api/client";
 import { systemNow } from "@patina/system";
+import { pc } from "../colours.js";
 import type { Fleet } from "../fleet/fleet-file.js";
 import { findRegionAgent, findRouter } from "../fleet/find-agent.js";
 import { waitUntilConsistent } from "../fleet/consistency.js";

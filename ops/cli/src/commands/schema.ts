@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { AppError, messageOf } from "@patina/base";
 import { PatinaClient } from "@patina/api/client";
 import type { Command } from "commander";
-import pc from "picocolors";
+import { pc } from "../colours.js";
 import { agentsOf, type Fleet, type FleetAgent } from "../fleet/fleet-file.js";
 import { findAgent } from "../fleet/find-agent.js";
 import { waitUntil } from "../fleet/consistency.js";

@@ -3,7 +3,7 @@ import { EXIT } from "@patina/base";
 import { PatinaClient } from "@patina/api/client";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
-import pc from "picocolors";
+import { pc } from "../colours.js";
 import { type Fleet, type FleetAgent, GLOBAL_CLUSTER } from "../fleet/fleet-file.js";
 import { print, renderTable, seconds } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";

@@ -4,7 +4,6 @@
  */
 import { isIP } from "node:net";
 import { Argument, type Command, Option } from "commander";
-import pc from "picocolors";
 import { AppError, isNodeId, type NodeId } from "@patina/base";
 import { LEVELS } from "@patina/api";
 import { DataDir } from "@patina/daemon";
@@ -21,6 +20,7 @@ import {
   type Role,
   useNewestKey,
 } from "@patina/security";
+import { pc } from "../colours.js";
 import { issueClient } from "../tls/client-dir.js";
 import { type OutputFormat, note, print, renderTable } from "../output.js";
 import { createAuthorityDir, openAuthorityDir } from "../tls/authority-dir.js";

@@ -3,7 +3,7 @@ import { AppError } from "@patina/base";
 import { LEVELS } from "@patina/api";
 import type { PatinaClient } from "@patina/api/client";
 import { type Command, Option } from "commander";
-import pc from "picocolors";
+import { pc } from "../colours.js";
 import { askEach } from "../fleet/ask-each.js";
 import { findAgent } from "../fleet/find-agent.js";
 import { agentsOfCluster, type Fleet, GLOBAL_CLUSTER } from "../fleet/fleet-file.js";

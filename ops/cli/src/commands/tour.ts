@@ -6,17 +6,17 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Command } from "commander";
-import pc from "picocolors";
 import { AppError, must } from "@patina/base";
 import { PatinaClient } from "@patina/api/client";
 import type { Manifest } from "@patina/checkpoint";
 import { systemNow } from "@patina/system";
+import { pc } from "../colours.js";
 import { DEFAULT_SHAPE } from "../fleet/layout.js";
 import { LocalFleet } from "../fleet/local-fleet.js";
 import { findRegionAgent, findRouter } from "../fleet/find-agent.js";
 import { restoreCluster } from "../fleet/restore-cluster.js";
 import { digestsOf, isEqual, waitUntilConsistent } from "../fleet/consistency.js";
-import { seconds } from "../output.js";
+import { printText, seconds } from "../output.js";
 import { Loader, startJobs } from "../workload/loader.js";
 import { sampleFleet } from "../workload/sample.js";
 
@@ -69,9 +69,7 @@ class Tour {
     } finally {
       await this.#timed("stop everything", () => fleet.stop());
     }
-    process.stdout.write(
-      pc.green(`the tour is over after ${seconds(systemNow().monotonicMs - this.#began)}: every step held\n`),
-    );
+    printText(pc.green(`the tour is over after ${seconds(systemNow().monotonicMs - this.#began)}: every step held\n`));
   }
 
   async #steps(fleet: LocalFleet): Promise<void> {
@@ -183,12 +181,12 @@ class Tour {
     const began = systemNow().monotonicMs;
     const result = await work();
     const took = seconds(systemNow().monotonicMs - began);
-    process.stdout.write(`${String(++this.#step).padStart(2)}. ${what} ${pc.dim(`(${took})`)}\n`);
+    printText(`${String(++this.#step).padStart(2)}. ${what} ${pc.dim(`(${took})`)}\n`);
     return result;
   }
 
   #say(text: string): void {
-    process.stdout.write(`    ${pc.dim(text)}\n`);
+    printText(`    ${pc.dim(text)}\n`);
   }
 }
 

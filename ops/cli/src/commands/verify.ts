@@ -4,11 +4,11 @@
  * what differs.
  */
 import { type Command, InvalidArgumentError } from "commander";
-import pc from "picocolors";
 import type { RepairReport } from "@patina/api";
 import { PatinaClient } from "@patina/api/client";
 import { messageOf, EXIT } from "@patina/base";
 import type { ScrubFinding } from "@patina/store";
+import { pc } from "../colours.js";
 import { type Differences, lastingDifferences, agentsUnlikeMost } from "../fleet/differences.js";
 import { agentsOf, type Fleet, type FleetAgent } from "../fleet/fleet-file.js";
 import { findRouter, isUnreachable } from "../fleet/find-agent.js";

@@ -5,7 +5,7 @@
  */
 import { AppError, messageOf } from "@patina/base";
 import { PatinaClient } from "@patina/api/client";
-import { type Manifest, type ObjectStore, readManifest } from "@patina/checkpoint";
+import { type Manifest, type ObjectStore, readManifest, UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { newestRestorable } from "@patina/daemon";
 import { checkpointStoreOf, testRestorePrefix } from "./checkpoint-store.js";
 import { agentsOfCluster, type Fleet, type FleetAgent } from "./fleet-file.js";
@@ -89,7 +89,7 @@ export async function rollBack(rollback: Rollback): Promise<RolledBack> {
  */
 export async function readmitRegion({ fleet, region, say }: Readmission): Promise<RolledBack> {
   const client = await findAgent(agentsOfCluster(fleet, region), region);
-  const { id } = await client.request<Manifest>("/v1/checkpoints", { method: "POST", timeoutMs: 600_000 });
+  const { id } = await client.request<Manifest>("/v1/checkpoints", { method: "POST", timeoutMs: UPLOAD_MS_MAX });
   return rollBack({ fleet, cluster: region, to: id, reason: "started over without checkpoints", say });
 }
 

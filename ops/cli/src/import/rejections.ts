@@ -1,6 +1,6 @@
 /** Reports the rows that an import left out: to programs each one as it is found, to people the first ones at the end. */
 import type { RejectedLine } from "@patina/api";
-import { counted, note, type OutputFormat } from "../output.js";
+import { counted, note, type OutputFormat, printJson } from "../output.js";
 
 const SHOWN_MAX = 20;
 
@@ -15,7 +15,7 @@ export class Rejections {
 
   add(error: RejectedLine): void {
     this.#count++;
-    if (this.#output === "json") process.stdout.write(`${JSON.stringify(error)}\n`);
+    if (this.#output === "json") printJson(error);
     else if (this.#shown.length < SHOWN_MAX) this.#shown.push(error);
   }
 

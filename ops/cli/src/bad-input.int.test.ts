@@ -53,7 +53,6 @@ describe("invalid input", () => {
       ["query", "SELECT ?", "-p", '"a"b"'],
       /starts with a quote but is not a JSON string/,
     ],
-    ["a number too large for JSON", ["query", "SELECT ?", "-p", "9007199254740993"], /too large/],
   ])("%s is refused with an explanation", async (_what, args, expected) => {
     const { status, stderr } = await patina(...args);
     expect([status, stderr]).toEqual([2, expect.stringMatching(expected)]);

@@ -2,8 +2,10 @@
  * The frame of both programs: reads arguments, starts the agent, reports the result, and stops on a signal or a fatal error.
  */
 import { readFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { AppError, asAppError, messageOf, printableLines } from "@patina/base";
+import { readSqlFiles } from "@patina/system";
 import { lowerHelperThreadPriority } from "./workers/thread-priority.js";
 
 export interface Stoppable {
@@ -67,16 +69,10 @@ export function releaseVersion(): string {
   return (JSON.parse(text) as { version: string }).version;
 }
 
-/** The text of a file that ships with the program. */
+/** The text of schema files and directories. Throws `schema-invalid`. */
 export function readSchema(paths: readonly (string | URL)[]): string {
-  try {
-    return paths.map((path) => readFileSync(path, "utf8")).join("\n");
-  } catch (cause) {
-    throw new AppError("schema-invalid", `cannot read the schema: ${String(cause)}`, {
-      cause,
-      hint: "Check schema.paths.",
-    });
-  }
+  const files = paths.map((path) => (typeof path === "string" ? path : fileURLToPath(path)));
+  return readSqlFiles(files, { code: "schema-invalid", hint: "Check schema.paths." }).sql;
 }
 
 /** `--exit-with-parent` ends the program when its standard input closes, so that a supervisor's end leaves no orphans. */

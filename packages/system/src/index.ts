@@ -1,5 +1,10 @@
-/** Time, randomness, addresses and durable file writes: the only package that reads a clock or draws real randomness. */
+/** Time, randomness, addresses, text files and durable writes: the only package that reads a clock or draws real randomness. */
 export { type Address, addressIn, isLoopback, listenError, parseAddress } from "./address.js";
 export { machineNs, systemNow } from "./clock.js";
 export { moveDurably, type Owner, syncAhead, writeDurably } from "./durable-write.js";
 export { newBytes, newCounter, newDbId, newKey, newNodeId, newSeed } from "./entropy.js";
+export { JSON_HINT, jsonMistake, parseJsonText, readJsonFile } from "./text/json-file.js";
+export { decodePem } from "./text/pem.js";
+export { readSqlFiles } from "./text/sql-files.js";
+export { decodeText, readTextFile } from "./text/text-file.js";
+export { openText, type TextStream } from "./text/text-stream.js";

@@ -2,3 +2,4 @@
 export { createLogger, logEvent, type Logger } from "./log.js";
 export { AgentMetrics, type MetricsSources, type CheckpointStanding, type SecurityStatus } from "./metrics.js";
 export { RouterMetrics, type RouterSources } from "./router-metrics.js";
+export { logLimits } from "./log-output.js";

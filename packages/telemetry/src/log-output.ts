@@ -2,14 +2,14 @@
 import { printableJson } from "@patina/base";
 
 /** Lines that wait for a slow reader. Further ones are dropped, and counted in the next line that is written. */
-const WAITING_BYTES_MAX = 1 << 20;
+export const logLimits = { waitingBytesMax: 1 << 20 } as const;
 
 let lost = 0;
 
 export function writeLogLine(line: string): void {
   const { stderr } = process;
   if (!stderr.listeners("error").includes(ignore)) stderr.on("error", ignore);
-  if (stderr.writableLength > WAITING_BYTES_MAX) {
+  if (stderr.writableLength > logLimits.waitingBytesMax) {
     lost++;
     return;
   }

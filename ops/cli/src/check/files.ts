@@ -1,9 +1,9 @@
 /** Checks the files that a configuration names: schema, certificates, authorities and the data directory. */
 import { X509Certificate } from "node:crypto";
-import { accessSync, constants, existsSync, readFileSync } from "node:fs";
+import { accessSync, constants, existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { dirname } from "node:path";
-import { AppError, messageOf } from "@patina/base";
+import { messageOf } from "@patina/base";
 import { type DaemonConfig, DataDir } from "@patina/daemon";
 import {
   authorityClusterOf,
@@ -14,25 +14,18 @@ import {
   validityProblem,
 } from "@patina/security";
 import { parseSchema } from "@patina/store";
-import { systemNow } from "@patina/system";
+import { readSqlFiles, systemNow } from "@patina/system";
 import { GLOBAL_CLUSTER } from "../fleet/fleet-file.js";
 import { type Finding, note, problem } from "./finding.js";
 
 export function checkSchema({ schema }: Pick<DaemonConfig, "schema">): readonly Finding[] {
   if (schema === undefined) return [];
-  parseSchema(
-    schema.paths
-      .map((path) => {
-        try {
-          return readFileSync(path, "utf8");
-        } catch (cause) {
-          throw new AppError("schema-invalid", `cannot read ${path}: ${messageOf(cause)}`, {
-            hint: "Check schema.paths.",
-          });
-        }
-      })
-      .join("\n"),
-  );
+  const { sql, locate } = readSqlFiles(schema.paths, { code: "schema-invalid", hint: "Check schema.paths." });
+  try {
+    parseSchema(sql);
+  } catch (thrown) {
+    throw locate(thrown);
+  }
   return [];
 }
 

@@ -54,7 +54,7 @@ async function dev(flags: DevFlags): Promise<void> {
   const machines = positive(flags.machines, "--machines", 1_000_000);
   const speed = positive(flags.speed, "--speed", 1e9);
   const holdDownMs = flags.holdDown === undefined ? undefined : positive(flags.holdDown, "--hold-down", 600_000);
-  const events = flags.trace === undefined ? undefined : readTrace(flags.trace, DEFAULT_SHAPE.regions);
+  const events = flags.trace === undefined ? undefined : await readTrace(flags.trace, DEFAULT_SHAPE.regions);
   let ready = 0;
   note(
     `${pc.bold("patina dev")}: three regions (${DEFAULT_SHAPE.regions.join(" ")}) and a global tier, state in ${flags.dir}/`,

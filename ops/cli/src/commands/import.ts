@@ -9,25 +9,25 @@ import { parseSchema, type TableSchema } from "@patina/store";
 import { agentsOf, type Fleet } from "../fleet/fleet-file.js";
 import { findRegionAgent, findRouter } from "../fleet/find-agent.js";
 import { loadTable, type LoadState } from "../import/load-table.js";
-import { type ImportFormat, sourceLines } from "../import/source-lines.js";
+import { IMPORT_FORMATS, type ImportFormat, type ReadFlags, withFile } from "../import/source.js";
+import { sourceLines } from "../import/source-lines.js";
 import { importProgress } from "../import/progress.js";
 import { Rejections } from "../import/rejections.js";
 import { RejectsFile } from "../import/rejects-file.js";
 import { counted, note, seconds } from "../output.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
 
-interface ImportFlags extends CommonOptions {
+interface ImportFlags extends CommonOptions, ReadFlags {
   readonly region?: string;
   readonly global?: boolean;
-  readonly format?: ImportFormat;
   readonly skip: number;
   readonly rejects?: string;
 }
 
 const HELP = `
-Text is UTF-8. NDJSON is one JSON object a line. The first line of CSV names the columns, parted by commas, semicolons or
-tabs; a field is typed by its column: a whole number for INTEGER, a number for REAL, hexadecimal for BLOB. An empty field
-is NULL where the column may be null, else empty in a TEXT column and the default in any other.
+Text is UTF-8 or UTF-16. NDJSON is one JSON object a line; JSON is a list of objects, or what kubectl and docker print. The
+header of CSV names the columns, parted by commas, semicolons, tabs or bars. A value that its column would change is refused.
+An empty field is NULL where the column may be null, else empty in a TEXT column and the default in any other.
 
 Rows go in a hundred or so a transaction, and what is in stays in. On an error or Ctrl-C it says up to which line rows are
 in: --skip with that number goes on from there. With -o json it prints a line of progress every second and one at the end.
@@ -39,20 +39,37 @@ Exit status: 0 all in · 1 a row was refused · 2 a line that cannot be read · 
 7 some rows are in the --rejects file, all others in · 130 stopped by Ctrl-C
 
   patina import machines machines.csv --region iad
-  jq -c '.[]' dump.json | patina import machines --region iad --format ndjson`;
+  kubectl get pods -o json | patina import machines --region iad --map role=metadata.labels.tier`;
 
 export function addImport(program: Command): void {
   withCommon(
     program
       .command("import")
-      .description("import an NDJSON or CSV file into a table")
+      .description("import a CSV, NDJSON or JSON file into a table")
       .argument("<table>")
       .argument("[file]", "a file, or - for standard input", "-"),
   )
     .option("--region <region>", "into this region")
     .option("--global", "into the global tier")
-    .addOption(new Option("--format <format>", "by the file's name when left out").choices(["ndjson", "csv"]))
-    .option("--skip <lines>", "skip this many lines, which were imported before", lineCount, 0)
+    .addOption(new Option("--format <format>", "by the file's name when left out").choices(IMPORT_FORMATS))
+    .option("--encoding <name>", "of a file that is not Unicode, such as windows-1252")
+    .addOption(
+      new Option("--decimal <sign>", "of numbers in CSV; allows separators of thousands").choices(["point", "comma"]),
+    )
+    .option("--null <text>", "a CSV field that stands for no value; repeat for more", collect)
+    .option(
+      "--map <column=field>",
+      "fill a column from another field, or from a path in JSON; repeat for more",
+      collect,
+    )
+    .option("--ignore-unknown", "leave out fields for which the table has no column")
+    .option("--allow-empty", "accept a file without any text")
+    .option(
+      "--skip <lines>",
+      "skip this many lines, or objects of a JSON document, which were imported before",
+      lineCount,
+      0,
+    )
     .option("--rejects <file>", "go on after invalid rows, and write them to this new file")
     .addHelpText("after", HELP)
     .action(importFile);
@@ -83,7 +100,12 @@ async function importFile(table: string, file: string, options: ImportFlags): Pr
   try {
     last = await loadTable({
       table,
-      lines: sourceLines(input, format, schema, (header) => rejects?.setHeader(header)),
+      lines: sourceLines(input, schema, {
+        ...options,
+        format,
+        onHeader: (header) => rejects?.setHeader(header),
+        onNote: note,
+      }),
       skip: options.skip,
       connect,
       isStopped: () => isStopped,
@@ -95,6 +117,7 @@ async function importFile(table: string, file: string, options: ImportFlags): Pr
     throw unreadableFile(thrown, file);
   } finally {
     process.removeListener("SIGINT", onInterrupt);
+    input.destroy(); // An open pipe would keep the process alive.
   }
   end(isStopped ? "stopped" : "done");
   if (isStopped) process.exitCode = EXIT.interrupted;
@@ -114,7 +137,10 @@ function report({ output }: ImportFlags, state: LoadState, beganMs: number, end:
     const rate = Math.round((read * 1000) / elapsedMs);
     process.stdout.write(`${counted(read, "row")} read, ${changed} changed, in ${seconds(elapsedMs)} (${rate}/s)\n`);
   }
-  if (end !== "done" && line > 0) note(`rows up to line ${line} were imported: continue with --skip ${line}`);
+  if (end !== "done" && line > 0)
+    note(
+      `rows up to ${state.countsObjects === true ? "object" : "line"} ${line} were imported: continue with --skip ${line}`,
+    );
 }
 
 function connectorOf(fleet: Fleet, { region, global }: ImportFlags): () => Promise<PatinaClient> {
@@ -138,12 +164,14 @@ async function tableOf(client: PatinaClient, name: string): Promise<TableSchema>
   });
 }
 
-function formatOf(file: string, format: ImportFormat | undefined): ImportFormat {
-  if (format !== undefined) return format;
-  if (/\.csv$/i.test(file)) return "csv";
+/** Undefined for a pipe, whose text has to tell. */
+function formatOf(file: string, format: ImportFormat | undefined): ImportFormat | undefined {
+  if (format !== undefined || file === "-" || file.startsWith("/dev/")) return format;
+  if (/\.(csv|tsv|psv|tab|txt)$/i.test(file)) return "csv";
+  if (/\.json$/i.test(file)) return "json";
   if (/\.(ndjson|jsonl)$/i.test(file)) return "ndjson";
   throw new AppError("bad-request", `the name ${file} has no known extension`, {
-    hint: "Add --format ndjson or --format csv.",
+    hint: "Add --format csv, ndjson or json. Unpack an archive first, and save a workbook as CSV.",
   });
 }
 
@@ -166,7 +194,8 @@ function open(file: string): Opened {
 }
 
 function unreadableFile(thrown: unknown, file: string): AppError {
-  if (thrown instanceof AppError) return thrown;
+  if (thrown instanceof AppError)
+    return thrown.code === "bad-request" || "line" in thrown.details ? withFile(file, thrown) : thrown;
   const { message } = asAppError(thrown);
   return new AppError("bad-request", `cannot read ${file}: ${message}`, { cause: thrown, hint: "Name a file." });
 }

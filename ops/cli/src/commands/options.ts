@@ -31,3 +31,8 @@ export async function fleetOf({ fleet, addr }: CommonOptions): Promise<Fleet> {
   useCaller(found);
   return found;
 }
+
+/** For a flag that may be repeated. */
+export function collect(value: string, all: readonly string[] = []): string[] {
+  return [...all, value];
+}

@@ -2,9 +2,11 @@
  * `patina salvage list|replay FILE…`: after a rollback, each member has a file with the rows that it had beyond the checkpoint.
  * `replay` writes the good ones again, as new writes of the present generation.
  */
-import { open } from "node:fs/promises";
+import { createReadStream } from "node:fs";
 import { type Command, InvalidArgumentError } from "commander";
 import { AppError, messageOf } from "@patina/base";
+import { openText } from "@patina/system";
+import { linesOf as splitLines } from "@patina/api";
 import type { PatinaClient } from "@patina/api/client";
 import type { SalvagedRow } from "@patina/store";
 import { agentsOfCluster } from "../fleet/fleet-file.js";
@@ -12,6 +14,7 @@ import { findAgent } from "../fleet/find-agent.js";
 import { parseSchema } from "@patina/store";
 import { print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { LINE_BYTES_MAX } from "../import/csv-records.js";
 
 interface SalvageFlags extends CommonOptions {
   readonly table?: readonly string[];
@@ -130,6 +133,7 @@ async function salvagedRows(files: readonly string[], filters: SalvageFlags): Pr
     let line = 0;
     for await (const text of linesOf(file)) {
       line++;
+      if (text.trim() === "") continue;
       const row = parseLine(text, `${file}:${line}`);
       const id = `${row.origin}/${row.version}/${row.table}/${JSON.stringify(row.values)}`;
       if (passes(row, filters)) latest.set(id, row);
@@ -140,8 +144,9 @@ async function salvagedRows(files: readonly string[], filters: SalvageFlags): Pr
 
 async function* linesOf(file: string): AsyncGenerator<string, void, void> {
   try {
-    const opened = await open(file);
-    yield* opened.readLines({ encoding: "utf8" });
+    const utf8 = new TextDecoder("utf-8", { fatal: true });
+    const { chunks } = await openText(createReadStream(file));
+    for await (const lines of splitLines(chunks, LINE_BYTES_MAX)) yield* lines.map(({ bytes }) => utf8.decode(bytes));
   } catch (cause) {
     throw new AppError("bad-request", `cannot read ${file}: ${messageOf(cause)}`, {
       cause,

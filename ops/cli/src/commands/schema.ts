@@ -1,6 +1,6 @@
 /** `patina schema`: shows the tables of a cluster, plans changes from a schema file, and applies them to all agents. */
-import { readFileSync } from "node:fs";
-import { AppError, messageOf } from "@patina/base";
+import { AppError } from "@patina/base";
+import { readSqlFiles } from "@patina/system";
 import { PatinaClient } from "@patina/api/client";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
@@ -29,6 +29,7 @@ interface Applied {
     readonly removes: readonly string[];
     /** Missing from agents of an earlier release. */
     readonly apps?: readonly string[];
+    readonly warnings?: readonly string[];
   };
   readonly version: number;
   readonly applied: boolean;
@@ -96,11 +97,29 @@ async function show(options: SchemaFlags): Promise<void> {
 
 async function plan(files: readonly string[], options: SchemaFlags): Promise<void> {
   const { name, agents } = targetOf(await fleetOf(options), options);
-  const client = await findAgent(agents, name);
-  const body = { sql: files.map(readSchemaFile).join("\n"), ignore: ignored(options) };
-  const answer = await client.request<Applied>("/v1/schema?plan=true", { method: "POST", body });
-  warnWithoutApps(answer, options);
+  const answer = await send(await findAgent(agents, name), "/v1/schema?plan=true", files, options);
   print(options.output, answer, () => planText(answer));
+}
+
+/** Longer than an agent lets a plan take, so that its own error arrives. */
+const ANSWER_WITHIN_MS = 180_000;
+
+async function send(
+  client: PatinaClient,
+  path: string,
+  files: readonly string[],
+  options: SchemaFlags,
+): Promise<Applied> {
+  const { sql, locate } = readSqlFiles(files, { code: "bad-request", hint: "Name a file of SQL." });
+  const body = { sql, ignore: ignored(options) };
+  try {
+    const answer = await client.request<Applied>(path, { method: "POST", body, timeoutMs: ANSWER_WITHIN_MS });
+    for (const warning of answer.plan.warnings ?? []) note(`${pc.yellow("warning")}: ${warning}`);
+    warnWithoutApps(answer, options);
+    return answer;
+  } catch (thrown) {
+    throw locate(thrown);
+  }
 }
 
 function warnWithoutApps({ plan: { apps } }: Applied, { region }: SchemaFlags): void {
@@ -110,10 +129,7 @@ function warnWithoutApps({ plan: { apps } }: Applied, { region }: SchemaFlags): 
 
 async function apply(files: readonly string[], options: SchemaFlags): Promise<void> {
   const { name, agents } = targetOf(await fleetOf(options), options);
-  const client = await findAgent(agents, name);
-  const body = { sql: files.map(readSchemaFile).join("\n"), ignore: ignored(options) };
-  const answer = await client.request<Applied>("/v1/schema", { method: "POST", body, timeoutMs: 60_000 });
-  warnWithoutApps(answer, options);
+  const answer = await send(await findAgent(agents, name), "/v1/schema", files, options);
   if (!answer.applied) return print(options.output, { ...answer, adopted: [] }, () => planText(answer));
   note(planText(answer).trimEnd());
   const adopted = await waitForAll(agents, answer, Number(options.wait) * 1000);
@@ -164,15 +180,4 @@ function planText({ plan: { adds, removes }, applied, version }: Applied): strin
 
 function ignored({ ignore }: SchemaFlags): string[] {
   return ignore === undefined ? [] : ignore.split(",").map((name) => name.trim());
-}
-
-function readSchemaFile(file: string): string {
-  try {
-    return readFileSync(file === "-" ? 0 : file, "utf8");
-  } catch (cause) {
-    throw new AppError("bad-request", `cannot read ${file}: ${messageOf(cause)}`, {
-      cause,
-      hint: "Name a file of SQL.",
-    });
-  }
 }

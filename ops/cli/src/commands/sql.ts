@@ -9,7 +9,8 @@ import { appSegment } from "../app-segment.js";
 import { agentsOf, type Fleet } from "../fleet/fleet-file.js";
 import { findRegionAgent, findAgent, findRouter, isUnreachable } from "../fleet/find-agent.js";
 import { counted, note, print, renderTable, seconds } from "../output.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { parametersOf } from "../sql-parameters.js";
+import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
 
 interface QueryFlags extends CommonOptions {
   readonly region?: string;
@@ -24,8 +25,6 @@ interface RegionRows {
   readonly columns: readonly string[];
   readonly rows: readonly unknown[][];
 }
-
-const collect = (value: string, all: string[] = []): string[] => [...all, value];
 
 export function addSql(program: Command): void {
   withCommon(
@@ -49,10 +48,12 @@ export function addSql(program: Command): void {
 async function query(sql: string, options: QueryFlags): Promise<void> {
   const fleet = await fleetOf(options);
   const targets = await targetsOf(fleet, options);
-  const statement = [sql, (options.param ?? []).map(parameter)];
+  const parameters = parametersOf(sql, options.param);
+  const ask = async (client: PatinaClient): Promise<Omit<RegionRows, "region">> =>
+    client.query([sql, await parameters(client)]);
   const answered: RegionRows[] = [];
   const missing: { region: string; reason: string }[] = [];
-  const results = await Promise.allSettled(targets.map(async ({ client }) => (await client()).query(statement)));
+  const results = await Promise.allSettled(targets.map(async ({ client }) => ask(await client())));
   results.forEach((result, i) => {
     const region = targets[i]?.name ?? "";
     if (result.status === "fulfilled") answered.push({ region, ...result.value });
@@ -97,35 +98,11 @@ async function exec(
   options: CommonOptions & { region: string; param?: readonly string[] },
 ): Promise<void> {
   const client = await findRegionAgent(await fleetOf(options), options.region);
-  const result = await client.transact([[sql, (options.param ?? []).map(parameter)]]);
+  const result = await client.transact([[sql, await parametersOf(sql, options.param)(client)]]);
   const [first] = result.results;
   print(options.output, result, () => {
     const version = result.version === null ? "nothing changed, so no version was made" : `version ${result.version}`;
     const rows = first?.rows_affected ?? 0;
     return `${counted(rows, "row")} affected in ${seconds((first?.time ?? 0) * 1000)}; ${version}\n`;
-  });
-}
-
-/** Reads numbers as numbers, `null` as null and anything else as text. A number in JSON quotes is sent as text. */
-function parameter(text: string): unknown {
-  if (text === "null") return null;
-  if (/^-?\d+(\.\d+)?$/.test(text)) return numberOf(text);
-  if (!/^".*"$/.test(text)) return text;
-  try {
-    return JSON.parse(text) as unknown;
-  } catch (cause) {
-    throw new AppError("bad-request", `the parameter ${text} starts with a quote but is not a JSON string`, {
-      cause,
-      hint: 'Write a quote within it as \\".',
-    });
-  }
-}
-
-function numberOf(text: string): number {
-  const number = Number(text);
-  const isExact = Number.isFinite(number) && (text.includes(".") || Number.isSafeInteger(number));
-  if (isExact) return number;
-  throw new AppError("bad-request", `the parameter ${text} is too large to be sent as a number`, {
-    hint: `Quote it, '"${text}"': a column of integers takes it as one.`,
   });
 }

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { type Identity, useIdentity } from "@patina/api/client";
 import { AppError, messageOf } from "@patina/base";
 import { signIdentity } from "@patina/security";
-import { systemNow } from "@patina/system";
+import { decodePem, systemNow } from "@patina/system";
 import type { Fleet } from "./fleet-file.js";
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -67,9 +67,9 @@ function namesIn(dir: string): string[] {
 
 function textOf(path: string, variable: string): string {
   try {
-    return readFileSync(path, "utf8");
+    return decodePem(readFileSync(path), path);
   } catch (cause) {
-    throw unreadable(variable, cause);
+    throw cause instanceof AppError ? cause : unreadable(variable, cause);
   }
 }
 

@@ -1,8 +1,9 @@
 /** Named fleets of a person, in a file of the home directory. One of them is the present one. */
-import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
+import { readJsonFile } from "@patina/system";
 import { z } from "zod";
 import { writePublic } from "../tls/durable-files.js";
 
@@ -22,8 +23,9 @@ function fileOf(env: NodeJS.ProcessEnv = process.env): string {
 export function readContexts(): Contexts {
   const file = fileOf();
   if (!existsSync(file)) return { contexts: {} };
+  const document = readJsonFile(file, { code: "config-invalid" });
   try {
-    return contextsSchema.parse(JSON.parse(readFileSync(file, "utf8")));
+    return contextsSchema.parse(document);
   } catch (cause) {
     throw new AppError("config-invalid", `${file}: ${messageOf(cause)}`, {
       cause,

@@ -2,9 +2,10 @@
  * Reads `fleet.json`, which lists the agents of a fleet and their addresses. `patina dev` writes the file, and every other
  * command reads it. For your own fleet, write one by hand with the same keys.
  */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { AppError, must } from "@patina/base";
+import { readJsonFile } from "@patina/system";
 import { z } from "zod";
 
 const agent = z.object({
@@ -48,7 +49,7 @@ export function readFleet(path: string = join(DEFAULT_DIR, "fleet.json")): Fleet
       hint: "Name one of its agents: PATINA_ADDR=URL, or `patina context add NAME URL`. `npm start` runs a local fleet.",
     });
   }
-  const parsed = fleetSchema.safeParse(readJson(file));
+  const parsed = fleetSchema.safeParse(readJsonFile(file, { code: "config-invalid" }));
   if (parsed.success) return parsed.data;
   throw new AppError("config-invalid", `${file} is not a valid fleet file: ${z.prettifyError(parsed.error)}`);
 }
@@ -65,12 +66,4 @@ export function agentsOf(fleet: Fleet, region: string): FleetAgent[] {
 /** The agents of a region, or of the global tier. */
 export function agentsOfCluster(fleet: Fleet, cluster: string): FleetAgent[] {
   return cluster === GLOBAL_CLUSTER ? fleet.global : agentsOf(fleet, cluster);
-}
-
-function readJson(file: string): unknown {
-  try {
-    return JSON.parse(readFileSync(file, "utf8"));
-  } catch (cause) {
-    throw new AppError("config-invalid", `${file} is not JSON`, { cause });
-  }
 }

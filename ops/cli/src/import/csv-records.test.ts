@@ -10,7 +10,7 @@ async function read(text: string | Buffer, cuts: readonly number[] = []): Promis
     for (const [i, end] of places.slice(1).entries()) yield bytes.subarray(places[i], end);
   };
   const pages: (readonly CsvRecord[])[] = [];
-  for await (const page of csvRecords(chunks())) pages.push(page);
+  for await (const page of csvRecords(chunks(), { delimiter: ",", isPadded: false })) pages.push(page);
   return pages.flat();
 }
 

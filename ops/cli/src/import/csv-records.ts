@@ -7,6 +7,15 @@ import { AppError } from "@patina/base";
 export interface CsvField {
   readonly text: string;
   readonly isQuoted: boolean;
+  /** Where the field begins in the record's bytes. */
+  readonly offset: number;
+}
+
+export interface CsvDialect {
+  /** One ASCII character. */
+  readonly delimiter: string;
+  /** Spaces around fields are layout, as in `a, b`. */
+  readonly isPadded: boolean;
 }
 
 export interface CsvRecord {
@@ -17,6 +26,8 @@ export interface CsvRecord {
   readonly fields: readonly CsvField[];
   /** Why the record cannot be read. It has no fields then. */
   readonly problem?: string;
+  /** Where the field with the problem begins in the bytes. */
+  readonly offset?: number;
 }
 
 /** The largest record, in bytes. */
@@ -27,33 +38,43 @@ export const LINE_BYTES_MAX = 16 << 20;
 const QUOTE = 0x22;
 const LINE_FEED = 0x0a;
 const CARRIAGE_RETURN = 0x0d;
-/** Spreadsheets use another delimiter where the comma is the decimal point. Column names contain none of these. */
-const DELIMITERS = [",", ";", "\t"];
+const SPACE = 0x20;
 
 /** Text must be UTF-8, whose bytes beyond ASCII are never delimiters, quotes or line ends. Empty lines are skipped. */
-export async function* csvRecords(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<readonly CsvRecord[], void, void> {
-  const reader = new CsvReader();
+export async function* csvRecords(
+  chunks: AsyncIterable<Uint8Array>,
+  dialect: CsvDialect,
+): AsyncGenerator<readonly CsvRecord[], void, void> {
+  const reader = new CsvReader(dialect);
   for await (const chunk of chunks) yield reader.read(chunk, false);
   yield reader.read(new Uint8Array(0), true);
 }
 
 /** What starts at a position: fields up to `end`, a mistake, or a record whose end has not arrived. */
 type Scanned =
-  { readonly fields: readonly CsvField[]; readonly end: number } | { readonly problem: string } | "incomplete";
+  | { readonly fields: readonly CsvField[]; readonly end: number }
+  | { readonly problem: string; readonly offset: number }
+  | "incomplete";
 
-class CsvReader {
+export class CsvReader {
+  readonly #delimiter: number;
+  readonly #isPadded: boolean;
   #bytes = Buffer.alloc(0);
   #at = 0;
   #line = 0;
   #isLast = false;
-  #delimiter: number | undefined;
 
-  read(chunk: Uint8Array, isLast: boolean): CsvRecord[] {
+  constructor({ delimiter, isPadded }: CsvDialect) {
+    this.#delimiter = delimiter.charCodeAt(0);
+    this.#isPadded = isPadded;
+  }
+
+  read(chunk: Uint8Array, isLast: boolean, recordsMax = Infinity): CsvRecord[] {
     this.#bytes = Buffer.concat([this.#bytes.subarray(this.#at), chunk]);
     this.#at = 0;
     this.#isLast = isLast;
     const records: CsvRecord[] = [];
-    while (this.#at < this.#bytes.length) {
+    while (this.#at < this.#bytes.length && records.length < recordsMax) {
       const record = this.#next();
       if (record === undefined) break;
       if (record.bytes.length > 0) records.push(record);
@@ -68,7 +89,7 @@ class CsvReader {
     if ("fields" in scanned) return this.#take(scanned.end, scanned.fields);
     // Only the first line is certain to belong to this record.
     const end = this.#lineEnd();
-    return end === undefined ? undefined : { ...this.#take(end, []), problem: scanned.problem };
+    return end === undefined ? undefined : { ...this.#take(end, []), ...scanned };
   }
 
   #take(end: number, fields: readonly CsvField[]): CsvRecord {
@@ -81,20 +102,21 @@ class CsvReader {
   }
 
   #scan(): Scanned {
-    const delimiter = (this.#delimiter ??= this.#findDelimiter());
-    if (delimiter === undefined) return "incomplete";
+    const delimiter = this.#delimiter;
     const fields: CsvField[] = [];
     for (let at = this.#at; ; at++) {
+      at = this.#afterPadding(at);
+      const offset = at - this.#at;
       const field = this.#bytes[at] === QUOTE ? this.#quoted(at) : this.#plain(at, delimiter);
-      if (typeof field === "string") return { problem: field };
-      if (field === undefined || field.end - this.#at > RECORD_BYTES_MAX) return this.#unlessTooLong();
+      if (typeof field === "string") return { problem: field, offset };
+      if (field === undefined || field.end - this.#at > RECORD_BYTES_MAX) return this.#unlessTooLong(offset);
       fields.push(field);
-      at = field.end;
+      at = this.#afterPadding(field.end);
       const next = this.#bytes[at];
       if (next === delimiter) continue;
       if (this.#isCutAt(at)) return "incomplete";
       if (next === undefined || next === LINE_FEED || next === CARRIAGE_RETURN) return { fields, end: at };
-      return { problem: "text follows a closing quote: a quote inside a quoted field must be doubled" };
+      return { problem: "text follows a closing quote: a quote inside a quoted field must be doubled", offset };
     }
   }
 
@@ -105,7 +127,7 @@ class CsvReader {
     while (close !== -1 && bytes[close + 1] === QUOTE) close = bytes.indexOf(QUOTE, close + 2);
     if (close === -1) return this.#isLast ? "a quote is not closed" : undefined;
     const text = bytes.toString("utf8", start + 1, close).replaceAll('""', '"');
-    return { text, isQuoted: true, end: close + 1 };
+    return { text, isQuoted: true, offset: start - this.#at, end: close + 1 };
   }
 
   #plain(start: number, delimiter: number): (CsvField & { readonly end: number }) | string | undefined {
@@ -115,15 +137,26 @@ class CsvReader {
       if (byte === QUOTE) return "a field with a quote inside must be quoted, and the quote doubled";
       if (byte === undefined && !this.#isLast) return undefined;
       if (byte === undefined || byte === delimiter || byte === LINE_FEED || byte === CARRIAGE_RETURN) {
-        return { text: bytes.toString("utf8", start, end), isQuoted: false, end };
+        const text = bytes.toString("utf8", start, end);
+        return { text: this.#isPadded ? text.trimEnd() : text, isQuoted: false, offset: start - this.#at, end };
       }
     }
     return undefined;
   }
 
-  #unlessTooLong(): Scanned {
+  #afterPadding(start: number): number {
+    let at = start;
+    while (this.#isPadded && this.#bytes[at] === SPACE) at++;
+    return at;
+  }
+
+  #unlessTooLong(offset: number): Scanned {
     if (this.#bytes.length - this.#at <= RECORD_BYTES_MAX) return "incomplete";
-    return { problem: `the record has more than ${RECORD_BYTES_MAX} bytes: is a quote not closed?` };
+    const isOneLine = (this.#lineEnd() ?? Infinity) - this.#at > RECORD_BYTES_MAX;
+    return {
+      problem: `it has more than ${RECORD_BYTES_MAX} bytes${isOneLine ? "" : ": is a quote not closed?"}`,
+      offset,
+    };
   }
 
   /** True where the next byte is missing that belongs to a line end, or to a doubled quote. */
@@ -144,12 +177,5 @@ class CsvReader {
       hint: "Is this a CSV file?",
       details: { line },
     });
-  }
-
-  #findDelimiter(): number | undefined {
-    const end = this.#lineEnd();
-    if (end === undefined) return undefined;
-    const header = this.#bytes.toString("latin1", this.#at, end);
-    return (DELIMITERS.find((it) => header.includes(it)) ?? ",").charCodeAt(0);
   }
 }

@@ -2,16 +2,14 @@
 import { must } from "@patina/base";
 import { parseSchema } from "@patina/store";
 import { expect, test } from "vitest";
+import { ColumnNames } from "./column-names.js";
 import { csvValue } from "./csv-value.js";
 
 const { tables } = parseSchema(`CREATE TABLE t (
   id TEXT NOT NULL PRIMARY KEY, name TEXT, label TEXT NOT NULL DEFAULT 'x', n INTEGER, m INTEGER NOT NULL DEFAULT 7,
   r REAL, d DECIMAL(9, 2), b BLOB);`);
-const column = (name: string) =>
-  must(
-    must(tables[0], "a table").columns.find((it) => it.name === name),
-    name,
-  );
+const names = new ColumnNames(must(tables[0], "a table"));
+const column = (name: string) => must(names.find(name), name);
 
 test.each([
   ["text without changes, also spaces and digits", "name", " 007 ", false, " 007 "],
@@ -25,10 +23,10 @@ test.each([
   ["an empty field of a NOT NULL number column to its default", "m", "", false, undefined],
   ["a real number", "r", "-1.5e3", false, -1500],
   ["a decimal", "d", "12.50", false, 12.5],
-  ["text in a decimal column to text", "d", "n/a", false, "n/a"],
+  ["a whole number as pandas writes it", "n", "4.0", false, 4],
   ["hexadecimal digits to bytes", "b", "00ff", false, [0, 255]],
 ])("converts %s", (_what, name, text, isQuoted, value) => {
-  expect(csvValue(column(name), text, isQuoted)).toEqual(value);
+  expect(csvValue(column(name), { text, isQuoted }, { delimiter: "," })).toEqual(value);
 });
 
 test.each([
@@ -38,8 +36,14 @@ test.each([
   ["r", "1,5"],
   ["r", "NaN"],
   ["b", "f"],
+  ["d", "n/a"],
+  ["d", "$5.00"],
+  ["d", "(5.00)"],
+  ["d", "1,234.50"],
+  ["n", "1.000"],
+  ["n", "1.23457E+11"],
 ])("refuses for column %s the field %s", (name, text) => {
-  expect(() => csvValue(column(name), text, false)).toThrow(
+  expect(() => csvValue(column(name), { text, isQuoted: false }, { delimiter: "," })).toThrow(
     expect.objectContaining({ code: "bad-request", details: { field: name } }) as Error,
   );
 });

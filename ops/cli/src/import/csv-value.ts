@@ -1,53 +1,42 @@
 /**
- * Converts a CSV field to a value of its column. CSV has no types, so the column's type decides:
+ * Converts a CSV field to a value of its column. The column's rule (`columnValue`) decides, after what only CSV has:
  *
- *   text              as it is
- *   integer           a whole number, exact at any size; true and false are 1 and 0
- *   real              a number
- *   numeric           a number if it reads as one, else text
- *   blob              hexadecimal digits
  *   empty             NULL if the column may be null; else empty text in a text column, and the default in any other
  *   "" (quoted)       empty text in a text column, as empty elsewhere
+ *   blob              hexadecimal digits, also after \x or 0x
+ *   without a type    a number if it is printed exactly so, else text
  */
-import { AppError } from "@patina/base";
-import type { Column } from "@patina/store";
+import { AppError, plainNumber, quoted, valueToJson } from "@patina/base";
+import { columnValue } from "@patina/store";
+import type { ImportColumn } from "./column-names.js";
+import { csvNumber, type NumberStyle } from "./csv-number.js";
+import type { CsvField } from "./csv-records.js";
+import type { ReadFlags } from "./source.js";
 
-const WHOLE = /^[+-]?\d+$/;
-const NUMBER = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i;
+export type CsvStyle = NumberStyle & Pick<ReadFlags, "null">;
+
+/** What programs write for a missing value. */
+const MISSING = /^(null|none|nan|#?n\/?a|\\N|-)$/i;
 
 /** Returns a JSON value, or undefined to leave the column out. Throws `bad-request` if the field does not fit the column. */
-export function csvValue(column: Column, text: string, isQuoted: boolean): unknown {
-  const { affinity } = column;
-  if (affinity === "text") return text === "" && !isQuoted && column.isNullable ? null : text;
-  if (text.trim() === "") return column.isNullable ? null : undefined;
+export function csvValue(column: ImportColumn, { text, isQuoted }: Omit<CsvField, "offset">, style: CsvStyle): unknown {
+  const { kind, isNullable } = column;
+  const absent = isNullable ? null : undefined;
+  if (!isQuoted && style.null?.includes(text) === true) return absent;
+  if (kind === "text") return text === "" && !isQuoted && isNullable ? null : text;
   const field = text.trim();
-  switch (affinity) {
-    case "integer":
-      if (WHOLE.test(field)) return wholeNumber(field);
-      if (/^(true|false)$/i.test(field)) return field.toLowerCase() === "true" ? 1 : 0;
-      throw refuse(column, text, "a whole number");
-    case "real":
-      if (NUMBER.test(field)) return Number(field);
-      throw refuse(column, text, "a number");
-    case "numeric":
-      if (WHOLE.test(field)) return wholeNumber(field);
-      return NUMBER.test(field) ? Number(field) : text;
-    case "blob":
-      if (/^([0-9a-f]{2})*$/i.test(field)) return [...Buffer.from(field, "hex")];
-      throw refuse(column, text, "hexadecimal digits, two a byte");
+  if (field === "") return absent;
+  if (kind === "any") return valueToJson(isQuoted ? text : (plainNumber(text) ?? text));
+  if (kind === "blob") {
+    const digits = field.replace(/^[\\0]x/, "");
+    if (digits.length % 2 === 0 && /^[\da-f]*$/i.test(digits)) return [...Buffer.from(digits, "hex")];
+    throw refuse(column, text, "hexadecimal digits, two a byte", "Correct the field, or leave it empty.");
   }
+  if (kind !== "integer" && kind !== "real" && kind !== "decimal") return valueToJson(columnValue(column, text));
+  if (MISSING.test(field)) throw refuse(column, text, "a number", `If it stands for no value, add --null '${field}'.`);
+  return valueToJson(columnValue(column, csvNumber(column, text, style)));
 }
 
-/** JSON numbers are exact up to 2^53. Larger ones are sent as text, which SQLite converts to an integer. */
-function wholeNumber(field: string): number | string {
-  const number = Number(field);
-  return Number.isSafeInteger(number) ? number : field.replace(/^\+/, "");
-}
-
-function refuse({ name }: Column, text: string, expected: string): AppError {
-  const shown = text.length > 40 ? `${text.slice(0, 40)}…` : text;
-  return new AppError("bad-request", `${name} is ${JSON.stringify(shown)}, not ${expected}`, {
-    hint: `Correct the field, or leave it empty.`,
-    details: { field: name },
-  });
+function refuse({ name }: ImportColumn, text: string, expected: string, hint: string): AppError {
+  return new AppError("bad-request", `${name} is ${quoted(text)}, not ${expected}`, { hint, details: { field: name } });
 }

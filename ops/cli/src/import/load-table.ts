@@ -4,7 +4,7 @@
  */
 import { defaultApiLimits, type LoadResult, type PatinaClient, type RejectedLine } from "@patina/api";
 import { AppError, asAppError, type ErrorCode } from "@patina/base";
-import type { SourceLine } from "./source-lines.js";
+import { atPlace, type SourceLine } from "./source.js";
 
 /**
  * The size of one request. It takes well under a second, which is also how long a stop may take. An answer lists as many invalid rows.
@@ -26,6 +26,8 @@ const TEMPORARY_ERRORS: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
 export interface LoadState {
   /** All rows up to this line of the source are imported or rejected. */
   readonly line: number;
+  /** `line` counts the objects of a JSON document. */
+  readonly countsObjects?: boolean;
   readonly read: number;
   readonly changed: number;
   readonly rejected: number;
@@ -104,7 +106,8 @@ class TableLoad {
       // The error does not tell which rows were left out, so the whole batch has to be sent again.
       if (this.#options.onRejected === undefined) this.#advance(batch, doneBefore(error));
       const { line } = error.details;
-      throw line === undefined ? error : withFileLine(error, batch[Number(line) - 1]?.number ?? 0);
+      const row = batch[Number(line) - 1];
+      throw row === undefined ? error : atPlace(row.place ?? { line: row.number }, error);
     }
     const rejected = this.#reject(batch, result.rejected ?? []);
     this.#advance(batch, result, rejected);
@@ -114,11 +117,11 @@ class TableLoad {
   #reject(batch: readonly SourceLine[], refused: readonly RejectedLine[]): number {
     const byLine = new Map(refused.map((it) => [it.line, it]));
     let count = 0;
-    batch.forEach(({ number, source, problem }, i) => {
+    batch.forEach(({ number, place, source, problem }, i) => {
       const error = problem === undefined ? byLine.get(i + 1) : rejectedLine(problem);
       if (error === undefined) return;
       count++;
-      this.#options.onRejected?.({ ...error, line: number }, source);
+      this.#options.onRejected?.(problem === undefined ? { ...error, line: number, ...place } : error, source);
     });
     return count;
   }
@@ -126,6 +129,7 @@ class TableLoad {
   #advance(batch: readonly SourceLine[], done: Omit<LoadResult, "versions">, rejected = 0): void {
     this.#state = {
       line: batch[done.committed_lines - 1]?.number ?? this.#state.line,
+      countsObjects: batch[0]?.place !== undefined,
       read: this.#state.read + done.rows_read,
       changed: this.#state.changed + done.rows_changed,
       rejected: this.#state.rejected + rejected,
@@ -154,16 +158,14 @@ function doneBefore({ details }: AppError): Omit<LoadResult, "versions"> {
 }
 
 function rejectedLine({ code, message, hint = "", details }: AppError): RejectedLine {
-  const { line, field } = details;
+  const { line, column, field } = details;
   const detail = message.replace(/^line \d+: /, "");
-  return { line: Number(line), code, detail, hint, ...(field === undefined ? {} : { field: String(field) }) };
-}
-
-/** Replaces the line number within the request by that within the file. */
-function withFileLine(error: AppError, line: number): AppError {
-  return new AppError(error.code, error.message.replace(/^line \d+/, `line ${line}`), {
-    cause: error,
-    ...(error.hint === undefined ? {} : { hint: error.hint }),
-    details: { ...error.details, line },
-  });
+  return {
+    line: Number(line),
+    code,
+    detail,
+    hint,
+    ...(column === undefined ? {} : { column: Number(column) }),
+    ...(field === undefined ? {} : { field: String(field) }),
+  };
 }

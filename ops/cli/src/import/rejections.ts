@@ -21,7 +21,9 @@ export class Rejections {
 
   /** After the progress, which may use the same line of a terminal. */
   end(file: string): void {
-    for (const { line, detail, hint } of this.#shown) note(`line ${line}: ${detail}. ${hint}`);
+    for (const { line, column, detail, hint } of this.#shown) {
+      note(`line ${line}: ${detail}${column === undefined ? "" : ` (column ${column})`}. ${hint}`);
+    }
     const more = this.#count - this.#shown.length;
     if (this.#shown.length > 0 && more > 0) note(`and ${more} more: -o json reports every one`);
     if (this.#count > 0) note(`${counted(this.#count, "row")} rejected: correct ${file}, and import it`);

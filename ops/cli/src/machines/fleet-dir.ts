@@ -6,9 +6,10 @@
  *   operator/                the operator's own certificates, for PATINA_IDENTITY
  *   members/<cluster>/<name>/  the certificate of each machine, kept so that it stays the same node
  */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
+import { readJsonFile } from "@patina/system";
 import { z } from "zod";
 import { GLOBAL_CLUSTER } from "../fleet/fleet-file.js";
 import { type AuthorityDir, createAuthorityDir, isAuthorityDir, openAuthorityDir } from "../tls/authority-dir.js";
@@ -54,8 +55,9 @@ export class FleetDir {
         hint: "Run `patina fleet init` first, or name its directory with --dir.",
       });
     }
+    const document = readJsonFile(file, { code: "config-invalid" });
     try {
-      return planSchema.parse(JSON.parse(readFileSync(file, "utf8")));
+      return planSchema.parse(document);
     } catch (cause) {
       throw new AppError("config-invalid", `${file}: ${messageOf(cause)}`, { cause });
     }

@@ -9,7 +9,7 @@ import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { AppError } from "@patina/base";
-import { newKey, newNodeId, systemNow } from "@patina/system";
+import { decodePem, newKey, newNodeId, systemNow } from "@patina/system";
 import {
   type Authority,
   authorityClusterOf,
@@ -89,7 +89,7 @@ export async function openAuthorityDir(dir: string): Promise<AuthorityDir> {
       hint: "Copy it from any member: all members have the same file.",
     });
   }
-  const trusted = readFileSync(crt, "utf8");
+  const trusted = decodePem(readFileSync(crt), crt);
   const certificate = certificateIn(crt) ?? "";
   return {
     authority: openAuthority({ certificate, key: await readSecret(key, "the authority's key") }, dir),
@@ -101,7 +101,7 @@ export async function openAuthorityDir(dir: string): Promise<AuthorityDir> {
 /** Returns the first certificate of the file as PEM, or undefined without a file. Throws `config-invalid` if it is damaged. */
 function certificateIn(path: string): string | undefined {
   if (!existsSync(path)) return undefined;
-  const [pem = ""] = CERTIFICATE.exec(readFileSync(path, "utf8")) ?? [];
+  const [pem = ""] = CERTIFICATE.exec(decodePem(readFileSync(path), path)) ?? [];
   readCertificate(pem, path);
   return pem;
 }

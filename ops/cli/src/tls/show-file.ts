@@ -2,6 +2,7 @@
 import type { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { AppError, messageOf } from "@patina/base";
+import { decodePem } from "@patina/system";
 import { authorityClusterOf, expiryOf, memberNameOf, parseKeyring, readSecret } from "@patina/security";
 import { readCertificate } from "./read-certificate.js";
 
@@ -58,8 +59,9 @@ function show(certificate: X509Certificate, wallMs: number): ShownCertificate {
 
 function readTextOf(path: string): string {
   try {
-    return readFileSync(path, "utf8");
+    return decodePem(readFileSync(path), path);
   } catch (cause) {
+    if (cause instanceof AppError) throw cause;
     throw new AppError("config-invalid", messageOf(cause), {
       cause,
       hint: "Name a file that `patina tls` has written.",

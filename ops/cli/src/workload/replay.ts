@@ -1,6 +1,7 @@
 /**
  * Replays a trace into a fleet faster than it was recorded. Events that fall into one tick of real time are written together.
  */
+import { setTimeout as delay } from "node:timers/promises";
 import type { Fleet } from "../fleet/fleet-file.js";
 import { insertStatement } from "./instance.js";
 import { type Job, Loader } from "./loader.js";
@@ -42,7 +43,8 @@ export async function replay(
     if (batch.length > 0) await loader.write(batch);
     onProgress({ events: next, of: events.length, traceSeconds: traceNow });
     const tookMs = (monotonicMs() - began) % TICK_MS;
-    if (next < events.length) await new Promise((resolve) => setTimeout(resolve, TICK_MS - tookMs));
+    // The fleet keeps the process alive. Once it is stopped, the wait for the next event must not.
+    if (next < events.length) await delay(TICK_MS - tookMs, undefined, { ref: false });
   }
   const realSeconds = (monotonicMs() - began) / 1000;
   const traceSeconds = events.at(-1)?.atSeconds ?? 0;

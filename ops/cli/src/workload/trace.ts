@@ -3,8 +3,13 @@
  * memory_request, creation_time, scheduled_time, deletion_time`, and turns it into events. Times are in seconds; an empty one
  * lies outside the trace.
  */
-import { readFileSync } from "node:fs";
-import { AppError, messageOf, must } from "@patina/base";
+import { createReadStream } from "node:fs";
+import { AppError, isDecimal, messageOf, must, quoted } from "@patina/base";
+import { openText } from "@patina/system";
+import { namedTwice, plainName } from "../import/column-names.js";
+import { csvNumber } from "../import/csv-number.js";
+import { assertReadable, atOffset, csvTable } from "../import/csv-table.js";
+import { withFile } from "../import/source.js";
 import { type Instance, regionOfInstance } from "./instance.js";
 
 export interface TraceEvent {
@@ -30,8 +35,14 @@ const COLUMNS = [
 type Row = Record<(typeof COLUMNS)[number], string>;
 
 /** Returns the events by time. Throws `bad-request` with the line that cannot be read. */
-export function readTrace(path: string, regions: readonly string[]): TraceEvent[] {
-  const rows = readRows(path);
+export async function readTrace(path: string, regions: readonly string[]): Promise<TraceEvent[]> {
+  const rows = await readRows(path).catch((cause: unknown) => {
+    if (cause instanceof AppError) throw withFile(path, cause);
+    throw new AppError("bad-request", `cannot read the trace ${path}: ${messageOf(cause)}`, {
+      cause,
+      hint: "Name a CSV file.",
+    });
+  });
   const sizes = new Map<string, number>();
   for (const { app_name: app } of rows) sizes.set(app, (sizes.get(app) ?? 0) + 1);
   const events = rows.flatMap((row) => eventsOf(row, must(sizes.get(row.app_name), "a size"), regions));
@@ -39,12 +50,13 @@ export function readTrace(path: string, regions: readonly string[]): TraceEvent[
 }
 
 function eventsOf(row: Row, size: number, regions: readonly string[]): TraceEvent[] {
-  const gpus = Number(row.gpu_request);
+  // `machines` counts whole processors, and a share of one occupies it.
+  const gpus = Math.ceil(Number(row.gpu_request));
   const instance: Instance = {
     id: row.instance_sn,
     app: row.app_name,
     role: gpus > 0 ? "gpu" : "cpu",
-    cpus: Number(row.cpu_request),
+    cpus: Math.ceil(Number(row.cpu_request)),
     memoryMb: Math.round(Number(row.memory_request) * 1024),
     gpus,
   };
@@ -58,33 +70,62 @@ function eventsOf(row: Row, size: number, regions: readonly string[]): TraceEven
   return events;
 }
 
-function readRows(path: string): Row[] {
-  const lines = readText(path).split(/\r?\n/);
-  const header = (lines.shift() ?? "").split(",");
-  const at = COLUMNS.map((name) => header.indexOf(name));
+async function readRows(path: string): Promise<Row[]> {
+  const expected = COLUMNS.map(plainName);
+  const table = csvTable(await openText(createReadStream(path)), (name) => expected.includes(plainName(name)));
+  const names = table.header.fields.map(({ text }) => plainName(text));
+  const at = expected.map((name) => names.indexOf(name));
   const absent = COLUMNS.filter((_, i) => at[i] === -1);
   if (absent.length > 0) {
-    throw new AppError("bad-request", `${path} is not a trace: it has no column ${absent.join(", ")}`, {
-      hint: `The first line names the columns; these are needed: ${COLUMNS.join(", ")}.`,
+    throw new AppError("bad-request", `the file is not a trace: it has no column ${absent.join(", ")}`, {
+      hint: `The header names the columns; these are needed: ${COLUMNS.join(", ")}.`,
     });
   }
-  return lines.flatMap((line, i) => {
-    if (line === "") return [];
-    const cells = line.split(",");
-    if (cells.length !== header.length) {
-      throw new AppError(
-        "bad-request",
-        `${path}:${i + 2}: ${cells.length} cells where the header has ${header.length}`,
-      );
+  const twice = COLUMNS.find((name, i) => names.lastIndexOf(plainName(name)) !== at[i]);
+  if (twice !== undefined) throw atOffset(table.header, 0, namedTwice(twice));
+  const rows: Row[] = [];
+  for await (const records of table.rows) {
+    for (const record of records) {
+      assertReadable(record, table.header);
+      const cells = COLUMNS.map((name, i) => {
+        const { text, offset } = must(record.fields[at[i] ?? -1], "a field for each name");
+        try {
+          return [name, cellOf(name, text.trim(), table.delimiter)];
+        } catch (thrown) {
+          throw atOffset(record, offset, thrown);
+        }
+      });
+      rows.push(Object.fromEntries(cells) as Row);
     }
-    return [Object.fromEntries(COLUMNS.map((name, c) => [name, cells[at[c] ?? -1] ?? ""])) as Row];
-  });
+  }
+  return rows;
 }
 
-function readText(path: string): string {
+/** Larger times would never be due, and larger sizes would not fit their columns. */
+const NUMBER_MAX = 1e12;
+
+/** Numbers are returned in the form that `Number` reads. */
+function cellOf(name: keyof Row, text: string, delimiter: string): string {
+  const refuse = (why: string, hint: string): AppError =>
+    new AppError("bad-request", `${name} is ${quoted(text)}, ${why}`, { hint });
+  if (text.includes("\uFFFD")) throw refuse("which is not UTF-8", "Save the file as UTF-8.");
+  if (name === "instance_sn" && text === "") throw refuse("not a name", "Give every instance a name.");
+  if (!/_(time|request)$/.test(name) || text === "") return text;
+  const unit = name.endsWith("_time")
+    ? "seconds since the start of the trace"
+    : name === "memory_request"
+      ? "a number of GiB"
+      : "a number";
+  const number = numberIn(text, delimiter);
+  if (isDecimal(number) && Number(number) >= 0 && Number(number) <= NUMBER_MAX) return number;
+  throw refuse(`not ${unit}`, "Write a plain number such as 1234.5, in a file with commas between its fields.");
+}
+
+/** Empty for a number with two readings, since no flag decides between them here. */
+function numberIn(text: string, delimiter: string): string {
   try {
-    return readFileSync(path, "utf8");
-  } catch (cause) {
-    throw new AppError("bad-request", `cannot read the trace ${path}: ${messageOf(cause)}`, { cause });
+    return csvNumber({ name: "", kind: "real" }, text, { delimiter });
+  } catch {
+    return "";
   }
 }

@@ -7,6 +7,7 @@
  * hides the content hashes in the names of encrypted objects. It never changes, because objects are found by these names.
  */
 import { AppError, messageOf } from "@patina/base";
+import { decodeText, parseJsonText } from "@patina/system";
 import { z } from "zod";
 import { readFile } from "node:fs/promises";
 
@@ -46,17 +47,8 @@ export async function readKeyRing(path: string): Promise<KeyRing> {
 }
 
 async function readJson(path: string): Promise<unknown> {
-  let text: string;
-  try {
-    text = await readFile(path, "utf8");
-  } catch (cause) {
-    throw refusal(path, messageOf(cause));
-  }
-  try {
-    return JSON.parse(text);
-  } catch {
-    throw refusal(path, "it is not JSON"); // The parser's own message quotes the text.
-  }
+  const bytes = await readFile(path).catch((cause: unknown) => Promise.reject(refusal(path, messageOf(cause))));
+  return parseJsonText(decodeText(bytes, path, { code: "config-invalid" }), path, "config-invalid");
 }
 
 function refusal(path: string, what: string): AppError {

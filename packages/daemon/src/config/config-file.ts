@@ -2,8 +2,8 @@
  * Loads a TOML file, and environment variables over it (`PATINA__GOSSIP__ADVERTISE` sets `gossip.advertise`). All mistakes are
  * reported at once, each with file, line and key, before anything starts.
  */
-import { readFileSync } from "node:fs";
 import { AppError, messageOf } from "@patina/base";
+import { readTextFile } from "@patina/system";
 import { parse, TomlError } from "smol-toml";
 import type { z } from "zod";
 
@@ -17,7 +17,11 @@ export function loadConfig<T>(
   env: Readonly<Record<string, string | undefined>>,
   schema: z.ZodType<T>,
 ): T {
-  const text = readConfig(path);
+  const text = readTextFile(path, {
+    code: "config-invalid",
+    hint: "Pass an existing file with --config.",
+    comments: "toml",
+  });
   const tree = parseToml(path, text);
   const overrides = Object.entries(env).flatMap(([name, value]) => {
     return name.startsWith(ENV_PREFIX) && value !== undefined ? [{ keys: keysOf(name), text: value }] : [];
@@ -43,23 +47,15 @@ export function loadConfig<T>(
   });
 }
 
-function readConfig(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch (cause) {
-    throw new AppError("config-invalid", `cannot read the configuration ${path}: ${messageOf(cause)}`, {
-      cause,
-      hint: "Pass an existing file with --config.",
-    });
-  }
-}
-
 function parseToml(path: string, text: string): Tree {
   try {
     return parse(text);
   } catch (cause) {
     const where = cause instanceof TomlError ? `:${cause.line}:${cause.column}` : "";
-    throw new AppError("config-invalid", `${path}${where}: ${messageOf(cause)}`, { cause, hint: "The file is TOML." });
+    throw new AppError("config-invalid", `${path}${where}: ${messageOf(cause)}`, {
+      cause,
+      hint: 'Correct it there. The file is TOML: text needs "straight quotes", and a key may be set only once.',
+    });
   }
 }
 

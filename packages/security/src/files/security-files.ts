@@ -4,6 +4,7 @@
  */
 import { readFile, stat } from "node:fs/promises";
 import { AppError, messageOf } from "@patina/base";
+import { decodePem } from "@patina/system";
 import { type Credentials, parseCredentials } from "../certificates/credentials.js";
 import type { Role } from "../certificates/member-name.js";
 import type { Keyring } from "../keyring/keyring.js";
@@ -75,7 +76,7 @@ async function readText(path: string, what: string, forbiddenMode = 0): Promise<
     });
   }
   if (size > FILE_BYTES_MAX) throw new AppError("config-invalid", `${what}: ${path} has ${size} bytes`);
-  return orThrowInvalid(what, readFile(path, "utf8"));
+  return decodePem(await orThrowInvalid(what, readFile(path)), path);
 }
 
 async function orThrowInvalid<T>(what: string, reading: Promise<T>): Promise<T> {

@@ -1,5 +1,6 @@
 /** The file format of a keyring: JSON, with the keys in base64. */
-import { AppError, messageOf } from "@patina/base";
+import { AppError } from "@patina/base";
+import { parseJsonText } from "@patina/system";
 import { z } from "zod";
 import { KEY_BYTES, type Keyring, KEYS_MAX, lastEpoch, newestEpoch } from "./keyring.js";
 
@@ -20,7 +21,7 @@ const document = z
 
 /** Throws `config-invalid`, which names `source`. */
 export function parseKeyring(text: string, source: string): Keyring {
-  const parsed = document.safeParse(parseJson(text, source));
+  const parsed = document.safeParse(parseJsonText(text, source, "config-invalid"));
   if (!parsed.success) throw invalid(source, parsed.error.issues.map(({ message }) => message).join("; "));
   const { primary, last } = parsed.data;
   const keys = parsed.data.keys.map((it) => ({ epoch: it.epoch, key: new Uint8Array(Buffer.from(it.key, "base64")) }));
@@ -33,14 +34,6 @@ export function formatKeyring(ring: Keyring): string {
   const last = lastEpoch(ring);
   const readable = keys.map((it) => ({ epoch: it.epoch, key: Buffer.from(it.key).toString("base64") }));
   return `${JSON.stringify({ primary, ...(last > primary ? { last } : {}), keys: readable }, undefined, 2)}\n`;
-}
-
-function parseJson(text: string, source: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch (cause) {
-    throw invalid(source, `it is not JSON (${messageOf(cause)})`);
-  }
 }
 
 function invalid(source: string, why: string): AppError {

@@ -10,6 +10,7 @@ import { X509Certificate } from "node:crypto";
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
+import { decodePem } from "@patina/system";
 import { authorityClusterOf } from "../certificates/member-name.js";
 
 const BLOCK = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
@@ -63,11 +64,12 @@ async function readOne(dir: string, name: string): Promise<X509Certificate[] | s
   try {
     const { size } = await stat(path);
     if (size > FILE_BYTES_MAX) return `${path} has ${size} bytes`;
-    const text = await readFile(path, "utf8");
+    const text = decodePem(await readFile(path), path);
     const certificates = (text.match(BLOCK) ?? []).map((block) => new X509Certificate(block));
     const problem = problemOf(certificates, text.match(BLOCK_START)?.length ?? 0, regionOf(name));
     return problem === undefined ? certificates : `${path} ${problem}`;
   } catch (thrown) {
+    if (thrown instanceof AppError) return `${thrown.message}. ${thrown.hint ?? ""}`;
     return `${path}: ${messageOf(thrown)}`;
   }
 }

@@ -1,0 +1,66 @@
+/** Matches the names in a file with the columns of a table: `Memory MB`, `memoryMb` and `memory-mb` all mean `memory_mb`. */
+import { AppError, printable } from "@patina/base";
+import { type Column, kindOf, type TableSchema, type TypedColumn } from "@patina/store";
+
+export type ImportColumn = Column & TypedColumn;
+
+/** A name without its case and the characters between its words. */
+export function plainName(name: string): string {
+  return name
+    .normalize()
+    .toLowerCase()
+    .replace(/[\s_\p{Cf}-]/gu, "");
+}
+
+export class ColumnNames {
+  readonly table: TableSchema;
+  /** The columns that can be written. */
+  readonly columns: readonly ImportColumn[];
+  /** The field that `--map` names for a column. */
+  readonly mapped = new Map<ImportColumn, string>();
+  readonly #exact = new Map<string, ImportColumn>();
+  /** Undefined where two columns differ only in their spelling. */
+  readonly #plain = new Map<string, ImportColumn | undefined>();
+
+  /** Throws `bad-request` for a mapping to a column that does not exist. */
+  constructor(table: TableSchema, mappings: readonly string[] = []) {
+    this.table = table;
+    this.columns = table.columns.filter(({ isGenerated }) => !isGenerated).map((it) => ({ ...it, kind: kindOf(it) }));
+    for (const column of this.columns) {
+      const plain = plainName(column.name);
+      this.#exact.set(column.name.toLowerCase(), column).set(column.name, column);
+      this.#plain.set(plain, this.#plain.has(plain) ? undefined : column);
+    }
+    for (const mapping of mappings) {
+      const [, name = "", field = ""] = /^([^=]+)=(.+)$/s.exec(mapping) ?? [];
+      const column = this.find(name);
+      if (column === undefined)
+        throw new AppError("bad-request", `--map ${mapping} names no column`, {
+          hint: `Write --map COLUMN=FIELD. ${this.#listed()}`,
+        });
+      this.mapped.set(column, field);
+    }
+  }
+
+  find(name: string): ImportColumn | undefined {
+    return this.#exact.get(name) ?? this.#exact.get(name.trim().toLowerCase()) ?? this.#plain.get(plainName(name));
+  }
+
+  unknown(name: string, code: "bad-request" | "sql-error"): AppError {
+    return new AppError(code, `table ${this.table.name} has no column named ${printable(name.slice(0, 100))}`, {
+      hint: `${this.#listed()} --map COLUMN=FIELD takes a field with another name, and --ignore-unknown leaves the others out.`,
+      details: { field: name },
+    });
+  }
+
+  #listed(): string {
+    return `The columns are ${this.columns.map(({ name }) => name).join(", ")}.`;
+  }
+}
+
+export function namedTwice(field: string): AppError {
+  return new AppError("bad-request", `${printable(field)} is named twice`, {
+    hint: "Remove or rename one of the two.",
+    details: { field },
+  });
+}

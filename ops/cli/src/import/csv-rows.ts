@@ -1,0 +1,107 @@
+/** Turns the records of a CSV file into rows of a table. */
+import { AppError, quoted } from "@patina/base";
+import type { TextStream } from "@patina/system";
+import { type ColumnNames, type ImportColumn, namedTwice, plainName } from "./column-names.js";
+import type { CsvField, CsvRecord } from "./csv-records.js";
+import { assertReadable, atOffset, csvTable, isBlank } from "./csv-table.js";
+import { type CsvStyle, csvValue } from "./csv-value.js";
+import { converted, ENCODING_HINT, type ReadOptions, type SourceLine } from "./source.js";
+
+/** What the header says about the records below it. */
+interface Layout {
+  readonly header: CsvRecord;
+  /** For each field, the columns that it fills. */
+  readonly targets: readonly (readonly ImportColumn[])[];
+  readonly style: CsvStyle & ReadOptions;
+  /** The key, if it is one column. */
+  readonly key: string | undefined;
+}
+
+export async function* csvRows(
+  text: TextStream,
+  names: ColumnNames,
+  options: ReadOptions,
+): AsyncGenerator<readonly SourceLine[], void, void> {
+  const { header, delimiter, titleLines, rows } = csvTable(text, (name) => columnsFor(name, names).length > 0);
+  const key = names.table.key.length === 1 ? names.table.key[0] : undefined;
+  const layout = { header, targets: targetsOf(header, names, options), style: { ...options, delimiter }, key };
+  options.onHeader(header.bytes);
+  if (titleLines.length > 0) options.onNote(`line ${header.line} names the columns; the text above it is left out`);
+  let last: CsvRecord | undefined;
+  for await (const records of rows) {
+    last = records.at(-1) ?? last;
+    yield records.map((record) =>
+      converted({ number: record.line, source: record.bytes }, () => rowOf(record, layout)),
+    );
+  }
+  if (last !== undefined && /^((grand )?totals?|sum):?$/i.test(last.fields[0]?.text ?? "")) {
+    options.onNote(`line ${last.line} looks like a row of totals, and is read like any other row`);
+  }
+}
+
+function columnsFor(name: string, names: ColumnNames): ImportColumn[] {
+  const mapped = [...names.mapped].flatMap(([column, field]) => (plainName(field) === plainName(name) ? [column] : []));
+  const own = names.find(name);
+  return own === undefined || names.mapped.has(own) ? mapped : [own, ...mapped];
+}
+
+function targetsOf(header: CsvRecord, names: ColumnNames, { ignoreUnknown }: ReadOptions): ImportColumn[][] {
+  const seen = new Set<ImportColumn>();
+  const targets = header.fields.map(({ text, offset }) => {
+    const columns = columnsFor(text, names);
+    const isUnknown = columns.length === 0 && text.trim() !== "" && names.find(text) === undefined;
+    if (isUnknown && text.includes(REPLACEMENT)) throw atOffset(header, offset, notUtf8("the header"));
+    if (isUnknown && ignoreUnknown !== true) throw atOffset(header, offset, names.unknown(text, "bad-request"));
+    if (columns.some((column) => seen.has(column))) throw atOffset(header, offset, namedTwice(text));
+    for (const column of columns) seen.add(column);
+    return columns;
+  });
+  const absent = names.columns.find((column) => (column.isKey || names.mapped.has(column)) && !seen.has(column));
+  if (absent === undefined) return targets;
+  const hint = `Add it to the header, or name the field that holds it: --map ${absent.name}=FIELD.`;
+  throw atOffset(
+    header,
+    0,
+    new AppError("bad-request", `the header has no ${names.mapped.get(absent) ?? absent.name}`, { hint }),
+  );
+}
+
+function rowOf(record: CsvRecord, layout: Layout): Uint8Array {
+  const { header, targets, style } = layout;
+  assertReadable(record, header);
+  const values: [string, unknown][] = [];
+  record.fields.forEach((field, i) => {
+    try {
+      if (header.fields[i]?.text.trim() === "" && !isBlank(field) && style.ignoreUnknown !== true) {
+        throw new AppError("bad-request", `${quoted(field.text)} is in a column without a name`, {
+          hint: "Name the column in the header, or leave it out with --ignore-unknown.",
+        });
+      }
+      for (const column of targets[i] ?? []) values.push([column.name, valueOf(column, field, layout)]);
+    } catch (thrown) {
+      throw atOffset(record, field.offset, thrown);
+    }
+  });
+  return Buffer.from(JSON.stringify(Object.fromEntries(values)));
+}
+
+/** Decoding replaces invalid bytes by this character. Importing it would lose data unnoticed. */
+const REPLACEMENT = "\uFFFD";
+
+function valueOf(column: ImportColumn, field: CsvField, { key, style }: Layout): unknown {
+  if (field.text.includes(REPLACEMENT)) throw notUtf8(column.name);
+  if (column.name === key && field.text === "" && !field.isQuoted) {
+    throw new AppError("bad-request", `the key ${key} is empty`, {
+      hint: "Fill it in: all rows without a key would replace each other.",
+      details: { field: key },
+    });
+  }
+  return csvValue(column, field, style);
+}
+
+function notUtf8(field: string): AppError {
+  return new AppError("bad-request", `${field}: the text is not UTF-8, or lost characters before it came here`, {
+    hint: ENCODING_HINT,
+    details: { field },
+  });
+}

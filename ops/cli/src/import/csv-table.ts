@@ -1,0 +1,131 @@
+/**
+ * Finds the table in a CSV file: its separator, and its header below titles, comments and Excel's `sep=` line. The names that the
+ * caller expects show which line and which separator it is.
+ */
+import { AppError, placeOf } from "@patina/base";
+import type { TextStream } from "@patina/system";
+import {
+  type CsvDialect,
+  type CsvField,
+  CsvReader,
+  type CsvRecord,
+  csvRecords,
+  RECORD_BYTES_MAX,
+} from "./csv-records.js";
+import { atPlace, tooLarge } from "./source.js";
+
+export interface CsvTable extends CsvDialect {
+  readonly header: CsvRecord;
+  /** The lines with text above the header. */
+  readonly titleLines: readonly number[];
+  /** Without empty rows, comments and repeated headers. */
+  readonly rows: AsyncIterable<readonly CsvRecord[]>;
+}
+
+const DELIMITERS = [",", ";", "\t", "|"];
+/** The header must be among the first so many records. */
+const HEADER_WITHIN = 50;
+
+/** Throws `bad-request`. Without any expected name, the first line counts as the header, and the caller says what is wrong with it. */
+export function csvTable({ start, chunks }: TextStream, isExpected: (name: string) => boolean): CsvTable {
+  const declared = /^"?sep=([\t!#-~])"?[\r\n]/i.exec(start.toString("latin1", 0, 16))?.[1];
+  const candidates = (declared === undefined ? DELIMITERS : [declared]).flatMap((delimiter) => {
+    const records = new CsvReader({ delimiter, isPadded: true })
+      .read(start, true, HEADER_WITHIN)
+      .slice(declared === undefined ? 0 : 1)
+      .filter((it) => !isEmpty(it));
+    return records.map((header, i) => {
+      const names = new Set(header.fields.map(({ text }) => text).filter(isExpected));
+      return { delimiter, header, above: records.slice(0, i), score: names.size };
+    });
+  });
+  const [best] = candidates.sort(
+    (a, b) => b.score - a.score || a.header.line - b.header.line || b.header.fields.length - a.header.fields.length,
+  );
+  if (best === undefined)
+    throw new AppError("bad-request", "no line names the columns", { hint: "Export the table with its header." });
+  const { delimiter, header, above } = best;
+  assertReadable(header, header);
+  refuseRowsAbove(header, above);
+  const dialect = { delimiter, isPadded: isPadded(header, delimiter) };
+  return {
+    ...dialect,
+    header,
+    titleLines: above.map(({ line }) => line),
+    rows: rowsBelow(header, csvRecords(chunks, dialect)),
+  };
+}
+
+/** Throws unless the record has a field for each name in the header. */
+export function assertReadable(record: CsvRecord, { fields: names }: CsvRecord): void {
+  const { line, fields, bytes, problem, offset = 0 } = record;
+  if (bytes.length > RECORD_BYTES_MAX) throw atPlace({ line }, tooLarge("bad-request"));
+  // A field too many is refused even if it is empty: an unquoted separator may have shifted the others.
+  const isComplete = fields.length <= names.length && names.slice(fields.length).every(({ text }) => text === "");
+  if (problem === undefined && isComplete) return;
+  const why = problem ?? `it has ${fields.length} fields, and the header has ${names.length}`;
+  const error = new AppError("bad-request", `the record cannot be read: ${why}`, {
+    hint: "A record has as many fields as the header; a field with a separator, a quote or a line end is quoted.",
+  });
+  throw atOffset(record, problem === undefined ? (fields[names.length]?.offset ?? bytes.length) : offset, error);
+}
+
+/** Adds the line and the column of a byte of the record to an error. */
+export function atOffset({ line: last, bytes }: CsvRecord, offset: number, thrown: unknown): AppError {
+  const upTo = (end: number): ReturnType<typeof placeOf> =>
+    placeOf(Buffer.from(bytes.subarray(0, end)).toString(), end);
+  const { line, column } = upTo(offset);
+  return atPlace({ line: last - upTo(bytes.length).line + line, column }, thrown);
+}
+
+/** A file that was sorted together with its header has rows above it, which must not be lost as titles. */
+function refuseRowsAbove(header: CsvRecord, above: readonly CsvRecord[]): void {
+  const filled = ({ fields }: CsvRecord): number => fields.filter((field) => !isBlank(field)).length;
+  const row = above.find(
+    (it) => it.fields.length === header.fields.length && filled(it) > filled(header) / 2 && !isComment(it),
+  );
+  if (row === undefined) return;
+  throw atPlace(
+    { line: row.line },
+    new AppError("bad-request", `it looks like a row, but the columns are named in line ${header.line}`, {
+      hint: "Move the line below the names, or put # before it.",
+    }),
+  );
+}
+
+/** A space in a value is data, unless the header has one beside every separator. */
+function isPadded({ bytes }: CsvRecord, delimiter: string): boolean {
+  const names = Buffer.from(bytes).toString().split(delimiter);
+  return (
+    names.length > 1 &&
+    names
+      .slice(1)
+      .every((name, i) => name.startsWith(" ") || names[i]?.endsWith(" ") === true || (name === "" && i > 0))
+  );
+}
+
+async function* rowsBelow(header: CsvRecord, pages: CsvTable["rows"]): CsvTable["rows"] {
+  const names = header.fields.map(({ text }) => text.trim());
+  const isRow = (record: CsvRecord): boolean => {
+    const { line, fields } = record;
+    if (line <= header.line || isEmpty(record)) return false;
+    if (names.length === 1) return true; // With one column, a comment or a second header cannot be told from a value.
+    if (fields.length === 1) return !isComment(record);
+    return !names.every((name, i) => fields[i]?.text.trim() === name);
+  };
+  for await (const records of pages) yield records.filter(isRow);
+}
+
+function isComment({ fields: [first] }: CsvRecord): boolean {
+  return first?.text.startsWith("#") === true;
+}
+
+/** Spreadsheets also write rows that were emptied. */
+function isEmpty({ fields, problem }: CsvRecord): boolean {
+  return problem === undefined && fields.every(isBlank);
+}
+
+/** Old Windows programs end a file with Ctrl-Z. */
+export function isBlank({ text }: CsvField): boolean {
+  return text.trim() === "" || text === "\u001a";
+}

@@ -1,0 +1,137 @@
+/**
+ * Cuts the objects out of a JSON document of any size, with the memory of one object. It takes a list of objects, objects one after
+ * the other, and a list inside an object, such as the `items` of `kubectl get -o json`. Only brackets and quotes are followed here.
+ * Each object keeps its own text, for exact numbers and for the file of rejected rows.
+ */
+import { AppError, type Place } from "@patina/base";
+import { JSON_HINT } from "@patina/system";
+import { LINE_BYTES_MAX } from "./csv-records.js";
+import { atPlace } from "./source.js";
+
+export interface JsonObject {
+  readonly bytes: Buffer;
+  readonly place: Place;
+}
+
+/** Whether a list in an outermost object holds the rows. `before` are the object's names up to its own. */
+export type IsRowList = (name: string, before: readonly string[]) => boolean;
+
+/** Throws `bad-request` where the structure is broken, after the objects before that place. */
+export async function* jsonObjects(
+  chunks: AsyncIterable<Uint8Array>,
+  isRowList: IsRowList,
+): AsyncGenerator<readonly JsonObject[], void, void> {
+  const cutter = new Cutter(isRowList);
+  for await (const chunk of chunks) {
+    try {
+      cutter.read(chunk);
+    } finally {
+      yield cutter.objects.splice(0);
+    }
+  }
+  cutter.end();
+}
+
+class Cutter {
+  readonly objects: JsonObject[] = [];
+  readonly #isRowList: IsRowList;
+  /** The text from the open object on, one character a byte. */
+  #text = "";
+  #line = 1;
+  #column = 0;
+  /** The open object: its start, and its open brackets. */
+  #start = 0;
+  #place: Place = { line: 1, column: 1 };
+  #depth = 0;
+  #state: "outside" | "string" | "escape" = "outside";
+  /** Where the latest string began, counted from the object's start. */
+  #stringAt = 0;
+  #names: string[] = [];
+  #isInList = false;
+  /** The outermost object only wraps the rows. */
+  #isWrapped = false;
+
+  constructor(isRowList: IsRowList) {
+    this.#isRowList = isRowList;
+  }
+
+  read(chunk: Uint8Array): void {
+    const kept = this.#depth === 0 ? "" : this.#text.slice(this.#start);
+    if (kept.length > LINE_BYTES_MAX)
+      throw broken(this.#place, `the object has more than ${LINE_BYTES_MAX} bytes`, PICK_HINT);
+    this.#text = kept + Buffer.from(chunk).toString("latin1");
+    this.#start = 0;
+    for (let at = kept.length; at < this.#text.length; at++) {
+      const character = this.#text.charAt(at);
+      if (character < "\x80" || character >= "\xc0") this.#column++; // Other bytes continue a character.
+      if (this.#state !== "outside") this.#inString(character);
+      else if (character === "\n") [this.#line, this.#column] = [this.#line + 1, 0];
+      else if (this.#depth > 0) this.#inObject(character, at);
+      else this.#between(character, at);
+    }
+  }
+
+  end(): void {
+    const hint = "Export the file again, or add the missing bracket.";
+    if (this.#depth > 0) throw broken(this.#place, "the file ends inside this object", hint);
+    if (this.#isInList) throw broken(this.#here, "the file ends inside its list", hint);
+  }
+
+  get #here(): Place {
+    return { line: this.#line, column: Math.max(1, this.#column) };
+  }
+
+  #inString(character: string): void {
+    if (character === "\n") throw broken(this.#here, "a quote is not closed", JSON_HINT);
+    if (this.#state === "escape") this.#state = "string";
+    else if (character === "\\") this.#state = "escape";
+    else if (character === '"') this.#state = "outside";
+  }
+
+  #inObject(character: string, at: number): void {
+    const isOutermost = this.#depth === 1 && !this.#isInList;
+    if (character === '"') {
+      this.#state = "string";
+      this.#stringAt = at - this.#start;
+    } else if (character === ":" && isOutermost) {
+      this.#names.push(
+        this.#bytes(this.#start + this.#stringAt, at)
+          .toString()
+          .trim()
+          .slice(1, -1),
+      );
+    } else if (character === "[" && isOutermost && this.#isRowList(this.#names.at(-1) ?? "", this.#names)) {
+      [this.#isInList, this.#isWrapped, this.#depth] = [true, true, 0];
+    } else if (character === "{" || character === "[") {
+      this.#depth++;
+    } else if ((character === "}" || character === "]") && --this.#depth === 0) {
+      if (isOutermost && this.#isWrapped) this.#isWrapped = false;
+      else this.objects.push({ bytes: this.#bytes(this.#start, at + 1), place: this.#place });
+    }
+  }
+
+  #between(character: string, at: number): void {
+    if (" \t\r,\u001a".includes(character)) return;
+    if (character === (this.#isInList ? "]" : "[")) {
+      this.#isInList = !this.#isInList;
+      if (!this.#isWrapped) return; // Otherwise the rest of the wrapping object follows.
+    } else if (character !== "{") {
+      throw broken(
+        this.#here,
+        "a JSON object must begin here",
+        `Each row is an object, and JSON has no comments. ${PICK_HINT}`,
+      );
+    }
+    [this.#start, this.#place, this.#depth, this.#names] = [at, this.#here, 1, []];
+  }
+
+  #bytes(start: number, end: number): Buffer {
+    return Buffer.from(this.#text.slice(start, end), "latin1");
+  }
+}
+
+const PICK_HINT = "`jq -c '.NAME[]'` picks the rows out of a document of another shape.";
+
+function broken(place: Place, what: string, hint: string): AppError {
+  return atPlace(place, new AppError("bad-request", what, { hint }));
+}

@@ -1,0 +1,73 @@
+/**
+ * Gives the values of `-p` their types, since a command line has only text. `null` is null, JSON quotes make text, and a number is a
+ * number unless that would lose how it is written: `007` is text, and so is `1.10` for a column of text.
+ */
+import type { PatinaClient } from "@patina/api/client";
+import { AppError, exactInteger, exactReal, plainNumber } from "@patina/base";
+import type { Token } from "@patina/store";
+
+/** Throws `bad-request` at once for bad quotes. The result asks an agent for its schema only if a value depends on its column. */
+export function parametersOf(sql: string, texts: readonly string[] = []): (client: PatinaClient) => Promise<unknown[]> {
+  const values = texts.map(evidentValue);
+  return async (client) => {
+    if (!values.includes(undefined)) return values;
+    const schema = await client.request<{ sql: string }>("/v1/schema");
+    const forText = await textParameters(sql, schema.sql);
+    return texts.map((text, i) => (values[i] !== undefined ? values[i] : forText.has(i + 1) ? text : numberOf(text)));
+  };
+}
+
+/** Undefined for a number that would be printed differently. */
+function evidentValue(text: string): unknown {
+  if (text === "null") return null;
+  if (/^-?(0|[1-9]\d*)(\.\d+)?$/.test(text)) return plainNumber(text);
+  if (!/^".*"$/.test(text)) return text;
+  try {
+    return JSON.parse(text) as unknown;
+  } catch (cause) {
+    throw new AppError("bad-request", `the parameter ${text} starts with a quote but is not a JSON string`, {
+      cause,
+      hint: 'Write a quote within it as \\".',
+    });
+  }
+}
+
+function numberOf(text: string): bigint | number {
+  const number = exactInteger(text) ?? (text.includes(".") ? exactReal(text) : undefined);
+  if (number !== undefined) return number;
+  throw new AppError("bad-request", `the parameter ${text} is too large or too precise to be sent as a number`, {
+    hint: `Round it, or send it as text: '"${text}"'.`,
+  });
+}
+
+/** The numbers of the parameters that are stored in a column of text, or compared with one. */
+async function textParameters(sql: string, schemaSql: string): Promise<Set<number | undefined>> {
+  // Loaded on demand: it takes as long as the rest of the command.
+  const { assignmentsOf, kindOf, nameOf, numberParameters, parseSchema, tokenize } = await import("@patina/store");
+  const tokens = tokenize(sql);
+  const mentioned = new Set(tokens.map((token) => nameOf(token)?.toLowerCase()));
+  const { tables, views } = parseSchema(schemaSql);
+  const isMentioned = ({ name }: { readonly name: string }): boolean => mentioned.has(name.toLowerCase());
+  const columns = (views.some(isMentioned) ? tables : tables.filter(isMentioned)).flatMap((table) => table.columns);
+  const isText = (name = ""): boolean =>
+    columns.some((it) => it.name.toLowerCase() === name.toLowerCase() && ["text", "other"].includes(kindOf(it)));
+  const stored = assignmentsOf(tokens, (table) => {
+    const all = tables.find(({ name }) => name.toLowerCase() === table.toLowerCase())?.columns ?? [];
+    return all.filter(({ isGenerated }) => !isGenerated).map(({ name }) => name);
+  }).flatMap(({ column, expression }) => (expression.length === 1 && isText(column) ? expression : []));
+  const compared = tokens.filter(({ kind }, i) => kind === "parameter" && isText(nameOf(comparedWith(tokens, i))));
+  const { numberOf: numbers } = numberParameters(tokens);
+  return new Set([...stored, ...compared].map((token) => numbers.get(token)));
+}
+
+/** The `name` in `name = ?`, `name NOT IN (?, ?)`, `? = name` and the like. */
+function comparedWith(tokens: readonly Token[], at: number): Token | undefined {
+  const isOperator = (i: number): boolean => /^([=<>!]|IS|NOT|IN|LIKE|GLOB)$/.test(tokens[i]?.value ?? "");
+  const step = isOperator(at + 1) ? 1 : -1;
+  let i = at + step;
+  while (tokens[i]?.text === ",") i -= 2;
+  if (tokens[i]?.text === "(") i--;
+  if (!isOperator(i)) return undefined;
+  while (isOperator(i)) i += step;
+  return tokens[i];
+}

@@ -1,0 +1,56 @@
+/** Reads JSON that people write. Errors have a line and a reason, and quote no value, since the file may hold keys. */
+import { AppError, type ErrorCode, type Place, placeOf, quoted } from "@patina/base";
+import { printParseErrorCode, visit } from "jsonc-parser";
+import { inFile, readTextFile, type TextOptions } from "./text-file.js";
+
+export interface JsonMistake extends Place {
+  readonly reason: string;
+}
+
+export const JSON_HINT =
+  'Correct it there. JSON has "straight double quotes", no comments, and no comma before ] or }.';
+
+/** Throws `code`. */
+export function readJsonFile(path: string, options: TextOptions): unknown {
+  return parseJsonText(readTextFile(path, options), path, options.code);
+}
+
+/** Throws `code`, also for a name that occurs twice in one object: JSON.parse would drop the first value. */
+export function parseJsonText(text: string, file: string, code: ErrorCode): unknown {
+  const mistake = jsonMistake(text);
+  if (mistake === undefined) return JSON.parse(text);
+  const { reason, ...details } = mistake;
+  throw inFile(file, new AppError(code, `it is not JSON: ${reason}`, { hint: JSON_HINT, details }));
+}
+
+/** The first mistake in the text, if there is one. */
+export function jsonMistake(text: string): JsonMistake | undefined {
+  let first: JsonMistake | undefined;
+  const found = (reason: string, offset: number): void => void (first ??= { reason, ...placeOf(text, offset) });
+  const names: Set<string>[] = [];
+  try {
+    visit(
+      text,
+      {
+        onObjectBegin: () => void names.push(new Set()),
+        onObjectEnd: () => void names.pop(),
+        onObjectProperty: (name, offset) => {
+          if (names.at(-1)?.has(name) === true) found(`${quoted(name)} is named twice`, offset);
+          names.at(-1)?.add(name);
+        },
+        onError: (error, offset) =>
+          found(
+            printParseErrorCode(error)
+              .replace(/\B[A-Z]/g, " $&")
+              .toLowerCase(),
+            offset,
+          ),
+      },
+      { disallowComments: true },
+    );
+  } catch (thrown) {
+    if (!(thrown instanceof RangeError)) throw thrown;
+    found("it is nested too deeply", 0);
+  }
+  return first;
+}

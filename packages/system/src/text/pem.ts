@@ -1,0 +1,30 @@
+/** Reads certificates and keys, and names the forms of them that Patina cannot use, with the command that converts each. */
+import { AppError, placeOf } from "@patina/base";
+import { decodeText, inFile } from "./text-file.js";
+
+const UNUSABLE: readonly (readonly [sign: RegExp, what: string, command: string])[] = [
+  [
+    /-----BEGIN ENCRYPTED PRIVATE KEY|Proc-Type: 4,ENCRYPTED/,
+    "the key has a passphrase",
+    "openssl pkey -in FILE -out plain.key",
+  ],
+  [/-----BEGIN (PKCS7|CMS)/, "the certificates are in a PKCS#7 bundle", "openssl pkcs7 -print_certs -in FILE"],
+  [/-----BEGIN OPENSSH PRIVATE KEY/, "the key is in OpenSSH's format", "ssh-keygen -p -m pkcs8 -f FILE"],
+];
+const USABLE = /-----BEGIN (CERTIFICATE|(EC |RSA )?PRIVATE KEY)-----\n(?!Proc-Type)/;
+
+/** Removes the indentation and the empty lines that pasting adds. Text without a PEM block stays as it is. Throws `config-invalid`. */
+export function decodePem(bytes: Uint8Array, file: string): string {
+  const text = decodeText(bytes, file, { code: "config-invalid", comments: "pem" });
+  if (!/^[ \t]*-----BEGIN/m.test(text)) return text;
+  const tidy = text
+    .split(/[\r\n]/)
+    .map((line) => line.trim())
+    .filter((line) => line !== "")
+    .join("\n");
+  const unusable = UNUSABLE.find(([sign]) => sign.test(text));
+  if (unusable === undefined || USABLE.test(tidy)) return `${tidy}\n`;
+  const [sign, what, command] = unusable;
+  const hint = `Convert it: \`${command.replace("FILE", () => file)}\`.`;
+  throw inFile(file, new AppError("config-invalid", what, { hint, details: placeOf(text, text.search(sign)) }));
+}

@@ -51,3 +51,4 @@ export { takeCheckpoint, type TakeCheckpoint } from "./taking/take.js";
 export { verifyCheckpoint, type VerifyOptions, type VerifyReport } from "./restoring/verify.js";
 export { DEFAULT_S3_LIMITS, type S3Limits } from "./s3/s3-limits.js";
 export { UPLOAD_MS_MAX } from "./gc/gc-timing.js";
+export { newestCheckpoint } from "./manifest/newest.js";

@@ -1,6 +1,6 @@
 /** Lists a cluster's checkpoints and reads their manifests. */
 import { AppError } from "@patina/base";
-import { newestAt } from "./future-dated.js";
+import { newestCheckpoint } from "./newest.js";
 import { damageIn, damaged, missing, damageError } from "./damage.js";
 import { latestGeneration, recordedGeneration } from "./generation.js";
 import { type IdParts, isManifestId, manifestIdOf, manifestKey, manifestPrefix, partsOfId } from "./keys.js";
@@ -68,7 +68,9 @@ function timeOf(which: string): number | undefined {
 async function seek(objects: ObjectStore, cluster: string, atMs: number | undefined): Promise<string | undefined> {
   const listed = await listCheckpoints(objects, cluster);
   const found =
-    atMs === undefined ? newestAt(listed, await objects.now()) : listed.findLast(({ takenAtMs }) => takenAtMs <= atMs);
+    atMs === undefined
+      ? await newestCheckpoint(objects, cluster, listed, await objects.now())
+      : listed.findLast(({ takenAtMs }) => takenAtMs <= atMs);
   if (found === undefined || (await recordedGeneration(objects, cluster)) <= found.generation) return found?.id;
   const opened = await latestGeneration(objects, cluster);
   if (opened === undefined || opened.atMs > (atMs ?? Infinity)) return found.id;

@@ -19,6 +19,7 @@ import {
   isDamage,
   isFutureDated,
   listCheckpoints,
+  newestCheckpoint,
   type Manifest,
   manifestHoldings,
   type ObjectStore,
@@ -103,7 +104,8 @@ async function beginFromIntact(
   const nowMs = await objects.now();
   const own = (await listCheckpoints(objects, cluster)).filter(({ generation }) => generation >= now.generation);
   const young = own.filter(({ takenAtMs }) => isYoung(takenAtMs, nowMs) && !isFutureDated(takenAtMs, nowMs));
-  const candidates = bootstrap ? young.map(({ id }) => id).reverse() : [];
+  const newest = bootstrap ? await newestCheckpoint(objects, cluster, own, nowMs) : undefined;
+  const candidates = young.flatMap(({ id }) => (newest !== undefined && id <= newest.id ? [id] : [])).reverse();
   const search = new ChainSearch(objects, cluster, candidates, ({ checkpoint, reason }) => {
     onDamaged?.(checkpoint, reason);
   });

@@ -49,6 +49,8 @@ export async function startCephServer(): Promise<CephServer> {
   await writeFile(conf, configuration(dir, port, monitorPort));
   const env = await writeCredentials(dir);
   const before = { ...process.env };
+  // The caller's own keys would win over the file. `stop` puts them back.
+  for (const name of Object.keys(before)) if (name.startsWith("AWS_")) delete process.env[name];
   Object.assign(process.env, env);
   const server = { dir, conf, endpoint: `http://127.0.0.1:${port}` };
   try {

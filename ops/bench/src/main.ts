@@ -9,6 +9,8 @@ import { jsonLine, table } from "./report.js";
 import { removeScratch, withScratch } from "./scratch.js";
 import { checkpointSuite } from "./suites/checkpoint.js";
 import { checkpointLargeSuite } from "./suites/checkpoint-large.js";
+import { disruptionsSuite } from "./suites/disruptions.js";
+import { growthSuite } from "./suites/growth.js";
 import { gossipSuite } from "./suites/gossip/suite.js";
 import { routerSuite } from "./suites/router.js";
 import { securitySuite } from "./suites/security.js";
@@ -24,13 +26,15 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["security", securitySuite],
   ["store-large", storeLargeSuite],
   ["checkpoint-large", checkpointLargeSuite],
+  ["growth", growthSuite],
+  ["disruptions", disruptionsSuite],
 ]);
-/** These take minutes with a million rows, so they run only when named. */
-const ONLY_WHEN_NAMED = ["store-large", "checkpoint-large"];
+/** These take minutes, so they run only when named. */
+const ONLY_WHEN_NAMED = ["store-large", "checkpoint-large", "growth", "disruptions"];
 
 const USAGE = `usage: npm run bench -- [SUITE...] [--quick] [-o table|json]
 
-  SUITE     ${[...SUITES.keys()].join(", ")}; when none is named, all but ${ONLY_WHEN_NAMED.join(" and ")}
+  SUITE     ${[...SUITES.keys()].join(", ")}; when none is named, all but ${ONLY_WHEN_NAMED.join(", ")}
   --quick   small and short: to see that it runs, not to quote from
   -o json   a line of JSON for each figure
 

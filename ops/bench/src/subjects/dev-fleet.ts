@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { must } from "@patina/base";
 import { freePorts } from "@patina/security/testing";
 
-const PATINA = fileURLToPath(new URL("../../../cli/bin/patina.js", import.meta.url));
+export const PATINA = fileURLToPath(new URL("../../../cli/bin/patina.js", import.meta.url));
 /** The number of ports that a fleet may use, from the first one on. */
 const PORTS = 100;
 

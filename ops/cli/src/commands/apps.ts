@@ -1,7 +1,7 @@
 /** `patina apps list|resolve|withdraw`: in which regions apps run, according to the global tier and the regions. */
 import type { Command } from "commander";
 import { PatinaClient } from "@patina/api/client";
-import { messageOf, EXIT } from "@patina/base";
+import { messageOf, EXIT, printable } from "@patina/base";
 import { pc } from "../colours.js";
 import { appSegment } from "../app-segment.js";
 import { agentsOf } from "../fleet/fleet-file.js";
@@ -120,7 +120,7 @@ async function resolveApp(app: string, options: ResolveFlags): Promise<void> {
 
 function placementText(app: string, { result, complete, regions, missing }: PlacementDocument): string {
   const colour = result === "found" ? pc.green : result === "absent" ? pc.yellow : pc.red;
-  let text = `${app}: ${colour(result)}${complete ? "" : pc.dim(" (incomplete)")}\n`;
+  let text = `${printable(app)}: ${colour(result)}${complete ? "" : pc.dim(" (incomplete)")}\n`;
   if (regions.length > 0) {
     text += renderTable(
       ["region", "class", "grade", "age", "source", "machines", "note"],

@@ -2,7 +2,7 @@
  * `patina explain APP`: shows on one screen what each tier knows about an app, how old that is, and which rows are quarantined.
  */
 import type { Command } from "commander";
-import { EXIT } from "@patina/base";
+import { EXIT, printable } from "@patina/base";
 import { pc } from "../colours.js";
 import { appSegment } from "../app-segment.js";
 import { findRouter } from "../fleet/find-agent.js";
@@ -80,7 +80,7 @@ async function explain(app: string, options: CommonOptions): Promise<void> {
 function text({ app, verdict, router, regions }: Explained): string {
   const { result, complete, missing } = verdict;
   const lines = [
-    `${pc.bold(app)}: ${result}${complete ? "" : " (incomplete)"}; asked ${router.asks.join(", ") || "nobody"}`,
+    `${pc.bold(printable(app))}: ${result}${complete ? "" : " (incomplete)"}; asked ${router.asks.join(", ") || "nobody"}`,
     ...missing.map(({ region, reason }) => `${pc.yellow("missing")} ${region}: ${reason}`),
     `router ${router.node.slice(0, 8)}: ${router.synced ? "synced" : pc.yellow("not synced")}, ${router.peers} peers`,
     "",
@@ -90,11 +90,11 @@ function text({ app, verdict, router, regions }: Explained): string {
     regionsText(regions),
   ];
   for (const { region, app: of, reason } of router.quarantine) {
-    lines.push(`${pc.red("quarantined")} ${of ?? "(heartbeat)"} in ${region}: ${reason}`);
+    lines.push(`${pc.red("quarantined")} ${printable(of ?? "(heartbeat)")} in ${region}: ${reason}`);
   }
   for (const { region, says } of regions) {
     for (const reason of says?.quarantine_reasons ?? []) {
-      lines.push(`${pc.red("quarantined")} change of ${app} in ${region}: ${reason}`);
+      lines.push(`${pc.red("quarantined")} change of ${printable(app)} in ${region}: ${reason}`);
     }
   }
   return `${lines.join("\n")}\n`;

@@ -1,5 +1,5 @@
 /** `patina schema`: shows the tables of a cluster, plans changes from a schema file, and applies them to all agents. */
-import { AppError } from "@patina/base";
+import { AppError, printable } from "@patina/base";
 import { readSqlFiles } from "@patina/system";
 import { PatinaClient } from "@patina/api/client";
 import type { Command } from "commander";
@@ -171,8 +171,8 @@ async function adoptions(agents: readonly FleetAgent[]): Promise<Adoption[]> {
 
 function planText({ plan: { adds, removes }, applied, version }: Applied): string {
   const lines = [
-    ...adds.map((it) => pc.green(`+ ${it}`)),
-    ...removes.map((it) => pc.yellow(it.includes(".@") ? `- ${it}` : `- ${it} (hidden, data kept)`)),
+    ...adds.map(printable).map((it) => pc.green(`+ ${it}`)),
+    ...removes.map(printable).map((it) => pc.yellow(it.includes(".@") ? `- ${it}` : `- ${it} (hidden, data kept)`)),
   ];
   if (lines.length > 0) return `${lines.join("\n")}\n`;
   return applied ? `version ${version}\n` : pc.dim("nothing to change\n");

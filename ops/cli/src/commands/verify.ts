@@ -6,7 +6,7 @@
 import { type Command, InvalidArgumentError } from "commander";
 import type { RepairReport } from "@patina/api";
 import { PatinaClient } from "@patina/api/client";
-import { messageOf, EXIT } from "@patina/base";
+import { messageOf, EXIT, printable } from "@patina/base";
 import type { ScrubFinding } from "@patina/store";
 import { pc } from "../colours.js";
 import { type Differences, lastingDifferences, agentsUnlikeMost } from "../fleet/differences.js";
@@ -195,5 +195,5 @@ function more(count: number): string[] {
 function indexText(index: IndexCheck): string {
   const { apps, ghosts, missing } = index;
   if (isIndexCorrect(index)) return `index: ${apps} apps, ${pc.green("exactly what the regions have")}\n`;
-  return `index: ${pc.red(`${ghosts.length} ghosts, ${missing.length} missing`)}: ${[...ghosts, ...missing].slice(0, 10).join(" ")}\n`;
+  return `index: ${pc.red(`${ghosts.length} ghosts, ${missing.length} missing`)}: ${[...ghosts, ...missing].slice(0, 10).map(printable).join(" ")}\n`;
 }

@@ -6,6 +6,7 @@ import type { CsvField, CsvRecord } from "./csv-records.js";
 import { assertReadable, atOffset, csvTable, isBlank } from "./csv-table.js";
 import { type CsvStyle, csvValue } from "./csv-value.js";
 import { converted, ENCODING_HINT, type ReadOptions, type SourceLine } from "./source.js";
+import { Totals } from "./totals.js";
 
 /** What the header says about the records below it. */
 interface Layout {
@@ -15,6 +16,7 @@ interface Layout {
   readonly style: CsvStyle & ReadOptions;
   /** The key, if it is one column. */
   readonly key: string | undefined;
+  readonly totals: Totals;
 }
 
 export async function* csvRows(
@@ -24,19 +26,35 @@ export async function* csvRows(
 ): AsyncGenerator<readonly SourceLine[], void, void> {
   const { header, delimiter, titleLines, rows } = csvTable(text, (name) => columnsFor(name, names).length > 0);
   const key = names.table.key.length === 1 ? names.table.key[0] : undefined;
-  const layout = { header, targets: targetsOf(header, names, options), style: { ...options, delimiter }, key };
+  const layout = {
+    header,
+    targets: targetsOf(header, names, options),
+    style: { ...options, delimiter },
+    key,
+    totals: new Totals(),
+  };
   options.onHeader(header.bytes);
   if (titleLines.length > 0) options.onNote(`line ${header.line} names the columns; the text above it is left out`);
-  let last: CsvRecord | undefined;
+  let mayQuoteAll = header.fields.every(({ isQuoted }) => isQuoted) && options.null?.includes("") !== true;
   for await (const records of rows) {
-    last = records.at(-1) ?? last;
+    const unclear = mayQuoteAll ? records.find((record) => hidesNull(record, layout)) : undefined;
+    if (unclear !== undefined) {
+      options.onNote(`line ${unclear.line}: "" is read as empty text; if it stands for no value, add --null ''`);
+      mayQuoteAll = false;
+    }
     yield records.map((record) =>
       converted({ number: record.line, source: record.bytes }, () => rowOf(record, layout)),
     );
   }
-  if (last !== undefined && /^((grand )?totals?|sum):?$/i.test(last.fields[0]?.text ?? "")) {
-    options.onNote(`line ${last.line} looks like a row of totals, and is read like any other row`);
-  }
+}
+
+/** A program that quotes every field writes no value and empty text alike. */
+function hidesNull({ fields }: CsvRecord, { targets }: Layout): boolean {
+  const takesBoth = ({ kind, isNullable }: ImportColumn): boolean => kind === "text" && isNullable;
+  return (
+    fields.every(({ isQuoted }) => isQuoted) &&
+    fields.some(({ text }, i) => text === "" && targets[i]?.some(takesBoth) === true)
+  );
 }
 
 function columnsFor(name: string, names: ColumnNames): ImportColumn[] {
@@ -82,6 +100,10 @@ function rowOf(record: CsvRecord, layout: Layout): Uint8Array {
       throw atOffset(record, field.offset, thrown);
     }
   });
+  layout.totals.add(
+    record,
+    values.map(([, value]) => value),
+  );
   return Buffer.from(JSON.stringify(Object.fromEntries(values)));
 }
 

@@ -22,7 +22,7 @@ const MISSING = /^(null|none|nan|#?n\/?a|\\N|-)$/i;
 export function csvValue(column: ImportColumn, { text, isQuoted }: Omit<CsvField, "offset">, style: CsvStyle): unknown {
   const { kind, isNullable } = column;
   const absent = isNullable ? null : undefined;
-  if (!isQuoted && style.null?.includes(text) === true) return absent;
+  if ((!isQuoted || text === "" || kind !== "text") && style.null?.includes(text) === true) return absent;
   if (kind === "text") return text === "" && !isQuoted && isNullable ? null : text;
   const field = text.trim();
   if (field === "") return absent;

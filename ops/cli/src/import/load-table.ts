@@ -4,7 +4,7 @@
  */
 import { defaultApiLimits, type LoadResult, type PatinaClient, type RejectedLine } from "@patina/api";
 import { AppError, asAppError, type ErrorCode } from "@patina/base";
-import { atPlace, type SourceLine } from "./source.js";
+import { atPlace, type SourceLine, type SourcePlace } from "./source.js";
 
 /**
  * The size of one request. It takes well under a second, which is also how long a stop may take. An answer lists as many invalid rows.
@@ -107,7 +107,7 @@ class TableLoad {
       if (this.#options.onRejected === undefined) this.#advance(batch, doneBefore(error));
       const { line } = error.details;
       const row = batch[Number(line) - 1];
-      throw row === undefined ? error : atPlace(row.place ?? { line: row.number }, error);
+      throw row === undefined ? error : atPlace(placeIn(row, error.details["field"]), error);
     }
     const rejected = this.#reject(batch, result.rejected ?? []);
     this.#advance(batch, result, rejected);
@@ -117,11 +117,12 @@ class TableLoad {
   #reject(batch: readonly SourceLine[], refused: readonly RejectedLine[]): number {
     const byLine = new Map(refused.map((it) => [it.line, it]));
     let count = 0;
-    batch.forEach(({ number, place, source, problem }, i) => {
+    batch.forEach((row, i) => {
+      const { source, problem } = row;
       const error = problem === undefined ? byLine.get(i + 1) : rejectedLine(problem);
       if (error === undefined) return;
       count++;
-      this.#options.onRejected?.(problem === undefined ? { ...error, line: number, ...place } : error, source);
+      this.#options.onRejected?.(problem === undefined ? { ...error, ...placeIn(row, error.field) } : error, source);
     });
     return count;
   }
@@ -168,4 +169,15 @@ function rejectedLine({ code, message, hint = "", details }: AppError): Rejected
     ...(column === undefined ? {} : { column: Number(column) }),
     ...(field === undefined ? {} : { field: String(field) }),
   };
+}
+
+/** The agent names the field that it refused. In a line of NDJSON, that shows the column. */
+function placeIn({ number: line, place, source }: SourceLine, field: unknown): SourcePlace {
+  const at =
+    typeof field === "string"
+      ? Buffer.from(source)
+          .toString()
+          .indexOf(`${JSON.stringify(field)}:`)
+      : -1;
+  return place ?? (at === -1 ? { line } : { line, column: at + 1 });
 }

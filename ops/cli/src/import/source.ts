@@ -11,7 +11,7 @@ export interface ReadFlags {
   readonly format?: ImportFormat | undefined;
   readonly encoding?: string;
   readonly decimal?: "point" | "comma";
-  /** Unquoted CSV fields that stand for NULL. */
+  /** CSV fields that stand for NULL. Quotes keep such a word as text in a text column. */
   readonly null?: readonly string[];
   /** Each is `COLUMN=FIELD`. */
   readonly map?: readonly string[];

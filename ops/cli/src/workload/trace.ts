@@ -10,6 +10,7 @@ import { namedTwice, plainName } from "../import/column-names.js";
 import { csvNumber } from "../import/csv-number.js";
 import { assertReadable, atOffset, csvTable } from "../import/csv-table.js";
 import { withFile } from "../import/source.js";
+import { Totals } from "../import/totals.js";
 import { type Instance, regionOfInstance } from "./instance.js";
 
 export interface TraceEvent {
@@ -84,6 +85,7 @@ async function readRows(path: string): Promise<Row[]> {
   const twice = COLUMNS.find((name, i) => names.lastIndexOf(plainName(name)) !== at[i]);
   if (twice !== undefined) throw atOffset(table.header, 0, namedTwice(twice));
   const rows: Row[] = [];
+  const totals = new Totals();
   for await (const records of table.rows) {
     for (const record of records) {
       assertReadable(record, table.header);
@@ -95,6 +97,10 @@ async function readRows(path: string): Promise<Row[]> {
           throw atOffset(record, offset, thrown);
         }
       });
+      totals.add(
+        record,
+        cells.map(([, cell]) => cell),
+      );
       rows.push(Object.fromEntries(cells) as Row);
     }
   }

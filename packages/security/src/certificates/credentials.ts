@@ -74,7 +74,10 @@ function privateKey(pem: string): KeyObject {
   try {
     return createPrivateKey(pem);
   } catch (cause) {
-    throw invalid("key", messageOf(cause));
+    throw invalid(
+      "key",
+      pem.includes("PRIVATE KEY-----") ? `it is damaged (${messageOf(cause)})` : "it holds no private key",
+    );
   }
 }
 

@@ -22,7 +22,13 @@ const document = z
 /** Throws `config-invalid`, which names `source`. */
 export function parseKeyring(text: string, source: string): Keyring {
   const parsed = document.safeParse(parseJsonText(text, source, "config-invalid"));
-  if (!parsed.success) throw invalid(source, parsed.error.issues.map(({ message }) => message).join("; "));
+  if (!parsed.success)
+    throw invalid(
+      source,
+      parsed.error.issues
+        .map(({ path, message }) => (path.length === 0 ? message : `${path.join(".")}: ${message}`))
+        .join("; "),
+    );
   const { primary, last } = parsed.data;
   const keys = parsed.data.keys.map((it) => ({ epoch: it.epoch, key: new Uint8Array(Buffer.from(it.key, "base64")) }));
   const wasCancelled = last !== undefined && last > newestEpoch({ primary, keys });

@@ -80,6 +80,10 @@ test("the plan warns of new columns whose type SQLite reads differently", () => 
   ]);
 });
 
+test("the plan warns of a no-break space, which makes the type a part of the name", () => {
+  expect(open().plan(tables(1, ", n\u00a0INTEGER")).plan.warnings).toEqual([expect.stringContaining("no-break")]);
+});
+
 test("a syntax error has its line and column", () => {
   const sql = `${tables(1)}CREATE TABLE b (\n  id TEXT NOT NULL PRIMARY KEY,\n );`;
   expect(() => open().plan(sql)).toThrow(expect.objectContaining({ details: { line: 4, column: 2 } }));

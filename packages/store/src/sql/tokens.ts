@@ -27,7 +27,12 @@ const CLOSING: Readonly<Record<string, string>> = { '"': '"', "`": "`", "[": "]"
 /** All tokens except white space and comments. Throws `sql-error` for an unclosed quote and for a NUL. */
 export function tokenize(sql: string): Token[] {
   // SQLite would stop reading at the NUL and run the text before it.
-  if (sql.includes("\0")) throw new AppError("sql-error", "the SQL has a NUL character", { hint: "Remove it." });
+  if (sql.includes("\0")) {
+    throw new AppError("sql-error", "the SQL has a NUL character", {
+      hint: "Remove it.",
+      details: placeOf(sql, sql.indexOf("\0")),
+    });
+  }
   const tokens: Token[] = [];
   let at = 0;
   let depth = 0;

@@ -22,6 +22,10 @@ export function kindOf({ type, affinity }: Pick<Column, "type" | "affinity">): C
 
 /** Undefined if the type does what its name says. */
 export function typeWarning(table: string, column: Column): string | undefined {
+  // Text that was copied from a web page has such spaces, and SQLite reads `n INTEGER` as one name then.
+  if (/[^\S ]/.test(column.name + column.type.replace(/[\t\r\n]/g, ""))) {
+    return `${table}.${column.name}: a no-break or other special space joins two words; write a plain space`;
+  }
   const difference = differenceOf(column);
   return difference && `${table}.${column.name}: ${column.type} ${difference}`;
 }

@@ -56,6 +56,69 @@ groups:
 
   - name: patina-members
     rules:
+      # The second term selects Patina's targets, whatever their job is called.
+      - alert: PatinaAgentDown
+        expr: up == 0 and on (job, instance) max_over_time(patina_synced[1d])
+        for: 2m
+        labels:
+          severity: page
+        annotations:
+          summary: An agent does not answer Prometheus.
+          description: >-
+            Its machines get no traffic. Read its log with journalctl. If the machine is lost, follow ops/runbooks/lost-node.md.
+
+      - alert: PatinaNotSynced
+        expr: patina_synced == 0
+        for: 10m
+        labels:
+          severity: page
+        annotations:
+          summary: An agent has not caught up with its cluster since its start.
+          description: >-
+            Its answers may be old. `GET /readyz` has the reason, and `patina members` shows whom it reaches.
+
+      - alert: PatinaChangesMissing
+        expr: patina_whole == 0
+        for: 15m
+        labels:
+          severity: ticket
+        annotations:
+          summary: An agent lacks changes that its rows depend on, and takes no checkpoints.
+          description: >-
+            The writer of those changes is probably down. Bring it back, or evict it: ops/runbooks/lost-node.md.
+
+      - alert: PatinaQuarantine
+        expr: patina_quarantined_changes > 0 or patina_map_quarantined_rows > 0
+        for: 15m
+        labels:
+          severity: ticket
+        annotations:
+          summary: An agent ignores {{ $value }} changes or rows that it cannot apply.
+          description: >-
+            `patina quarantine list` has the reasons. Correct the rows or the schema, then run `patina quarantine retry`.
+
+      # Single refusals are normal around a restart.
+      - alert: PatinaGossipRefused
+        expr: rate(patina_refused_total[5m]) > 0
+        for: 15m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "An agent keeps refusing gossip: {{ $labels.reason }}."
+          description: >-
+            A machine has an old key, a copied certificate or a wrong gossip.advertise. Run `patina check` there.
+
+      # A checkpoint and a test restore each need a copy of the database, and the write-ahead log may grow to 1 GiB.
+      - alert: PatinaDiskLow
+        expr: patina_disk_free_bytes < 2 * patina_database_bytes + 2 ^ 30
+        for: 15m
+        labels:
+          severity: ticket
+        annotations:
+          summary: An agent's disk has only {{ $value | humanize1024 }}B free.
+          description: >-
+            Enlarge the disk, or delete data directories that a restore moved aside. ops/guide/sizing.md has the sizes.
+
       # Members compare their data every few seconds. Different rows for the same versions mean a damaged disk or a bug.
       - alert: PatinaCopiesDiffer
         expr: increase(patina_divergence_total[10m]) > 0
@@ -74,7 +137,7 @@ groups:
           severity: ticket
         annotations:
           summary: A member's certificate expires in {{ $value | humanizeDuration }}.
-          description: Replace it with `patina tls issue --renew`. The agent reads the new files without a restart.
+          description: Replace it with `patina fleet renew` or `patina tls issue --renew`. The agent reads the new files without a restart.
 
       # Every member needs the new authority before the old one expires. Otherwise all members refuse each other's connections.
       - alert: PatinaAuthorityExpires
@@ -84,7 +147,7 @@ groups:
         annotations:
           summary: An authority that members trust expires in {{ $value | humanizeDuration }}.
           description: >-
-            Create a new authority with `patina tls ca --replace`, copy the new ca.crt to every member and, for a region, to
+            Run `patina fleet rotate`. By hand: create a new authority with `patina tls ca --replace`, copy the new ca.crt to every member and, for a region, to
             borders.authorities of every global agent. Then renew all certificates (ops/guide/security.md). If that is done,
             remove the old authority from ca.crt and copy the file again.
 
@@ -176,4 +239,14 @@ groups:
           description: >-
             `GET /v1/regions` at a global agent lists them. If the region runs, the log of its publishing agent says why its heartbeats
             are refused: an expired certificate, a wrong clock or a cut network. If the whole region is down, follow
-            ops/runbooks/lost-region.md. To retire a region, remove its file from borders.authorities.
+            ops/runbooks/lost-region.md. For a region that is gone for good, see ops/guide/retire-a-region.md.
+
+      - alert: PatinaPublicationsRefused
+        expr: rate(patina_publications_refused_total[5m]) > 0
+        for: 10m
+        labels:
+          severity: page
+        annotations:
+          summary: "The global tier keeps refusing a region: {{ $labels.reason }}."
+          description: >-
+            Its new apps are not found. The log of the region's publishing agent has the remedy, and ops/guide/placement.md the codes.

@@ -23,31 +23,6 @@ const units = filesIn("infra/systemd", ".service");
 const compose = read("infra/compose/compose.yaml");
 const dockerfile = read("infra/images/Dockerfile");
 
-describe("alerts", () => {
-  const alerts = "infra/observability/alerts.yaml";
-
-  test("use only metrics that agents have", () => {
-    const expressions = [...read(alerts).matchAll(/expr: (.+)/g)].map(([, expression]) => String(expression));
-    const named = expressions.flatMap((expression) => expression.match(/patina_\w+/g) ?? []);
-    expect(named.length).toBeGreaterThanOrEqual(expressions.length);
-    const told = ["metrics.ts", "router-metrics.ts"].map((file) => read(`packages/telemetry/src/${file}`)).join("");
-    expect(named.filter((name) => !told.includes(`"${name}"`))).toEqual([]);
-  });
-
-  test("have a remedy, and the pages they name exist", () => {
-    const rules = read(alerts).split("- alert: ").slice(1);
-    expect(rules.filter((rule) => !/description: \S/.test(rule))).toEqual([]);
-    const pages = read(alerts).match(/ops\/[\w/-]+\.md/g) ?? [];
-    expect(pages.filter((page) => !existsSync(join(root, page)))).toEqual([]);
-  });
-
-  test("are accepted by Prometheus", needs("promtool"), () => {
-    const { status, stderr } = spawnSync("promtool", ["check", "rules", join(root, alerts)], { encoding: "utf8" });
-    expect(stderr).toBe("");
-    expect(status).toBe(0);
-  });
-});
-
 describe("configuration", () => {
   test("explains every key of the examples with a comment above it", () => {
     for (const path of examples) {

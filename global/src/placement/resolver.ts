@@ -145,12 +145,14 @@ export class Resolver {
 
   async #ask(plan: Plan, region: string, api: string): Promise<ResolutionInput> {
     const { metrics, ask = askAgent } = this.#options;
+    const beganMs = this.#now().monotonicMs;
+    const count = (outcome: string): void => metrics.onAsk(outcome, (this.#now().monotonicMs - beganMs) / 1000);
     try {
       const answer = await ask(plan, region, api, this.config.askTimeoutMs);
-      metrics.onAsk(answer.outcome);
+      count(answer.outcome);
       return { kind: "answered", api, answer };
     } catch (thrown) {
-      metrics.onAsk("failed");
+      count("failed");
       const error = asAppError(thrown);
       return { kind: "failed", region, api, reason: error.message, isSilent: error.code === "agent-unreachable" };
     }

@@ -147,7 +147,8 @@ export class Daemon {
     const ports = { agent, liveQueries, checkpoints, generations, integrity, owners: ownersPort(this.store) };
     const { guard } = access;
     const tierOperations = this.#parts.operations;
-    const app = agentRoutes({ ...ports, monotonicMs, tierRoutes, tierOperations, access, guard });
+    const { onAnswered } = this.metrics;
+    const app = agentRoutes({ ...ports, monotonicMs, onAnswered, tierRoutes, tierOperations, access, guard });
     const servers = await access.serve(app, handlers);
     for (const server of servers) this.#closing.add(() => server.close());
     security?.follow((credentials) => servers.forEach((server) => server.renew(certificateOf(credentials))));
@@ -243,6 +244,7 @@ async function assemble(options: DaemonOptions, closing: Closing): Promise<Daemo
   const watch = security === undefined ? undefined : watchSecurity({ config, role: tier.role, driver, security, log });
   closing.add(() => watch?.close());
   const metrics = openMetrics({ store, driver, role: tier.role, version, watch });
+  metrics.watchDisk(dataDir.databasePath);
   const schemas = new SchemaWatch(store, log);
   actOnEvents({ driver, log, liveQueries, schemas, badStart, dataDir, onFatal });
   const lag = watchLag(store, driver, { boot: dataDir.identity.boot, hasSeeds: config.gossip.seeds.length > 0 });

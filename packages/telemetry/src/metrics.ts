@@ -5,6 +5,7 @@
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import type { Agent, AgentEvent, Effect, Input } from "@patina/agent";
 import { Counter, Gauge, Registry } from "prom-client";
+import { watchDisk, watchRequests } from "./load-metrics.js";
 
 export interface MetricsSources {
   readonly cluster: { readonly name: string; readonly generation: number };
@@ -54,6 +55,7 @@ const LOOP_LOOK_EVERY_MS = 50;
 
 export class AgentMetrics {
   readonly registry = new Registry();
+  readonly onAnswered = watchRequests(this.registry);
   readonly #inputs = this.#counter("patina_inputs_total", "Inputs that the agent handled, by kind.", "kind");
   readonly #effects = this.#counter("patina_effects_total", "Effects that the agent requested, by kind.", "kind");
   readonly #events = this.#counter("patina_events_total", "What happened, by kind.", "kind");
@@ -163,7 +165,10 @@ export class AgentMetrics {
     });
   }
 
-  /** `found` has the present faults. */
+  watchDisk(databasePath: string): void {
+    watchDisk(this.registry, databasePath);
+  }
+
   onApiRefused(code: string): void {
     this.#apiRefused.inc({ code });
   }
@@ -180,6 +185,7 @@ export class AgentMetrics {
     });
   }
 
+  /** `found` has the present faults. */
   watchSetup(faults: readonly string[], found: () => { has(fault: string): boolean }): void {
     new Gauge({
       name: "patina_setup_faults",

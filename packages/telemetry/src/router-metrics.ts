@@ -1,5 +1,6 @@
 /** Prometheus metrics of a router: its results, requests, and how complete its map is. */
-import { Counter, Gauge, type Registry } from "prom-client";
+import { Counter, Gauge, Histogram, type Registry } from "prom-client";
+import { LATENCY_BUCKETS } from "./load-metrics.js";
 
 export interface RouterSources {
   readonly apps: () => number;
@@ -13,6 +14,7 @@ export class RouterMetrics {
   readonly #resolutionsByResult: Counter<"result">;
   readonly #registry: Registry;
   readonly #asks: Counter<"outcome">;
+  readonly #askSeconds: Histogram;
   readonly #corrections: Counter;
   readonly #refusals: Counter<"reason">;
   readonly #dnsLeftOut: Counter;
@@ -24,6 +26,11 @@ export class RouterMetrics {
     this.#resolutionsByResult = new Counter({ ...resolutions, labelNames: ["result"], registers });
     const asks = { name: "patina_region_asks_total", help: "Requests to agents of regions, by outcome." };
     this.#asks = new Counter({ ...asks, labelNames: ["outcome"], registers });
+    const askSeconds = {
+      name: "patina_region_ask_seconds",
+      help: "How long resolutions wait for an agent of a region.",
+    };
+    this.#askSeconds = new Histogram({ ...askSeconds, buckets: LATENCY_BUCKETS, registers });
     const corrections = { name: "patina_corrections_total", help: "Routes that their regions denied." };
     this.#corrections = new Counter({ ...corrections, registers });
     const refusals = {
@@ -57,7 +64,8 @@ export class RouterMetrics {
     if (corrections > 0) this.#corrections.inc(corrections);
   }
 
-  onAsk(outcome: string): void {
+  onAsk(outcome: string, seconds: number): void {
+    this.#askSeconds.observe(seconds);
     this.#asks.inc({ outcome });
   }
 

@@ -10,6 +10,7 @@ import { guardRoutes, isReader } from "../access/middleware.js";
 import { limitBodies } from "../server/body-limit.js";
 import { type BulkLimits, defaultBulkLimits } from "../bodies/bulk-load.js";
 import { endBodyOfHead } from "../server/head-body.js";
+import { type OnAnswered, timeRoutes } from "../server/timing.js";
 import { jsonBody } from "../bodies/json-body.js";
 import { type AccessPort, addAccessRoutes } from "./access-routes.js";
 import { addHandoffRoutes } from "./handoff-routes.js";
@@ -52,6 +53,7 @@ export interface AgentRoutes {
   readonly guard?: Guard;
   /** A monotonic clock. */
   readonly monotonicMs: () => number;
+  readonly onAnswered?: OnAnswered;
   readonly limits?: ApiLimits;
   /** The tier's own routes, which take precedence. */
   readonly tierRoutes?: Hono;
@@ -72,6 +74,7 @@ export function agentRoutes(parts: AgentRoutes): Hono {
     });
   });
   const operations = { ...agentOperations, ...parts.tierOperations };
+  if (parts.onAnswered !== undefined) app.use(timeRoutes(parts.monotonicMs, parts.onAnswered));
   app.use(endBodyOfHead);
   if (parts.guard !== undefined) app.use(guardRoutes(parts.guard, operations));
   app.use(limitBodies(limits.bodyBytesMax, isObjectStream));

@@ -1,0 +1,82 @@
+/** Prints Patina's Grafana dashboard: `node infra/observability/dashboard.mjs > patina.json`. Each panel is one line below. */
+
+/** Agents name their cluster only in patina_info, so the dashboard needs no relabelling. */
+const named = (expression) =>
+  `(${expression}) * on (job, instance) group_left (cluster) max by (job, instance, cluster) (patina_info{cluster=~"$cluster"})`;
+const over = (how, expression, by = "cluster") => ({ expr: `${how} by (${by}) (${named(expression)})`, by });
+const rate = (counter, by) => over("sum", `rate(${counter}[$__rate_interval])`, by);
+const p99 = (buckets, by) => ({ expr: `histogram_quantile(0.99, ${rate(buckets, `le, ${by}`).expr})`, by });
+
+/** By row, the panels: title, unit, query. */
+const ROWS = {
+  Health: [
+    ["Agents that have caught up", "none", over("sum", "patina_synced")],
+    ["Dead members", "none", over("max", 'patina_members{state="dead"}')],
+    ["Regions by the age of their heartbeat", "none", over("max", "patina_regions", "grade")],
+    ["Faults of the setup", "none", over("sum", "patina_setup_faults")],
+    ["Changes in quarantine", "none", over("max", "patina_quarantined_changes")],
+    ["First certificate expires in", "s", over("min", "patina_certificate_expires_timestamp_seconds - time()")],
+  ],
+  Requests: [
+    ["Resolutions", "reqps", rate("patina_resolutions_total", "result")],
+    ["Wait for a region, p99", "s", p99("patina_region_ask_seconds_bucket", "instance")],
+    ["HTTP answers, p99", "s", p99("patina_http_request_seconds_bucket", "route")],
+    ["Writes", "ops", rate("patina_writes_total", "result")],
+    ["HTTP answers", "reqps", rate("patina_http_request_seconds_count", "status")],
+    ["Gossip sent", "Bps", rate("patina_sent_bytes_total")],
+  ],
+  Checkpoints: [
+    ["Writes that a lost region would lose", "s", over("max", "patina_checkpoint_behind_seconds")],
+    ["Newest checkpoint", "s", over("min", "patina_checkpoint_age_seconds")],
+    ["Newest checkpoint with a test restore", "s", over("min", "patina_checkpoint_verified_age_seconds")],
+  ],
+  "The busiest machine": [
+    ["Memory", "bytes", over("max", "patina_resident_memory_bytes")],
+    ["Free disk", "bytes", over("min", "patina_disk_free_bytes")],
+    ["Event loop delay, p99", "s", over("max", "patina_event_loop_delay_p99_seconds")],
+  ],
+};
+
+const [COLUMNS, WIDTH, HEIGHT] = [3, 8, 7];
+const datasource = { type: "prometheus", uid: "$datasource" };
+const panels = [];
+let y = 0;
+for (const [row, list] of Object.entries(ROWS)) {
+  panels.push({ type: "row", title: row, gridPos: { x: 0, y: y++, w: COLUMNS * WIDTH, h: 1 } });
+  for (const [at, [title, unit, { expr, by }]] of list.entries()) {
+    const gridPos = { x: (at % COLUMNS) * WIDTH, y: y + Math.floor(at / COLUMNS) * HEIGHT, w: WIDTH, h: HEIGHT };
+    const targets = [{ refId: "A", expr, legendFormat: `{{${by}}}` }];
+    panels.push({
+      type: "timeseries",
+      title,
+      datasource,
+      gridPos,
+      targets,
+      fieldConfig: { defaults: { unit, min: 0 }, overrides: [] },
+    });
+  }
+  y += Math.ceil(list.length / COLUMNS) * HEIGHT;
+}
+
+const clusters = {
+  query: "label_values(patina_info, cluster)",
+  multi: true,
+  includeAll: true,
+  allValue: ".+",
+  refresh: 2,
+};
+const dashboard = {
+  uid: "patina",
+  title: "Patina",
+  schemaVersion: 39,
+  refresh: "30s",
+  time: { from: "now-3h", to: "now" },
+  templating: {
+    list: [
+      { name: "datasource", type: "datasource", query: "prometheus" },
+      { name: "cluster", type: "query", datasource, ...clusters, current: { text: "All", value: "$__all" } },
+    ],
+  },
+  panels: panels.map((panel, at) => ({ id: at + 1, ...panel })),
+};
+process.stdout.write(`${JSON.stringify(dashboard, undefined, 2)}\n`);

@@ -1,0 +1,41 @@
+/** Prometheus metrics of an agent's load: how long requests take, and how much disk it uses. */
+import { stat, statfs } from "node:fs/promises";
+import { Gauge, Histogram, type Registry } from "prom-client";
+
+/** From an answer out of memory to a request that misses its deadline. */
+export const LATENCY_BUCKETS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 2.5, 10];
+
+/** `route` is a pattern such as `GET /v1/apps/:app/watch`, so the label has a fixed set of values. */
+export type OnAnswered = (route: string, status: number, seconds: number) => void;
+
+export function watchRequests(registry: Registry): OnAnswered {
+  const requests = new Histogram({
+    name: "patina_http_request_seconds",
+    help: "Time until an answer begins, by route and class of status. For a router's placements see patina_region_ask_seconds.",
+    labelNames: ["route", "status"],
+    buckets: LATENCY_BUCKETS,
+    registers: [registry],
+  });
+  return (route, status, seconds) => requests.observe({ route, status: `${Math.floor(status / 100)}xx` }, seconds);
+}
+
+export function watchDisk(registry: Registry, databasePath: string): void {
+  const read = (name: string, help: string, value: () => Promise<number>): void => {
+    new Gauge({
+      name,
+      help,
+      registers: [registry],
+      async collect() {
+        this.set(await value().catch(() => NaN)); // A failing disk must not hide the other metrics.
+      },
+    });
+  };
+  read("patina_database_bytes", "Size of the database with its write-ahead log.", async () => {
+    const [database, log] = await Promise.all([stat(databasePath), stat(`${databasePath}-wal`)]);
+    return database.size + log.size;
+  });
+  read("patina_disk_free_bytes", "Free space on the file system of the database.", async () => {
+    const { bavail, bsize } = await statfs(databasePath);
+    return bavail * bsize;
+  });
+}

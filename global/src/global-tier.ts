@@ -17,6 +17,7 @@ import { StoreRows } from "./rib/store-rows.js";
 import { addIndexRoutes } from "./routes/index-routes.js";
 import { addMapRoutes } from "./routes/map-routes.js";
 import { addQueryRoutes } from "./routes/query-routes.js";
+import { addRetireRoute } from "./routes/retire-route.js";
 import { addRouterRoutes } from "./routes/router-routes.js";
 import { addWatchRoutes } from "./routes/watch-routes.js";
 import { watchSocket } from "./routes/watch-socket.js";
@@ -101,6 +102,7 @@ export class GlobalTier {
     files.onSwitched(() => reloads.again());
     const routes = new Hono();
     addIndexRoutes(routes, { daemon, rib, borders, metrics });
+    addRetireRoute(routes, { daemon, rib, borders });
     addRouterRoutes(routes, { daemon, rib, resolver, reloads });
     addMapRoutes(routes, { rib, reloads, files });
     addQueryRoutes(routes, { rib, resolver, isOff: () => files.switches.features.includes("query") });

@@ -187,7 +187,7 @@ function sortedOut(sent: readonly unknown[]): { rows: z.infer<typeof placement>[
   return { rows, refused };
 }
 
-async function writeRows(daemon: Daemon, rows: readonly RowWrite[]): Promise<number> {
+export async function writeRows(daemon: Daemon, rows: readonly RowWrite[]): Promise<number> {
   const outcome = await daemon.write({ kind: "rows", rows });
   if (!outcome.ok) throw outcome.error;
   return outcome.rows.length;

@@ -31,6 +31,7 @@ export const globalOperations: Operations = {
   },
   "GET /v1/explain/:app": { right: "read", summary: "Shows what each tier knows about an app, and why." },
   "GET /v1/regions": { right: "read", summary: "Lists every region with the age of its data." },
+  "DELETE /v1/regions/:region": { right: "operate", summary: "Removes a retired region and its apps from the index." },
   "GET /v1/map/quarantine": { right: "read", summary: "Lists quarantined rows, which placements ignore, and why." },
   "POST /v1/map/quarantine/retry": { right: "operate", summary: "Retries the quarantined rows." },
   "GET /v1/switches": { right: "read", summary: "Shows what is switched off at this router.", answer: switchesSchema },

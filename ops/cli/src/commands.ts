@@ -37,6 +37,7 @@ const COMMANDS: ReadonlyMap<string, () => Promise<Add>> = new Map([
   ["salvage", async () => (await import("./commands/salvage.js")).addSalvage],
   ["tls", async () => (await import("./commands/tls.js")).addTls],
   ["status", async () => (await import("./commands/status.js")).addStatus],
+  ["support", async () => (await import("./commands/support.js")).addSupport],
   ["token", async () => (await import("./commands/token.js")).addToken],
   ["callers", async () => (await import("./commands/token.js")).addCallers],
   ["tour", async () => (await import("./commands/tour.js")).addTour],

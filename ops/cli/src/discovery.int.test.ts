@@ -1,8 +1,10 @@
 /** Commands need one address: every agent leads to the whole fleet. */
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { withoutSecrets } from "./commands/support.js";
 import { type CommandResult, runPatina, startTestFleet, type TestFleet, until } from "./testing/fleet.js";
 
 let running: TestFleet;
@@ -34,7 +36,9 @@ test("a regional and a global agent lead to all members that exist", { timeout: 
     await until(`${name} leads to all`, async () => (await agentsAt(name)).join() === all.join());
   }
   await running.fleet.supervisor.stop("iad-2");
-  await until("a member that left is left out", async () => (await agentsAt("iad-1")).includes("iad 1 true"));
+  await until("a stopped member still counts", async () => (await agentsAt("iad-1")).includes("iad 2 false"));
+  const partial = await patina(["verify", "--region", "iad"], { PATINA_ADDR: running.agent("iad-1").api });
+  expect([partial.status, partial.stdout]).toEqual([4, expect.stringMatching(/iad-1 +equal[^]*iad-2 +no answer/)]);
   running.fleet.supervisor.start("iad-2");
   await until("it is back", async () => (await agentsAt("iad-1")).includes("iad 2 true"));
 });
@@ -51,12 +55,40 @@ test("a context is chosen once, and a missing one has an exit status of its own"
 });
 
 test("status shows every cluster, and exits with 7 while an agent is down", { timeout: 60_000 }, async () => {
-  const fleet = ["--fleet", join(running.dir, "fleet.json")];
+  const fleet = ["--addr", running.agent("global-1").api];
   await until("all is well", async () => (await patina(["status", ...fleet])).status === 0);
   const good = await patina(["status", ...fleet]);
-  expect(good.stdout).toMatch(/iad +2 of 2[^]*fra +2 of 2[^]*global +2 of 2/);
+  expect(good.stdout).toMatch(/fra +2 of 2[^]*iad +2 of 2[^]*global +2 of 2/);
   await running.fleet.supervisor.stop("fra-1");
   const bad = await patina(["status", ...fleet]);
   expect([bad.status, bad.stdout]).toEqual([7, expect.stringContaining("fra fra-1 does not answer")]);
-  running.fleet.supervisor.start("fra-1");
+});
+
+test("a support bundle describes every agent, also a stopped one, and has neither rows nor secrets", async () => {
+  await running.client("iad-1").transact(["INSERT INTO machines (id, app, role) VALUES ('m', 'a', 'private-value')"]);
+  const token = (await running.patina("token", "create", "--region", "iad", "--right", "read")).stdout.trim();
+  const out = join(config, "support.json.gz");
+  expect((await running.patina("support", "--out", out)).status).toBe(0);
+  const text = gunzipSync(readFileSync(out)).toString();
+  expect((JSON.parse(text) as { agents: unknown[] }).agents).toHaveLength(6);
+  expect(text).toContain("does not answer");
+  expect(text).toMatch(/patina_http_request_seconds_count\{route=\\"POST \/v1\/transactions\\",status=\\"2xx\\"\} 1/);
+  expect(text).toMatch(/patina_database_bytes [1-9]/);
+  for (const secret of [token, "private-value", "PRIVATE KEY"]) expect(text).not.toContain(secret);
+  expect((await running.patina("support", "--out", out)).status).toBe(2);
+  expect(withoutSecrets("s3://b?endpoint=http://me:pw@host&secret_key=pw&region=r")).toBe(
+    "s3://b?endpoint=http://REMOVED@host&secret_key=REMOVED&region=r",
+  );
+});
+
+test("a lost region can be restored, even while the named agent and the global tier are down", async () => {
+  const env = { PATINA_ADDR: running.agent("global-1").api };
+  expect((await patina(["checkpoint", "create", "--region", "fra"], env)).status).toBe(0);
+  const restore = ["region", "restore", "fra", "--from", "latest", "--dry-run"];
+  await running.fleet.supervisor.kill("fra-2");
+  expect((await patina(restore, { PATINA_ADDR: running.agent("global-2").api })).status).toBe(0);
+  for (const name of ["global-1", "global-2"]) await running.fleet.supervisor.kill(name);
+  expect((await patina(restore, env)).status).toBe(0);
+  const { status, stdout } = await patina(["status"], env);
+  expect([status, stdout]).toEqual([7, expect.stringMatching(/fra +0 of 2[^]*iad +2 of 2[^]*global +0 of 2/)]);
 });

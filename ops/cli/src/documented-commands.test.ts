@@ -10,7 +10,7 @@ const FOLDERS = ["./", "ops/guide/", "ops/runbooks/", "infra/", "infra/terraform
 
 /** Returns the arguments after `npx patina` in a line, without quotes and without a trailing comment. */
 function typed(line: string): string[] | undefined {
-  const command = /\bnpx patina (.*)$/.exec(line)?.[1]?.replace(/[ ]#.*$/, "");
+  const command = /(?:\bnpx |^ *)patina (.*)$/.exec(line)?.[1]?.replace(/[ ](#|\| deliver).*$/, "");
   return command?.match(/"[^"]*"|'[^']*'|[^\s"']+/g)?.map((word) => word.replace(/^["']|["']$/g, ""));
 }
 

@@ -87,7 +87,7 @@ async function info(options: ClusterFlags): Promise<void> {
 }
 
 async function infoOf(fleet: Fleet, cluster: string): Promise<Info> {
-  const objects = await checkpointStoreOf(fleet);
+  const objects = await checkpointStoreOf(fleet, cluster);
   const noted = await notesOf(fleet, cluster);
   const nowMs = await objects.now();
   const listed = await listCheckpoints(objects, cluster);

@@ -36,9 +36,9 @@ export function addCheckpointPrune(checkpoint: Command): void {
 async function run(options: PruneFlags): Promise<void> {
   const fleet = await fleetOf(options);
   const { policy, yes = false, force = false } = options;
-  const objects = await checkpointStoreOf(fleet);
   const reports: PruneReport[] = [];
   for (const cluster of clustersOf(fleet, options)) {
+    const objects = await checkpointStoreOf(fleet, cluster);
     const notes = await notesOf(fleet, cluster);
     if (notes === undefined && yes && !force) throw unasked(cluster);
     const noted = (notes ?? []).map(({ manifest }) => manifest);

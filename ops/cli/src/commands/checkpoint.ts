@@ -72,9 +72,9 @@ async function create(options: ClusterFlags): Promise<void> {
 
 async function list(options: ClusterFlags): Promise<void> {
   const fleet = await fleetOf(options);
-  const objects = await checkpointStoreOf(fleet);
   const entries: ({ cluster: string } & CatalogEntry)[] = [];
   for (const cluster of clustersOf(fleet, options)) {
+    const objects = await checkpointStoreOf(fleet, cluster);
     for (const entry of await listCheckpoints(objects, cluster)) entries.push({ cluster, ...entry });
   }
   print(options.output, entries, () =>
@@ -99,12 +99,12 @@ async function show(id: string, options: ClusterFlags): Promise<void> {
 
 async function verify(id: string, options: ClusterFlags & { quick?: boolean }): Promise<void> {
   const fleet = await fleetOf(options);
-  const objects = await checkpointStoreOf(fleet);
   // An id belongs to one cluster; `latest` or a time selects a checkpoint in each cluster.
   const isOne = partsOfId(id) !== undefined;
   const clusters = isOne ? [(await find(fleet, id, options)).cluster] : clustersOf(fleet, options);
   const reports = [];
   for (const cluster of clusters) {
+    const objects = await checkpointStoreOf(fleet, cluster);
     const lost = options.quick === true ? await lostOf(fleet, cluster) : [];
     const ask = async (): Promise<VerifyReport> =>
       options.quick === true
@@ -135,7 +135,7 @@ async function orMissing(id: string, ask: () => Promise<VerifyReport>): Promise<
 /** Checkpoints that the members remember but the store does not list. The store itself cannot know what it has lost. */
 async function lostOf(fleet: Fleet, cluster: string): Promise<Finding[]> {
   const notes = (await notesOf(fleet, cluster)) ?? [];
-  const listed = new Set((await listCheckpoints(await checkpointStoreOf(fleet), cluster)).map(({ id }) => id));
+  const listed = new Set((await listCheckpoints(await checkpointStoreOf(fleet, cluster), cluster)).map(({ id }) => id));
   return expectedInStore(notes)
     .filter((id) => !listed.has(id))
     .map((object) => ({ object, problem: "missing", expected: "what the members know of", got: "nothing" }));
@@ -168,9 +168,9 @@ function reportText(id: string, { cluster, chain, objects, findings, spared }: C
  * Finds the selected cluster that has this checkpoint. A damaged manifest is an error, not a reason to try the next cluster.
  */
 async function find(fleet: Fleet, id: string, options: ClusterFlags): Promise<{ cluster: string; manifest: Manifest }> {
-  const objects = await checkpointStoreOf(fleet);
   let unknown: AppError | undefined;
   for (const cluster of clustersOf(fleet, options)) {
+    const objects = await checkpointStoreOf(fleet, cluster);
     try {
       return { cluster, manifest: await readManifest(objects, cluster, id) };
     } catch (thrown) {

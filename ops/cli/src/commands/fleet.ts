@@ -1,24 +1,26 @@
 /** `patina fleet init|add|remove|list`: keeps the authorities of a fleet, and writes one file for each machine. */
 import { isIP } from "node:net";
-import { join } from "node:path";
+import { resolve } from "node:path";
 import { AppError } from "@patina/base";
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { GLOBAL_CLUSTER } from "../fleet/fleet-file.js";
-import { CLUSTER_NAME, FleetDir, type Machine } from "../machines/fleet-dir.js";
-import { apiOf, machineFileOf } from "../machines/machine-file.js";
+import { apiOf, CLUSTER_NAME, FleetDir, type Machine } from "../machines/fleet-dir.js";
+import { machineFileOf } from "../machines/machine-file.js";
 import { note, type OutputFormat, print, renderTable } from "../output.js";
 import { writeSecret } from "../tls/durable-files.js";
+import { addKeyCommands, withDir } from "./fleet-keys.js";
 import { outputOption } from "./output-option.js";
 
 const HOST = /^[a-z0-9]([a-z0-9.-]{0,252}[a-z0-9])?$/i;
-const MACHINE_NAME = /^[\w.-]{1,63}$/;
+const MACHINE_NAME = /^\w[\w.-]{0,62}$/;
 
 export function addFleet(program: Command): void {
   const fleet = program.command("fleet").description("set up a fleet: its authorities, and a file for each machine");
   withDir(fleet.command("init").description("create a fleet, or add regions to it"))
     .argument("<region...>", "its regions; the global tier is always there")
     .option("--checkpoints <url>", "s3://bucket/prefix?region=…, or a file:///directory that all machines share")
+    .option("--location <region=lat,lon...>", "where regions are, for `--near` and the map", [])
     .action(init);
   withDir(fleet.command("add").description("write the file that makes a machine a member, or write it again"))
     .argument("<cluster>", "a region, or `global`")
@@ -31,29 +33,29 @@ export function addFleet(program: Command): void {
     .argument("<name>")
     .action(remove);
   withDir(fleet.command("list").description("list the machines")).addOption(outputOption()).action(list);
+  addKeyCommands(fleet);
 }
 
-function withDir(command: Command): Command {
-  const text = "the fleet's directory, with its keys: keep it on your machine, and back it up";
-  return command.addOption(new Option("--dir <dir>", text).env("PATINA_FLEET_DIR").default("patina-fleet"));
-}
-
-async function init(regions: string[], { dir, checkpoints }: { dir: string; checkpoints?: string }): Promise<void> {
+async function init(
+  regions: string[],
+  { dir, checkpoints, location }: { dir: string; checkpoints?: string; location: string[] },
+): Promise<void> {
   const wrong = regions.find((region) => !CLUSTER_NAME.test(region) || region === GLOBAL_CLUSTER);
   if (wrong !== undefined) {
     throw new AppError("bad-request", `${wrong} cannot be a region's name: use lower-case letters, digits and dashes`);
   }
   const fleet = new FleetDir(dir);
-  const { machines } = await fleet.init(regions, checkpoints);
+  const locations = Object.fromEntries(location.map((text) => locationIn(text, regions)));
+  const { machines } = await fleet.init(regions, checkpoints, locations);
   note(
     `${dir} has the authorities of the global tier and of ${regions.join(", ")}. Back it up: without it, nobody can join.`,
   );
   if (machines.some(({ cluster }) => cluster === GLOBAL_CLUSTER)) {
     note(
-      "Add each global machine again, and run `patina join` there, so that the global tier accepts the new regions.",
+      "Run `patina fleet renew global` and join those machines again, so that the global tier accepts the new regions.",
     );
   }
-  note(pc.dim(`  patina fleet add ${GLOBAL_CLUSTER} NAME --address HOST\n  export PATINA_IDENTITY=${join(process.cwd(), fleet.operator)}`)); // prettier-ignore
+  note(pc.dim(`  patina fleet add ${GLOBAL_CLUSTER} NAME --address HOST\n  export PATINA_IDENTITY=${resolve(fleet.operator)}`)); // prettier-ignore
 }
 
 async function add(
@@ -67,8 +69,7 @@ async function add(
   if (!MACHINE_NAME.test(name))
     throw new AppError("bad-request", `${name}: must be up to 63 letters, digits, dots or dashes`);
   const fleet = new FleetDir(dir);
-  const plan = fleet.read();
-  if (cluster !== GLOBAL_CLUSTER && !plan.regions.includes(cluster)) throw unknownCluster(cluster, plan.regions, dir);
+  const plan = fleet.read(cluster);
   const taken = plan.machines.find(
     (each) => each.address === address && (each.cluster !== cluster || each.name !== name),
   );
@@ -78,22 +79,28 @@ async function add(
     });
   }
   const machine: Machine = { cluster, name, address };
-  const others = plan.machines.filter((each) => each.cluster !== cluster || each.name !== name);
-  const next = { ...plan, machines: [...others, machine] };
-  const isLonely = cluster !== GLOBAL_CLUSTER && others.every((each) => each.cluster !== GLOBAL_CLUSTER);
+  // A known machine keeps its place, because the first machines are everybody's seeds.
+  const place = plan.machines.findIndex((each) => each.cluster === cluster && each.name === name);
+  const next = { ...plan, machines: place === -1 ? [...plan.machines, machine] : plan.machines.with(place, machine) };
+  const isLonely = cluster !== GLOBAL_CLUSTER && next.machines.every((each) => each.cluster !== GLOBAL_CLUSTER);
   if (isLonely) note("There is no global machine yet, so this one publishes nothing. Add the global ones first.");
   const file = await machineFileOf(fleet, next, machine);
   writeSecret(out, `${JSON.stringify(file)}\n`);
   fleet.write(next);
+  process.stdout.write(`${address} ${out}\n`);
   note(
     `${out} makes ${address} the machine ${name} of ${cluster}. It has a private key: copy it there safely, and delete it after use.`,
   );
   note(pc.dim(`  patina join ${out}     # on ${address}`));
 }
 
-function unknownCluster(cluster: string, regions: readonly string[], dir: string): AppError {
-  return new AppError("region-unknown", `the fleet in ${dir} has no region ${cluster}`, {
-    hint: `It has ${regions.join(", ")}. \`patina fleet init ${cluster}\` adds it.`,
+function locationIn(text: string, regions: readonly string[]): [string, { lat: number; lon: number }] {
+  const [, region = "", lat, lon] = /^(.+)=(-?[\d.]+),(-?[\d.]+)$/.exec(text) ?? [];
+  const location = { lat: Number(lat), lon: Number(lon) };
+  if (regions.includes(region) && Math.abs(location.lat) <= 90 && Math.abs(location.lon) <= 180)
+    return [region, location];
+  throw new AppError("bad-request", `--location ${text}: must be one of these regions, with latitude and longitude`, {
+    hint: "Write --location iad=38.9,-77.5.",
   });
 }
 
@@ -104,7 +111,7 @@ function remove(cluster: string, name: string, { dir }: { dir: string }): void {
   if (machines.length === plan.machines.length) throw new AppError("row-absent", `${cluster} has no machine ${name}`);
   fleet.write({ ...plan, machines });
   note(
-    `${name} is no longer listed. Stop its agent, then run: patina members evict NODE. Its certificate is valid until it expires.`,
+    `${name} is no longer listed. Stop its agent, then run: patina members evict NAME. Its certificate is valid until it expires, or until \`patina fleet rotate ${cluster}\`.`,
   );
 }
 

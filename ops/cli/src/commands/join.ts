@@ -1,9 +1,12 @@
 /** `patina join FILE`: makes this machine a member: writes its files, checks them, and starts the agent. */
+import { resolve } from "node:path";
+import { asAppError } from "@patina/base";
+import { DataDir } from "@patina/daemon";
 import type { Command } from "commander";
 import { checkAgent } from "../check/check-agent.js";
 import { installMachine } from "../machines/install.js";
 import { readMachineFile } from "../machines/machine-file.js";
-import { hasSystemd, startService } from "../machines/systemd.js";
+import { hasSystemd, startService, USUAL } from "../machines/systemd.js";
 import { note } from "../output.js";
 import { runAgent } from "./agent.js";
 import { EXIT_CONFIG, findingsText } from "./check.js";
@@ -18,16 +21,16 @@ export function addJoin(program: Command): void {
   program
     .command("join")
     .description("make this machine a member with the file of `patina fleet add`, and start its agent")
-    .argument("<file>")
-    .option("--etc <dir>", "the directory for configuration and keys", "/etc/patina")
-    .option("--data <dir>", "the directory for the database", "/var/lib/patina")
+    .argument("<file>", "the machine's file, or - for standard input")
+    .option("--etc <dir>", "the directory for configuration and keys", USUAL.etc)
+    .option("--data <dir>", "the directory for the database", USUAL.data)
     .option("--no-start", "only write and check the files")
     .action(join);
 }
 
 async function join(file: string, { etc, data, start }: JoinFlags): Promise<void> {
   const machine = await readMachineFile(file);
-  const { config, isKept } = installMachine(machine, { etc, data });
+  const { config, isKept, isNew } = installMachine(machine, { etc, data });
   if (isKept) note(`${config} was changed by hand, and stays as it is`);
   const findings = await checkAgent(config, process.env);
   note(findingsText(config, findings).trimEnd());
@@ -37,9 +40,27 @@ async function join(file: string, { etc, data, start }: JoinFlags): Promise<void
   }
   if (!start) return;
   if (hasSystemd()) {
-    note(`${startService(machine.cluster, etc)} is started. /readyz says when it has the cluster's data.`);
+    note(`${startService(machine.cluster, { etc, data }, isNew)} runs. /readyz says when it has the cluster's data.`);
+    return;
+  }
+  if (isRunning(resolve(data, machine.cluster, "node"))) {
+    note(
+      isNew
+        ? "The agent runs with its old configuration: restart it."
+        : "The running agent loads the files within seconds.",
+    );
     return;
   }
   note("There is no systemd here, so the agent runs until this command ends.");
   await runAgent(config);
+}
+
+function isRunning(nodeDir: string): boolean {
+  try {
+    DataDir.assertUnused(nodeDir);
+    return false;
+  } catch (thrown) {
+    if (asAppError(thrown).code === "data-dir-in-use") return true;
+    throw thrown;
+  }
 }

@@ -30,7 +30,7 @@ export function addMembers(program: Command): void {
   command
     .command("evict")
     .description("evict a member that will not come back")
-    .argument("<node>", "the member's node id, or its first digits")
+    .argument("<node>", "the member's node id, its first digits, or its worker's name")
     .action(async (node: string, _options: unknown, self: Command) => evict(node, self.optsWithGlobals()));
 }
 
@@ -40,7 +40,12 @@ async function evict(prefix: string, options: CommonOptions & { region?: string;
   for (const cluster of clusters) {
     const client = cluster === "global" ? await findRouter(fleet) : await findRegionAgent(fleet, cluster);
     const { members: all } = await client.request<MembersDocument>("/v1/members");
-    const [node, ...others] = all.map(({ nodeId }) => nodeId).filter((nodeId) => nodeId.startsWith(prefix));
+    const { workers = [] } = await client.request<{ workers?: { worker: string; node: string }[] }>("/v1/workers", {
+      accept: [404],
+    });
+    const named = workers.filter(({ worker }) => worker === prefix).map(({ node: id }) => id);
+    const isMeant = (id: string): boolean => (named.length > 0 ? named.includes(id) : id.startsWith(prefix));
+    const [node, ...others] = all.map(({ nodeId }) => nodeId).filter(isMeant);
     if (node === undefined) continue;
     if (others.length > 0) {
       throw new AppError("bad-request", `${others.length + 1} members of ${cluster} begin with ${prefix}`, {

@@ -12,6 +12,7 @@ import { planRollback, readmitRegion, rollBack, type RollbackPlan, type RolledBa
 import { note, print, renderTable, seconds } from "../output.js";
 import { restoreProgress } from "../restore-progress.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { addRegionLife } from "./region-life.js";
 
 interface RestoreFlags extends CommonOptions {
   readonly from: string;
@@ -28,7 +29,7 @@ interface RollbackFlags extends CommonOptions {
 const REASON = new Option("--reason <text>", "why, for the record and the logs").default("rollback");
 
 export function addRegion(program: Command): void {
-  const region = program.command("region").description("restore or roll back a region");
+  const region = program.command("region").description("restore, roll back, split or retire a region");
   restoring(region.command("restore").argument("<region>")).action(restore);
   rollingBack(region.command("rollback").argument("<region>")).action(rollback);
   withCommon(
@@ -37,6 +38,7 @@ export function addRegion(program: Command): void {
       .description("let a region publish again that lost its disks and its checkpoints, and started over")
       .argument("<region>"),
   ).action(readmit);
+  addRegionLife(region);
   const global = program.command("global").description("restore, roll back or rebuild the global tier");
   restoring(global.command("restore")).action((options: RestoreFlags) => restore(GLOBAL_CLUSTER, options));
   rollingBack(global.command("rollback")).action((options: RollbackFlags) => rollback(GLOBAL_CLUSTER, options));
@@ -91,7 +93,7 @@ function missingText({ damaged, takenAt }: RestoredCluster): string {
 }
 
 async function showPlan(cluster: string, options: RestoreFlags): Promise<void> {
-  const plan = await planRestore(await checkpointStoreOf(await fleetOf(options)), cluster, options.from);
+  const plan = await planRestore(await checkpointStoreOf(await fleetOf(options), cluster), cluster, options.from);
   print(options.output, plan, () =>
     renderTable(
       ["", ""],

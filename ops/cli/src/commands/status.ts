@@ -5,6 +5,7 @@ import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { type Fleet, type FleetAgent, GLOBAL_CLUSTER } from "../fleet/fleet-file.js";
+import { mapLimited } from "../fleet/map-limited.js";
 import { print, renderTable, seconds } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
@@ -69,7 +70,7 @@ function clustersOf({ regions, global }: Fleet): [string, readonly FleetAgent[]]
 }
 
 async function stateOf(cluster: string, agents: readonly FleetAgent[]): Promise<ClusterState> {
-  const states = await Promise.all(agents.map(readinessOf));
+  const states = await mapLimited(agents, readinessOf);
   const up = agents.filter((_, i) => states[i]?.readiness !== undefined);
   const problems = states.flatMap(({ agent, readiness }) => {
     if (readiness === undefined) return [`${cluster} ${agent} does not answer`];

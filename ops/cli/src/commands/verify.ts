@@ -35,7 +35,7 @@ interface ClusterCheck {
   readonly equal: boolean;
   /** The digests at one moment. While a cluster is written to, they may differ though its copies are equal. */
   readonly agents: readonly AgentDigest[];
-  /** Undefined if the copies are equal, or if an agent does not answer. */
+  /** Undefined if all agents that answer have equal copies. */
   readonly differences: Differences | undefined;
   readonly scrubs: readonly AgentScrub[] | undefined;
 }
@@ -87,9 +87,10 @@ async function verify(options: VerifyFlags): Promise<void> {
   const index = options.region === undefined ? await indexOf(fleet, options) : undefined;
 
   print(options.output, { clusters, index }, () => {
-    const rows = clusters.flatMap(({ cluster, equal, agents }) =>
+    const rows = clusters.flatMap(({ cluster, differences, agents }) =>
       agents.map(({ agent, digest, gaps, quarantined }) => {
-        const verdict = digest === undefined ? pc.red("no answer") : equal ? pc.green("equal") : pc.red("differs");
+        const compared = differences === undefined ? pc.green("equal") : pc.red("differs");
+        const verdict = digest === undefined ? pc.red("no answer") : compared;
         return [cluster, agent, verdict, digest?.slice(0, 16), gaps, quarantined];
       }),
     );
@@ -115,10 +116,13 @@ async function check(cluster: string, agents: readonly FleetAgent[], options: Ve
   // Scrubs before the digests are compared, since a repair may change them.
   const scrubs = options.scrub === true || options.repair === true ? await scrubAll(agents, options) : undefined;
   const digests = await digestsOf(cluster, agents);
-  const allAnswer = digests.every(({ digest }) => digest !== undefined);
-  const found = isEqual(digests) || !allAnswer ? undefined : await lastingDifferences(agents, options.within * 1000);
-  const equal = allAnswer && (found?.buckets.length ?? 0) === 0;
-  return { cluster, equal, agents: digests, differences: equal ? undefined : found, scrubs };
+  const answers = digests.filter(({ digest }) => digest !== undefined);
+  const answering = agents.filter((_, i) => digests[i]?.digest !== undefined);
+  const isSettled = answers.length === 0 || isEqual(answers);
+  const found = isSettled ? undefined : await lastingDifferences(answering, options.within * 1000);
+  const differences = found?.buckets.length === 0 ? undefined : found;
+  const equal = answers.length === agents.length && differences === undefined;
+  return { cluster, equal, agents: digests, differences, scrubs };
 }
 
 /** With `--repair`, repairs every finding and returns those that a second scrub still has. */
@@ -154,7 +158,7 @@ async function scrub({ name, api }: FleetAgent): Promise<AgentScrub> {
 }
 
 function exitStatusOf(clusters: readonly ClusterCheck[], index: IndexCheck | undefined): number {
-  const differs = clusters.some(({ equal, agents }) => !equal && agents.every(({ digest }) => digest !== undefined));
+  const differs = clusters.some(({ differences }) => differences !== undefined);
   const isWrong = index !== undefined && !isIndexCorrect(index);
   const scrubs = clusters.flatMap((cluster) => cluster.scrubs ?? []);
   if (differs || isWrong || scrubs.some(({ findings }) => findings.length > 0)) return EXIT.findings;

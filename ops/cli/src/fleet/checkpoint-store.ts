@@ -1,4 +1,4 @@
-/** Opens the object store of a fleet's checkpoints with its key. */
+/** Opens the object store of a cluster's checkpoints with its key. */
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { AppError } from "@patina/base";
@@ -10,13 +10,14 @@ import type { Fleet } from "./fleet-file.js";
  * The key file of the environment takes precedence over the one in the fleet file. Throws `config-invalid` if the fleet has no
  * store.
  */
-export async function checkpointStoreOf({ checkpoints, checkpoint_key_file }: Fleet): Promise<ObjectStore> {
+export async function checkpointStoreOf(fleet: Fleet, cluster: string): Promise<ObjectStore> {
+  const checkpoints = fleet.checkpoints_by_cluster?.[cluster] ?? fleet.checkpoints;
   if (checkpoints === undefined) {
-    throw new AppError("config-invalid", "the fleet file names no object store for checkpoints", {
-      hint: 'Add "checkpoints": "file:///…" or "s3://…" to it.',
+    throw new AppError("config-invalid", "the fleet names no object store for checkpoints", {
+      hint: 'Set checkpoint.store at its agents, or add "checkpoints": "file:///…" or "s3://…" to its fleet file.',
     });
   }
-  const keyFile = process.env["PATINA_CHECKPOINT_KEY_FILE"] ?? checkpoint_key_file;
+  const keyFile = process.env["PATINA_CHECKPOINT_KEY_FILE"] ?? fleet.checkpoint_key_file;
   return openCheckpointStore(checkpoints, { wallMs: () => systemNow().wallMs, keyFile, entropy: newBytes });
 }
 

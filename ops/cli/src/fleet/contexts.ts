@@ -15,8 +15,12 @@ const contextsSchema = z.object({
 
 export type Contexts = z.infer<typeof contextsSchema>;
 
-function fileOf(env: NodeJS.ProcessEnv = process.env): string {
-  return join(env["XDG_CONFIG_HOME"] ?? join(homedir(), ".config"), "patina", "contexts.json");
+export function configDir(): string {
+  return join(process.env["XDG_CONFIG_HOME"] ?? join(homedir(), ".config"), "patina");
+}
+
+function fileOf(): string {
+  return join(configDir(), "contexts.json");
 }
 
 /** Throws `config-invalid` for a damaged file. */

@@ -1,10 +1,18 @@
-/** Finds all agents of a fleet from one of them: the members of its cluster, the global agents, and through them every region. */
+/**
+ * Finds all agents of a fleet from one of them: the members of its cluster, the global agents, and through them every region. Agents and
+ * regions that are down belong to the fleet, too: `status` has to name them, and `region restore` works on them.
+ */
+import { isDeepStrictEqual } from "node:util";
 import { AppError, asAppError } from "@patina/base";
 import { PatinaClient } from "@patina/api/client";
 import { learnApi, useCaller } from "./caller.js";
+import { isUnreachable } from "./find-agent.js";
 import { type Fleet, type FleetAgent, GLOBAL_CLUSTER } from "./fleet-file.js";
+import { rememberedFleet, rememberFleet } from "./remembered-fleets.js";
 
-const TIMEOUT_MS = 5000;
+const TIMEOUT_MS = 3000;
+/** Agents of a cluster that are asked for its members. If all of them are silent, the cluster counts as down. */
+const ASKED_MAX = 5;
 
 interface Member {
   readonly nodeId: string;
@@ -22,71 +30,112 @@ interface MembersDocument {
 interface FleetDocument {
   readonly global?: readonly string[];
   readonly checkpoints?: string | null;
+  readonly down?: readonly string[];
 }
 
 interface WorkersDocument {
-  readonly workers: readonly { readonly node: string; readonly worker: string }[];
+  readonly workers?: readonly { readonly node: string; readonly worker: string }[];
 }
 
-/** Throws the agent's error, and `agent-unreachable`. Clusters that do not answer are left out. */
+interface Cluster {
+  readonly name: string;
+  /** Running agents first. */
+  readonly agents: FleetAgent[];
+  readonly store: string | undefined;
+  readonly routers: readonly string[];
+  /** The agent that answered; undefined if none did. */
+  readonly answered: string | undefined;
+}
+
+/** Throws the agent's error, and `agent-unreachable` if it does not answer and never has. */
 export async function discoverFleet(url: string): Promise<Fleet> {
-  useCaller({ regions: {}, global: [] });
-  const first = url.replace(/\/$/, "");
-  const client = new PatinaClient(first, { timeoutMs: TIMEOUT_MS });
-  const { cluster: name } = await client.request<{ cluster?: string }>("/livez");
-  if (name !== undefined) learnApi(first, name); // Chooses the credential.
-  const { cluster } = await clusterOf(first);
-  const setup = await client.request<FleetDocument>("/v1/fleet", { accept: [404] });
-  const routers = cluster === GLOBAL_CLUSTER ? [first] : (setup.global ?? []);
-  const global = (await firstAnswer(routers, GLOBAL_CLUSTER)) ?? [];
-  const regions = new Map<string, readonly string[]>(cluster === GLOBAL_CLUSTER ? [] : [[cluster, [first]]]);
-  for (const { region, apis } of await regionsOf(global)) if (!regions.has(region)) regions.set(region, apis);
-  const found = await Promise.all(
-    [...regions].map(async ([region, apis]) => [region, await firstAnswer(apis, region)] as const),
+  const api = url.replace(/\/$/, "");
+  const before = rememberedFleet(api);
+  useCaller(before ?? { regions: {}, global: [] });
+  const first = await firstCluster(api).catch((thrown: unknown) => {
+    if (before !== undefined && isUnreachable(thrown)) return undefined;
+    const { code, message, hint } = asAppError(thrown);
+    throw new AppError(
+      code,
+      message.includes(api) ? message : `${api}: ${message}`,
+      hint === undefined ? {} : { hint },
+    );
+  });
+  const find = async (name: string, apis: readonly string[]): Promise<Cluster> =>
+    first?.name === name ? first : findCluster(name, apis, before);
+  const global = await find(GLOBAL_CLUSTER, first?.routers ?? []);
+  const named = (await regionsAt(global)) ?? new Map(Object.keys(before?.regions ?? {}).map((name) => [name, []]));
+  if (first !== undefined && first !== global) named.set(first.name, []);
+  const regions = await Promise.all([...named].map(async ([name, apis]) => find(name, apis)));
+  const stores = [global, ...regions].flatMap(({ name, store }) =>
+    store === undefined ? [] : [[name, store] as const],
   );
-  const { checkpoints } = setup;
+  const checkpoints = first?.store ?? stores[0]?.[1];
+  const fleet: Fleet = {
+    regions: Object.fromEntries(regions.flatMap(({ name, agents }) => (agents.length === 0 ? [] : [[name, agents]]))),
+    global: global.agents,
+    ...(checkpoints === undefined ? {} : { checkpoints, checkpoints_by_cluster: Object.fromEntries(stores) }),
+  };
+  if (!isDeepStrictEqual(fleet, before)) rememberFleet(api, fleet);
+  return fleet;
+}
+
+async function firstCluster(api: string): Promise<Cluster> {
+  const { cluster } = await new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).request<{ cluster?: string }>("/livez");
+  if (cluster !== undefined) learnApi(api, cluster); // Chooses the credential.
+  return clusterAt(api);
+}
+
+/** A cluster as the first agent that answers knows it, or else as it was last seen. */
+async function findCluster(name: string, apis: readonly string[], before: Fleet | undefined): Promise<Cluster> {
+  const known = (name === GLOBAL_CLUSTER ? before?.global : before?.regions[name]) ?? [];
+  const answered = new AbortController();
+  const asked = [...new Set([...apis, ...known.map(({ api }) => api)])].slice(0, ASKED_MAX).map(async (api) => {
+    learnApi(api, name);
+    const found = await clusterAt(api, answered.signal);
+    if (found.name === name) return found;
+    throw new AppError("agent-unreachable", `${api} now belongs to ${found.name}`);
+  });
+  try {
+    return await Promise.any(asked);
+  } catch {
+    // The command meets the same errors, and reports them, if it needs this cluster.
+    const agents = known.length > 0 ? known : apis.map((api) => ({ name: new URL(api).host, api }));
+    return { name, agents, store: before?.checkpoints_by_cluster?.[name], routers: [], answered: undefined };
+  } finally {
+    answered.abort();
+  }
+}
+
+async function clusterAt(api: string, signal?: AbortSignal): Promise<Cluster> {
+  const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
+  const options = signal === undefined ? {} : { signal };
+  const { cluster, self, members } = await client.request<MembersDocument>("/v1/members", options);
+  const setup = await client.request<FleetDocument>("/v1/fleet", { ...options, accept: [404] });
+  const { workers = [] } = await client.request<WorkersDocument>("/v1/workers", { ...options, accept: [404] });
+  const names = new Map(workers.map(({ node, worker }) => [node, worker]));
+  const agentsOf = (some: readonly Member[]): FleetAgent[] =>
+    some
+      .map(({ nodeId, meta }) => ({ name: names.get(nodeId) ?? nodeId.slice(0, 8), api: meta.api }))
+      .toSorted((a, b) => a.name.localeCompare(b.name));
+  const up = [self, ...members.filter(({ state }) => state === "alive" || state === "suspect")];
+  // A machine that came back as a new node has the address of its dead predecessor.
+  const [taken, awaited] = [new Set(up.map(({ meta }) => meta.api)), new Set(setup.down)];
+  const down = members.filter(({ nodeId, meta }) => awaited.has(nodeId) && !taken.has(meta.api));
+  const agents = [...agentsOf(up), ...agentsOf(down)];
   return {
-    regions: Object.fromEntries(found.flatMap(([region, agents]) => (agents === undefined ? [] : [[region, agents]]))),
-    global,
-    ...(typeof checkpoints === "string" ? { checkpoints } : {}),
+    name: cluster.name,
+    agents,
+    store: setup.checkpoints ?? undefined,
+    routers: setup.global ?? [],
+    answered: api,
   };
 }
 
-/** The agents of a cluster, as the first of these that answers knows them. */
-async function firstAnswer(apis: readonly string[], cluster: string): Promise<FleetAgent[] | undefined> {
-  for (const api of apis) {
-    learnApi(api, cluster);
-    const found = await clusterOf(api).catch(() => undefined);
-    if (found?.cluster === cluster) return found.agents;
-  }
-  return undefined;
-}
-
-async function clusterOf(api: string): Promise<{ readonly cluster: string; readonly agents: FleetAgent[] }> {
-  const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
-  const { cluster, self, members } = await client.request<MembersDocument>("/v1/members").catch((thrown: unknown) => {
-    throw named(api, thrown);
-  });
-  const { workers } = await client
-    .request<WorkersDocument>("/v1/workers")
-    .catch((): WorkersDocument => ({ workers: [] })); // Global agents have none.
-  const names = new Map(workers.map(({ node, worker }) => [node, worker]));
-  const there = [self, ...members.filter(({ state }) => state === "alive" || state === "suspect")];
-  const agents = there.map(({ nodeId, meta }) => ({ name: names.get(nodeId) ?? nodeId.slice(0, 8), api: meta.api }));
-  return { cluster: cluster.name, agents: agents.toSorted((a, b) => a.name.localeCompare(b.name)) };
-}
-
-async function regionsOf(global: readonly FleetAgent[]): Promise<{ region: string; apis: string[] }[]> {
-  for (const { api } of global) {
-    learnApi(api, GLOBAL_CLUSTER);
-    const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
-    const answer = await client.request<{ regions: { region: string; apis: string[] }[] }>("/v1/regions").catch(() => undefined); // prettier-ignore
-    if (answer !== undefined) return answer.regions;
-  }
-  return [];
-}
-
-function named(api: string, thrown: unknown): AppError {
-  const { code, message, hint } = asAppError(thrown);
-  return new AppError(code, `${api}: ${message}`, hint === undefined ? {} : { hint });
+/** The agents that each region has published; undefined while the global tier is down. */
+async function regionsAt({ answered }: Cluster): Promise<Map<string, readonly string[]> | undefined> {
+  if (answered === undefined) return undefined;
+  const client = new PatinaClient(answered, { timeoutMs: TIMEOUT_MS });
+  const { regions } = await client.request<{ regions: { region: string; apis: string[] }[] }>("/v1/regions");
+  return new Map(regions.map(({ region, apis }) => [region, apis]));
 }

@@ -18,7 +18,7 @@ export async function findAgent(agents: readonly FleetAgent[], what: string): Pr
     }
   }
   throw new AppError("region-unreachable", `no agent of ${what} answers\n  ${tried.join("\n  ")}`, {
-    hint: "Is the fleet running? `npm start` starts the local one.",
+    hint: "Are they running, and is the port open? `npm start` starts a local fleet.",
   });
 }
 

@@ -22,6 +22,8 @@ const fleetSchema = z.object({
   /** The supervisor that can stop and start agents. Absent if another service manager runs them. */
   control: z.url().optional(),
   checkpoints: z.string().optional(),
+  /** For clusters with a store of their own. */
+  checkpoints_by_cluster: z.record(z.string(), z.string()).optional(),
   /** For a signed or encrypted store. PATINA_CHECKPOINT_KEY_FILE takes precedence. */
   checkpoint_key_file: z.string().optional(),
   regions: z.record(z.string(), z.array(agent).min(1)),

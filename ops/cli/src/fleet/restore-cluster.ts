@@ -96,7 +96,7 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
   const { fleet, cluster, from, replace, say } = restore;
   const dirs = localDirs(fleet, cluster);
   if (!replace) for (const { dir } of dirs) refuseNonEmpty(dir);
-  const objects = await checkpointStoreOf(fleet);
+  const objects = await checkpointStoreOf(fleet, cluster);
   const { chain, damaged } = await newestRestorable(
     { objects, cluster, which: from, prefix: testRestorePrefix() },
     ({ checkpoint, reason }) => say(`${checkpoint} cannot be restored: ${reason}`),

@@ -44,7 +44,7 @@ interface DigestReport {
 
 export async function planRollback({ fleet, cluster, to }: Rollback): Promise<RollbackPlan> {
   if (to === undefined) return { cluster, checkpoint: null, takenAt: null, rows: {} };
-  const manifest = await readManifest(await checkpointStoreOf(fleet), cluster, to);
+  const manifest = await readManifest(await checkpointStoreOf(fleet, cluster), cluster, to);
   const client = await findAgent(agentsOfCluster(fleet, cluster), cluster);
   const { rows } = await client.request<{ rows: Record<string, number> }>(`/v1/checkpoints/${manifest.id}/beyond`, {
     timeoutMs: 120_000,
@@ -58,7 +58,7 @@ export async function planRollback({ fleet, cluster, to }: Rollback): Promise<Ro
  */
 export async function rollBack(rollback: Rollback): Promise<RolledBack> {
   const { fleet, cluster, reason, say } = rollback;
-  const objects = await checkpointStoreOf(fleet);
+  const objects = await checkpointStoreOf(fleet, cluster);
   const plan = await planRollback(rollback);
   // Uses the id of the plan, since `latest` may name another checkpoint by now.
   const { checkpoint } = plan;

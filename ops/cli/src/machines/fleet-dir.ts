@@ -29,12 +29,26 @@ const machine = z.object({
 
 const planSchema = z.object({
   regions: z.array(z.string()),
+  /** Regions whose authorities the global machines have to delete. */
+  retired: z.array(z.string()).default([]),
+  locations: z.record(z.string(), z.object({ lat: z.number(), lon: z.number() })).default({}),
   checkpoints: z.string().optional(),
   machines: z.array(machine),
 });
 
 export type Machine = z.infer<typeof machine>;
 export type FleetPlan = z.infer<typeof planSchema>;
+
+export const GOSSIP_PORT = 7946;
+export const API_PORT = 8080;
+
+export function apiOf(address: string): string {
+  return `https://${at(address, API_PORT)}`;
+}
+
+export function at(address: string, port: number): string {
+  return address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
+}
 
 export class FleetDir {
   readonly dir: string;
@@ -47,8 +61,16 @@ export class FleetDir {
     return join(this.dir, "operator");
   }
 
-  /** Throws `fleet-unknown` if `patina fleet init` has not made the directory, and `config-invalid` if its file is damaged. */
-  read(): FleetPlan {
+  /** Throws `fleet-unknown` before `patina fleet init`, `config-invalid` for a damaged file, and `region-unknown` without this cluster. */
+  read(cluster: string = GLOBAL_CLUSTER): FleetPlan {
+    const plan = this.#readFile();
+    if (cluster === GLOBAL_CLUSTER || plan.regions.includes(cluster)) return plan;
+    throw new AppError("region-unknown", `the fleet in ${this.dir} has no region ${cluster}`, {
+      hint: `It has ${plan.regions.join(", ")}. \`patina fleet init ${cluster}\` adds it.`,
+    });
+  }
+
+  #readFile(): FleetPlan {
     const file = join(this.dir, "fleet.json");
     if (!existsSync(file)) {
       throw new AppError("fleet-unknown", `there is no fleet in ${this.dir}`, {
@@ -68,33 +90,56 @@ export class FleetDir {
   }
 
   /** Adds the regions that are missing. The others, and all keys, stay as they are. */
-  async init(regions: readonly string[], checkpoints: string | undefined): Promise<FleetPlan> {
+  async init(
+    regions: readonly string[],
+    checkpoints: string | undefined,
+    locations: FleetPlan["locations"],
+  ): Promise<FleetPlan> {
     const isNew = !existsSync(join(this.dir, "fleet.json"));
-    const before: FleetPlan = isNew ? { regions: [], machines: [] } : this.read();
+    const before: FleetPlan = isNew ? { regions: [], retired: [], locations: {}, machines: [] } : this.read();
     const all = [...new Set([...before.regions, ...regions])];
     for (const cluster of [GLOBAL_CLUSTER, ...all]) await this.#ensureAuthority(cluster);
     const store = checkpoints ?? before.checkpoints;
-    const plan = { ...before, regions: all, ...(store === undefined ? {} : { checkpoints: store }) };
+    const plan = {
+      ...before,
+      regions: all,
+      retired: before.retired.filter((region) => !all.includes(region)),
+      locations: { ...before.locations, ...locations },
+      ...(store === undefined ? {} : { checkpoints: store }),
+    };
     this.write(plan);
     return plan;
   }
 
   async authority(cluster: string): Promise<AuthorityDir> {
-    return openAuthorityDir(this.#authorityOf(cluster));
+    return openAuthorityDir(this.authorityDir(cluster));
+  }
+
+  /** The certificates of a cluster's authorities, as PEM. */
+  trusted(cluster: string): string {
+    return readFileSync(join(this.authorityDir(cluster), "ca.crt"), "utf8");
+  }
+
+  async renewOperator(cluster: string): Promise<void> {
+    await issueClient(this.operator, await this.authority(cluster), {
+      name: "operator",
+      right: "operate",
+      days: MEMBER_DAYS,
+    });
   }
 
   memberDir({ cluster, name }: Machine): string {
     return join(this.dir, "members", cluster, name);
   }
 
-  #authorityOf(cluster: string): string {
+  authorityDir(cluster: string): string {
     return join(this.dir, "authorities", cluster);
   }
 
   async #ensureAuthority(cluster: string): Promise<void> {
-    const dir = this.#authorityOf(cluster);
+    const dir = this.authorityDir(cluster);
     if (isAuthorityDir(dir)) return;
-    const authority = await createAuthorityDir(dir, { cluster, days: AUTHORITY_DAYS, replace: false });
-    await issueClient(this.operator, authority, { name: "operator", right: "operate", days: MEMBER_DAYS });
+    await createAuthorityDir(dir, { cluster, days: AUTHORITY_DAYS, replace: false });
+    await this.renewOperator(cluster);
   }
 }

@@ -6,8 +6,13 @@ import { AppError, messageOf } from "@patina/base";
 import { GLOBAL_CLUSTER } from "../fleet/fleet-file.js";
 import { home, PROGRAMS } from "../fleet/programs.js";
 import { writePublic } from "../tls/durable-files.js";
+import type { Directories } from "./install.js";
 
 const UNITS = "/etc/systemd/system";
+/** The Debian package has its units here. They follow its upgrades, unlike a unit with the paths of this release. */
+const PACKAGED_UNITS = "/lib/systemd/system";
+/** The directories that the units name. */
+export const USUAL: Directories = { etc: "/etc/patina", data: "/var/lib/patina" };
 const USER = "patina";
 
 export function hasSystemd(): boolean {
@@ -29,16 +34,21 @@ export function unitOf(cluster: string): { readonly file: string; readonly servi
   return { file, service: isGlobal ? "patina-global" : `patina-regional@${cluster}`, text };
 }
 
-/** Starts the agent, now and after each boot. A running one is started again, with the new files. Needs root. */
-export function startService(cluster: string, etc: string): string {
+/** Starts the agent, now and after each boot. A running agent loads new keys itself, so only a new configuration restarts it. Needs root. */
+export function startService(cluster: string, { etc, data }: Directories, isNew: boolean): string {
+  if (etc !== USUAL.etc || data !== USUAL.data) {
+    throw new AppError("bad-request", `Patina's units use ${USUAL.etc} and ${USUAL.data}`, {
+      hint: "For other directories add --no-start, and run `patina agent --config FILE` from a unit of your own.",
+    });
+  }
   const { file, service, text } = unitOf(cluster);
   try {
     if (!hasUser()) execFileSync("useradd", ["--system", USER]);
-    giveToGroup(join(etc, "tls"), Number(execFileSync("id", ["--group", USER], { encoding: "utf8" })));
-    writePublic(join(UNITS, file), text);
+    giveToGroup(etc, Number(execFileSync("id", ["--group", USER], { encoding: "utf8" })));
+    if (!existsSync(join(PACKAGED_UNITS, file))) writePublic(join(UNITS, file), text);
     execFileSync("systemctl", ["daemon-reload"]);
     execFileSync("systemctl", ["enable", service], { stdio: "ignore" });
-    execFileSync("systemctl", ["restart", service]);
+    execFileSync("systemctl", [isNew ? "restart" : "start", service]);
   } catch (cause) {
     throw new AppError("config-invalid", `cannot start ${service}: ${messageOf(cause)}`, {
       cause,
@@ -57,12 +67,12 @@ function hasUser(): boolean {
   }
 }
 
-/** The agent's group may read all files, also keys; `join` writes them as root. */
+/** The agent's group may read configurations and keys. `join` writes them as root, with any umask. */
 function giveToGroup(dir: string, group: number): void {
-  for (const name of readdirSync(dir, { recursive: true, encoding: "utf8" })) {
-    const path = join(dir, name);
-    const { mode, uid } = statSync(path);
-    chownSync(path, uid, group);
-    if ((mode & 0o077) === 0) chmodSync(path, (mode & 0o777) | 0o040);
+  const names = readdirSync(dir, { recursive: true, encoding: "utf8" }).filter((name) => /^tls\b|\.toml$/.test(name));
+  for (const path of [dir, ...names.map((name) => join(dir, name))]) {
+    const stats = statSync(path);
+    chownSync(path, stats.uid, group);
+    chmodSync(path, (stats.mode & 0o777) | (stats.isDirectory() ? 0o050 : 0o040));
   }
 }

@@ -8,7 +8,10 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
 
   app.get("/v1/fleet", (c) => {
     const { role, globalApis, checkpoints = null } = agent.fleet;
-    return c.json({ cluster: agent.cluster.name, role, global: globalApis, checkpoints });
+    const gone = agent.members().filter(({ state }) => state === "dead" || state === "left");
+    // The cluster waits for these members until they are evicted.
+    const down = gone.map(({ nodeId }) => nodeId).filter((node) => agent.eviction(node) !== undefined);
+    return c.json({ cluster: agent.cluster.name, role, global: globalApis, checkpoints, down });
   });
 
   // The cluster stops waiting for the member, for example to forget deletions. If it returns, it starts over on its own.

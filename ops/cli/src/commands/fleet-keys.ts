@@ -1,0 +1,104 @@
+/** `patina fleet renew|rotate|retire`: change the keys of many machines, and write a file for each, which `patina join` installs. */
+import { join } from "node:path";
+import { AppError } from "@patina/base";
+import { type Command, Option } from "commander";
+import { pc } from "../colours.js";
+import { GLOBAL_CLUSTER } from "../fleet/fleet-file.js";
+import { FleetDir, type Machine } from "../machines/fleet-dir.js";
+import { machineFileOf } from "../machines/machine-file.js";
+import { beginRound, machinesBehind, machinesIn, nextRound, type Round, ROUNDS } from "../machines/rotation.js";
+import { counted, note } from "../output.js";
+import { writeSecret } from "../tls/durable-files.js";
+
+interface Flags {
+  readonly dir: string;
+  readonly out: string;
+}
+
+const ROUND_TEXTS: Readonly<Record<Round, string>> = {
+  trust: "machines accept the new keys. Run this command again when all have joined",
+  use: "machines use the new keys. Give people new client certificates now, then run this command again",
+  forget: "machines refuse the old keys. The rotation is over when all have joined",
+};
+
+export function withDir(command: Command): Command {
+  const text = "the fleet's directory, with its keys: keep it on your machine, and back it up";
+  return command.addOption(new Option("--dir <dir>", text).env("PATINA_FLEET_DIR").default("patina-fleet"));
+}
+
+export function addKeyCommands(fleet: Command): void {
+  const writing = (name: string, description: string): Command =>
+    withDir(fleet.command(name).description(description)).option(
+      "--out <dir>",
+      "for the files, as CLUSTER/NAME.machine",
+      "machines",
+    );
+  writing("renew", "write new files for all machines, with certificates for another year")
+    .argument("[cluster]", "only for this region, or `global`")
+    .action(renew);
+  writing("rotate", "replace a cluster's authority and keys: run it three times")
+    .argument("<cluster>")
+    .option("--force", "go on although some machines lack the last files, and lose those machines")
+    .action(rotate);
+  writing("retire", "forget a region, and write files with which the global machines refuse it")
+    .argument("<region>")
+    .action(retire);
+}
+
+async function renew(cluster: string | undefined, { dir, out }: Flags): Promise<void> {
+  const fleet = new FleetDir(dir);
+  const { regions, machines } = fleet.read(cluster);
+  const clusters = cluster === undefined ? [GLOBAL_CLUSTER, ...regions] : [cluster];
+  for (const each of clusters) if (nextRound(fleet, each) !== "use") await fleet.renewOperator(each);
+  const renewed = machines.filter((each) => clusters.includes(each.cluster));
+  await writeFiles(fleet, renewed, out, true);
+}
+
+async function rotate(cluster: string, { dir, out, force }: Flags & { readonly force?: boolean }): Promise<void> {
+  const fleet = new FleetDir(dir);
+  const { machines } = fleet.read(cluster);
+  const round = nextRound(fleet, cluster);
+  const behind = force === true ? [] : await machinesBehind(fleet, cluster, round);
+  if (behind.length > 0) {
+    throw new AppError("not-ready", `the next round would cut off these machines:\n  ${behind.join("\n  ")}`, {
+      hint: "Run `patina join` there with the last files, which `patina fleet renew` writes again, and wait ten seconds.",
+    });
+  }
+  await beginRound(fleet, cluster, round);
+  note(`Round ${ROUNDS.indexOf(round) + 1} of ${ROUNDS.length}: ${ROUND_TEXTS[round]}.`);
+  await writeFiles(fleet, machinesIn(round, cluster, machines), out, false);
+}
+
+async function retire(region: string, { dir, out }: Flags): Promise<void> {
+  if (region === GLOBAL_CLUSTER) throw new AppError("bad-request", "the global tier cannot be retired");
+  const fleet = new FleetDir(dir);
+  const plan = fleet.read(region);
+  const machines = plan.machines.filter(({ cluster }) => cluster !== region);
+  fleet.write({
+    ...plan,
+    regions: plan.regions.filter((each) => each !== region),
+    retired: [...plan.retired, region],
+    machines,
+  });
+  const routers = machines.filter(({ cluster }) => cluster === GLOBAL_CLUSTER);
+  await writeFiles(fleet, routers, out, false);
+}
+
+async function writeFiles(
+  fleet: FleetDir,
+  machines: readonly Machine[],
+  out: string,
+  isRenewed: boolean,
+): Promise<void> {
+  const plan = fleet.read();
+  for (const machine of machines) {
+    const path = join(out, machine.cluster, `${machine.name}.machine`);
+    writeSecret(path, `${JSON.stringify(await machineFileOf(fleet, plan, machine, isRenewed))}\n`);
+    process.stdout.write(`${machine.address} ${path}\n`);
+  }
+  note(
+    pc.dim(
+      `${counted(machines.length, "file")} with private keys: run \`patina join FILE\` on each machine, then delete them.`,
+    ),
+  );
+}

@@ -1,0 +1,82 @@
+/**
+ * `patina support`: collects the state of every agent in one file for a bug report. It asks only routes that answer with neither rows nor
+ * credentials, and reads no file of the fleet.
+ */
+import { writeFileSync } from "node:fs";
+import { gzipSync } from "node:zlib";
+import { PatinaClient } from "@patina/api/client";
+import { AppError, messageOf } from "@patina/base";
+import { systemNow } from "@patina/system";
+import type { Command } from "commander";
+import { isUnreachable } from "../fleet/find-agent.js";
+import { agentsOfCluster, type FleetAgent, GLOBAL_CLUSTER } from "../fleet/fleet-file.js";
+import { mapLimited } from "../fleet/map-limited.js";
+import { counted, print } from "../output.js";
+import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+
+const TIMEOUT_MS = 5000;
+const OF_EVERY_AGENT = ["/readyz", "/metrics"];
+/** These answers grow with the cluster, so only the first agents of each are asked. */
+const DETAILED_AGENTS_MAX = 20;
+const DETAILS = ["/v1/members", "/v1/digest", "/v1/schema", "/v1/fleet", "/v1/checkpoint-notes"];
+const OF_REGIONS = ["/v1/border", "/v1/workers"];
+const OF_ROUTERS = ["/v1/regions", "/v1/switches", "/v1/index"];
+
+export function addSupport(program: Command): void {
+  withCommon(
+    program.command("support").description("write the state of all agents to a file, without rows and secrets"),
+  )
+    .option("--region <region>", "only this region and the global tier")
+    .option("--out <file>", "a new file", "patina-support.json.gz")
+    .action(support);
+}
+
+async function support(options: CommonOptions & { readonly region?: string; readonly out: string }): Promise<void> {
+  const fleet = await fleetOf(options);
+  const regions = options.region === undefined ? Object.keys(fleet.regions) : [options.region];
+  const asked = [...regions, GLOBAL_CLUSTER].flatMap((cluster) => {
+    const details = [...DETAILS, ...(cluster === GLOBAL_CLUSTER ? OF_ROUTERS : OF_REGIONS)];
+    return agentsOfCluster(fleet, cluster).map(({ name, api }, at) => {
+      return { cluster, name, api, paths: [...OF_EVERY_AGENT, ...(at < DETAILED_AGENTS_MAX ? details : [])] };
+    });
+  });
+  const agents = await mapLimited(asked, async ({ paths, ...agent }) => ({
+    ...agent,
+    answers: await answersOf(agent, paths),
+  }));
+  const bundle = { taken_at: new Date(systemNow().wallMs).toISOString(), node: process.version, agents };
+  try {
+    writeFileSync(options.out, gzipSync(withoutSecrets(JSON.stringify(bundle, undefined, 1))), { flag: "wx" });
+  } catch (cause) {
+    throw new AppError("bad-request", `cannot write ${options.out}: ${messageOf(cause)}`, {
+      cause,
+      hint: "Name a new file with --out.",
+    });
+  }
+  const text = `${options.out} describes ${counted(agents.length, "agent")}. It has addresses, names and the schema: read it with zless.\n`;
+  print(options.output, { file: options.out, agents: agents.length }, () => text);
+}
+
+async function answersOf({ api }: FleetAgent, paths: readonly string[]): Promise<Record<string, unknown>> {
+  const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
+  const answers: Record<string, unknown> = {};
+  for (const path of paths) {
+    try {
+      answers[path] =
+        path === "/metrics"
+          ? (await client.text(path)).split("\n").filter((line) => /^\w/.test(line))
+          : await client.request(path, { accept: [503] });
+    } catch (thrown) {
+      answers[path] = { error: messageOf(thrown) };
+      if (isUnreachable(thrown)) break;
+    }
+  }
+  return answers;
+}
+
+/** URLs in configurations and in errors may have a password. */
+export function withoutSecrets(text: string): string {
+  return text
+    .replaceAll(/(:\/\/|%3A%2F%2F)[^/\s"@&]+(@|%40)/gi, "$1REMOVED$2")
+    .replaceAll(/([?&][\w-]*(?:secret|password|token|key|credential|signature)[\w-]*=)[^&\s"\\]+/gi, "$1REMOVED");
+}

@@ -17,7 +17,7 @@ const ALIAS = {
   "jsonc-parser": join(root, "node_modules/jsonc-parser/lib/esm/main.js"),
 };
 const SQLITE = "better_sqlite3.node";
-/** For the Node that runs now. `native/build.mjs` adds those for others. */
+/** For the Node that runs now. `npm run release` adds those for others. */
 const NATIVE = `native/${process.platform}-${process.arch}-${process.versions.modules}/${SQLITE}`;
 
 /** True if a package was built, or other packages were installed, since the last bundle. */

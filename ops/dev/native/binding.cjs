@@ -13,5 +13,7 @@ module.exports = function binding(name) {
     const file = path.join(dir, "native", kind, name);
     if (existsSync(file)) return createRequire(file)(file);
   }
-  throw new Error(`this package has no SQLite for Node ${process.versions.node} on ${kind}: use Node 20, 22, 24 or 26`);
+  throw new Error(
+    `this package has no SQLite for Node ${process.versions.node} on ${kind}: install it from its git URL, which compiles SQLite`,
+  );
 };

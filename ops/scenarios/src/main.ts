@@ -13,12 +13,28 @@ import { SCENARIOS } from "./list.js";
 import { runInSandbox, whyNoSandbox } from "./real/sandbox/sandbox.js";
 import { REAL_SCENARIOS } from "./real/list.js";
 import type { Scenario } from "./scenario.js";
+import { buildFirstRelease } from "./upgrade/first-release.js";
 
 const SANDBOXED = fileURLToPath(new URL("./real/sandboxed.js", import.meta.url));
-const JOIN = fileURLToPath(new URL("./hosts/join.js", import.meta.url));
+const JOIN = fileURLToPath(new URL("./hosts/joining/sandboxed.js", import.meta.url));
+const UPGRADE = fileURLToPath(new URL("./upgrade/sandboxed.js", import.meta.url));
 const HOSTS = fileURLToPath(new URL("./hosts/sandboxed.js", import.meta.url));
-/** Nine bare machines become a fleet. */
-const JOINING = "join";
+/** Scenarios with a whole fleet. */
+const FLEETS = [
+  { name: "join", title: "nine bare machines become a fleet of two regions", program: JOIN, argument: () => "join" },
+  {
+    name: "life",
+    title: "that fleet adds, splits and retires regions, and replaces keys",
+    program: JOIN,
+    argument: () => "life",
+  },
+  {
+    name: "upgrade",
+    title: "six agents go from the first release to enforced access, and back",
+    program: UPGRADE,
+    argument: buildFirstRelease,
+  },
+];
 /** Stands for the names of all runbooks. */
 const ALL_RUNBOOKS = "runbooks";
 const INTERRUPTED = 130;
@@ -26,7 +42,7 @@ const USAGE = "usage: npm run scenarios -- [NAME…] [--list] [--seed N] [--shor
 const NAMES = [
   ...SCENARIOS.map(({ id }) => id),
   ...REAL_SCENARIOS.map(({ name }) => name),
-  JOINING,
+  ...FLEETS.map(({ name }) => name),
   ALL_RUNBOOKS,
   ...RUNBOOKS.map(({ name }) => name),
 ];
@@ -46,7 +62,7 @@ if (values.help) {
 } else if (values.list) {
   for (const { id, title } of SCENARIOS) process.stdout.write(`${id.padEnd(16)} ${title}\n`);
   for (const { name, title } of REAL_SCENARIOS) process.stdout.write(`${name.padEnd(16)} ${title}\n`);
-  process.stdout.write(`${JOINING.padEnd(16)} nine bare machines become a fleet of two regions\n`);
+  for (const { name, title } of FLEETS) process.stdout.write(`${name.padEnd(16)} ${title}\n`);
   process.stdout.write(`${ALL_RUNBOOKS.padEnd(16)} every runbook below, followed on nine machines\n`);
   for (const { name, title } of RUNBOOKS) process.stdout.write(`${name.padEnd(16)} ${title}\n`);
   process.stdout.write(`${"faults".padEnd(16)} random faults for minutes, while clients write (\`faults --help\`)\n`);
@@ -93,8 +109,8 @@ function simulate({ id, title, play }: Scenario): boolean {
 }
 
 async function playAll(): Promise<number> {
-  const isJoining = isChosen(JOINING);
-  const cannot = real.length + runbooks.length === 0 && !isJoining ? undefined : whyNoSandbox();
+  const fleets = FLEETS.filter(({ name }) => isChosen(name));
+  const cannot = real.length + runbooks.length + fleets.length === 0 ? undefined : whyNoSandbox();
   const options = [
     ...(values.short ? ["--short"] : []),
     ...(values.members === undefined ? [] : ["--members", values.members]),
@@ -110,8 +126,11 @@ async function playAll(): Promise<number> {
     if (ended === INTERRUPTED) return ended;
     if (ended !== 0) status = 1;
   }
-  if (isJoining && cannot !== undefined) process.stdout.write(`${JOINING}: skipped: ${cannot}\n`);
-  else if (isJoining && (await runInSandbox(JOIN, [], values.keep)) !== 0) status = 1;
+  for (const { name, program, argument } of fleets) {
+    if (cannot !== undefined) process.stdout.write(`${name}: skipped: ${cannot}\n`);
+    else status = (await runInSandbox(program, [argument()], values.keep)) || status;
+    if (status === INTERRUPTED) return status;
+  }
   if (runbooks.length === 0) return status;
   if (cannot === undefined) return (await runInSandbox(HOSTS, runbooks, values.keep)) || status;
   process.stdout.write(`${ALL_RUNBOOKS}: skipped: ${cannot}\n`);

@@ -21,6 +21,7 @@ test("runbooks hold on separate machines", { timeout: 240_000, ...skipBecause(wh
 test("nine bare machines become a fleet", { timeout: 240_000, ...skipBecause(whyNoSandbox()) }, async () => {
   const { status, stdout } = await runCommand(process.execPath, [MAIN, "join"]);
   expect(stdout).toContain("ok: nine machines are a fleet");
+  expect(stdout).toContain("work with enforced access");
   expect(status).toBe(0);
 });
 

@@ -1,0 +1,73 @@
+/**
+ * `npm run release [-- STEP…]` builds the packages into release/ and tries them. Without a step it does all of them, which needs root and
+ * debootstrap. A Node release, such as `26`, is a step that runs the tour on it.
+ */
+import { cpSync, existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { NODES, prepareNode } from "./nodes.mjs";
+import { layOutDebian, packDebian, packNpm } from "./packages.mjs";
+import { out, root, run, say } from "./run.mjs";
+import { emptyProject, tryInstalled, withoutPrivileges } from "./try-npm.mjs";
+
+/** The release with long-term support that the Debian package brings. */
+const DEBIAN_NODE = "24";
+
+const STEPS = new Map([
+  ...NODES.map((release) => [release, () => tour(release)]),
+  ["npm", tryArchive],
+  ["git", (dir) => tryInstalled(`git+file://${root}`, emptyProject(dir))],
+  ["deb", () => say(`ok   ${packDebian(debianTree(), 1, out)}`)],
+  ["chroot", tryDebian],
+]);
+
+function tour(release) {
+  const node = join(prepareNode(release), "bin/node");
+  run(node, ["ops/cli/bin/patina.js", "tour"]);
+  say(`ok   the tour on Node ${run(node, ["--version"])}`);
+}
+
+async function tryArchive(dir) {
+  cpSync(packNpm(), join(dir, "patina.tgz"));
+  await tryInstalled("../patina.tgz", emptyProject(join(dir, "project")), withoutPrivileges(dir));
+}
+
+function debianTree() {
+  const node = prepareNode(DEBIAN_NODE);
+  return layOutDebian(packNpm(), node);
+}
+
+function tryDebian(dir) {
+  const bare = join(out, "bookworm");
+  if (!existsSync(bare)) {
+    run("debootstrap", ["--variant=minbase", "bookworm", `${bare}.new`]);
+    renameSync(`${bare}.new`, bare);
+  }
+  run("cp", ["-a", `${bare}/.`, dir]);
+  const tree = debianTree();
+  renameSync(packDebian(tree, 1, dir), join(dir, "1.deb"));
+  const bundle = join(tree, "usr/lib/patina/package/regional/bundle");
+  renameSync(join(bundle, "reader.worker.js"), join(bundle, "renamed.worker.js"));
+  const scripts = readdirSync(bundle).filter((name) => name.endsWith(".js"));
+  run("sed", ["-i", "s|/reader.worker.js|/renamed.worker.js|", ...scripts], { cwd: bundle });
+  renameSync(packDebian(tree, 2, dir), join(dir, "2.deb"));
+  cpSync(new URL("try-debian.sh", import.meta.url), join(dir, "try.sh"));
+  const enter =
+    'ip link set lo up && mount -t proc proc "$1/proc" && exec chroot "$1" env -i PATH=/usr/sbin:/usr/bin HOME=/root bash /try.sh';
+  run("unshare", ["--net", "--mount", "--pid", "--fork", "--kill-child", "sh", "-c", enter, "sh", dir]);
+  say("ok   the Debian package installs, upgrades under a running agent, and is removed");
+}
+
+const names = process.argv.length > 2 ? process.argv.slice(2) : [...STEPS.keys()];
+if (!names.every((name) => STEPS.has(name))) {
+  process.stderr.write(`usage: npm run release -- [${[...STEPS.keys()].join("] [")}]\n`);
+  process.exit(2);
+}
+for (const name of names) {
+  const dir = mkdtempSync(join(tmpdir(), "patina-release-"));
+  try {
+    await STEPS.get(name)(dir);
+  } finally {
+    rmSync(dir, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,24 @@
+/** Runs the programs that build and try a release. */
+import { execFileSync } from "node:child_process";
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+
+export const root = fileURLToPath(new URL("../../..", import.meta.url));
+/** Has the packages, and the downloads that the next run can use again. */
+export const out = join(root, "release");
+mkdirSync(out, { recursive: true });
+
+/** Returns the output. Throws with all output if the program fails. */
+export function run(file, args, { env, ...options } = {}) {
+  const usual = { cwd: root, stdio: ["ignore", "pipe", "pipe"], encoding: "utf8", maxBuffer: 1 << 28 };
+  try {
+    return execFileSync(file, args, { ...usual, env: { ...process.env, ...env }, ...options }).trim();
+  } catch (cause) {
+    throw new Error(`${cause.message.slice(-4000)}\n${cause.stdout?.slice(-2000) ?? ""}`, { cause: cause.code });
+  }
+}
+
+export function say(text) {
+  process.stdout.write(`${text}\n`);
+}

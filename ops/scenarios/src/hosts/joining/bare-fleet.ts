@@ -1,0 +1,116 @@
+/** Machines that have nothing but Patina's package, and the operator's machine, which is this process. */
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { must } from "@patina/base";
+import { type CommandResult, PATINA, runCommand } from "@patina/cli/testing";
+import { expectThat, seconds, waitUntil } from "../../real/cluster/wait-until.js";
+import { run } from "../../real/sandbox/command.js";
+import { Network } from "../../real/sandbox/network.js";
+import { Host } from "../host.js";
+
+export const WITHIN_MS = 90_000;
+export const CHECKOUT = resolve(PATINA, "../../../..");
+const DNS = { PATINA__DNS__ADDRESS: "0.0.0.0:5353", PATINA__DNS__DOMAIN: "patina.internal" };
+
+export const say = (text: string): void => void process.stdout.write(`  ${text}\n`);
+
+export class BareFleet {
+  /** The operator's environment. */
+  readonly env: Record<string, string>;
+  readonly #bin: string;
+  readonly #hosts: ReadonlyMap<string, Host>;
+  readonly #agents = new Map<string, ChildProcess>();
+
+  /** Also changes into the operator's home directory. */
+  constructor(dir: string, addresses: readonly string[]) {
+    const [volume, home] = [join(dir, "volume"), join(dir, "home")];
+    for (const path of [join(volume, "patina-checkpoints"), home]) mkdirSync(path, { recursive: true });
+    this.#bin = unpack(dir);
+    const network = new Network(addresses.length);
+    const names = ["127.0.0.1 localhost", ...addresses.map((name, port) => `${network.hostOf(port)} ${name}`), ""].join(
+      "\n",
+    );
+    writeFileSync(join(dir, "hosts"), names);
+    run("mount", ["--bind", join(dir, "hosts"), "/etc/hosts"]);
+    run("mount", ["--bind", volume, "/var/lib"]); // The operator sees the checkpoints at the same path as the agents.
+    const place = { network, volume: join(volume, "patina-checkpoints"), names };
+    this.#hosts = new Map(
+      addresses.map((name, port) => [name, new Host({ ...place, port, name, dir: join(dir, name) })]),
+    );
+    this.env = { XDG_CONFIG_HOME: home };
+    process.chdir(home);
+  }
+
+  async attempt(...args: readonly string[]): Promise<CommandResult> {
+    return runCommand(process.execPath, [this.#bin, ...args], this.env);
+  }
+
+  /** Prints a command, and returns its output. It must succeed. */
+  async patina(...args: readonly string[]): Promise<string> {
+    say(`$ patina ${args.join(" ")}`);
+    const { status, stdout, stderr } = await this.attempt(...args);
+    expectThat(status === 0, `patina ${args.join(" ")}: exit ${status}\n${stderr}${stdout}`);
+    return stdout;
+  }
+
+  /** Repeats a command until it succeeds with such an output, and returns that. */
+  async eventually(args: readonly string[], output = /^/): Promise<string> {
+    let last: CommandResult | undefined;
+    await waitUntil(`patina ${args.join(" ")}`, WITHIN_MS, async () => {
+      last = await this.attempt(...args);
+      return last.status === 0 && output.test(last.stdout);
+    }).catch((thrown: unknown) => {
+      say(`${last?.stdout}${last?.stderr}`);
+      throw thrown;
+    });
+    return last?.stdout ?? "";
+  }
+
+  /** Runs `patina join` on each machine that a `patina fleet` command has printed. */
+  async deliver(printed: string): Promise<void> {
+    for (const line of printed.trim().split("\n")) {
+      const [address = "", file = ""] = line.split(" ");
+      await this.#join(address, file);
+    }
+  }
+
+  async stop(address: string): Promise<void> {
+    const agent = must(this.#agents.get(address), address);
+    this.#agents.delete(address);
+    agent.kill("SIGTERM");
+    await once(agent, "exit");
+  }
+
+  /** Without systemd, the first `join` on a machine stays in the foreground as its agent. */
+  async #join(address: string, file: string): Promise<void> {
+    say(`${address}$ patina join - < ${file}`);
+    const host = must(this.#hosts.get(address), address);
+    const journal = openSync(host.path("journal"), "a");
+    const [program, ...args] = host.command(process.execPath, this.#bin, "join", "-");
+    const env = { PATH: process.env["PATH"], ...(address.startsWith("global") ? DNS : {}) };
+    const child = spawn(program, args, { stdio: ["pipe", journal, journal], env });
+    closeSync(journal);
+    child.stdin?.end(readFileSync(file));
+    if (this.#agents.has(address)) {
+      const [status] = (await once(child, "exit")) as [number];
+      return expectThat(status === 0, `join failed on ${address}: ${host.journal.slice(-1000)}`);
+    }
+    this.#agents.set(address, child);
+    const tookMs = await waitUntil(`${address} is ready`, WITHIN_MS, async () => {
+      expectThat(child.exitCode === null, `join failed on ${address}: ${host.journal.slice(-1000)}`);
+      return (await fetch(`http://${address}:8080/readyz`).catch(() => undefined))?.status === 200;
+    });
+    say(`${address} is ready after ${seconds(tookMs)}`);
+  }
+}
+
+/** Unpacks the package outside the checkout, where it finds none of the checkout's modules. Returns its command. */
+function unpack(dir: string): string {
+  const env = { ...process.env, PATINA_READY: "1" }; // The checkout is built already.
+  const pack = ["pack", "--silent", "--offline", "--pack-destination", dir];
+  const archive = execFileSync("npm", pack, { cwd: CHECKOUT, env, encoding: "utf8" }).trim();
+  run("tar", ["--no-same-owner", "-xzf", join(dir, archive), "-C", dir]);
+  return join(dir, "package/ops/cli/bin/patina.js");
+}

@@ -39,8 +39,8 @@ interface WorkersDocument {
 
 interface Cluster {
   readonly name: string;
-  /** Running agents first. */
-  readonly agents: FleetAgent[];
+  readonly up: readonly FleetAgent[];
+  readonly down: readonly FleetAgent[];
   readonly store: string | undefined;
   readonly routers: readonly string[];
   /** The agent that answered; undefined if none did. */
@@ -52,7 +52,7 @@ export async function discoverFleet(url: string): Promise<Fleet> {
   const api = url.replace(/\/$/, "");
   const before = rememberedFleet(api);
   useCaller(before ?? { regions: {}, global: [] });
-  const first = await firstCluster(api).catch((thrown: unknown) => {
+  const first = await clusterAt(api).catch((thrown: unknown) => {
     if (before !== undefined && isUnreachable(thrown)) return undefined;
     const { code, message, hint } = asAppError(thrown);
     throw new AppError(
@@ -71,19 +71,18 @@ export async function discoverFleet(url: string): Promise<Fleet> {
     store === undefined ? [] : [[name, store] as const],
   );
   const checkpoints = first?.store ?? stores[0]?.[1];
+  // A machine that came back as a new node, or in another region, has the address of its dead predecessor.
+  const taken = new Set([global, ...regions].flatMap(({ up }) => up.map((agent) => agent.api)));
+  const agentsIn = ({ up, down }: Cluster): FleetAgent[] => [...up, ...down.filter((agent) => !taken.has(agent.api))];
   const fleet: Fleet = {
-    regions: Object.fromEntries(regions.flatMap(({ name, agents }) => (agents.length === 0 ? [] : [[name, agents]]))),
-    global: global.agents,
+    regions: Object.fromEntries(
+      regions.map((it) => [it.name, agentsIn(it)] as const).filter(([, agents]) => agents.length > 0),
+    ),
+    global: agentsIn(global),
     ...(checkpoints === undefined ? {} : { checkpoints, checkpoints_by_cluster: Object.fromEntries(stores) }),
   };
   if (!isDeepStrictEqual(fleet, before)) rememberFleet(api, fleet);
   return fleet;
-}
-
-async function firstCluster(api: string): Promise<Cluster> {
-  const { cluster } = await new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).request<{ cluster?: string }>("/livez");
-  if (cluster !== undefined) learnApi(api, cluster); // Chooses the credential.
-  return clusterAt(api);
 }
 
 /** A cluster as the first agent that answers knows it, or else as it was last seen. */
@@ -91,7 +90,6 @@ async function findCluster(name: string, apis: readonly string[], before: Fleet 
   const known = (name === GLOBAL_CLUSTER ? before?.global : before?.regions[name]) ?? [];
   const answered = new AbortController();
   const asked = [...new Set([...apis, ...known.map(({ api }) => api)])].slice(0, ASKED_MAX).map(async (api) => {
-    learnApi(api, name);
     const found = await clusterAt(api, answered.signal);
     if (found.name === name) return found;
     throw new AppError("agent-unreachable", `${api} now belongs to ${found.name}`);
@@ -100,8 +98,8 @@ async function findCluster(name: string, apis: readonly string[], before: Fleet 
     return await Promise.any(asked);
   } catch {
     // The command meets the same errors, and reports them, if it needs this cluster.
-    const agents = known.length > 0 ? known : apis.map((api) => ({ name: new URL(api).host, api }));
-    return { name, agents, store: before?.checkpoints_by_cluster?.[name], routers: [], answered: undefined };
+    const down = known.length > 0 ? known : apis.map((api) => ({ name: new URL(api).host, api }));
+    return { name, up: [], down, store: before?.checkpoints_by_cluster?.[name], routers: [], answered: undefined };
   } finally {
     answered.abort();
   }
@@ -110,6 +108,8 @@ async function findCluster(name: string, apis: readonly string[], before: Fleet 
 async function clusterAt(api: string, signal?: AbortSignal): Promise<Cluster> {
   const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
   const options = signal === undefined ? {} : { signal };
+  const { cluster: named } = await client.request<{ cluster?: string }>("/livez", options);
+  if (named !== undefined) learnApi(api, named); // Chooses the credential.
   const { cluster, self, members } = await client.request<MembersDocument>("/v1/members", options);
   const setup = await client.request<FleetDocument>("/v1/fleet", { ...options, accept: [404] });
   const { workers = [] } = await client.request<WorkersDocument>("/v1/workers", { ...options, accept: [404] });
@@ -119,17 +119,10 @@ async function clusterAt(api: string, signal?: AbortSignal): Promise<Cluster> {
       .map(({ nodeId, meta }) => ({ name: names.get(nodeId) ?? nodeId.slice(0, 8), api: meta.api }))
       .toSorted((a, b) => a.name.localeCompare(b.name));
   const up = [self, ...members.filter(({ state }) => state === "alive" || state === "suspect")];
-  // A machine that came back as a new node has the address of its dead predecessor.
-  const [taken, awaited] = [new Set(up.map(({ meta }) => meta.api)), new Set(setup.down)];
-  const down = members.filter(({ nodeId, meta }) => awaited.has(nodeId) && !taken.has(meta.api));
-  const agents = [...agentsOf(up), ...agentsOf(down)];
-  return {
-    name: cluster.name,
-    agents,
-    store: setup.checkpoints ?? undefined,
-    routers: setup.global ?? [],
-    answered: api,
-  };
+  const awaited = new Set(setup.down);
+  const down = members.filter(({ nodeId }) => awaited.has(nodeId));
+  const [store, routers] = [setup.checkpoints ?? undefined, setup.global ?? []];
+  return { name: cluster.name, up: agentsOf(up), down: agentsOf(down), store, routers, answered: api };
 }
 
 /** The agents that each region has published; undefined while the global tier is down. */

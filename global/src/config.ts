@@ -1,5 +1,5 @@
 /** The configuration of a global agent: that of every agent, the regions that may publish, and the DNS. */
-import { agentConfigSchema, endpointsConfigSchema } from "@patina/daemon";
+import { agentConfigSchema, discoveryConfigShape, endpointsConfigSchema } from "@patina/daemon";
 import { z } from "zod";
 
 /** The tables are fixed, because regions publish to them. */
@@ -17,6 +17,9 @@ export const globalConfigSchema = agentConfigSchema.omit({ schema: true }).exten
       keep: z.number().int().min(0).max(86_400).default(600),
     })
     .prefault({}),
+  ...discoveryConfigShape,
+  /** Serves the web page at /ui/. */
+  ui: z.strictObject({ enabled: z.boolean().default(false) }).prefault({}),
   /** Answers DNS queries for apps, if present. */
   dns: z
     .strictObject({

@@ -8,6 +8,7 @@ import { Hono } from "hono";
 import type { GlobalConfig } from "./config.js";
 import { DnsServer } from "./dns/dns-server.js";
 import { Borders } from "./admission/borders.js";
+import { addIntegrations } from "./integrations.js";
 import { Doubts } from "./regions/doubts.js";
 import { directPlacement } from "./placement/placement-route.js";
 import { Resolver } from "./placement/resolver.js";
@@ -107,10 +108,13 @@ export class GlobalTier {
     addMapRoutes(routes, { rib, reloads, files });
     addQueryRoutes(routes, { rib, resolver, isOff: () => files.switches.features.includes("query") });
     addWatchRoutes(routes, watches);
+    const discovery = await addIntegrations(routes, { daemon, config, rib, reloads, borders, resolver });
     const sockets = new Map([["/v1/watch", watchSocket(watches)]]);
     await daemon.serve(routes, { sockets, direct: directPlacement(resolver) });
     this.#closing.add(() => daemon.stop());
     this.#closing.add(() => reloads.close());
+    this.#closing.add(async () => discovery?.close());
+    await discovery?.start();
     if (config.dns !== undefined) await this.#startDns(config.dns, { rib, resolver, files, metrics, log });
   }
 

@@ -190,6 +190,7 @@ groups:
             unfinished-moves: a move between regions was interrupted; run `patina move` again. quarantined-changes: this agent cannot
             apply some changes, or quarantined-rows: some rows of the index; `patina quarantine list` shows the reasons.
             unusable-authorities: a region's file in borders.authorities is invalid. unusable-switches: the file of switches is.
+            partial-catalog: answers for Prometheus and Consul lack a region.
 
       # Configurations of the first release have no api.access.
       - alert: PatinaOpenApi

@@ -16,16 +16,21 @@ const ALIAS = {
   bindings: join(root, "ops/dev/native/binding.cjs"),
   "jsonc-parser": join(root, "node_modules/jsonc-parser/lib/esm/main.js"),
 };
+const PAGE = "global/bundle/page";
+const PAGE_FILES = "packages/page/static";
 const SQLITE = "better_sqlite3.node";
 /** For the Node that runs now. `npm run release` adds those for others. */
 const NATIVE = `native/${process.platform}-${process.arch}-${process.versions.modules}/${SQLITE}`;
 
 /** True if a package was built, or other packages were installed, since the last bundle. */
 export function isStale() {
-  const bundledMs = Math.min(...[NATIVE, ...PROGRAMS.map((program) => `${program}/bundle/main.js`)].map(changedMs));
+  const bundledMs = Math.min(
+    ...[NATIVE, `${PAGE}/land.svg`, ...PROGRAMS.map((program) => `${program}/bundle/main.js`)].map(changedMs),
+  );
   const built = ["packages", "ops"].flatMap((dir) => readdirSync(join(root, dir)).map((name) => `${dir}/${name}`));
   const sources = [...built, "regional", "global"].map((path) => `${path}/dist/.tsbuildinfo`);
-  return ["ops/dev/bundle.mjs", "node_modules/.package-lock.json", ...sources].some(
+  const ofPage = readdirSync(join(root, PAGE_FILES)).map((name) => `${PAGE_FILES}/${name}`);
+  return ["ops/dev/bundle.mjs", ...ofPage, "node_modules/.package-lock.json", ...sources].some(
     (path) => changedMs(path) > bundledMs,
   );
 }
@@ -43,6 +48,8 @@ async function bundle() {
     await build.write({ dir, format: "esm" });
     await build.close();
   }
+  const { bundlePage } = await import("../../packages/page/bundle.mjs");
+  await bundlePage(rolldown, join(root, PAGE));
 }
 
 /** The workers that the files of a directory start as `new URL("./NAME.js", import.meta.url)`. The bundle has each at NAME. */

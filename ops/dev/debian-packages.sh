@@ -5,7 +5,8 @@ set -euo pipefail
 packages=(python3 make g++ sqlite3 curl jq strace fiu-utils iproute2 nftables faketime bind9-dnsutils
   ceph-mon ceph-osd radosgw # a real S3, 130 MB
   prometheus                # promtool
-  haproxy caddy             # proxies that follow the DNS
+  haproxy caddy nginx-light # proxies that follow the DNS
+  podman runc busybox-static python3-consul # containers to register, and a client of Consul
   chromium libnss3-tools)   # a browser, and certutil for its authorities
 
 missing=()

@@ -11,7 +11,9 @@ CREATE TABLE machines (
   cpus       INTEGER NOT NULL DEFAULT 0,
   memory_mb  INTEGER NOT NULL DEFAULT 0,
   gpus       INTEGER NOT NULL DEFAULT 0,
-  updated_ms INTEGER NOT NULL DEFAULT 0
+  updated_ms INTEGER NOT NULL DEFAULT 0,
+  tags       TEXT NOT NULL DEFAULT '',
+  meta       TEXT NOT NULL DEFAULT ''
 );
 
 CREATE INDEX machines_by_app ON machines (app, state);

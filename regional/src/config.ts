@@ -1,5 +1,5 @@
 /** The configuration of a regional agent: that of every agent, and where its border publishes. */
-import { agentConfigSchema, endpointsConfigSchema } from "@patina/daemon";
+import { agentConfigSchema, discoveryConfigShape, endpointsConfigSchema } from "@patina/daemon";
 import { defaultSummaryConfig } from "@patina/summary";
 import { z } from "zod";
 
@@ -8,12 +8,21 @@ export const regionalConfigSchema = agentConfigSchema.extend({
   location: z.strictObject({ lat: z.number().min(-90).max(90), lon: z.number().min(-180).max(180) }).optional(),
   /**
    * Whether the rows of machines in the usual schema belong to their workers, so that no other agent can change them. New configurations
-   * set it; without it, programs of the first release may write them at any agent.
+   * set it; without it, programs of the first release may write them at any agent, and the table has no `tags` and `meta`.
    */
   machine_owners: z.boolean().default(false),
   /** The global tier. Without it the region publishes nothing. */
   global: z.strictObject({ apis: z.array(z.url({ protocol: /^https?$/ })).default([]) }).prefault({}),
   endpoints: endpointsConfigSchema.prefault({}),
+  ...discoveryConfigShape,
+  /** Records each change of a machine's state, worker or address in a local file. The oldest changes are deleted first. */
+  history: z
+    .strictObject({
+      enabled: z.boolean().default(false),
+      days: z.number().positive().max(3650).default(7),
+      changes_max: z.number().int().positive().default(500_000),
+    })
+    .prefault({}),
   summary: z
     .strictObject({
       /** How long an app must be gone before it is removed from the index. */

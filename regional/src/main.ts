@@ -2,9 +2,10 @@
 import { Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
 import { BorderDriver } from "./border-driver.js";
 import { regionalConfigSchema } from "./config.js";
+import { addIntegrations, type Integrations } from "./integrations.js";
 import { regionalOperations } from "./operations.js";
 import { regionalRoutes } from "./routes.js";
-import { SCHEMA_FILES, withoutOwners } from "./tier.js";
+import { SCHEMA_FILES, asFirstReleased } from "./tier.js";
 import { Workers } from "./workers.js";
 
 await runProgram({
@@ -12,7 +13,7 @@ await runProgram({
   start: async (configPath, onFatal) => {
     const config = loadConfig(configPath, process.env, regionalConfigSchema);
     const own = readSchema(SCHEMA_FILES);
-    const usual = config.machine_owners ? own : withoutOwners(own);
+    const usual = config.machine_owners ? own : asFirstReleased(own);
     const schemaSql = config.schema === undefined ? usual : readSchema(config.schema.paths);
     const { apis: globalApis } = config.global;
     const tier = { role: "regional", schemaSql, operations: regionalOperations, globalApis } as const;
@@ -24,11 +25,16 @@ await runProgram({
       location: config.location,
     });
     const workers = new Workers(daemon);
+    let integrations: Integrations | undefined;
     try {
       const { address_column: addressColumn, only } = config.endpoints;
       const endpointRules = { addressColumn, only };
-      await daemon.serve(regionalRoutes({ daemon, border, workers, endpointRules, globalApis: config.global.apis }));
+      const routes = regionalRoutes({ daemon, border, workers, endpointRules, globalApis });
+      integrations = await addIntegrations(routes, { daemon, config, workers, rules: endpointRules });
+      await daemon.serve(routes);
+      await integrations.start();
     } catch (thrown) {
+      await integrations?.close();
       await daemon.stop();
       throw thrown;
     }
@@ -38,6 +44,7 @@ await runProgram({
       stop: async () => {
         workers.stop();
         border.stop();
+        await integrations.close();
         await daemon.stop();
       },
     };

@@ -56,7 +56,7 @@ export function addMoveRoutes(app: Hono, daemon: Daemon, workers: Workers): void
     const named = [...store.workers.all()].map(([node, worker]) => {
       return { worker, node, api: apis.get(node) ?? null, state: workers.down.get(worker) ?? "up" };
     });
-    return c.json({ region, workers: named });
+    return c.json({ region, self: store.owners.self.worker, workers: named });
   });
   app.get("/v1/moves/:id", (c) => c.json(stateOf(daemon, c.req.query("table") ?? TABLE, c.req.param("id"))));
   app.post("/v1/moves", async (c) => {

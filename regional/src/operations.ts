@@ -1,9 +1,11 @@
 /** Describes the routes of a regional agent. */
 import { type Operations, placementDocument } from "@patina/api";
+import { integrationOperations } from "./integrations.js";
 
 const PLACE = { 404: "It is not here, or nowhere.", 503: "No region could answer for the app. Retry later." };
 
 export const regionalOperations: Operations = {
+  ...integrationOperations,
   "GET /v1/apps": { right: "read", summary: "Lists the apps of this region." },
   "GET /v1/apps/:app/placement": {
     right: "read",

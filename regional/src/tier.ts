@@ -6,10 +6,11 @@ export const SCHEMA_FILES: readonly URL[] = ["010-machines.sql", "020-app-placem
 );
 
 const OWNER = "-- @owner worker\n";
+const LATER_COLUMNS = /,\n {2}(tags|meta) [^,\n]+/g;
 
-/** The schema of a region whose machines belong to no worker, as in the first release. */
-export function withoutOwners(schemaSql: string): string {
-  return schemaSql.replace(OWNER, "");
+/** The schema of the first release, whose machines belong to no worker and have no tags. */
+export function asFirstReleased(schemaSql: string): string {
+  return schemaSql.replace(OWNER, "").replaceAll(LATER_COLUMNS, "");
 }
 
 /** The view has a row `app, class` for each app of the region. Users can define their own. */

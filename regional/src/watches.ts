@@ -100,7 +100,7 @@ export class Watches {
 }
 
 /** Waits for a change, a timeout, or the end of the watch. */
-class News {
+export class News {
   #isThere = false;
   #resolve: (() => void) | undefined;
 

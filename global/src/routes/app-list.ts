@@ -14,7 +14,12 @@ const NAMES_PER_TURN = 5000;
 export function addAppList(app: Hono, fib: Fib): void {
   app.get("/v1/apps", async (c) => {
     const limit = limitOf(c);
-    const names = await firstAfter(fib.apps(), c.req.query("after") ?? "", limit + 1);
+    const names = await firstAfter(
+      fib.apps(),
+      c.req.query("after") ?? "",
+      limit + 1,
+      c.req.query("contains")?.toLowerCase(),
+    );
     const page = names.slice(0, limit);
     const apps = page.map((name) => {
       return { app: name, regions: fib.lookup(name).map(({ region, class: cls }) => ({ region, class: cls })) };
@@ -27,8 +32,13 @@ export function addAppList(app: Hono, fib: Fib): void {
   });
 }
 
-/** The first `count` names after `after`. */
-export async function firstAfter(names: Iterable<string>, after: string, count: number): Promise<readonly string[]> {
+/** The first `count` names after `after` that have `part`, which is in lower case. */
+export async function firstAfter(
+  names: Iterable<string>,
+  after: string,
+  count: number,
+  part = "",
+): Promise<readonly string[]> {
   const kept: string[] = [];
   /** Names from here on do not belong to the page. */
   let end: string | undefined;
@@ -36,6 +46,7 @@ export async function firstAfter(names: Iterable<string>, after: string, count: 
   for (const name of names) {
     if (++walked % NAMES_PER_TURN === 0) await setImmediate();
     if (name <= after || (end !== undefined && name >= end)) continue;
+    if (part !== "" && !name.toLowerCase().includes(part)) continue;
     kept.push(name);
     if (kept.length < 2 * count) continue;
     kept.sort().splice(count);

@@ -1,14 +1,20 @@
 /** Describes the routes of a global agent. */
 import { type Operations, placementDocument } from "@patina/api";
+import { integrationOperations } from "../integrations.js";
 import { switchesSchema } from "../rib/rib-files.js";
 
 const NDJSON = "application/x-ndjson";
 
 export const globalOperations: Operations = {
+  ...integrationOperations,
   "GET /v1/apps": {
     right: "read",
     summary: "Lists the indexed apps and their regions, in pages.",
-    query: { limit: "Apps of a page.", after: "`next` of the page before." },
+    query: {
+      limit: "Apps of a page.",
+      after: "`next` of the page before.",
+      contains: "Only names with this text, in any case.",
+    },
   },
   "GET /v1/apps/:app/placement": {
     right: "read",

@@ -69,6 +69,6 @@ const EXPLORER = "packages/sim/src/explore/main.ts";
 
 /** Tests, benchmarks and development tools measure the real world. */
 function isFree(source: Source): boolean {
-  if (source.unit === "client") return true; // It runs in programs of others, and no simulation does.
+  if (["client", "page"].includes(source.unit)) return true; // They run in programs of others, and in no simulation.
   return source.path === EXPLORER || source.isTest || source.unit === "ops/bench" || source.unit === "ops/dev";
 }

@@ -9,8 +9,8 @@ import { type Finding, type Import, importsOf, type Rule, type Source } from "./
 const LAYERS: readonly (readonly string[])[] = [
   ["base", "client"],
   ["system", "endpoints"],
-  ["membership", "gossip", "summary", "router", "store", "security"],
-  ["agent", "subscriptions"],
+  ["membership", "gossip", "summary", "router", "store", "security", "catalog", "page"],
+  ["agent", "subscriptions", "consul"],
   ["sim", "api", "checkpoint", "telemetry"],
   ["daemon"],
   ["regional", "global"],
@@ -23,7 +23,16 @@ const SIDEWAYS: ReadonlyMap<string, string> = new Map([
   ["ops/scenarios → ops/cli", "runbooks are followed with the command line that their readers use"],
 ]);
 
-const PURE: ReadonlySet<string> = new Set(["base", "endpoints", "membership", "gossip", "summary", "router", "agent"]);
+const PURE: ReadonlySet<string> = new Set([
+  "base",
+  "endpoints",
+  "catalog",
+  "membership",
+  "gossip",
+  "summary",
+  "router",
+  "agent",
+]);
 
 /** Modules that tests of a pure package may use as well. */
 const TEST_TOOLS = /^(node:|vitest$|fast-check$)/;

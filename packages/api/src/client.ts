@@ -1,5 +1,6 @@
 /** A typed client of the HTTP API for commands, borders, routers and benchmarks. */
 import { AppError, messageOf } from "@patina/base";
+import type { History, HistoryChange, HistoryEnd } from "@patina/endpoints";
 import type { OnError } from "./bodies/bulk-load.js";
 import { stringifyExactly } from "./bodies/exact-json.js";
 import type { RejectedLine } from "./bodies/rejected-lines.js";
@@ -43,7 +44,9 @@ export class PatinaClient {
   readonly url: string;
   readonly #timeoutMs: number;
   readonly #sign: Sign | undefined;
+  #socketFetch: Promise<Fetch> | undefined;
 
+  /** `url` may be `unix:/PATH`, for the socket of `api.local`. */
   constructor(url: string, { timeoutMs = TIMEOUT_MS, sign }: ClientOptions = {}) {
     this.#sign = sign;
     this.url = url.replace(/\/$/, "");
@@ -72,6 +75,17 @@ export class PatinaClient {
   async load(table: string, lines: Uint8Array, onError: OnError = "stop"): Promise<LoadResult> {
     const path = `/v1/tables/${encodeURIComponent(table)}/rows${onError === "stop" ? "" : `?on_error=${onError}`}`;
     return this.request<LoadResult>(path, { method: "PUT", lines, timeoutMs: LOAD_TIMEOUT_MS });
+  }
+
+  async history(app: string, query: Readonly<Record<string, string>>): Promise<History> {
+    const changes: HistoryChange[] = [];
+    for await (const line of this.events(
+      `/v1/apps/${encodeURIComponent(app)}/history?${new URLSearchParams(query).toString()}`,
+    )) {
+      if ("end" in line) return { changes, ...(line["end"] as HistoryEnd) };
+      changes.push(line as unknown as HistoryChange);
+    }
+    throw this.#unreachable("broke off in the middle of a history");
   }
 
   /** Returns a JSON answer. Throws the server's error, or `agent-unreachable`. */
@@ -142,7 +156,9 @@ export class PatinaClient {
       lines ?? (options.body === undefined ? undefined : new TextEncoder().encode(stringifyExactly(options.body)));
     const type = lines === undefined ? "application/json" : "application/x-ndjson";
     const signed = await this.#sign?.({ method, path, body: bytes ?? new Uint8Array() });
-    const authorization = signed ?? (await currentIdentity()?.authorize(this.url));
+    const socketPath = /^unix:(.+)/.exec(this.url)?.[1];
+    const authorization =
+      signed ?? (socketPath === undefined ? await currentIdentity()?.authorize(this.url) : undefined);
     const signals = [
       ...(timeoutMs === 0 ? [] : [AbortSignal.timeout(timeoutMs)]),
       ...(signal === undefined ? [] : [signal]),
@@ -150,8 +166,9 @@ export class PatinaClient {
     try {
       const isShort = timeoutMs > 0 && timeoutMs < BUILT_IN_PATIENCE_MS;
       const authorities = this.url.startsWith("https:") ? currentIdentity()?.authorities() : undefined;
-      const fetchIt = isShort && !authorities ? fetch : await patientFetch(authorities);
-      return await fetchIt(this.url + path, {
+      if (socketPath !== undefined) this.#socketFetch ??= loadPatientFetch(undefined, socketPath);
+      const fetchIt = await (this.#socketFetch ?? (isShort && !authorities ? fetch : patientFetch(authorities)));
+      return await fetchIt((socketPath === undefined ? this.url : "http://localhost") + path, {
         method,
         headers: {
           ...(bytes === undefined ? {} : { "content-type": type }),
@@ -169,6 +186,21 @@ export class PatinaClient {
 type Fetch = typeof fetch;
 let loaded: { readonly authorities: string | undefined; readonly fetch: Promise<Fetch> } | undefined;
 
+/** Like `fetch`, but it trusts this process's authorities, and waits through any silence. */
+export async function trustingFetch(url: string, init: RequestInit): Promise<Response> {
+  return (await patientFetch(currentIdentity()?.authorities()))(url, init);
+}
+
+/** Also sends this process's credential. */
+export async function authorizedFetch(url: string, init: RequestInit): Promise<Response> {
+  const authorization = await currentIdentity()?.authorize(new URL(url).origin);
+  const headers = {
+    ...Object.fromEntries(new Headers(init.headers)),
+    ...(authorization === undefined ? {} : { authorization }),
+  };
+  return trustingFetch(url, { ...init, headers });
+}
+
 /** Its connections stay open for the next requests, until the authorities change. */
 async function patientFetch(authorities: string | undefined): Promise<Fetch> {
   if (loaded === undefined || (authorities !== undefined && loaded.authorities !== authorities)) {
@@ -181,10 +213,14 @@ async function patientFetch(authorities: string | undefined): Promise<Fetch> {
  * Allows long silences, as during a test restore or a quiet watch; the request's own deadline still applies. It is loaded on
  * demand, because loading takes longer than most commands.
  */
-async function loadPatientFetch(authorities: string | undefined): Promise<Fetch> {
+async function loadPatientFetch(authorities: string | undefined, socketPath?: string): Promise<Fetch> {
   const [{ Agent, fetch: fetchBy }, { rootCertificates }] = await Promise.all([import("undici"), import("node:tls")]);
   const connect = authorities === undefined ? {} : { ca: [...rootCertificates, authorities] };
-  const dispatcher = new Agent({ headersTimeout: 0, bodyTimeout: 0, connect });
+  const dispatcher = new Agent({
+    headersTimeout: 0,
+    bodyTimeout: 0,
+    connect: { ...connect, socketPath: socketPath ?? null },
+  });
   return (async (url: string, init: object) => fetchBy(url, { ...init, dispatcher })) as unknown as Fetch;
 }
 

@@ -1,10 +1,12 @@
 /** The HTTP API: routes, error responses, server and client. */
 export { ACCESS_MODES, type ApiRequest, Guard, type GuardOptions, type Operated } from "./access/guard.js";
 export { hashOf, type StoredToken } from "./access/identify.js";
-export { nameIn } from "./access/origin.js";
+export { apiRequestOf } from "./access/node-request.js";
+export { foreignProblem, isSafeName, nameIn } from "./access/origin.js";
 export { isLevel, type Level, LEVELS, type Right, RIGHTS, type RouteRight } from "./rights.js";
 export type { AccessPort, TokensPort } from "./routes/access-routes.js";
 export { agentRoutes, type AgentRoutes, type ApiLimits, defaultApiLimits } from "./routes/agent-routes.js";
+export { addHistoryRoutes, historyOperations, type HistoryPort, type HistoryRange } from "./routes/history-routes.js";
 export type { Operation, Operations } from "./openapi/document.js";
 export { placementDocument } from "./openapi/placement-document.js";
 export { JSON_DEPTH_MAX, parseExactly, stringifyExactly } from "./bodies/exact-json.js";

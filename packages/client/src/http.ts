@@ -5,6 +5,7 @@ export interface HttpOptions {
   readonly urls: readonly string[];
   readonly token: string | undefined;
   readonly timeoutMs: number;
+  readonly fetch: (url: string, init: RequestInit) => Promise<Response>;
 }
 
 export interface Ask {
@@ -104,7 +105,7 @@ export class Http {
   }
 
   async #fetch({ path, method = "GET", body, headers }: Ask, signal: AbortSignal): Promise<Response> {
-    const { token } = this.#options;
+    const { token, fetch } = this.#options;
     return fetch(this.#url + path, {
       method,
       signal,

@@ -9,6 +9,8 @@ export interface ConnectOptions {
   readonly token?: string;
   /** For one request at one agent; 10 s if left out. */
   readonly timeoutMs?: number;
+  /** Replaces the global `fetch`, for example to use a client certificate. */
+  readonly fetch?: (url: string, init: RequestInit) => Promise<Response>;
 }
 
 export interface ResolveOptions {
@@ -56,9 +58,9 @@ const TIMEOUT_MS = 10_000;
 /** `urls`: agents of one region for its rows, or global ones. When one does not answer, the next one is asked. */
 export function connect<Tables extends Schema = Record<string, Record<string, unknown>>>(
   urls: string | readonly string[],
-  { token, timeoutMs = TIMEOUT_MS }: ConnectOptions = {},
+  { token, timeoutMs = TIMEOUT_MS, fetch = globalThis.fetch }: ConnectOptions = {},
 ): Patina<Tables> {
-  const http = new Http({ urls: typeof urls === "string" ? [urls] : urls, token, timeoutMs });
+  const http = new Http({ urls: typeof urls === "string" ? [urls] : urls, token, timeoutMs, fetch });
   return {
     resolve: async (app, options = {}) => resolve(http, app, options),
     watch: (app, { signal } = {}) => watch(http, app, signal),

@@ -139,6 +139,10 @@ export class Daemon {
     return this.#parts.security?.credentials;
   }
 
+  get access(): Access {
+    return this.#parts.access;
+  }
+
   /** Serves the tier's routes and those of every agent. Throws `port-in-use` or `config-invalid`. */
   async serve(tierRoutes: Hono, handlers?: ExtraHandlers): Promise<void> {
     const { liveQueries, checkpoints, generations, integrity, access, security } = this.#parts;

@@ -15,3 +15,5 @@ export { BlackBox } from "./membership/black-box.js";
 export { defaultWatchdogConfig } from "./membership/watchdog.js";
 export { defaultReaderPoolConfig } from "./readers/pool.js";
 export { readSchema, releaseVersion, runProgram } from "./program.js";
+export { addDiscovery, discoveryConfigShape, discoveryOperations, notConfigured } from "./discovery/discovery.js";
+export { lazy, type Overview, overviewOf } from "./overview/lazy.js";

@@ -48,3 +48,8 @@ export function isIpv6(host: string): boolean {
   const length = hex.length + (hasIpv4 ? 2 : 0);
   return hex.every((group) => /^[0-9a-f]{1,4}$/i.test(group)) && (tail === undefined ? length === 8 : length < 8);
 }
+
+/** The reverse of `parseAddress`. An IPv6 address always gets brackets, as URLs need them. */
+export function formatAddress(host: string, port: number | undefined): string {
+  return (host.includes(":") ? `[${host}]` : host) + (port === undefined ? "" : `:${port}`);
+}

@@ -49,14 +49,41 @@ export const WORKER_COLUMN = "worker";
  * connection, an empty list an outage.
  */
 export function endpointsToUse(regions: readonly RegionMachines[], rules: EndpointRules): readonly Endpoint[] {
-  const all = listEndpoints(regions, rules);
+  return toUse(listEndpoints(regions, rules));
+}
+
+function toUse<T extends Endpoint>(all: readonly T[]): readonly T[] {
   const passing = all.filter(({ health }) => health === "passing");
   return passing.length > 0 ? passing : all;
 }
 
 /** Every endpoint with its health. A machine that moves between regions is listed once. */
 export function listEndpoints(regions: readonly RegionMachines[], rules: EndpointRules): readonly Endpoint[] {
-  return placesOf(regions).flatMap((place) => endpointOf(place, rules) ?? []);
+  return placesOf(regions).flatMap((place) => (isStarted(place.row, rules) ? (endpointOf(place, rules) ?? []) : []));
+}
+
+export interface ListedMachine extends Endpoint {
+  readonly row: MachineRow;
+  /** The row has the values that the rules ask for. */
+  readonly isStarted: boolean;
+  /** `endpointsToUse` has it. */
+  readonly isUsed: boolean;
+}
+
+/** Every machine with an address, in all regions or in one, for tools that also show those that get no traffic. */
+export function listMachines(regions: readonly RegionMachines[], rules: EndpointRules, only?: string): ListedMachine[] {
+  const all = placesOf(regions).flatMap((place) => {
+    const endpoint = (only ?? place.region) === place.region ? endpointOf(place, rules) : undefined;
+    return endpoint === undefined
+      ? []
+      : [{ ...endpoint, row: place.row, isStarted: isStarted(place.row, rules), isUsed: false }];
+  });
+  for (const machine of toUse(all.filter((it) => it.isStarted))) machine.isUsed = true;
+  return all;
+}
+
+function isStarted(row: MachineRow, { only }: EndpointRules): boolean {
+  return Object.entries(only).every(([column, value]) => !(column in row) || row[column] === value);
 }
 
 export interface PlacedMachine {
@@ -66,8 +93,6 @@ export interface PlacedMachine {
 }
 
 function endpointOf({ region, row, hosts }: PlacedMachine, rules: EndpointRules): Endpoint | undefined {
-  if (!Object.entries(rules.only).every(([column, value]) => !(column in row) || row[column] === value))
-    return undefined;
   const text = row[rules.addressColumn];
   const address: Address | undefined = typeof text === "string" ? parseAddress(text) : undefined;
   if (address === undefined) return undefined;

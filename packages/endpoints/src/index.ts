@@ -1,15 +1,26 @@
 /** Where an app can be reached: endpoints, the health of their workers, and moves between regions. */
-export { type Address, isIpv4, isIpv6, parseAddress } from "./address.js";
+export { type Address, formatAddress, isIpv4, isIpv6, parseAddress } from "./address.js";
 export {
   defaultEndpointRules,
   type DownWorkers,
   type Endpoint,
   type EndpointRules,
   endpointsToUse,
+  type ListedMachine,
   listEndpoints,
+  listMachines,
   type MachineRow,
   type RegionMachines,
   WORKER_COLUMN,
 } from "./endpoint-list.js";
+export {
+  changeBetween,
+  type History,
+  type HistoryChange,
+  type HistoryCoverage,
+  type HistoryEnd,
+  type MachineState,
+  type PastMachines,
+} from "./history.js";
 export { type MachineAt, type MoveNote, type MovePlan, type Moves, type MoveStep, planMove } from "./moves.js";
 export { type AgentSeen, WorkerHealth, type WorkersDown } from "./worker-health.js";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { RowWrite } from "@patina/base";
 import { SqliteStore } from "@patina/store";
 import { newDbId, newNodeId, systemNow } from "@patina/system";
-import { SCHEMA_FILES, withoutOwners } from "../tier.js";
+import { SCHEMA_FILES, asFirstReleased } from "../tier.js";
 
 export interface RegionStore {
   readonly store: SqliteStore;
@@ -20,7 +20,7 @@ export function openRegionStore(): RegionStore {
     cluster: { name: "iad", generation: 1 },
     node: newNodeId(),
     newDbId,
-    schemaSql: withoutOwners(SCHEMA_FILES.map((file) => readFileSync(file, "utf8")).join("\n")),
+    schemaSql: asFirstReleased(SCHEMA_FILES.map((file) => readFileSync(file, "utf8")).join("\n")),
   });
   return {
     store,

@@ -1,12 +1,15 @@
-/** `patina apps list|resolve|withdraw`: in which regions apps run, according to the global tier and the regions. */
-import type { Command } from "commander";
-import { PatinaClient } from "@patina/api/client";
-import { messageOf, EXIT, printable } from "@patina/base";
+/** `patina apps list|resolve|watch|withdraw`: in which regions apps run, according to the global tier and the regions. */
+import { type Command, Option } from "commander";
+import { authorizedFetch, PatinaClient } from "@patina/api/client";
+import { AppError, type ErrorCode, messageOf, EXIT, printable } from "@patina/base";
+import { connect, PatinaError } from "@patina/client";
+import { formatAddress } from "@patina/endpoints";
 import { pc } from "../colours.js";
 import { appSegment } from "../app-segment.js";
 import { agentsOf } from "../fleet/fleet-file.js";
 import { findRouter } from "../fleet/find-agent.js";
-import { note, print, renderTable } from "../output.js";
+import { note, print, printJson, printText, renderTable } from "../output.js";
+import { resolvePast, TIME_HELP } from "./history.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
 interface AppsDocument {
@@ -47,7 +50,19 @@ export function addApps(program: Command): void {
     .option("--max-age <seconds>", "accept cached answers up to this age, and nothing older")
     .option("--wait <token>", "wait until the region has this write: ACTOR_ID:VERSION from `exec -o json`")
     .option("--live", "accept only answers that regions give now")
+    .addOption(
+      new Option("--at <time>", `where it ran then: ${TIME_HELP}`).conflicts([
+        "near",
+        "regions",
+        "maxAge",
+        "wait",
+        "live",
+      ]),
+    )
     .action(resolveApp);
+  withCommon(
+    apps.command("watch").description("print an app's endpoints now, and after every change").argument("<app>"),
+  ).action(watchApp);
   withCommon(
     apps
       .command("withdraw")
@@ -100,9 +115,11 @@ interface ResolveFlags extends CommonOptions {
   readonly maxAge?: string;
   readonly wait?: string;
   readonly live?: boolean;
+  readonly at?: string;
 }
 
 async function resolveApp(app: string, options: ResolveFlags): Promise<void> {
+  if (options.at !== undefined) return resolvePast(app, options.at, options);
   const router = await findRouter(await fleetOf(options));
   const query = new URLSearchParams({
     ...(options.near === undefined ? {} : { near: options.near }),
@@ -116,6 +133,29 @@ async function resolveApp(app: string, options: ResolveFlags): Promise<void> {
   print(options.output, placement, () => placementText(app, placement));
   if (placement.result === "absent") process.exitCode = EXIT.absent;
   if (placement.result === "unknown") process.exitCode = EXIT.unreachable;
+}
+
+/** Goes on at another router when one fails. Prints nothing while no region has told its machines. */
+async function watchApp(app: string, options: CommonOptions): Promise<void> {
+  appSegment(app);
+  const fleet = await fleetOf(options);
+  await findRouter(fleet);
+  const routers = connect(
+    fleet.global.map(({ api }) => api),
+    { fetch: authorizedFetch },
+  );
+  try {
+    for await (const { endpoints } of routers.watch(app)) {
+      if (!process.stdout.writable) return;
+      if (endpoints === undefined) continue;
+      if (options.output === "json") printJson(endpoints);
+      else printText(`${endpoints.map(({ host, port }) => formatAddress(host, port)).join(" ")}\n`);
+    }
+  } catch (thrown) {
+    throw thrown instanceof PatinaError
+      ? new AppError(thrown.code as ErrorCode, thrown.message, { cause: thrown })
+      : thrown;
+  }
 }
 
 function placementText(app: string, { result, complete, regions, missing }: PlacementDocument): string {

@@ -35,6 +35,7 @@ export async function devSummary({ fleet, dir }: Layout): Promise<string> {
       ["app", "regions"],
       widest.map(({ app, regions }) => [app, regions.map(({ region }) => region).join(" ")]),
     ),
+    `${pc.bold("Open:")} ${fleet.global[0]?.api}/ui/\n`,
     pc.bold("Try:"),
     `  npx patina apps resolve ${example} --near ${first}${flag(dir)}`,
     `  npx patina query --all "SELECT state, count(*) FROM machines GROUP BY state"${flag(dir)}`,

@@ -62,7 +62,7 @@ async function dev(flags: DevFlags): Promise<void> {
   const count = DEFAULT_SHAPE.regions.length * DEFAULT_SHAPE.agentsPerRegion + DEFAULT_SHAPE.globalAgents;
   const interrupted = interruption();
   const { dir, checkpoints, checkpointKey: checkpointKeyFile } = flags;
-  const shape = { ...DEFAULT_SHAPE, dir, basePort, holdDownMs, checkpoints, checkpointKeyFile };
+  const shape = { ...DEFAULT_SHAPE, dir, basePort, holdDownMs, checkpoints, checkpointKeyFile, hasIntegrations: true };
   const fleet = await LocalFleet.start(shape, (name) => {
     note(pc.dim(`  ${String(++ready).padStart(2)}/${count} ready: ${name}`));
   });

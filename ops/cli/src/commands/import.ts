@@ -8,13 +8,14 @@ import { systemNow } from "@patina/system";
 import { parseSchema, type TableSchema } from "@patina/store";
 import { agentsOf, type Fleet } from "../fleet/fleet-file.js";
 import { findRegionAgent, findRouter } from "../fleet/find-agent.js";
+import { copyCorrosion } from "../import/corrosion-database.js";
 import { loadTable, type LoadState } from "../import/load-table.js";
 import { IMPORT_FORMATS, type ImportFormat, type ReadFlags, withFile } from "../import/source.js";
 import { sourceLines } from "../import/source-lines.js";
 import { importProgress } from "../import/progress.js";
 import { Rejections } from "../import/rejections.js";
 import { RejectsFile } from "../import/rejects-file.js";
-import { counted, note, seconds } from "../output.js";
+import { counted, note, print, renderTable, seconds } from "../output.js";
 import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
 
 interface ImportFlags extends CommonOptions, ReadFlags {
@@ -22,6 +23,8 @@ interface ImportFlags extends CommonOptions, ReadFlags {
   readonly global?: boolean;
   readonly skip: number;
   readonly rejects?: string;
+  readonly corrosion?: string;
+  readonly prune?: boolean;
 }
 
 const HELP = `
@@ -46,7 +49,7 @@ export function addImport(program: Command): void {
     program
       .command("import")
       .description("import a CSV, NDJSON or JSON file into a table")
-      .argument("<table>")
+      .argument("[table]")
       .argument("[file]", "a file, or - for standard input", "-"),
   )
     .option("--region <region>", "into this region")
@@ -71,8 +74,29 @@ export function addImport(program: Command): void {
       0,
     )
     .option("--rejects <file>", "go on after invalid rows, and write them to this new file")
+    .addOption(
+      new Option("--corrosion <file>", "instead: copy all tables of a Corrosion agent's database").conflicts([
+        "rejects",
+        "map",
+        "skip",
+        "format",
+      ]),
+    )
+    .option("--prune", "with --corrosion: also delete the rows that it does not have")
     .addHelpText("after", HELP)
-    .action(importFile);
+    .action(importAny);
+}
+
+async function importAny(table: string | undefined, file: string, options: ImportFlags): Promise<void> {
+  const { corrosion, prune = false } = options;
+  if (table !== undefined && corrosion === undefined && !prune) return importFile(table, file, options);
+  if (table !== undefined || corrosion === undefined) {
+    throw new AppError("bad-request", "name a table, or a database of Corrosion", {
+      hint: "Write `import TABLE FILE` or `import --corrosion FILE [--prune]`.",
+    });
+  }
+  const copied = await copyCorrosion(corrosion, connectorOf(await fleetOf(options), options), prune);
+  print(options.output, copied, () => renderTable(["table", "rows", "changed", "deleted"], copied.map(Object.values)));
 }
 
 async function importFile(table: string, file: string, options: ImportFlags): Promise<void> {

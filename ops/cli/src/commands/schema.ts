@@ -9,6 +9,7 @@ import { findAgent } from "../fleet/find-agent.js";
 import { waitUntil } from "../fleet/consistency.js";
 import { note, print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { addSchemaTypes } from "./schema-types.js";
 
 interface SchemaFlags extends CommonOptions {
   readonly region?: string;
@@ -45,6 +46,7 @@ interface Adoption {
 
 export function addSchema(program: Command): void {
   const schema = program.command("schema").description("show and change the tables of a cluster");
+  addSchemaTypes(schema);
   withTarget(schema.command("show").description("show the schema, and the version each agent has")).action(show);
   withTarget(schema.command("plan").description("show what schema files would change").argument("<files...>"))
     .option("--ignore <names>", "tables and table.columns to hide, separated by commas")

@@ -12,7 +12,7 @@ export interface FleetShape {
   readonly regions: readonly string[];
   readonly agentsPerRegion: number;
   readonly globalAgents: number;
-  /** The first port. Each agent takes two, then the control API one, and each global agent one more for DNS. */
+  /** The first port. Each agent takes two, then the control API one, and each global agent one more for DNS and one for Consul. */
   readonly basePort: number;
   readonly holdDownMs: number | undefined;
   /** How often agents check whether a checkpoint is due. Default: the agents' own. */
@@ -21,6 +21,8 @@ export interface FleetShape {
   readonly checkpoints?: string | undefined;
   /** For a signed or encrypted store. */
   readonly checkpointKeyFile?: string | undefined;
+  /** Turns on the web page, history, and discovery for Prometheus and Consul's clients, and gives the sample regions their places. */
+  readonly hasIntegrations?: boolean;
 }
 
 export const DEFAULT_SHAPE = {
@@ -40,6 +42,8 @@ export interface PlacedAgent extends FleetAgent {
   readonly log: string;
   /** The address at which a global agent answers DNS. */
   readonly dns?: string;
+  /** The address at which a global agent can answer Consul's clients. */
+  readonly consul?: string;
 }
 
 export interface Layout {
@@ -55,6 +59,11 @@ export interface Layout {
 
 const HOST = "127.0.0.1";
 const DNS_DOMAIN = "patina.internal";
+const LOCATIONS: Readonly<Record<string, object>> = {
+  iad: { lat: 38.9, lon: -77.5 },
+  fra: { lat: 50, lon: 8.6 },
+  syd: { lat: -33.9, lon: 151.2 },
+};
 
 export function layoutOf(shape: FleetShape): Layout {
   const dir = resolve(shape.dir);
@@ -85,7 +94,9 @@ export function layoutOf(shape: FleetShape): Layout {
     regions: Object.fromEntries(regions),
     global,
   };
-  const routers = global.map((agent) => ({ ...agent, dns: `${HOST}:${port++}` }));
+  const routers = global
+    .map((agent) => ({ ...agent, dns: `${HOST}:${port++}` }))
+    .map((agent) => ({ ...agent, consul: `${HOST}:${port++}` }));
   const agents = [...routers, ...regions.flatMap(([, placed]) => placed)];
   return {
     dir,
@@ -102,8 +113,16 @@ function hasOwners({ config, node_dir: nodeDir }: PlacedAgent): boolean {
   return !existsSync(nodeDir) || (existsSync(config) && readFileSync(config, "utf8").includes("machine_owners"));
 }
 
+function integrationsOf({ role, cluster, consul }: PlacedAgent): object {
+  if (role === "global") return { ui: { enabled: true }, prometheus: { discovery: true }, consul: { address: consul } };
+  return { history: { enabled: true }, location: LOCATIONS[cluster] };
+}
+
 /** Writes `fleet.json` last: once it exists, all other files do. */
-export function writeLayout(layout: Layout, { holdDownMs, checkpointSchedule: schedule }: FleetShape): void {
+export function writeLayout(
+  layout: Layout,
+  { holdDownMs, checkpointSchedule: schedule, hasIntegrations }: FleetShape,
+): void {
   const globalApis = layout.fleet.global.map(({ api }) => api);
   for (const agent of layout.agents) {
     mkdirSync(join(agent.node_dir, ".."), { recursive: true });
@@ -126,6 +145,7 @@ export function writeLayout(layout: Layout, { holdDownMs, checkpointSchedule: sc
         ...(layout.fleet.checkpoint_key_file === undefined ? {} : { key_file: layout.fleet.checkpoint_key_file }),
       },
       query: { readers: 1 },
+      ...(hasIntegrations === true ? integrationsOf(agent) : {}),
       ...(agent.role === "regional"
         ? { global: { apis: globalApis }, ...(hasOwners(agent) ? { machine_owners: true } : {}) }
         : {

@@ -6,10 +6,11 @@
  *   operator/                the operator's own certificates, for PATINA_IDENTITY
  *   members/<cluster>/<name>/  the certificate of each machine, kept so that it stays the same node
  */
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
 import { readJsonFile } from "@patina/system";
+import { formatAddress } from "@patina/endpoints";
 import { z } from "zod";
 import { GLOBAL_CLUSTER } from "../fleet/fleet-file.js";
 import { type AuthorityDir, createAuthorityDir, isAuthorityDir, openAuthorityDir } from "../tls/authority-dir.js";
@@ -43,11 +44,7 @@ export const GOSSIP_PORT = 7946;
 export const API_PORT = 8080;
 
 export function apiOf(address: string): string {
-  return `https://${at(address, API_PORT)}`;
-}
-
-export function at(address: string, port: number): string {
-  return address.includes(":") ? `[${address}]:${port}` : `${address}:${port}`;
+  return `https://${formatAddress(address, API_PORT)}`;
 }
 
 export class FleetDir {

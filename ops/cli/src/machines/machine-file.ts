@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { text as textOf } from "node:stream/consumers";
 import { AppError, messageOf } from "@patina/base";
+import { formatAddress } from "@patina/endpoints";
 import { readSecret } from "@patina/security";
 import { stringify } from "smol-toml";
 import { z } from "zod";
@@ -11,7 +12,6 @@ import { MEMBER_DAYS } from "../tls/validity.js";
 import {
   API_PORT,
   apiOf,
-  at,
   CLUSTER_NAME,
   type FleetDir,
   type FleetPlan,
@@ -85,19 +85,20 @@ function configOf({ machines, checkpoints, locations }: FleetPlan, { cluster, na
     ...(Object.hasOwn(locations, cluster) ? { location: locations[cluster] } : {}),
     cluster: { name: cluster },
     gossip: {
-      address: at(everywhere, GOSSIP_PORT),
-      advertise: at(address, GOSSIP_PORT),
-      seeds: seeds.map((seed) => at(seed.address, GOSSIP_PORT)),
+      address: formatAddress(everywhere, GOSSIP_PORT),
+      advertise: formatAddress(address, GOSSIP_PORT),
+      seeds: seeds.map((seed) => formatAddress(seed.address, GOSSIP_PORT)),
       keyring: `${tls}/keyring.json`,
       tls: { ca: `${tls}/ca.crt`, cert: `${tls}/member.crt`, key: `${tls}/member.key` },
     },
     api: {
-      address: at(everywhere, API_PORT),
+      address: formatAddress(everywhere, API_PORT),
       advertise: apiOf(address),
       access: "enforce",
-      ...(isGlobal ? {} : { authorities }),
+      ...(isGlobal ? {} : { authorities, local: { address: `unix:${data}/${cluster}/api.sock`, right: "write" } }),
     },
     ...(isGlobal ? { borders: { authorities } } : { global: { apis: routers.map((router) => apiOf(router.address)) } }),
+    [isGlobal ? "ui" : "history"]: { enabled: true },
     ...(checkpoints === undefined ? {} : { checkpoint: { store: checkpoints, retention: "standard" } }),
   };
 }

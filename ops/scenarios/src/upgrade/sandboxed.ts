@@ -77,11 +77,7 @@ await playInSandbox("upgrade: from the first release to enforced access, and bac
   await expectRows(region, traffic.written + 1);
   await patinaOf(first, "verify", "--all", "--within", "30");
 
-  await patinaOf(first, "checkpoint", "create", "--region", "iad");
-  await Promise.all(region.map(async (agent) => agent.stop()));
-  for (const { name } of region) rmSync(`data/${name}`, { recursive: true });
-  await patinaOf(THIS_RELEASE, "region", "restore", "iad", "--from", "latest");
-  await Promise.all(region.map(async (agent) => agent.start(THIS_RELEASE)));
+  await loseAndRestore(region, first);
   await expectRows(region, traffic.written + 1);
   process.stdout.write(
     `  ok: all ${traffic.written} writes are there, also after a restore from the first release's checkpoint\n`,
@@ -94,4 +90,12 @@ async function expectRows(region: readonly Agent[], count: number): Promise<void
       return (await new PatinaClient(api).query("SELECT count(*) FROM machines")).rows[0]?.[0] === count;
     });
   }
+}
+
+async function loseAndRestore(region: readonly Agent[], first: string): Promise<void> {
+  await patinaOf(first, "checkpoint", "create", "--region", "iad");
+  await Promise.all(region.map(async (agent) => agent.stop()));
+  for (const { name } of region) rmSync(`data/${name}`, { recursive: true });
+  await patinaOf(THIS_RELEASE, "region", "restore", "iad", "--from", "latest");
+  await Promise.all(region.map(async (agent) => agent.start(THIS_RELEASE)));
 }

@@ -1,3 +1,3 @@
 /** For the tests of all packages: malformed input for decoders, and skipping tests that cannot run on this machine. */
 export { mutateBytes, randomBytes, weightMax, weightOf } from "./mutate-bytes.js";
-export { isInstalled, missingPrograms, needs, skipBecause } from "./needs.js";
+export { isInstalled, missingPrograms, needs, skipBecause, type SkipOptions } from "./needs.js";

@@ -28,7 +28,8 @@ export interface AccessParts {
   readonly config: DaemonConfig;
   readonly driver: Pick<AgentDriver, "store" | "write">;
   /** This member's certificate; undefined for plaintext. */
-  readonly security: { readonly credentials: Credentials } | undefined;
+  readonly security:
+    { readonly credentials: Credentials; follow(onRenewed: (credentials: Credentials) => void): void } | undefined;
   readonly metrics: AgentMetrics;
   readonly log: Logger;
 }
@@ -112,6 +113,15 @@ export class Access implements AccessPort {
       await main.close();
       throw thrown;
     }
+  }
+
+  /** Serves another API at its own address, with this member's certificate. The app has to ask the guard itself. */
+  async serveBeside(app: Hono, address: string): Promise<HttpServer> {
+    const { security } = this.#parts;
+    const certificate = security && certificateOf(security.credentials);
+    const server = await listen(address, () => serveApi(app, parseAddress(address), { certificate }));
+    security?.follow((credentials) => server.renew(certificateOf(credentials)));
+    return server;
   }
 
   close(): void {

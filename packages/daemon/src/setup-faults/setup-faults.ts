@@ -19,6 +19,7 @@ export const SETUP_FAULTS = [
   "unusable-api",
   "unpublishable-apps",
   "unfinished-moves",
+  "partial-catalog",
   "quarantined-changes",
   "quarantined-rows",
   "unusable-authorities",

@@ -2,7 +2,7 @@
 import { type Change, type Hlc, MalformedError, type SqlValue } from "@patina/base";
 import type { Table } from "../tables/layout.js";
 import { quoteName } from "../sql/tokens.js";
-import { decodeBody, decodeKey, decodeState } from "./row-codec.js";
+import { decodeBody, decodeKey, decodeState, encodeKey } from "./row-codec.js";
 import type { TableRows } from "./rows.js";
 
 /** The store's context: a schema change replaces its engine, and with it the tables. */
@@ -81,6 +81,17 @@ export class Apps {
       if (thrown instanceof MalformedError) return false;
       throw thrown;
     }
+  }
+
+  /** When a row was last written or deleted; undefined once its deletion is forgotten. */
+  stamp(table: string, key: readonly SqlValue[]): Hlc | undefined {
+    const { rowsTable = table } = this.#context.engine.tables.get(table) ?? {};
+    const where = this.key(table)
+      .map((column) => `${quoteName(column)} = ?`)
+      .join(" AND ");
+    const sql = `SELECT _patina_hlc FROM ${quoteName(rowsTable)} WHERE ${where}
+      UNION ALL SELECT hlc FROM _patina_tombstones WHERE tbl = ? AND key = ?`;
+    return (this.#read(sql, [...key, table, encodeKey(key)]) as [bigint | null][])[0]?.[0] ?? undefined;
   }
 
   /** The latest stamp of an app's rows, tombstones included; 0 for a table without an app column. */

@@ -1,0 +1,86 @@
+/** `patina history` and `patina apps resolve --at`: how an app's machines have changed, and where they ran at a time. */
+import { EXIT } from "@patina/base";
+import type { HistoryChange, HistoryEnd, PastMachines } from "@patina/endpoints";
+import { systemNow } from "@patina/system";
+import type { Command } from "commander";
+import { appSegment } from "../app-segment.js";
+import { findRegionAgent, findRouter } from "../fleet/find-agent.js";
+import { note, print, renderTable } from "../output.js";
+import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+
+interface HistoryFlags extends CommonOptions {
+  readonly since: string;
+  readonly until?: string;
+  readonly limit: string;
+  readonly region?: string;
+}
+
+export const TIME_HELP = "an age such as 2h, a local time such as 14:32, or 2026-12-22T14:32Z";
+
+export function addHistory(program: Command): void {
+  withCommon(
+    program.command("history").description("list the changes of an app's machines, the newest first").argument("<app>"),
+  )
+    .option("--since <time>", TIME_HELP, "2h")
+    .option("--until <time>", "likewise")
+    .option("--limit <count>", "changes to show", "500")
+    .option("--region <region>", "ask only this region, without a router")
+    .action(history);
+}
+
+async function history(app: string, options: HistoryFlags): Promise<void> {
+  const { since, until, limit, region } = options;
+  appSegment(app);
+  const fleet = await fleetOf(options);
+  const client = region === undefined ? await findRouter(fleet) : await findRegionAgent(fleet, region);
+  const found = await client.history(app, {
+    since: zoned(since),
+    limit,
+    ...(until === undefined ? {} : { until: zoned(until) }),
+  });
+  const both = ({ from, to }: HistoryChange, field: "worker" | "address"): string =>
+    [...new Set([from?.[field], to?.[field]])].filter(Boolean).join(" → ");
+  const rows = found.changes.map((it) => [it.at, it.region, it.id, it.change, both(it, "worker"), both(it, "address")]);
+  print(options.output, found, () => renderTable(["time", "region", "machine", "change", "worker", "address"], rows));
+  noteLimits(found);
+  if (found.missing.length > 0) process.exitCode = EXIT.unreachable;
+}
+
+/** Exits like `apps resolve`: 3 if the app was absent, 4 if that is unknown. */
+export async function resolvePast(app: string, at: string, options: CommonOptions): Promise<void> {
+  const router = await findRouter(await fleetOf(options));
+  const past = await router.request<PastMachines>(
+    `/v1/apps/${appSegment(app)}/history/machines?at=${encodeURIComponent(zoned(at))}`,
+  );
+  const rows = past.machines.map(({ region, id, state, worker, address }) => [region, id, state, worker, address]);
+  print(
+    options.output,
+    past,
+    () =>
+      `at ${past.at}${past.complete ? "" : " (incomplete)"}\n${renderTable(["region", "machine", "state", "worker", "address"], rows)}`,
+  );
+  noteLimits(past);
+  if (rows.length === 0) process.exitCode = past.complete ? EXIT.absent : EXIT.unreachable;
+}
+
+function noteLimits({ regions, missing, more }: HistoryEnd): void {
+  const since = regions
+    .map((it) => it.complete_since)
+    .sort()
+    .at(-1);
+  if (since !== undefined) note(`recorded since ${since}${more ? "; the list is cut off" : ""}`);
+  for (const { region, gaps } of regions)
+    for (const { from, to } of gaps) note(`${region} has a gap from ${from} to ${to}`);
+  for (const { region, reason } of missing) note(`missing ${region}: ${reason}`);
+}
+
+/** A time without a zone is this machine's, and one without a day the last such time. The agent judges any other text. */
+function zoned(text: string): string {
+  if (/^\d{4}-\d\d-\d\d[T ][\d:.]+$/.test(text) && !Number.isNaN(Date.parse(text))) return new Date(text).toISOString();
+  const [, hours, minutes, seconds = 0] = /^([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?$/.exec(text) ?? [];
+  if (hours === undefined) return text;
+  const { wallMs } = systemNow();
+  const time = new Date(wallMs);
+  if (time.setHours(Number(hours), Number(minutes), Number(seconds), 0) > wallMs) time.setDate(time.getDate() - 1);
+  return time.toISOString();
+}

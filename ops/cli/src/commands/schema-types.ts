@@ -1,0 +1,40 @@
+/** `patina schema types`: prints a region's tables as a TypeScript type for `connect<Schema>()`. */
+import { type Column, parseSchema } from "@patina/store";
+import type { Command } from "commander";
+import { findRegionAgent } from "../fleet/find-agent.js";
+import { printText } from "../output.js";
+import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+
+const TYPES: Readonly<Record<string, string>> = {
+  text: "string",
+  integer: "number",
+  real: "number",
+  numeric: "number | string",
+};
+
+export function addSchemaTypes(schema: Command): void {
+  withCommon(schema.command("types").description("print the tables as a TypeScript type"))
+    .requiredOption("--region <region>", "of this region")
+    .action(async (options: CommonOptions & { readonly region: string }) => {
+      const client = await findRegionAgent(await fleetOf(options), options.region);
+      const { tables } = parseSchema((await client.request<{ sql: string }>("/v1/schema")).sql);
+      const texts = tables.map(
+        ({ name, columns }) => `  ${JSON.stringify(name)}: {\n${columns.map(fieldOf).join("")}  };\n`,
+      );
+      printText(`// Whole numbers beyond 2^53 arrive as text.\nexport type Schema = {\n${texts.join("")}};\n`);
+    });
+}
+
+function fieldOf({ name, type, affinity, definition, isNullable }: Column): string {
+  const [, checked, choices = ""] =
+    /CHECK\s*\(\s*(\w+)\s+IN\s*\(((?:\s*'[\w -]*'\s*,?)+)\)\s*\)/i.exec(definition) ?? [];
+  const usual = type === "BLOB" ? "number[]" : (TYPES[affinity.toLowerCase()] ?? "unknown");
+  const own =
+    checked === name
+      ? choices
+          .trim()
+          .split(/\s*,\s*/)
+          .join(" | ")
+      : usual;
+  return `    ${JSON.stringify(name)}: ${own}${isNullable ? " | null" : ""};\n`;
+}

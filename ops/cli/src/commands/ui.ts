@@ -1,0 +1,63 @@
+/** `patina ui`: serves the web page on this machine, and adds the user's credential to its requests. */
+import { once } from "node:events";
+import { problemResponse, serveApi } from "@patina/api";
+import { authorizedFetch } from "@patina/api/client";
+import { AppError } from "@patina/base";
+import { listenError, newKey } from "@patina/system";
+import type { Command } from "commander";
+import { Hono } from "hono";
+import { getCookie, setCookie } from "hono/cookie";
+import { timingSafeEqual } from "hono/utils/buffer";
+import { findRouter } from "../fleet/find-agent.js";
+import { note } from "../output.js";
+import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+
+const HOST = "127.0.0.1";
+const TIMEOUT_MS = 25_000;
+/** The page's own requests. The user may have more rights than the page needs. */
+const OF_PAGE = /^\/(ui|v1\/(overview|apps|regions))(\/|$)/;
+const PASSED_ON = ["content-type", "content-security-policy", "x-content-type-options"];
+
+export function addUi(program: Command): void {
+  withCommon(program.command("ui").description("serve the web page on this machine, with your own rights"))
+    .option("--port <port>", "default: a free one", "0")
+    .action(ui);
+}
+
+async function ui(options: CommonOptions & { readonly port: string }): Promise<void> {
+  const port = Number(options.port);
+  if (!/^\d+$/.test(options.port) || port > 65_535)
+    throw new AppError("bad-request", `--port ${options.port}: not a number from 0 to 65535`);
+  const fleet = await fleetOf(options);
+  let router = await findRouter(fleet);
+  await router.request("/v1/overview"); // Reports a missing right here, and not in the browser.
+  // Other users of this machine, and pages of other sites, reach the port too. They lack the key.
+  const key = Buffer.from(newKey()).toString("base64url");
+  const app = new Hono().onError((thrown) => problemResponse(thrown));
+  app.get("*", async (c) => {
+    const [cookie, given] = [`patina-${server.port}`, c.req.query("key")];
+    if (!(await timingSafeEqual(given ?? getCookie(c, cookie) ?? "", key))) {
+      throw new AppError("credential-missing", "the key is missing", {
+        hint: "Open the whole address that `patina ui` has printed.",
+      });
+    }
+    const { pathname, search } = new URL(c.req.url);
+    if (given !== undefined) setCookie(c, cookie, key, { httpOnly: true, sameSite: "Strict" });
+    if (given !== undefined || pathname === "/") return c.redirect("/ui/");
+    if (!OF_PAGE.test(pathname)) return c.notFound();
+    const ask = async (): Promise<Response> =>
+      authorizedFetch(router.url + pathname + search, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+    const { body, status, headers } = await ask().catch(async () => {
+      router = await findRouter(fleet);
+      return ask();
+    });
+    return new Response(body, { status, headers: [...headers].filter(([name]) => PASSED_ON.includes(name)) });
+  });
+  const server = await serveApi(app, { host: HOST, port }).catch((thrown: unknown) => {
+    throw listenError(thrown as NodeJS.ErrnoException, "the page", `${HOST}:${port}`);
+  });
+  process.stdout.write(`http://${HOST}:${server.port}/ui/?key=${key}\n`);
+  note("Open this address. Ctrl-C ends it.");
+  await Promise.race([once(process, "SIGINT"), once(process, "SIGTERM")]);
+  await server.close();
+}

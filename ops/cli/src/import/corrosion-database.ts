@@ -1,0 +1,129 @@
+/** Copies the replicated tables of a Corrosion agent's database into a region. It reads one snapshot, so Corrosion may go on running. */
+import { type PatinaClient, stringifyExactly } from "@patina/api";
+import { AppError, asAppError, messageOf, type SqlValue, valueToJson } from "@patina/base";
+import { parseSchema, quoteName, type TableSchema } from "@patina/store";
+import Database from "better-sqlite3";
+import { loadTable, type LoadOptions } from "./load-table.js";
+
+export interface CopiedTable {
+  readonly table: string;
+  readonly rows_read: number;
+  readonly rows_changed: number;
+  readonly rows_deleted: number;
+}
+
+/** Corrosion keeps a table of clocks beside each table that it replicates. */
+const REPLICATED = `SELECT name FROM sqlite_schema AS own WHERE type = 'table'
+  AND EXISTS (SELECT 1 FROM sqlite_schema WHERE name = own.name || '__crsql_clock') ORDER BY name`;
+const KEYS_PER_PAGE = 1000;
+
+/** With `isPruned`, also deletes the rows of these tables that Corrosion does not have. Writes nothing unless every column has its place. */
+export async function copyCorrosion(
+  path: string,
+  connect: () => Promise<PatinaClient>,
+  isPruned: boolean,
+): Promise<CopiedTable[]> {
+  const { db, names } = open(path);
+  try {
+    const { tables } = parseSchema((await (await connect()).request<{ sql: string }>("/v1/schema")).sql);
+    const copied: CopiedTable[] = [];
+    for (const { table, columns } of names.map((name) => match(db, name, tables))) {
+      const { name } = table;
+      const load = {
+        table: name,
+        lines: linesOf(db, name, columns),
+        skip: 0,
+        connect,
+        isStopped: () => false,
+        onProgress: () => undefined,
+      };
+      const { read, changed } = await loadTable(load).catch((thrown: unknown) => {
+        const { code, message } = asAppError(thrown);
+        throw new AppError(code, `${path}, table ${name}: ${message.replace(/^line/, "row")}`, {
+          cause: thrown,
+          hint: "Correct that, and run this again.",
+        });
+      });
+      copied.push({
+        table: name,
+        rows_read: read,
+        rows_changed: changed,
+        rows_deleted: isPruned ? await prune(db, table, await connect()) : 0,
+      });
+    }
+    return copied;
+  } finally {
+    db.close();
+  }
+}
+
+function open(path: string): { db: Database.Database; names: string[] } {
+  try {
+    const db = new Database(path, { readonly: true, fileMustExist: true }).defaultSafeIntegers().exec("BEGIN");
+    const names = db.prepare(REPLICATED).pluck().all() as string[];
+    if (names.length === 0) throw new Error("it has no table that Corrosion replicates");
+    return { db, names };
+  } catch (cause) {
+    throw new AppError("bad-request", `cannot import ${path}: ${messageOf(cause)}`, {
+      cause,
+      hint: "Name the file in db.path of Corrosion's configuration.",
+    });
+  }
+}
+
+/** `table_info` leaves out generated columns, which the region computes itself. */
+function match(
+  db: Database.Database,
+  name: string,
+  tables: readonly TableSchema[],
+): { table: TableSchema; columns: string[] } {
+  const found = db.prepare("SELECT name, pk FROM pragma_table_info(?) ORDER BY pk").all(name) as {
+    name: string;
+    pk: bigint;
+  }[];
+  const [table, columns] = [tables.find((it) => it.name === name), found.map((it) => it.name)];
+  const refusal = (what: string): AppError =>
+    new AppError("schema-conflict", `the region lacks ${what}`, {
+      hint: "Apply Corrosion's schema first: patina schema apply.",
+    });
+  if (table === undefined) throw refusal(`the table ${name}`);
+  const missing = columns.filter((column) => !table.columns.some((it) => it.name === column && !it.isGenerated));
+  if (missing.length > 0) throw refusal(`these columns of ${name}: ${missing.join(", ")}`);
+  const key = found
+    .filter(({ pk }) => pk > 0n)
+    .map((it) => it.name)
+    .join(", ");
+  if (key !== table.key.join(", ")) throw refusal(`the primary key (${key}) of ${name}`);
+  return { table, columns };
+}
+
+async function* linesOf(db: Database.Database, table: string, columns: readonly string[]): LoadOptions["lines"] {
+  let number = 0;
+  const rows = db
+    .prepare(`SELECT ${columns.map(quoteName).join(", ")} FROM ${quoteName(table)}`)
+    .raw()
+    .iterate() as Iterable<SqlValue[]>;
+  for (const row of rows) {
+    const cells = row.map((value, at) => [columns[at], typeof value === "bigint" ? value : valueToJson(value)]);
+    const bytes = Buffer.from(stringifyExactly(Object.fromEntries(cells)));
+    yield [{ number: ++number, bytes, source: bytes }];
+  }
+}
+
+/** Keys travel as SQLite's own literals, which keep their types. */
+async function prune(db: Database.Database, table: TableSchema, client: PatinaClient): Promise<number> {
+  const [name, key] = [quoteName(table.name), table.key.map(quoteName).join(", ")];
+  const select = `SELECT ${table.key.map((column) => `quote(${quoteName(column)})`).join(" || ', ' || ")} FROM ${name}`;
+  let deleted = 0;
+  for (let after = ""; ;) {
+    const page = (await client.query(`${select} ${after} ORDER BY ${key} LIMIT ${KEYS_PER_PAGE}`)).rows.map(String);
+    if (page.length === 0) return deleted;
+    const gone = page.filter(
+      (literal) => db.prepare(`SELECT 1 FROM ${name} WHERE (${key}) = (${literal})`).get() === undefined,
+    );
+    if (gone.length > 0)
+      await client.transact(gone.map((literal) => `DELETE FROM ${name} WHERE (${key}) = (${literal})`));
+    deleted += gone.length;
+    after = `WHERE (${key}) > (${page.at(-1)})`;
+  }
+}

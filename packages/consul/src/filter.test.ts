@@ -1,0 +1,27 @@
+/** Filters select what Consul's would, and mistakes are errors instead of empty lists. */
+import { expect, test } from "vitest";
+import { parseFilter } from "./filter.js";
+
+const ENTRY = {
+  Service: { Port: 80, Tags: ["v1"], Meta: { env: "prod", "a.b": "x" } },
+  Checks: [{ Status: "passing" }],
+};
+
+test.each([
+  ['Service.Meta.env == "prod" and Service.Port == 80', true],
+  ['Service.Meta["a.b"] != `x`', false],
+  ["Service.Meta.other == x", false],
+  ["v1 in Service.Tags or v2 in Service.Tags and Service.Port == 1", true],
+  ["(v1 in Service.Tags or v2 in Service.Tags) and Service.Port == 1", false],
+  ["not env not in Service.Meta", true],
+  ['Service.Meta.env contains "ro" and Service.Tags is not empty', true],
+])("%s is %s", (text, result) => expect(parseFilter(text)(ENTRY)).toBe(result));
+
+test.each([
+  "foo",
+  "Service.Prot == 80",
+  "(Service.Port == 80",
+  "Service.Port > 1",
+  'Service.Meta.env matches "p"',
+  "(".repeat(501),
+])("mistake %# is refused", (text) => expect(() => parseFilter(text)(ENTRY)).toThrow("Failed to create"));

@@ -1,0 +1,65 @@
+/** Consul's manners over HTTP: errors as plain text, one method for each route, and the headers of every answer. */
+import { asAppError, ERRORS } from "@patina/base";
+import { type Context, Hono } from "hono";
+
+const USUAL = { vary: "Accept-Encoding", "x-consul-default-acl-policy": "allow" };
+const TEXT = { "content-type": "text/plain; charset=utf-8" };
+
+export class ConsulError extends Error {
+  readonly status: number;
+
+  constructor(status: number, message: string) {
+    super(message);
+    this.status = status;
+  }
+}
+
+export type Handler = (c: Context) => Response | Promise<Response>;
+
+/** `admit` throws for a caller that is refused. */
+export function consulApp(admit: (c: Context) => Promise<void> | void): Hono {
+  const app = new Hono();
+  app.use(async (c, next) => {
+    await admit(c);
+    await next();
+  });
+  app.onError((thrown) => {
+    if (thrown instanceof ConsulError) return text(thrown.status, thrown.message);
+    const { code, message, hint = "" } = asAppError(thrown);
+    const { http } = ERRORS[code];
+    const said = `${code}: ${message}. ${hint}`.trim();
+    return http === 401 || http === 403 ? text(403, `Permission denied: ${said}`) : text(Math.min(http, 500), said);
+  });
+  app.notFound(({ req }) => {
+    const why = req.path.startsWith("/v1/")
+      ? "not a recognized HTTP API endpoint"
+      : "if attempting to use the HTTP API, ensure the path starts with '/v1/'";
+    return new Response(`Invalid URL path: ${why}\n`, { status: 404, headers: TEXT });
+  });
+  return app;
+}
+
+export function route(app: Hono, method: "GET" | "PUT", path: string, handler: Handler): void {
+  const allow = `OPTIONS,${method}`;
+  app.all(path, async (c) => {
+    if (c.req.method === method) return handler(c);
+    return c.req.method === "OPTIONS" ? empty({ allow }) : text(405, `method ${c.req.method} not allowed`, { allow });
+  });
+}
+
+export function json(c: Context, value: unknown): Response {
+  return jsonText(c, JSON.stringify(value));
+}
+
+export function jsonText(c: Context, body: string, headers: Readonly<Record<string, string>> = {}): Response {
+  const shown = c.req.query("pretty") === undefined ? body : `${JSON.stringify(JSON.parse(body), undefined, 4)}\n`;
+  return new Response(shown, { headers: { "content-type": "application/json", ...USUAL, ...headers } });
+}
+
+export function empty(headers: Readonly<Record<string, string>> = {}): Response {
+  return new Response(null, { headers: { ...USUAL, ...headers } });
+}
+
+function text(status: number, body: string, headers: Readonly<Record<string, string>> = {}): Response {
+  return new Response(body, { status, headers: { ...TEXT, ...USUAL, ...headers } });
+}

@@ -1,0 +1,39 @@
+/** Builds the files that routers serve at /ui/. The land of the map is drawn here, so that the browser needs no atlas. */
+import { cpSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { geoEquirectangular, geoPath } from "d3-geo";
+import { feature } from "topojson-client";
+
+const here = fileURLToPath(new URL(".", import.meta.url));
+/** As in world-map.tsx. */
+const [NORTH, SOUTH] = [76, -56];
+const UNITS_PER_DEGREE = 4;
+
+export async function bundlePage(rolldown, dir) {
+  const build = await rolldown({
+    input: { main: join(here, "dist/browser/main.js") },
+    platform: "browser",
+    logLevel: "warn",
+  });
+  await build.write({ dir, format: "esm", minify: true });
+  await build.close();
+  cpSync(join(here, "static"), dir, { recursive: true });
+  writeFileSync(join(dir, "land.svg"), land());
+}
+
+/** The outlines are Natural Earth's, which are in the public domain. */
+function land() {
+  const atlas = createRequire(import.meta.url)("world-atlas/land-110m.json");
+  const [width, height] = [360 * UNITS_PER_DEGREE, (NORTH - SOUTH) * UNITS_PER_DEGREE];
+  const projection = geoEquirectangular()
+    .scale(width / (2 * Math.PI))
+    .translate([width / 2, NORTH * UNITS_PER_DEGREE])
+    .clipExtent([
+      [0, 0],
+      [width, height],
+    ]);
+  const path = geoPath(projection).digits(0)(feature(atlas, atlas.objects.land));
+  return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" preserveAspectRatio="none"><path d="${path}"/></svg>`;
+}

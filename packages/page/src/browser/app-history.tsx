@@ -1,0 +1,110 @@
+/** An app's past: its changes over time, and its machines at a chosen moment. */
+import type { HistoryChange, HistoryEnd, PastMachines } from "@patina/endpoints";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import { clock, count } from "../words.js";
+import { usePolled } from "./data.js";
+import { Badge, Bars, Panel, Table } from "./parts.js";
+
+const SPANS = [
+  ["10 min", 600],
+  ["2 hours", 7200],
+  ["1 day", 86_400],
+  ["7 days", 604_800],
+] as const;
+const BARS = 120;
+
+const badge = (state: string): JSX.Element => <Badge tone={state === "started" ? "good" : "idle"} word={state} />;
+
+export function AppHistory({ app }: { app: string }): JSX.Element {
+  const [[name, seconds], setSpan] = useState<(typeof SPANS)[number]>(SPANS[1]);
+  const [atMs, setAtMs] = useState<number>();
+  const path = `/v1/apps/${encodeURIComponent(app)}/history`;
+  const { data = [], error } = usePolled<(HistoryChange | { end: HistoryEnd })[]>(
+    `${path}?since=${seconds}s&limit=1000`,
+    5000,
+  );
+  const past = usePolled<PastMachines>(
+    atMs === undefined ? undefined : `${path}/machines?at=${new Date(atMs).toISOString()}`,
+    30_000,
+  );
+  const [changes, end] = [data.filter((line) => "at" in line), data.find((line) => "end" in line)?.end];
+  const barMs = (seconds * 1000) / BARS;
+  const barOf = (ms: number): number => Math.max(0, Math.min(BARS - 1, BARS - Math.ceil((Date.now() - ms) / barMs)));
+  const places = changes.map(({ at }) => barOf(Date.parse(at)));
+  const bars = Array.from({ length: BARS }, (_, bar) => places.filter((place) => place === bar).length);
+  const choose = (step: number): void => setAtMs(step >= BARS ? undefined : Date.now() - (BARS - step) * barMs);
+  const spans = SPANS.map((span) => (
+    <button aria-pressed={span[0] === name} onClick={() => setSpan(span)}>
+      {span[0]}
+    </button>
+  ));
+  const then = atMs !== undefined && past.isCurrent ? past.data : undefined;
+  return (
+    <Panel title="History" aside={spans}>
+      <Bars
+        label={`${end?.more === true ? "the last " : ""}${count(changes.length, "change")}`}
+        bars={bars}
+        from={`${name} ago`}
+      />
+      <label class="slider">
+        <input
+          type="range"
+          max={BARS}
+          value={atMs === undefined ? BARS : BARS - Math.round((Date.now() - atMs) / barMs)}
+          aria-valuetext={atMs === undefined ? "now" : clock(atMs)}
+          onInput={(event) => choose(event.currentTarget.valueAsNumber)}
+        />
+        {atMs === undefined ? "Go back in time to see what ran where" : `Machines at ${clock(atMs)}`}
+      </label>
+      {atMs === undefined ? (
+        <Table
+          label="Changes"
+          head={["Time", "Machine", "Change", "Region", "Worker"]}
+          rows={changes}
+          first={5}
+          cells={({ at, id, change, region, from, to }) => [
+            clock(at),
+            id,
+            badge(change),
+            region,
+            [...new Set([from?.worker, to?.worker])].filter(Boolean).join(" → "),
+          ]}
+        />
+      ) : (
+        then !== undefined &&
+        (then.complete || then.machines.length > 0) && (
+          <Table
+            label="Machines at that time"
+            head={["Machine", "State", "Region", "Worker", "Address"]}
+            rows={then.machines}
+            cells={({ id, state, region, worker, address }) => [
+              id,
+              badge(state),
+              region,
+              worker,
+              <code>{address}</code>,
+            ]}
+          />
+        )
+      )}
+      <p class="note">{error?.text ?? coverage(atMs === undefined ? end : then)}</p>
+    </Panel>
+  );
+}
+
+function coverage(end: HistoryEnd | undefined): string {
+  if (end === undefined) return "Loading.";
+  const since = end.regions
+    .map((it) => it.complete_since)
+    .sort()
+    .at(-1);
+  const gapped = end.regions.filter(({ gaps }) => gaps.length > 0).map(({ region }) => region);
+  return [
+    since === undefined ? "" : `Recorded since ${clock(since)}.`,
+    gapped.length === 0 ? "" : `Restarts have left gaps in ${gapped.join(", ")}.`,
+    end.missing[0] === undefined
+      ? ""
+      : `Unknown for ${end.missing.map(({ region }) => region).join(", ")}: ${end.missing[0].reason}.`,
+  ].join(" ");
+}

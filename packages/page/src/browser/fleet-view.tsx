@@ -1,0 +1,128 @@
+/** The first view: is everything healthy, and if not, where is the problem? */
+import type { JSX } from "preact";
+import type { FleetOverview, RegionOverview } from "../documents.js";
+import { fleetFindings, standingOf, TONE_ORDER, workerCount } from "../health.js";
+import { ago, count, number } from "../words.js";
+import { AppList } from "./app-list.js";
+import { regionPath } from "./navigation.js";
+import { Badge, type Fact, Facts, Findings, Headline, Panel, Share, Table } from "./parts.js";
+import { WorldMap } from "./world-map.js";
+
+/** More regions become a table. */
+const CARDS_MAX = 9;
+
+export function FleetView({ fleet, isOld }: { fleet: FleetOverview; isOld: boolean }): JSX.Element {
+  const { apps, routers } = fleet;
+  const rank = (region: RegionOverview): number => TONE_ORDER.indexOf(standingOf(region).tone);
+  const regions = fleet.regions.toSorted((a, b) => rank(a) - rank(b));
+  const [worst, ...others] = fleetFindings(fleet);
+  const sum = (of: (region: RegionOverview) => number): number => regions.reduce((all, region) => all + of(region), 0);
+  const healthy = sum((region) => Number(standingOf(region).tone === "good"));
+  const running = sum(({ report, failure }) => (failure === null ? (report?.workers.alive ?? 0) : 0));
+  const figures: Fact[] = [
+    ["Regions healthy", <Share part={healthy} whole={regions.length} />],
+    ["Workers running", <Share part={running} whole={sum(({ report }) => workerCount(report))} />],
+    ["Routers running", <Share part={routers.workers.alive ?? 0} whole={workerCount(routers)} />],
+    ["Apps", number(apps)],
+  ];
+  return (
+    <>
+      {isOld ? (
+        <Headline tone="idle" title="The fleet's health is unknown">
+          Open this page at another router.
+        </Headline>
+      ) : worst !== undefined ? (
+        <Headline tone={worst.tone} title={worst.title}>
+          {worst.detail} {worst.region !== undefined && <a href={regionPath(worst.region)}>Open {worst.region}</a>}
+        </Headline>
+      ) : healthy === regions.length && healthy > 0 ? (
+        <Headline tone="good" title="Everything is healthy">
+          All {count(running, "worker")} in {count(healthy, "region")} are running, and no agent has a warning.
+        </Headline>
+      ) : (
+        <Headline tone="idle" title="Waiting for the regions" />
+      )}
+      <Findings findings={others} />
+      <div class="panel world">
+        <Facts kind="figures" facts={figures} />
+        <WorldMap regions={regions} />
+      </div>
+      {regions.length > CARDS_MAX ? (
+        <RegionTable regions={regions} />
+      ) : (
+        <div class="cards">
+          {regions.map((region) => (
+            <Card key={region.region} of={region} />
+          ))}
+        </div>
+      )}
+      <AppList text="" fleet={fleet} />
+    </>
+  );
+}
+
+export function regionFacts({ apps, heardAgeMs, report, failure }: RegionOverview): Fact[] {
+  const since = (which: "ageMs" | "provedAgeMs"): string => {
+    if (report === null) return "unknown";
+    const ageMs = report.checkpoints?.[which];
+    return ageMs === undefined ? "off" : ageMs === null ? "not yet" : ago(ageMs + report.ageMs);
+  };
+  return [
+    [
+      "Workers running",
+      report === null || failure !== null ? (
+        "unknown"
+      ) : (
+        <Share part={report.workers.alive ?? 0} whole={workerCount(report)} />
+      ),
+    ],
+    ["Apps", number(apps)],
+    ["Heartbeat", ago(heardAgeMs)],
+    ["Checkpoint", since("ageMs")],
+    ["Restore tested", since("provedAgeMs")],
+  ];
+}
+
+function Card({ of }: { of: RegionOverview }): JSX.Element {
+  const standing = standingOf(of);
+  return (
+    <section class={`panel card ${standing.tone}`}>
+      <div class="panel-head">
+        <h2>
+          <a data-row href={regionPath(of.region)}>
+            {of.region}
+          </a>
+        </h2>
+        <Badge {...standing} />
+      </div>
+      <Facts kind="facts" facts={regionFacts(of)} />
+    </section>
+  );
+}
+
+function RegionTable({ regions }: { regions: readonly RegionOverview[] }): JSX.Element {
+  const head = [
+    "Region",
+    "State",
+    ...regions
+      .slice(0, 1)
+      .flatMap(regionFacts)
+      .map(([name]) => name),
+  ];
+  return (
+    <Panel title="Regions" aside="the worst first">
+      <Table
+        label="Regions"
+        head={head}
+        rows={regions}
+        cells={(it) => [
+          <a data-row href={regionPath(it.region)}>
+            {it.region}
+          </a>,
+          <Badge {...standingOf(it)} />,
+          ...regionFacts(it).map(([, value]) => value),
+        ]}
+      />
+    </Panel>
+  );
+}

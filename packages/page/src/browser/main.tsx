@@ -1,0 +1,118 @@
+/** The frame of the page: search, the age of the data, and the view that the address names. */
+import { type JSX, render } from "preact";
+import type { FleetOverview } from "../documents.js";
+import { duration } from "../words.js";
+import { AppList } from "./app-list.js";
+import { AppView } from "./app-view.js";
+import { useAgeMs, usePolled } from "./data.js";
+import { FleetView } from "./fleet-view.js";
+import { FLEET, focusRow, followKey, followLink, go, regionPath, useAddress } from "./navigation.js";
+import { Badge, Facts, Headline, Waiting } from "./parts.js";
+import { RegionView } from "./region-view.js";
+import { TimeView } from "./time-view.js";
+
+const OLD_AFTER_MS = 5000;
+const KEYS = [
+  ["Find an app", "/"],
+  ["Next row, previous row", "j k"],
+  ["Go to the fleet", "g f"],
+  ["Show these keys", "?"],
+] as const;
+
+function Page(): JSX.Element {
+  const { pathname, searchParams } = useAddress();
+  const polled = usePolled<FleetOverview>("/v1/overview", 1000);
+  const ageMs = useAgeMs(polled.atMs);
+  const isOld = ageMs > OLD_AFTER_MS && !document.hidden;
+  const [kind = "", name = "", part = ""] = pathname.slice(FLEET.length).split("/").map(decoded);
+  const text = searchParams.get("q") ?? "";
+  const search = (value: string): void =>
+    go(value === "" ? FLEET : `${FLEET}?q=${encodeURIComponent(value)}`, text === "" ? "pushState" : "replaceState");
+  const view = (fleet: FleetOverview): JSX.Element => {
+    const isDown = fleet.regions.some(({ region, failure }) => region === name && failure !== null);
+    if (kind === "apps" && name !== "") return <AppView key={name} app={name} fleet={fleet} />;
+    if (kind === "regions" && part === "time") return <TimeView key={name} region={name} isDown={isDown} />;
+    if (kind === "regions") return <RegionView key={name} region={name} />;
+    if (kind !== "") return <Headline tone="idle" title="There is no such view" />;
+    if (text === "") return <FleetView fleet={fleet} isOld={isOld} />;
+    return (
+      <>
+        <Headline tone="idle" title={`Apps with “${text}”`} />
+        <AppList text={text} fleet={fleet} />
+      </>
+    );
+  };
+  return (
+    <>
+      <header>
+        <a class="brand" href={FLEET}>
+          <img src="/ui/icon.svg" alt="" />
+          Patina
+        </a>
+        <form role="search" onSubmit={(event) => (event.preventDefault(), focusRow(1))}>
+          <input
+            id="search"
+            type="search"
+            aria-label="Find an app"
+            placeholder="Find an app"
+            autocomplete="off"
+            value={text}
+            onInput={(event) => search(event.currentTarget.value)}
+          />
+        </form>
+        {polled.data &&
+          (isOld ? <Badge tone="bad" word={`${duration(ageMs)} old`} /> : <Badge tone="good" word="live" />)}
+        <button class="keys" onClick={() => document.querySelector("dialog")?.showModal()}>
+          Keys
+        </button>
+      </header>
+      <main tabIndex={-1} class={isOld ? "old" : ""}>
+        {isOld && (
+          <p class="banner" role="alert">
+            This router does not answer. The page shows its last data, and keeps trying.
+          </p>
+        )}
+        {kind !== "" && <Trail kind={kind} name={name} part={part} />}
+        {polled.data === undefined ? <Waiting {...polled} /> : view(polled.data)}
+      </main>
+      <dialog aria-label="Keys">
+        <Facts kind="facts" facts={KEYS.map(([what, keys]) => [what, <code>{keys}</code>])} />
+        <form method="dialog">
+          <button>Close</button>
+        </form>
+      </dialog>
+    </>
+  );
+}
+
+function Trail({ kind, name, part }: { kind: string; name: string; part: string }): JSX.Element {
+  return (
+    <nav aria-label="Views">
+      <span>
+        <a href={FLEET}>Fleet</a> / {name}
+      </span>
+      {kind === "regions" && (
+        <a class="tab" aria-current={part === "" && "page"} href={regionPath(name)}>
+          Workers
+        </a>
+      )}
+      {kind === "regions" && (
+        <a class="tab" aria-current={part === "time" && "page"} href={`${regionPath(name)}/time`}>
+          Checkpoints
+        </a>
+      )}
+    </nav>
+  );
+}
+
+function decoded(part: string): string {
+  try {
+    return decodeURIComponent(part);
+  } catch {
+    return part; // Somebody has typed a bare percent sign.
+  }
+}
+
+addEventListener("click", followLink);
+addEventListener("keydown", followKey);
+render(<Page />, document.body);

@@ -1,0 +1,52 @@
+/** Gives every view a real address, and the page its keys. */
+import { useEffect, useState } from "preact/hooks";
+
+export const FLEET = "/ui/";
+export const appPath = (app: string): string => `/ui/apps/${encodeURIComponent(app)}`;
+export const regionPath = (region: string): string => `/ui/regions/${encodeURIComponent(region)}`;
+
+export function go(address: string, how: "pushState" | "replaceState" = "pushState"): void {
+  history[how](null, "", address);
+  dispatchEvent(new PopStateEvent("popstate"));
+}
+
+export function useAddress(): URL {
+  const [address, setAddress] = useState(location.href);
+  useEffect(() => addEventListener("popstate", () => setAddress(location.href)), []);
+  return new URL(address);
+}
+
+/** Links within the page change the view without a load. The focus moves as after one, for screen readers. */
+export function followLink(event: MouseEvent): void {
+  const address = (event.target as Element).closest("a")?.getAttribute("href");
+  if (address?.startsWith(FLEET) !== true || event.metaKey || event.ctrlKey || event.shiftKey) return;
+  event.preventDefault();
+  open(address);
+}
+
+let lastKey = "";
+
+export function followKey(event: KeyboardEvent): void {
+  const isTyping = (event.target as Element).matches("input[type=search]");
+  if (isTyping || event.metaKey || event.ctrlKey || event.altKey) return;
+  const { key } = event;
+  if (key === "/") {
+    event.preventDefault();
+    document.querySelector<HTMLElement>("#search")?.focus();
+  }
+  if (key === "?") document.querySelector("dialog")?.showModal();
+  if (key === "f" && lastKey === "g") open(FLEET);
+  if (key === "j" || key === "k") focusRow(key === "j" ? 1 : -1);
+  lastKey = key;
+}
+
+export function focusRow(step: number): void {
+  const rows = [...document.querySelectorAll<HTMLElement>("main [data-row]")];
+  rows[rows.indexOf(document.activeElement as HTMLElement) + step]?.focus();
+}
+
+function open(address: string): void {
+  go(address);
+  document.querySelector("main")?.focus();
+  scrollTo(0, 0);
+}

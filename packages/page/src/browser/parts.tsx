@@ -1,0 +1,186 @@
+/** Building blocks of all views. A state always has a word and a shape besides its colour. */
+import type { ComponentChildren, JSX } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import type { Finding, Tone } from "../health.js";
+import { number } from "../words.js";
+import type { Polled } from "./data.js";
+import { regionPath } from "./navigation.js";
+
+type Children = { readonly children?: ComponentChildren };
+export type Fact = readonly [name: string, value: ComponentChildren];
+
+const ROWS_FIRST = 10;
+const ROWS_MORE = 100;
+
+export function Badge({ tone, word }: { tone: Tone; word: string }): JSX.Element {
+  return (
+    <span class={`badge ${tone}`}>
+      <i class="mark" />
+      {word}
+    </span>
+  );
+}
+
+/** Screen readers announce a new title, but not the ticking ages below it. */
+export function Headline({ tone, title, children }: { tone: Tone; title: string } & Children): JSX.Element {
+  useEffect(() => void (document.title = `${title} · Patina`), [title]);
+  return (
+    <div class={`headline ${tone}`}>
+      <h1 aria-live="polite">
+        <i class="mark" />
+        <span>{title}</span>
+      </h1>
+      <p>{children}</p>
+    </div>
+  );
+}
+
+export function Waiting({ error }: Polled<unknown>): JSX.Element {
+  if (error === undefined) return <Headline tone="idle" title="Loading" />;
+  if (error.status !== 401)
+    return (
+      <Headline tone="bad" title={error.status === 404 ? "Not found" : "No data"}>
+        {error.text}
+      </Headline>
+    );
+  return (
+    <Headline tone="idle" title="This fleet asks who you are">
+      Run <code>patina ui</code> on your machine. It serves this page with your own rights.
+    </Headline>
+  );
+}
+
+export function Panel({
+  title,
+  aside,
+  children,
+}: { title: string; aside?: ComponentChildren } & Children): JSX.Element {
+  return (
+    <section class="panel">
+      <div class="panel-head">
+        <h2>{title}</h2>
+        <div class="aside">{aside}</div>
+      </div>
+      {children}
+    </section>
+  );
+}
+
+export function Facts({ kind, facts }: { kind: "figures" | "facts"; facts: readonly Fact[] }): JSX.Element {
+  return (
+    <dl class={kind}>
+      {facts.map(([name, value]) => (
+        <div key={name}>
+          <dt>{name}</dt>
+          <dd>{value}</dd>
+        </div>
+      ))}
+    </dl>
+  );
+}
+
+export function Share({ part, whole }: { part: number; whole: number }): JSX.Element {
+  return (
+    <>
+      {number(part)} <small>of {number(whole)}</small>
+    </>
+  );
+}
+
+/** Draws only the first rows, until the reader asks for more. */
+export function Table<T>(props: {
+  label: string;
+  head: readonly string[];
+  rows: readonly T[];
+  first?: number;
+  cells: (row: T) => ComponentChildren[];
+}): JSX.Element {
+  const { label, head, rows, first = ROWS_FIRST, cells } = props;
+  const [shown, setShown] = useState(first);
+  if (rows.length === 0) return <p class="note">None.</p>;
+  return (
+    <>
+      <div class="scroll" tabIndex={0} role="group" aria-label={label}>
+        <table>
+          <thead>
+            <tr>
+              {head.map((name) => (
+                <th scope="col">{name}</th>
+              ))}
+            </tr>
+          </thead>
+          <tbody>
+            {rows.slice(0, shown).map((row) => (
+              <tr>
+                {cells(row).map((cell) => (
+                  <td>{cell}</td>
+                ))}
+              </tr>
+            ))}
+          </tbody>
+        </table>
+      </div>
+      {rows.length > shown && (
+        <button class="more" onClick={() => setShown(shown + ROWS_MORE)}>
+          Show more of {number(rows.length)}
+        </button>
+      )}
+    </>
+  );
+}
+
+export function Findings({ findings }: { findings: readonly Finding[] }): JSX.Element | null {
+  if (findings.length === 0) return null;
+  const cells = ({ tone, title, region, detail }: Finding): ComponentChildren[] => [
+    region === undefined ? (
+      <Badge tone={tone} word={title} />
+    ) : (
+      <a data-row href={regionPath(region)}>
+        <Badge tone={tone} word={title} />
+      </a>
+    ),
+    <span class="prose">{detail}</span>,
+  ];
+  return (
+    <Panel title="Also needs attention">
+      <Table label="Findings" head={["Finding", "What it means"]} rows={findings} first={4} cells={cells} />
+    </Panel>
+  );
+}
+
+/** A picture of what a table beside it lists. */
+export function Tiles({
+  label,
+  tiles,
+}: {
+  label: string;
+  tiles: readonly (readonly [title: string, tone: Tone])[];
+}): JSX.Element {
+  const size = tiles.length > 600 ? "tiny" : tiles.length > 40 ? "small" : "large";
+  return (
+    <div class={`tiles ${size}`} role="img" aria-label={label}>
+      {tiles.map(([title, tone]) => (
+        <i class={tone} title={title} />
+      ))}
+    </div>
+  );
+}
+
+export function Bars({ label, bars, from }: { label: string; bars: readonly number[]; from: string }): JSX.Element {
+  const most = Math.max(1, ...bars);
+  return (
+    <div class="chart">
+      <svg viewBox={`0 0 ${bars.length} 100`} preserveAspectRatio="none" role="img" aria-label={label}>
+        {bars.map((value, x) => {
+          const height = value === 0 ? 3 : 6 + (94 * value) / most;
+          return <rect class={value === 0 ? "none" : ""} x={x + 0.12} y={100 - height} width={0.76} height={height} />;
+        })}
+      </svg>
+      <div class="axis">
+        <span>{from}</span>
+        <span>{label}</span>
+        <span>now</span>
+      </div>
+    </div>
+  );
+}

@@ -1,0 +1,113 @@
+/** A region: do all its workers run, and have the same state? */
+import type { JSX } from "preact";
+import { useMemo, useState } from "preact/hooks";
+import type { ClusterReport, RegionOverview } from "../documents.js";
+import { regionFindings, WORKER_STATES } from "../health.js";
+import { ago, count, number } from "../words.js";
+import { usePolled } from "./data.js";
+import { regionFacts } from "./fleet-view.js";
+import { regionPath } from "./navigation.js";
+import { Badge, Bars, Facts, Findings, Headline, Panel, Table, Tiles, Waiting } from "./parts.js";
+
+const SECONDS = 120;
+const BY_NAME = new Intl.Collator("en", { numeric: true });
+const WORST_FIRST = Object.keys(WORKER_STATES);
+
+export function RegionView({ region }: { region: string }): JSX.Element {
+  const polled = usePolled<RegionOverview>(`/v1/regions/${encodeURIComponent(region)}/overview`, 1000);
+  if (polled.data === undefined) return <Waiting {...polled} />;
+  const { report, failure, generation } = polled.data;
+  const [worst, ...others] = regionFindings(polled.data);
+  const changes = report?.changes ?? [];
+  return (
+    <>
+      {worst !== undefined ? (
+        <Headline tone={worst.tone} title={worst.title}>
+          {worst.detail} {failure !== null && <a href={`${regionPath(region)}/time`}>See what can be restored</a>}
+        </Headline>
+      ) : report === null ? (
+        <Headline tone="idle" title={`Asking ${region}`} />
+      ) : (
+        <Headline tone="good" title={`${region} is healthy`}>
+          Every worker is running, and no copy is known to differ.
+        </Headline>
+      )}
+      <Findings findings={others} />
+      <div class="panel">
+        <Facts kind="figures" facts={[...regionFacts(polled.data), ["Generation", generation]]} />
+      </div>
+      {report !== null && (
+        <Panel title="Workers" aside={`as ${report.by} saw them ${ago(report.ageMs)}`}>
+          <Workers tiles={report.tiles ?? []} isOld={failure !== null} />
+        </Panel>
+      )}
+      {failure === null ? (
+        <Panel title="Changed rows" aside={report && `the region answers in ${report.tookMs} ms`}>
+          <Bars
+            label={`up to ${number(Math.max(0, ...changes))} a second in the last ${changes.length} s`}
+            bars={[...Array<number>(SECONDS - changes.length).fill(0), ...changes]}
+            from="2 min ago"
+          />
+        </Panel>
+      ) : (
+        <Panel title="The last request">
+          <p class="note">{failure}</p>
+        </Panel>
+      )}
+    </>
+  );
+}
+
+function Workers({ tiles, isOld }: { tiles: NonNullable<ClusterReport["tiles"]>; isOld: boolean }): JSX.Element {
+  const [text, setText] = useState("");
+  // 5,000 tiles are drawn again only when one of them changes.
+  const drawn = useMemo(() => {
+    const workers = tiles
+      .filter(([name]) => name.toLowerCase().includes(text.toLowerCase()))
+      .sort(([a], [b]) => BY_NAME.compare(a, b))
+      .map(([name, state]) => {
+        const { tone, word } = WORKER_STATES[state];
+        return {
+          name,
+          rank: WORST_FIRST.indexOf(state),
+          ...(isOld ? ({ tone: "idle", word: `was ${word}` } as const) : { tone, word }),
+        };
+      });
+    const worstFirst = workers.toSorted((a, b) => a.rank - b.rank);
+    const kinds = [...new Map(worstFirst.map(({ word, tone }) => [word, tone]))];
+    return {
+      legend: kinds.map(([word, tone]) => (
+        <Badge tone={tone} word={`${number(workers.filter((it) => it.word === word).length)} ${word}`} />
+      )),
+      picture: (
+        <Tiles
+          label={count(workers.length, "worker")}
+          tiles={workers.map(({ name, word, tone }) => [`${name}: ${word}`, tone])}
+        />
+      ),
+      table: (
+        <Table
+          label="Workers"
+          head={["Worker", "State"]}
+          rows={worstFirst}
+          cells={(it) => [it.name, <Badge {...it} />]}
+        />
+      ),
+    };
+  }, [tiles.join(), text, isOld]);
+  return (
+    <>
+      <div class="legend">
+        {drawn.legend}
+        <input
+          type="search"
+          aria-label="Find a worker"
+          placeholder="Find a worker"
+          onInput={(event) => setText(event.currentTarget.value)}
+        />
+      </div>
+      {drawn.picture}
+      {drawn.table}
+    </>
+  );
+}

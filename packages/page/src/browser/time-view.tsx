@@ -1,0 +1,140 @@
+/** A region's checkpoints: what can be restored, and at what cost? The page shows the command, and never runs it. */
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import type { RestorePoint, RestorePoints, RestorePreview } from "../documents.js";
+import { ago, clock, count, duration, size } from "../words.js";
+import { useAgeMs, usePolled } from "./data.js";
+import { Facts, Headline, Panel, Table, Waiting } from "./parts.js";
+
+const MARKS = [
+  ["10 s", 1e4],
+  ["1 min", 6e4],
+  ["10 min", 6e5],
+  ["1 h", 36e5],
+  ["1 day", 864e5],
+  ["30 days", 2592e6],
+] as const;
+
+export function TimeView({ region, isDown }: { region: string; isDown: boolean }): JSX.Element {
+  const path = `/v1/regions/${encodeURIComponent(region)}/restore-points`;
+  const polled = usePolled<RestorePoints>(path, 3000);
+  const ageMs = useAgeMs(polled.atMs);
+  const [picked, pick] = useState<RestorePoint>();
+  if (polled.data === undefined) return <Waiting {...polled} />;
+  const { total, lastDrill } = polled.data;
+  const nowMs = polled.data.nowMs + ageMs;
+  // The chosen point stays, although the list thins out as it ages.
+  const points = [...polled.data.points.filter(({ id }) => id !== picked?.id), ...(picked ? [picked] : [])].sort(
+    (a, b) => a.atMs - b.atMs,
+  );
+  const [oldest, newest] = [points[0], points.at(-1)];
+  if (oldest === undefined || newest === undefined) {
+    return (
+      <Headline tone="warn" title={`No checkpoint of ${region} was found`}>
+        Ask its own store with <code>patina checkpoint list --region {region}</code>.
+      </Headline>
+    );
+  }
+  const chosen = picked ?? newest;
+  const proved = points.findLast(({ isProved }) => isProved);
+  const spanMs = Math.max(90_000, (nowMs - oldest.atMs) * 1.3);
+  const at = (age: number): { left: string } => ({
+    left: `${100 - (100 * Math.log1p(Math.max(0, age) / 5000)) / Math.log1p(spanMs / 5000)}%`,
+  });
+  return (
+    <>
+      <Headline tone={proved ? "good" : "idle"} title={`${region} has ${count(total, "checkpoint")}`}>
+        The newest was taken {ago(nowMs - newest.atMs)}, the oldest {ago(nowMs - oldest.atMs)}.{" "}
+        {proved ? `The full copy of ${clock(proved.atMs)} has passed a test restore.` : "No test restore has run yet."}{" "}
+        {polled.error?.text}
+      </Headline>
+      <Panel title="Choose a time" aside="tall: full copy · ✓ restore tested">
+        <div class="timeline" aria-hidden="true">
+          {MARKS.filter(([, ms]) => ms < spanMs).map(([name, ms]) => (
+            <span style={at(ms)}>{name}</span>
+          ))}
+          <span style={at(0)}>now</span>
+          {points.map((point) => (
+            <i
+              class={[point.isBase && "base", point.isProved && "proved", point === chosen && "chosen"]
+                .filter(Boolean)
+                .join(" ")}
+              style={at(nowMs - point.atMs)}
+              title={clock(point.atMs)}
+              onClick={() => pick(point)}
+            />
+          ))}
+        </div>
+        <label class="slider">
+          <input
+            type="range"
+            max={points.length - 1}
+            value={points.indexOf(chosen)}
+            aria-valuetext={clock(chosen.atMs)}
+            onInput={(event) => pick(points[event.currentTarget.valueAsNumber])}
+          />
+          Step through the checkpoints
+        </label>
+      </Panel>
+      <Preview {...{ region, isDown, path, chosen, lastDrill }} ageMs={nowMs - chosen.atMs} />
+      <Panel title="Checkpoints" aside="the newest first">
+        <Table
+          label="Checkpoints"
+          head={["Taken", "Kind", "Generation"]}
+          rows={points.toReversed()}
+          first={5}
+          cells={(point) => [
+            <button data-row aria-pressed={point === chosen} onClick={() => pick(point)}>
+              {clock(point.atMs)}
+            </button>,
+            point.isBase ? `full copy${point.isProved ? ", restore tested" : ""}` : "changes",
+            point.generation,
+          ]}
+        />
+      </Panel>
+    </>
+  );
+}
+
+function Preview(
+  props: { region: string; isDown: boolean; path: string; chosen: RestorePoint; ageMs: number } & Pick<
+    RestorePoints,
+    "lastDrill"
+  >,
+): JSX.Element {
+  const { region, isDown, path, chosen, ageMs, lastDrill } = props;
+  const polled = usePolled<RestorePreview>(`${path}/${chosen.id}`, 30_000);
+  const [copied, setCopied] = useState("");
+  const preview = polled.isCurrent ? polled.data : undefined;
+  const undone =
+    preview?.beyond &&
+    Object.entries(preview.beyond).reduce((sum, [table, rows]) => sum + (table.startsWith("_patina") ? 0 : rows), 0);
+  const command = isDown
+    ? `patina region restore ${region} --from ${chosen.id}`
+    : `patina region rollback ${region} --to ${chosen.id}`;
+  return (
+    <Panel title={`Back to ${clock(chosen.atMs)}`} aside={polled.error?.text}>
+      <Facts
+        kind="figures"
+        facts={[
+          ["Goes back", duration(ageMs)],
+          ["Undoes", typeof undone === "number" ? count(undone, "row") : "unknown"],
+          ["Each worker fetches", preview ? size(preview.storedBytes) : "unknown"],
+          ["Last test restore took", lastDrill ? `${(lastDrill.tookMs / 1000).toFixed(1)} s` : "unknown"],
+        ]}
+      />
+      <div class="command">
+        <code>{command}</code>
+        {isSecureContext && (
+          <button onClick={() => void navigator.clipboard.writeText(command).then(() => setCopied(command))}>
+            {copied === command ? "Copied" : "Copy"}
+          </button>
+        )}
+      </div>
+      <p class="note">
+        {isDown && "Restore a region only if its data is lost: a region that is merely cut off returns by itself. "}
+        This page changes nothing. Add <code>--dry-run</code> to see the plan first.
+      </p>
+    </Panel>
+  );
+}

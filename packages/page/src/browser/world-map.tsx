@@ -1,0 +1,51 @@
+/** The regions on a map. The list of regions says the same to screen readers. */
+import type { JSX } from "preact";
+import type { RegionOverview } from "../documents.js";
+import { standingOf, TONE_ORDER } from "../health.js";
+import { regionPath } from "./navigation.js";
+
+/** The latitudes at which land.svg is cut off. */
+const [NORTH, SOUTH] = [76, -56];
+/** With more regions, only those in trouble have a label. */
+const LABELS_MAX = 12;
+/** The room of a label, in percent of the map. */
+const [LABEL_WIDTH, LABEL_HEIGHT] = [9, 8];
+
+export function WorldMap({ regions }: { regions: readonly RegionOverview[] }): JSX.Element | null {
+  const pins = regions.flatMap((it) => {
+    if (it.location === null) return [];
+    const y = Math.min(100, Math.max(0, ((NORTH - it.location.lat) / (NORTH - SOUTH)) * 100));
+    return [{ ...standingOf(it), name: it.region, x: (it.location.lon + 180) / 3.6, y }];
+  });
+  if (pins.length === 0) return null;
+  const isCrowded = pins.length > LABELS_MAX;
+  const labelled: typeof pins = [];
+  for (const pin of pins.sort((a, b) => TONE_ORDER.indexOf(a.tone) - TONE_ORDER.indexOf(b.tone))) {
+    const hasRoom = labelled.every(
+      ({ x, y }) => Math.abs(x - pin.x) > LABEL_WIDTH || Math.abs(y - pin.y) > LABEL_HEIGHT,
+    );
+    if (hasRoom && !(isCrowded && pin.tone === "good")) labelled.push(pin);
+  }
+  return (
+    <div class={isCrowded ? "map crowded" : "map"} aria-hidden="true">
+      {pins.reverse().map((pin) => (
+        <a
+          key={pin.name}
+          href={regionPath(pin.name)}
+          tabIndex={-1}
+          title={`${pin.name}: ${pin.word}`}
+          class={`pin ${pin.tone} ${pin.x > 70 ? "east" : ""}`}
+          style={{ left: `${pin.x}%`, top: `${pin.y}%` }}
+        >
+          <i class="mark" />
+          {labelled.includes(pin) && (
+            <span>
+              <b>{pin.name}</b>
+              {pin.tone !== "good" && <em> {pin.word}</em>}
+            </span>
+          )}
+        </a>
+      ))}
+    </div>
+  );
+}

@@ -13,8 +13,9 @@ function send(region: string, apps: readonly string[], isWhole = true): void {
   if (isWhole) catalog.take(region, { synced: true });
 }
 
-const targets = (...regions: string[]): unknown[] =>
-  prometheusTargets(catalog, { apps: [], regions, port: undefined, isAll: false, mayHave: () => true });
+const targets = (...regions: string[]): unknown[] => [
+  ...prometheusTargets(catalog, { apps: [], regions, port: undefined, isAll: false, mayHave: () => true }),
+];
 
 beforeEach(() => {
   nowMs = 5000;

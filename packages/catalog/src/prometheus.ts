@@ -21,8 +21,8 @@ export interface TargetGroup {
   readonly labels: Readonly<Record<string, string>>;
 }
 
-/** Throws `region-unknown`, `not-ready` and `too-many`. */
-export function prometheusTargets(catalog: Catalog, query: TargetQuery): TargetGroup[] {
+/** The targets are of one moment, however slowly they are read. Throws `region-unknown`, `not-ready` and `too-many`. */
+export function* prometheusTargets(catalog: Catalog, query: TargetQuery): Generator<TargetGroup, void, void> {
   const { apps, regions, port, isAll, mayHave } = query;
   const stranger = regions.find((region) => !catalog.regions().includes(region));
   if (stranger !== undefined) {
@@ -51,10 +51,8 @@ export function prometheusTargets(catalog: Catalog, query: TargetQuery): TargetG
       hint: "Name apps with ?app=, or regions with ?region=.",
     });
   }
-  return machines.map(({ app, machine }) => ({
-    targets: [formatAddress(machine.host, port ?? machine.port)],
-    labels: labelsOf(app, machine),
-  }));
+  for (const { app, machine } of machines)
+    yield { targets: [formatAddress(machine.host, port ?? machine.port)], labels: labelsOf(app, machine) };
 }
 
 function labelsOf(app: string, { id, region, worker = "", health, row }: ListedMachine): Record<string, string> {

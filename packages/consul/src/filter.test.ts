@@ -13,6 +13,7 @@ test.each([
   ["Service.Meta.other == x", false],
   ["v1 in Service.Tags or v2 in Service.Tags and Service.Port == 1", true],
   ["(v1 in Service.Tags or v2 in Service.Tags) and Service.Port == 1", false],
+  ["Checks.Status == passing", true],
   ["not env not in Service.Meta", true],
   ['Service.Meta.env contains "ro" and Service.Tags is not empty', true],
 ])("%s is %s", (text, result) => expect(parseFilter(text)(ENTRY)).toBe(result));

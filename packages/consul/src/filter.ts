@@ -48,19 +48,23 @@ function comparison(tokens: string[]): Filter {
   const isState = take(tokens, "is");
   const isNegated = take(tokens, "not");
   const operator = next(tokens);
-  if (isState && operator === "empty")
-    return (item) => (Object.keys(select(item, left) ?? "").length === 0) !== isNegated;
+  // Of several values, such as the statuses of all checks, one has to match.
+  const some = (selector: string, holds: (value: unknown) => boolean, isInverse = isNegated): Filter => {
+    const path = [...selector.matchAll(/\["([^"]*)"\]|([^.[]+)/g)].map(([, quoted = "", name]) => name ?? quoted);
+    return (item) => select(item, path, false).some((value) => holds(value) !== isInverse);
+  };
+  if (isState && operator === "empty") return some(left, (found) => Object.keys(found ?? "").length === 0);
   // `matches` is left out: a caller's regular expression could block the agent for minutes.
   if (isState || !["in", "contains", ...(isNegated ? [] : ["==", "!="])].includes(operator)) {
     throw invalid(`${operator} is not supported: use ==, !=, in, contains or is empty`);
   }
   const [selector, value] = operator === "in" ? [next(tokens), literal(left)] : [left, literal(next(tokens))];
-  if (operator === "in" || operator === "contains")
-    return (item) => contains(select(item, selector), value) !== isNegated;
-  return (item) => {
-    const found = select(item, selector);
-    return (typeof found === "string" ? found === value : JSON.stringify(found) === value) === (operator === "==");
-  };
+  if (operator === "in" || operator === "contains") return some(selector, (found) => contains(found, value));
+  return some(
+    selector,
+    (found) => (typeof found === "string" ? found : JSON.stringify(found)) === value,
+    operator === "!=",
+  );
 }
 
 function contains(whole: unknown, part: string): boolean {
@@ -69,15 +73,14 @@ function contains(whole: unknown, part: string): boolean {
 }
 
 /** Only maps may lack a key. A misspelt field is an error, since an empty answer would take all servers from a proxy. */
-function select(item: object, selector: string): unknown {
-  let [at, isInMap]: [unknown, boolean] = [item, false];
-  for (const [, quoted, name = quoted ?? ""] of selector.matchAll(/\["([^"]*)"\]|([^.[]+)/g)) {
-    const isThere = typeof at === "object" && at !== null && Object.hasOwn(at, name);
-    if (!isThere && isInMap) return undefined;
-    if (!isThere) throw invalid(`there is no field ${selector}`);
-    [at, isInMap] = [(at as Record<string, unknown>)[name], /(Meta|TaggedAddresses)$/.test(name)];
-  }
-  return at;
+function select(at: unknown, path: readonly string[], isInMap: boolean): unknown[] {
+  const [name, ...rest] = path;
+  if (name === undefined) return [at];
+  if (Array.isArray(at)) return at.flatMap((each) => select(each, path, false));
+  const isThere = typeof at === "object" && at !== null && Object.hasOwn(at, name);
+  if (isThere) return select((at as Record<string, unknown>)[name], rest, /(Meta|TaggedAddresses)$/.test(name));
+  if (isInMap) return [undefined];
+  throw invalid(`there is no field ${name}`);
 }
 
 function literal(token: string): string {

@@ -75,6 +75,7 @@ export class Daemon {
   readonly store: SqliteStore;
   readonly metrics: AgentMetrics;
   readonly apiUrl: string;
+  readonly access: Access;
   readonly #driver: AgentDriver;
   readonly #dataDir: DataDir;
   readonly #parts: DaemonParts;
@@ -88,6 +89,7 @@ export class Daemon {
     this.store = parts.store;
     this.metrics = parts.metrics;
     this.apiUrl = parts.apiUrl;
+    this.access = parts.access;
     this.#driver = parts.driver;
     this.#dataDir = parts.dataDir;
   }
@@ -137,10 +139,6 @@ export class Daemon {
   /** This node's current certificate; undefined for plaintext. */
   get credentials(): Credentials | undefined {
     return this.#parts.security?.credentials;
-  }
-
-  get access(): Access {
-    return this.#parts.access;
   }
 
   /** Serves the tier's routes and those of every agent. Throws `port-in-use` or `config-invalid`. */

@@ -66,7 +66,7 @@ const consulSd = (
 ): string => `scrape_configs: [{ job_name: apps, consul_sd_configs: [{ server: "${server}", refresh_interval: 1s }],
   relabel_configs: [{ source_labels: [__meta_consul_health], regex: passing, action: keep }] }]`;
 const succeeds = (command: string): boolean => spawnSync("bash", ["-c", command]).status === 0;
-const hasConsulSd = succeeds(`promtool check config <(echo '${consulSd("127.0.0.1:1")}')`);
+const hasConsulSd = succeeds('grep -qa hashicorp/consul/api "$(command -v prometheus)"');
 
 test(
   "Prometheus follows it with consul_sd",

@@ -1,6 +1,6 @@
 /** Fills a catalog from one stream for each region, and answers Prometheus and Consul's clients from it. */
 import type { IncomingMessage } from "node:http";
-import { setTimeout as delay } from "node:timers/promises";
+import { setTimeout as delay, setImmediate } from "node:timers/promises";
 import { apiRequestOf, type HttpServer } from "@patina/api";
 import { AppError, asAppError } from "@patina/base";
 import { Catalog, type CatalogLine, defaultCatalogLimits, prometheusTargets } from "@patina/catalog";
@@ -34,6 +34,7 @@ const RETRY_MAX_MS = 2000;
 const RETRY_TOO_MANY_MS = 60_000;
 /** Agents of a region that are tried before the region counts as silent. */
 const TRIES = 3;
+const TARGETS_PER_STEP = 200;
 const NAMED_MAX = 5;
 
 export class CatalogService {
@@ -70,7 +71,8 @@ export class CatalogService {
     await this.#consul?.close();
   }
 
-  targets(query: URLSearchParams): readonly object[] {
+  /** As JSON, made in steps so that placements need not wait for 50,000 targets. */
+  async targets(query: URLSearchParams): Promise<string> {
     const port = query.has("port") ? Number(query.get("port")) : undefined;
     if (port !== undefined && !(Number.isInteger(port) && port >= 1 && port <= 65_535)) {
       throw new AppError("bad-request", `port=${query.get("port")} is not a number from 1 to 65535`);
@@ -78,7 +80,17 @@ export class CatalogService {
     if (this.#followed.size === 0)
       throw new AppError("not-ready", "this agent knows no region yet", { hint: "Try again." });
     const [apps, regions, isAll] = [query.getAll("app"), query.getAll("region"), query.get("all") === "true"];
-    return prometheusTargets(this.#catalog, { apps, regions, port, isAll, mayHave: this.#parts.mayHave });
+    const texts: string[] = [];
+    for (const target of prometheusTargets(this.#catalog, {
+      apps,
+      regions,
+      port,
+      isAll,
+      mayHave: this.#parts.mayHave,
+    })) {
+      if (texts.push(JSON.stringify(target)) % TARGETS_PER_STEP === 0) await setImmediate();
+    }
+    return `[${texts.join()}]`;
   }
 
   async #serveConsul(): Promise<void> {

@@ -41,10 +41,10 @@ export async function addDiscovery(routes: Hono, parts: DiscoveryParts): Promise
   const { prometheus, consul } = parts.config;
   const isOn = prometheus.discovery || consul !== undefined;
   const service = isOn ? new (await import("./catalog-service.js")).CatalogService(parts) : undefined;
-  routes.get("/v1/discovery/prometheus", (c) => {
+  routes.get("/v1/discovery/prometheus", async (c) => {
     if (service === undefined || !prometheus.discovery)
       throw notConfigured("discovery for Prometheus", "prometheus.discovery");
-    return c.json(service.targets(new URL(c.req.url).searchParams));
+    return c.body(await service.targets(new URL(c.req.url).searchParams), 200, { "content-type": "application/json" });
   });
   return service;
 }

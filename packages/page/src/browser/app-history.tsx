@@ -58,19 +58,7 @@ export function AppHistory({ app }: { app: string }): JSX.Element {
         {atMs === undefined ? "Go back in time to see what ran where" : `Machines at ${clock(atMs)}`}
       </label>
       {atMs === undefined ? (
-        <Table
-          label="Changes"
-          head={["Time", "Machine", "Change", "Region", "Worker"]}
-          rows={changes}
-          first={5}
-          cells={({ at, id, change, region, from, to }) => [
-            clock(at),
-            id,
-            badge(change),
-            region,
-            [...new Set([from?.worker, to?.worker])].filter(Boolean).join(" → "),
-          ]}
-        />
+        <Changes changes={changes} />
       ) : (
         then !== undefined &&
         (then.complete || then.machines.length > 0) && (
@@ -90,6 +78,24 @@ export function AppHistory({ app }: { app: string }): JSX.Element {
       )}
       <p class="note">{error?.text ?? coverage(atMs === undefined ? end : then)}</p>
     </Panel>
+  );
+}
+
+function Changes({ changes }: { changes: readonly HistoryChange[] }): JSX.Element {
+  return (
+    <Table
+      label="Changes"
+      head={["Time", "Machine", "Change", "Region", "Worker"]}
+      rows={changes}
+      first={5}
+      cells={({ at, id, change, region, from, to }) => [
+        clock(at),
+        id,
+        badge(change),
+        region,
+        [...new Set([from?.worker, to?.worker])].filter(Boolean).join(" → "),
+      ]}
+    />
   );
 }
 

@@ -19,6 +19,7 @@ export function RegionView({ region }: { region: string }): JSX.Element {
   const { report, failure, generation } = polled.data;
   const [worst, ...others] = regionFindings(polled.data);
   const changes = report?.changes ?? [];
+  const most = Math.max(0, ...changes);
   return (
     <>
       {worst !== undefined ? (
@@ -44,7 +45,7 @@ export function RegionView({ region }: { region: string }): JSX.Element {
       {failure === null ? (
         <Panel title="Changed rows" aside={report && `the region answers in ${report.tookMs} ms`}>
           <Bars
-            label={`up to ${number(Math.max(0, ...changes))} a second in the last ${changes.length} s`}
+            label={most === 0 ? `none for ${changes.length} s` : `up to ${number(most)} a second`}
             bars={[...Array<number>(SECONDS - changes.length).fill(0), ...changes]}
             from="2 min ago"
           />

@@ -37,10 +37,6 @@ export function TimeView({ region, isDown }: { region: string; isDown: boolean }
   }
   const chosen = picked ?? newest;
   const proved = points.findLast(({ isProved }) => isProved);
-  const spanMs = Math.max(90_000, (nowMs - oldest.atMs) * 1.3);
-  const at = (age: number): { left: string } => ({
-    left: `${100 - (100 * Math.log1p(Math.max(0, age) / 5000)) / Math.log1p(spanMs / 5000)}%`,
-  });
   return (
     <>
       <Headline tone={proved ? "good" : "idle"} title={`${region} has ${count(total, "checkpoint")}`}>
@@ -49,22 +45,7 @@ export function TimeView({ region, isDown }: { region: string; isDown: boolean }
         {polled.error?.text}
       </Headline>
       <Panel title="Choose a time" aside="tall: full copy · ✓ restore tested">
-        <div class="timeline" aria-hidden="true">
-          {MARKS.filter(([, ms]) => ms < spanMs).map(([name, ms]) => (
-            <span style={at(ms)}>{name}</span>
-          ))}
-          <span style={at(0)}>now</span>
-          {points.map((point) => (
-            <i
-              class={[point.isBase && "base", point.isProved && "proved", point === chosen && "chosen"]
-                .filter(Boolean)
-                .join(" ")}
-              style={at(nowMs - point.atMs)}
-              title={clock(point.atMs)}
-              onClick={() => pick(point)}
-            />
-          ))}
-        </div>
+        <Timeline {...{ points, chosen, nowMs, pick }} />
         <label class="slider">
           <input
             type="range"
@@ -96,6 +77,38 @@ export function TimeView({ region, isDown }: { region: string; isDown: boolean }
   );
 }
 
+/** The scale is logarithmic, because checkpoints thin out as they age. */
+function Timeline(props: {
+  points: readonly RestorePoint[];
+  chosen: RestorePoint;
+  nowMs: number;
+  pick: (point: RestorePoint) => void;
+}): JSX.Element {
+  const { points, chosen, nowMs, pick } = props;
+  const spanMs = Math.max(90_000, (nowMs - (points[0] ?? chosen).atMs) * 1.3);
+  const at = (age: number): { left: string } => ({
+    left: `${100 - (100 * Math.log1p(Math.max(0, age) / 5000)) / Math.log1p(spanMs / 5000)}%`,
+  });
+  return (
+    <div class="timeline" aria-hidden="true">
+      {MARKS.filter(([, ms]) => ms < spanMs).map(([name, ms]) => (
+        <span style={at(ms)}>{name}</span>
+      ))}
+      <span style={at(0)}>now</span>
+      {points.map((point) => (
+        <i
+          class={[point.isBase && "base", point.isProved && "proved", point === chosen && "chosen"]
+            .filter(Boolean)
+            .join(" ")}
+          style={at(nowMs - point.atMs)}
+          title={clock(point.atMs)}
+          onClick={() => pick(point)}
+        />
+      ))}
+    </div>
+  );
+}
+
 function Preview(
   props: { region: string; isDown: boolean; path: string; chosen: RestorePoint; ageMs: number } & Pick<
     RestorePoints,
@@ -120,7 +133,7 @@ function Preview(
           ["Goes back", duration(ageMs)],
           ["Undoes", typeof undone === "number" ? count(undone, "row") : "unknown"],
           ["Each worker fetches", preview ? size(preview.storedBytes) : "unknown"],
-          ["Last test restore took", lastDrill ? `${(lastDrill.tookMs / 1000).toFixed(1)} s` : "unknown"],
+          ["Test restore took", lastDrill ? `${(lastDrill.tookMs / 1000).toFixed(1)} s` : "unknown"],
         ]}
       />
       <div class="command">

@@ -87,7 +87,7 @@ describe("the HTTP API", { timeout: 30_000 }, () => {
     ["/v1/queries", '"PRAGMA user_version"', 403, "sql-not-allowed"],
     ["/v1/queries", '"SELECT nothing FROM machines"', 400, "sql-error"],
     ["/v1/queries", "\"ATTACH 'x' AS y\"", 403, "sql-not-allowed"],
-    ["/v1/subscriptions", '"SELECT count(*) FROM machines"', 400, "subscription-unsupported"],
+    ["/v1/subscriptions", '"SELECT random() FROM machines"', 400, "subscription-unsupported"],
     ["/v1/subscriptions/none", undefined, 404, "subscription-unknown"],
     ["/v1/checkpoints/none", undefined, 404, "checkpoint-unknown"],
     ["/v1/apps/nobody/instances", undefined, 404, "app-absent"],

@@ -61,16 +61,16 @@ test(
 );
 
 test(
-  "a live query gives all rows each time, and misses nothing while its agent is down",
+  "a live query gives all rows in order each time, and misses nothing while its agent is down",
   { timeout: 60_000 },
   async () => {
     const [first, second] = [connect(api("iad-1")), connect([api("iad-2"), api("iad-1")])];
     let latest = "";
-    const following = second.live<{ id: string }>`SELECT id FROM machines WHERE app = ${"live"}`;
+    const following = second.live<{ id: string }>`SELECT id FROM machines WHERE app = ${"live"} ORDER BY id DESC`;
     const done = (async () => {
       for await (const rows of following) {
-        latest = rows.map(({ id }) => id).toSorted((a, b) => a.localeCompare(b)).join(); // prettier-ignore
-        if (latest === "l-2,l-3") break;
+        latest = rows.map(({ id }) => id).join();
+        if (latest === "l-3,l-2") break;
       }
     })();
     const has = async (ids: string): Promise<void> => until(`the query has ${ids}`, async () => latest === ids);
@@ -78,7 +78,7 @@ test(
     await has("l-1");
     await running.fleet.supervisor.stop("iad-2");
     await first.execute`INSERT INTO machines (id, app, worker) VALUES ('l-2', 'live', 'iad-1')`;
-    await has("l-1,l-2");
+    await has("l-2,l-1");
     running.fleet.supervisor.start("iad-2");
     await first.execute`DELETE FROM machines WHERE id = 'l-1'`;
     await first.execute`INSERT INTO machines (id, app, worker) VALUES ('l-3', 'live', 'iad-1')`;

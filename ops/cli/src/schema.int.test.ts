@@ -151,6 +151,9 @@ test("a live query that is resumed after its agent was killed skips no change", 
   const others = changesOf(other, 4);
   for (const id of ["f4", "f5", "f6", "f7"]) await add(id);
   await others;
-  await expect(follow(last).next()).rejects.toMatchObject({ code: "subscription-unknown" });
+  const resumed = follow(last);
+  expect((await resumed.next()).value).toEqual({ change: ["insert", 4, ["f4", "started"], last + 1] });
+  expect(await changesOf(resumed, 3)).toBe(last + 4);
+  await resumed.return();
   await other.return();
 });

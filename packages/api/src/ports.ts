@@ -178,6 +178,10 @@ export interface AttachOptions {
   readonly from: number | undefined;
   /** Send changes only. */
   readonly skipRows: boolean;
+  /** Start over with a `reset` line if the changes after `from` are gone. */
+  readonly mayReset: boolean;
+  /** Rows of a sorted query carry their rank. */
+  readonly isRanked: boolean;
 }
 
 export interface GenerationsPort {

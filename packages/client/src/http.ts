@@ -65,13 +65,13 @@ export class Http {
   }
 
   /**
-   * Yields the lines of a stream, and opens it again when it ends. Ends when the consumer leaves the loop, and throws errors that another
+   * Yields the lines of a stream as they arrive together, and opens it again when it ends. Ends when the consumer leaves the loop, and throws errors that another
    * try cannot mend.
    */
   async *lines<T>(
     { next, onOpen, isMended = () => false }: Stream,
     signal: AbortSignal | undefined,
-  ): AsyncGenerator<T, void, void> {
+  ): AsyncGenerator<T[], void, void> {
     for (let failures = 0; ; failures++) {
       const over = new AbortController();
       let silence = setTimeout(() => over.abort(), SILENT_MAX_MS);
@@ -79,11 +79,11 @@ export class Http {
         const response = await this.#fetch(next(), anyOf(signal, over.signal));
         if (response.status >= 300) throw errorOf(response.status, await response.text());
         onOpen?.(response.headers);
-        for await (const line of linesOf(response)) {
+        for await (const lines of linesOf(response)) {
           clearTimeout(silence);
           silence = setTimeout(() => over.abort(), SILENT_MAX_MS);
           failures = 0;
-          yield JSON.parse(line) as T;
+          yield lines.map((line) => JSON.parse(line) as T);
         }
       } catch (thrown) {
         signal?.throwIfAborted();
@@ -118,13 +118,13 @@ export class Http {
   }
 }
 
-async function* linesOf(response: Response): AsyncGenerator<string, void, void> {
+async function* linesOf(response: Response): AsyncGenerator<string[], void, void> {
   const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
   let rest = "";
   for (let part = await reader?.read(); part?.done === false; part = await reader?.read()) {
     const lines = (rest + part.value).split("\n");
     rest = lines.pop() ?? "";
-    yield* lines.filter((line) => line !== "");
+    yield lines.filter((line) => line !== ""); // A keep-alive yields no lines, and shows that the agent is there.
   }
 }
 

@@ -41,7 +41,7 @@ export interface Patina<Tables extends Schema> {
   watch(app: string, options?: Cancel): AsyncGenerator<Placement, void, void>;
   /** Runs a SELECT: patina.query`SELECT * FROM machines WHERE app = ${app}`. */
   query<Row = Record<string, unknown>>(sql: TemplateStringsArray, ...values: readonly unknown[]): Promise<Row[]>;
-  /** Yields all rows of a SELECT, now and after every change. */
+  /** Yields all rows of a SELECT in its order, now and after every change. */
   live<Row = Record<string, unknown>>(
     sql: TemplateStringsArray,
     ...values: readonly unknown[]
@@ -52,6 +52,8 @@ export interface Patina<Tables extends Schema> {
 }
 
 const TIMEOUT_MS = 10_000;
+/** Errors that end a stream, after which the next request either continues or is refused for good. */
+const PASSING = ["not-ready", "internal", "subscription-unknown"];
 
 /** `urls`: agents of one region for its rows, or global ones. When one does not answer, the next one is asked. */
 export function connect<Tables extends Schema = Record<string, Record<string, unknown>>>(
@@ -92,11 +94,13 @@ async function* watch(http: Http, app: string, signal: AbortSignal | undefined):
     const from = token === undefined ? "" : `?from=${encodeURIComponent(token)}`;
     return { path: `/v1/apps/${encodeURIComponent(app)}/watch${from}` };
   };
-  for await (const event of http.lines<WatchEvent>({ next }, signal)) {
-    if (Object.keys(event).length === 0) continue; // Keeps the connection open.
-    state = placementAfter(state, event);
-    token = "token" in event ? event.token : undefined;
-    if (state !== undefined) yield state;
+  for await (const events of http.lines<WatchEvent>({ next }, signal)) {
+    for (const event of events) {
+      if (Object.keys(event).length === 0) continue; // Keeps the connection open.
+      state = placementAfter(state, event);
+      token = "token" in event ? event.token : undefined;
+      if (state !== undefined) yield state;
+    }
   }
 }
 
@@ -127,7 +131,7 @@ async function* live<Row>(http: Http, statement: Statement): AsyncGenerator<Row[
   const next = (): Ask => {
     const isKnown = id !== undefined && rows.lastChange > 0;
     if (isKnown) return { path: `/v1/subscriptions/${id}?from=${rows.lastChange}` };
-    return { path: "/v1/subscriptions", method: "POST", body: statement };
+    return { path: "/v1/subscriptions?ordered=true", method: "POST", body: statement };
   };
   const onOpen = (headers: Headers): void => void (id = headers.get("corro-query-id") ?? undefined);
   const isMended = ({ code }: PatinaError): boolean => {
@@ -135,9 +139,13 @@ async function* live<Row>(http: Http, statement: Statement): AsyncGenerator<Row[
     if (isForgotten) id = undefined;
     return isForgotten;
   };
-  for await (const event of http.lines<LiveEvent>({ next, onOpen, isMended }, undefined)) {
-    if ("error" in event) throw new PatinaError(event.code ?? "sql-error", event.error, { status: 400 });
-    if (rows.take(event)) yield rows.objects<Row>();
+  for await (const events of http.lines<LiveEvent>({ next, onOpen, isMended }, undefined)) {
+    for (const event of events) rows.take(event);
+    if (events.length > 0 && rows.takeNews()) yield rows.objects<Row>();
+    const last = events.at(-1);
+    if (last === undefined || !("error" in last)) continue;
+    const { code = "sql-error", error } = last;
+    if (!PASSING.includes(code) && !error.startsWith("lagged")) throw new PatinaError(code, error, { status: 400 });
   }
 }
 

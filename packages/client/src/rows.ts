@@ -3,52 +3,63 @@ export type Cells = readonly unknown[];
 
 export type LiveEvent =
   | { readonly columns: readonly string[] }
-  | { readonly row: readonly [number, Cells] }
+  | { readonly row: readonly [id: number, cells: Cells, rank?: number] }
   | { readonly eoq: { readonly change_id?: number } }
-  | { readonly change: readonly ["insert" | "update" | "delete", number, Cells, number] }
+  | {
+      readonly change: readonly [
+        kind: "insert" | "update" | "delete",
+        id: number,
+        cells: Cells,
+        change: number,
+        rank?: number,
+      ];
+    }
   | { readonly error: string; readonly code?: string };
 
 export class LiveRows {
   #columns: readonly string[] = [];
-  #rows = new Map<number, Cells>();
-  /** The rows that come after the columns, until they are whole. */
-  #coming: Map<number, Cells> | undefined;
+  readonly #rows = new Map<number, { readonly cells: Cells; readonly rank: number }>();
+  #isWhole = false;
   /** What the consumer has, as text; undefined before the first rows. */
   #told: string | undefined;
-  /** The number of the last change; 0 before any. */
+  /** The number of the last change; 0 until the rows are whole. */
   lastChange = 0;
 
-  /** True if the rows are whole and not those that the consumer has. */
-  take(event: LiveEvent): boolean {
+  take(event: LiveEvent): void {
     if ("columns" in event) {
       this.#columns = event.columns;
-      this.#coming = new Map();
-    } else if ("row" in event) this.#coming?.set(...event.row);
-    else if ("eoq" in event) {
-      this.#rows = this.#coming ?? this.#rows;
-      this.#coming = undefined;
+      this.#rows.clear();
+      this.#isWhole = false;
+      this.lastChange = 0;
+    } else if ("row" in event) {
+      const [id, cells, rank = 0] = event.row;
+      this.#rows.set(id, { cells, rank });
+    } else if ("eoq" in event) {
+      this.#isWhole = true;
       this.lastChange = event.eoq.change_id ?? 0;
-      return this.#isNews();
     } else if ("change" in event) {
-      const [kind, id, cells, number] = event.change;
+      const [kind, id, cells, number, rank = 0] = event.change;
       if (kind === "delete") this.#rows.delete(id);
-      else this.#rows.set(id, cells);
+      else this.#rows.set(id, { cells, rank });
       this.lastChange = number;
-      return this.#isNews();
     }
-    return false;
   }
 
-  objects<T>(): T[] {
-    return [...this.#rows.values()].map((cells) => objectOf<T>(this.#columns, cells));
-  }
-
-  /** After a broken connection the same rows may come again. */
-  #isNews(): boolean {
-    const text = JSON.stringify([...this.#rows.values()]);
+  /** True if the rows are whole and not those of the last time. After a broken connection the same rows may come again. */
+  takeNews(): boolean {
+    if (!this.#isWhole) return false;
+    const text = JSON.stringify(this.#sorted());
     const isNews = text !== this.#told;
     this.#told = text;
     return isNews;
+  }
+
+  objects<T>(): T[] {
+    return this.#sorted().map((cells) => objectOf<T>(this.#columns, cells));
+  }
+
+  #sorted(): Cells[] {
+    return [...this.#rows.values()].sort((a, b) => a.rank - b.rank).map(({ cells }) => cells);
   }
 }
 

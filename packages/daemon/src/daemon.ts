@@ -232,7 +232,7 @@ async function assemble(options: DaemonOptions, closing: Closing): Promise<Daemo
   const { deadline_ms: deadlineMs, readers: workers } = config.query;
   const readers = new ReaderPool(dataDir.databasePath, { ...defaultReaderPoolConfig, workers, deadlineMs });
   closing.add(() => readers.close());
-  const liveQueries = new LiveQueriesHost(dataDir.databasePath);
+  const liveQueries = new LiveQueriesHost(dataDir.databasePath, { onWarning: (text) => log.warn(text) });
   closing.add(() => liveQueries.close());
 
   const apiUrl = config.api.advertise ?? `http://${config.api.address}`;

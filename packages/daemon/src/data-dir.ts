@@ -4,6 +4,7 @@
  *   node.json    the node's id, and the number of its last start
  *   peers.json   the last known members, to find the cluster again when every seed is gone
  *   state.db     the database, with its -wal and -shm
+ *   live.db      the live queries with their rows and last changes; without it their clients start over
  *   abandoned    marks the database as unusable, with the reason: the next start moves it aside, and saves the rows that no other
  *                member is known to hold
  *   lock         held while a process uses the directory

@@ -1,265 +1,242 @@
 /**
- * All live queries of one database, indexed by their table. Changed keys come in, and each affected query returns the
- * change events for its clients, in Corrosion's form:
- *
- *   {"change":["insert" | "update" | "delete", rowId, cells, changeId]}
- *
- * Rows are read as they are now, not as they were when the key was reported. So a key that is reported late or twice
- * causes no event, and a client that applies all events has the query's current result.
+ * All live queries of one database. Changed keys come in, and the change events for each query's clients go out. A client that applies
+ * all events has the query's current result.
  */
-import { createHash } from "node:crypto";
-import { AppError, asAppError, must } from "@patina/base";
-import { parseSchema } from "@patina/store/threads";
+import { AppError, must } from "@patina/base";
 import type Database from "better-sqlite3";
-import { isPositional, type LiveParams } from "./live-parameters.js";
-import { LiveQuery, type TableKeys, tooManyRows } from "./live-query.js";
-import { keyText, type LiveRow } from "./live-rows.js";
-import type { KeyedTable, LiveQueryRules, SqlFunction } from "./parse-live-query.js";
+import type { TableKeys } from "./changed-keys.js";
+import { QueryIndex } from "./increments/query-index.js";
+import type { Journal, StoredQuery } from "./journal.js";
+import type { LiveQueriesLimits } from "./limits.js";
+import { LiveQuery, type RunPorts, type Surroundings } from "./live-query.js";
+import type { LiveRow } from "./live-rows.js";
+import { identityOf, type QuerySpec } from "./query-spec.js";
+import { addLiveFunctions } from "./sql-functions.js";
 
-export interface LiveQueriesLimits {
-  readonly queriesMax: number;
-  /** Rows per query. */
-  readonly rowsMax: number;
-  /** Rows of all queries together. */
-  readonly rowsTotalMax: number;
-  /** Changes per query that a client may miss and still continue. */
-  readonly changesKeptMax: number;
-}
-
-export const defaultLiveQueriesLimits: LiveQueriesLimits = {
-  queriesMax: 1000,
-  rowsMax: 100_000,
-  rowsTotalMax: 1_000_000,
-  changesKeptMax: 1000,
-};
-
-/** A query's current result. Applying the changes after `changeId` to `rows` keeps it current. */
-export interface LiveSnapshot {
-  readonly id: string;
-  /** The same on every node for the same text and parameters. */
-  readonly hash: string;
-  readonly table: string;
-  readonly columns: readonly string[];
-  readonly rows: readonly LiveRow[];
-  readonly changeId: number;
+export interface LiveQueriesParts extends RunPorts {
+  /** A read-only connection for this object alone. */
+  readonly db: Database.Database;
+  readonly journal: Journal;
+  readonly limits: LiveQueriesLimits;
+  /** Must never return an id twice. */
+  readonly newId: () => string;
+  /** Must be far from all earlier ones: clients resume by a query's text and the last change id they have seen. */
+  readonly newFirstChangeId: () => number;
+  readonly onChanges: (changes: readonly QueryChanges[]) => void;
+  /** Called once for each query that fails or is closed. */
+  readonly onEnded: (id: string, error: AppError) => void;
 }
 
 export interface QueryChanges {
   readonly id: string;
   /** NDJSON change lines, oldest first. */
   readonly lines: readonly string[];
-  /** Why the query has failed and was closed; undefined if it goes on. */
-  readonly ended: AppError | undefined;
 }
 
-const DETERMINISTIC = 0x800;
+/** A query between two changes. It is valid only during the call that receives it. */
+export interface LiveView {
+  readonly id: string;
+  /** The same on every node for the same text and parameters. */
+  readonly hash: string;
+  readonly columns: readonly string[];
+  readonly changeId: number;
+  readonly rows: () => readonly LiveRow[];
+  /** The change lines after this one. Throws `subscription-unknown` if some of them are gone. */
+  readonly changesAfter: (changeId: number) => string;
+}
+
+export interface QueryFacts {
+  readonly id: string;
+  readonly hash: string;
+  readonly sql: string;
+  /** The time that updates by key have taken. */
+  readonly keyedMs: number;
+}
+
+const HASH_DIGITS = 16;
 
 export class LiveQueries {
-  readonly #db: Database.Database;
-  readonly #newId: () => string;
-  readonly #limits: LiveQueriesLimits;
-  readonly #functions: LiveQueryRules["functions"];
+  readonly #parts: LiveQueriesParts;
+  readonly #around: Surroundings;
   readonly #queries = new Map<string, LiveQuery>();
-  readonly #idByIdentity = new Map<string, string>();
-  readonly #queriesByTable = new Map<string, Set<LiveQuery>>();
-  readonly #schemaVersion: Database.Statement;
-  /** SQLite's schema version at the last check of the queries' columns. */
-  #checkedVersion: unknown;
-  #rowsTotal = 0;
-  /** Greater than every change id of a closed query, so that a client cannot resume in the wrong changes. */
-  #nextChangeId: number;
+  readonly #byIdentity = new Map<string, LiveQuery>();
+  #lastNumber = 0;
 
-  /**
-   * `db` must be a read-only connection for this object alone. `newId` must never return an id twice. `firstChangeId` must differ
-   * from process to process: clients resume by a query's text and the last change id they have seen.
-   */
-  constructor(
-    db: Database.Database,
-    newId: () => string,
-    firstChangeId: number,
-    limits: LiveQueriesLimits = defaultLiveQueriesLimits,
-  ) {
-    this.#db = db;
-    this.#newId = newId;
-    this.#nextChangeId = firstChangeId;
-    this.#limits = limits;
-    this.#functions = readFunctions(db);
-    this.#schemaVersion = db.prepare("PRAGMA schema_version").pluck();
-    this.#checkedVersion = this.#schemaVersion.get();
+  constructor(parts: LiveQueriesParts) {
+    const { db, journal, nowMs } = parts;
+    this.#parts = parts;
+    const deadline = {
+      untilMs: 0,
+      check(): void {
+        if (nowMs() > this.untilMs) throw new AppError("sql-deadline", "the query has used up its time");
+      },
+    };
+    addLiveFunctions(db, () => deadline.check());
+    const schemaVersion = db.prepare("PRAGMA schema_version").pluck();
+    let seenVersion = schemaVersion.get();
+    this.#around = {
+      ...parts,
+      index: new QueryIndex(db),
+      collecting: new Set(),
+      totals: { rows: 0, matches: 0 },
+      deadline,
+      inOneSnapshot: db.transaction((work: () => void) => {
+        const version = schemaVersion.get();
+        if (version !== seenVersion) this.onNewSchema();
+        seenVersion = version;
+        work();
+      }),
+      publish: (query) => this.#publish([query]),
+      end: (query, error) => this.#end(query, error),
+    };
+    for (const stored of journal.found.splice(0)) this.#add(stored);
   }
 
-  /**
-   * Opens a query, or joins the open one with the same text and parameters. Throws `subscription-unsupported`,
-   * `sql-error` or `too-many`, and then keeps nothing.
-   */
-  open(sql: string, params: LiveParams): LiveSnapshot {
-    const existing = this.find(sql, params);
-    if (existing !== undefined) return this.snapshot(existing);
-    if (this.#queries.size >= this.#limits.queriesMax) {
-      throw new AppError("too-many", `${this.#queries.size} live queries are open already`, {
-        hint: "Close some, or share them: subscribers with the same text and parameters share one query.",
-      });
+  get isEmpty(): boolean {
+    return this.#queries.size === 0;
+  }
+
+  list(): QueryFacts[] {
+    return [...this.#queries.values()].map(({ id, identity, spec, keyedMs }) => {
+      return { id, hash: identity.slice(0, HASH_DIGITS), sql: spec.sql, keyedMs };
+    });
+  }
+
+  /** The id of the query that clients with this text and these parameters share. */
+  find(spec: QuerySpec): string | undefined {
+    return this.#byIdentity.get(identityOf(spec))?.id;
+  }
+
+  /** Like `find`, but adds a missing query. It first runs with `join`. Throws `too-many`. */
+  open(spec: QuerySpec): string {
+    const existing = this.find(spec);
+    if (existing !== undefined) return existing;
+    if (this.#queries.size >= this.#parts.limits.queriesMax) {
+      // A query from before the restart that nobody has asked for must not keep new ones out.
+      const unused = [...this.#queries.values()].find(({ isDormant, columns }) => isDormant && columns !== undefined);
+      if (unused === undefined) throw tooManyQueries(this.#queries.size);
+      this.close(unused.id);
     }
-    const identity = identityOf(sql, params);
-    const hash = createHash("sha256").update(identity).digest("hex").slice(0, 16);
-    const { changesKeptMax } = this.#limits;
-    const rules = { tables: readTables(this.#db), functions: this.#functions }; // The schema may have changed since the last query.
-    const firstChangeId = this.#nextChangeId;
-    const query = new LiveQuery(this.#db, rules, {
-      id: this.#newId(),
-      hash,
-      sql,
-      params,
-      changesKeptMax,
-      firstChangeId,
-    });
-    query.start(this.#rowsMaxOf(query));
-    this.#rowsTotal += query.known.size;
-    this.#queries.set(query.id, query);
-    this.#idByIdentity.set(identity, query.id);
-    const siblings = this.#queriesByTable.get(query.table);
-    if (siblings === undefined) this.#queriesByTable.set(query.table, new Set([query]));
-    else siblings.add(query);
-    return this.snapshot(query.id);
+    const id = this.#parts.newId();
+    const changeId = this.#parts.newFirstChangeId();
+    this.#add({ id, number: this.#lastNumber + 1, spec, columns: undefined, changeId, lastRowId: 0 });
+    return id;
   }
 
-  /** The id of the open query with this text and these parameters. */
-  find(sql: string, params: LiveParams): string | undefined {
-    return this.#idByIdentity.get(identityOf(sql, params));
-  }
-
-  /** Throws `subscription-unknown`. */
-  snapshot(id: string): LiveSnapshot {
-    const { hash, table, columns, known } = this.#get(id);
-    return { id, hash, table, columns, rows: known.rows(), changeId: known.changeId };
-  }
-
-  /** The change lines after `changeId`. Throws `subscription-unknown` if the query or some of these lines are gone. */
-  changesAfter(id: string, changeId: number): readonly string[] {
-    const { known } = this.#get(id);
-    const lines = known.changesAfter(changeId);
-    if (lines !== undefined) return lines;
-    const why =
-      changeId > known.changeId
-        ? `it is only at change ${known.changeId}`
-        : `its changes right after ${changeId} are gone`;
-    throw new AppError("subscription-unknown", `live query ${id} cannot continue after change ${changeId}: ${why}`, {
-      hint: "Start over: subscribe again without from.",
+  /**
+   * Calls `take` between two changes of the query, so that a client misses none and gets none twice. Throws what `take` throws,
+   * `subscription-unknown`, and the error of a run that fails meanwhile.
+   */
+  async join<T>(id: string, needsRows: boolean, take: (view: LiveView) => T): Promise<T> {
+    const query = this.#queries.get(id);
+    if (query === undefined) throw unknownQuery(id);
+    return new Promise((resolve, onFailure) => {
+      const begin = async (): Promise<T> => take(this.#viewOf(query));
+      query.whenReady(needsRows, { onReady: () => resolve(begin()), onFailure });
     });
   }
 
-  /** Applies changed keys to all queries, in one snapshot of the database. Queries without changes are left out. */
-  onChanges(changes: readonly TableKeys[]): QueryChanges[] {
-    const watched = changes.filter(({ table }) => this.#queriesByTable.has(table));
-    if (watched.length === 0) return [];
-    return this.#inOneSnapshot(() => {
-      const ended = this.#endChanged();
-      const touched = new Set(watched.flatMap(({ table }) => [...(this.#queriesByTable.get(table) ?? [])]));
-      const advanced = [...touched].flatMap((query) =>
-        this.#advance(query, (out) => {
-          for (const { table, keys } of watched) if (table === query.table) query.recheck(keys, out);
-        }),
-      );
-      return [...ended, ...advanced];
+  /** Applies changed keys to the queries that they concern, in one snapshot of the database. */
+  onChanges(changes: readonly TableKeys[]): void {
+    const { collecting, index, limits, nowMs } = this.#around;
+    for (const query of collecting) query.collect(changes);
+    const concerned = new Map<LiveQuery, TableKeys[]>();
+    this.#around.inOneSnapshot(() => {
+      for (const { table, keys } of changes) {
+        for (const key of keys) {
+          const change = { table, keys: [key] };
+          for (const query of index.concernedBy(table, key)) {
+            if (concerned.has(query)) concerned.get(query)?.push(change);
+            else if (query.isCurrent) concerned.set(query, [change]);
+          }
+        }
+      }
+      const untilMs = nowMs() + limits.batchMs;
+      for (const [query, own] of concerned) {
+        if (nowMs() > untilMs) query.runAgain();
+        else query.update(own);
+      }
     });
+    this.#publish([...concerned.keys()]);
   }
 
-  /** Runs a whole query again, for changes that were not reported. Ignores an unknown id. */
-  rescan(id: string): QueryChanges[] {
-    return this.#inOneSnapshot(() => {
-      const ended = this.#endChanged();
-      const query = this.#queries.get(id);
-      if (query === undefined) return ended;
-      return [...ended, ...this.#advance(query, (out) => query.rescan(this.#rowsMaxOf(query), out))];
-    });
+  /** Runs the queries of a table again, because its changed keys are not known. */
+  onUnknownChanges(table: string): void {
+    for (const query of this.#awake()) if (query.reads(table) || !query.isCurrent) query.runAgain();
+  }
+
+  /** A schema change can drop or recreate tables without reporting their keys, and outdates every plan. */
+  onNewSchema(): void {
+    this.#parts.db.prepare("SELECT 1 FROM sqlite_schema").get(); // Makes this connection read the new schema.
+    for (const query of this.#awake()) {
+      query.stopWatching();
+      query.runAgain();
+    }
+  }
+
+  /** Runs the queries again that read tables of the engine. */
+  poll(): void {
+    for (const query of this.#awake()) if (query.planned?.plan.isPolled === true) query.runAgain();
   }
 
   /** Ignores an unknown id. */
   close(id: string): void {
     const query = this.#queries.get(id);
-    if (query === undefined) return;
-    this.#queries.delete(id);
-    this.#nextChangeId = Math.max(this.#nextChangeId, query.known.changeId + 1);
-    this.#rowsTotal -= query.known.size;
-    for (const [identity, owner] of this.#idByIdentity) if (owner === id) this.#idByIdentity.delete(identity);
-    const siblings = must(this.#queriesByTable.get(query.table), "the queries of its table");
-    siblings.delete(query);
-    if (siblings.size === 0) this.#queriesByTable.delete(query.table);
+    if (query !== undefined) this.#end(query, unknownQuery(id));
   }
 
-  /** Ends the queries whose columns a schema change has altered. */
-  #endChanged(): QueryChanges[] {
-    const version = this.#schemaVersion.get();
-    if (version === this.#checkedVersion) return [];
-    this.#checkedVersion = version;
-    this.#db.prepare("SELECT 1 FROM sqlite_schema").get(); // Makes this connection read the new schema, which compiling a statement does not.
-    return [...this.#queries.values()].flatMap((query) =>
-      this.#advance(query, () => query.assertSameColumns(this.#db)),
-    );
+  #awake(): LiveQuery[] {
+    return [...this.#queries.values()].filter(({ isDormant }) => !isDormant);
   }
 
-  /** Runs `work` for one query. If it fails, only this query ends, with the lines so far. */
-  #advance(query: LiveQuery, work: (out: string[]) => void): QueryChanges[] {
-    const lines: string[] = [];
-    const before = query.known.size;
-    let ended: AppError | undefined;
-    try {
-      work(lines);
-    } catch (thrown) {
-      ended = asAppError(thrown);
-    }
-    this.#rowsTotal += query.known.size - before;
-    const hasGrown = query.known.size > before;
-    const rowsMax = this.#rowsMaxOf(query);
-    if (hasGrown && query.known.size > rowsMax) ended ??= tooManyRows(rowsMax);
-    if (ended !== undefined) this.close(query.id);
-    return lines.length === 0 && ended === undefined ? [] : [{ id: query.id, lines, ended }];
+  #add(stored: StoredQuery): void {
+    const query = new LiveQuery(this.#around, stored);
+    this.#lastNumber = Math.max(this.#lastNumber, query.number);
+    this.#queries.set(query.id, query);
+    this.#byIdentity.set(query.identity, query);
   }
 
-  /** The rows that a query may have, given the rows of the others. */
-  #rowsMaxOf(query: LiveQuery): number {
-    const others = this.#rowsTotal - (this.#queries.has(query.id) ? query.known.size : 0);
-    return Math.max(0, Math.min(this.#limits.rowsMax, this.#limits.rowsTotalMax - others));
+  #viewOf({ id, number, identity, columns, known }: LiveQuery): LiveView {
+    const { changeId } = known;
+    const changesAfter = (from: number): string => {
+      const lines = this.#parts.journal.changesBetween(number, from, changeId);
+      if (lines !== undefined) return lines;
+      const why = from > changeId ? `it is only at change ${changeId}` : `its changes right after ${from} are gone`;
+      throw new AppError("subscription-unknown", `live query ${id} cannot continue after change ${from}: ${why}`, {
+        hint: "Start over: subscribe again without from.",
+      });
+    };
+    const hash = identity.slice(0, HASH_DIGITS);
+    return { id, hash, columns: must(columns, "a first result"), changeId, rows: () => known.rows(), changesAfter };
   }
 
-  #inOneSnapshot<T>(work: () => T): T {
-    this.#db.exec("BEGIN");
-    try {
-      return work();
-    } finally {
-      this.#db.exec("COMMIT");
-    }
+  #publish(queries: readonly LiveQuery[]): void {
+    const taken = queries
+      .map(({ id, number, known }) => ({ id, number, changes: known.take() }))
+      .filter(({ id, changes }) => changes.rows.size > 0 && this.#queries.has(id));
+    if (taken.length === 0) return;
+    this.#parts.journal.store(taken.map(({ number, changes }) => [number, changes]));
+    const told = taken.map(({ id, changes: { lines } }) => ({ id, lines })).filter(({ lines }) => lines.length > 0);
+    if (told.length > 0) this.#parts.onChanges(told);
   }
 
-  #get(id: string): LiveQuery {
-    const query = this.#queries.get(id);
-    if (query !== undefined) return query;
-    throw new AppError("subscription-unknown", `there is no live query ${id}`, {
-      hint: "It was closed or the agent restarted; subscribe again with the query itself.",
-    });
+  #end(query: LiveQuery, error: AppError): void {
+    if (!this.#queries.delete(query.id)) return;
+    this.#byIdentity.delete(query.identity);
+    this.#parts.journal.forget(query.number);
+    query.close(error);
+    this.#parts.onEnded(query.id, error);
   }
 }
 
-function identityOf(sql: string, params: LiveParams): string {
-  if (isPositional(params)) return `${sql}\n${keyText(params)}`;
-  const names = Object.keys(params).sort();
-  return `${sql}\n${keyText(names.flatMap((name) => [name, params[name] ?? null]))}`;
+export function unknownQuery(name: string): AppError {
+  return new AppError("subscription-unknown", `there is no live query ${name}`, {
+    hint: "It was closed, or belongs to another agent; subscribe again with the query itself.",
+  });
 }
 
-/** The replicated tables, from the schema in the file. */
-function readTables(db: Database.Database): KeyedTable[] {
-  const sql = db.prepare("SELECT value FROM _patina_meta WHERE key = 'schema'").pluck().get();
-  return typeof sql === "string" ? parseSchema(sql).tables.map(({ name, key }) => ({ name, key })) : [];
-}
-
-/** SQLite's own description of its functions. */
-function readFunctions(db: Database.Database): Map<string, SqlFunction[]> {
-  const functions = new Map<string, SqlFunction[]>();
-  const rows = db.prepare("SELECT name, type, narg, flags FROM pragma_function_list").all();
-  for (const { name, type, narg, flags } of rows as { name: string; type: string; narg: number; flags: number }[]) {
-    const known = functions.get(name.toLowerCase()) ?? [];
-    known.push({ isScalar: type === "s", isDeterministic: (flags & DETERMINISTIC) !== 0, argumentCount: narg });
-    functions.set(name.toLowerCase(), known);
-  }
-  return functions;
+function tooManyQueries(count: number): AppError {
+  return new AppError("too-many", `${count} live queries are open already`, {
+    hint: "Close some, or share them: subscribers with the same text and parameters share one query.",
+  });
 }

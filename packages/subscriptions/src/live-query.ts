@@ -1,152 +1,282 @@
 /**
- * One live query: its compiled statements, and the rows that its clients know. After a change it reads only the rows of
- * the changed keys.
+ * One live query, which is in one of three states:
+ *
+ *   dormant ──► running as a whole ──► current, updated by key
+ *                       ▲                     │
+ *                       └─────────────────────┘  its shape needs that, its time is up, or keys were lost
+ *
+ * A run reads one snapshot. The keys that change meanwhile are collected, and applied after its result.
  */
-import { assert, AppError, type SqlValue } from "@patina/base";
-import { sqlError } from "@patina/store/threads";
+import { AppError, asAppError } from "@patina/base";
 import type Database from "better-sqlite3";
-import { bindParameters, type LiveParams } from "./live-parameters.js";
-import { cellsText, keyText, LiveRows } from "./live-rows.js";
-import { type LiveQueryRules, parseLiveQuery } from "./parse-live-query.js";
+import { ChangedKeys, type TableKeys } from "./changed-keys.js";
+import { Increments, type RowUpdates } from "./increments/increments.js";
+import type { QueryIndex, Reading } from "./increments/query-index.js";
+import { TimeShare } from "./increments/time-share.js";
+import type { Journal, StoredQuery } from "./journal.js";
+import { type LiveQueriesLimits, tooLarge } from "./limits.js";
+import { LiveRows } from "./live-rows.js";
+import { identityOf, type QuerySpec } from "./query-spec.js";
+import { cellsText, typedCellsText } from "./value-text.js";
+import { type Planned, type Run, type RunOrder, schemaChanged } from "./whole-runs.js";
 
-/** Keys of a table whose rows may have changed. */
-export interface TableKeys {
-  readonly table: string;
-  readonly keys: readonly (readonly SqlValue[])[];
+export interface RunPorts {
+  /** A monotonic clock. */
+  readonly nowMs: () => number;
+  /** Lets other work go on. */
+  readonly pause: () => Promise<void>;
+  /** Runs a whole query when its turn comes. `begin` must be called before each attempt, and throws if the query has ended. */
+  readonly run: (id: string, begin: () => RunOrder) => Promise<Run>;
+}
+
+/** What all queries share. */
+export interface Surroundings extends RunPorts {
+  readonly db: Database.Database;
+  readonly limits: LiveQueriesLimits;
+  readonly journal: Journal;
+  readonly index: QueryIndex<LiveQuery>;
+  /** The queries that collect keys during a run. */
+  readonly collecting: Set<LiveQuery>;
+  readonly totals: { rows: number; matches: number };
+  /** `check` throws after `untilMs`. */
+  readonly deadline: { untilMs: number; check(): void };
+  /** Runs `work` in a read transaction, after a check for a new schema. */
+  inOneSnapshot(work: () => void): void;
+  /** Stores and sends the query's new changes. */
+  publish(query: LiveQuery): void;
+  end(query: LiveQuery, error: AppError): void;
+}
+
+interface Waiter {
+  readonly onReady: () => void;
+  readonly onFailure: (error: AppError) => void;
 }
 
 export class LiveQuery {
   readonly id: string;
-  readonly hash: string;
-  /** The query's table, spelled as in the schema. */
-  readonly table: string;
-  readonly columns: readonly string[];
+  readonly number: number;
+  readonly identity: string;
+  readonly spec: QuerySpec;
   readonly known: LiveRows;
-  readonly #sql: string;
-  readonly #byKey: Database.Statement;
-  readonly #all: Database.Statement;
-  readonly #keyColumns: number;
-  /** The bound values. Those for the key are replaced at each use. */
-  readonly #bound: Record<string, SqlValue>;
+  columns: readonly string[] | undefined;
+  planned: Planned | undefined;
+  /** The time that updates by key have taken. */
+  keyedMs = 0;
+  readonly #around: Surroundings;
+  readonly #counted = { rows: 0, matches: 0 };
+  readonly #missed: ChangedKeys;
+  #state: "dormant" | "running" | "current" = "dormant";
+  #ended: AppError | undefined;
+  #increments: Increments<LiveQuery> | undefined;
+  #readings: Reading<LiveQuery>[] = [];
+  #share: TimeShare;
+  #needsRun = false;
+  /** The rows are a complete result, in the query's order. */
+  #isPresentable = false;
+  #waiters: Waiter[] = [];
+  #gaveUpMs = -Infinity;
+  #wholeUntilMs = -Infinity;
 
-  /** Compiles the query without running it. Throws `subscription-unsupported` or `sql-error`. */
-  constructor(
-    db: Database.Database,
-    rules: LiveQueryRules,
-    query: {
-      readonly id: string;
-      readonly hash: string;
-      readonly sql: string;
-      readonly params: LiveParams;
-      readonly changesKeptMax: number;
-      readonly firstChangeId: number;
-    },
-  ) {
-    const parsed = parseLiveQuery(query.sql, rules);
-    this.id = query.id;
-    this.hash = query.hash;
-    this.table = parsed.table.name;
-    this.known = new LiveRows(query.changesKeptMax, query.firstChangeId);
-    this.#sql = query.sql;
-    this.#keyColumns = parsed.table.key.length;
-    this.#bound = bindParameters(parsed.parameters, query.params);
-    try {
-      const original = db.prepare(query.sql); // The original must compile before parts of it are used in other statements.
-      assert(original.readonly && original.reader, "a live query only reads");
-      this.columns = original.columns().map(({ name }) => name);
-      this.#all = db.prepare(parsed.rowsSql).raw().safeIntegers(true);
-      this.#byKey = db.prepare(parsed.keySql).raw().safeIntegers(true);
-    } catch (thrown) {
-      throw sqlError(thrown);
-    }
-    assert(this.#all.columns().length === this.columns.length + this.#keyColumns, "the key follows the columns");
+  constructor(around: Surroundings, stored: StoredQuery) {
+    this.#around = around;
+    this.id = stored.id;
+    this.number = stored.number;
+    this.spec = stored.spec;
+    this.columns = stored.columns;
+    this.identity = identityOf(stored.spec);
+    this.known = new LiveRows(stored);
+    this.#missed = new ChangedKeys(around.limits.keysPendingMax);
+    this.#share = new TimeShare(around.limits.sliceMs);
   }
 
-  /** Throws `subscription-unknown` if a schema change altered the query's columns, since clients know the old ones. */
-  assertSameColumns(db: Database.Database): void {
-    const columns = columnsOf(db, this.#sql);
-    if (columns?.length === this.columns.length && columns.every((name, i) => name === this.columns[i])) return;
-    throw new AppError("subscription-unknown", `the schema changed, and with it the columns of live query ${this.id}`, {
+  get isDormant(): boolean {
+    return this.#state === "dormant";
+  }
+
+  get isCurrent(): boolean {
+    return this.#state === "current";
+  }
+
+  /** Calls `onReady` between two changes, as soon as a client can begin. */
+  whenReady(needsRows: boolean, waiter: Waiter): void {
+    if (this.#isPresentable || (!needsRows && this.isCurrent)) return waiter.onReady();
+    this.#waiters.push(waiter);
+    if (this.#state !== "running") this.runAgain();
+  }
+
+  runAgain(): void {
+    this.#needsRun = true;
+    if (this.#state === "running" || this.#ended !== undefined) return;
+    const isRestored = this.isDormant && this.columns !== undefined;
+    this.#state = "running";
+    this.#runUntilCurrent(isRestored).catch((thrown: unknown) => this.#around.end(this, asAppError(thrown)));
+  }
+
+  /** True also while that is not known yet. */
+  reads(table: string): boolean {
+    return this.planned?.plan.tables.includes(table) ?? true;
+  }
+
+  /** Keeps keys until the run's result is there. A new schema may give the query other tables, so those of all tables count. */
+  collect(changes: readonly TableKeys[]): void {
+    for (const { table, keys } of changes) for (const key of keys) this.#missed.add(table, key);
+  }
+
+  /** Applies changed keys, or orders a run. Nothing is sent before `publish`. */
+  update(changes: readonly TableKeys[]): void {
+    const updates = this.#updatesOf(changes);
+    if (updates === undefined) return this.runAgain();
+    for (const [key, cells] of updates) this.known.set(key, cells);
+    if (updates.size > 0 && this.planned?.plan.isSorted === true) this.#isPresentable = false;
+    if (this.known.size > this.#rowsMax) return this.#around.end(this, tooLarge(this.#rowsMax, "rows"));
+    if ((this.#increments?.size ?? 0) > this.#matchesMax) this.runAgain();
+    this.#count(this.known.size);
+  }
+
+  close(error: AppError): void {
+    this.#ended = error;
+    this.#around.collecting.delete(this);
+    this.stopWatching();
+    this.#count(0);
+    for (const { onFailure } of this.#waiters.splice(0)) onFailure(error);
+  }
+
+  /** Takes the query out of the index. */
+  stopWatching(): void {
+    this.#increments?.close();
+    this.#increments = undefined;
+    for (const reading of this.#readings.splice(0)) this.#around.index.remove(reading, []);
+  }
+
+  #updatesOf(changes: readonly TableKeys[]): RowUpdates | undefined {
+    const { deadline, nowMs, limits } = this.#around;
+    const count = changes.reduce((sum, { keys }) => sum + keys.length, 0);
+    deadline.untilMs = this.#share.begin(nowMs(), count);
+    try {
+      return this.#increments?.update(changes);
+    } catch {
+      // The time is up, or a statement has failed. The run finds out whether the query itself fails. Once may be a busy machine.
+      if (nowMs() - this.#gaveUpMs < limits.wholeForMs) this.#wholeUntilMs = nowMs() + limits.wholeForMs;
+      this.#gaveUpMs = nowMs();
+      return undefined;
+    } finally {
+      this.keyedMs += this.#share.end(nowMs());
+    }
+  }
+
+  async #runUntilCurrent(isRestored: boolean): Promise<void> {
+    const { collecting, run, limits } = this.#around;
+    if (isRestored) await this.#inChunks(this.#restore());
+    while (this.#needsRun || this.#waiters.length > 0) {
+      this.stopWatching();
+      await this.#adopt(await run(this.id, () => this.#order()));
+      // This loop and the change of state must not be parted by an `await`, or keys would be lost between them.
+      while (this.#catchUp(limits.rowsPerChunk)) await this.#pause();
+      collecting.delete(this);
+      this.#missed.clear();
+    }
+    this.#state = "current";
+  }
+
+  #order(): RunOrder {
+    if (this.#ended !== undefined) throw this.#ended;
+    const { limits, collecting, nowMs } = this.#around;
+    this.#needsRun = false;
+    this.#missed.clear();
+    collecting.add(this);
+    const { resultBytesMax, groupRowsMax } = limits;
+    const matchesMax = nowMs() < this.#wholeUntilMs ? 0 : this.#matchesMax;
+    return { spec: this.spec, planned: this.planned, rowsMax: this.#rowsMax, resultBytesMax, matchesMax, groupRowsMax };
+  }
+
+  async #adopt(run: Run): Promise<void> {
+    if (this.#ended !== undefined) throw this.#ended;
+    const { plan } = run.planned;
+    const isFirst = this.columns === undefined;
+    if (!isFirst && JSON.stringify(this.columns) !== JSON.stringify(plan.columns))
+      throw schemaChanged("its columns differ");
+    if (run.rows.length > this.#rowsMax) throw tooLarge(this.#rowsMax, "rows"); // Other queries have grown meanwhile.
+    this.#count(run.rows.length);
+    this.planned = run.planned;
+    this.#isPresentable = false;
+    const isKeyless = plan.keyed === undefined || plan.keyed.unit === "query";
+    const isRanked = plan.isSorted && this.spec.form === "ranked";
+    await this.#inChunks(this.known.replace(run.rows, { isFirst, isKeyless, isRanked }));
+    this.columns = plan.columns;
+    if (isFirst) this.#around.journal.define(this, this.known.changeId);
+    this.#isPresentable = true;
+    for (const { onReady } of this.#waiters.splice(0)) onReady();
+    if (!this.#needsRun) await this.#inChunks(this.#watch(run));
+  }
+
+  *#watch({ planned: { plan }, rows, matches, isKeyed }: Run): Generator<void> {
+    const { db, index, deadline, limits, nowMs } = this.#around;
+    if (!isKeyed) {
+      if (nowMs() >= this.#wholeUntilMs) this.#wholeUntilMs = nowMs() + limits.wholeForMs;
+      this.#readings = plan.tables.map((table) => ({ query: this, table, key: [], equalities: undefined }));
+      for (const reading of this.#readings) index.add(reading);
+      return;
+    }
+    const text = this.spec.form === "typed" ? typedCellsText : cellsText;
+    const onStep = (): void => deadline.check();
+    this.#increments = new Increments<LiveQuery>({ db, index, query: this, plan, cellsText: text, onStep });
+    this.#share = new TimeShare(limits.sliceMs);
+    for (const match of plan.keyed?.matchesSql === undefined ? rows.map(([key]) => key) : matches) {
+      yield this.#increments?.add(match);
+    }
+    this.#count(rows.length);
+  }
+
+  /** Applies some of the keys that changed during the run. True if more are waiting. */
+  #catchUp(keysMax: number): boolean {
+    if (this.#missed.takeOverflown().some((table) => this.reads(table))) this.#needsRun = true;
+    const changes = this.#missed.take(keysMax).filter(({ table }) => this.reads(table));
+    if (changes.length > 0) this.#around.inOneSnapshot(() => (this.#needsRun ? undefined : this.update(changes)));
+    this.#around.publish(this);
+    return !this.#needsRun && !this.#missed.isEmpty;
+  }
+
+  *#restore(): Generator<void> {
+    const { journal } = this.#around;
+    let rows = journal.rowsAfter(this.number, 0);
+    for (; rows.length > 0; rows = journal.rowsAfter(this.number, rows.at(-1)?.rowId ?? 0)) {
+      for (const row of rows) yield this.known.restore(row);
+    }
+    if (journal.isOriginal) return;
+    throw new AppError("subscription-unknown", `the stored rows of live query ${this.id} are lost`, {
       hint: "Subscribe again.",
     });
   }
 
-  /** Runs the query for the first time. Throws `too-many` beyond `rowsMax` rows, or `sql-error`. */
-  start(rowsMax: number): void {
-    this.#forEachRow(rowsMax, (key, cells) => this.known.start(key, cells));
-  }
-
-  /** Adds the change lines for these keys to `out`. Throws `sql-error` if the query fails on one of their rows. */
-  recheck(keys: TableKeys["keys"], out: string[]): void {
-    for (const key of keys) {
-      assert(key.length === this.#keyColumns, "a key has a value for each of its columns");
-      for (const [i, value] of key.entries()) this.#bound[`k${i}`] = value;
-      const asked = keyText(key);
-      const found = this.#read();
-      // A key that compares equal but is written differently (NOCASE, 1 and 1.0) is another row to clients.
-      if (found?.key !== asked) push(out, this.known.remove(asked));
-      if (found !== undefined) push(out, this.known.put(found.key, found.cells));
+  async #inChunks(steps: Iterator<void>): Promise<void> {
+    for (let count = 1; steps.next().done !== true; count++) {
+      if (count % this.#around.limits.rowsPerChunk !== 0) continue;
+      this.#around.publish(this);
+      await this.#pause();
     }
+    this.#around.publish(this);
   }
 
-  /** Runs the whole query again and adds the change lines to `out`, for when the changed keys are unknown. */
-  rescan(rowsMax: number, out: string[]): void {
-    const gone = new Set(this.known.keys());
-    const puts: [key: string, cells: string][] = [];
-    this.#forEachRow(rowsMax, (key, cells) => {
-      gone.delete(key);
-      puts.push([key, cells]);
-    });
-    for (const key of gone) push(out, this.known.remove(key));
-    for (const [key, cells] of puts) push(out, this.known.put(key, cells));
+  async #pause(): Promise<void> {
+    await this.#around.pause();
+    if (this.#ended !== undefined) throw this.#ended;
   }
 
-  #read(): { key: string; cells: string } | undefined {
-    try {
-      const row = this.#byKey.get(this.#bound) as SqlValue[] | undefined;
-      return row === undefined ? undefined : this.#split(row);
-    } catch (thrown) {
-      throw sqlError(thrown);
-    }
+  /** The rows that this query may have, given the rows of the others. */
+  get #rowsMax(): number {
+    const { limits, totals } = this.#around;
+    return Math.min(limits.rowsMax, limits.rowsTotalMax - totals.rows + this.#counted.rows);
   }
 
-  #forEachRow(rowsMax: number, take: (key: string, cells: string) => void): void {
-    let count = 0;
-    try {
-      for (const row of this.#all.iterate(this.#bound) as IterableIterator<SqlValue[]>) {
-        if (++count > rowsMax) throw tooManyRows(rowsMax);
-        const { key, cells } = this.#split(row);
-        take(key, cells);
-      }
-    } catch (thrown) {
-      throw thrown instanceof AppError ? thrown : sqlError(thrown);
-    }
+  get #matchesMax(): number {
+    const { limits, totals } = this.#around;
+    return Math.max(0, Math.min(limits.matchesMax, limits.matchesTotalMax - totals.matches + this.#counted.matches));
   }
 
-  #split(row: readonly SqlValue[]): { key: string; cells: string } {
-    const at = this.columns.length;
-    return { key: keyText(row.slice(at)), cells: cellsText(row.slice(0, at)) };
-  }
-}
-
-export function tooManyRows(rowsMax: number): AppError {
-  return new AppError("too-many", `the live query would hold more than ${rowsMax} rows`, {
-    hint: "Narrow its WHERE, or close live queries that are not needed.",
-  });
-}
-
-function push(out: string[], line: string | undefined): void {
-  if (line !== undefined) out.push(line);
-}
-
-/** Undefined if the text no longer compiles. */
-function columnsOf(db: Database.Database, sql: string): readonly string[] | undefined {
-  try {
-    return db
-      .prepare(sql)
-      .columns()
-      .map(({ name }) => name);
-  } catch {
-    return undefined; // The caller reports changed columns.
+  #count(rows: number): void {
+    const matches = this.#increments?.size ?? 0;
+    this.#around.totals.rows += rows - this.#counted.rows;
+    this.#around.totals.matches += matches - this.#counted.matches;
+    Object.assign(this.#counted, { rows, matches });
   }
 }

@@ -1,106 +1,146 @@
 /**
- * What the clients of a live query know: its rows by key, and the last changes. Both are kept as the text that was
- * sent. So comparing two strings shows whether a row has changed, and only if clients can see the difference.
+ * The rows that the clients of a live query know, as the text that was sent. So comparing two strings shows whether a row has changed, and
+ * only if clients can see the difference. Changes have Corrosion's form, and a rank at the end where rows have one:
+ *
+ *   {"change":["insert" | "update" | "delete", rowId, cells, changeId]}
  */
-import { assert, type SqlValue, valueToJson } from "@patina/base";
+import { ranksAfter } from "./ranks.js";
+import type { KeyedCells } from "./whole-runs.js";
 
 export interface LiveRow {
   /** A small number that stays the same while the row is in the result. */
   readonly rowId: number;
+  readonly key: string;
   /** A JSON array. */
   readonly cells: string;
+  readonly rank: number | null;
+}
+
+export interface Counters {
+  /** The number of the last change. */
+  readonly changeId: number;
+  readonly lastRowId: number;
+}
+
+/** What has happened since the last `take`. */
+export interface RowChanges extends Counters {
+  readonly lines: readonly string[];
+  /** By row id; undefined for a deleted row. */
+  readonly rows: ReadonlyMap<number, LiveRow | undefined>;
+}
+
+export interface Replacement {
+  /** The first result, whose rows are not changes. */
+  readonly isFirst: boolean;
+  /** The keys are made of the cells, so a changed row comes under another key. */
+  readonly isKeyless: boolean;
+  readonly isRanked: boolean;
 }
 
 export class LiveRows {
-  readonly #changesKeptMax: number;
-  readonly #rows = new Map<string, LiveRow>();
-  readonly #firstChangeId: number;
-  #rowIds = 0;
+  #rows = new Map<string, LiveRow>();
   #changeId: number;
-  /** The lines of the last changes, up to `#changeId`. */
-  #kept: string[] = [];
+  #lastRowId: number;
+  #lines: string[] = [];
+  #touched = new Map<number, LiveRow | undefined>();
 
-  constructor(changesKeptMax: number, firstChangeId: number) {
-    assert(changesKeptMax > 0, "at least one change is kept");
-    this.#changesKeptMax = changesKeptMax;
-    this.#firstChangeId = firstChangeId;
-    this.#changeId = firstChangeId;
+  constructor({ changeId, lastRowId }: Counters) {
+    this.#changeId = changeId;
+    this.#lastRowId = lastRowId;
   }
 
   get size(): number {
     return this.#rows.size;
   }
 
-  /** The number of the last change; `firstChangeId` before any change. */
   get changeId(): number {
     return this.#changeId;
   }
 
+  /** In the order of the last `replace`, and later rows at the end. */
   rows(): LiveRow[] {
     return [...this.#rows.values()];
   }
 
-  keys(): string[] {
-    return [...this.#rows.keys()];
+  restore(row: LiveRow): void {
+    this.#rows.set(row.key, row);
   }
 
-  /** Adds a row of the first result, which is not a change. */
-  start(key: string, cells: string): void {
-    assert(this.#changeId === this.#firstChangeId, "rows start before the first change");
-    this.#rows.set(key, { rowId: ++this.#rowIds, cells });
-  }
-
-  /** Sets the current row of a key. Returns the line to send; undefined if clients can see no difference. */
-  put(key: string, cells: string): string | undefined {
+  /** Sets the cells of a key, or removes its row. A delete repeats the last cells. */
+  set(key: string, cells: string | undefined): void {
     const known = this.#rows.get(key);
-    if (known?.cells === cells) return undefined;
-    const row = { rowId: known?.rowId ?? ++this.#rowIds, cells };
-    this.#rows.set(key, row);
-    return this.#note(known === undefined ? "insert" : "update", row);
-  }
-
-  /** Removes the row of a key. The line repeats its last cells. */
-  remove(key: string): string | undefined {
-    const known = this.#rows.get(key);
-    if (known === undefined) return undefined;
+    if (cells !== undefined) return void this.#put(known, [key, cells], null, false);
+    if (known === undefined) return;
     this.#rows.delete(key);
-    return this.#note("delete", known);
+    this.#touched.set(known.rowId, undefined);
+    this.#note("delete", known);
   }
 
-  /**
-   * The lines of all changes after `changeId`; undefined if some are no longer kept, or `changeId` is in the future.
-   */
-  changesAfter(changeId: number): readonly string[] | undefined {
-    const missing = this.#changeId - changeId;
-    if (missing < 0 || missing > Math.min(this.#kept.length, this.#changesKeptMax)) return undefined;
-    return this.#kept.slice(this.#kept.length - missing);
+  /** Changes the rows into this result. Yields after each row, so that the caller can let other queries go on. */
+  *replace(result: readonly KeyedCells[], { isFirst, isKeyless, isRanked }: Replacement): Generator<void> {
+    const staying = new Set<LiveRow | undefined>();
+    const before: (LiveRow | undefined)[] = [];
+    for (const [key] of result) {
+      before.push(this.#rows.get(key));
+      staying.add(before.at(-1));
+      yield;
+    }
+    const gone = new Set(this.rows().filter((row) => !staying.has(row)));
+    if (isKeyless) yield* pairUp(result, before, gone);
+    const ranks = isRanked ? ranksAfter(before.map((row) => row?.rank ?? undefined)) : [];
+    const sorted = new Map<string, LiveRow>();
+    for (const [i, found] of result.entries()) {
+      const row = this.#put(before[i], found, ranks[i] ?? null, isFirst);
+      sorted.set(row.key, row);
+      yield;
+    }
+    for (const { key } of gone) yield this.set(key, undefined);
+    this.#rows = sorted;
   }
 
-  #note(kind: "insert" | "update" | "delete", { rowId, cells }: LiveRow): string {
-    const line = `{"change":["${kind}",${rowId},${cells},${++this.#changeId}]}\n`;
-    this.#kept.push(line);
-    if (this.#kept.length > 2 * this.#changesKeptMax) this.#kept = this.#kept.slice(-this.#changesKeptMax);
-    return line;
+  take(): RowChanges {
+    const taken = { lines: this.#lines, rows: this.#touched, changeId: this.#changeId, lastRowId: this.#lastRowId };
+    this.#lines = [];
+    this.#touched = new Map();
+    return taken;
+  }
+
+  #put(known: LiveRow | undefined, [key, cells]: KeyedCells, rank: number | null, isSilent: boolean): LiveRow {
+    const looksSame = known?.cells === cells && known.rank === rank;
+    if (looksSame && known.key === key) return known;
+    if (known !== undefined && known.key !== key) this.#rows.delete(known.key);
+    const row = { rowId: known?.rowId ?? ++this.#lastRowId, key: key === cells ? cells : key, cells, rank };
+    this.#rows.set(row.key, row);
+    this.#touched.set(row.rowId, row);
+    if (!isSilent && !looksSame) this.#note(known === undefined ? "insert" : "update", row);
+    return row;
+  }
+
+  #note(kind: "insert" | "update" | "delete", row: LiveRow): void {
+    this.#lines.push(`{"change":["${kind}",${row.rowId},${row.cells},${++this.#changeId}${rankText(row)}]}\n`);
   }
 }
 
-export function liveRowLine({ rowId, cells }: LiveRow): string {
-  return `{"row":[${rowId},${cells}]}\n`;
-}
-
-export function cellsText(cells: readonly SqlValue[]): string {
-  return JSON.stringify(cells.map(valueToJson));
-}
-
-/** A text that only the same values of the same types share. */
-export function keyText(values: readonly SqlValue[]): string {
-  let text = "";
-  for (const value of values) {
-    if (value === null) text += "n;";
-    else if (typeof value === "string") text += `t${value.length}:${value}`;
-    else if (typeof value === "bigint") text += `i${value};`;
-    else if (typeof value === "number") text += `r${value};`;
-    else text += `b${Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString("hex")};`;
+/** A row that goes and one that comes are one update if their first cells are equal, or if each is the whole result. */
+function* pairUp(result: readonly KeyedCells[], before: (LiveRow | undefined)[], gone: Set<LiveRow>): Generator<void> {
+  const nameOf = result.length === 1 && gone.size === 1 ? (): string => "" : firstCellOf;
+  const byName = new Map<string, LiveRow>();
+  for (const row of gone) yield void byName.set(nameOf(row.cells), row);
+  for (const [i, [, cells]] of result.entries()) {
+    const row = before[i] === undefined ? byName.get(nameOf(cells)) : undefined;
+    if (row !== undefined && gone.delete(row)) before[i] = row;
+    yield;
   }
-  return text;
+}
+
+function firstCellOf(cells: string): string {
+  return JSON.stringify((JSON.parse(cells) as unknown[])[0]);
+}
+
+function rankText({ rank }: LiveRow): string {
+  return rank === null ? "" : `,${rank}`;
+}
+
+export function liveRowLine(row: LiveRow): string {
+  return `{"row":[${row.rowId},${row.cells}${rankText(row)}]}\n`;
 }

@@ -9,6 +9,12 @@ const ON_ERROR =
   "For NDJSON. stop: the first invalid line ends the load. continue: invalid lines are left out, and the answer lists them.";
 const bucket = z.object({ table: z.string(), bucket: z.number().int() });
 
+const RESUMING = {
+  from: "The last change id that was seen.",
+  skip_rows: "true: changes only.",
+  reset: "true: if the changes after from are gone, send a reset line and all rows instead of status 404.",
+};
+
 export const agentOperations: Operations = {
   "GET /v1/openapi.json": { right: "public", summary: "This document." },
   "POST /v1/transactions": { right: "write", summary: "Runs write statements in one transaction.", body: transaction },
@@ -23,13 +29,13 @@ export const agentOperations: Operations = {
     right: "read",
     summary: "Subscribes to a SELECT: streams its rows, then every change of the result.",
     body: statement,
-    query: { from: "The last change id that was seen.", skip_rows: "true: changes only." },
+    query: { ...RESUMING, ordered: "true: under ORDER BY, each row and change ends with a number to sort by." },
     gives: NDJSON,
   },
   "GET /v1/subscriptions/:id": {
     right: "read",
     summary: "Resumes a subscription.",
-    query: { from: "The last change id that was seen.", skip_rows: "true: changes only." },
+    query: RESUMING,
     gives: NDJSON,
   },
   "GET /v1/tables/:table/rows": {

@@ -20,6 +20,7 @@ import { openApiDocument, type Operations } from "../openapi/document.js";
 import { addObjectRoutes, isObjectStream } from "./object-routes.js";
 import type {
   AgentPort,
+  AttachOptions,
   CheckpointsPort,
   GenerationsPort,
   IntegrityPort,
@@ -144,6 +145,7 @@ function streamLive(c: Context, { id, hash, lines }: LiveQuery): Response {
   c.header("corro-query-hash", hash);
   return stream(c, async (out) => {
     out.onAbort(() => void lines.return());
+    if (c.req.raw.signal.aborted) await lines.return(); // The client left while the query first ran.
     for await (const line of lines) await out.write(line);
   });
 }
@@ -186,12 +188,13 @@ function timeoutMs(c: Context): number | undefined {
   });
 }
 
-function attachOptions(c: Context): { from: number | undefined; skipRows: boolean } {
+function attachOptions(c: Context): AttachOptions {
   const text = c.req.query("from");
   // For Corrosion's clients 0 means "from the start".
   const from = text === undefined || text === "0" ? undefined : Number(text);
   if (from !== undefined && (!Number.isSafeInteger(from) || from < 0)) {
     throw new AppError("bad-request", `from=${text} is not a change id`, { hint: "Use the last change id you saw." });
   }
-  return { from, skipRows: c.req.query("skip_rows") === "true" };
+  const isSet = (name: string): boolean => c.req.query(name) === "true";
+  return { from, skipRows: isSet("skip_rows"), mayReset: isSet("reset"), isRanked: isSet("ordered") };
 }

@@ -11,6 +11,7 @@ import type { LiveFailure } from "./protocol.js";
 export interface ClientBounds {
   readonly clientLinesMax: number;
   readonly clientBytesMax: number;
+  readonly keepAliveMs: number;
 }
 
 export interface RowsChunk {
@@ -18,19 +19,27 @@ export interface RowsChunk {
   readonly isLast: boolean;
 }
 
-/** The rows at the start of a stream. */
-export interface RowsToFetch {
-  /** Undefined when the query has ended. */
-  next(): Promise<RowsChunk | undefined>;
-  /** No more rows are needed. */
-  forget(): void;
+export interface ClientParts {
+  /** The lines to send first. */
+  readonly head: string;
+  /** Returns the next of the rows that follow the head, or undefined when the query has ended. */
+  readonly fetchRows: (() => Promise<RowsChunk | undefined>) | undefined;
+  /** An error line has no other field, since Corrosion's clients cannot read it otherwise. */
+  readonly hasBareErrors: boolean;
+  /** Called once: the client left, lagged too far behind, or its query ended. */
+  readonly onGone: () => void;
 }
+
+/** JSON allows a space before the next line, so every client takes it. Corrosion's fail on an empty line and on an unknown event. */
+const KEEP_ALIVE = " ";
 
 export class LiveClient implements AsyncGenerator<string, void, void> {
   readonly #bounds: ClientBounds;
   readonly #onGone: () => void;
-  #rows: RowsToFetch | undefined;
-  #waiting: string[];
+  readonly #hasBareErrors: boolean;
+  readonly #keepAlive: NodeJS.Timeout;
+  #rows: ClientParts["fetchRows"];
+  #waiting: string[] = [];
   #waitingLines = 0;
   #waitingBytes = 0;
   #isOver = false;
@@ -38,13 +47,15 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
   #turn: Promise<string | undefined> = Promise.resolve(undefined);
   #head: string;
 
-  /** `onGone` is called once: the client left, lagged too far behind, or its query ended. */
-  constructor(bounds: ClientBounds, head: string, rows: RowsToFetch | undefined, onGone: () => void) {
+  constructor(bounds: ClientBounds, { head, fetchRows, hasBareErrors, onGone }: ClientParts) {
     this.#bounds = bounds;
     this.#onGone = onGone;
-    this.#rows = rows;
+    this.#hasBareErrors = hasBareErrors;
+    this.#rows = fetchRows;
     this.#head = head;
-    this.#waiting = [];
+    this.#keepAlive = setInterval(() => {
+      if (this.#wake !== undefined) this.push(KEEP_ALIVE, 0, 0);
+    }, bounds.keepAliveMs);
   }
 
   /** True while rows remain to be fetched. */
@@ -57,12 +68,13 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
     if (this.#isOver) return;
     const { clientLinesMax, clientBytesMax } = this.#bounds;
     const isFull = this.#waitingLines + count > clientLinesMax || this.#waitingBytes + bytes > clientBytesMax;
-    if (isFull && this.#waiting.length > 0) {
+    if (isFull && this.#waitingLines > 0) {
       const message = `lagged: ${this.#waitingLines} changes are already waiting for this client; subscribe again and read faster`;
       this.#forgetAll();
       return this.fail({ code: "too-many", message });
     }
     this.#waiting.push(lines);
+    this.#keepAlive.refresh();
     this.#waitingLines += count;
     this.#waitingBytes += bytes;
     this.#wakeUp();
@@ -72,7 +84,9 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
   fail({ code, message, hint }: Pick<LiveFailure, "code" | "message"> & { readonly hint?: string | undefined }): void {
     if (this.#isOver) return;
     if (this.hasRows) this.#forgetAll();
-    this.#waiting.push(`${JSON.stringify({ error: message, code, hint })}\n`);
+    this.#waiting.push(
+      `${JSON.stringify(this.#hasBareErrors ? { error: message } : { error: message, code, hint })}\n`,
+    );
     this.#leave();
   }
 
@@ -118,7 +132,7 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
   }
 
   async #takeRows(): Promise<string | undefined> {
-    const chunk = await this.#rows?.next();
+    const chunk = await this.#rows?.();
     if (!this.hasRows) return undefined; // All rows are sent, or the client has left meanwhile.
     if (chunk === undefined || chunk.isLast) this.#rows = undefined;
     return chunk?.lines;
@@ -135,13 +149,13 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
   #forgetAll(): void {
     this.#head = "";
     this.#waiting = [];
-    this.#rows?.forget();
     this.#rows = undefined;
   }
 
   #leave(): void {
     if (this.#isOver) return;
     this.#isOver = true;
+    clearInterval(this.#keepAlive);
     this.#onGone();
     this.#wakeUp();
   }

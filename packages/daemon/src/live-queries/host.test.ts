@@ -18,6 +18,8 @@ CREATE TABLE machines (id TEXT NOT NULL PRIMARY KEY, state TEXT NOT NULL DEFAULT
 CREATE TABLE other (id TEXT NOT NULL PRIMARY KEY, n INTEGER NOT NULL DEFAULT 0);
 `;
 const ALL = "SELECT id, state FROM machines";
+/** On a busy machine a query would run as a whole at times, and send the same changes in another order. */
+const PATIENT = { sliceMs: 60_000, batchMs: 60_000 };
 const FRESH = { from: undefined, skipRows: false };
 
 interface Line {
@@ -51,8 +53,11 @@ afterEach(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-function start(config: Partial<LiveQueriesConfig> = {}, firstChangeId = 0): void {
-  host = new Host(join(dir, "state.db"), { ...defaultLiveQueriesConfig, ...config }, () => firstChangeId);
+function start(config: Partial<LiveQueriesConfig> = {}): void {
+  host = new Host(join(dir, "state.db"), {
+    config: { ...defaultLiveQueriesConfig, ...PATIENT, ...config },
+    firstChangeId: 0,
+  });
 }
 
 function write(sql: string, ...params: SqlValue[]): readonly ChangedRow[] {
@@ -204,7 +209,7 @@ describe("a stream", () => {
   });
 
   test("is refused with the reason", async () => {
-    expect((await errorOf(open("SELECT count(*) FROM machines"))).code).toBe("subscription-unsupported");
+    expect((await errorOf(open("SELECT random() FROM machines"))).code).toBe("subscription-unsupported");
     expect((await errorOf(open("SELECT nope FROM machines"))).code).toBe("sql-error");
     expect((await errorOf(open(ALL, { from: 7 }))).code).toBe("subscription-unknown");
     expect((await errorOf(attach("nobody"))).code).toBe("subscription-unknown");
@@ -332,46 +337,36 @@ describe("many clients", () => {
   });
 });
 
-describe("a thread that exceeds its deadline is replaced, and its queries end", () => {
-  const SLOW = "SELECT id, length(hex(zeroblob(size))) FROM machines";
-  const HUGE = 8_000_000;
+describe("a slow query", () => {
+  /** Counts up to the greatest size, so that a write can make it endless. */
+  const SLOW = `WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < (SELECT max(size) FROM machines))
+    SELECT max(i) FROM n`;
+  const slowDown = (): void => commit("INSERT INTO machines (id, size) VALUES ('huge', ?)", 2n ** 60n);
 
-  beforeEach(async () => {
+  test("ends alone at its deadline, whether it is new or has become slow", async () => {
     await host.close();
-    start({ deadlineMs: 400 });
-    fill("machines", 400);
+    start({ deadlineMs: 2000 });
+    const [slow, other] = [await open(SLOW), await open("SELECT id FROM other")];
+    await Promise.all([slow.snapshot(), other.snapshot()]);
+    slowDown();
+    expect((await errorOf(open(`${SLOW} -- new`))).code).toBe("sql-deadline");
+    expect(await slow.rest()).toMatchObject([{ error: expect.stringContaining("longer than"), code: "sql-deadline" }]);
+    expect((await errorOf(attach(slow.id))).code).toBe("subscription-unknown");
+    commit("INSERT INTO other (id) VALUES ('a')");
+    expect(await other.change()).toEqual(["insert", 1, ["a"], 1]);
   });
 
-  async function expectEnded(client: Reader): Promise<void> {
-    expect((await client.rest()).at(-1)).toMatchObject({
-      error: expect.stringContaining("longer than"),
-      code: "sql-deadline",
-    });
-    const again = await open();
-    expect(again.id).not.toBe(client.id);
-    await again.snapshot();
-    commit("DELETE FROM machines WHERE id = '00001'");
-    expect((await again.change())?.[0]).toBe("delete");
-    expect((await errorOf(attach(client.id))).code).toBe("subscription-unknown");
-  }
-
-  test("when opening a query", async () => {
-    const client = await open("SELECT id FROM other");
-    await client.snapshot();
-    commit("UPDATE machines SET size = ?", BigInt(HUGE));
-    expect((await errorOf(open(SLOW))).code).toBe("sql-deadline");
-    await expectEnded(client);
-  });
-
-  test("when processing changes", async () => {
-    const client = await open(SLOW);
-    await client.snapshot();
-    const ticks = vi.fn<() => void>();
-    const timer = setInterval(ticks, 5);
-    commit("UPDATE machines SET size = ?", BigInt(HUGE));
-    await expectEnded(client);
-    clearInterval(timer);
-    expect(ticks.mock.calls.length).toBeGreaterThan(20); // The main thread was never blocked.
+  test("keeps no other from going on, however many of its kind there are", async () => {
+    await host.close();
+    start({ deadlineMs: 3_600_000, quickMs: 1000, runsMax: { first: 1, quick: 1, slow: 1 } });
+    for (const name of ["a", "b"]) await open(`${SLOW} -- ${name}`);
+    slowDown();
+    for (const sql of ["SELECT id FROM other", "SELECT DISTINCT id FROM other"]) {
+      const other = await open(sql);
+      await other.snapshot();
+      commit("INSERT INTO other (id) VALUES (?)", sql);
+      expect((await other.change())?.[2]).toEqual([sql]);
+    }
   });
 });
 

@@ -1,116 +1,73 @@
-/**
- * Runs all live queries on one read-only connection. It handles one request at a time, and the order of its replies is the
- * order of events. So a client misses no change and gets none twice. Rows are sent in chunks on request, so that a slow client
- * delays no other.
- */
+/** The thread that holds all live queries, updates them by key on one read-only connection, and writes their journal. */
+import { dirname, join } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
-import { type AppError, asAppError, must } from "@patina/base";
-import { sqlError } from "@patina/store/threads";
-import { LiveQueries, type LiveRow, liveRowLine, type LiveSnapshot, type QueryChanges } from "@patina/subscriptions";
+import { must } from "@patina/base";
+import { Journal, LiveQueries } from "@patina/subscriptions";
+import { newCounter, systemNow } from "@patina/system";
 import Database from "better-sqlite3";
-import { systemNow } from "@patina/system";
+import { Followers } from "./followers.js";
+import { JournalFile } from "./journal-file.js";
+import { failureOf, type FromThread, type LiveReply, type LiveRequest, type LiveThreadData } from "./protocol.js";
 import { newLiveQueryId } from "./query-id.js";
-import type { LiveFailure, LiveReply, LiveRequest, LiveStart, LiveThreadData } from "./protocol.js";
+import { RunPool } from "./runs/run-pool.js";
 
 const port = must(parentPort, "a parent thread");
-const { path, limits, rowsPerChunk, firstChangeId } = workerData as LiveThreadData;
+const { path, config, firstChangeId } = workerData as LiveThreadData;
+const send = (message: FromThread): void => port.postMessage(message);
 const db = new Database(path, { readonly: true, fileMustExist: true });
-const live = new LiveQueries(db, newLiveQueryId, firstChangeId, limits);
-
-/** Rows that a client has not fetched yet, as of the time it joined. */
-interface Cursor {
-  readonly rows: readonly LiveRow[];
-  at: number;
-  readonly lastLine: string;
-}
-
-const cursors = new Map<number, Cursor>();
-
-function perform(request: LiveRequest): LiveReply {
-  switch (request.kind) {
-    case "open":
-      return open(request);
-    case "attach":
-      return attach(request.id, request.start);
-    case "rows":
-      return request.isWanted ? nextRows(request.cursor) : forgetRows(request.cursor);
-    case "changes":
-      return changed(live.onChanges(request.changes));
-    case "rescan":
-      return changed(live.rescan(request.id));
-    case "close":
-      live.close(request.id);
-      return { kind: "done" };
-  }
-}
-
-function open({ sql, params, start }: Extract<LiveRequest, { kind: "open" }>): LiveReply {
-  if (start.from === undefined) return begin(() => live.open(sql, params), start);
-  return resume(live.find(sql, params) ?? "with this text and these parameters", start.from);
-}
-
-function attach(id: string, start: LiveStart): LiveReply {
-  return start.from === undefined ? begin(() => live.snapshot(id), start) : resume(id, start.from);
-}
-
-/** Sends columns, rows and the end of the query. */
-function begin(take: () => LiveSnapshot, { skipRows, cursor }: LiveStart): LiveReply {
-  const startedMs = systemNow().monotonicMs;
-  const { id, hash, table, columns, rows, changeId } = take();
-  const time = (systemNow().monotonicMs - startedMs) / 1000;
-  const head = `${JSON.stringify({ columns })}\n`;
-  const lastLine = `${JSON.stringify({ eoq: { time, change_id: changeId } })}\n`;
-  if (skipRows) return { kind: "attached", id, hash, table, lines: head + lastLine, hasRows: false };
-  cursors.set(cursor, { rows, at: 0, lastLine });
-  return { kind: "attached", id, hash, table, lines: head, hasRows: true };
-}
-
-/** Sends only the changes that the client missed. */
-function resume(id: string, from: number): LiveReply {
-  const lines = live.changesAfter(id, from).join("");
-  const { hash, table } = live.snapshot(id);
-  return { kind: "attached", id, hash, table, lines, hasRows: false };
-}
-
-function nextRows(name: number): LiveReply {
-  const cursor = must(cursors.get(name), "rows to fetch");
-  let lines = "";
-  for (const row of cursor.rows.slice(cursor.at, cursor.at + rowsPerChunk)) lines += liveRowLine(row);
-  cursor.at += rowsPerChunk;
-  if (cursor.at < cursor.rows.length) return { kind: "rows", lines, isLast: false };
-  cursors.delete(name);
-  return { kind: "rows", lines: lines + cursor.lastLine, isLast: true };
-}
-
-function forgetRows(name: number): LiveReply {
-  cursors.delete(name);
-  return { kind: "done" };
-}
-
-function changed(queries: readonly QueryChanges[]): LiveReply {
-  return {
-    kind: "changed",
-    queries: queries.map(({ id, lines, ended }) => ({
-      id,
-      lines: lines.join(""),
-      count: lines.length,
-      ended: ended === undefined ? undefined : failureOf(ended),
-    })),
-  };
-}
-
-function failureOf({ code, message, hint }: AppError): LiveFailure {
-  return { code, message, hint };
-}
-
-port.on("message", (request: LiveRequest) => {
-  let reply: LiveReply;
-  try {
-    reply = perform(request);
-  } catch (thrown) {
-    const isSqlite = thrown instanceof Database.SqliteError;
-    reply = { kind: "failed", failure: failureOf(isSqlite ? sqlError(thrown) : asAppError(thrown)) };
-  }
-  port.postMessage(reply);
+const file = new JournalFile(join(dirname(path), "live.db"), (text) => send({ kind: "warning", text }));
+const runs = new RunPool(path, config);
+const live = new LiveQueries({
+  db,
+  journal: new Journal(file.open(), config, (thrown) => file.replace(thrown)),
+  limits: config,
+  newId: newLiveQueryId,
+  newFirstChangeId: () => firstChangeId ?? newCounter(),
+  nowMs: () => systemNow().monotonicMs,
+  pause: async () => new Promise((resolve) => setImmediate(resolve)),
+  run: async (id, begin) => runs.run(id, begin),
+  onChanges: (all) => {
+    send({
+      kind: "changed",
+      queries: all.map(({ id, lines }) => ({ id, lines: lines.join(""), count: lines.length })),
+    });
+  },
+  onEnded: (id, error) => {
+    runs.forget(id, error);
+    followers.onEnded(id);
+    send({ kind: "ended", id, failure: failureOf(error) });
+  },
 });
-port.postMessage({ kind: "ready" } satisfies LiveReply);
+const followers: Followers = new Followers(live, config);
+setInterval(() => live.poll(), config.pollMs);
+
+async function perform(request: LiveRequest, reply: (reply: LiveReply) => void): Promise<void> {
+  switch (request.kind) {
+    case "join":
+      return followers.join(request, reply);
+    case "rows":
+      return reply(followers.nextRows(request.client));
+    case "list": {
+      const queries = live.list().map(({ keyedMs, ...it }) => ({ ...it, msPerSecond: runs.costOf(it.id, keyedMs) }));
+      return reply({ kind: "listed", queries });
+    }
+    case "leave":
+      followers.leave(request.client);
+      break;
+    case "changes":
+      if (request.hasNewSchema) live.onNewSchema();
+      for (const table of request.overflown) live.onUnknownChanges(table);
+      live.onChanges(request.changes);
+      break;
+    case "stop":
+      await runs.close();
+      file.close();
+      process.exit(0); // Ends only this thread, and before anything could touch the closed journal.
+  }
+  reply({ kind: "done", hasQueries: !live.isEmpty });
+}
+
+port.on("message", ([to, request]: [number, LiveRequest]) => {
+  const reply = (reply: LiveReply): void => send({ kind: "reply", to, reply });
+  perform(request, reply).catch((thrown: unknown) => reply({ kind: "failed", failure: failureOf(thrown) }));
+});

@@ -6,7 +6,6 @@ import { pathToFileURL } from "node:url";
 import { must, type RowWrite, type Write } from "@patina/base";
 import { SqliteStore } from "@patina/store";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { defaultLiveQueriesConfig } from "./config.js";
 import type { LiveQueriesHost } from "./host.js";
 
 /** The built file, since it starts a thread from a built file. */
@@ -26,7 +25,7 @@ beforeEach(() => {
   const node = "1".padStart(32, "0");
   const cluster = { name: "iad", generation: 1 };
   store = new SqliteStore({ path, cluster, node, newDbId: () => "a".repeat(16), schemaSql: KEPT + NOTES });
-  host = new Host(path, defaultLiveQueriesConfig, () => 0);
+  host = new Host(path, { firstChangeId: 0 });
 });
 
 afterEach(async () => {

@@ -1,137 +1,97 @@
-/**
- * The main thread's side of the live-query thread: sends one request at a time, each with a deadline. A late thread is killed,
- * and the next request starts a new one.
- */
+/** The main thread's side of the live-query thread. The thread starts with the first request, and again after it was lost. */
 import { Worker } from "node:worker_threads";
-import { AppError, messageOf, must } from "@patina/base";
-import type { LiveReply, LiveRequest, LiveThreadData } from "./protocol.js";
+import { AppError, messageOf } from "@patina/base";
+import {
+  failureOf,
+  type FromThread,
+  type LiveNews,
+  type LiveReply,
+  type LiveRequest,
+  type LiveThreadData,
+} from "./protocol.js";
 
-export interface LiveJob {
-  /** Called when the request's turn comes; returns undefined if it is no longer needed. */
-  request(): LiveRequest | undefined;
-  /** Called before the next request is sent, unless the request failed. */
-  onReply(reply: LiveReply): void;
-  /** Called when the request failed, its thread was killed, or it was never sent. */
-  onFailure(error: AppError | undefined): void;
+export interface LiveThreadListener {
+  readonly onNews: (news: LiveNews) => void;
+  /** Called when the thread is gone, before its open requests fail. */
+  readonly onLost: (error: AppError) => void;
 }
 
+/** The time for the thread to end its processes and sync its journal. */
+const STOP_WITHIN_MS = 5000;
+
 export class LiveThread {
-  readonly #data: () => LiveThreadData;
-  readonly #deadlineMs: number;
-  readonly #onEnded: (error: AppError) => void;
-  readonly #jobs: LiveJob[] = [];
+  readonly #data: LiveThreadData;
+  readonly #listener: LiveThreadListener;
+  readonly #open = new Map<number, (reply: LiveReply) => void>();
+  #requests = 0;
+  #closing: AppError | undefined;
   #worker: Worker | undefined;
-  #isReady = false;
-  #closed: AppError | undefined;
-  #running: { readonly job: LiveJob; readonly deadline: NodeJS.Timeout } | undefined;
 
-  /** `data` is called for each thread. `onEnded` is called when a thread died with its queries, before the current request fails. */
-  constructor(data: () => LiveThreadData, deadlineMs: number, onEnded: (error: AppError) => void) {
+  constructor(data: LiveThreadData, listener: LiveThreadListener) {
     this.#data = data;
-    this.#deadlineMs = deadlineMs;
-    this.#onEnded = onEnded;
+    this.#listener = listener;
   }
 
-  get queued(): number {
-    return this.#jobs.length;
+  get isRunning(): boolean {
+    return this.#worker !== undefined;
   }
 
-  add(job: LiveJob): void {
-    if (this.#closed !== undefined) return job.onFailure(this.#closed);
-    this.#jobs.push(job);
-    this.#pump();
+  /** `onReply` is called once, before any later news. A promise would resolve after them. */
+  ask(request: LiveRequest, onReply: (reply: LiveReply) => void): void {
+    this.#worker ??= this.#spawn();
+    this.#open.set(++this.#requests, onReply);
+    this.#worker.postMessage([this.#requests, request]);
   }
 
-  /** Kills the thread and its queries. A new thread serves the waiting requests. */
-  restart(error: AppError): void {
-    if (this.#worker !== undefined) this.#lose(error);
-  }
-
-  /** Ends the thread and fails all waiting requests. */
-  async close(error: AppError): Promise<void> {
-    const worker = this.#worker;
-    this.#closed = error;
-    for (const job of this.#jobs.splice(0)) job.onFailure(error);
-    this.#lose(error);
-    await worker?.terminate();
-  }
-
-  #pump(): void {
-    while (this.#running === undefined && this.#jobs.length > 0) {
-      this.#worker ??= this.#spawn();
-      if (!this.#isReady) return;
-      const job = must(this.#jobs.shift(), "a job");
-      const request = job.request();
-      if (request === undefined) {
-        job.onFailure(undefined);
-        continue;
-      }
-      this.#running = { job, deadline: setTimeout(() => this.#onDeadline(job), this.#deadlineMs) };
-      this.#worker.postMessage(request);
-    }
-  }
-
-  #spawn(): Worker {
-    const worker = new Worker(new URL("./live-queries.worker.js", import.meta.url), { workerData: this.#data() });
-    const isCurrent = (): boolean => worker === this.#worker;
-    worker.on("message", (reply: LiveReply) => (isCurrent() ? this.#onReply(reply) : undefined));
-    worker.on("error", (thrown) => (isCurrent() ? this.#onCrash(messageOf(thrown)) : undefined));
-    worker.on("exit", (status) => (isCurrent() ? this.#onCrash(`it exited with ${status}`) : undefined));
-    return worker;
-  }
-
-  #onReply(reply: LiveReply): void {
-    if (reply.kind === "ready") {
-      this.#isReady = true;
-      return this.#pump();
-    }
-    const { job, deadline } = must(this.#running, "the request that was answered");
-    clearTimeout(deadline);
-    this.#running = undefined;
-    if (reply.kind === "failed") job.onFailure(errorOf(reply.failure));
-    else job.onReply(reply);
-    this.#pump();
-  }
-
-  /** Node runs timers before it reads messages, so after a stall the reply may already have arrived. */
-  #onDeadline(job: LiveJob): void {
-    setImmediate(() => {
-      if (this.#running?.job !== job) return;
-      const message = `a live query took longer than ${this.#deadlineMs} ms; all of them were ended`;
-      this.#lose(new AppError("sql-deadline", message, { hint: "Subscribe again, with a cheaper query." }));
-      this.#pump();
+  /** Like `ask`, but a thread that does not answer in time is lost. */
+  askWithin(withinMs: number, request: LiveRequest, onReply: (reply: LiveReply) => void): void {
+    const number = this.#requests + 1;
+    // Node runs timers before it reads messages, so after a stall the reply may already have arrived.
+    const check = (): void => (this.#open.has(number) ? this.fail(`it was silent for ${withinMs} ms`) : undefined);
+    const timer = setTimeout(() => setImmediate(check), withinMs);
+    this.ask(request, (reply) => {
+      clearTimeout(timer);
+      onReply(reply);
     });
   }
 
-  /** When a thread cannot start, all waiting requests fail. Otherwise it would be restarted forever. */
-  #onCrash(why: string): void {
-    const error = new AppError("internal", `the live queries' thread failed: ${why}`, { hint: "Subscribe again." });
-    if (!this.#isReady) for (const job of this.#jobs.splice(0)) job.onFailure(error);
-    this.#lose(error);
-    this.#pump();
+  fail(why: string): void {
+    if (!this.isRunning) return;
+    if (this.#closing !== undefined) return void this.#lose(this.#closing);
+    const text = `the live queries' thread failed: ${why}`;
+    this.#listener.onNews({ kind: "warning", text });
+    void this.#lose(new AppError("internal", text, { hint: "Subscribe again." }));
   }
 
-  #lose(error: AppError): void {
-    const worker = this.#worker;
-    const running = this.#running;
+  async close(error: AppError): Promise<void> {
+    this.#closing = error;
+    if (this.isRunning) await new Promise((resolve) => this.askWithin(STOP_WITHIN_MS, { kind: "stop" }, resolve));
+    await this.#lose(error);
+  }
+
+  #spawn(): Worker {
+    const worker = new Worker(new URL("./live-queries.worker.js", import.meta.url), { workerData: this.#data });
+    const isCurrent = (): boolean => worker === this.#worker;
+    worker.on("message", (message: FromThread) => (isCurrent() ? this.#onMessage(message) : undefined));
+    worker.on("error", (thrown) => (isCurrent() ? this.fail(messageOf(thrown)) : undefined));
+    worker.on("exit", (status) => (isCurrent() ? this.fail(`it exited with ${status}`) : undefined));
+    return worker;
+  }
+
+  #onMessage(message: FromThread): void {
+    if (message.kind !== "reply") return this.#listener.onNews(message);
+    const onReply = this.#open.get(message.to);
+    this.#open.delete(message.to);
+    onReply?.(message.reply);
+  }
+
+  async #lose(error: AppError): Promise<void> {
+    const ending = this.#worker?.terminate();
+    const open = [...this.#open.values()];
     this.#worker = undefined;
-    this.#isReady = false;
-    this.#running = undefined;
-    void worker?.terminate();
-    clearTimeout(running?.deadline);
-    this.#onEnded(error);
-    running?.job.onFailure(error);
+    this.#open.clear();
+    this.#listener.onLost(error);
+    for (const onReply of open) onReply({ kind: "failed", failure: failureOf(error) });
+    await ending;
   }
-}
-
-function errorOf({
-  code,
-  message,
-  hint,
-}: {
-  code: AppError["code"];
-  message: string;
-  hint: string | undefined;
-}): AppError {
-  return new AppError(code, message, hint === undefined ? {} : { hint });
 }

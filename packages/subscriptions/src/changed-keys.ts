@@ -3,7 +3,13 @@
  * keeps no keys: its queries run again as a whole.
  */
 import { assert, type SqlValue } from "@patina/base";
-import { keyText, type TableKeys } from "@patina/subscriptions";
+import { keyText } from "./value-text.js";
+
+/** Keys of a table whose rows may have changed. */
+export interface TableKeys {
+  readonly table: string;
+  readonly keys: readonly (readonly SqlValue[])[];
+}
 
 type Keys = Map<string, readonly SqlValue[]>;
 

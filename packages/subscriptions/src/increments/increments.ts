@@ -1,0 +1,156 @@
+/**
+ * Follows a keyed plan: remembers a query's matches, and turns changed keys into changed rows. Rows are read as they are now, not as they
+ * were when the key was reported. So a key that is reported late or twice does no harm.
+ */
+import { must, type SqlValue } from "@patina/base";
+import type Database from "better-sqlite3";
+import type { TableKeys } from "../changed-keys.js";
+import type { KeyedPlan, KeyedSource } from "../plan/keyed-plan.js";
+import { groupOf, isGarbled, keysOf, matchText } from "../plan/match.js";
+import type { Plan } from "../plan/plan.js";
+import { keyText, keyValues } from "../value-text.js";
+import { MultiMap } from "./multi-map.js";
+import type { QueryIndex, Reading } from "./query-index.js";
+
+/** The new cells of rows by their key; undefined for a row that is not in the result. */
+export type RowUpdates = Map<string, string | undefined>;
+
+export interface IncrementsParts<Query> {
+  readonly db: Database.Database;
+  readonly index: QueryIndex<Query>;
+  readonly query: Query;
+  readonly plan: Plan;
+  readonly cellsText: (cells: readonly SqlValue[]) => string;
+  /** Called before each statement. Throws when the query's time is up. */
+  readonly onStep: () => void;
+}
+
+type Source<Query> = KeyedSource & Reading<Query> & { readonly matches: MultiMap<string> };
+
+export class Increments<Query> {
+  readonly #parts: IncrementsParts<Query>;
+  readonly #keyed: KeyedPlan;
+  readonly #sources: readonly Source<Query>[];
+  readonly #byGroup = new MultiMap<string>();
+  readonly #statements = new Map<string, Database.Statement>();
+  /** The values for the key are replaced at each use. */
+  readonly #bound: Record<string, SqlValue>;
+  #size = 0;
+
+  constructor(parts: IncrementsParts<Query>) {
+    this.#parts = parts;
+    this.#keyed = must(parts.plan.keyed, "a keyed plan");
+    this.#bound = { ...parts.plan.bound };
+    this.#sources = this.#keyed.sources.map((it) => ({ ...it, query: parts.query, matches: new MultiMap() }));
+    for (const source of this.#sources) parts.index.add(source);
+  }
+
+  /** The number of matches. */
+  get size(): number {
+    return this.#size;
+  }
+
+  add(match: string): void {
+    const keys = keysOf(match);
+    this.#size++;
+    if (this.#keyed.unit === "group") this.#byGroup.add(groupOf(match), match);
+    for (const [i, source] of this.#sources.entries()) {
+      source.matches.add(keys[i] ?? "", match);
+      this.#parts.index.hold(source, keys[i] ?? "");
+    }
+  }
+
+  close(): void {
+    for (const source of this.#sources) this.#parts.index.remove(source, source.matches.keys());
+  }
+
+  /** Undefined if the whole query must run. After that, and after a throw, this object is of no further use. */
+  update(changes: readonly TableKeys[]): RowUpdates | undefined {
+    const { unit, group } = this.#keyed;
+    const updates: RowUpdates = new Map();
+    for (const [source, keys] of this.#toRead(changes)) {
+      for (const key of keys) this.#readAgain(source, key, updates);
+      if (unit === "query" && updates.size > 0) return undefined;
+    }
+    if (group === undefined) return updates;
+    for (const terms of updates.keys()) {
+      if (isGarbled(terms)) return undefined;
+      this.#align(terms, this.#readMatches(group, terms), updates);
+    }
+    for (const terms of updates.keys()) {
+      for (const row of this.#read(group.rowsSql, terms)) updates.set(terms, this.#cellsOf(row));
+    }
+    return updates;
+  }
+
+  /**
+   * A group is computed from rows whose keys may not be reported yet. If such a row went again before its report, nothing would lead
+   * back to the group. So the remembered matches must be those that the group is computed from.
+   */
+  #align(group: string, present: readonly string[], updates: RowUpdates): void {
+    const differing = new Set(this.#byGroup.get(group));
+    for (const match of present) if (!differing.delete(match)) differing.add(match);
+    const keys = new Set([...differing].map((match) => keysOf(match)[0] ?? ""));
+    for (const key of keys) this.#readAgain(must(this.#sources[0], "a source"), key, updates);
+  }
+
+  /** A row of an optional source decides whether its partners get a row of nulls, so all matches of these partners are read. */
+  #toRead(changes: readonly TableKeys[]): Map<Source<Query>, Set<string>> {
+    const toRead = new Map(this.#sources.map((source) => [source, new Set<string>()]));
+    const [partners] = toRead.values();
+    for (const [source, own] of toRead) {
+      for (const key of changes.flatMap(({ table, keys }) => (table === source.table ? keys.map(keyText) : []))) {
+        const matches = source.isOptional ? [...source.matches.get(key), ...this.#readMatches(source, key)] : [];
+        for (const match of matches) partners?.add(keysOf(match)[0] ?? "");
+        if (!source.isOptional) own.add(key);
+      }
+    }
+    return toRead;
+  }
+
+  /** Replaces the matches that hold this key. Their groups are only marked in `updates`. */
+  #readAgain(source: Source<Query>, key: string, updates: RowUpdates): void {
+    const before = new Set(source.matches.get(key));
+    const now = new Set(this.#readMatches(source, key));
+    if (source.rowsSql === undefined) {
+      for (const match of [...before, ...now]) updates.set(groupOf(match), undefined);
+    } else {
+      for (const match of before) updates.set(match, undefined);
+      for (const row of this.#read(source.rowsSql, key)) {
+        const match = matchText(this.#keyed, row, this.#parts.plan.columns.length);
+        now.add(match);
+        updates.set(match, this.#cellsOf(row));
+      }
+    }
+    for (const match of now) if (!before.delete(match)) this.add(match);
+    for (const match of before) this.#remove(match);
+  }
+
+  #remove(match: string): void {
+    const keys = keysOf(match);
+    this.#size--;
+    this.#byGroup.delete(groupOf(match), match);
+    for (const [i, source] of this.#sources.entries()) {
+      const key = keys[i] ?? "";
+      source.matches.delete(key, match);
+      if (!source.matches.has(key)) this.#parts.index.release(source, key);
+    }
+  }
+
+  #readMatches({ matchesSql }: Pick<KeyedSource, "matchesSql">, key: string): string[] {
+    return matchesSql === undefined ? [] : this.#read(matchesSql, key).map((row) => matchText(this.#keyed, row, 0));
+  }
+
+  #read(sql: string, key: string): SqlValue[][] {
+    this.#parts.onStep();
+    let statement = this.#statements.get(sql);
+    if (statement === undefined)
+      this.#statements.set(sql, (statement = this.#parts.db.prepare(sql).raw().safeIntegers()));
+    for (const [i, value] of keyValues(key).entries()) this.#bound[`k${i}`] = value;
+    return statement.all(this.#bound) as SqlValue[][];
+  }
+
+  #cellsOf(row: readonly SqlValue[]): string {
+    return this.#parts.cellsText(row.slice(0, this.#parts.plan.columns.length));
+  }
+}

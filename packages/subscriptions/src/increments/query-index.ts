@@ -1,0 +1,90 @@
+/**
+ * Finds the queries that a changed row concerns, without asking each query: those that hold its key, those whose equalities its values
+ * meet now, and those that read its table without any equality.
+ */
+import type { SqlValue } from "@patina/base";
+import { quoteName } from "@patina/store/threads";
+import type Database from "better-sqlite3";
+import { bucketOf, type Equalities } from "../plan/equalities.js";
+import { keyText } from "../value-text.js";
+import { MultiMap } from "./multi-map.js";
+
+/** One place where a query reads a table. */
+export interface Reading<Query> {
+  readonly query: Query;
+  readonly table: string;
+  readonly key: readonly string[];
+  readonly equalities: Equalities | undefined;
+}
+
+/** The readings whose equalities name the same columns share one look at a changed row. */
+interface Probe<Query> {
+  statement: Database.Statement | undefined;
+  readonly byBucket: MultiMap<Reading<Query>>;
+}
+
+interface TableIndex<Query> {
+  readonly unfiltered: Set<Reading<Query>>;
+  readonly holders: MultiMap<Reading<Query>>;
+  /** By their SQL. */
+  readonly probes: Map<string, Probe<Query>>;
+}
+
+export class QueryIndex<Query> {
+  readonly #db: Database.Database;
+  readonly #tables = new Map<string, TableIndex<Query>>();
+
+  constructor(db: Database.Database) {
+    this.#db = db;
+  }
+
+  add(reading: Reading<Query>): void {
+    const { unfiltered, probes } = this.#of(reading.table);
+    if (reading.equalities === undefined) return void unfiltered.add(reading);
+    const sql = probeSql(reading, reading.equalities);
+    const probe = probes.get(sql) ?? { statement: undefined, byBucket: new MultiMap() };
+    probes.set(sql, probe);
+    for (const bucket of reading.equalities.buckets) probe.byBucket.add(bucket, reading);
+  }
+
+  remove(reading: Reading<Query>, heldKeys: Iterable<string>): void {
+    const { unfiltered, probes, holders } = this.#of(reading.table);
+    if (reading.equalities === undefined) return void unfiltered.delete(reading);
+    for (const key of heldKeys) holders.delete(key, reading);
+    const sql = probeSql(reading, reading.equalities);
+    for (const bucket of reading.equalities.buckets) probes.get(sql)?.byBucket.delete(bucket, reading);
+    if (probes.get(sql)?.byBucket.isEmpty === true) probes.delete(sql);
+  }
+
+  hold(reading: Reading<Query>, key: string): void {
+    if (reading.equalities !== undefined) this.#of(reading.table).holders.add(key, reading);
+  }
+
+  release(reading: Reading<Query>, key: string): void {
+    this.#of(reading.table).holders.delete(key, reading);
+  }
+
+  concernedBy(table: string, key: readonly SqlValue[]): Set<Query> {
+    const { unfiltered, holders, probes } = this.#of(table);
+    const queries = new Set<Query>();
+    for (const { query } of unfiltered) queries.add(query);
+    for (const { query } of holders.get(keyText(key))) queries.add(query);
+    for (const [sql, probe] of probes) {
+      probe.statement ??= this.#db.prepare(sql).raw().safeIntegers();
+      const row = probe.statement.get(key) as SqlValue[] | undefined;
+      if (row !== undefined) for (const { query } of probe.byBucket.get(bucketOf(row))) queries.add(query);
+    }
+    return queries;
+  }
+
+  #of(table: string): TableIndex<Query> {
+    const index = this.#tables.get(table) ?? { unfiltered: new Set(), holders: new MultiMap(), probes: new Map() };
+    this.#tables.set(table, index);
+    return index;
+  }
+}
+
+function probeSql({ table, key }: Reading<unknown>, { columns }: Equalities): string {
+  const isKey = key.map((column) => `${quoteName(column)} = ?`).join(" AND ");
+  return `SELECT ${columns.map(quoteName).join(", ")} FROM ${quoteName(table)} WHERE ${isKey}`;
+}

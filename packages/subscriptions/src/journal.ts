@@ -1,0 +1,144 @@
+/**
+ * What the clients of live queries were told, in a database of its own: each query, its rows, and its last changes. A change is stored
+ * before it is sent. After a restart the query runs again and is compared with these rows, so the journal need not be in step with the
+ * agent's database.
+ */
+import { deserialize, serialize } from "node:v8";
+import type Database from "better-sqlite3";
+import type { LiveQueriesLimits } from "./limits.js";
+import type { Counters, LiveRow, RowChanges } from "./live-rows.js";
+import type { QuerySpec } from "./query-spec.js";
+
+export interface StoredQuery extends Counters {
+  /** Names the query in the journal. */
+  readonly number: number;
+  readonly id: string;
+  readonly spec: QuerySpec;
+  /** Undefined until the first result is complete. */
+  readonly columns: readonly string[] | undefined;
+}
+
+const TABLES = `
+  CREATE TABLE IF NOT EXISTS queries (number INTEGER PRIMARY KEY, definition BLOB NOT NULL);
+  CREATE TABLE IF NOT EXISTS counters (number INTEGER PRIMARY KEY, changeId INTEGER NOT NULL, lastRowId INTEGER NOT NULL);
+  CREATE TABLE IF NOT EXISTS held (
+    number INTEGER, id INTEGER, key TEXT NOT NULL, cells TEXT NOT NULL, rank INTEGER, PRIMARY KEY (number, id)) WITHOUT ROWID;
+  CREATE TABLE IF NOT EXISTS changes (
+    endsAt INTEGER PRIMARY KEY, number INTEGER NOT NULL, changeId INTEGER NOT NULL, lines TEXT NOT NULL);
+  CREATE INDEX IF NOT EXISTS changes_of_query ON changes (number, changeId);
+`;
+
+/** Old changes are dropped in small steps, since the queries wait meanwhile. */
+const TRIMS_PER_ROUND = 4096;
+
+export class Journal {
+  readonly #limits: LiveQueriesLimits;
+  readonly #replace: (thrown: unknown) => Database.Database;
+  readonly #statements = new Map<string, Database.Statement>();
+  #db: Database.Database;
+  /** The size of all changes so far. Each entry is stored under the sum at its end, which makes the oldest easy to drop. */
+  #endsAt = 0;
+  #trimmedAt = 0;
+  /** The queries that were open when the journal was last used. */
+  readonly found: StoredQuery[] = [];
+  /** False once the database has failed: the rows of the queries in `found` went with it. */
+  isOriginal = true;
+
+  /** `replace` is called when the database fails. It must make sure that nobody reads that one again, and return an empty one. */
+  constructor(db: Database.Database, limits: LiveQueriesLimits, replace: (thrown: unknown) => Database.Database) {
+    this.#db = db;
+    this.#limits = limits;
+    this.#replace = replace;
+    this.#transact(() => {
+      this.#db.exec(TABLES);
+      const unfinished = this.#sql("SELECT number FROM counters EXCEPT SELECT number FROM queries").pluck().all();
+      for (const number of unfinished) this.#delete(Number(number));
+      this.#endsAt = Number(this.#sql("SELECT max(endsAt) FROM changes").pluck().get());
+      const stored = this.#sql("SELECT * FROM queries JOIN counters USING (number)").all() as { definition: Buffer }[];
+      this.found.push(
+        ...stored.map(({ definition, ...rest }) => ({ ...(deserialize(definition) as StoredQuery), ...rest })),
+      );
+    });
+  }
+
+  /** Makes a query known to the next start. Its first rows must have been stored. */
+  define({ number, id, spec, columns }: Omit<StoredQuery, keyof Counters>, changeId: number): void {
+    this.#transact(() => {
+      this.#sql("INSERT OR IGNORE INTO counters VALUES (?, ?, 0)").run(number, changeId); // A query without rows has none yet.
+      this.#sql("REPLACE INTO queries VALUES (?, ?)").run(number, serialize({ id, spec, columns }));
+    });
+  }
+
+  store(all: readonly (readonly [number: number, changes: RowChanges])[]): void {
+    this.#transact(() => {
+      for (const [number, { rows, lines, changeId, lastRowId }] of all) {
+        this.#sql("REPLACE INTO counters VALUES (?, ?, ?)").run(number, changeId, lastRowId);
+        for (const [id, row] of rows) {
+          if (row === undefined) this.#sql("DELETE FROM held WHERE number = ? AND id = ?").run(number, id);
+          else this.#sql("REPLACE INTO held VALUES (?, ?, ?, ?, ?)").run(number, id, row.key, row.cells, row.rank);
+        }
+        if (lines.length === 0) continue;
+        const text = lines.join("");
+        this.#endsAt += Buffer.byteLength(text);
+        this.#sql("INSERT INTO changes VALUES (?, ?, ?, ?)").run(this.#endsAt, number, changeId, text);
+      }
+      const { keptBytesMax } = this.#limits;
+      if (this.#endsAt - this.#trimmedAt < keptBytesMax / TRIMS_PER_ROUND) return;
+      this.#trimmedAt = this.#endsAt;
+      this.#sql("DELETE FROM changes WHERE endsAt <= ?").run(this.#endsAt - keptBytesMax);
+    });
+  }
+
+  /** The next chunk of a query's rows; empty at the end. */
+  rowsAfter(number: number, rowId: number): LiveRow[] {
+    const sql = "SELECT id AS rowId, key, cells, rank FROM held WHERE number = ? AND id > ? ORDER BY id LIMIT ?";
+    return this.#transact(() => this.#sql(sql).all(number, rowId, this.#limits.rowsPerChunk) as LiveRow[]);
+  }
+
+  /** The lines of the changes after `from` up to `to`, which is the last one; undefined unless all of them can be sent. */
+  changesBetween(number: number, from: number, to: number): string | undefined {
+    if (from === to) return "";
+    if (from > to || to - from > this.#limits.changesKeptMax) return undefined;
+    return this.#transact(() => {
+      const entries = this.#sql("SELECT lines FROM changes WHERE number = ? AND changeId > ? ORDER BY changeId");
+      let text = "";
+      for (const lines of entries.pluck().iterate(number, from)) {
+        text += String(lines);
+        if (text.length > this.#limits.missedBytesMax) return undefined;
+      }
+      const lines = text.split("\n"); // The last one is empty.
+      return lines.length > to - from ? lines.slice(from - to - 1).join("\n") : undefined;
+    });
+  }
+
+  forget(number: number): void {
+    this.#transact(() => this.#delete(number));
+  }
+
+  #delete(number: number): void {
+    for (const table of ["queries", "counters", "held", "changes"]) {
+      this.#sql(`DELETE FROM ${table} WHERE number = ?`).run(number);
+    }
+  }
+
+  /** A full or damaged disk costs the ability to resume, and ends no query. */
+  #transact<T>(work: () => T): T {
+    try {
+      this.#sql("BEGIN").run();
+      const result = work();
+      this.#sql("COMMIT").run();
+      return result;
+    } catch (thrown) {
+      this.isOriginal = false;
+      this.#statements.clear();
+      this.#db = this.#replace(thrown).exec(TABLES);
+      return work();
+    }
+  }
+
+  #sql(sql: string): Database.Statement {
+    let statement = this.#statements.get(sql);
+    if (statement === undefined) this.#statements.set(sql, (statement = this.#db.prepare(sql)));
+    return statement;
+  }
+}

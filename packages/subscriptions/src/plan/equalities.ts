@@ -1,0 +1,75 @@
+/**
+ * Finds conditions such as `app = ?` and `state IN ('a', 'b')`, by which queries are indexed. The index may name a query that a row
+ * does not concern, since the query's own statement decides. It must never miss one.
+ */
+import type { SqlValue } from "@patina/base";
+import { isWord, type Token } from "@patina/store/threads";
+import { columnOf, inside, itemsOf, type Source, type SourceColumn, type Tokens } from "./select-parts.js";
+
+/** A row can concern the query only if `bucketOf` its values in these columns is one of these buckets. */
+export interface Equalities {
+  readonly columns: readonly string[];
+  readonly buckets: readonly string[];
+}
+
+/** The value of a literal or a parameter; undefined for any other token. */
+export type ConstantOf = (token: Token | undefined) => SqlValue | undefined;
+
+/** A condition that would put a query into more buckets is left out. */
+const BUCKETS_MAX = 1000;
+const INTEGER = /^-?\d{1,19}$/;
+
+/** The same for values that are equal under any of SQLite's collations, and for an integer and its digits. */
+export function bucketOf(values: readonly SqlValue[]): string {
+  return values.map((value) => `${looseText(value)}\0`).join("");
+}
+
+function looseText(value: SqlValue): string {
+  if (value === null) return "";
+  if (value instanceof Uint8Array) return Buffer.from(value).toString("hex");
+  if (typeof value !== "string") return String(Number(value));
+  const text = (value.split("\0", 1)[0] ?? "").trimEnd();
+  return INTEGER.test(text) ? String(Number(text)) : text.toLowerCase();
+}
+
+/** Undefined if no condition fixes a column of this source. */
+export function equalitiesOf(
+  source: Source,
+  conjuncts: readonly Tokens[],
+  sources: readonly Source[],
+  constantOf: ConstantOf,
+): Equalities | undefined {
+  const fixed = new Map<string, SqlValue[]>();
+  for (const [name, items] of conjuncts.flatMap(readingsOf)) {
+    const found = columnOf(name, sources);
+    if (found?.source !== source) continue;
+    const values = items.map((item) => (item.length === 1 ? constantOf(item[0]) : undefined));
+    if (values.every((value) => hasSureBucket(value, found))) fixed.set(found.column.name, values);
+  }
+  const columns: string[] = [];
+  let buckets = [""];
+  for (const [column, values] of [...fixed].sort(([a], [b]) => (a < b ? -1 : 1))) {
+    if (buckets.length * values.length > BUCKETS_MAX) continue;
+    columns.push(column);
+    buckets = buckets.flatMap((before) => values.map((value) => before + bucketOf([value])));
+  }
+  return columns.length === 0 ? undefined : { columns, buckets: [...new Set(buckets)] };
+}
+
+/** The ways to read a condition as "this expression is one of those". */
+function readingsOf(tokens: Tokens): [Tokens, Tokens[]][] {
+  const at = tokens.findIndex((token) => token.text === "=" || isWord(token, "IN"));
+  if (at === -1) return [];
+  const left = tokens.slice(0, at);
+  const right = tokens.slice(tokens[at + 1]?.text === "=" ? at + 2 : at + 1);
+  if (tokens[at]?.text === "=") return [[left, [right]], [right, [left]]]; // prettier-ignore
+  const list = inside(right, 0);
+  return list.length === right.length - 2 ? [[left, itemsOf(list)]] : [];
+}
+
+/** SQLite converts a constant to the column's affinity, and only integers are sure to keep their bucket. */
+function hasSureBucket(value: SqlValue | undefined, { column }: SourceColumn): value is SqlValue {
+  if (typeof value === "number") return column.affinity !== "text";
+  if (typeof value !== "string") return value !== undefined;
+  return column.affinity === "text" || INTEGER.test(value) || !/^\s*[-+.\d]/.test(value);
+}

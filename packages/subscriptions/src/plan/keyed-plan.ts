@@ -1,0 +1,113 @@
+/**
+ * Makes the statements that update a query by key. A *match* is one combination of source rows that the FROM clause yields, written as
+ * their keys. A changed row concerns the matches that held its key before, and those that hold it now.
+ *
+ *   SELECT t.id, h.name FROM tasks t JOIN hosts h ON h.id = t.host
+ *   SELECT t.id, h.name, "t"."id", "h"."id" FROM …                          every row, with its match
+ *   SELECT t.id, h.name, "t"."id", "h"."id" FROM … WHERE "h"."id" = @k0     the rows of one host
+ */
+import { isWord, quoteName } from "@patina/store/threads";
+import { TICK } from "../sql-functions.js";
+import { type ConstantOf, type Equalities, equalitiesOf } from "./equalities.js";
+import { groupTermsOf } from "./groups.js";
+import { conjunctsOf, type SelectParts, type Source, type Tokens } from "./select-parts.js";
+
+export interface KeyedSource {
+  readonly table: string;
+  readonly key: readonly string[];
+  readonly isOptional: boolean;
+  readonly equalities: Equalities | undefined;
+  /** The plan's statements of the same names, for the key in `@k0`, `@k1`, … */
+  readonly rowsSql: string | undefined;
+  readonly matchesSql: string | undefined;
+}
+
+export interface KeyedPlan {
+  /** What a changed match makes the engine compute again. */
+  readonly unit: "row" | "group" | "query";
+  readonly sources: readonly KeyedSource[];
+  /** The result. Each row is followed by its match, or by its group's terms. */
+  readonly rowsSql: string;
+  /** All matches, each followed by its group's terms. Undefined if the matches are exactly those of the rows. */
+  readonly matchesSql: string | undefined;
+  /** The row and the matches of the group whose terms are in `@k0`, `@k1`, … */
+  readonly group: { readonly rowsSql: string; readonly matchesSql: string | undefined } | undefined;
+}
+
+export interface PlanContext {
+  /** The whole query. */
+  readonly sql: string;
+  readonly aggregates: readonly string[];
+  readonly isRanked: boolean;
+  readonly textOf: (tokens: Tokens) => string;
+  readonly constantOf: ConstantOf;
+  readonly compiles: (sql: string) => boolean;
+}
+
+/** Undefined if keys cannot spare the query any work. */
+export function keyedPlanOf(parts: SelectParts, context: PlanContext): KeyedPlan | undefined {
+  const { textOf, compiles, constantOf } = context;
+  const { unit, terms } = unitOf(parts, context);
+  const where = parts.WHERE.length === 0 ? [] : [parts.WHERE];
+  const hasOptional = parts.sources.some(({ isOptional }) => isOptional);
+  const filters = hasOptional ? filtersBeforeLeftJoins(parts, context) : where;
+  if (filters === undefined) return undefined;
+
+  const clause = (words: string, tokens: Tokens): string => (tokens.length === 0 ? "" : ` ${words} ${textOf(tokens)}`);
+  const select = (list: readonly string[], given: readonly Tokens[], added: readonly string[]): string => {
+    const all = [...given.map((tokens) => `(${textOf(tokens)})`), ...added];
+    return `SELECT ${list.join(", ")} FROM ${textOf(parts.FROM)}${all.length === 0 ? "" : ` WHERE ${all.join(" AND ")}`}`;
+  };
+  const keys = parts.sources.flatMap(keyColumnsOf);
+  const rows = (...added: string[]): string =>
+    select([textOf(parts.SELECT), ...(unit === "row" ? keys : terms)], where, added) +
+    clause("GROUP BY", parts.GROUP) +
+    clause("HAVING", parts.HAVING);
+  const matches = (...added: string[]): string | undefined =>
+    unit === "row" && !hasOptional ? undefined : select([...keys, ...terms], filters, added);
+  const ticks = parts.sources.map((source) => `${TICK}(${keyColumnsOf(source).join(", ")})`);
+
+  const sources = parts.sources.map((source): KeyedSource => {
+    const isKey = [...keyColumnsOf(source).map((it, i) => `${it} = @k${i}`), ...(ticks.length > 1 ? ticks : [])];
+    return {
+      table: source.table.name,
+      key: source.table.key,
+      isOptional: source.isOptional,
+      equalities: equalitiesOf(source, filters.flatMap(conjunctsOf), parts.sources, constantOf),
+      rowsSql: unit === "row" ? rows(...isKey) : undefined,
+      matchesSql: matches(...isKey),
+    };
+  });
+  if (unit === "query" && filters.length === 0) return undefined;
+  const rowsSql = unit === "query" ? context.sql : rows() + clause("ORDER BY", parts.ORDER);
+  const isGroup = [...terms.map((term, i) => `${term} IS @k${i}`), ...ticks];
+  const group = unit === "group" ? { rowsSql: rows(...isGroup), matchesSql: matches(...isGroup) } : undefined;
+  const plan = { unit, sources, rowsSql, matchesSql: matches(), group };
+  // Taken out of its place, a clause may lack the alias of a result column that it uses.
+  return [rowsSql, plan.matchesSql, group?.rowsSql].every((sql) => sql === undefined || compiles(sql))
+    ? plan
+    : undefined;
+}
+
+function unitOf(parts: SelectParts, context: PlanContext): { unit: KeyedPlan["unit"]; terms: string[] } {
+  const hasWindow = [...parts.SELECT, ...parts.ORDER].some((token) => isWord(token, "OVER"));
+  const needsAll = hasWindow || context.isRanked || parts.LIMIT.length > 0 || isWord(parts.SELECT[0], "DISTINCT");
+  if (needsAll) return { unit: "query", terms: [] };
+  if (context.aggregates.length + parts.GROUP.length + parts.HAVING.length === 0) return { unit: "row", terms: [] };
+  const terms = groupTermsOf(parts, context.aggregates)?.map((term) => `(${context.textOf(term)})`);
+  return terms === undefined ? { unit: "query", terms: [] } : { unit: "group", terms };
+}
+
+/**
+ * The conditions that use no optional source. Matches must ignore the others: under `WHERE h.id IS NULL`, a row appears when a match
+ * goes that was never in the result.
+ */
+function filtersBeforeLeftJoins(parts: SelectParts, { textOf, compiles }: PlanContext): Tokens[] | undefined {
+  const inner = `SELECT 1 FROM ${textOf(parts.sources.findLast(({ isOptional }) => !isOptional)?.fromSoFar ?? [])}`;
+  if (!compiles(inner)) return undefined;
+  return conjunctsOf(parts.WHERE).filter((tokens) => compiles(`${inner} WHERE ${textOf(tokens)}`));
+}
+
+function keyColumnsOf({ alias, table }: Source): string[] {
+  return table.key.map((column) => `${quoteName(alias)}.${quoteName(column)}`);
+}

@@ -1,0 +1,102 @@
+/** Decides how a SELECT is kept live. A plan is plain data, so that a process can make it and a thread can follow it. */
+import { AppError, messageOf, type SqlValue } from "@patina/base";
+import { assertReadStatement, isWord, nameOf, numberParameters, parseSchema, tokenize } from "@patina/store/threads";
+import type Database from "better-sqlite3";
+import { bindParameters, textOf } from "../live-parameters.js";
+import type { QuerySpec } from "../query-spec.js";
+import { dependsOnTime, meansNow, TIME_ARGUMENTS } from "../sql-functions.js";
+import type { ConstantOf } from "./equalities.js";
+import { type KeyedPlan, keyedPlanOf } from "./keyed-plan.js";
+import { readProgram } from "./program.js";
+import { inside, isNamed, itemsOf, selectParts, type Tokens } from "./select-parts.js";
+
+export interface Plan {
+  /** The query with numbered parameters, and their values. */
+  readonly sql: string;
+  readonly bound: Readonly<Record<string, SqlValue>>;
+  readonly columns: readonly string[];
+  readonly tables: readonly string[];
+  /** The query reads something whose changes are not reported, so it runs again at intervals. */
+  readonly isPolled: boolean;
+  readonly isSorted: boolean;
+  /** Undefined if every change to one of the tables makes the query run again. */
+  readonly keyed: KeyedPlan | undefined;
+}
+
+/** Virtual tables that describe the file. The others, such as json_each, depend on their arguments alone. */
+const ABOUT_THE_FILE = /^(pragma_\w+|dbstat)$/i;
+
+/** Throws `subscription-unsupported` with the reason, `sql-error`, or SQLite's own error. */
+export function planOf(db: Database.Database, spec: QuerySpec): Plan {
+  const tokens = selectTokens(spec.sql);
+  const described = db.prepare(spec.sql).columns();
+  const parameters = numberParameters(tokens);
+  const bound = bindParameters(parameters, spec.params);
+  const text = (some: Tokens): string => textOf(spec.sql, some, parameters);
+  const constantOf: ConstantOf = (token) => {
+    if (token?.kind === "parameter") return bound[`p${parameters.numberOf.get(token)}`];
+    if (token?.kind === "string") return token.value;
+    return token !== undefined && /^\d{1,18}$/.test(token.text) ? BigInt(token.text) : undefined;
+  };
+  const sql = text(tokens);
+  const { tables, readsEngine, hasVirtualTable, aggregates } = readProgram(db, sql, bound);
+  const schema = parseSchema(String(db.prepare("SELECT value FROM _patina_meta WHERE key = 'schema'").pluck().get()));
+  const texts = withViews(tokens, schema.views);
+  for (const some of texts) refuseNow(some, constantOf);
+  const isSorted = tokens.some((token) => token.depth === 0 && isWord(token, "ORDER"));
+  const isRanked = isSorted && spec.form === "ranked";
+  const parts = selectParts(tokens, schema.tables);
+  const context = { sql, aggregates, isRanked, textOf: text, constantOf, compiles: (it: string) => compiles(db, it) };
+  return {
+    sql,
+    bound,
+    columns: described.map(({ name }) => name),
+    tables,
+    isPolled: readsEngine || (hasVirtualTable && texts.flat().some(({ value }) => ABOUT_THE_FILE.test(value))),
+    isSorted,
+    keyed: parts === undefined ? undefined : keyedPlanOf(parts, context),
+  };
+}
+
+function selectTokens(sql: string): Tokens {
+  const tokens = tokenize(sql).filter(({ text }) => text !== ";");
+  try {
+    assertReadStatement(sql);
+  } catch (cause) {
+    throw new AppError("subscription-unsupported", messageOf(cause), { hint: "Subscribe to one SELECT." });
+  }
+  return tokens;
+}
+
+/** The query, and the views that it names directly or through other views. */
+function withViews(tokens: Tokens, views: readonly { name: string; sql: string }[]): Tokens[] {
+  const texts = [tokens];
+  const unseen = new Set(views);
+  for (const text of texts) {
+    for (const view of unseen) {
+      if (!text.some((token) => token.kind !== "string" && isNamed(token, view.name))) continue;
+      unseen.delete(view);
+      texts.push(tokenize(view.sql));
+    }
+  }
+  return texts;
+}
+
+/** The date functions refuse `now` themselves, but only once a row makes SQLite call them. */
+function refuseNow(tokens: Tokens, constantOf: ConstantOf): void {
+  for (const [at, token] of tokens.entries()) {
+    const name = nameOf(token)?.toLowerCase() ?? "";
+    const places = TIME_ARGUMENTS.get(name);
+    if (places === undefined || tokens[at + 1]?.text !== "(") continue;
+    const given = itemsOf(inside(tokens, at + 1)).map((it) => (it.length === 1 ? (constantOf(it[0]) ?? null) : null));
+    if (places.some((place) => meansNow(given[place]))) throw dependsOnTime(`${name}()`);
+  }
+}
+
+function compiles(db: Database.Database, sql: string): boolean {
+  try {
+    return db.prepare(sql).readonly;
+  } catch {
+    return false; // The caller takes a plan that does not need this statement.
+  }
+}

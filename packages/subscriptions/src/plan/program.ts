@@ -1,0 +1,49 @@
+/** Reads from SQLite's compiled program which tables a query opens and which functions it calls, through any view or subquery. */
+import { AppError, type SqlValue } from "@patina/base";
+import type Database from "better-sqlite3";
+import { dependsOnTime } from "../sql-functions.js";
+
+export interface Program {
+  /** Replicated tables, spelled as in the schema. */
+  readonly tables: readonly string[];
+  /** The query also reads tables of the engine, whose changes nobody reports. */
+  readonly readsEngine: boolean;
+  readonly hasVirtualTable: boolean;
+  readonly aggregates: readonly string[];
+}
+
+interface Instruction {
+  readonly opcode: string;
+  readonly p2: number;
+  readonly p4: string | null;
+}
+
+const ROWS_PREFIX = "_patina_rows_";
+const DETERMINISTIC = 0x800;
+
+/** Throws `subscription-unsupported` for a function of time or chance. */
+export function readProgram(db: Database.Database, sql: string, bound: Readonly<Record<string, SqlValue>>): Program {
+  const program = db.prepare(`EXPLAIN ${sql}`).all(bound) as Instruction[];
+  const all = (...opcodes: string[]): Instruction[] => program.filter(({ opcode }) => opcodes.includes(opcode));
+  const called = ({ p4 }: Instruction): string => p4?.split("(")[0] ?? "count";
+  for (const name of new Set(all("Function", "PureFunc").map(called))) assertDeterministic(db, name);
+  const tableAt = db.prepare("SELECT tbl_name FROM sqlite_schema WHERE rootpage = ?").pluck();
+  const pages = new Set(all("OpenRead", "ReopenIdx").map(({ p2 }) => p2));
+  const opened = [...new Set([...pages].map((page) => (tableAt.get(page) as string | undefined) ?? "sqlite_schema"))];
+  const tables = opened.filter((name) => name.startsWith(ROWS_PREFIX)).map((name) => name.slice(ROWS_PREFIX.length));
+  return {
+    tables,
+    readsEngine: tables.length < opened.length,
+    hasVirtualTable: all("VOpen").length > 0,
+    aggregates: all("AggStep", "AggFinal", "Count").map(called),
+  };
+}
+
+function assertDeterministic(db: Database.Database, name: string): void {
+  if (name.startsWith("current_")) throw dependsOnTime(name.toUpperCase());
+  if (name.startsWith("sqlite_")) return; // The version and the build's options stay the same while the agent runs.
+  const flags = db.prepare("SELECT flags FROM pragma_function_list WHERE name = ? AND type = 's'").pluck().all(name);
+  if (flags.every((flag) => (Number(flag) & DETERMINISTIC) !== 0)) return;
+  const message = `a live query cannot have ${name}(), which gives another value each time`;
+  throw new AppError("subscription-unsupported", message, { hint: "Pass the value as a parameter." });
+}

@@ -1,0 +1,130 @@
+/** Splits a SELECT of tables into its clauses. SQLite must have compiled the text first: nothing here checks its syntax. */
+import { isWord, nameOf, type parseSchema, type Token } from "@patina/store/threads";
+
+export type Tokens = readonly Token[];
+export type Table = ReturnType<typeof parseSchema>["tables"][number];
+
+export interface Source {
+  readonly table: Table;
+  /** The name that qualifies its columns. */
+  readonly alias: string;
+  /** The right side of a LEFT JOIN. */
+  readonly isOptional: boolean;
+  /** The FROM clause up to the end of this source's ON or USING. */
+  readonly fromSoFar: Tokens;
+}
+
+const CLAUSES = ["SELECT", "FROM", "WHERE", "GROUP", "HAVING", "WINDOW", "ORDER", "LIMIT"] as const;
+
+/** Each clause without its keywords; empty if the query lacks it. */
+export type SelectParts = Readonly<Record<(typeof CLAUSES)[number], Tokens>> & { readonly sources: readonly Source[] };
+
+const JOIN_WORDS = ["NATURAL", "LEFT", "RIGHT", "FULL", "INNER", "OUTER", "CROSS"];
+
+/** Undefined unless the query is one SELECT without subqueries, of inner joins followed by left joins. */
+export function selectParts(tokens: Tokens, tables: readonly Table[]): SelectParts | undefined {
+  const isNested = (token: Token, i: number): boolean =>
+    (i > 0 && isWord(token, "SELECT", "VALUES")) || (isWord(token, "IN") && tokens[i + 1]?.text !== "(");
+  if (!isWord(tokens[0], "SELECT") || tokens.some(isNested)) return undefined;
+  const clauses: Record<(typeof CLAUSES)[number], Token[]> = { SELECT: [], FROM: [], WHERE: [], GROUP: [], HAVING: [], WINDOW: [], ORDER: [], LIMIT: [] }; // prettier-ignore
+  let current = clauses.SELECT;
+  for (const [i, token] of tokens.entries()) {
+    const clause = clauseAt(tokens, i);
+    if (clause !== undefined) current = clauses[clause];
+    else if (token.depth > 0 || !isWord(tokens[i - 1], "GROUP", "ORDER")) current.push(token);
+  }
+  const sources = sourcesOf(clauses.FROM, tables);
+  return sources === undefined ? undefined : { ...clauses, sources };
+}
+
+function clauseAt(tokens: Tokens, at: number): (typeof CLAUSES)[number] | undefined {
+  const clause = tokens[at]?.depth === 0 ? CLAUSES.find((word) => isWord(tokens[at], word)) : undefined;
+  if (clause === "FROM" && isWord(tokens[at - 1], "DISTINCT")) return undefined; // IS DISTINCT FROM
+  const isColumn = clause === "WINDOW" && !(isWord(tokens[at + 2], "AS") && tokens[at + 3]?.text === "(");
+  return isColumn ? undefined : clause;
+}
+
+function sourcesOf(from: Tokens, tables: readonly Table[]): Source[] | undefined {
+  const sources: Source[] = [];
+  let isOptional = false;
+  for (const piece of splitAt(from, (token) => token.text === "," || isWord(token, "JOIN"))) {
+    const end = piece.findLastIndex((token, i) => !isWord(token, ...JOIN_WORDS) || piece[i - 1]?.text === ".") + 1;
+    const [first, second, third] = piece.slice(0, end);
+    const table = tables.find(({ name }) => isNamed(first, name));
+    if (table === undefined || second?.kind === "punctuation") return undefined;
+    if (!isOptional && sources.at(-1)?.isOptional === true) return undefined;
+    const named = isWord(second, "AS") ? third : second;
+    const alias = isWord(second, "ON", "USING", "INDEXED", "NOT") ? undefined : nameOf(named);
+    const fromSoFar = from.filter(({ start }) => start <= (piece[end - 1]?.start ?? 0));
+    sources.push({ table, alias: alias ?? table.name, isOptional, fromSoFar });
+    const next = piece.slice(end);
+    if (next.some((token) => isWord(token, "RIGHT", "FULL"))) return undefined;
+    isOptional = next.some((token) => isWord(token, "LEFT"));
+  }
+  return sources.length === 0 ? undefined : sources;
+}
+
+/** SQLite ignores the case of ASCII letters only. */
+export function isNamed(token: Token | undefined, name: string): boolean {
+  const fold = (text: string | undefined): string | undefined => text?.replace(/[A-Z]+/g, (it) => it.toLowerCase());
+  return fold(nameOf(token)) === fold(name);
+}
+
+/** Splits outside of parentheses. */
+function splitAt(tokens: Tokens, isSeparator: (token: Token) => boolean): Tokens[] {
+  if (tokens.length === 0) return [];
+  const pieces: Token[][] = [[]];
+  for (const token of tokens) {
+    if (token.depth === tokens[0]?.depth && isSeparator(token)) pieces.push([]);
+    else pieces.at(-1)?.push(token);
+  }
+  return pieces;
+}
+
+export function itemsOf(list: Tokens): Tokens[] {
+  return splitAt(list, ({ text }) => text === ",");
+}
+
+/** The tokens in the parentheses that open at `open`. */
+export function inside(tokens: Tokens, open: number): Tokens {
+  let end = open + 1;
+  while ((tokens[end]?.depth ?? -1) > (tokens[open]?.depth ?? 0)) end++;
+  return tokens.slice(open + 1, end);
+}
+
+export function withoutParentheses(tokens: Tokens): Tokens {
+  const isWrapped = tokens[0]?.text === "(" && inside(tokens, 0).length === tokens.length - 2;
+  return isWrapped ? withoutParentheses(tokens.slice(1, -1)) : tokens;
+}
+
+/** Conditions that all hold wherever this one does. END may also be a column, so a condition with CASE stays whole. */
+export function conjunctsOf(condition: Tokens): Tokens[] {
+  const tokens = withoutParentheses(condition);
+  if (tokens.some((token) => token.depth === tokens[0]?.depth && isWord(token, "OR", "CASE"))) return [tokens];
+  let betweens = 0;
+  const pieces = splitAt(tokens, (token) => {
+    if (isWord(token, "BETWEEN")) betweens++;
+    if (!isWord(token, "AND")) return false;
+    if (betweens === 0) return true;
+    betweens--;
+    return false;
+  });
+  return pieces.length === 1 ? pieces : pieces.flatMap(conjunctsOf);
+}
+
+export interface SourceColumn {
+  readonly source: Source;
+  readonly column: Table["columns"][number];
+}
+
+/** The column that `app` or `m.app` names; undefined for any other expression. */
+export function columnOf(tokens: Tokens, sources: readonly Source[]): SourceColumn | undefined {
+  const isQualified = tokens.length === 3 && tokens[1]?.text === ".";
+  if (!isQualified && (tokens.length !== 1 || tokens[0]?.kind === "string" || isWord(tokens[0], "NULL")))
+    return undefined;
+  for (const source of sources) {
+    const column = source.table.columns.find(({ name }) => isNamed(tokens.at(-1), name));
+    if (column !== undefined && (!isQualified || isNamed(tokens[0], source.alias))) return { source, column };
+  }
+  return undefined;
+}

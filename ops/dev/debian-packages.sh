@@ -6,6 +6,7 @@ packages=(python3 make g++ sqlite3 curl jq strace fiu-utils iproute2 nftables fa
   ceph-mon ceph-osd radosgw # a real S3, 130 MB
   prometheus                # promtool
   haproxy caddy             # proxies that follow the DNS
+  postgresql-client         # psql
   chromium libnss3-tools)   # a browser, and certutil for its authorities
 
 missing=()

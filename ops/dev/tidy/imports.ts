@@ -11,7 +11,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ["system", "endpoints"],
   ["membership", "gossip", "summary", "router", "store", "security"],
   ["agent", "subscriptions"],
-  ["sim", "api", "checkpoint", "telemetry"],
+  ["sim", "api", "checkpoint", "telemetry", "corrosion", "postgres"],
   ["daemon"],
   ["regional", "global"],
   ["ops"],

@@ -131,6 +131,10 @@ export class AgentDriver {
     return this.#agent.members();
   }
 
+  async roundTripsMs(): ReturnType<MembershipThread["roundTripsMs"]> {
+    return must(this.#membership, "a membership").roundTripsMs();
+  }
+
   /** Uses new keys for datagrams and new certificates for new streams. Open streams stay open. */
   replaceSecurity({ credentials, keyring }: Security): void {
     this.#membership?.replaceKeys(keyring);

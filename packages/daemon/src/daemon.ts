@@ -2,15 +2,7 @@
  * Runs one agent: data directory, store, gossip, readers, live queries, checkpoints, metrics and HTTP. Everything opens in one
  * order, and closes in reverse when a step fails. Each tier adds its own tables and routes.
  */
-import {
-  type AgentPort,
-  type ExtraHandlers,
-  type FleetPort,
-  type LiveQueriesPort,
-  type Operations,
-  type OwnersPort,
-  agentRoutes,
-} from "@patina/api";
+import { type AgentPort, type ExtraHandlers, type FleetPort, type Operations, agentRoutes } from "@patina/api";
 import { defaultAgentConfig } from "@patina/agent";
 import type { AppError, Write, WriteOutcome } from "@patina/base";
 import { newDbId, systemNow } from "@patina/system";
@@ -35,6 +27,7 @@ import { removeUntaken } from "./checkpoints/taking.js";
 import { Closing } from "./closing.js";
 import type { DaemonConfig } from "./config/config.js";
 import { refuseDerived } from "./derived-tables.js";
+import { withoutDroppedIndexes } from "./dropped-indexes.js";
 import { Integrity } from "./integrity.js";
 import { type Lag, watchLag } from "./lag.js";
 import { readinessOf } from "./readiness.js";
@@ -47,6 +40,7 @@ import {
   type SetupFaults,
   watchSetup,
 } from "./setup-faults/setup-faults.js";
+import { digestReport, ownersPort } from "./store-ports.js";
 import { openTransport, watchSecurity } from "./transport.js";
 
 export interface Tier {
@@ -151,6 +145,9 @@ export class Daemon {
     const servers = await access.serve(app, handlers);
     for (const server of servers) this.#closing.add(() => server.close());
     security?.follow((credentials) => servers.forEach((server) => server.renew(certificateOf(credentials))));
+    if (this.config.corrosion === undefined) return;
+    const { startListeners } = await import("./listeners/listeners.js");
+    await startListeners({ ...this.#parts, agent, guard }, this.#closing);
   }
 
   /** Stops serving requests, leaves the cluster, and closes everything, then throws the first error. */
@@ -182,7 +179,7 @@ export class Daemon {
         return bucketsOf === undefined ? report : { ...report, buckets: store.bucketDigests(bucketsOf) };
       },
       schema: () => store.schemas.current(),
-      planSchema: (sql, ignored) => store.schemas.plan(sql, ignored),
+      planSchema: (sql, ignored) => readers.plan({ sql: withoutDroppedIndexes(sql), ignored, author: this.nodeId }),
       planDrop: (names) => store.schemas.drop(names),
       eviction: (node) => store.members.eviction(node),
       readiness: () => readinessOf(driver, store, lag, setupFaults),
@@ -198,7 +195,7 @@ interface DaemonParts {
   readonly store: SqliteStore;
   readonly driver: AgentDriver;
   readonly readers: ReaderPool;
-  readonly liveQueries: LiveQueriesPort;
+  readonly liveQueries: LiveQueriesHost;
   readonly checkpoints: Checkpoints;
   readonly generations: GenerationWatch | undefined;
   readonly integrity: Integrity;
@@ -243,7 +240,7 @@ async function assemble(options: DaemonOptions, closing: Closing): Promise<Daemo
   const watch = security === undefined ? undefined : watchSecurity({ config, role: tier.role, driver, security, log });
   closing.add(() => watch?.close());
   const metrics = openMetrics({ store, driver, role: tier.role, version, watch });
-  const schemas = new SchemaWatch(store, log);
+  const schemas = new SchemaWatch(store, log, config.schema?.paths);
   actOnEvents({ driver, log, liveQueries, schemas, badStart, dataDir, onFatal });
   const lag = watchLag(store, driver, { boot: dataDir.identity.boot, hasSeeds: config.gossip.seeds.length > 0 });
   closing.add(() => lag.close());
@@ -254,6 +251,7 @@ async function assemble(options: DaemonOptions, closing: Closing): Promise<Daemo
   closing.add(() => access.close());
   const setupFaults = watchSetup(config, driver, service, log);
   setupFaults.watch("open-api", () => access.fault);
+  setupFaults.watch("schema-file", () => schemas.fileFault());
   closing.add(() => setupFaults.close());
   metrics.watchSetup(SETUP_FAULTS, () => setupFaults.found);
   return {
@@ -347,7 +345,7 @@ function openStore(parts: {
     node: dataDir.identity.nodeId,
     worker: config.worker ?? dataDir.identity.nodeId,
     newDbId,
-    schemaSql: tier.schemaSql,
+    schemaSql: withoutDroppedIndexes(tier.schemaSql),
     walAutocheckpointPages: 0,
     onRow: (table, key) => blackBox.noteRow(table, key),
   });
@@ -373,24 +371,4 @@ async function startRuntime(parts: {
     watchdog: { ...defaultWatchdogConfig, abortAfterMs: config.watchdog.abort_after_ms },
     ...(security === undefined ? {} : { security }),
   });
-}
-
-function ownersPort(store: SqliteStore): OwnersPort {
-  return {
-    worker: store.owners.self.worker,
-    ownership: (table, key) => store.ownership(table, key),
-    conflicts: () => store.owners.conflicts(),
-  };
-}
-
-function digestReport(store: SqliteStore): ReturnType<AgentPort["digest"]> {
-  const holdings = [...store.holdings()];
-  return {
-    digest: store.digest(),
-    tables: store.tableDigests(),
-    holdings: Object.fromEntries(holdings.map(([origin, { head }]) => [origin, head])),
-    gaps: holdings.reduce((sum, [, { gaps }]) => sum + gaps.size, 0),
-    hlc: String(store.highWater()),
-    quarantined: store.quarantinedCount(),
-  };
 }

@@ -111,6 +111,12 @@ export class Membership {
     return this.#roster.present();
   }
 
+  /** The smoothed round trip to each present member that has answered a probe. */
+  roundTripsMs(): Map<NodeId, number> {
+    const all = this.#roster.present().map(({ nodeId }) => [nodeId, this.#roster.get(nodeId)?.rtt.smoothedMs] as const);
+    return new Map(all.flatMap(([nodeId, ms]) => (ms === undefined ? [] : [[nodeId, ms]])));
+  }
+
   self(): Member {
     return this.#roster.self;
   }

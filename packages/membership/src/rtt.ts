@@ -11,6 +11,11 @@ export class Rtt {
   #smoothedMs: number | undefined;
   #variationMs = 0;
 
+  /** Undefined for a peer that has never answered. */
+  get smoothedMs(): number | undefined {
+    return this.#smoothedMs;
+  }
+
   sample(roundTripMs: number): void {
     assert(roundTripMs >= 0, "a round trip takes time");
     if (this.#smoothedMs === undefined) {

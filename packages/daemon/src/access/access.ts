@@ -147,7 +147,7 @@ async function serveLocally(app: Hono, address: string, extra: ExtraHandlers): P
   return server;
 }
 
-async function isAnswered(path: string): Promise<boolean> {
+export async function isAnswered(path: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect(path);
     const end = (isThere: boolean): void => {

@@ -103,6 +103,28 @@ const checkpoint = z.strictObject({
   bootstrap: z.boolean().default(true),
 });
 
+/** Listeners for clients of Corrosion and of PostgreSQL. Each is off without its address. */
+const corrosion = z
+  .strictObject({
+    /** Corrosion's HTTP API, without TLS. */
+    address: address.optional(),
+    /** PostgreSQL's protocol, read-only and without TLS. */
+    postgres_address: address.optional(),
+    /** Corrosion's admin socket, for the agent's user and group. */
+    admin_socket: z
+      .string()
+      .regex(/^\/.{1,100}$/, "must be an absolute path of at most 100 characters")
+      .optional(),
+    /** A bearer token with the right `write` at these listeners. Once it is set, they admit nobody without a token. */
+    token: z
+      .string()
+      .regex(/^[\x21-\x7e]{1,1024}$/, "must be 1 to 1,024 ASCII characters without spaces")
+      .optional(),
+  })
+  .refine((it) => (it.address ?? it.postgres_address ?? it.admin_socket) !== undefined, {
+    error: "must have address, postgres_address or admin_socket",
+  });
+
 /** Which machines are endpoints, where other columns than the usual ones say so. Both tiers have this section. */
 export const endpointsConfigSchema = z.strictObject({
   /** The column with a machine's `HOST` or `HOST:PORT`. */
@@ -124,7 +146,8 @@ export const agentConfigSchema = z.strictObject({
   }),
   gossip,
   api,
-  /** The cluster's tables. Defaults to the tier's own schema. */
+  corrosion: corrosion.optional(),
+  /** The cluster's tables, as files and directories of files. Defaults to the tier's own schema. */
   schema: z.strictObject({ paths: z.array(z.string()).min(1) }).optional(),
   checkpoint: checkpoint.optional(),
   query: z

@@ -27,6 +27,7 @@ export type ToMembership =
   | { readonly kind: "heard" | "unreachable"; readonly node: NodeId }
   /** Use these keys from now on. */
   | { readonly kind: "keys"; readonly keyring: Keyring }
+  | { readonly kind: "round-trips" }
   /** Leave the cluster, close the socket, and end. */
   | { readonly kind: "leave" };
 
@@ -42,6 +43,7 @@ export type FromMembership =
   | { readonly kind: "inputs"; readonly inputs: readonly (MemberInput | RefusedInput)[] }
   | { readonly kind: "event"; readonly event: Extract<AgentEvent, { kind: "outlived" }> }
   | ({ readonly kind: "status" } & MembershipStatus)
+  | { readonly kind: "round-trips"; readonly byNode: ReadonlyMap<NodeId, number> }
   | { readonly kind: "left" };
 
 /** Sent when it has changed. */

@@ -1,6 +1,6 @@
 /** The main thread's side of the membership thread. */
 import { Worker } from "node:worker_threads";
-import { AppError } from "@patina/base";
+import { AppError, type NodeId } from "@patina/base";
 import type { AgentEvent, MemberInput, RefusedInput } from "@patina/agent";
 import type { Keyring } from "@patina/security";
 import type { BlackBox } from "./black-box.js";
@@ -66,6 +66,12 @@ export class MembershipThread {
     this.#post({ kind: "keys", keyring });
   }
 
+  /** On request only: they change with every probe, and a cluster may have thousands of members. */
+  async roundTripsMs(): Promise<ReadonlyMap<NodeId, number>> {
+    this.#post({ kind: "round-trips" });
+    return (await this.#heard("round-trips")).byNode;
+  }
+
   /** Leaves the cluster and ends the thread. */
   async leave(): Promise<void> {
     const left = this.#heard("left");
@@ -83,13 +89,13 @@ export class MembershipThread {
     await this.#worker.terminate();
   }
 
-  async #heard(kind: FromMembership["kind"]): Promise<void> {
-    await new Promise<void>((resolve, reject) => {
+  async #heard<Kind extends FromMembership["kind"]>(kind: Kind): Promise<Extract<FromMembership, { kind: Kind }>> {
+    return new Promise((resolve, reject) => {
       const onMessage = (message: FromMembership): void => {
         if (message.kind !== kind && message.kind !== "cannot-listen") return;
         this.#worker.off("message", onMessage);
         if (message.kind === "cannot-listen") reject(listenErrorOf(message));
-        else resolve();
+        else resolve(message as Extract<FromMembership, { kind: Kind }>);
       };
       this.#worker.on("message", onMessage);
     });

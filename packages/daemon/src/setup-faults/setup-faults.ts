@@ -24,6 +24,8 @@ export const SETUP_FAULTS = [
   "unusable-authorities",
   "unusable-switches",
   "open-api",
+  "open-listener",
+  "schema-file",
 ] as const;
 export type SetupFault = (typeof SETUP_FAULTS)[number];
 

@@ -1,0 +1,37 @@
+/** The frames of the admin socket: four bytes of length, big-endian, then JSON. A connection's commands are answered in order. */
+import type { Socket } from "node:net";
+import { pipeline } from "node:stream/promises";
+import type { CorrosionAgent } from "../ports.js";
+import { answerTo, failure } from "./commands.js";
+
+const LENGTH_BYTES = 4;
+
+export function adminConnections(agent: CorrosionAgent): (socket: Socket) => void {
+  return (socket) => {
+    socket.allowHalfOpen = true; // A script may close its side right after the command.
+    socket.setTimeout(agent.limits.silentMs, () => socket.destroy());
+    pipeline(answers(agent, socket.iterator({ destroyOnReturn: false })), socket).catch(() => socket.destroy());
+  };
+}
+
+async function* answers(agent: CorrosionAgent, pieces: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  const { commandBytesMax } = agent.limits;
+  let rest = Buffer.alloc(0);
+  for await (const piece of pieces) {
+    rest = Buffer.concat([rest, piece]);
+    while (rest.length >= LENGTH_BYTES) {
+      const end = LENGTH_BYTES + rest.readUInt32BE();
+      if (end > commandBytesMax)
+        return yield framed(failure(`a command has at most ${commandBytesMax} bytes, after four with its length`));
+      if (rest.length < end) break;
+      yield Buffer.concat((await answerTo(agent, rest.toString("utf8", LENGTH_BYTES, end))).map(framed));
+      rest = rest.subarray(end);
+    }
+  }
+}
+
+function framed(message: unknown): Buffer {
+  const frame = Buffer.from(" ".repeat(LENGTH_BYTES) + JSON.stringify(message));
+  frame.writeUInt32BE(frame.length - LENGTH_BYTES);
+  return frame;
+}

@@ -1,0 +1,72 @@
+/** Request bodies as Corrosion reads them: 2 is an integer and 2.0 a real, and a parameter is a plain value or a list of bytes. */
+import { isUtf8 } from "node:buffer";
+import { messageOf, type SqlValue, type Statement } from "@patina/base";
+import { parse } from "lossless-json";
+import { Refusal } from "./exchange.js";
+
+/** Integers become `bigint` as far as SQLite has them. */
+export function parseJson(body: Buffer): unknown {
+  const text = body.toString();
+  try {
+    if (!isUtf8(body)) throw new Error("invalid unicode code point");
+    return parse(text, null, (digits) => {
+      const integer = /^-?\d{1,19}$/.test(digits) ? BigInt(digits) : undefined;
+      return integer !== undefined && BigInt.asIntN(64, integer) === integer ? integer : Number(digits);
+    });
+  } catch (thrown) {
+    throw new Refusal(400, `Failed to parse the request body as JSON: ${syntaxProblem(text, messageOf(thrown))}`);
+  }
+}
+
+function syntaxProblem(text: string, message: string): string {
+  const [, what = "", position] = /^(.*) at position (\d+)$/s.exec(message) ?? [];
+  if (position === undefined) return message;
+  const lines = text.slice(0, Number(position) + 1).split("\n");
+  const kinds = { array: "a list", object: "an object", string: "a string" };
+  const open = Object.entries(kinds).find(([word]) => what.toLowerCase().includes(word))?.[1] ?? "a value";
+  const problem = Number(position) >= text.length ? `EOF while parsing ${open}` : what;
+  return `${problem} at line ${lines.length} column ${lines.at(-1)?.length}`;
+}
+
+export function statementsOf(body: unknown): Statement[] {
+  if (Array.isArray(body)) return body.map(statementOf);
+  throw otherShape(`invalid type: ${isObject(body) ? "map" : "value"}, expected a sequence at line 1 column 0`);
+}
+
+export function statementOf(body: unknown): Statement {
+  if (typeof body === "string") return { sql: body, params: [] };
+  const pair = isObject(body) ? [body["query"], body["params"] ?? body["named_params"] ?? []] : body;
+  const [sql, given] = Array.isArray(pair) && pair.length === 2 ? (pair as unknown[]) : [];
+  if (typeof sql !== "string") throw noStatement();
+  if (Array.isArray(given)) return { sql, params: given.map(valueOf) };
+  if (!isObject(given)) throw noStatement();
+  const named = Object.entries(given).map(([name, value]) => [name.replace(/^[:@$]/, ""), valueOf(value)] as const);
+  return { sql, params: Object.fromEntries(named) };
+}
+
+export function tablesOf(body: unknown): string[] {
+  const tables = isObject(body) ? body["tables"] : undefined;
+  if (Array.isArray(tables) && tables.every((name) => typeof name === "string")) return tables;
+  throw otherShape("expected the field `tables` with a list of names");
+}
+
+function valueOf(value: unknown): SqlValue {
+  if (value === null || typeof value === "string" || typeof value === "bigint" || typeof value === "number")
+    return value;
+  if (typeof value === "boolean") return value ? 1n : 0n;
+  const isByte = (item: unknown): boolean => typeof item === "bigint" && item >= 0n && item <= 255n;
+  if (Array.isArray(value) && value.every(isByte)) return Uint8Array.from(value, Number);
+  throw noStatement();
+}
+
+function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+function noStatement(): Refusal {
+  return otherShape("data did not match any variant of untagged enum Statement");
+}
+
+function otherShape(problem: string): Refusal {
+  return new Refusal(422, `Failed to deserialize the JSON body into the target type: ${problem}`);
+}

@@ -1,0 +1,136 @@
+/** One request and its answer, the same over HTTP/1.1 and HTTP/2. */
+import { once } from "node:events";
+import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http";
+import type { Socket } from "node:net";
+import type { Readable, Writable } from "node:stream";
+import type { Caller, CorrosionLimits } from "../ports.js";
+
+export interface Request extends Readable {
+  readonly method?: string | undefined;
+  readonly url?: string | undefined;
+  readonly headers: IncomingHttpHeaders;
+  readonly socket: Socket;
+}
+
+export interface Response extends Writable {
+  readonly headersSent: boolean;
+  writeHead(status: number, headers: OutgoingHttpHeaders): unknown;
+  flushHeaders?(): void;
+}
+
+export const JSON_TYPE = { "content-type": "application/json" };
+
+/** A whole answer that a route throws. Without headers it is plain text. */
+export class Refusal extends Error {
+  readonly status: number;
+  readonly headers: OutgoingHttpHeaders;
+
+  constructor(
+    status: number,
+    body: string,
+    headers: OutgoingHttpHeaders = { "content-type": "text/plain; charset=utf-8" },
+  ) {
+    super(body);
+    this.status = status;
+    this.headers = headers;
+  }
+}
+
+/** Corrosion sends most of these without a content type. */
+export function jsonRefusal(status: number, error: string, headers: OutgoingHttpHeaders = {}): Refusal {
+  return new Refusal(status, JSON.stringify({ error }), headers);
+}
+
+export const overloaded = (): Refusal => new Refusal(503, "max concurrency limit reached");
+
+export class Exchange {
+  readonly caller: Caller;
+  readonly path: string;
+  readonly response: Response;
+  /** Aborts when the client leaves before the end of the answer. */
+  readonly left: AbortSignal;
+  readonly #request: Request;
+  readonly #query: URLSearchParams;
+
+  constructor(request: Request, response: Response) {
+    const { method = "GET", url = "/", headers, socket } = request;
+    const { origin, authorization, host = headers[":authority"]?.toString(), "user-agent": userAgent } = headers;
+    this.caller = {
+      method,
+      url,
+      host,
+      origin,
+      userAgent,
+      authorization,
+      from: socket.remoteAddress,
+      to: socket.localAddress,
+    };
+    [this.path = "/"] = url.split("?", 1);
+    this.#query = new URLSearchParams(url.slice(this.path.length));
+    this.#request = request;
+    this.response = response;
+    const left = new AbortController();
+    this.left = left.signal;
+    response.on("error", () => left.abort()).once("close", () => (response.writableEnded ? undefined : left.abort()));
+  }
+
+  /** A parameter of the URL; undefined if it is not given. */
+  number(name: string, form = /^\d{1,20}$/): number | undefined {
+    const text = this.#query.get(name);
+    if (text === null) return undefined;
+    if (form.test(text)) return Number(text);
+    throw new Refusal(400, `Failed to deserialize query string: ${name}: invalid digit found in string`);
+  }
+
+  flag(name: string): boolean {
+    const text = this.#query.get(name) ?? "false";
+    if (text === "true" || text === "false") return text === "true";
+    throw new Refusal(
+      400,
+      `Failed to deserialize query string: ${name}: provided string was not \`true\` or \`false\``,
+    );
+  }
+
+  /** `arriving` counts the unfinished bodies of all requests. */
+  async body(limits: CorrosionLimits, arriving: { bytes: number }): Promise<Buffer> {
+    if (!/^application\/([\w.-]+\+)?json\s*(;|$)/i.test(this.#request.headers["content-type"] ?? "")) {
+      throw new Refusal(415, "Expected request with `Content-Type: application/json`");
+    }
+    const pieces: Buffer[] = [];
+    let bytes = 0;
+    const late = setTimeout(() => this.response.destroy(), limits.silentMs);
+    try {
+      for await (const piece of this.#request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+        bytes += piece.length;
+        arriving.bytes += piece.length;
+        if (bytes > limits.bodyBytesMax)
+          throw new Refusal(413, `The body has more than ${limits.bodyBytesMax} bytes: send several requests`);
+        if (arriving.bytes > limits.arrivingBytesMax) throw overloaded();
+        pieces.push(piece);
+      }
+      return Buffer.concat(pieces);
+    } finally {
+      clearTimeout(late);
+      arriving.bytes -= bytes;
+    }
+  }
+
+  answer(status: number, body: string, headers: OutgoingHttpHeaders = JSON_TYPE): void {
+    this.begin({ ...headers, "content-length": Buffer.byteLength(body) }, status);
+    this.response.end(body);
+  }
+
+  /** The head of a stream is sent at once, since its first line may be long in coming. */
+  begin(headers: OutgoingHttpHeaders, status = 200): void {
+    this.left.throwIfAborted();
+    this.#request.resume();
+    this.response.writeHead(status, headers);
+    if (headers["content-length"] === undefined) this.response.flushHeaders?.();
+  }
+
+  /** Waits until the client can take more. Throws if it has left. */
+  async write(text: string): Promise<void> {
+    this.left.throwIfAborted();
+    if (!this.response.write(text)) await once(this.response, "drain", { signal: this.left });
+  }
+}

@@ -1,0 +1,19 @@
+/** `/v1/health`. An agent that has received no change lately is healthy, whereas Corrosion fails for lack of samples. */
+import { realText } from "@patina/subscriptions";
+import type { CorrosionAgent } from "../ports.js";
+import type { Exchange } from "./exchange.js";
+
+export function health(agent: CorrosionAgent, exchange: Exchange): void {
+  const limit = (name: string): number | undefined => exchange.number(name, /^-?\d*\.?\d+(e-?\d+)?$/);
+  const asked = exchange.number("failure_status") ?? 503;
+  const failureStatus = asked >= 200 && asked <= 599 ? asked : 503;
+  const { problems, lagP99, unapplied } = agent.health();
+  if (problems.length > 0) return exchange.answer(failureStatus, JSON.stringify({ error: problems.join("; ") }));
+  const gaps = [...agent.holdings().values()].reduce((sum, holding) => sum + holding.gaps.size, 0);
+  const members = agent.peers().filter(({ state }) => state === "alive").length;
+  // Lag alone may be the sender's fault, so `queue_size` lets it count only while changes wait here.
+  const isLate = lagP99 > (limit("p99_lag") ?? Infinity) && unapplied > (limit("queue_size") ?? -1);
+  const isFailing = isLate || gaps > (limit("gaps") ?? Infinity) || unapplied > (limit("max_queue") ?? Infinity);
+  const body = `{"response":{"gaps":${gaps},"members":${members},"p99_lag":${realText(lagP99)},"queue_size":${unapplied}}}`;
+  exchange.answer(isFailing ? failureStatus : 200, body);
+}

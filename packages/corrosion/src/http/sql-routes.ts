@@ -1,0 +1,160 @@
+/** The routes that take SQL: transactions, queries, subscriptions and the counts of tables. */
+import { asAppError, type Statement } from "@patina/base";
+import { quoteName, tokenize } from "@patina/store/threads";
+import { realText } from "@patina/subscriptions";
+import { asUuid, shortId } from "../ids.js";
+import type { CorrosionAgent } from "../ports.js";
+import { isAboutQuotes, REQUOTE } from "../sql/double-quotes.js";
+import { statementOf, statementsOf, tablesOf } from "./bodies.js";
+import { type Exchange, JSON_TYPE, jsonRefusal, Refusal } from "./exchange.js";
+import { inFull, readRefusal, transactionProblem } from "./wording.js";
+
+export async function transact(agent: CorrosionAgent, exchange: Exchange, body: unknown): Promise<void> {
+  const seconds = stopwatch(agent);
+  const answer = (status: number, results: string, time = "0.0", version: number | null = null): void => {
+    const actor = shortId(agent.origin());
+    exchange.answer(status, `{"results":[${results}],"time":${time},"version":${version},"actor_id":"${actor}"}`);
+  };
+  const statements = statementsOf(body);
+  if (statements.length === 0) return answer(400, '{"error":"at least 1 statement is required"}');
+  try {
+    let outcome = await agent.write(statements);
+    // A failed transaction has changed nothing, so it can run again.
+    if (!outcome.ok && isAboutQuotes(outcome.error))
+      outcome = await agent.write(await requoted(agent, exchange, statements));
+    if (!outcome.ok) throw outcome.error;
+    const time = seconds();
+    const results = outcome.rowsAffected.map((rows) => `{"rows_affected":${rows},"time":${time}}`);
+    answer(200, results.join(), time, outcome.change?.version);
+  } catch (thrown) {
+    const { status, error } = transactionProblem(thrown, statements);
+    answer(status, JSON.stringify({ error }));
+  }
+}
+
+export async function query(agent: CorrosionAgent, exchange: Exchange, body: unknown): Promise<void> {
+  const seconds = stopwatch(agent);
+  const statement = statementOf(body);
+  const { queryMs, queryMaxMs } = agent.limits;
+  const askedMs = (exchange.number("timeout") ?? queryMs / 1000) * 1000;
+  const deadlineMs = askedMs === 0 ? queryMaxMs : Math.min(askedMs, queryMaxMs);
+  const { columns, batches } = await agent.query(statement, deadlineMs, exchange.left).catch((thrown: unknown) => {
+    throw readRefusal(thrown, statement, "statement is not readonly");
+  });
+  try {
+    exchange.begin({});
+    await exchange.write(`${JSON.stringify({ columns })}\n`);
+    for await (const lines of batches) await exchange.write(lines);
+    exchange.response.end(`{"eoq":{"time":${seconds()}}}\n`);
+  } catch (thrown) {
+    await batches.return();
+    const error = asAppError(thrown).code === "sql-deadline" ? "interrupted" : inFull(thrown);
+    exchange.response.end(`${JSON.stringify({ error })}\n`);
+  }
+}
+
+export async function subscribe(agent: CorrosionAgent, exchange: Exchange, body: unknown): Promise<void> {
+  const given = statementOf(body);
+  const even = { ...given, sql: withEvenSpaces(given.sql) };
+  const [statement = even] = await requoted(agent, exchange, [even]);
+  await follow(agent, exchange, statement, (thrown) => {
+    if (asAppError(thrown).code !== "subscription-unknown")
+      return readRefusal(thrown, statement, "unsupported statement");
+    const missing = "a `from` query param was supplied, but no existing subscription found";
+    return jsonRefusal(400, isMissing(thrown) ? missing : inFull(thrown));
+  });
+}
+
+/** Status 404 also answers a `from` that is gone: it makes clients subscribe anew, while they retry any other for ever. */
+export async function resubscribe(agent: CorrosionAgent, exchange: Exchange, given: string): Promise<void> {
+  const id = uuidOf(given);
+  await follow(agent, exchange, id, (thrown) => {
+    if (asAppError(thrown).code !== "subscription-unknown") return thrown;
+    return jsonRefusal(
+      404,
+      isMissing(thrown) ? `could not find subscription with id ${id}` : inFull(thrown),
+      JSON_TYPE,
+    );
+  });
+}
+
+export async function tableStats(agent: CorrosionAgent, exchange: Exchange, body: unknown): Promise<void> {
+  const [asked, known] = [[...new Set(tablesOf(body))], new Set(agent.tables())];
+  let total = 0;
+  for (const table of asked.filter((name) => known.has(name))) {
+    const [count] = await firstCells(agent, exchange, { sql: `SELECT count(*) FROM ${quoteName(table)}`, params: [] });
+    total += Number(count);
+  }
+  exchange.answer(
+    200,
+    JSON.stringify({ total_row_count: total, invalid_tables: asked.filter((name) => !known.has(name)) }),
+  );
+}
+
+async function follow(
+  agent: CorrosionAgent,
+  exchange: Exchange,
+  what: Statement | string,
+  refusalOf: (thrown: unknown) => unknown,
+): Promise<void> {
+  const options = { from: exchange.number("from"), skipRows: exchange.flag("skip_rows") };
+  const { id, hash, lines } = await agent.subscribe(what, options).catch((thrown: unknown) => {
+    throw refusalOf(thrown);
+  });
+  try {
+    exchange.left.addEventListener("abort", () => void lines.return());
+    exchange.begin({ "corro-query-id": id, "corro-query-hash": hash });
+    for await (const text of lines) await exchange.write(text);
+    exchange.response.end();
+  } finally {
+    await lines.return();
+  }
+}
+
+function isMissing(thrown: unknown): boolean {
+  return asAppError(thrown).message.startsWith("there is no live query");
+}
+
+function uuidOf(given: string): string {
+  const hex = given.replaceAll("-", "").toLowerCase();
+  if (/^[\da-f]{32}$/.test(hex)) return asUuid(hex);
+  const at = given.search(/[^\da-f-]/i);
+  const problem =
+    at === -1
+      ? `invalid length: expected length 32 for simple format, found ${hex.length}`
+      : `invalid character: expected an optional prefix of \`urn:uuid:\` followed by [0-9a-fA-F-], found \`${given[at]}\` at ${at + 1}`;
+  throw new Refusal(400, `Invalid URL: Cannot parse \`id\` with value \`${given}\`: UUID parsing failed: ${problem}`);
+}
+
+/** Texts that differ only in the amount of white space are one subscription. */
+function withEvenSpaces(sql: string): string {
+  const tokens = tokenize(sql);
+  return tokens.map(({ text, start }, i) => (i === 0 || tokens[i - 1]?.end === start ? text : ` ${text}`)).join("");
+}
+
+/** A reader does this, since it compiles each statement several times. */
+async function requoted(
+  agent: CorrosionAgent,
+  exchange: Exchange,
+  statements: readonly Statement[],
+): Promise<Statement[]> {
+  const texts = [...new Set(statements.map(({ sql }) => sql).filter((sql) => sql.includes('"')))];
+  const asking = { sql: `SELECT ${REQUOTE}(value) FROM json_each(?)`, params: [JSON.stringify(texts)] };
+  const answers = texts.length === 0 ? [] : await firstCells(agent, exchange, asking);
+  const byText = new Map(answers.map((sql, i) => [texts[i], String(sql)]));
+  return statements.map(({ sql, params }) => ({ sql: byText.get(sql) ?? sql, params }));
+}
+
+async function firstCells(agent: CorrosionAgent, { left }: Exchange, statement: Statement): Promise<unknown[]> {
+  const cells: unknown[] = [];
+  for await (const lines of (await agent.query(statement, agent.limits.queryMs, left)).batches) {
+    for (const line of lines.trimEnd().split("\n"))
+      cells.push((JSON.parse(line) as { row: [number, unknown[]] }).row[1][0]);
+  }
+  return cells;
+}
+
+function stopwatch(agent: CorrosionAgent): () => string {
+  const beganMs = agent.now().monotonicMs;
+  return () => realText((agent.now().monotonicMs - beganMs) / 1000);
+}

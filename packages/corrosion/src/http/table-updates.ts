@@ -1,0 +1,64 @@
+/** `/v1/updates/:table`: the keys of a table's changed rows, from now on. There are no first rows, and no resuming. */
+import type { ChangedRow } from "@patina/base";
+import { typedCellsText } from "@patina/subscriptions";
+import { asUuid, shortId } from "../ids.js";
+import type { CorrosionAgent } from "../ports.js";
+import { type Exchange, jsonRefusal, overloaded, type Response } from "./exchange.js";
+
+export class TableUpdates {
+  readonly #agent: CorrosionAgent;
+  /** By table, each client with the function that forgets it. */
+  readonly #clients = new Map<string, Map<Response, () => void>>();
+  #count = 0;
+
+  constructor(agent: CorrosionAgent) {
+    this.#agent = agent;
+  }
+
+  follow(exchange: Exchange, table: string): void {
+    const { updateClientsMax, keepAliveMs } = this.#agent.limits;
+    if (!this.#agent.tables().includes(table)) throw jsonRefusal(400, `table not found in schema: ${table}`);
+    if (this.#count >= updateClientsMax) throw overloaded();
+    exchange.begin({ "corro-query-id": asUuid(shortId(this.#agent.origin() + table)) });
+    const { response, left } = exchange;
+    const clients = this.#clients.get(table) ?? new Map<Response, () => void>();
+    const keepAlive = setInterval(() => response.write(" "), keepAliveMs);
+    const forget = (): void => {
+      if (!clients.delete(response)) return;
+      clearInterval(keepAlive);
+      this.#count--;
+      if (clients.size === 0) this.#clients.delete(table);
+    };
+    this.#count++;
+    this.#clients.set(table, clients.set(response, forget));
+    left.addEventListener("abort", forget);
+  }
+
+  onChanged(rows: readonly ChangedRow[]): void {
+    const texts = new Map<string, string>();
+    for (const { table, kind, key } of rows) {
+      if (!this.#clients.has(table)) continue;
+      const line = `{"notify":["${kind === "delete" ? "delete" : "update"}",${typedCellsText(key)}]}\n`;
+      texts.set(table, (texts.get(table) ?? "") + line);
+    }
+    for (const [table, text] of texts) {
+      for (const response of this.#clients.get(table)?.keys() ?? []) {
+        if (response.writableLength <= this.#agent.limits.updateBytesMax) response.write(text);
+        else this.#end(table, response, "lagged: too many updates wait for this client; read the table again");
+      }
+    }
+  }
+
+  /** Ends the streams of tables that the schema no longer has. */
+  onNewSchema(): void {
+    for (const [table, clients] of this.#clients) {
+      if (this.#agent.tables().includes(table)) continue;
+      for (const response of clients.keys()) this.#end(table, response, `table not found in schema: ${table}`);
+    }
+  }
+
+  #end(table: string, response: Response, error: string): void {
+    this.#clients.get(table)?.get(response)?.();
+    response.end(`${JSON.stringify({ error })}\n`);
+  }
+}

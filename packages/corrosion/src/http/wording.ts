@@ -1,0 +1,65 @@
+/** Errors in Corrosion's words, which its clients search. An error that only Patina has keeps its cause, remedy and code. */
+import { type AppError, asAppError, type Statement } from "@patina/base";
+import { numberParameters, tokenize } from "@patina/store/threads";
+import { jsonRefusal, type Refusal } from "./exchange.js";
+
+const SEVERAL = "Multiple statements provided";
+const PASSING: readonly AppError["code"][] = ["too-many", "not-ready", "store-busy", "member-doubled"];
+const MISTAKES: readonly AppError["code"][] = [
+  "sql-error",
+  "sql-not-allowed",
+  "sql-deadline",
+  "subscription-unsupported",
+];
+
+export function inFull(thrown: unknown): string {
+  const { message, hint, code } = asAppError(thrown);
+  if (code === "sql-error") return message;
+  return `${message} (${code})${hint === undefined ? "" : `. ${hint}`}`;
+}
+
+export function transactionProblem(
+  thrown: unknown,
+  statements: readonly Statement[],
+): { status: number; error: string } {
+  const error = asAppError(thrown);
+  const words = rusqliteWords(error, statements);
+  if (words !== undefined) return { status: 500, error: `rusqlite: ${words} (actor_id: None, version: None)` };
+  return { status: PASSING.includes(error.code) ? 503 : 500, error: inFull(error) };
+}
+
+function rusqliteWords(error: AppError, statements: readonly Statement[]): string | undefined {
+  const { code, message } = error;
+  if (message.includes("more than one statement")) return SEVERAL;
+  if (/may not run (SELECT|VALUES)$|^RETURNING/.test(message))
+    return "Execute returned results - did you mean to call query?";
+  if (message === "no such table: (none)") return "incomplete input";
+  return code === "sql-error" ? (miscount(error, statements) ?? message) : undefined;
+}
+
+/** `ifNoSelect` differs between queries and subscriptions. */
+export function readRefusal(thrown: unknown, statement: Statement, ifNoSelect: string): Refusal {
+  const error = asAppError(thrown);
+  if (error.message.includes("more than one statement")) return jsonRefusal(400, SEVERAL);
+  if (/may not run (INSERT|REPLACE|UPDATE|DELETE|CREATE|DROP|ALTER)$/.test(error.message))
+    return jsonRefusal(400, ifNoSelect);
+  const miscounted = miscount(error, [statement]);
+  if (miscounted !== undefined) return jsonRefusal(500, miscounted);
+  return otherRefusal(error);
+}
+
+export function otherRefusal(thrown: unknown): Refusal {
+  const { code } = asAppError(thrown);
+  if (MISTAKES.includes(code)) return jsonRefusal(400, inFull(thrown));
+  return jsonRefusal(PASSING.includes(code) ? 503 : 500, inFull(thrown));
+}
+
+function miscount({ message }: AppError, statements: readonly Statement[]): string | undefined {
+  if (!/parameter values were provided$|values were given$/.test(message)) return undefined;
+  for (const { sql, params } of statements) {
+    const { count } = numberParameters(tokenize(sql));
+    if (!Array.isArray(params) || params.length === count) continue;
+    return `Wrong number of parameters passed to query. Got ${params.length}, needed ${count}`;
+  }
+  return undefined;
+}

@@ -1,0 +1,61 @@
+/** Queries as Corrosion answers them. This runs in a reader process. */
+import { Ranges, type SqlValue, type Statement } from "@patina/base";
+import { assertReadStatement, bindable, isWord, tokenize } from "@patina/store/threads";
+import { addJsonContains, typedCellsText } from "@patina/subscriptions";
+import Database from "better-sqlite3";
+import { shortId } from "../ids.js";
+import { REQUOTE, withSingleQuotes } from "./double-quotes.js";
+
+/** Uncloud compares these between machines to learn when a new one has caught up. */
+const BOOKKEEPING = `
+  CREATE TEMP VIEW crsql_db_versions AS
+    SELECT patina_actor(origin) AS site_id, head AS db_version FROM _patina_origins WHERE head > 0;
+  CREATE TEMP VIEW __corro_bookkeeping_gaps AS
+    SELECT patina_actor(origin) AS actor_id, value ->> 0 AS start, value ->> 1 AS "end"
+    FROM _patina_origins, json_each(patina_spans(gaps));
+`;
+
+/** An empty database with the schema's tables. In the real one they are views, for which no write compiles. */
+let scratch: { readonly schemaSql: string; readonly db: Database.Database } | undefined;
+
+/** Read before the query: a function cannot use the connection that calls it, and an argument would let callers run any SQL. */
+let schemaSql = "";
+
+function requote(sql: string): string {
+  // Some statements, such as PRAGMA, act while they are compiled.
+  if (!isWord(tokenize(sql)[0], "SELECT", "VALUES", "WITH", "INSERT", "REPLACE", "UPDATE", "DELETE")) return sql;
+  if (scratch?.schemaSql !== schemaSql) {
+    scratch?.db.close();
+    scratch = { schemaSql, db: new Database(":memory:").exec(schemaSql) };
+    addJsonContains(scratch.db);
+  }
+  return withSingleQuotes(scratch.db, sql);
+}
+
+export const corrosionDialect = {
+  open(db: Database.Database): void {
+    addJsonContains(db);
+    db.function("patina_actor", (origin: unknown) => Buffer.from(shortId(String(origin)), "hex"));
+    db.function("patina_spans", (gaps: unknown) => JSON.stringify(Ranges.parse(String(gaps)).spans));
+    db.function(REQUOTE, (sql: unknown) => requote(String(sql)));
+    db.exec(BOOKKEEPING);
+  },
+
+  start(
+    db: Database.Database,
+    given: string,
+    params: Statement["params"],
+  ): { columns: string[]; rows: Iterator<unknown> } {
+    assertReadStatement(given);
+    if (given.includes(REQUOTE))
+      schemaSql = String(db.prepare("SELECT value FROM _patina_meta WHERE key = 'schema'").pluck().get());
+    const sql = withSingleQuotes(db, given);
+    const statement = db.prepare(sql).raw().safeIntegers();
+    return {
+      columns: statement.columns().map(({ name }) => name),
+      rows: statement.iterate(...bindable({ sql, params })),
+    };
+  },
+
+  line: (number: number, cells: SqlValue[]): string => `{"row":[${number},${typedCellsText(cells)}]}\n`,
+};

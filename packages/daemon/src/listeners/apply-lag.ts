@@ -1,0 +1,36 @@
+/** Samples how old the newest change of other agents is when changes are applied here. The clocks' difference is part of it. */
+import { hlcToMs } from "@patina/base";
+import type { SqliteStore } from "@patina/store";
+import { systemNow } from "@patina/system";
+
+const SAMPLE_EVERY_MS = 200;
+const WINDOW_MS = 120_000;
+
+export class ApplyLag {
+  readonly #store: SqliteStore;
+  #samples: { readonly atMs: number; readonly lagMs: number }[] = [];
+
+  constructor(store: SqliteStore) {
+    this.#store = store;
+  }
+
+  onApplied(): void {
+    const { monotonicMs: atMs, wallMs } = systemNow();
+    if (atMs - (this.#samples.at(-1)?.atMs ?? -Infinity) < SAMPLE_EVERY_MS) return;
+    const [[newest] = []] = this.#store.read("SELECT max(hlc) FROM _patina_origins WHERE origin <> ?", [
+      this.#store.origin,
+    ]);
+    if (typeof newest !== "bigint" || newest === 0n) return;
+    this.#samples = [
+      ...this.#samples.slice(-WINDOW_MS / SAMPLE_EVERY_MS),
+      { atMs, lagMs: Math.max(0, wallMs - hlcToMs(newest)) },
+    ];
+  }
+
+  /** In seconds; 0 without a recent change. */
+  p99(): number {
+    const sinceMs = systemNow().monotonicMs - WINDOW_MS;
+    const lags = this.#samples.filter(({ atMs }) => atMs > sinceMs).map(({ lagMs }) => lagMs);
+    return (lags.sort((a, b) => a - b)[Math.floor(lags.length * 0.99)] ?? 0) / 1000;
+  }
+}

@@ -1,0 +1,5 @@
+/** The reader process for Corrosion's clients. */
+import { corrosionDialect } from "@patina/corrosion";
+import { serveQueries } from "../readers/serve-queries.js";
+
+serveQueries(corrosionDialect);

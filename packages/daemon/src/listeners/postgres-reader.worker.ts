@@ -1,0 +1,5 @@
+/** The reader process for PostgreSQL's clients. */
+import { postgresDialect } from "@patina/postgres";
+import { serveQueries } from "../readers/serve-queries.js";
+
+serveQueries(postgresDialect);

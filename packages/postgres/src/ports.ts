@@ -1,0 +1,49 @@
+/** What the listener needs from its agent, and its limits. */
+import type { Statement } from "@patina/base";
+
+export interface PostgresLimits {
+  /** Further connections are closed at once. */
+  readonly connectionsMax: number;
+  /** A client that has not logged in by then is disconnected. */
+  readonly loginMs: number;
+  /** A larger message gets an error, and ends its connection. */
+  readonly messageBytesMax: number;
+  /** Prepared statements of a connection, their text together, and its open portals. Further ones get an error. */
+  readonly statementsMax: number;
+  readonly statementBytesMax: number;
+  readonly portalsMax: number;
+  /** A result up to this size frees its reader before the client fetches it. A larger one holds it until the query's deadline. */
+  readonly readAheadBytesMax: number;
+}
+
+export const defaultPostgresLimits: PostgresLimits = {
+  connectionsMax: 256,
+  loginMs: 30_000,
+  messageBytesMax: 1 << 20,
+  statementsMax: 1024,
+  statementBytesMax: 4 << 20,
+  portalsMax: 8,
+  readAheadBytesMax: 1 << 20,
+};
+
+export interface Caller {
+  readonly password: string | undefined;
+  readonly from: string | undefined;
+  readonly to: string | undefined;
+}
+
+export interface Rows {
+  readonly columns: readonly string[];
+  readonly types?: readonly string[];
+  readonly batches: AsyncGenerator<string, void, void>;
+}
+
+export interface PostgresAgent {
+  readonly limits: PostgresLimits;
+  readonly needsPassword: boolean;
+  /** Throws the refusal. */
+  admit(caller: Caller): Promise<void>;
+  /** Runs a query with `postgresDialect`. */
+  query(statement: Statement, signal: AbortSignal): Promise<Rows>;
+  newSecret(bytes: number): Uint8Array;
+}

@@ -1,0 +1,42 @@
+/** Errors with PostgreSQL's codes, which its drivers match on. */
+import { asAppError, type ErrorCode } from "@patina/base";
+
+export class PostgresError extends Error {
+  readonly state: string;
+  readonly hint: string | undefined;
+
+  constructor(state: string, message: string, hint: string | undefined) {
+    super(message);
+    this.state = state;
+    this.hint = hint;
+  }
+}
+
+const BY_CODE: Partial<Record<ErrorCode, string>> = {
+  "sql-error": "22000",
+  "sql-not-allowed": "25006",
+  "sql-deadline": "57014",
+  "sql-memory": "53200",
+  "row-too-large": "54000",
+  "too-many": "53000",
+  "not-ready": "57P03",
+  "credential-missing": "28P01",
+  "credential-refused": "28P01",
+  "right-missing": "42501",
+};
+
+const BY_MESSAGE: readonly (readonly [RegExp, string])[] = [
+  [/^no such table/, "42P01"],
+  [/^no such column/, "42703"],
+  [/^no such function/, "42883"],
+  [/syntax error$|^incomplete input|^unclosed|^unrecognized token/, "42601"],
+];
+
+export function asPostgresError(thrown: unknown): PostgresError {
+  if (thrown instanceof PostgresError) return thrown;
+  const { code, message, hint } = asAppError(thrown);
+  const state = BY_MESSAGE.find(([pattern]) => pattern.test(message))?.[1] ?? BY_CODE[code] ?? "XX000";
+  if (state === "28P01") return new PostgresError(state, message, "Give a token as the password.");
+  if (state === "57014") return new PostgresError(state, message, "A query may run for the agent's query.deadline_ms.");
+  return new PostgresError(state, message, hint);
+}

@@ -1,0 +1,116 @@
+/** The bytes of PostgreSQL's protocol, version 3: a letter, four bytes of length, and fields. */
+import type { Socket } from "node:net";
+import { PostgresError } from "./errors.js";
+
+export function message(kind: string, ...fields: readonly Uint8Array[]): Buffer {
+  return Buffer.concat([Buffer.from(kind), int32(fields.reduce((sum, { length }) => sum + length, 4)), ...fields]);
+}
+
+export function int16(value: number): Buffer {
+  return Buffer.of(value >> 8, value);
+}
+
+export function int32(value: number): Buffer {
+  return Buffer.of(value >> 24, value >> 16, value >> 8, value);
+}
+
+export function text(value: string): Buffer {
+  return Buffer.from(`${value.replaceAll("\0", "")}\0`);
+}
+
+export function errorMessage({ state, message: cause, hint }: PostgresError, severity: "ERROR" | "FATAL"): Buffer {
+  const fields = [
+    `S${severity}`,
+    `V${severity}`,
+    `C${state}`,
+    `M${cause}`,
+    ...(hint === undefined ? [] : [`H${hint}`]),
+    "",
+  ];
+  return message("E", ...fields.map(text));
+}
+
+export function violation(what: string): PostgresError {
+  return new PostgresError("08P01", what, "Use a client that speaks version 3 of PostgreSQL's protocol.");
+}
+
+/** Reads the fields of one message. */
+export class Fields {
+  #rest: Buffer;
+
+  constructor(bytes: Buffer) {
+    this.#rest = bytes;
+  }
+
+  bytes(count: number): Buffer {
+    if (count < 0 || count > this.#rest.length) throw violation("a message ends before its fields");
+    const taken = this.#rest.subarray(0, count);
+    this.#rest = this.#rest.subarray(count);
+    return taken;
+  }
+
+  int16(): number {
+    return this.bytes(2).readUInt16BE();
+  }
+
+  int32(): number {
+    return this.bytes(4).readInt32BE();
+  }
+
+  text(): string {
+    const value = this.bytes(this.#rest.indexOf(0)).toString();
+    this.bytes(1);
+    return value;
+  }
+
+  list<T>(read: () => T): T[] {
+    return Array.from({ length: this.int16() }, read);
+  }
+}
+
+/** A connection as whole messages. It reads only on request, so a client that sends faster than it reads is held back. */
+export class Wire {
+  readonly #socket: Socket;
+  readonly #pieces: AsyncIterator<Buffer>;
+  readonly #bytesMax: number;
+  #unread: Buffer[] = [];
+  #unreadBytes = 0;
+
+  constructor(socket: Socket, bytesMax: number) {
+    this.#socket = socket;
+    this.#pieces = socket[Symbol.asyncIterator]();
+    this.#bytesMax = bytesMax;
+  }
+
+  async next(): Promise<[kind: string, fields: Fields]> {
+    return [(await this.#take(1)).toString("latin1"), await this.nextWithoutKind()];
+  }
+
+  /** The first message of a connection has no letter. */
+  async nextWithoutKind(): Promise<Fields> {
+    const length = (await this.#take(4)).readUInt32BE();
+    if (length < 4 || length > this.#bytesMax)
+      throw violation(`a message has ${length} bytes, and may have ${this.#bytesMax}`);
+    return new Fields(await this.#take(length - 4));
+  }
+
+  async send(...messages: readonly Buffer[]): Promise<void> {
+    const failure = await new Promise<Error | null | undefined>((resolve) =>
+      this.#socket.write(Buffer.concat(messages), resolve),
+    );
+    if (failure) throw failure;
+  }
+
+  async #take(count: number): Promise<Buffer> {
+    while (this.#unreadBytes < count) {
+      const piece = await this.#pieces.next();
+      if (piece.done === true) throw violation("the client has left");
+      this.#unread.push(piece.value);
+      this.#unreadBytes += piece.value.length;
+    }
+    const all = (this.#unread.length === 1 ? this.#unread[0] : undefined) ?? Buffer.concat(this.#unread);
+    this.#unread = [all.subarray(count)];
+    this.#unreadBytes -= count;
+    return all.subarray(0, count);
+  }
+}

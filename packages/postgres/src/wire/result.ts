@@ -1,0 +1,83 @@
+/** The rows of one query on their way to a client, who may fetch them in parts. */
+import { COLUMN_TYPES, type ColumnType, TEXT } from "../column-types.js";
+import type { Rows } from "../ports.js";
+import { PostgresError } from "./errors.js";
+import { int16, int32, message, text, type Wire } from "./messages.js";
+
+export interface Column {
+  readonly name: string;
+  readonly type: ColumnType;
+}
+
+/** A list with one format stands for all values, and an empty one for text. */
+export function isBinary(formats: readonly number[], at: number): boolean {
+  return formats[formats.length === 1 ? 0 : at] === 1;
+}
+
+export function columnsOf({ columns, types }: Rows): Column[] {
+  return columns.map((name, i) => ({ name, type: COLUMN_TYPES.find((type) => type.name === types?.[i]) ?? TEXT }));
+}
+
+export function description(columns: readonly Column[] | undefined, formats: readonly number[]): Buffer {
+  if (columns === undefined) return message("n");
+  const fields = columns.flatMap(({ name, type: { oid, size } }, i) => {
+    return [text(name), int32(0), int16(0), int32(oid), int16(size), int32(-1), int16(Number(isBinary(formats, i)))];
+  });
+  return message("T", int16(columns.length), ...fields);
+}
+
+export class Result {
+  readonly columns: readonly Column[];
+  readonly #batches: Rows["batches"];
+  readonly #ahead: string[][] = [];
+
+  /** `announced` are the columns that the client already expects. */
+  constructor(rows: Rows, announced: readonly Column[] | undefined) {
+    this.columns = announced ?? columnsOf(rows);
+    this.#batches = rows.batches;
+  }
+
+  async readAhead(bytesMax: number): Promise<void> {
+    for (let bytes = 0; bytes < bytesMax;) {
+      const batch = await this.#batches.next();
+      if (batch.done === true) return;
+      bytes += batch.value.length;
+      this.#ahead.push(batch.value.trimEnd().split("\n"));
+    }
+  }
+
+  /** Sends up to `rowsMax` rows, and then whether more may follow. */
+  async send(wire: Wire, formats: readonly number[], rowsMax: number): Promise<void> {
+    for (let sent = 0; sent < rowsMax;) {
+      if (this.#ahead.length === 0) await this.readAhead(1);
+      const [batch] = this.#ahead;
+      if (batch === undefined) return wire.send(message("C", text(`SELECT ${sent}`)));
+      const lines = batch.splice(0, rowsMax - sent);
+      if (batch.length === 0) this.#ahead.shift();
+      sent += lines.length;
+      await wire.send(...lines.map((line) => this.#row(JSON.parse(line) as (string | null)[], formats)));
+    }
+    return wire.send(message("s"));
+  }
+
+  async close(): Promise<void> {
+    await this.#batches.return();
+  }
+
+  #row(cells: readonly (string | null)[], formats: readonly number[]): Buffer {
+    const fields = this.columns.flatMap(({ name, type }, i) => {
+      const cell = cells[i] ?? null;
+      if (cell === null) return [int32(-1)];
+      if (!type.form.test(cell)) {
+        throw new PostgresError(
+          "42804",
+          `column ${name} has a value that is no ${type.sqlName}`,
+          "Cast the column to one type.",
+        );
+      }
+      const bytes = isBinary(formats, i) ? type.binary(cell) : Buffer.from(type.text?.(cell) ?? cell);
+      return [int32(bytes.length), bytes];
+    });
+    return message("D", int16(this.columns.length), ...fields);
+  }
+}

@@ -1,0 +1,223 @@
+/** A client that has logged in: its simple and extended queries, prepared statements, portals and transaction state. */
+import type { SqlValue } from "@patina/base";
+import type { Caller, PostgresAgent, Rows } from "../ports.js";
+import { type Command, commandsOf } from "./commands.js";
+import { asPostgresError, PostgresError } from "./errors.js";
+import { errorMessage, type Fields, int16, int32, message, text, violation, type Wire } from "./messages.js";
+import { parameterOf } from "./parameters.js";
+import { type Column, columnsOf, description, isBinary, Result } from "./result.js";
+
+interface Prepared {
+  readonly command: Command;
+  /** The types of its parameters; 0 where the client has named none. */
+  readonly oids: readonly number[];
+  readonly bytes: number;
+  /** What the client was told. It holds for every later run. */
+  columns?: readonly Column[];
+}
+
+interface Portal {
+  readonly prepared: Prepared;
+  readonly params: readonly SqlValue[];
+  readonly formats: readonly number[];
+  result?: Result;
+}
+
+export class Session {
+  readonly #agent: PostgresAgent;
+  readonly #wire: Wire;
+  readonly #caller: Caller;
+  readonly #statements = new Map<string, Prepared>();
+  readonly #portals = new Map<string, Portal>();
+  #running = new AbortController();
+  /** Idle, in a transaction, or in a failed one. */
+  #status: "I" | "T" | "E" = "I";
+
+  constructor(agent: PostgresAgent, wire: Wire, caller: Caller) {
+    this.#agent = agent;
+    this.#wire = wire;
+    this.#caller = caller;
+  }
+
+  /** Ends the queries that are running now. */
+  cancel(): void {
+    this.#running.abort();
+    this.#running = new AbortController();
+  }
+
+  async serve(): Promise<void> {
+    let hasFailed = false; // After an error, messages are dropped up to the next Sync.
+    try {
+      await this.#ready();
+      for (let [kind, fields] = await this.#wire.next(); kind !== "X"; [kind, fields] = await this.#wire.next()) {
+        if (!"QPBDECHS".includes(kind)) throw violation(`the message ${JSON.stringify(kind)} is unknown`);
+        try {
+          if (!hasFailed) await this.#handle(kind, fields);
+        } catch (thrown) {
+          hasFailed = true;
+          if (this.#status === "T") this.#status = "E";
+          await this.#wire.send(errorMessage(asPostgresError(thrown), "ERROR"));
+        }
+        if (kind !== "Q" && kind !== "S") continue;
+        hasFailed = false;
+        await this.#ready();
+      }
+    } finally {
+      await this.#closePortals(this.#portals.keys());
+    }
+  }
+
+  async #ready(): Promise<void> {
+    if (this.#status !== "T") await this.#closePortals(this.#portals.keys());
+    await this.#wire.send(message("Z", Buffer.from(this.#status)));
+  }
+
+  async #handle(kind: string, fields: Fields): Promise<void> {
+    if (kind === "Q") await this.#simple(fields.text());
+    else if (kind === "P") await this.#parse(fields);
+    else if (kind === "B") await this.#bind(fields);
+    else if (kind === "E") await this.#execute(this.#portal(fields.text()), fields.int32());
+    else if (kind === "D" || kind === "C") {
+      const [isStatement, name] = [fields.bytes(1).toString() === "S", fields.text()];
+      if (kind === "D")
+        return isStatement ? this.#describeStatement(this.#statement(name)) : this.#describe(this.#portal(name));
+      if (isStatement) this.#statements.delete(name);
+      else await this.#closePortals([name]);
+      await this.#wire.send(message("3"));
+    }
+  }
+
+  async #simple(sql: string): Promise<void> {
+    for (const command of commandsOf(sql)) {
+      const portal: Portal = { prepared: { command, oids: [], bytes: 0 }, params: [], formats: [] };
+      await this.#closePortals([""]);
+      this.#portals.set("", portal);
+      if (command.kind === "query") await this.#describe(portal);
+      await this.#execute(portal, 0);
+    }
+  }
+
+  async #parse(fields: Fields): Promise<void> {
+    const [name, sql, named] = [fields.text(), fields.text(), fields.list(() => fields.int32())];
+    const [command, ...others] = commandsOf(sql);
+    if (command === undefined || others.length > 0) {
+      throw new PostgresError("42601", "a prepared statement cannot have several commands", "Send one at a time.");
+    }
+    const oids = Array.from({ length: command.kind === "query" ? command.parameters : 0 }, (_, i) => named[i] ?? 0);
+    const bytes = name.length + sql.length + 8 * oids.length;
+    const { statementsMax, statementBytesMax } = this.#agent.limits;
+    this.#statements.delete(name);
+    const total = [...this.#statements.values()].reduce((sum, it) => sum + it.bytes, bytes);
+    if (this.#statements.size >= statementsMax || total > statementBytesMax) throw tooMany("prepared statements");
+    this.#statements.set(name, { command, oids, bytes });
+    await this.#wire.send(message("1"));
+  }
+
+  async #bind(fields: Fields): Promise<void> {
+    const [name, prepared, given] = [fields.text(), this.#statement(fields.text()), fields.list(() => fields.int16())];
+    const values = fields.list(() => {
+      const length = fields.int32();
+      return length === -1 ? null : fields.bytes(length);
+    });
+    if (values.length !== prepared.oids.length) {
+      const cause = `the statement has ${prepared.oids.length} parameters and ${values.length} values were given`;
+      throw new PostgresError("08P01", cause, "Give one value for each.");
+    }
+    const params = values.map((bytes, i) => parameterOf(bytes, prepared.oids[i] ?? 0, isBinary(given, i)));
+    await this.#closePortals([name]);
+    if (this.#portals.size >= this.#agent.limits.portalsMax) throw tooMany("portals");
+    this.#portals.set(name, { prepared, params, formats: fields.list(() => fields.int16()) });
+    await this.#wire.send(message("2"));
+  }
+
+  async #describeStatement(prepared: Prepared): Promise<void> {
+    const { command, oids } = prepared;
+    if (command.kind === "query" && prepared.columns === undefined) {
+      const rows = await this.#query(
+        command.sql,
+        Array.from(oids, () => null),
+      );
+      await rows.batches.return();
+      prepared.columns = columnsOf(rows);
+    }
+    await this.#wire.send(
+      message("t", int16(oids.length), Buffer.concat(oids.map(int32))),
+      description(prepared.columns, []),
+    );
+  }
+
+  async #describe(portal: Portal): Promise<void> {
+    await this.#wire.send(description((await this.#resultOf(portal))?.columns, portal.formats));
+  }
+
+  async #execute(portal: Portal, rowsMax: number): Promise<void> {
+    const { command } = portal.prepared;
+    if (command.kind === "empty") return this.#wire.send(message("I"));
+    if (command.kind === "session") return this.#wire.send(message("C", text(this.#obey(command))));
+    return (await this.#resultOf(portal))?.send(this.#wire, portal.formats, rowsMax > 0 ? rowsMax : Infinity);
+  }
+
+  /** Returns the command's answer. */
+  #obey({ tag, name }: Extract<Command, { kind: "session" }>): string {
+    if (tag === "COMMIT" || tag === "ROLLBACK") {
+      const answer = this.#status === "E" ? "ROLLBACK" : tag;
+      this.#status = "I";
+      return answer;
+    }
+    this.#assertUsable();
+    if (tag === "BEGIN") this.#status = "T";
+    else if (name === "all" && (tag === "DEALLOCATE" || tag === "DISCARD ALL")) this.#statements.clear();
+    else if (tag === "DEALLOCATE") this.#statements.delete(name);
+    return tag;
+  }
+
+  async #resultOf(portal: Portal): Promise<Result | undefined> {
+    const { command, columns } = portal.prepared;
+    if (command.kind !== "query" || portal.result !== undefined) return portal.result;
+    const rows = await this.#query(command.sql, portal.params);
+    portal.result = new Result(rows, columns);
+    if (columns !== undefined && columns.map(({ name }) => name).join("\0") !== rows.columns.join("\0")) {
+      throw new PostgresError("0A000", "cached plan must not change result type", "Prepare the statement again.");
+    }
+    await portal.result.readAhead(this.#agent.limits.readAheadBytesMax);
+    return portal.result;
+  }
+
+  /** The caller is checked each time, since a pool keeps its connections long after a token is revoked. */
+  async #query(sql: string, params: readonly SqlValue[]): Promise<Rows> {
+    this.#assertUsable();
+    await this.#agent.admit(this.#caller);
+    return this.#agent.query({ sql, params }, this.#running.signal);
+  }
+
+  #assertUsable(): void {
+    if (this.#status === "E") throw new PostgresError("25P02", "current transaction is aborted", "Send ROLLBACK.");
+  }
+
+  #statement(name: string): Prepared {
+    const prepared = this.#statements.get(name);
+    if (prepared !== undefined) return prepared;
+    throw new PostgresError("26000", `prepared statement "${name}" does not exist`, "Prepare it first.");
+  }
+
+  #portal(name: string): Portal {
+    const portal = this.#portals.get(name);
+    if (portal !== undefined) return portal;
+    throw new PostgresError(
+      "34000",
+      `portal "${name}" does not exist`,
+      "A portal lasts until the end of its transaction.",
+    );
+  }
+
+  async #closePortals(names: Iterable<string>): Promise<void> {
+    for (const name of names) {
+      await this.#portals.get(name)?.result?.close();
+      this.#portals.delete(name);
+    }
+  }
+}
+
+function tooMany(what: string): PostgresError {
+  return new PostgresError("53400", `this connection has too many ${what}`, "Close some of them.");
+}

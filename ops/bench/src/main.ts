@@ -12,6 +12,7 @@ import { checkpointLargeSuite } from "./suites/checkpoint-large.js";
 import { disruptionsSuite } from "./suites/disruptions.js";
 import { growthSuite } from "./suites/growth.js";
 import { gossipSuite } from "./suites/gossip/suite.js";
+import { liveSuite } from "./suites/live/suite.js";
 import { routerSuite } from "./suites/router.js";
 import { securitySuite } from "./suites/security.js";
 import { storeLargeSuite } from "./suites/store/large.js";
@@ -21,6 +22,7 @@ import type { Suite } from "./suites/suite.js";
 const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["store", storeSuite],
   ["gossip", gossipSuite],
+  ["live", liveSuite],
   ["router", routerSuite],
   ["checkpoint", checkpointSuite],
   ["security", securitySuite],

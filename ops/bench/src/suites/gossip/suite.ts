@@ -1,6 +1,7 @@
 /** All measurements of gossip. */
 import type { Figure } from "../../report.js";
 import type { SuiteOptions } from "../suite.js";
+import { corrosionFigures } from "./beside-corrosion.js";
 import { detectionFigures } from "./detection.js";
 import { idleFigures } from "./idle.js";
 import { latencyFigures } from "./latency.js";
@@ -8,7 +9,7 @@ import { stormFigures } from "./storm.js";
 
 export async function gossipSuite(options: SuiteOptions): Promise<Figure[]> {
   const figures: Figure[] = [];
-  for (const part of [idleFigures, stormFigures, latencyFigures, detectionFigures]) {
+  for (const part of [idleFigures, stormFigures, latencyFigures, detectionFigures, corrosionFigures]) {
     figures.push(...(await part(options)));
   }
   return figures;

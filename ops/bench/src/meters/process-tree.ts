@@ -1,0 +1,41 @@
+/** What a process uses together with its children, since agents run queries in processes of their own. */
+import { readdirSync, readFileSync } from "node:fs";
+
+const TICK_MS = 10;
+
+function read(pid: number | string, file: string): string {
+  try {
+    return readFileSync(`/proc/${pid}/${file}`, "utf8");
+  } catch {
+    return ""; // The process has ended meanwhile.
+  }
+}
+
+/** The fields after the program's name. */
+function statOf(pid: number): number[] {
+  return read(pid, "stat")
+    .replace(/^.*\) /s, "")
+    .split(" ")
+    .map(Number);
+}
+
+function withChildren(pid: number): number[] {
+  return readdirSync("/proc")
+    .map(Number)
+    .filter((other) => other === pid || statOf(other)[1] === pid);
+}
+
+/** Including children that have ended. */
+export function cpuMsOf(pid: number): number {
+  return withChildren(pid)
+    .flatMap((each) => statOf(each).slice(11, 15))
+    .reduce((sum, ticks) => sum + ticks * TICK_MS, 0);
+}
+
+/** The proportional set size: a shared page counts in part. */
+export function memoryMibOf(pid: number): number {
+  return withChildren(pid).reduce(
+    (sum, each) => sum + Number(/^Pss:\s+(\d+)/m.exec(read(each, "smaps_rollup"))?.[1] ?? 0) / 1024,
+    0,
+  );
+}

@@ -1,0 +1,104 @@
+/**
+ * Patina beside the program `corrosion`, if it is on the PATH. Each round starts new agents of one system, then of the other, and gives
+ * both the same work through the same client. Patina syncs each acknowledged write to disk, and Corrosion does not.
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { must } from "@patina/base";
+import { isInstalled } from "@patina/base/testing";
+import { waitUntil } from "@patina/scenarios";
+import { cpuMsOf, memoryMibOf } from "../../meters/process-tree.js";
+import { closedLoopRate } from "../../pacing.js";
+import { type Figure, figure, unmeasured } from "../../report.js";
+import { median } from "../../rounds.js";
+import { withScratch } from "../../scratch.js";
+import { CORROSION, putMachine, SqlCluster, type System } from "../../subjects/sql-cluster.js";
+import { manyQueries } from "../live/many-queries.js";
+import { measuredOf, NumberedWrites, type Reading, spreadOf } from "../live/readings.js";
+import type { SuiteOptions } from "../suite.js";
+
+const FULL = { rounds: 3, seconds: 4, rows: 100_000 };
+const QUICK = { rounds: 1, seconds: 0.5, rows: 2000 };
+const NOTICED_WITHIN_MS = 120_000;
+
+export async function corrosionFigures({ isQuick, rng }: SuiteOptions): Promise<Figure[]> {
+  if (!isInstalled(CORROSION)) return [unmeasured(`${CORROSION}: absent`)];
+  const { rounds, seconds, rows } = isQuick ? QUICK : FULL;
+  const works: readonly (readonly [agents: number, work: (cluster: SqlCluster) => Promise<Reading[]>])[] = [
+    [3, async (it) => [...(await idle(it, seconds)), ...(await latencies(it, seconds))]],
+    [3, async (it) => throughput(it, seconds)],
+    [3, async (it) => catchingUp(it, rows)],
+    [2, async (it) => manyQueries(it, 1, seconds)],
+  ];
+  const readings: Record<System, Reading[]> = { Patina: [], Corrosion: [] };
+  for (const [agents, work] of works) {
+    for (let round = 0; round < rounds; round++) {
+      for (const system of rng.shuffle<System>(["Patina", "Corrosion"])) {
+        readings[system].push(...(await withScratch(async (dir) => SqlCluster.with(system, dir, agents, work))));
+      }
+    }
+  }
+  const theirs = measuredOf(readings.Corrosion, "Corrosion: ");
+  return measuredOf(readings.Patina, "Patina: ").flatMap((ours, i) => {
+    const versus = must(theirs[i], "the same reading");
+    return [figure(versus), figure(ours, { versus, better: ours.unit === "/s" ? "more" : "less" })];
+  });
+}
+
+async function idle(cluster: SqlCluster, seconds: number): Promise<Reading[]> {
+  await delay(seconds * 1000); // The work of the start is not counted.
+  const beforeMs = cpuMsOf(cluster.pid(1));
+  await delay(seconds * 2000);
+  return [
+    ["an idle agent, processor", "%", (cpuMsOf(cluster.pid(1)) - beforeMs) / (seconds * 20)],
+    ["an idle agent, memory", "MiB", memoryMibOf(cluster.pid(1))],
+  ];
+}
+
+async function latencies(cluster: SqlCluster, seconds: number): Promise<Reading[]> {
+  const writes = new NumberedWrites(cluster.client(0));
+  await cluster.client(1).follow(["SELECT id, n FROM machines", []], writes.onSeen);
+  await writes.paced((n) => putMachine(n, n), 500, seconds); // Warms up.
+  const readings: Reading[] = [];
+  for (const rate of [20, 200, 1000]) {
+    const { seenMs, acknowledgedMs } = await writes.paced((n) => putMachine(n, n), rate, seconds);
+    readings.push(...spreadOf(`write → live query at another agent, ${rate}/s`, seenMs));
+    readings.push([`write acknowledged, ${rate}/s`, "ms", median(acknowledgedMs)]);
+  }
+  return readings;
+}
+
+async function throughput(cluster: SqlCluster, seconds: number): Promise<Reading[]> {
+  let row = 0;
+  const rateOf = async (length: number, inFlight: number): Promise<number> => {
+    const write = async (): Promise<void> =>
+      cluster.client(0).transact(Array.from({ length }, () => putMachine(row++, 0)));
+    return length * (await closedLoopRate(write, inFlight, seconds));
+  };
+  await rateOf(1, 8); // Warms up.
+  return [
+    ["writes, one after the other", "/s", await rateOf(1, 1)],
+    ["writes, 64 in flight", "/s", await rateOf(1, 64)],
+    ["rows in transactions of 100, 4 in flight", "/s", await rateOf(100, 4)],
+  ];
+}
+
+async function catchingUp(cluster: SqlCluster, rows: number): Promise<Reading[]> {
+  const secondsUntilAlive = async (count: number): Promise<number> =>
+    (await waitUntil(
+      `${count} others are alive`,
+      NOTICED_WITHIN_MS,
+      async () => (await cluster.aliveAt(0)) === count,
+    )) / 1000;
+  await cluster.kill(2);
+  const readings: Reading[] = [["a killed agent no longer counts as alive", "s", await secondsUntilAlive(1)]];
+  const beganMs = performance.now();
+  await cluster.load(rows, (row) => putMachine(row, 0));
+  readings.push([`${rows.toLocaleString("en-US")} rows written`, "s", (performance.now() - beganMs) / 1000]);
+  readings.push(["until the second agent has them", "s", (await cluster.copied(1)) / 1000]);
+  cluster.start(2);
+  readings.push(["until an agent that was down has them", "s", (await cluster.copied(2)) / 1000]);
+  readings.push(["memory of an agent with them", "MiB", memoryMibOf(cluster.pid(1))]);
+  await secondsUntilAlive(2);
+  process.kill(cluster.pid(2), "SIGSTOP");
+  return [...readings, ["a frozen agent no longer counts as alive", "s", await secondsUntilAlive(1)]];
+}

@@ -7,6 +7,7 @@ packages=(python3 make g++ sqlite3 curl jq strace fiu-utils iproute2 nftables fa
   prometheus                # promtool
   haproxy caddy nginx-light # proxies that follow the DNS
   podman runc busybox-static python3-consul # containers to register, and a client of Consul
+  postgresql-client         # psql
   chromium libnss3-tools)   # a browser, and certutil for its authorities
 
 missing=()

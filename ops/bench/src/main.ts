@@ -18,6 +18,7 @@ import { securitySuite } from "./suites/security.js";
 import { storeLargeSuite } from "./suites/store/large.js";
 import { storeSuite } from "./suites/store/suite.js";
 import type { Suite } from "./suites/suite.js";
+import { toolsSuite } from "./suites/tools.js";
 
 const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["store", storeSuite],
@@ -28,11 +29,12 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["security", securitySuite],
   ["store-large", storeLargeSuite],
   ["checkpoint-large", checkpointLargeSuite],
+  ["tools", toolsSuite],
   ["growth", growthSuite],
   ["disruptions", disruptionsSuite],
 ]);
 /** These take minutes, so they run only when named. */
-const ONLY_WHEN_NAMED = ["store-large", "checkpoint-large", "growth", "disruptions"];
+const ONLY_WHEN_NAMED = ["store-large", "checkpoint-large", "tools", "growth", "disruptions"];
 
 const USAGE = `usage: npm run bench -- [SUITE...] [--quick] [-o table|json]
 

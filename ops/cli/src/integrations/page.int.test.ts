@@ -1,5 +1,4 @@
 /** The web page in Chromium, on a real fleet. With PATINA_SCREENSHOTS=DIR it also saves a picture of each view. */
-import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
@@ -7,10 +6,11 @@ import { Rng } from "@patina/base";
 import { needs } from "@patina/base/testing";
 import type { FleetOverview, RegionOverview, WorkerState } from "@patina/page";
 import axe from "axe-core";
-import { type Browser, chromium, type Page } from "playwright-core";
+import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { authorityDirOf } from "../fleet/fleet-security.js";
 import { home } from "../fleet/programs.js";
+import { startBrowser } from "../testing/browser.js";
 import { BIN, runPatina, startTestFleet, type TestFleet } from "../testing/fleet.js";
 import { startProgram } from "../testing/tools.js";
 import { Loader, startJobs } from "../workload/loader.js";
@@ -104,11 +104,7 @@ describe("in a browser", { ...needs("chromium"), timeout: 240_000 }, () => {
     await new Loader(running.fleet.layout.fleet).write(startJobs(sampleFleet(1200), REGIONS), () => undefined);
     for (const path of ["", "/latest/drill"])
       await running.client("syd-1").request(`/v1/checkpoints${path}`, { method: "POST", timeoutMs: 60_000 });
-    const executablePath = execFileSync("sh", ["-c", "command -v chromium"], { encoding: "utf8" }).trim();
-    browser = await chromium.launch({
-      executablePath,
-      args: ["--disable-gpu", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"],
-    });
+    browser = await startBrowser();
     page = await browser.newPage();
     page.on("pageerror", (error) => faults.push(error.message));
     page.on("console", (message) => message.text().includes("Content Security Policy") && faults.push(message.text()));

@@ -4,6 +4,8 @@ import { defaultAgentConfig } from "@patina/agent";
 import { defaultApiLimits, defaultServerLimits, JSON_DEPTH_MAX } from "@patina/api";
 import { APP_CHARS_MAX } from "@patina/base";
 import { DEFAULT_S3_LIMITS } from "@patina/checkpoint";
+import { defaultCatalogLimits } from "@patina/catalog";
+import { defaultConsulLimits } from "@patina/consul";
 import { defaultMembershipConfig } from "@patina/membership";
 import { agentConfigSchema, defaultLiveQueriesConfig, defaultReaderPoolConfig } from "@patina/daemon";
 import { defaultStoreLimits, schemaLimits } from "@patina/store";
@@ -14,6 +16,8 @@ import { expect, test } from "vitest";
 const LIMITS = {
   agent: defaultAgentConfig,
   api: defaultApiLimits,
+  catalog: defaultCatalogLimits,
+  consul: defaultConsulLimits,
   liveQueries: defaultLiveQueriesConfig,
   membership: defaultMembershipConfig,
   queries: defaultReaderPoolConfig,

@@ -25,7 +25,8 @@ export async function bundlePage(rolldown, dir) {
 
 /** The outlines are Natural Earth's, which are in the public domain. */
 function land() {
-  const atlas = createRequire(import.meta.url)("world-atlas/land-110m.json");
+  const require = createRequire(import.meta.url);
+  const atlas = require("world-atlas/land-110m.json");
   const [width, height] = [360 * UNITS_PER_DEGREE, (NORTH - SOUTH) * UNITS_PER_DEGREE];
   const projection = geoEquirectangular()
     .scale(width / (2 * Math.PI))

@@ -66,7 +66,7 @@ if (!names.every((name) => STEPS.has(name))) {
 for (const name of names) {
   const dir = mkdtempSync(join(tmpdir(), "patina-release-"));
   try {
-    await STEPS.get(name)(dir);
+    await Promise.resolve(STEPS.get(name)(dir));
   } finally {
     rmSync(dir, { recursive: true, force: true });
   }

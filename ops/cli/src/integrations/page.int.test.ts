@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
-import { Rng } from "@patina/base";
+import { must, Rng } from "@patina/base";
 import { needs } from "@patina/base/testing";
 import type { FleetOverview, RegionOverview, WorkerState } from "@patina/page";
 import axe from "axe-core";
@@ -25,10 +25,16 @@ let page: Page;
 let origin: string;
 const faults: string[] = [];
 
-const expectTitle = async (title: RegExp): Promise<void> =>
-  expect.poll(async () => page.textContent("h1"), SOON).toMatch(title);
-const expectText = async (text: RegExp): Promise<void> =>
-  expect.poll(async () => page.innerText("main"), SOON).toMatch(text);
+async function expectText(text: RegExp, selector = "main"): Promise<void> {
+  await expect.poll(async () => page.innerText(selector), SOON).toMatch(text);
+}
+
+const expectTitle = async (title: RegExp): Promise<void> => expectText(title, "h1");
+
+/** Faults are errors of the page's script, requests to other origins, and requests that could change something. */
+function expectNoFaults(): void {
+  expect(faults.splice(0)).toEqual([]);
+}
 
 /** Checks the view wide and light, and narrow and dark; for pictures, in all four ways. */
 async function inspect(name: string): Promise<void> {
@@ -45,7 +51,7 @@ async function inspect(name: string): Promise<void> {
     if (PICTURES !== undefined)
       await page.screenshot({ path: join(PICTURES, `${name}-${width}-${colorScheme}.png`), fullPage: true });
     const violations = await page.evaluate(
-      "axe.run().then((found) => found.violations.map((it) => `${it.id}: ${it.nodes[0].html}`))",
+      "axe.run().then((found) => found.violations.map((it) => [it.id, it.nodes[0].html]))",
     );
     expect.soft(violations, `${name}, ${colorScheme}`).toEqual([]);
     expect.soft(await page.evaluate("document.documentElement.scrollWidth"), name).toBe(width);
@@ -61,7 +67,7 @@ function signal(region: string, name: NodeJS.Signals): void {
 function enlarged(real: FleetOverview): { fleet: FleetOverview; region: RegionOverview } {
   const rng = new Rng(1);
   const regions = Array.from({ length: 100 }, (_, at): RegionOverview => {
-    const model = real.regions[at % real.regions.length] as RegionOverview;
+    const model = must(real.regions[at % real.regions.length], "a region");
     const location = {
       lat: (model.location?.lat ?? 0) + rng.below(20) - 6,
       lon: (model.location?.lon ?? 0) - rng.below(36) + (at % 3 === 0 ? 28 : 0),
@@ -81,7 +87,7 @@ function enlarged(real: FleetOverview): { fleet: FleetOverview; region: RegionOv
   });
   const stateOf = (at: number): WorkerState => (at % 850 === 77 ? "dead" : at % 901 === 300 ? "behind" : "alive");
   const tiles = Array.from({ length: 5000 }, (_, at) => [`worker-${at}`, stateOf(at)] as const);
-  const first = regions[0] as RegionOverview;
+  const first = must(regions[0], "a region");
   const changes = Array.from({ length: 120 }, () => 200 + rng.below(400));
   return {
     fleet: { ...real, apps: 100_000, regions },
@@ -114,7 +120,7 @@ describe("in a browser", { ...needs("chromium"), timeout: 240_000 }, () => {
     );
   }, 240_000);
 
-  afterEach(() => expect(faults.splice(0)).toEqual([]));
+  afterEach(expectNoFaults);
 
   afterAll(async () => {
     await browser.close();

@@ -15,8 +15,8 @@ const STATES: Readonly<Record<string, WorkerState>> = { suspect: "suspect", left
 export class ClusterReporter {
   readonly #daemon: Daemon;
   readonly #differing: ReadonlySet<string>;
-  /** By node. */
-  readonly #readiness = new Map<string, Readiness>();
+  /** By node. A member that refuses this agent's certificate gives no reasons. */
+  readonly #readiness = new Map<string, Partial<Readiness>>();
   /** Changed rows by second. */
   readonly #changes = new Map<number, number>();
   readonly #firstSecond = second();

@@ -12,7 +12,7 @@ const TIMEOUT_MS = 25_000;
 /** A path that changes with each key or pixel is fetched only once it rests. */
 const SETTLE_MS = 120;
 
-export const nowMs = (): number => performance.now();
+const nowMs = (): number => performance.now();
 
 /** Asks again `everyMs` after each answer, unless the tab is hidden. NDJSON arrives as an array. */
 export function usePolled<T>(path: string | undefined, everyMs: number): Polled<T> & { readonly isCurrent: boolean } {

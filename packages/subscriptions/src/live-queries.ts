@@ -31,6 +31,8 @@ export interface QueryChanges {
   readonly id: string;
   /** NDJSON change lines, oldest first. */
   readonly lines: readonly string[];
+  /** The number of the whole run whose changes these are a part of; undefined for an update by key. */
+  readonly run: number | undefined;
 }
 
 /** A query between two changes. It is valid only during the call that receives it. */
@@ -86,7 +88,7 @@ export class LiveQueries {
         seenVersion = version;
         work();
       }),
-      publish: (query) => this.#publish([query]),
+      publish: (query, run) => this.#publish([query], run),
       end: (query, error) => this.#end(query, error),
     };
     for (const stored of journal.found.splice(0)) this.#add(stored);
@@ -210,13 +212,15 @@ export class LiveQueries {
     return { id, hash, columns: must(columns, "a first result"), changeId, rows: () => known.rows(), changesAfter };
   }
 
-  #publish(queries: readonly LiveQuery[]): void {
+  #publish(queries: readonly LiveQuery[], run?: number): void {
     const taken = queries
       .map(({ id, number, known }) => ({ id, number, changes: known.take() }))
       .filter(({ id, changes }) => changes.rows.size > 0 && this.#queries.has(id));
     if (taken.length === 0) return;
     this.#parts.journal.store(taken.map(({ number, changes }) => [number, changes]));
-    const told = taken.map(({ id, changes: { lines } }) => ({ id, lines })).filter(({ lines }) => lines.length > 0);
+    const told = taken
+      .map(({ id, changes: { lines } }) => ({ id, lines, run }))
+      .filter(({ lines }) => lines.length > 0);
     if (told.length > 0) this.#parts.onChanges(told);
   }
 

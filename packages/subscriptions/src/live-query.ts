@@ -43,7 +43,7 @@ export interface Surroundings extends RunPorts {
   /** Runs `work` in a read transaction, after a check for a new schema. */
   inOneSnapshot(work: () => void): void;
   /** Stores and sends the query's new changes. */
-  publish(query: LiveQuery): void;
+  publish(query: LiveQuery, run?: number): void;
   end(query: LiveQuery, error: AppError): void;
 }
 
@@ -71,6 +71,7 @@ export class LiveQuery {
   #readings: Reading<LiveQuery>[] = [];
   #share: TimeShare;
   #needsRun = false;
+  #runs = 0;
   /** The rows are a complete result, in the query's order. */
   #isPresentable = false;
   #waiters: Waiter[] = [];
@@ -197,6 +198,7 @@ export class LiveQuery {
       throw schemaChanged("its columns differ");
     if (run.rows.length > this.#rowsMax) throw tooLarge(this.#rowsMax, "rows"); // Other queries have grown meanwhile.
     this.#count(run.rows.length);
+    this.#runs++;
     this.planned = run.planned;
     this.#isPresentable = false;
     const isKeyless = plan.keyed === undefined || plan.keyed.unit === "query";
@@ -251,10 +253,10 @@ export class LiveQuery {
   async #inChunks(steps: Iterator<void>): Promise<void> {
     for (let count = 1; steps.next().done !== true; count++) {
       if (count % this.#around.limits.rowsPerChunk !== 0) continue;
-      this.#around.publish(this);
+      this.#around.publish(this, this.#runs);
       await this.#pause();
     }
-    this.#around.publish(this);
+    this.#around.publish(this, this.#runs);
   }
 
   async #pause(): Promise<void> {

@@ -42,6 +42,7 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
   #waiting: string[] = [];
   #waitingLines = 0;
   #waitingBytes = 0;
+  #uncountedRun: number | undefined;
   #isOver = false;
   #wake: (() => void) | undefined;
   #turn: Promise<string | undefined> = Promise.resolve(undefined);
@@ -63,20 +64,26 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
     return this.#rows !== undefined;
   }
 
-  /** Queues a change. A client with too many queued changes loses them, and its stream ends with an error. */
-  push(lines: string, count: number, bytes: number): void {
+  /**
+   * Queues changes. A client with too many queued changes loses them, and its stream ends with an error. Those of one whole `run` are
+   * not counted: they come faster than any client reads, and the query's limits bound them.
+   */
+  push(lines: string, count: number, bytes: number, run?: number): void {
     if (this.#isOver) return;
-    const { clientLinesMax, clientBytesMax } = this.#bounds;
-    const isFull = this.#waitingLines + count > clientLinesMax || this.#waitingBytes + bytes > clientBytesMax;
-    if (isFull && this.#waitingLines > 0) {
-      const message = `lagged: ${this.#waitingLines} changes are already waiting for this client; subscribe again and read faster`;
-      this.#forgetAll();
-      return this.fail({ code: "too-many", message });
+    this.#uncountedRun ??= run;
+    if (run === undefined || run !== this.#uncountedRun) {
+      const { clientLinesMax, clientBytesMax } = this.#bounds;
+      const isFull = this.#waitingLines + count > clientLinesMax || this.#waitingBytes + bytes > clientBytesMax;
+      if (isFull && this.#waitingLines > 0) {
+        const message = `lagged: ${this.#waitingLines} changes are already waiting for this client; subscribe again and read faster`;
+        this.#forgetAll();
+        return this.fail({ code: "too-many", message });
+      }
+      this.#waitingLines += count;
+      this.#waitingBytes += bytes;
     }
     this.#waiting.push(lines);
     this.#keepAlive.refresh();
-    this.#waitingLines += count;
-    this.#waitingBytes += bytes;
     this.#wakeUp();
   }
 
@@ -141,6 +148,7 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
   #takeWaiting(): string {
     const lines = this.#waiting.join("");
     this.#waiting = [];
+    this.#uncountedRun = undefined;
     this.#waitingLines = 0;
     this.#waitingBytes = 0;
     return lines;

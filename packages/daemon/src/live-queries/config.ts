@@ -14,6 +14,9 @@ export interface LiveQueriesConfig extends LiveQueriesLimits {
   readonly makeRoomMs: number;
   /** The least time between two runs of a query. It is also at least twice the processor time of the last run. */
   readonly runGapMs: number;
+  /** While the database's write-ahead log is longer, no run begins, for up to this time: longer than a run's deadline. */
+  readonly walBytesMax: number;
+  readonly walPauseMs: number;
   /** How long a process without work is kept. */
   readonly processIdleMs: number;
   /** The time between runs of a query that reads tables of the engine. */
@@ -26,7 +29,7 @@ export interface LiveQueriesConfig extends LiveQueriesLimits {
   readonly keepAliveMs: number;
   /** Clients, including those that wait for their first line. Further ones are refused. */
   readonly clientsMax: number;
-  /** Change lines queued for one client. A client beyond the limit is disconnected. One batch always fits. */
+  /** Change lines queued for one client. A client beyond the limit is disconnected. One batch and one whole run always fit. */
   readonly clientLinesMax: number;
   readonly clientBytesMax: number;
   /** Keys per request: few, so that new clients do not wait long. */
@@ -41,6 +44,8 @@ export const defaultLiveQueriesConfig: LiveQueriesConfig = {
   quickMs: 50,
   makeRoomMs: 500,
   runGapMs: 20,
+  walBytesMax: 384 << 20,
+  walPauseMs: 12_000,
   processIdleMs: 10_000,
   pollMs: 1000,
   threadSilentMs: 30_000,

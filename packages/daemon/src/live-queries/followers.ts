@@ -2,7 +2,7 @@
  * The clients as the live-query thread knows them: where each begins, and which queries have none. Rows are sent in chunks on request, so
  * that a slow client delays no other.
  */
-import { messageOf, must } from "@patina/base";
+import { asAppError, messageOf, must } from "@patina/base";
 import { type LiveQueries, type LiveRow, liveRowLine, type LiveView, unknownQuery } from "@patina/subscriptions";
 import { systemNow } from "@patina/system";
 import type { LiveQueriesConfig } from "./config.js";
@@ -32,16 +32,20 @@ export class Followers {
   }
 
   /** Calls `reply` between two changes of the query, unless it throws. */
-  async join(request: LiveJoin, reply: (reply: LiveReply) => void): Promise<void> {
+  async join(request: LiveJoin, reply: (reply: LiveReply) => void, isRetry = false): Promise<void> {
     const { from = 0, mayReset = false, skipRows } = request.options;
     const beganMs = systemNow().monotonicMs;
-    const id = this.#enter(request, from === 0 || mayReset);
+    const mayOpen = (from === 0 || mayReset) && typeof request.query !== "string";
+    const id = this.#enter(request, mayOpen);
     try {
       const reset = from === 0 ? "" : await this.#live.join(id, false, (view) => resume(view, from, mayReset, reply));
       if (reset === undefined) return;
       await this.#live.join(id, !skipRows, (view) => reply(this.#begin(view, request, reset, beganMs)));
     } catch (thrown) {
       this.leave(request.client);
+      // The query that this client found was of an older schema, and has ended. A new one takes its place.
+      if (mayOpen && !isRetry && asAppError(thrown).code === "subscription-unknown")
+        return this.join(request, reply, true);
       throw thrown;
     }
   }

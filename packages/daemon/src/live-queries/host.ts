@@ -175,9 +175,9 @@ export class LiveQueriesHost {
   #onNews(news: LiveNews): void {
     if (news.kind === "warning") return this.#onWarning?.(news.text);
     if (news.kind === "ended") return this.#clientsByQuery.get(news.id)?.forEach((client) => client.fail(news.failure));
-    for (const { id, lines, count } of news.queries) {
+    for (const { id, lines, count, run } of news.queries) {
       const bytes = Buffer.byteLength(lines);
-      for (const client of this.#clientsByQuery.get(id) ?? []) client.push(lines, count, bytes);
+      for (const client of this.#clientsByQuery.get(id) ?? []) client.push(lines, count, bytes, run);
     }
   }
 

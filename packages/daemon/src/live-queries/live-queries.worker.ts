@@ -29,7 +29,7 @@ const live = new LiveQueries({
   onChanges: (all) => {
     send({
       kind: "changed",
-      queries: all.map(({ id, lines }) => ({ id, lines: lines.join(""), count: lines.length })),
+      queries: all.map(({ id, run, lines }) => ({ id, run, lines: lines.join(""), count: lines.length })),
     });
   },
   onEnded: (id, error) => {
@@ -40,6 +40,7 @@ const live = new LiveQueries({
 });
 const followers: Followers = new Followers(live, config);
 setInterval(() => live.poll(), config.pollMs);
+process.on("exit", () => void runs.close()); // A thread that fails must leave no busy process behind.
 
 async function perform(request: LiveRequest, reply: (reply: LiveReply) => void): Promise<void> {
   switch (request.kind) {

@@ -68,7 +68,10 @@ export type LiveReply =
   | { readonly kind: "failed"; readonly failure: LiveFailure };
 
 export type LiveNews =
-  | { readonly kind: "changed"; readonly queries: readonly { id: string; lines: string; count: number }[] }
+  | {
+      readonly kind: "changed";
+      readonly queries: readonly { id: string; lines: string; count: number; run: number | undefined }[];
+    }
   | { readonly kind: "ended"; readonly id: string; readonly failure: LiveFailure }
   | { readonly kind: "warning"; readonly text: string };
 

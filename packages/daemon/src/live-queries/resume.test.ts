@@ -1,4 +1,7 @@
-/** A client resumes with the last change id it has seen, and never in the changes of another query with the same text. */
+/**
+ * A subscription outlasts restarts, silence and the failure of other queries. Its client resumes with the last change id it has seen, and
+ * never in the changes of another query with the same text.
+ */
 import { copyFileSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -121,4 +124,18 @@ test("an idle stream gets spaces, after which the next line is still JSON", asyn
   if (outcome?.ok === true) host.onChanged(outcome.rows);
   while (!text.endsWith("\n")) text += (await lines.next()).value ?? "\n";
   expect(JSON.parse(text)).toEqual({ change: ["insert", 1, ["a"], 1] });
+});
+
+test("a query that needs too much memory ends alone", async () => {
+  await host.close();
+  host = new Host(join(dir, "state.db"), {
+    config: { ...defaultLiveQueriesConfig, runBytesMax: 128 << 20, deadlineMs: 50_000 },
+  });
+  const { id, last } = await follow("n", 1);
+  const greedy =
+    "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT length(group_concat(hex(zeroblob(999)))) FROM n";
+  await expect(host.open(greedy, [], { from: undefined, skipRows: false })).rejects.toMatchObject({
+    code: "sql-memory",
+  });
+  await expect(resume(last)).resolves.toMatchObject({ id });
 });

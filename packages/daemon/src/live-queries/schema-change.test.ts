@@ -70,3 +70,12 @@ test("a table that is dropped and recreated at once shows none of its old rows",
   apply(KEPT + NOTES); // Both changes happen in one turn, before the thread gets a request.
   expect((await notes.next()).value).toBe('{"change":["delete",1,["a"],1]}\n');
 });
+
+test("a query from before a restart does not keep a new client from the new columns", async () => {
+  await begun("SELECT * FROM notes");
+  await host.close();
+  apply(KEPT + NOTES.replace("KEY)", "KEY, body TEXT)"));
+  host = new Host(join(dir, "state.db"));
+  const { lines } = await host.open("SELECT * FROM notes", [], { from: undefined, skipRows: false });
+  expect((await lines.next()).value).toBe('{"columns":["id","body"]}\n');
+});

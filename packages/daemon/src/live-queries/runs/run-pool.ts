@@ -8,6 +8,7 @@ import type { Run, RunOrder } from "@patina/subscriptions";
 import { systemNow } from "@patina/system";
 import type { LiveQueriesConfig } from "../config.js";
 import { RunProcess } from "./run-process.js";
+import { WalPause } from "./wal-pause.js";
 
 /** A number of places, and the runs that wait for one. */
 class Lane {
@@ -60,11 +61,13 @@ export class RunPool {
   readonly #histories = new Map<string, History>();
   readonly #processes = new Set<RunProcess>();
   readonly #idle = new Map<RunProcess, NodeJS.Timeout>();
+  readonly #walPause: WalPause;
   #isClosed = false;
 
   constructor(path: string, config: LiveQueriesConfig) {
     this.#path = path;
     this.#config = config;
+    this.#walPause = new WalPause(path, config);
     const { first, quick, slow } = config.runsMax;
     this.#lanes = { first: new Lane(first), quick: new Lane(quick), slow: new Lane(slow) };
   }
@@ -85,6 +88,7 @@ export class RunPool {
     if (history.restsUntilMs > nowMs) await delay(history.restsUntilMs - nowMs);
     for (let attempts = 1; ; attempts++) {
       await history.lane.enter();
+      await this.#walPause.over();
       if (this.#isClosed) return new Promise(() => undefined);
       try {
         return await this.#attempt(history, begin);

@@ -86,6 +86,11 @@ test.each<[string, unknown[], unknown[][]]>([
   expect(await rowsOf(sql, values)).toEqual(expected);
 });
 
+test("counts and casts have their types also without rows", async () => {
+  const { fields } = await client.query("SELECT user, count(*), sum(size)::float FROM jobs WHERE 0 GROUP BY user");
+  expect(fields.map(({ dataTypeID }) => dataTypeID)).toEqual([25, 20, 701]);
+});
+
 test("a prepared statement runs again, and its rows can be fetched in parts", async () => {
   for (const count of [3, 2500]) {
     const query = {

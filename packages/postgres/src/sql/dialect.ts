@@ -89,10 +89,17 @@ function typeOf(column: Database.ColumnDefinition, cells: readonly SqlValue[]): 
   if (column.name === "time" && values.length > 0 && fits(TIMESTAMP)) return TIMESTAMP;
   const declared = declaredType(column.type ?? "") ?? (BOOLEAN_COLUMN.test(column.name) ? BOOL : undefined);
   if (declared !== undefined && fits(declared)) return declared;
-  if (values.length === 0) return TEXT;
+  if (values.length === 0) return typeOfCall(column.name);
   if (values.every((value) => typeof value === "bigint")) return INT8;
   if (values.every((value) => typeof value === "bigint" || typeof value === "number")) return FLOAT8;
   return values.every((value) => value instanceof Uint8Array) ? BYTEA : TEXT;
+}
+
+/** For an expression without a value or an alias, whose text SQLite takes for its name. */
+function typeOfCall(text: string): ColumnType {
+  if (/^(count|length)\([^()]*\)$/i.test(text)) return INT8;
+  if (/^(avg|total)\([^()]*\)$/i.test(text)) return FLOAT8;
+  return declaredType(/^CAST\(.* AS (\w+)\)$/is.exec(text)?.[1] ?? "") ?? TEXT;
 }
 
 function textOf(value: NonNullable<SqlValue>): string {

@@ -15,6 +15,8 @@ export interface AppPlacement {
 /** The last readable class of an app; undefined if there was none. */
 export type LastClass = (app: string) => PlacementClass | undefined;
 
+export const ALL_APPS = `SELECT app, class FROM ${PLACEMENT_VIEW} ORDER BY app`;
+
 /** Users define the view, so it may fail on some rows. Then an app keeps its last class. */
 export class Detail {
   readonly #store: SqliteStore;
@@ -47,11 +49,16 @@ export class Detail {
     return [...new Set(names.map(([app]) => String(app)))];
   }
 
+  hasMoreAppsThan(count: number): boolean {
+    const beyond = this.#readView(`SELECT 1 FROM ${PLACEMENT_VIEW} LIMIT 1 OFFSET ?`, [BigInt(count)]);
+    return beyond !== "unreadable" && beyond.length > 0;
+  }
+
   /** Without apps that were never readable. */
   apps(): AppPlacement[] {
     if (!this.hasView) return [];
-    const rows = this.#readView(`SELECT app, class FROM ${PLACEMENT_VIEW} ORDER BY app`);
-    if (rows !== "unreadable") return rows.map(([app, cls]) => ({ app: String(app), class: classFrom(cls) }));
+    const rows = this.#readView(ALL_APPS);
+    if (rows !== "unreadable") return rows.map(placementOf);
     return this.named().flatMap((app) => {
       const last = this.#lastClass(app);
       return last === undefined ? [] : { app, class: last };
@@ -96,6 +103,10 @@ export class Detail {
     }
     return high;
   }
+}
+
+export function placementOf([app, cls]: readonly SqlValue[]): AppPlacement {
+  return { app: String(app), class: classFrom(cls) };
 }
 
 function classFrom(value: SqlValue | undefined): PlacementClass {

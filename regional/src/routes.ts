@@ -19,6 +19,7 @@ import type { EndpointRules } from "@patina/endpoints";
 import { type Context, Hono } from "hono";
 import { stream } from "hono/streaming";
 import { z } from "zod";
+import { appList } from "./app-list.js";
 import type { BorderDriver } from "./border-driver.js";
 import { addMoveRoutes } from "./moves.js";
 import { machinesOf } from "./machines.js";
@@ -55,7 +56,7 @@ export function regionalRoutes({ daemon, border, workers, endpointRules, globalA
   const watches = new Watches(daemon, detail, workers);
   const app = new Hono();
 
-  app.get("/v1/apps", (c) => c.json({ region, generation, apps: detail.apps() }));
+  app.get("/v1/apps", async () => appList(daemon, detail));
   app.get("/v1/explain/:app", (c) => c.json(explainApp(daemon, border, detail, c.req.param("app"))));
   app.get("/v1/border", (c) => c.json({ region, generation, ...border.counts }));
   app.post("/v1/border/doubts", async (c) => {

@@ -87,3 +87,11 @@ test("a trace with a date for a time is refused before a fleet starts", async ()
   const { status, stderr } = await runPatina(["dev", "--once", "--dir", join(running.dir, "dev"), "--trace", trace]);
   expect([status, stderr]).toEqual([2, expect.stringContaining('line 3: creation_time is "2026-01-01", not seconds')]);
 });
+
+test("a region with thousands of apps lists every one, in order", async () => {
+  const names = Array.from({ length: 2100 }, (_, i) => `"app" ${i}`).sort();
+  const agent = running.client("iad-1");
+  await agent.transact([["INSERT INTO machines (id, app) SELECT value, value FROM json_each(?)", [names]]]);
+  const apps = names.map((app) => ({ app, class: "standby" }));
+  expect(await agent.request("/v1/apps", { timeoutMs: 50_000 })).toEqual({ region: "iad", generation: 1, apps });
+});

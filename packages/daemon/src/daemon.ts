@@ -130,6 +130,11 @@ export class Daemon {
     return this.#driver.write(write);
   }
 
+  /** For reads that would hold up the main thread; see `ReaderPool.query`. */
+  async query(sql: string, deadlineMs: number): ReturnType<ReaderPool["query"]> {
+    return this.#parts.readers.query(sql, [], deadlineMs);
+  }
+
   /** This node's current certificate; undefined for plaintext. */
   get credentials(): Credentials | undefined {
     return this.#parts.security?.credentials;

@@ -17,3 +17,4 @@ export { defaultReaderPoolConfig } from "./readers/pool.js";
 export { readSchema, releaseVersion, runProgram } from "./program.js";
 export { addDiscovery, discoveryConfigShape, discoveryOperations, notConfigured } from "./discovery/discovery.js";
 export { lazy, type Overview, overviewOf } from "./overview/lazy.js";
+export { withoutDroppedIndexes } from "./dropped-indexes.js";

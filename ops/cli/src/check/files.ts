@@ -4,7 +4,7 @@ import { accessSync, constants, existsSync } from "node:fs";
 import { isIP } from "node:net";
 import { dirname } from "node:path";
 import { messageOf } from "@patina/base";
-import { type DaemonConfig, DataDir } from "@patina/daemon";
+import { type DaemonConfig, DataDir, withoutDroppedIndexes } from "@patina/daemon";
 import {
   authorityClusterOf,
   type Credentials,
@@ -22,7 +22,7 @@ export function checkSchema({ schema }: Pick<DaemonConfig, "schema">): readonly 
   if (schema === undefined) return [];
   const { sql, locate } = readSqlFiles(schema.paths, { code: "schema-invalid", hint: "Check schema.paths." });
   try {
-    parseSchema(sql);
+    parseSchema(withoutDroppedIndexes(sql));
   } catch (thrown) {
     throw locate(thrown);
   }

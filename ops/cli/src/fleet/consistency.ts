@@ -3,6 +3,8 @@ import { PatinaClient } from "@patina/api/client";
 import type { Fleet, FleetAgent } from "./fleet-file.js";
 import { lastingFindings } from "./repeated-check.js";
 
+const LIST_WITHIN_MS = 60_000;
+
 interface Digest {
   readonly digest: string;
   readonly gaps: number;
@@ -58,8 +60,12 @@ export async function checkIndex(fleet: Fleet, router: PatinaClient): Promise<In
   for (const [region, agents] of Object.entries(fleet.regions)) {
     for (const { api } of agents) {
       const client = new PatinaClient(api, { timeoutMs: 3000 });
+      // A silent agent is passed over soon, but a large region needs time for its list.
       const document = await client
-        .request<{ apps: { app: string; class: string }[] }>("/v1/apps")
+        .request("/livez")
+        .then(async () =>
+          client.request<{ apps: { app: string; class: string }[] }>("/v1/apps", { timeoutMs: LIST_WITHIN_MS }),
+        )
         .catch(() => undefined);
       if (document === undefined) continue;
       answered.add(region);

@@ -1,0 +1,33 @@
+/** The answer of `GET /v1/apps`. A long list is read in a reader process and passed on in pieces, so that it holds up nothing else. */
+import { asAppError, type SqlValue } from "@patina/base";
+import type { Daemon } from "@patina/daemon";
+import { ALL_APPS, type Detail, placementOf } from "./detail.js";
+
+/** So many apps take a few milliseconds, which is less than waiting for a reader. */
+const AT_ONCE_MAX = 2000;
+const DEADLINE_MS = 60_000;
+
+export async function appList(daemon: Daemon, detail: Detail): Promise<Response> {
+  const { name: region, generation } = daemon.store.cluster;
+  const pieces = detail.hasMoreAppsThan(AT_ONCE_MAX) ? await readElsewhere(daemon) : undefined;
+  if (pieces === undefined) return Response.json({ region, generation, apps: detail.apps() });
+  const start = `{"region":${JSON.stringify(region)},"generation":${generation},"apps":[`;
+  const body = Buffer.concat([Buffer.from(start), ...pieces, Buffer.from("]}")]);
+  return new Response(body, { headers: { "content-type": "application/json" } });
+}
+
+/** The items of a JSON list. Undefined if the view fails on a row: `Detail` then knows the last classes. */
+async function readElsewhere(daemon: Daemon): Promise<Buffer[] | undefined> {
+  const pieces: Buffer[] = [];
+  try {
+    for await (const lines of (await daemon.query(ALL_APPS, DEADLINE_MS)).batches) {
+      const rows = JSON.parse(`[${lines.trimEnd().replaceAll("\n", ",")}]`) as { row: [number, SqlValue[]] }[];
+      const items = JSON.stringify(rows.map(({ row }) => placementOf(row[1]))).slice(1, -1);
+      pieces.push(Buffer.from(pieces.length === 0 ? items : `,${items}`));
+    }
+    return pieces;
+  } catch (thrown) {
+    if (asAppError(thrown).code === "sql-error") return undefined;
+    throw thrown;
+  }
+}

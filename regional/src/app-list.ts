@@ -20,14 +20,30 @@ export async function appList(daemon: Daemon, detail: Detail): Promise<Response>
 async function readElsewhere(daemon: Daemon): Promise<Buffer[] | undefined> {
   const pieces: Buffer[] = [];
   try {
-    for await (const lines of (await daemon.query(ALL_APPS, DEADLINE_MS)).batches) {
-      const rows = JSON.parse(`[${lines.trimEnd().replaceAll("\n", ",")}]`) as { row: [number, SqlValue[]] }[];
-      const items = JSON.stringify(rows.map(({ row }) => placementOf(row[1]))).slice(1, -1);
+    for await (const rows of batchesOf(daemon, ALL_APPS)) {
+      const items = JSON.stringify(rows.map(placementOf)).slice(1, -1);
       pieces.push(Buffer.from(pieces.length === 0 ? items : `,${items}`));
     }
     return pieces;
   } catch (thrown) {
     if (asAppError(thrown).code === "sql-error") return undefined;
     throw thrown;
+  }
+}
+
+/** Every app that a row names, whatever the view returns. */
+export async function appNames(daemon: Daemon, detail: Detail): Promise<string[]> {
+  if (!detail.hasMoreAppsThan(AT_ONCE_MAX)) return detail.named();
+  const names: string[] = [];
+  for (const sql of detail.nameQueries()) {
+    for await (const rows of batchesOf(daemon, sql)) for (const [app] of rows) names.push(String(app));
+  }
+  return names;
+}
+
+async function* batchesOf(daemon: Daemon, sql: string): AsyncGenerator<SqlValue[][], void, void> {
+  for await (const lines of (await daemon.query(sql, DEADLINE_MS)).batches) {
+    const events = JSON.parse(`[${lines.trimEnd().replaceAll("\n", ",")}]`) as { row: [number, SqlValue[]] }[];
+    yield events.map(({ row }) => row[1]);
   }
 }

@@ -5,6 +5,7 @@ import { type CatalogLine, defaultCatalogLimits } from "@patina/catalog";
 import type { Daemon } from "@patina/daemon";
 import { SCHEMAS_TABLE_NAME } from "@patina/store";
 import { systemNow } from "@patina/system";
+import { appNames } from "./app-list.js";
 import type { Detail } from "./detail.js";
 import { appsOn, machinesOf } from "./machines.js";
 import { News } from "./watches.js";
@@ -59,7 +60,7 @@ export class CatalogFeed {
 
   async *#lines(signal: AbortSignal): AsyncGenerator<CatalogLine, void, void> {
     const news = new News(signal);
-    const pending = new Set(this.#detail.named());
+    const pending = new Set<string>();
     const reader = (apps: readonly string[] | undefined): void => {
       for (const app of apps ?? []) pending.add(app);
       if (apps === undefined || pending.size > PENDING_MAX) this.#readers.delete(reader);
@@ -68,6 +69,7 @@ export class CatalogFeed {
     this.#readers.add(reader);
     try {
       yield { generation: this.#daemon.store.cluster.generation };
+      for (const app of await appNames(this.#daemon, this.#detail)) pending.add(app);
       for (
         let isFirst = true;
         !signal.aborted && this.#readers.has(reader) && this.#daemon.hasSynced;

@@ -42,11 +42,14 @@ export class Detail {
 
   /** Every app named in a row, whatever the view returns. */
   named(): string[] {
-    const names = this.#store.apps.tables().flatMap((table) => {
+    return [...new Set(this.nameQueries().flatMap((sql) => this.#store.read(sql).map(([app]) => String(app))))];
+  }
+
+  nameQueries(): string[] {
+    return this.#store.apps.tables().map((table) => {
       const column = quoteName(this.#store.apps.column(table) ?? "app");
-      return this.#store.read(`SELECT DISTINCT ${column} FROM ${quoteName(table)} WHERE ${column} IS NOT NULL`);
+      return `SELECT DISTINCT ${column} FROM ${quoteName(table)} WHERE ${column} IS NOT NULL`;
     });
-    return [...new Set(names.map(([app]) => String(app)))];
   }
 
   hasMoreAppsThan(count: number): boolean {

@@ -8,7 +8,7 @@ import { Runbook } from "./testing/runbook.js";
 
 const SCHEMA = `CREATE TABLE tasks (host BLOB NOT NULL, id TEXT NOT NULL, big INTEGER, ratio REAL, spec TEXT NOT NULL DEFAULT '{}',
   at TIMESTAMP NOT NULL DEFAULT '1970-01-01 00:00:00', name TEXT AS (json_extract(spec, '$.name')), PRIMARY KEY (host, id));`;
-const ALL = "SELECT hex(host), id, quote(big), quote(ratio), at, name FROM tasks ORDER BY 1, 2";
+const ALL = "SELECT hex(host), id, quote(big), quote(ratio), quote(at), name FROM tasks ORDER BY 1, 2";
 
 test("a running cluster's rows arrive exactly, and so do its later changes", { timeout: 120_000 }, async () => {
   const running = await startTestFleet(["iad"], 300, { agentsPerRegion: 1, globalAgents: 1 });
@@ -26,7 +26,9 @@ test("a running cluster's rows arrive exactly, and so do its later changes", { t
   const page = new Runbook("../guide/move-from-corrosion", running.patina);
   await page.next("schema apply", files);
   expect(await page.next("import", files)).toMatch(/tasks +1500 +1500 +0/);
-  corrosion.exec("DELETE FROM tasks WHERE rowid % 100 = 0; UPDATE tasks SET ratio = NULL WHERE rowid < 4");
+  corrosion.exec(
+    "DELETE FROM tasks WHERE rowid % 100 = 0; UPDATE tasks SET ratio = NULL, big = 'four', at = x'0102' WHERE rowid < 4",
+  );
   expect(await page.next("import", files)).toMatch(/tasks +1485 +3 +15/);
   await page.next("verify");
   expect(page.left).toEqual([]);

@@ -72,8 +72,13 @@ export class PatinaClient {
    * Writes the objects of an NDJSON text. Errors have `committed_lines` in their details, and `line` if one line is at fault. With
    * `continue`, invalid lines are left out, and the result lists them.
    */
-  async load(table: string, lines: Uint8Array, onError: OnError = "stop"): Promise<LoadResult> {
-    const path = `/v1/tables/${encodeURIComponent(table)}/rows${onError === "stop" ? "" : `?on_error=${onError}`}`;
+  async load(
+    table: string,
+    lines: Uint8Array,
+    onError: OnError = "stop",
+    types: "checked" | "sqlite" = "checked",
+  ): Promise<LoadResult> {
+    const path = `/v1/tables/${encodeURIComponent(table)}/rows?on_error=${onError}&types=${types}`;
     return this.request<LoadResult>(path, { method: "PUT", lines, timeoutMs: LOAD_TIMEOUT_MS });
   }
 

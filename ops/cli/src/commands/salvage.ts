@@ -96,7 +96,7 @@ async function replay(files: readonly string[], options: ReplayFlags): Promise<v
     const body = batch.map(({ values }) =>
       deleted ? Object.fromEntries(key.map((name) => [name, values[name]])) : values,
     );
-    const path = `/v1/tables/${encodeURIComponent(table)}/rows`;
+    const path = `/v1/tables/${encodeURIComponent(table)}/rows?types=sqlite`; // The rows were stored like this.
     const answer = await client.request<{ rows_changed: number }>(path, { method: deleted ? "DELETE" : "PUT", body });
     changed += answer.rows_changed;
   }

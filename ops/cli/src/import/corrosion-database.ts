@@ -37,7 +37,7 @@ export async function copyCorrosion(
         isStopped: () => false,
         onProgress: () => undefined,
       };
-      const { read, changed } = await loadTable(load).catch((thrown: unknown) => {
+      const { read, changed } = await loadTable({ ...load, types: "sqlite" }).catch((thrown: unknown) => {
         const { code, message } = asAppError(thrown);
         throw new AppError(code, `${path}, table ${name}: ${message.replace(/^line/, "row")}`, {
           cause: thrown,

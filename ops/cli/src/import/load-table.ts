@@ -41,6 +41,8 @@ export interface LoadOptions {
   readonly lines: AsyncIterable<readonly SourceLine[]>;
   /** Lines up to this number were imported before, and are skipped. */
   readonly skip: number;
+  /** For rows of another SQLite database, which have to arrive as they are stored there. */
+  readonly types?: "sqlite";
   /** Finds an agent that answers. */
   readonly connect: () => Promise<PatinaClient>;
   readonly isStopped: () => boolean;
@@ -142,7 +144,7 @@ class TableLoad {
     const onError = this.#options.onRejected === undefined ? "stop" : "continue";
     for (let retries = 0; ; retries++) {
       try {
-        return await this.#client.load(this.#options.table, text, onError);
+        return await this.#client.load(this.#options.table, text, onError, this.#options.types);
       } catch (thrown) {
         const isTemporary = thrown instanceof AppError && TEMPORARY_ERRORS.has(thrown.code);
         if (!isTemporary || retries >= RETRIES_MAX || this.#options.isStopped()) throw thrown;

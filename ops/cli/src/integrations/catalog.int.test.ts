@@ -126,3 +126,14 @@ test("a dead region keeps its machines, and is unknown to a new router, never em
   });
   expect(await running.client("global-1").request("/v1/discovery/prometheus?app=db&all=true")).toHaveLength(2);
 });
+
+test("a new router gets every app of a large region", async () => {
+  const numbers = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 2500)";
+  await running
+    .client("iad-1")
+    .transact([`INSERT INTO machines (id, app, address) ${numbers} SELECT i, 'many-' || i, 'host:1' FROM n`]);
+  await restart("global-1");
+  await expect
+    .poll(async () => (await (await fetch(`${router}/v1/catalog/services`)).text()).match(/many-/g)?.length, SOON)
+    .toBe(2500);
+});

@@ -5,6 +5,7 @@ import { newToken } from "../bodies/new-token.js";
 import type { Operations } from "./document.js";
 
 const NDJSON = "application/x-ndjson";
+const TYPES = "sqlite: stores values as SQLite would, without the rule for each type of column.";
 const ON_ERROR =
   "For NDJSON. stop: the first invalid line ends the load. continue: invalid lines are left out, and the answer lists them.";
 const bucket = z.object({ table: z.string(), bucket: z.number().int() });
@@ -46,13 +47,13 @@ export const agentOperations: Operations = {
     right: "write",
     summary: "Writes objects: one, a list, or any number as NDJSON.",
     takes: NDJSON,
-    query: { on_error: ON_ERROR },
+    query: { on_error: ON_ERROR, types: TYPES },
   },
   "DELETE /v1/tables/:table/rows": {
     right: "write",
     summary: "Deletes objects by their keys, in the same forms.",
     takes: NDJSON,
-    query: { on_error: ON_ERROR },
+    query: { on_error: ON_ERROR, types: TYPES },
   },
   "GET /v1/tables/:table/buckets/:bucket": { right: "member", summary: "Lists the rows in one bucket of the digest." },
   "GET /v1/digest": {

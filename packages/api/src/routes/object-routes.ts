@@ -73,7 +73,7 @@ async function writeObjects(c: Context, agent: ObjectsPort, deleted: boolean): P
     });
   }
   if (parsed.data.length > 1) refuseTagsOfMany(condition);
-  const row = rowPart(deleted, condition);
+  const row = rowPart(c, deleted, condition);
   const rows = parsed.data.map((values): RowWrite => ({ table, values: toValues(values), ...row }));
   const outcome = await agent.write({ kind: "rows", rows });
   if (!outcome.ok) throw outcome.error;
@@ -92,10 +92,14 @@ function onErrorOf(c: Context): OnError {
 }
 
 function rowPart(
+  c: Context,
   deleted: boolean,
   condition: RowWrite["condition"],
 ): Pick<RowWrite, "typed" | "deleted" | "condition"> {
-  return { typed: true, deleted, ...(condition && { condition }) };
+  const types = c.req.query("types") ?? "checked";
+  if (types !== "checked" && types !== "sqlite")
+    throw new AppError("bad-request", `types is ${JSON.stringify(types)}`, { hint: "It is checked or sqlite." });
+  return { ...(types === "checked" ? { typed: true } : {}), deleted, ...(condition && { condition }) };
 }
 
 /** The loads in progress at this agent. */
@@ -123,7 +127,7 @@ class Loads {
     this.#running++;
     const load = new BulkLoad({
       table: c.req.param("table") ?? "",
-      row: rowPart(deleted, condition),
+      row: rowPart(c, deleted, condition),
       write: (write) => this.#agent.write(write),
       turns: this.#turns,
       limits,

@@ -2,7 +2,7 @@
 import { AppError, type Holding, must, type NodeId, type Now, type OriginId, Ranges, VERSION_MAX } from "@patina/base";
 import type { SnapshotPiece } from "@patina/gossip";
 import { describe, expect, test } from "vitest";
-import { testAgentConfig as config } from "../config.js";
+import { defaultAgentConfig, testAgentConfig as config } from "../config.js";
 import { EarlyChanges } from "./early-changes.js";
 import type { ReplicaEffect } from "./replica-effect.js";
 import { LostWriterRepair } from "./lost-writer-repair.js";
@@ -331,4 +331,17 @@ test("an evicted member is not read", () => {
   repair.noteComparable(idOf(1), true);
   expect(repair.onRoundDue([idOf(1)], at(0))).toEqual([]);
   expect(repair.isUnderWay).toBe(false);
+});
+
+test("the time of a network cut does not lengthen the pause after a repair that it interrupted", () => {
+  const { store } = incompleteMember([2, 3, 4]);
+  const repair = new LostWriterRepair(store, defaultAgentConfig, new EarlyChanges(config));
+  const peers = [3, 4].map(idOf);
+  repair.onRoundDue(peers, at(0));
+  expect(asked(repair.onPiece(idOf(3), piece(upTo(6), true), at(10)))).toEqual([idOf(4)]);
+  repair.forgetPeer(idOf(4));
+  repair.onRepaired(new Map([[LOST, VERSION_MAX]]), at(18_000));
+  const endMs = 18_000 + defaultAgentConfig.lostWriterRepairPauseMinMs;
+  expect(asked(repair.onRoundDue(peers, at(endMs - 1)))).toEqual([]);
+  expect(asked(repair.onRoundDue(peers, at(endMs)))).toEqual([idOf(3)]);
 });

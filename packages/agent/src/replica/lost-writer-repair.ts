@@ -62,6 +62,8 @@ interface Reading {
 
 /** The pause after a repair is this many times as long as the repair. */
 const PAUSE_FACTOR = 9;
+/** A piece that takes longer has waited for a cut network or a stalled peer, which is no work. */
+const PIECE_MS_MAX = 100;
 
 export class LostWriterRepair {
   readonly #store: StorePort;
@@ -73,8 +75,8 @@ export class LostWriterRepair {
   #reading: Reading | undefined;
   #unresolvableSinceMs: number | undefined;
   #nextMs = -Infinity;
-  /** When the first rows of the present repair arrived. Waiting for a silent peer costs nothing. */
-  #beganMs: number | undefined;
+  /** How long the pieces since the last pause took. Waiting for a silent peer costs nothing. */
+  #readMs = 0;
   /** Number of failed readings. It makes the next one choose another peer. */
   #failures = 0;
   #peers: readonly NodeId[] = [];
@@ -127,9 +129,8 @@ export class LostWriterRepair {
   /** Reading rows takes a tenth of the time at most, since a repair reads all of a peer. */
   #pause(now: Now): void {
     const { lostWriterRepairPauseMinMs: minMs, lostWriterRepairEveryMs: maxMs } = this.#config;
-    const tookMs = now.monotonicMs - (this.#beganMs ?? now.monotonicMs);
-    this.#beganMs = undefined;
-    this.#nextMs = now.monotonicMs + Math.min(maxMs, Math.max(minMs, PAUSE_FACTOR * tookMs));
+    this.#nextMs = now.monotonicMs + Math.min(maxMs, Math.max(minMs, PAUSE_FACTOR * this.#readMs));
+    this.#readMs = 0;
   }
 
   /** Requests the next piece, if there are unresolvable dependencies. Called once per round of anti-entropy. */
@@ -173,8 +174,9 @@ export class LostWriterRepair {
       if (isComplete === false && reading.mustBeComplete) progress.incomplete.add(from);
       if (isComplete === undefined || (reading.mustBeComplete && !isComplete)) return this.#giveUp(now);
       Object.assign(reading, { held: piece.holdings, isComplete });
-      this.#beganMs ??= now.monotonicMs;
     }
+    const requestedMs = reading.untilMs - this.#config.gossip.wantTimeoutMs;
+    this.#readMs += Math.min(PIECE_MS_MAX, now.monotonicMs - requestedMs);
     try {
       return this.#merge(reading, progress, piece, now);
     } catch (thrown) {

@@ -43,7 +43,8 @@ function recordOf({ host }: Agent): string | undefined {
 async function block({ host, service }: Agent): Promise<void> {
   const [program, ...args] = host.command(process.execPath, "inspect", "-p", String(service.pid));
   const { stdin, stdout } = spawn(program, args, { stdio: ["pipe", "pipe", "ignore"] });
-  for await (const text of stdout) {
+  // The pipe stays open: the debugger would end at its next output, perhaps before it has read the command.
+  for await (const text of stdout.iterator({ destroyOnReturn: false })) {
     if (!String(text).includes("debug>")) continue; // It ignores commands before its prompt.
     stdin.write('exec("setImmediate(function endless() { for (;;); })")\n');
     return;

@@ -345,3 +345,19 @@ test("the time of a network cut does not lengthen the pause after a repair that 
   expect(asked(repair.onRoundDue(peers, at(endMs - 1)))).toEqual([]);
   expect(asked(repair.onRoundDue(peers, at(endMs)))).toEqual([idOf(3)]);
 });
+
+test("the first repairs follow each other quickly, and endless ones are slowed down", () => {
+  const repair = new LostWriterRepair(incompleteMember([2, 3]).store, defaultAgentConfig, new EarlyChanges(config));
+  const startsMs: number[] = [];
+  for (let nowMs = 0; nowMs < 100_000; nowMs += 100) {
+    if (repair.onRoundDue([idOf(3)], at(nowMs)).length === 0) continue;
+    startsMs.push(nowMs);
+    for (let n = 0; n < 10; n++) {
+      const cursors = { after: n === 0 ? START : Uint8Array.of(n), next: Uint8Array.of(n + 1) };
+      repair.onPiece(idOf(3), piece(upTo(6), true, cursors), at((nowMs += 100)));
+    }
+    repair.abandon(at(nowMs));
+  }
+  expect(startsMs.slice(0, 4)).toEqual([0, 2000, 4000, 6000]);
+  expect(startsMs.filter((ms) => ms >= 50_000).length).toBeLessThanOrEqual(6);
+});

@@ -77,6 +77,8 @@ export class LostWriterRepair {
   #nextMs = -Infinity;
   /** How long the pieces since the last pause took. Waiting for a silent peer costs nothing. */
   #readMs = 0;
+  /** When the pauses for all reading so far would be over. */
+  #restedMs = -Infinity;
   /** Number of failed readings. It makes the next one choose another peer. */
   #failures = 0;
   #peers: readonly NodeId[] = [];
@@ -126,10 +128,15 @@ export class LostWriterRepair {
     this.#pause(now);
   }
 
-  /** Reading rows takes a tenth of the time at most, since a repair reads all of a peer. */
+  /**
+   * Reading rows takes about a tenth of the time in the long run, since a repair reads all of a peer. One longest pause may be
+   * owed, because a loss often needs a second repair, and no checkpoint is taken until then.
+   */
   #pause(now: Now): void {
     const { lostWriterRepairPauseMinMs: minMs, lostWriterRepairEveryMs: maxMs } = this.#config;
-    this.#nextMs = now.monotonicMs + Math.min(maxMs, Math.max(minMs, PAUSE_FACTOR * this.#readMs));
+    const owedMs = Math.min(2 * maxMs, Math.max(0, this.#restedMs - now.monotonicMs) + PAUSE_FACTOR * this.#readMs);
+    this.#restedMs = now.monotonicMs + owedMs;
+    this.#nextMs = now.monotonicMs + Math.max(minMs, owedMs - maxMs);
     this.#readMs = 0;
   }
 

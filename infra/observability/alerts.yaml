@@ -190,7 +190,8 @@ groups:
             unfinished-moves: a move between regions was interrupted; run `patina move` again. quarantined-changes: this agent cannot
             apply some changes, or quarantined-rows: some rows of the index; `patina quarantine list` shows the reasons.
             unusable-authorities: a region's file in borders.authorities is invalid. unusable-switches: the file of switches is.
-            partial-catalog: answers for Prometheus and Consul lack a region.
+            partial-catalog: answers for Prometheus and Consul lack a region. schema-file: the files in schema.paths differ from
+            the cluster's schema.
 
       # Configurations of the first release have no api.access.
       - alert: PatinaOpenApi

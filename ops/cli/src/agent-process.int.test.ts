@@ -154,8 +154,8 @@ test("the database file shows plain rows in sqlite3", { timeout: 20_000, ...need
   const sql = "SELECT * FROM machines WHERE app = 'plain' LIMIT 3";
   const { stdout } = await runCommand("sqlite3", ["-header", join(agent().node_dir, "state.db"), sql]);
   expect(stdout.split("\n").slice(0, 2)).toEqual([
-    "id|app|worker|state|role|address|cpus|memory_mb|gpus|updated_ms",
-    "s1|plain||created|||0|0|0|0",
+    "id|app|worker|state|role|address|cpus|memory_mb|gpus|updated_ms|tags|meta",
+    "s1|plain||created|||0|0|0|0||",
   ]);
 });
 

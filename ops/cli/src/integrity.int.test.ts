@@ -151,6 +151,10 @@ describe("a change that cannot be applied", { timeout: 60_000 }, () => {
       expect(await stateOf("p1", i)).toBe("started");
       await until("it is reported", async () => (await warningsOf(i)).includes("1 change of another agent cannot be"));
     }
+    // A region that starts before the routers is unknown to them until its next heartbeat.
+    await until("the router knows the region", async () =>
+      (await running.client("global-1").text("/v1/regions")).includes('"iad"'),
+    );
     const { stdout } = await running.patina("explain", "poison");
     expect(stdout).toContain("quarantined change of poison in iad: CHECK constraint failed: state IN");
     expect((await running.patina("explain", "another")).stdout).not.toContain("quarantined change");

@@ -48,7 +48,13 @@ function fillIndex(nodeDir: string): void {
   const writes: RowWrite[][] = [[heartbeatWrite("iad", heartbeat, undefined, wallMs)]];
   for (let at = 0; at < APPS; at += ROWS_PER_WRITE) {
     const apps = Array.from({ length: ROWS_PER_WRITE }, (_, i) => `app-${at + i}`);
-    writes.push(placementWrites("iad", 1, apps.map((app) => ({ app, class: "serving", highWater })))); // prettier-ignore
+    writes.push(
+      placementWrites(
+        "iad",
+        1,
+        apps.map((app) => ({ app, class: "serving", highWater })),
+      ),
+    );
   }
   for (const rows of writes) {
     const [outcome] = store.commit([{ kind: "rows", rows }], wallMs);

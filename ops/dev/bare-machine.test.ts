@@ -31,7 +31,12 @@ for (const program of BASE_PROGRAMS) {
  */
 async function run(...args: string[]): Promise<{ code: number | null; out: string; err: string }> {
   const env = { PATH: bin, HOME: bin, TMPDIR: bin, NO_COLOR: "1" };
-  const child = spawn(process.execPath, args, { cwd: ROOT, env, stdio: ["ignore", "pipe", "pipe"], timeout: ENDS_WITHIN_MS }); // prettier-ignore
+  const child = spawn(process.execPath, args, {
+    cwd: ROOT,
+    env,
+    stdio: ["ignore", "pipe", "pipe"],
+    timeout: ENDS_WITHIN_MS,
+  });
   const [[code], out, err] = await Promise.all([
     once(child, "close") as Promise<[number | null]>,
     text(child.stdout),

@@ -12,7 +12,7 @@ const CHECKS = [
   {
     name: "format",
     fix: "npm run format",
-    command: ["prettier/bin/prettier.cjs", "--check", ".", "--config", "ops/dev/prettier.json", "--log-level=warn"],
+    command: ["oxfmt/bin/oxfmt", "--check"],
   },
   {
     name: "lint",

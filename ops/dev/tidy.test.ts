@@ -5,13 +5,19 @@ import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { chanceComesFromEntropy, inputsComeThroughPrograms, timeComesFromTheClock } from "./tidy/ambient.js";
 import { twoWayFolders } from "./tidy/folders.js";
-import { importsPointDown, packagesAreImportedByName, pureImportsPure } from "./tidy/imports.js";
+import {
+  importsPointDown,
+  packagesAreImportedByName,
+  pureImportsPure,
+  sqliteIsLoadedInOnePlace,
+} from "./tidy/imports.js";
 import {
   filesAreShort,
   filesOpenWithAComment,
   functionsAreShort,
   namesSaySomething,
   nothingIsLeftOver,
+  onlyTablesSkipFormatting,
 } from "./tidy/shape.js";
 import { testsNeedTheirPrograms } from "./tidy/programs.js";
 import { parse, readSources, type Rule, type Source } from "./tidy/source.js";
@@ -133,10 +139,31 @@ const HOUSE_RULES: readonly Held[] = [
     ],
   },
   {
-    sentence: "a file has at most 400 lines",
+    sentence: "a file has at most 400 lines, without its comments",
     rule: filesAreShort,
-    bad: [[STORE, line.repeat(401)]],
-    good: [[STORE, line.repeat(400)]],
+    bad: [
+      [STORE, line.repeat(401)],
+      [STORE, "/* Why. */ let a; // Why.\n".repeat(401)],
+    ],
+    good: [[STORE, `/**\n * Why.\n */\n${`// Why.\n${line}`.repeat(400)}`]],
+  },
+  {
+    sentence: "only tables of data are exempt from formatting",
+    rule: onlyTablesSkipFormatting,
+    bad: [
+      [STORE, "a(b); // prettier-ignore\n"],
+      [STORE, "// oxfmt-ignore\nconst a = b(c);\n"],
+    ],
+    good: [[STORE, "// oxfmt-ignore\nconst SIZES: number[] = [\n  1, 2,\n];\n"]],
+  },
+  {
+    sentence: "better-sqlite3 is loaded in one place",
+    rule: sqliteIsLoadedInOnePlace,
+    bad: [[STORE, `import Database from "better-sqlite3";`]],
+    good: [
+      [STORE, `import { Database } from "@patina/sqlite";`],
+      ["packages/sqlite/src/index.ts", `import Database from "better-sqlite3";`],
+    ],
   },
   {
     sentence: "a function has at most 70 lines",

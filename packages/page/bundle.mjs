@@ -11,14 +11,14 @@ const here = fileURLToPath(new URL(".", import.meta.url));
 const [NORTH, SOUTH] = [76, -56];
 const UNITS_PER_DEGREE = 4;
 
-export async function bundlePage(rolldown, dir) {
-  const build = await rolldown({
-    input: { main: join(here, "dist/browser/main.js") },
+export async function bundleFiles(root, build) {
+  const dir = join(root, "global/bundle/page");
+  await build({
+    input: { main: join(here, "src/browser/main.tsx") },
     platform: "browser",
-    logLevel: "warn",
+    transform: { jsx: { runtime: "automatic", importSource: "preact" } },
+    output: { dir, format: "esm", minify: true },
   });
-  await build.write({ dir, format: "esm", minify: true });
-  await build.close();
   cpSync(join(here, "static"), dir, { recursive: true });
   writeFileSync(join(dir, "land.svg"), land());
 }

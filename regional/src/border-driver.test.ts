@@ -69,7 +69,11 @@ test("held removals are sent once an operator confirms them", { timeout: 30_000 
   const daemon = processOf((listener) => (tell = listener));
   const driver = new BorderDriver({ daemon, globalApis: [api], holdDownMs: 0, location: undefined });
   const write = (deleted: boolean): void => {
-    const rows = Array.from({ length: 20 }, (_, i) => ({ table: "machines", values: { id: `m${i}`, app: `app-${i}` }, deleted })); // prettier-ignore
+    const rows = Array.from({ length: 20 }, (_, i) => ({
+      table: "machines",
+      values: { id: `m${i}`, app: `app-${i}` },
+      deleted,
+    }));
     const [outcome] = store.commit([{ kind: "rows", rows }], 2);
     if (outcome?.ok === true) tell({ kind: "changed", source: "local", rows: outcome.rows });
   };

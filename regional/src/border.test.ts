@@ -202,7 +202,11 @@ test("rows sent after the index was requested are not repaired from its old cont
   const before = rows.map(({ app, class: cls, highWater }) => ({ app, class: cls, generation: 1, highWater }));
   runFor(defaultBorderConfig.auditMs);
   expect(told).toContainEqual({ kind: "read-index", to: 0 });
-  write([machine(0, 1, "stopped"), machine(APPS * 7 + 3, 1), { table: "machines", values: { id: "new", app: "new", state: "started" } }]); // prettier-ignore
+  write([
+    machine(0, 1, "stopped"),
+    machine(APPS * 7 + 3, 1),
+    { table: "machines", values: { id: "new", app: "new", state: "started" } },
+  ]);
   runFor(200);
   expect(sentRows()).toBe(APPS + 2);
   told = [];
@@ -228,7 +232,13 @@ describe("a region with its own definition of an app", () => {
   test("continues when the definition fails on a row: that app stays unchanged, also after a restart, and others change", () => {
     const other = join(dir, "json.db");
     store.close();
-    store = new SqliteStore({ path: other, cluster: { name: "iad", generation: 1 }, node: newNodeId(), newDbId, schemaSql: VIEW_OVER_JSON }); // prettier-ignore
+    store = new SqliteStore({
+      path: other,
+      cluster: { name: "iad", generation: 1 },
+      node: newNodeId(),
+      newDbId,
+      schemaSql: VIEW_OVER_JSON,
+    });
     start();
     runFor(2000);
     step({ kind: "index", rows: [] });
@@ -237,10 +247,13 @@ describe("a region with its own definition of an app", () => {
     told = [];
     put("a", "{");
     put("b", '{"up":false}');
-    const sent = (): unknown[] => told.flatMap((it) => (it.kind === "send" ? it.rows.map((row) => [row.app, row.class]) : [])); // prettier-ignore
+    const sent = (): unknown[] =>
+      told.flatMap((it) => (it.kind === "send" ? it.rows.map((row) => [row.app, row.class]) : []));
     expect(told).toContainEqual({ kind: "unreadable", app: "a" });
     expect(sent()).toEqual([["b", "standby"]]);
-    const index = ["a", "b"].map((app) => ({ app, class: app === "a" ? "serving" : "standby", generation: 1, highWater: 1n }) as const); // prettier-ignore
+    const index = ["a", "b"].map(
+      (app) => ({ app, class: app === "a" ? "serving" : "standby", generation: 1, highWater: 1n }) as const,
+    );
     [timers, told] = [[], []];
     start();
     runFor(2000);
@@ -261,13 +274,20 @@ describe("a region with its own definition of an app", () => {
     write([must(store.schemas.plan(sql).write, "a change")]);
     runFor(2000);
     const rows = told.flatMap((effect) => (effect.kind === "send" ? effect.rows : []));
-    expect(Object.fromEntries(rows.map((row) => [row.app, row.class]))).toEqual({ "app-0": "standby", "app-1": "serving" }); // prettier-ignore
+    expect(Object.fromEntries(rows.map((row) => [row.app, row.class]))).toEqual({
+      "app-0": "standby",
+      "app-1": "serving",
+    });
   });
 });
 
 test("an app that the global tier would refuse is left out, and holds up no other", () => {
   start();
-  const named = (id: string, app: string, deleted = false): RowWrite => ({ table: "machines", values: { id, ...(deleted ? {} : { app, state: "started" }) }, ...(deleted ? { deleted } : {}) }); // prettier-ignore
+  const named = (id: string, app: string, deleted = false): RowWrite => ({
+    table: "machines",
+    values: { id, ...(deleted ? {} : { app, state: "started" }) },
+    ...(deleted ? { deleted } : {}),
+  });
   write([named("m1", ""), named("m2", "x".repeat(256)), named("m3", "good")]);
   runFor(5000);
   step({ kind: "index", rows: [] });

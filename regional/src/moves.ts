@@ -61,7 +61,10 @@ export function addMoveRoutes(app: Hono, daemon: Daemon, workers: Workers): void
   app.get("/v1/moves/:id", (c) => c.json(stateOf(daemon, c.req.query("table") ?? TABLE, c.req.param("id"))));
   app.post("/v1/moves", async (c) => {
     const parsed = step.safeParse(await jsonBody(c));
-    if (!parsed.success) throw new AppError("bad-request", `the body is no step of a move: ${z.prettifyError(parsed.error)}`, { hint: "Use `patina move`." }); // prettier-ignore
+    if (!parsed.success)
+      throw new AppError("bad-request", `the body is no step of a move: ${z.prettifyError(parsed.error)}`, {
+        hint: "Use `patina move`.",
+      });
     const outcome = await daemon.write({ kind: "rows", rows: writesOf(daemon, parsed.data) });
     if (!outcome.ok) throw outcome.error;
     return c.json(stateOf(daemon, parsed.data.table, parsed.data.id));

@@ -56,7 +56,6 @@ test("machines of a worker that goes down are named until it returns, and only r
     ["a", "w-1"],
     ["b", "w-2"],
   ] as const) {
-    // prettier-ignore
     const naming = store.workers.naming(node, worker);
     if (naming !== undefined) write(naming);
   }

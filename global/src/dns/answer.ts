@@ -122,7 +122,10 @@ export function endpointsOf(
   const inTurns = found.flatMap((listed, priority) =>
     listed.map((endpoint, i) => ({ endpoint: recordOf(endpoint, priority), at: i * found.length + priority })),
   );
-  const chosen = inTurns.sort((a, b) => a.at - b.at).slice(0, recordsMax).map(({ endpoint }) => endpoint); // prettier-ignore
+  const chosen = inTurns
+    .sort((a, b) => a.at - b.at)
+    .slice(0, recordsMax)
+    .map(({ endpoint }) => endpoint);
   return { endpoints: chosen, leftOut: inTurns.length - chosen.length };
 }
 

@@ -116,7 +116,9 @@ test("a region's own name exists and is empty", async () => {
 test("only negative answers say how long they may be cached", async () => {
   const port = await start(async (app) => (app === "web" ? placed(app) : absent(app)));
   const authorityOf = async (name: string): Promise<unknown[]> =>
-    ((await ask(port, name)).authorities ?? []).map((it) => (it.type === "SOA" ? [it.type, it.name, it.data.minimum] : it)); // prettier-ignore
+    ((await ask(port, name)).authorities ?? []).map((it) =>
+      it.type === "SOA" ? [it.type, it.name, it.data.minimum] : it,
+    );
   const soa = ["SOA", "apps.internal", config.ttlSeconds];
   expect(await authorityOf("none.apps.internal")).toEqual([soa]);
   expect(await authorityOf("iad.apps.internal")).toEqual([soa]);

@@ -9,8 +9,12 @@ import { Resolver } from "./resolver.js";
 test("a region that lacks an awaited write is still asked by all other callers", async () => {
   const fib = new Fib();
   const regions = new Map<string, RegionState>();
-  for (const region of ["fra", "iad"]) regions.set(region, { region, generation: 1, heartbeatMs: 1e12, apps: 1, apis: [`http://${region}`] }); // prettier-ignore
-  fib.set("web", ["fra", "iad"].map((region) => ({ region, class: "serving", generation: 1, highWater: 1n }) as const)); // prettier-ignore
+  for (const region of ["fra", "iad"])
+    regions.set(region, { region, generation: 1, heartbeatMs: 1e12, apps: 1, apis: [`http://${region}`] });
+  fib.set(
+    "web",
+    ["fra", "iad"].map((region) => ({ region, class: "serving", generation: 1, highWater: 1n }) as const),
+  );
   const resolver = new Resolver({
     view: () => ({ fib, regions, complete: true }),
     switches: () => NOTHING_OFF,

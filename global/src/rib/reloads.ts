@@ -31,7 +31,9 @@ export class Reloads {
   async #orEnd(run: Promise<void>): Promise<void> {
     return run.catch((thrown: unknown) => {
       // Reads these first, since the journal must keep the name of the row that ended the last process.
-      queueMicrotask(() => { throw thrown; }); // prettier-ignore
+      queueMicrotask(() => {
+        throw thrown;
+      });
       throw thrown;
     });
   }

@@ -2,7 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import fc from "fast-check";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { RowWrite } from "@patina/base";
@@ -207,7 +207,8 @@ test("rows of a switched-off table stay as they were, even if deleted; switched 
 test("a reload in steps neither loses nor reverts changes that happen between two steps", () => {
   const { rib } = start();
   const apps = Array.from({ length: 1300 }, (_, i) => `app-${String(i).padStart(4, "0")}`);
-  for (const app of ["", ...apps]) for (const region of ["fra", "iad"]) write(undefined, placement(app, "serving", region)); // prettier-ignore
+  for (const app of ["", ...apps])
+    for (const region of ["fra", "iad"]) write(undefined, placement(app, "serving", region));
   damage("X'00ff'", "CAST(X'ff' AS TEXT)");
   const pieces = rib.reloading();
   let seen = 0;

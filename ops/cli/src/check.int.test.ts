@@ -70,42 +70,88 @@ test("a good configuration has no problems, and a missing file is one", { timeou
 const BROKEN: readonly (readonly [string, (config: Config) => void | Promise<void>, RegExp])[] = [
   ["a misspelt key", (config) => void (config.gossip["sseds"] = []), /configuration: .*sseds/],
   ["a name with capitals", (config) => void (config.cluster["name"] = "IAD"), /configuration: .*cluster\.name/],
-  ["an invalid schema", (config) => {
-    writeFileSync(join(home, "bad.sql"), "CREATE TABLE machines (id TEXT PRIMARY KEY,");
-    config["schema"] = { paths: [join(home, "bad.sql")] };
-  }, /schema: /],
-  ["a certificate of another cluster", async (config) => {
-    const dir = mkdtempSync(join(home, "foreign-"));
-    await issueMember(dir, await openAuthorityDir(authorityDirOf(running.dir, "global")), { role: "regional", days: 1 });
-    const { keyring, ...tls } = memberPathsIn(dir);
-    Object.assign(config.gossip, { keyring, tls });
-  }, /certificate: .*is for a regional member of global/],
-  ["an expired certificate", async (config) => {
-    const dir = mkdtempSync(join(home, "expired-"));
-    await issueMember(dir, await openAuthorityDir(authorityDirOf(running.dir, "iad")), { role: "regional", days: -1 });
-    const { keyring, ...tls } = memberPathsIn(dir);
-    Object.assign(config.gossip, { keyring, tls });
-  }, /certificate: it has expired/],
-  ["a certificate without the advertised name", (config) => void (config.api["advertise"] = "https://worker-9.internal:8080"), /certificate: it does not name worker-9\.internal/],
-  ["a store that the members do not share", (config) => {
-    const dir = join(home, "own-store");
-    mkdirSync(dir, { recursive: true });
-    config.checkpoint["store"] = pathToFileURL(dir).href;
-  }, /checkpoint store: .*lacks checkpoint/],
-  ["a store that does not exist", (config) => void (config.checkpoint["store"] = "file:///nowhere/at/all"), /checkpoint store: .*does not exist/],
-  ["an address of another machine", (config) => void (Object.assign(config.api, { address: "192.0.2.1:8080", anonymous: "none" })), /addresses: api\.address: cannot listen/],
-  ["a seed whose name does not exist", (config) => void (config.gossip["seeds"] = ["worker-1.invalid:7946"]), /peers: .*worker-1\.invalid/],
-  ["the data directory of another node", (config) => {
-    const dir = join(String(config["node_dir"]));
-    mkdirSync(dir, { recursive: true });
-    copyFileSync(join(running.agent("iad-1").node_dir, "node.json"), join(dir, "node.json"));
-  }, /data directory: .*belongs to node/],
-  ["no authority of the routers", (config) => {
-    const dir = join(home, "no-authorities");
-    mkdirSync(dir, { recursive: true });
-    config.api["authorities"] = dir;
-  }, /access: .*routers are refused/],
-]; // prettier-ignore
+  [
+    "an invalid schema",
+    (config) => {
+      writeFileSync(join(home, "bad.sql"), "CREATE TABLE machines (id TEXT PRIMARY KEY,");
+      config["schema"] = { paths: [join(home, "bad.sql")] };
+    },
+    /schema: /,
+  ],
+  [
+    "a certificate of another cluster",
+    async (config) => {
+      const dir = mkdtempSync(join(home, "foreign-"));
+      await issueMember(dir, await openAuthorityDir(authorityDirOf(running.dir, "global")), {
+        role: "regional",
+        days: 1,
+      });
+      const { keyring, ...tls } = memberPathsIn(dir);
+      Object.assign(config.gossip, { keyring, tls });
+    },
+    /certificate: .*is for a regional member of global/,
+  ],
+  [
+    "an expired certificate",
+    async (config) => {
+      const dir = mkdtempSync(join(home, "expired-"));
+      await issueMember(dir, await openAuthorityDir(authorityDirOf(running.dir, "iad")), {
+        role: "regional",
+        days: -1,
+      });
+      const { keyring, ...tls } = memberPathsIn(dir);
+      Object.assign(config.gossip, { keyring, tls });
+    },
+    /certificate: it has expired/,
+  ],
+  [
+    "a certificate without the advertised name",
+    (config) => void (config.api["advertise"] = "https://worker-9.internal:8080"),
+    /certificate: it does not name worker-9\.internal/,
+  ],
+  [
+    "a store that the members do not share",
+    (config) => {
+      const dir = join(home, "own-store");
+      mkdirSync(dir, { recursive: true });
+      config.checkpoint["store"] = pathToFileURL(dir).href;
+    },
+    /checkpoint store: .*lacks checkpoint/,
+  ],
+  [
+    "a store that does not exist",
+    (config) => void (config.checkpoint["store"] = "file:///nowhere/at/all"),
+    /checkpoint store: .*does not exist/,
+  ],
+  [
+    "an address of another machine",
+    (config) => void Object.assign(config.api, { address: "192.0.2.1:8080", anonymous: "none" }),
+    /addresses: api\.address: cannot listen/,
+  ],
+  [
+    "a seed whose name does not exist",
+    (config) => void (config.gossip["seeds"] = ["worker-1.invalid:7946"]),
+    /peers: .*worker-1\.invalid/,
+  ],
+  [
+    "the data directory of another node",
+    (config) => {
+      const dir = join(String(config["node_dir"]));
+      mkdirSync(dir, { recursive: true });
+      copyFileSync(join(running.agent("iad-1").node_dir, "node.json"), join(dir, "node.json"));
+    },
+    /data directory: .*belongs to node/,
+  ],
+  [
+    "no authority of the routers",
+    (config) => {
+      const dir = join(home, "no-authorities");
+      mkdirSync(dir, { recursive: true });
+      config.api["authorities"] = dir;
+    },
+    /access: .*routers are refused/,
+  ],
+];
 
 test.each(BROKEN)("%s is named", { timeout: 30_000 }, async (_what, change, expected) => {
   const { status, problems } = await check(change);

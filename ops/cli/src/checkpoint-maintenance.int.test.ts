@@ -138,8 +138,14 @@ test(
         if (!existsSync(objects)) return ran;
       }
     };
-    expect(await lostWith("verify", "--quick")).toMatchObject({ status: 7, stdout: expect.stringContaining("missing") as string }); // prettier-ignore
-    expect(await lostWith("prune", "--yes")).toMatchObject({ status: 7, stderr: expect.stringContaining("retention-refused") as string }); // prettier-ignore
+    expect(await lostWith("verify", "--quick")).toMatchObject({
+      status: 7,
+      stdout: expect.stringContaining("missing") as string,
+    });
+    expect(await lostWith("prune", "--yes")).toMatchObject({
+      status: 7,
+      stderr: expect.stringContaining("retention-refused") as string,
+    });
     await created();
     await patina(0, "checkpoint", "drill", "--region", "iad");
     await until("no checkpoint is missing", async () => (await info()).lost.length === 0, 30_000);

@@ -45,7 +45,12 @@ test(
     const watching = (async () => {
       const routers = connect([api("global-1"), api("global-2")]);
       for await (const { regions } of routers.watch("seen", { signal: over.signal })) {
-        seen.push(regions.flatMap(({ instances }) => instances.map(({ id }) => String(id))).toSorted((a, b) => a.localeCompare(b)).join()); // prettier-ignore
+        seen.push(
+          regions
+            .flatMap(({ instances }) => instances.map(({ id }) => String(id)))
+            .toSorted((a, b) => a.localeCompare(b))
+            .join(),
+        );
       }
     })().catch(() => undefined);
     const has = async (ids: string): Promise<void> => until(`the watch has ${ids}`, async () => seen.at(-1) === ids);

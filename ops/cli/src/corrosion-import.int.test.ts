@@ -1,7 +1,7 @@
 /** Follows the page about moving a Corrosion cluster, with a database in Corrosion's layout that stays open for writing. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { expect, onTestFinished, test } from "vitest";
 import { startTestFleet } from "./testing/fleet.js";
 import { Runbook } from "./testing/runbook.js";

@@ -27,7 +27,9 @@ async function agentsAt(name: string): Promise<string[]> {
   const { clusters } = JSON.parse(stdout || '{"clusters":[]}') as {
     clusters: { cluster: string; equal: boolean; agents: { agent: string }[] }[];
   };
-  return clusters.map(({ cluster, equal, agents }) => `${cluster} ${agents.length} ${equal}`).toSorted((a, b) => a.localeCompare(b)); // prettier-ignore
+  return clusters
+    .map(({ cluster, equal, agents }) => `${cluster} ${agents.length} ${equal}`)
+    .toSorted((a, b) => a.localeCompare(b));
 }
 
 test("a regional and a global agent lead to all members that exist", { timeout: 60_000 }, async () => {

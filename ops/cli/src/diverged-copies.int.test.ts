@@ -9,7 +9,7 @@ import { must, parseHoldings } from "@patina/base";
 import { type ObjectStore, openCheckpointStore, takeCheckpoint } from "@patina/checkpoint";
 import { SqliteStore, takeImage } from "@patina/store";
 import { newBytes, newDbId } from "@patina/system";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { digestsOf, isEqual } from "./fleet/consistency.js";
 import { agentsOf } from "./fleet/fleet-file.js";
@@ -26,7 +26,8 @@ afterAll(async () => running.stop(), 60_000);
 const agents = () => agentsOf(running.fleet.layout.fleet, "iad");
 const agent = (i: number) => must(agents()[i], "an agent");
 const client = (i: number) => new PatinaClient(agent(i).api);
-const put = async (i: number, id: string) => client(i).transact([["INSERT OR REPLACE INTO machines (id, app) VALUES (?, 'a')", [id]]]); // prettier-ignore
+const put = async (i: number, id: string) =>
+  client(i).transact([["INSERT OR REPLACE INTO machines (id, app) VALUES (?, 'a')", [id]]]);
 const idsAt = async (i: number) => (await client(i).query("SELECT id FROM machines ORDER BY id")).rows.flat();
 const newest = async () => {
   const { stdout } = await running.patina("checkpoint", "list", "--region", "iad", "-o", "json");
@@ -42,7 +43,10 @@ async function metric(i: number, name: string): Promise<number> {
 function alterCopy(i: number): void {
   const db = new Database(join(must(agent(i).node_dir, "a directory"), "state.db"));
   try {
-    const sums = must(db.prepare<[], Buffer>("SELECT sums FROM _patina_digests WHERE tbl = 'machines'").pluck().get(), "the sums"); // prettier-ignore
+    const sums = must(
+      db.prepare<[], Buffer>("SELECT sums FROM _patina_digests WHERE tbl = 'machines'").pluck().get(),
+      "the sums",
+    );
     const bucket = sums.findIndex((byte) => byte !== 0) >> 3;
     sums.writeBigUInt64LE(sums.readBigUInt64LE(bucket * 8) ^ 1n, bucket * 8);
     db.prepare("UPDATE _patina_digests SET sums = ? WHERE tbl = 'machines'").run(sums);
@@ -62,20 +66,28 @@ test(
     alterCopy(2);
     running.fleet.supervisor.start("iad-3");
     await running.fleet.supervisor.ready();
-    await until("every agent sees that copies differ", async () => {
-    const seen = await Promise.all([0, 1, 2].map((i) => metric(i, "patina_divergence_total")));
-    return Math.min(...seen) > 0;
-  }, 60_000); // prettier-ignore
+    await until(
+      "every agent sees that copies differ",
+      async () => {
+        const seen = await Promise.all([0, 1, 2].map((i) => metric(i, "patina_divergence_total")));
+        return Math.min(...seen) > 0;
+      },
+      60_000,
+    );
     const refused = await running.patina("checkpoint", "create", "--region", "iad");
     expect([refused.status, refused.stderr]).toEqual([7, expect.stringMatching(/^divergence: no checkpoint is taken/)]);
 
     const before = must(await newest(), "a checkpoint");
     expect((await running.patina("verify", "--region", "iad", "--repair")).status).toBe(0);
     await put(0, "m2");
-    await until("there is a new full checkpoint", async () => {
-    const now = await newest();
-    return now !== undefined && now.id > before.id && now.level === "base";
-  }, 60_000); // prettier-ignore
+    await until(
+      "there is a new full checkpoint",
+      async () => {
+        const now = await newest();
+        return now !== undefined && now.id > before.id && now.level === "base";
+      },
+      60_000,
+    );
     expect((await running.patina("checkpoint", "verify", "latest", "--region", "iad")).stdout).toContain("whole");
   },
 );
@@ -89,11 +101,23 @@ test(
     for (const name of ["iad-1", "iad-2", "iad-3"]) await running.fleet.supervisor.stop(name);
     alterCopy(0);
     running.fleet.supervisor.start("iad-1"); // Alone: no other copy shows that this one is wrong.
-    await until("it accepts writes", async () => put(0, "m3").then(() => true, () => false), 60_000); // prettier-ignore
-    await until("it has taken a delta", async () => {
-    const now = await newest();
-    return now !== undefined && now.id > good && now.level !== "base";
-  }, 60_000); // prettier-ignore
+    await until(
+      "it accepts writes",
+      async () =>
+        put(0, "m3").then(
+          () => true,
+          () => false,
+        ),
+      60_000,
+    );
+    await until(
+      "it has taken a delta",
+      async () => {
+        const now = await newest();
+        return now !== undefined && now.id > good && now.level !== "base";
+      },
+      60_000,
+    );
     await running.fleet.supervisor.stop("iad-1");
 
     const verified = await running.patina("checkpoint", "verify", "latest", "--region", "iad");
@@ -125,13 +149,29 @@ test(
 
     // The copy issues the same version with another row, and its checkpoint becomes the newest: the agents have nothing left to save.
     await covering((await idsAt(0)).map(String));
-    const objects = await openCheckpointStore(must(running.fleet.layout.fleet.checkpoints, "a store"), { wallMs: Date.now, keyFile: undefined, entropy: newBytes }); // prettier-ignore
+    const objects = await openCheckpointStore(must(running.fleet.layout.fleet.checkpoints, "a store"), {
+      wallMs: Date.now,
+      keyFile: undefined,
+      entropy: newBytes,
+    });
     await supervisor.stop("iad-2");
     await takeForged(objects, copy, node);
     rmSync(must(agent(1).node_dir, "a directory"), { recursive: true });
     supervisor.start("iad-2");
-    await until("it gives the checkpoint up", async () => readFileSync(logOf("iad-2"), "utf8").includes("it started from a checkpoint whose rows differ"), 60_000); // prettier-ignore
-    await until("it has started again", async () => supervisor.ready().then(() => true, () => false), 60_000); // prettier-ignore
+    await until(
+      "it gives the checkpoint up",
+      async () => readFileSync(logOf("iad-2"), "utf8").includes("it started from a checkpoint whose rows differ"),
+      60_000,
+    );
+    await until(
+      "it has started again",
+      async () =>
+        supervisor.ready().then(
+          () => true,
+          () => false,
+        ),
+      60_000,
+    );
     await until("all copies are equal", async () => isEqual(await digestsOf("iad", agents())), 60_000);
     expect(await idsAt(1)).toEqual(await idsAt(0));
   },
@@ -145,14 +185,31 @@ async function takeForged(objects: ObjectStore, database: string, by: string): P
   const [node, generation, schemaSql] = [meta("node"), Number(meta("generation")), meta("schema")];
   db.close();
   const store = new SqliteStore({ path: database, cluster: { name: "iad", generation }, node, newDbId, schemaSql });
-  const [outcome] = store.commit([{ kind: "rows", rows: [{ table: "machines", values: { id: "forged", app: "a" } }] }], Date.now()); // prettier-ignore
+  const [outcome] = store.commit(
+    [{ kind: "rows", rows: [{ table: "machines", values: { id: "forged", app: "a" } }] }],
+    Date.now(),
+  );
   expect(outcome?.ok).toBe(true);
   store.close();
   const image = `${database}.image`;
   const { holdings, hlc, ...facts } = await takeImage(database, image);
   const origin = must(Object.keys(holdings)[0], "an origin");
   const takenAtMs = Math.floor(await objects.now());
-  await takeCheckpoint({ objects, cluster: "iad", path: image, facts: { ...facts, level: "base", parent: null, takenAtMs, by: { node: by, origin }, app: "test", holdings: parseHoldings(holdings), hlc: BigInt(hlc) } }); // prettier-ignore
+  await takeCheckpoint({
+    objects,
+    cluster: "iad",
+    path: image,
+    facts: {
+      ...facts,
+      level: "base",
+      parent: null,
+      takenAtMs,
+      by: { node: by, origin },
+      app: "test",
+      holdings: parseHoldings(holdings),
+      hlc: BigInt(hlc),
+    },
+  });
 }
 
 /** Waits for a checkpoint with exactly these machines, and returns its id. */
@@ -160,11 +217,15 @@ async function covering(ids: readonly string[]): Promise<string> {
   const { digest } = await client(0).request<{ digest: string }>("/v1/digest");
   expect(await idsAt(0)).toEqual(ids);
   let found = "";
-  await until("a checkpoint has all rows", async () => {
-    const { stdout } = await running.patina("checkpoint", "show", "latest", "--region", "iad", "-o", "json");
-    const shown = JSON.parse(stdout) as { id: string; digest: string };
-    found = shown.id;
-    return shown.digest === digest;
-  }, 60_000); // prettier-ignore
+  await until(
+    "a checkpoint has all rows",
+    async () => {
+      const { stdout } = await running.patina("checkpoint", "show", "latest", "--region", "iad", "-o", "json");
+      const shown = JSON.parse(stdout) as { id: string; digest: string };
+      found = shown.id;
+      return shown.digest === digest;
+    },
+    60_000,
+  );
   return found;
 }

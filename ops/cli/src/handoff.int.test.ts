@@ -46,7 +46,8 @@ async function codeOf(work: Promise<unknown>): Promise<string> {
     (thrown: unknown) => (thrown as AppError).code,
   );
 }
-const write = (i: number, id: string, n: number) => client(i).transact([["UPDATE jobs SET n = ? WHERE id = ?", [n, id]]]); // prettier-ignore
+const write = (i: number, id: string, n: number) =>
+  client(i).transact([["UPDATE jobs SET n = ? WHERE id = ?", [n, id]]]);
 async function jobAt(i: number, id: string): Promise<readonly unknown[] | undefined> {
   const { rows } = await client(i).query(["SELECT worker, n FROM jobs WHERE id = ?", [id]]);
   return rows[0];
@@ -61,19 +62,38 @@ async function equal(): Promise<void> {
 
 describe("the command line", { timeout: 60_000 }, () => {
   test("hands a row over through the agent of its owner, and reports a conflict at any other agent", async () => {
-    await client(0).transact(["INSERT INTO jobs (id, worker) VALUES ('cli', 'iad-1')", "INSERT INTO volumes VALUES ('h', 1, 'iad-1')"]); // prettier-ignore
+    await client(0).transact([
+      "INSERT INTO jobs (id, worker) VALUES ('cli', 'iad-1')",
+      "INSERT INTO volumes VALUES ('h', 1, 'iad-1')",
+    ]);
     await equal();
     const given = await running.patina("handoff", "jobs", "cli", "--to", "iad-3", "--region", "iad", "-o", "json");
-    expect(JSON.parse(given.stdout)).toMatchObject({ rows: [{ table: "jobs", key: ["cli"], owner: "iad-3", epoch: 1 }] }); // prettier-ignore
+    expect(JSON.parse(given.stdout)).toMatchObject({
+      rows: [{ table: "jobs", key: ["cli"], owner: "iad-3", epoch: 1 }],
+    });
     await equal();
     expect(await codeOf(write(0, "cli", 9))).toBe("not-owner");
-    const refused = await running.patina("handoff", "jobs", "cli", "--to", "iad-2", "--region", "iad", "--agent", "iad-1"); // prettier-ignore
+    const refused = await running.patina(
+      "handoff",
+      "jobs",
+      "cli",
+      "--to",
+      "iad-2",
+      "--region",
+      "iad",
+      "--agent",
+      "iad-1",
+    );
     expect([refused.status, refused.stderr]).toEqual([6, expect.stringContaining("not-owner: jobs")]);
     const taken = await running.patina("claim", "jobs", "cli", "--region", "iad", "--agent", "iad-2");
     expect([taken.status, taken.stdout]).toEqual([0, expect.stringMatching(/cli\s+iad-2\s+2/)]);
     const pair = await running.patina("handoff", "volumes", "h,1", "--to", "iad-2", "--region", "iad");
     expect(pair.status).toBe(0);
-    const usage = [["claim", "jobs", "none", "--region", "iad"], ["handoff", "jobs", "cli", "--region", "iad"], ["claim", "notes", "n", "--region", "iad"]]; // prettier-ignore
+    const usage = [
+      ["claim", "jobs", "none", "--region", "iad"],
+      ["handoff", "jobs", "cli", "--region", "iad"],
+      ["claim", "notes", "n", "--region", "iad"],
+    ];
     const statuses = await Promise.all(usage.map(async (args) => (await running.patina(...args)).status));
     expect(statuses).toEqual([3, 2, 2]);
   });
@@ -154,7 +174,10 @@ describe("a worker that was cut off", { timeout: 120_000 }, () => {
     await equal();
     for (const i of [0, 1, 2]) expect(await jobAt(i, "late")).toEqual(["iad-2", 0]);
     const report = await client(0).request("/v1/handoffs");
-    expect(report).toMatchObject({ worker: "iad-1", fenced: [{ table: "jobs", key: ["late"], owner: "iad-2", epoch: 1 }] }); // prettier-ignore
+    expect(report).toMatchObject({
+      worker: "iad-1",
+      fenced: [{ table: "jobs", key: ["late"], owner: "iad-2", epoch: 1 }],
+    });
     const metrics = await (await fetch(`${must(agents()[0], "an agent").api}/metrics`)).text();
     expect(metrics).toContain('patina_fenced_writes_total{writer="self"} 1');
     const listed = await running.patina("handoff", "list", "--region", "iad");

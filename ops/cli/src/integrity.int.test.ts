@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import { PatinaClient } from "@patina/api";
 import { must } from "@patina/base";
 import { freePorts } from "@patina/security/testing";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { agentsOf } from "./fleet/fleet-file.js";
 import { digestsOf, isEqual } from "./fleet/consistency.js";
@@ -123,7 +123,7 @@ async function stateOf(id: string, i: number): Promise<unknown> {
 }
 
 /** Changes an agent's file from this process, as another program would. */
-function withFile<T>(path: string, work: (db: Database.Database) => T): T {
+function withFile<T>(path: string, work: (db: Database) => T): T {
   const db = new Database(path, { timeout: 5000 });
   try {
     return work(db);
@@ -256,7 +256,9 @@ describe("patina verify", { timeout: 60_000 }, () => {
     let [isOver, written] = [false, 0];
     const writing = (async () => {
       while (!isOver) {
-        await client(written % 2).transact([["INSERT OR REPLACE INTO machines (id, app) VALUES (?, 'busy')", [`busy-${written++}`]]]); // prettier-ignore
+        await client(written % 2).transact([
+          ["INSERT OR REPLACE INTO machines (id, app) VALUES (?, 'busy')", [`busy-${written++}`]],
+        ]);
       }
     })();
     await until("writes go on", async () => written > 1);
@@ -326,8 +328,13 @@ describe("patina verify", { timeout: 60_000 }, () => {
 
   test("repairs rows that another program changed, deleted or inserted, and wrong digests, with --repair", async () => {
     const path = join(agent(1).node_dir ?? "", "state.db");
-    await client(0).transact(["INSERT INTO machines (id, app, state) VALUES ('r1', 'repair', 'started'), ('r2', 'repair', 'started')"]); // prettier-ignore
-    await until("the rows have replicated", async () => (await client(1).query("SELECT 1 FROM machines WHERE app = 'repair'")).rows.length === 2); // prettier-ignore
+    await client(0).transact([
+      "INSERT INTO machines (id, app, state) VALUES ('r1', 'repair', 'started'), ('r2', 'repair', 'started')",
+    ]);
+    await until(
+      "the rows have replicated",
+      async () => (await client(1).query("SELECT 1 FROM machines WHERE app = 'repair'")).rows.length === 2,
+    );
     execOn(path, "UPDATE _patina_rows_machines SET app = 'forged' WHERE id = 'r1'");
     execOn(path, "DELETE FROM _patina_rows_machines WHERE id = 'r2'");
     execOn(path, "INSERT INTO _patina_rows_machines (id, app) VALUES ('r3', 'slipped in')");
@@ -339,8 +346,12 @@ describe("patina verify", { timeout: 60_000 }, () => {
     const { rows } = await client(1).query(
       "SELECT id, app FROM machines WHERE id IN ('r1', 'r2', 'r3', 'p2') ORDER BY id",
     );
-    expect(rows).toEqual((await client(0).query("SELECT id, app FROM machines WHERE id IN ('r1', 'r2', 'r3', 'p2') ORDER BY id")).rows); // prettier-ignore
+    expect(rows).toEqual(
+      (await client(0).query("SELECT id, app FROM machines WHERE id IN ('r1', 'r2', 'r3', 'p2') ORDER BY id")).rows,
+    );
     expect(isEqual(await digestsOf("iad", agents()))).toBe(true);
-    await expect(client(1).request("/v1/repairs", { method: "POST", body: { table: "machines", bucket: 256 } })).rejects.toMatchObject({ code: "bad-request" }); // prettier-ignore
+    await expect(
+      client(1).request("/v1/repairs", { method: "POST", body: { table: "machines", bucket: 256 } }),
+    ).rejects.toMatchObject({ code: "bad-request" });
   });
 });

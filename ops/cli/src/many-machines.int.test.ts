@@ -25,7 +25,14 @@ interface Placement {
 }
 
 async function add(app: string, count: number, state: (n: number) => string): Promise<void> {
-  const rows = Array.from({ length: count }, (_, n) => ["INSERT INTO machines (id, app, state, address) VALUES (?, ?, ?, ?)", [`${app}-${n}`, app, state(n), `10.0.${n >> 8}.${n & 255}:80`]] as const); // prettier-ignore
+  const rows = Array.from(
+    { length: count },
+    (_, n) =>
+      [
+        "INSERT INTO machines (id, app, state, address) VALUES (?, ?, ?, ?)",
+        [`${app}-${n}`, app, state(n), `10.0.${n >> 8}.${n & 255}:80`],
+      ] as const,
+  );
   for (let from = 0; from < count; from += 1000) {
     await running.client("iad-1").transact(rows.slice(from, from + 1000).map(([sql, params]) => [sql, [...params]]));
   }
@@ -38,18 +45,24 @@ test(
     const states = ["destroyed", "stopped", "created"];
     await add("shop", MACHINES, (n) => (n === 4321 ? "started" : must(states[n % 3], "a state")));
     let found: Placement | undefined;
-    await until("the router has all of them", async () => {
-    found = await running.client("global-1").request<Placement>("/v1/apps/shop/placement", { accept: [404, 503] });
-    const [region] = found.regions;
-    return (region?.instances.length ?? 0) + (region?.leftOut ?? 0) === MACHINES;
-  }, 30_000); // prettier-ignore
+    await until(
+      "the router has all of them",
+      async () => {
+        found = await running.client("global-1").request<Placement>("/v1/apps/shop/placement", { accept: [404, 503] });
+        const [region] = found.regions;
+        return (region?.instances.length ?? 0) + (region?.leftOut ?? 0) === MACHINES;
+      },
+      30_000,
+    );
     expect([found?.result, found?.complete]).toEqual(["found", false]);
     expect(found?.regions[0]?.instances[0]).toMatchObject({ id: "shop-4321", state: "started" });
 
     const listed: string[] = [];
     for (let after: string | null = ""; after !== null;) {
       const query: string = after === "" ? "" : `&after=${after}`;
-      const page: { machines: Machine[]; next?: string; left_out?: number } = await running.client("iad-2").request(`/v1/apps/shop/instances?limit=700${query}`); // prettier-ignore
+      const page: { machines: Machine[]; next?: string; left_out?: number } = await running
+        .client("iad-2")
+        .request(`/v1/apps/shop/instances?limit=700${query}`);
       listed.push(...page.machines.map(({ id }) => id));
       expect(listed.length + (page.left_out ?? 0)).toBe(MACHINES);
       after = page.next ?? null;
@@ -66,7 +79,12 @@ test("200 DNS queries reach each of 40 started machines", { timeout: 60_000 }, a
   const resolver = new Resolver();
   resolver.setServers([must(running.agent("global-1").dns, "a DNS address")]);
   const name = "busy.patina.internal";
-  await until("the DNS has the app", async () => resolver.resolve4(name).then((found) => found.length === 16, () => false)); // prettier-ignore
+  await until("the DNS has the app", async () =>
+    resolver.resolve4(name).then(
+      (found) => found.length === 16,
+      () => false,
+    ),
+  );
   const first = new Set<string>();
   for (let query = 0; query < 200; query++) first.add(must((await resolver.resolve4(name))[0], "an address"));
   expect(first.size).toBe(40);

@@ -49,9 +49,12 @@ test("a machine moves to a worker of its region, of another one, and back", { ti
     ["lhr-3", "10.1.0.3:80"],
     ["iad-1", "10.0.0.4:80"],
   ] as const) {
-    // prettier-ignore
     const { status, stderr, stdout } = await running.patina("move", "m-1", "--to", to, "--set", `address=${address}`);
-    expect([status, stderr.includes("error"), stdout]).toEqual([0, false, `m-1 runs on ${to} in ${to.slice(0, 3)}. Stop it on its old worker.\n`]); // prettier-ignore
+    expect([status, stderr.includes("error"), stdout]).toEqual([
+      0,
+      false,
+      `m-1 runs on ${to} in ${to.slice(0, 3)}. Stop it on its old worker.\n`,
+    ]);
     const others = to.startsWith("iad") ? "lhr-1" : "iad-1";
     expect([await rowsIn(to, "m-1"), await rowsIn(others, "m-1")]).toEqual([[[to, address]], []]);
     await until("the router has it", async () => (await endpointsOf("web"))?.[0]?.host === address.split(":")[0]);
@@ -62,7 +65,10 @@ test("the old worker cannot write the machine again, and learns where it went", 
   await start("m-2", "old", "iad-2");
   await running.patina("move", "m-2", "--to", "lhr-1");
   const again = "INSERT INTO machines (id, app, worker, state) VALUES ('m-2', 'old', 'iad-2', 'started')";
-  await expect(running.client("iad-2").transact([again])).rejects.toMatchObject({ code: "not-owner", message: expect.stringContaining("moved to region lhr") }); // prettier-ignore
+  await expect(running.client("iad-2").transact([again])).rejects.toMatchObject({
+    code: "not-owner",
+    message: expect.stringContaining("moved to region lhr"),
+  });
 });
 
 test.each([
@@ -117,10 +123,12 @@ test(
     expect([wrong, looks > 20]).toEqual([[], true]);
     // A move that was interrupted goes on where it stopped.
     for (const [n, id] of ids.entries()) await move(id, pick(n * 5 + 2));
-    const rows = await Promise.all(["iad-1", "lhr-1"].map(async (agent) => {
-    await until("its region has the moves", async () => (await countOf(agent, "address <> '10.9.9.9:80'")) === 0);
-    return countOf(agent, "TRUE");
-  })); // prettier-ignore
+    const rows = await Promise.all(
+      ["iad-1", "lhr-1"].map(async (agent) => {
+        await until("its region has the moves", async () => (await countOf(agent, "address <> '10.9.9.9:80'")) === 0);
+        return countOf(agent, "TRUE");
+      }),
+    );
     expect(rows.reduce((sum, count) => sum + count)).toBe(ids.length);
   },
 );

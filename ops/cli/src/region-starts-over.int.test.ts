@@ -20,7 +20,9 @@ afterAll(async () => running.stop(), 60_000);
 
 const agents = () => agentsOf(running.fleet.layout.fleet, "iad");
 const write = async (id: string, app: string) =>
-  new PatinaClient(must(agents()[0], "an agent").api).transact([["INSERT INTO machines (id, app, state) VALUES (?, ?, 'started')", [id, app]]]); // prettier-ignore
+  new PatinaClient(must(agents()[0], "an agent").api).transact([
+    ["INSERT INTO machines (id, app, state) VALUES (?, ?, 'started')", [id, app]],
+  ]);
 
 async function found(app: string): Promise<void> {
   const router = await findRouter(running.fleet.layout.fleet);
@@ -40,11 +42,15 @@ test("a region without disks and checkpoints starts over, and publishes again", 
   await patina("checkpoint", "create", "--region", "iad");
   expect(await patina("region", "restore", "iad", "--from", "latest", "--replace")).toContain("generation 2");
 
-  await until("the global tier knows the new generation", async () => {
-    const router = await findRouter(running.fleet.layout.fleet);
-    const { regions } = await router.request<{ regions: { generation: number }[] }>("/v1/regions");
-    return regions[0]?.generation === 2;
-  }, 30_000); // prettier-ignore
+  await until(
+    "the global tier knows the new generation",
+    async () => {
+      const router = await findRouter(running.fleet.layout.fleet);
+      const { regions } = await router.request<{ regions: { generation: number }[] }>("/v1/regions");
+      return regions[0]?.generation === 2;
+    },
+    30_000,
+  );
 
   await Promise.all(agents().map(async ({ name }) => running.fleet.supervisor.kill(name)));
   for (const { node_dir: dir } of agents()) rmSync(must(dir, "a directory"), { recursive: true });

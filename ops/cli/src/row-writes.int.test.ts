@@ -209,7 +209,12 @@ describe("patina import", { timeout: 60_000 }, () => {
     const { rows } = await new PatinaClient(api()).query(
       "SELECT id, cpus FROM machines WHERE app = 'sheet' ORDER BY id",
     );
-    expect(rows).toEqual([["w1", 2], ["w2", 0], ["x1", 2], ["x2", 0]]); // prettier-ignore
+    expect(rows).toEqual([
+      ["w1", 2],
+      ["w2", 0],
+      ["x1", 2],
+      ["x2", 0],
+    ]);
   });
 
   test.each([
@@ -259,7 +264,11 @@ describe("patina import", { timeout: 60_000 }, () => {
       expect(readFileSync(rejects, "utf8")).toBe([header.trim(), ...left, ""].join("\n").trimStart());
 
       expect((await running.patina(...importArgs(path, "--rejects", rejects))).status).toBe(2); // It would be overwritten.
-      const fixes = new Map([['{"id":', '{"id":"s4","app":"rej"}'], ["r5;rej", "r5;rej;created"], ['"flying"', '"created"']]); // prettier-ignore
+      const fixes = new Map([
+        ['{"id":', '{"id":"s4","app":"rej"}'],
+        ["r5;rej", "r5;rej;created"],
+        ['"flying"', '"created"'],
+      ]);
       const corrected = mistakes.reduce(
         (text, it) => text.replace(it, fixes.get(it) ?? "created"),
         readFileSync(rejects, "utf8"),
@@ -281,7 +290,10 @@ describe("patina import", { timeout: 60_000 }, () => {
     const ran = await running.patina(
       ...importArgs(path, "--rejects", join(running.dir, "many-rejects.ndjson"), "-o", "json"),
     );
-    const said = ran.stdout.trim().split("\n").map((line) => JSON.parse(line) as Record<string, unknown>); // prettier-ignore
+    const said = ran.stdout
+      .trim()
+      .split("\n")
+      .map((line) => JSON.parse(line) as Record<string, unknown>);
     const rejected = said.filter(({ code }) => code !== undefined).map(({ line }) => line);
     expect(rejected).toEqual(many.flatMap((_, i) => (i % 5 ? [i + 1] : [])));
     expect(said.at(-1)).toMatchObject({ end: "done", committed_lines: 2500, rows_read: 500, rows_rejected: 2000 });

@@ -117,7 +117,10 @@ describe("automatic checkpoints", { timeout: 120_000 }, () => {
     expect(await cpusOf(client("iad", 2), "web")).toHaveLength(4);
     await steps.next("verify", { REGION: "iad" });
     expect(steps.left).toEqual([expect.stringContaining("members evict")]); // This node has returned.
-    const placed = must(running.fleet.layout.agents.find(({ name }) => name === lost.name), "placed"); // prettier-ignore
+    const placed = must(
+      running.fleet.layout.agents.find(({ name }) => name === lost.name),
+      "placed",
+    );
     expect(logOf(placed.log)).toContain("this node starts from a checkpoint");
   });
 });
@@ -154,12 +157,18 @@ describe("bad data that has spread", { timeout: 300_000 }, () => {
     expect(await digestsOf("fra", agents("fra"))).toEqual(other);
 
     const poisoner = (await client("iad", 1).request<{ node: string }>("/v1/digest")).node;
-    const salvaged = agents("iad").map(({ node_dir: dir }) => `${must(dir, "a directory")}.replaced-by-generation-2/salvage.ndjson`); // prettier-ignore
+    const salvaged = agents("iad").map(
+      ({ node_dir: dir }) => `${must(dir, "a directory")}.replaced-by-generation-2/salvage.ndjson`,
+    );
     expect(salvaged.filter((path) => !existsSync(path))).toEqual([]);
     expect(await steps.next("salvage list", { SALVAGE: salvaged })).toContain(poisoner);
     await steps.next("salvage replay", { ...iad, SALVAGE: salvaged, WRITER: poisoner });
     await equal("iad", 3);
-    for (const i of [0, 1, 2]) expect(await cpusOf(client("iad", i), "bank")).toEqual([["good", 7], ["later", 8]]); // prettier-ignore
+    for (const i of [0, 1, 2])
+      expect(await cpusOf(client("iad", i), "bank")).toEqual([
+        ["good", 7],
+        ["later", 8],
+      ]);
     expect(await waitUntilConsistent(file(), await findRouter(file()), 20_000)).toBeUndefined();
     await steps.next("verify");
     expect(steps.left).toEqual([]);

@@ -107,7 +107,10 @@ test(
 
 test("a new column makes no agent examine the region's apps again", { timeout: 60_000 }, async () => {
   const apps = 300;
-  const statements = Array.from({ length: apps }, (_, n) => ["INSERT INTO machines (id, app) VALUES (?, ?)", [`e${n}`, `app-${n}`]] as const); // prettier-ignore
+  const statements = Array.from(
+    { length: apps },
+    (_, n) => ["INSERT INTO machines (id, app) VALUES (?, ?)", [`e${n}`, `app-${n}`]] as const,
+  );
   await client(0).transact(statements.map(([sql, params]) => [sql, [...params]]));
   const examined = async (i: number) => (await client(i).request<{ examined: number }>("/v1/border")).examined;
   await until("every app was examined", async () => Math.min(...(await Promise.all([0, 1, 2].map(examined)))) >= apps);
@@ -125,9 +128,14 @@ test("a new column makes no agent examine the region's apps again", { timeout: 6
 
 test("a live query that is resumed after its agent was killed skips no change", { timeout: 60_000 }, async () => {
   const query = "SELECT id, state FROM machines WHERE app = 'followed'";
-  const add = async (id: string) => client(0).transact([["INSERT INTO machines (id, app, state) VALUES (?, 'followed', 'started')", [id]]]); // prettier-ignore
+  const add = async (id: string) =>
+    client(0).transact([["INSERT INTO machines (id, app, state) VALUES (?, 'followed', 'started')", [id]]]);
   const follow = (from?: number) =>
-    client(1).events(`/v1/subscriptions${from === undefined ? "" : `?from=${from}`}`, { method: "POST", body: query, timeoutMs: 0 }); // prettier-ignore
+    client(1).events(`/v1/subscriptions${from === undefined ? "" : `?from=${from}`}`, {
+      method: "POST",
+      body: query,
+      timeoutMs: 0,
+    });
   const changesOf = async (live: AsyncIterator<unknown>, count: number): Promise<number> => {
     let last = 0;
     for (let seen = 0; seen < count;) {

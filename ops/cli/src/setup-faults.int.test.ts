@@ -30,11 +30,15 @@ async function reconfigure(name: string, change: (config: Config) => void): Prom
 }
 
 async function reported(name: string, words: string): Promise<void> {
-  await until(`${name} reports: ${words}`, async () => {
-    const answer = await fetch(`${running.agent(name).api}/readyz`).catch(() => undefined); // It may be starting.
-    const { warnings = [] } = ((await answer?.json()) ?? {}) as { warnings?: string[] };
-    return warnings.some((warning) => warning.includes(words));
-  }, 120_000); // prettier-ignore
+  await until(
+    `${name} reports: ${words}`,
+    async () => {
+      const answer = await fetch(`${running.agent(name).api}/readyz`).catch(() => undefined); // It may be starting.
+      const { warnings = [] } = ((await answer?.json()) ?? {}) as { warnings?: string[] };
+      return warnings.some((warning) => warning.includes(words));
+    },
+    120_000,
+  );
   const metrics = await (await fetch(`${running.agent(name).api}/metrics`)).text();
   expect(metrics).toMatch(/^patina_setup_faults\{fault="[a-z-]+"\} 1$/m);
   expect(readFileSync(running.agent(name).log, "utf8")).toContain(words);

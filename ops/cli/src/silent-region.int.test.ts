@@ -23,8 +23,11 @@ interface Region {
 
 test("the machines stay in placements, watches and the DNS", { timeout: 60_000 }, async () => {
   const client = running.client("global-1");
-  const placement = async () => client.request<{ result: string; regions: readonly Region[] }>("/v1/apps/kept/placement", { accept: [404, 503] }); // prettier-ignore
-  await running.client("iad-1").transact([["INSERT INTO machines (id, app, state, address) VALUES ('k1', 'kept', 'started', '10.0.0.1:80')", []]]); // prettier-ignore
+  const placement = async () =>
+    client.request<{ result: string; regions: readonly Region[] }>("/v1/apps/kept/placement", { accept: [404, 503] });
+  await running
+    .client("iad-1")
+    .transact([["INSERT INTO machines (id, app, state, address) VALUES ('k1', 'kept', 'started', '10.0.0.1:80')", []]]);
   await until("the app is found", async () => (await placement()).regions[0]?.source === "region");
   const watch = client.events("/v1/apps/kept/watch", { timeoutMs: 0 });
   await watch.next();

@@ -112,7 +112,12 @@ describe("patina tls", { timeout: 60_000 }, () => {
     const uses = async (): Promise<unknown> => JSON.parse(await tls("show", ring, "-o", "json"));
     expect((await runPatina(["tls", "rotate", "use", ring])).status).toBe(2);
     await tls("rotate", "install", ring);
-    expect(await uses()).toEqual({ keys: [{ epoch: 1, use: "seals" }, { epoch: 2, use: "accepted" }] }); // prettier-ignore
+    expect(await uses()).toEqual({
+      keys: [
+        { epoch: 1, use: "seals" },
+        { epoch: 2, use: "accepted" },
+      ],
+    });
     expect((await runPatina(["tls", "rotate", "remove", ring])).status).toBe(2);
     await tls("rotate", "use", ring);
     await tls("rotate", "remove", ring);
@@ -144,7 +149,6 @@ describe("in a running fleet", { timeout: 120_000 }, () => {
       ["use", 2, 2],
       ["remove", 2, 2],
     ] as const) {
-      // prettier-ignore
       await tls("rotate", step, ring);
       for (const each of agents) copyFileSync(ring, memberPathsIn(each.tls_dir).keyring);
       for (const each of agents) {
@@ -185,7 +189,9 @@ describe("in a running fleet", { timeout: 120_000 }, () => {
     let isOver = false;
     const watching = (async () => {
       while (!isOver) {
-        const { regions } = await new PatinaClient(must(routers[0], "a router").api).request<{ regions: { region: string; grade: string }[] }>("/v1/regions"); // prettier-ignore
+        const { regions } = await new PatinaClient(must(routers[0], "a router").api).request<{
+          regions: { region: string; grade: string }[];
+        }>("/v1/regions");
         for (const { region, grade } of regions) if (grade !== "fresh") lost.push(`${region} is ${grade}`);
       }
     })();
@@ -209,7 +215,8 @@ describe("in a running fleet", { timeout: 120_000 }, () => {
     const client = new PatinaClient(agent(0).api);
     await client.transact(["INSERT INTO machines (id, app, state) VALUES ('rotated', 'rotated', 'started')"]);
     for (const { api } of routers) {
-      const resolve = async () => new PatinaClient(api).request<{ result: string }>("/v1/apps/rotated/placement", { accept: [404, 503] }); // prettier-ignore
+      const resolve = async () =>
+        new PatinaClient(api).request<{ result: string }>("/v1/apps/rotated/placement", { accept: [404, 503] });
       await until("the region publishes", async () => (await resolve()).result === "found");
       const metrics = await (await fetch(`${api}/metrics`)).text();
       expect(metrics).not.toMatch(/^patina_publications_refused_total\{.+$/m);
@@ -226,11 +233,22 @@ describe("in a running fleet", { timeout: 120_000 }, () => {
     await supervisor.stop(lone.name);
     supervisor.start(lone.name);
     const client = new PatinaClient(lone.api);
-    const isUp = async (): Promise<boolean> => client.request("/livez", { timeoutMs: 1000 }).then(() => true, () => false); // prettier-ignore
+    const isUp = async (): Promise<boolean> =>
+      client.request("/livez", { timeoutMs: 1000 }).then(
+        () => true,
+        () => false,
+      );
     await until("the agent is up", isUp);
-    await until("the others refuse its connections", async () => ((await metric(agent(0), 'patina_refused_total{transport="stream",reason="expired"}')) ?? 0) > 3); // prettier-ignore
+    await until(
+      "the others refuse its connections",
+      async () => ((await metric(agent(0), 'patina_refused_total{transport="stream",reason="expired"}')) ?? 0) > 3,
+    );
     expect(await metric(lone, REACHABLE)).toBe(0);
-    const write = async (): Promise<boolean> => client.transact(["INSERT OR REPLACE INTO machines (id, app) VALUES ('lone', 'tls')"]).then(() => true, () => false); // prettier-ignore
+    const write = async (): Promise<boolean> =>
+      client.transact(["INSERT OR REPLACE INTO machines (id, app) VALUES ('lone', 'tls')"]).then(
+        () => true,
+        () => false,
+      );
     await until("the agent accepts writes", write);
     expect((await client.query("SELECT count(*) FROM machines WHERE id = 'lone'")).rows).toEqual([[1]]);
     expect(readFileSync(lone.log, "utf8")).toContain("has expired: other members refuse new connections");

@@ -5,7 +5,28 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { startTestFleet, type TestFleet, until } from "./testing/fleet.js";
 
 const NAMES = 200;
-const PIECES = ["web", "UPPER", "a.b", "naïve", "🚀", " ", "%2F", "/", "?", "#", "'", '"', "\\", "\n", "\u0000", "\u007f", "..", "-", "_", "x".repeat(150)]; // prettier-ignore
+const PIECES = [
+  "web",
+  "UPPER",
+  "a.b",
+  "naïve",
+  "🚀",
+  " ",
+  "%2F",
+  "/",
+  "?",
+  "#",
+  "'",
+  '"',
+  "\\",
+  "\n",
+  "\u0000",
+  "\u007f",
+  "..",
+  "-",
+  "_",
+  "x".repeat(150),
+];
 let running: TestFleet;
 
 beforeAll(async () => {
@@ -15,7 +36,9 @@ beforeAll(async () => {
 afterAll(async () => running.stop(), 60_000);
 
 const warnings = async (): Promise<string> => {
-  const answers = await Promise.all(["iad-1", "iad-2", "iad-3"].map(async (name) => running.client(name).request<{ warnings?: string[] }>("/readyz"))); // prettier-ignore
+  const answers = await Promise.all(
+    ["iad-1", "iad-2", "iad-3"].map(async (name) => running.client(name).request<{ warnings?: string[] }>("/readyz")),
+  );
   return answers.flatMap((answer) => answer.warnings ?? []).join("\n");
 };
 
@@ -36,15 +59,24 @@ test(
   async () => {
     const rng = new Rng(33);
     const names = new Set(["", ".", "..", "x".repeat(255), "x".repeat(256), "x".repeat(300)]);
-    while (names.size < NAMES) names.add(Array.from({ length: 1 + rng.below(3) }, () => PIECES[rng.below(PIECES.length)]).join("")); // prettier-ignore
+    while (names.size < NAMES)
+      names.add(Array.from({ length: 1 + rng.below(3) }, () => PIECES[rng.below(PIECES.length)]).join(""));
     const apps = [...names].filter((name) => !name.includes("\u0000")); // SQLite's text functions end there.
-    await running.client("iad-1").transact(apps.map((app, n) => ["INSERT INTO machines (id, app, state) VALUES (?, ?, 'started')", [`m${n}`, app]])); // prettier-ignore
+    await running
+      .client("iad-1")
+      .transact(
+        apps.map((app, n) => ["INSERT INTO machines (id, app, state) VALUES (?, ?, 'started')", [`m${n}`, app]]),
+      );
     const publishable = apps.filter((app) => appNameProblem(app) === undefined);
     expect([publishable.length > 50, publishable.length < apps.length - 10]).toEqual([true, true]);
-    await until("the index has them", async () => {
-    const found = await indexed();
-    return publishable.every((app) => found.has(app));
-  }, 5000); // prettier-ignore
+    await until(
+      "the index has them",
+      async () => {
+        const found = await indexed();
+        return publishable.every((app) => found.has(app));
+      },
+      5000,
+    );
     expect([...(await indexed())].toSorted()).toEqual(publishable.toSorted());
     await until("the others are reported", async () => (await warnings()).includes("these apps cannot be published"));
     const explained = await running.patina("explain", "x".repeat(300), "-o", "json");
@@ -72,10 +104,14 @@ test("an agent with an address that routers cannot use does not hide its region"
   await until("it is reported", async () =>
     (await warnings()).includes("routers cannot use this agent's api.advertise"),
   );
-  const regions = async () => (await running.client("global-1").request<{ regions: { apis: string[]; grade: string }[] }>("/v1/regions")).regions[0]; // prettier-ignore
+  const regions = async () =>
+    (await running.client("global-1").request<{ regions: { apis: string[]; grade: string }[] }>("/v1/regions"))
+      .regions[0];
   await until("the region's other agents are known", async () => (await regions())?.apis.length === 2, 30_000);
   expect(JSON.stringify(await running.client("global-1").request("/v1/map/quarantine"))).toBe('{"rows":[]}');
-  const found = await running.client("global-1").request<{ result: string; regions: { source: string }[] }>("/v1/apps/next/placement"); // prettier-ignore
+  const found = await running
+    .client("global-1")
+    .request<{ result: string; regions: { source: string }[] }>("/v1/apps/next/placement");
   expect([found.result, found.regions[0]?.source]).toEqual(["found", "region"]);
 });
 

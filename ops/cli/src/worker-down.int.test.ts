@@ -10,7 +10,13 @@ let running: TestFleet;
 
 beforeAll(async () => {
   running = await startTestFleet(["iad"], 300, { agentsPerRegion: AGENTS });
-  const rows = ALL.map((n) => ["INSERT INTO machines (id, app, worker, state, address) VALUES (?, 'web', ?, 'started', ?)", [`m-${n}`, `iad-${n}`, `10.0.0.${n}:80`]] as const); // prettier-ignore
+  const rows = ALL.map(
+    (n) =>
+      [
+        "INSERT INTO machines (id, app, worker, state, address) VALUES (?, 'web', ?, 'started', ?)",
+        [`m-${n}`, `iad-${n}`, `10.0.0.${n}:80`],
+      ] as const,
+  );
   for (const [i, [sql, params]] of rows.entries()) await running.client(`iad-${i + 1}`).transact([[sql, [...params]]]);
 }, 90_000);
 
@@ -20,7 +26,11 @@ interface Listed {
   readonly endpoints?: readonly { readonly host: string }[];
 }
 
-const numbersOf = (hosts: readonly string[]): string => hosts.map((host) => host.split(".").at(-1)).toSorted((a = "", b = "") => a.localeCompare(b)).join(); // prettier-ignore
+const numbersOf = (hosts: readonly string[]): string =>
+  hosts
+    .map((host) => host.split(".").at(-1))
+    .toSorted((a = "", b = "") => a.localeCompare(b))
+    .join();
 const hostsIn = ({ endpoints = [] }: Listed): string => numbersOf(endpoints.map(({ host }) => host));
 const pidOf = (name: string): number =>
   must(running.fleet.supervisor.states().find((agent) => agent.name === name)?.pid, "a process");

@@ -3,7 +3,17 @@
  * survives. `npm run mutants -- tombstone` selects the bugs with that word in their name or test.
  */
 import { spawn } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -29,6 +39,7 @@ function copyHouse() {
       symlinkSync(join(root, "node_modules", name), join(home, "node_modules", name));
   }
   for (const path of PACKAGES) symlinkSync(join(home, path), join(home, "node_modules/@patina", basename(path)));
+  if (existsSync(join(root, "native"))) symlinkSync(join(root, "native"), join(home, "native"));
   return home;
 }
 

@@ -180,7 +180,7 @@ export const PLANTED = [
     file: `${STORE}/write/object-writes.ts`,
     from: "isHidden ? (current?.values[i] ?? defaultValue)",
     to: "isHidden ? defaultValue",
-    test: SCHEMAS,
+    test: `${STORE}/migration/destructive-schemas.test.ts`,
   },
   {
     name: "adopting a schema loses the values of a redefined column",

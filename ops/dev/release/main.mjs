@@ -17,12 +17,12 @@ const STEPS = new Map([
   ...NODES.map((release) => [release, () => tour(release)]),
   ["npm", tryArchive],
   ["git", (dir) => tryInstalled(`git+file://${root}`, emptyProject(dir))],
-  ["deb", () => say(`ok   ${packDebian(debianTree(), 1, out)}`)],
+  ["deb", async () => say(`ok   ${packDebian(await debianTree(), 1, out)}`)],
   ["chroot", tryDebian],
 ]);
 
-function tour(release) {
-  const node = join(prepareNode(release), "bin/node");
+async function tour(release) {
+  const node = join(await prepareNode(release), "bin/node");
   run(node, ["ops/cli/bin/patina.js", "tour"]);
   say(`ok   the tour on Node ${run(node, ["--version"])}`);
 }
@@ -32,19 +32,19 @@ async function tryArchive(dir) {
   await tryInstalled("../patina.tgz", emptyProject(join(dir, "project")), withoutPrivileges(dir));
 }
 
-function debianTree() {
-  const node = prepareNode(DEBIAN_NODE);
+async function debianTree() {
+  const node = await prepareNode(DEBIAN_NODE);
   return layOutDebian(packNpm(), node);
 }
 
-function tryDebian(dir) {
+async function tryDebian(dir) {
   const bare = join(out, "bookworm");
   if (!existsSync(bare)) {
     run("debootstrap", ["--variant=minbase", "bookworm", `${bare}.new`]);
     renameSync(`${bare}.new`, bare);
   }
   run("cp", ["-a", `${bare}/.`, dir]);
-  const tree = debianTree();
+  const tree = await debianTree();
   renameSync(packDebian(tree, 1, dir), join(dir, "1.deb"));
   const bundle = join(tree, "usr/lib/patina/package/regional/bundle");
   renameSync(join(bundle, "reader.worker.js"), join(bundle, "renamed.worker.js"));

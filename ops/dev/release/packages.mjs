@@ -7,7 +7,7 @@ const HOME = "/usr/lib/patina/current";
 const { version, description } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 
 export function packNpm() {
-  return join(out, run("npm", ["pack", "--silent", "--pack-destination", out], { env: { PATINA_READY: "1" } }));
+  return join(out, run("npm", ["pack", "--silent", "--pack-destination", out]));
 }
 
 /** Returns the directory with the files of the Debian package. `node` is the directory of a release of Node. */

@@ -7,7 +7,7 @@ import { type Finding, type Import, importsOf, type Rule, type Source } from "./
 
 /** From the lowest layer up. */
 const LAYERS: readonly (readonly string[])[] = [
-  ["base", "client"],
+  ["base", "client", "sqlite"],
   ["system", "endpoints"],
   ["membership", "gossip", "summary", "router", "store", "security", "catalog", "page"],
   ["agent", "subscriptions", "consul"],
@@ -74,6 +74,12 @@ export const packagesAreImportedByName: Rule = (source) =>
     if (!join(dirname(source.path), module).startsWith(home)) return `import the package by its name, not ${module}`;
     if (/(^|\/)index\.js$/.test(module)) return `import the file that defines it, not ${module}`;
     return undefined;
+  });
+
+export const sqliteIsLoadedInOnePlace: Rule = (source) =>
+  check(source, ({ module }) => {
+    if (source.unit === "sqlite" || !module.startsWith("better-sqlite3")) return undefined;
+    return `import @patina/sqlite, which chooses a version that runs on this Node, not ${module}`;
   });
 
 function check(source: Source, complain: (imported: Import) => string | undefined): Finding[] {

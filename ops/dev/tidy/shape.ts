@@ -4,6 +4,8 @@ import { type Finding, findInTree, lineOf, type Rule, type Source, textWithoutLi
 
 const FILE_LINES_MAX = 400;
 const FUNCTION_LINES_MAX = 70;
+/** Comments on lines of their own. They do not count, so that nobody shortens them to meet the limit. */
+const COMMENT_LINES = /^ *(\/\/.*|\/\*((?!\*\/)[^])*\*\/)\n/gm;
 const EMPTY_NAMES = new Set(["util", "utils", "helper", "helpers", "common", "manager", "types", "misc", "shared"]);
 
 const LEFTOVERS: readonly (readonly [RegExp, string])[] = [
@@ -13,9 +15,9 @@ const LEFTOVERS: readonly (readonly [RegExp, string])[] = [
 ];
 
 export const filesAreShort: Rule = (source) => {
-  const lines = source.text.trimEnd().split("\n").length;
+  const lines = textWithoutLiterals(source).replaceAll(COMMENT_LINES, "").trimEnd().split("\n").length;
   if (lines <= FILE_LINES_MAX) return [];
-  return [{ line: FILE_LINES_MAX, say: `split it by noun: ${lines} lines, at most ${FILE_LINES_MAX}` }];
+  return [{ line: FILE_LINES_MAX, say: `split it by job: ${lines} lines without comments, at most ${FILE_LINES_MAX}` }];
 };
 
 export const functionsAreShort: Rule = (source) =>
@@ -36,6 +38,15 @@ export const filesOpenWithAComment: Rule = (source) => {
 };
 
 export const nothingIsLeftOver: Rule = (source) => [...leftoverWords(source), ...leftoverNodes(source)];
+
+/** A table is a constant whose value is an array or an object. Its comment stands on the line before it. */
+export const onlyTablesSkipFormatting: Rule = (source) =>
+  [...textWithoutLiterals(source).matchAll(/(prettier|oxfmt)-ignore(?!\n *(export )?const [A-Z_]+\b.* = [[{]\n)/g)].map(
+    ({ index }) => ({
+      line: lineOf(source, index),
+      say: "let the formatter break these lines: only a table of data is exempt",
+    }),
+  );
 
 function leftoverWords(source: Source): Finding[] {
   const text = textWithoutLiterals(source);

@@ -4,7 +4,10 @@ import { recordOf, sendForged } from "./forged-datagrams.js";
 import { expectThat, type Scenario } from "./scenario.js";
 
 const stateAt = (cluster: MembershipCluster, observer: number, of: number): string | undefined =>
-  cluster.node(observer).members().find(({ nodeId }) => nodeId === recordOf(of, 1, 0, "alive").nodeId)?.state; // prettier-ignore
+  cluster
+    .node(observer)
+    .members()
+    .find(({ nodeId }) => nodeId === recordOf(of, 1, 0, "alive").nodeId)?.state;
 
 export const noResurrection: Scenario = {
   id: "F2",

@@ -96,7 +96,21 @@ describe("round trips", () => {
       }),
     );
     const golden = new ByteWriter();
-    writeHoldings(golden, new Map([[originOf(1), { head: 9, gaps: Ranges.from([[2, 3], [8, 8]]) }]])); // prettier-ignore
+    writeHoldings(
+      golden,
+      new Map([
+        [
+          originOf(1),
+          {
+            head: 9,
+            gaps: Ranges.from([
+              [2, 3],
+              [8, 8],
+            ]),
+          },
+        ],
+      ]),
+    );
     expect(hexOf(golden)).toBe(`01${originOf(1)}0902` + "0201" + "0500");
   });
 });

@@ -61,7 +61,10 @@ describe("stamps", () => {
     fc.assert(
       fc.property(stamp, stamp, stamp, (a, b, c) => {
         expect(sign(a, b)).toBe(-sign(b, a) + 0);
-        expect(sign(a, b) === 0).toBe(JSON.stringify([a.epoch, String(a.hlc), a.origin, a.version]) === JSON.stringify([b.epoch, String(b.hlc), b.origin, b.version])); // prettier-ignore
+        expect(sign(a, b) === 0).toBe(
+          JSON.stringify([a.epoch, String(a.hlc), a.origin, a.version]) ===
+            JSON.stringify([b.epoch, String(b.hlc), b.origin, b.version]),
+        );
         if (sign(a, b) <= 0 && sign(b, c) <= 0) expect(sign(a, c)).toBeLessThanOrEqual(0);
       }),
       { numRuns: 1000 },
@@ -132,7 +135,12 @@ describe("rendezvous hashing", () => {
         const order = rendezvous(key, all);
         expect(rendezvous(key, all.toReversed())).toEqual(order);
         const lost = all[at % all.length];
-        expect(rendezvous(key, all.filter((it) => it !== lost))).toEqual(order.filter((it) => it !== lost)); // prettier-ignore
+        expect(
+          rendezvous(
+            key,
+            all.filter((it) => it !== lost),
+          ),
+        ).toEqual(order.filter((it) => it !== lost));
       }),
     );
   });
@@ -152,7 +160,10 @@ test("an origin consists of node and database, and generations are different clu
   expect(originNode(originId(node, db))).toBe(node);
   expect(() => originId(node, "AB".repeat(8))).toThrow("invariant broken");
   expect([isNodeId(node), isNodeId(`${node}0`), isNodeId(node.toUpperCase())]).toEqual([true, false, false]);
-  const [one, two] = [{ name: "iad", generation: 1 }, { name: "iad", generation: 2 }]; // prettier-ignore
+  const [one, two] = [
+    { name: "iad", generation: 1 },
+    { name: "iad", generation: 2 },
+  ];
   expect([sameCluster(one, { ...one }), sameCluster(one, two)]).toEqual([true, false]);
   expect(clusterTag(one)).not.toBe(clusterTag(two));
 });

@@ -79,7 +79,13 @@ describe("edge cases", () => {
   test("the text is empty, a single number, or low-high", () => {
     expect(Ranges.empty.toString()).toBe("");
     expect(Ranges.of(3, 2).isEmpty).toBe(true);
-    expect(Ranges.from([[7, 7], [1, 2], [3, 4]]).toString()).toBe("1-4,7"); // prettier-ignore
+    expect(
+      Ranges.from([
+        [7, 7],
+        [1, 2],
+        [3, 4],
+      ]).toString(),
+    ).toBe("1-4,7");
   });
 
   test("spans up to the greatest safe integer are as cheap as others", () => {
@@ -104,11 +110,7 @@ describe("edge cases", () => {
     [1.5, 2],
     [1, Number.MAX_SAFE_INTEGER + 1],
     [Number.NaN, 2],
-  ])(
-    // prettier-ignore
-    "%d to %d is rejected as a bug",
-    (low, high) => {
-      expect(() => Ranges.of(low, high)).toThrow("invariant broken");
-    },
-  );
+  ])("%d to %d is rejected as a bug", (low, high) => {
+    expect(() => Ranges.of(low, high)).toThrow("invariant broken");
+  });
 });

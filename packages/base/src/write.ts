@@ -20,7 +20,9 @@ export interface Statement {
  * it on unchanged.
  */
 export type RowCondition =
-  { readonly kind: "exists" } | { readonly kind: "absent" } | { readonly kind: "at"; readonly tags: readonly string[] };
+  | { readonly kind: "exists" }
+  | { readonly kind: "absent" }
+  | { readonly kind: "at"; readonly tags: readonly string[] };
 
 /** One whole row. Missing columns get their default. */
 export interface RowWrite {

@@ -73,7 +73,9 @@ describe("taking a checkpoint", () => {
     for (let time = 0; time < 2; time++) await markDamaged(objects, "iad", found.findings);
     expect(await objects.list("v1/iad/damaged/")).toHaveLength(1);
     const repairing = await take(at(2));
-    expect(repairing.content.chunks.map(({ copy }) => copy)).toEqual(repairing.content.chunks.map((_, n) => (n === 3 ? 1 : undefined))); // prettier-ignore
+    expect(repairing.content.chunks.map(({ copy }) => copy)).toEqual(
+      repairing.content.chunks.map((_, n) => (n === 3 ? 1 : undefined)),
+    );
     expect(await verifyCheckpoint(objects, "iad", repairing.id, { data: true })).toMatchObject({
       findings: [],
       spared: [],
@@ -304,7 +306,13 @@ describe("deltas", () => {
   test("the latest checkpoint is not one dated in the future, unless there is no other", async () => {
     const clocked = new MemoryObjectStore("clocked", () => at(10));
     const taken = (n: number): Promise<Manifest> =>
-      takeCheckpoint({ objects: clocked, cluster: "iad", path: imagePath, facts: sampleFacts({ takenAtMs: at(n) }), limits: LIMITS }); // prettier-ignore
+      takeCheckpoint({
+        objects: clocked,
+        cluster: "iad",
+        path: imagePath,
+        facts: sampleFacts({ takenAtMs: at(n) }),
+        limits: LIMITS,
+      });
     const ahead = await taken(100_000);
     expect((await readManifest(clocked, "iad", "latest")).id).toBe(ahead.id);
     const right = await taken(9);

@@ -14,7 +14,7 @@ import { join } from "node:path";
 import { AppError, type Heads, isNodeId, messageOf, type NodeId, Ranges } from "@patina/base";
 import { isRemembered, type Remembered } from "@patina/agent";
 import { salvage } from "@patina/store";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { writeDurably, newNodeId } from "@patina/system";
 
 export interface Identity {
@@ -40,7 +40,7 @@ export class DataDir {
   readonly identity: Identity;
   /** Set when this start moved an abandoned database aside. */
   readonly putAside: PutAside | undefined;
-  readonly #lock: Database.Database;
+  readonly #lock: Database;
 
   /**
    * Locks the directory for this process. A certificate fixes the node's id: `nodeId` names a new directory, and must match an
@@ -96,7 +96,8 @@ export class DataDir {
 
   /** Saves the rows that other members lack. Markers written by earlier releases do not say which rows those are. */
   #save(file: string, known: unknown): Pick<PutAside, "saved" | "problem"> {
-    if (typeof known !== "object" || known === null || !existsSync(this.databasePath)) return { saved: undefined, problem: undefined }; // prettier-ignore
+    if (typeof known !== "object" || known === null || !existsSync(this.databasePath))
+      return { saved: undefined, problem: undefined };
     const heads = Object.entries(known as Record<string, number>);
     try {
       const since = new Map(heads.map(([origin, head]) => [origin, { head, gaps: Ranges.empty }]));
@@ -135,8 +136,8 @@ export class DataDir {
 }
 
 /** SQLite's own file lock, which the kernel drops when the process ends in any way. */
-function takeLock(path: string): Database.Database {
-  let lock: Database.Database | undefined;
+function takeLock(path: string): Database {
+  let lock: Database | undefined;
   try {
     mkdirSync(path, { recursive: true });
     lock = new Database(join(path, "lock"), { timeout: 0 });

@@ -91,7 +91,10 @@ export class AntiEntropy {
    * requests stay open: if one answer closed them all, each answer would trigger them anew, without end.
    */
   onRepaired(peer: NodeId): void {
-    const requests = [...this.#requested.values()].flat().filter((it) => it.peer === peer).map(({ request }) => request); // prettier-ignore
+    const requests = [...this.#requested.values()]
+      .flat()
+      .filter((it) => it.peer === peer)
+      .map(({ request }) => request);
     this.#closeRequests(peer, Math.min(...requests));
   }
 

@@ -1,5 +1,17 @@
 /** Decisions of gossip: which versions to request, what to push, and which peer to compare with. */
-import { type Change, changeBytes, type Holding, heldVersions, holdAlso, NO_HOLDING, type Now, type OriginId, type Range, Ranges, Rng } from "@patina/base"; // prettier-ignore
+import {
+  type Change,
+  changeBytes,
+  type Holding,
+  heldVersions,
+  holdAlso,
+  NO_HOLDING,
+  type Now,
+  type OriginId,
+  type Range,
+  Ranges,
+  Rng,
+} from "@patina/base";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { AntiEntropy } from "./anti-entropy.js";
@@ -11,7 +23,9 @@ const ranges = fc
   .array(fc.tuple(fc.integer({ min: 1, max: 40 }), fc.nat(6)), { maxLength: 5 })
   .map((spans) => Ranges.from(spans.map(([low, more]): Range => [low, low + more])));
 const holdings = fc.dictionary(fc.constantFrom("a", "b", "c"), ranges).map((held) => {
-  return new Map(Object.entries(held).map(([origin, versions]): [string, Holding] => [origin, holdAlso(NO_HOLDING, versions)])); // prettier-ignore
+  return new Map(
+    Object.entries(held).map(([origin, versions]): [string, Holding] => [origin, holdAlso(NO_HOLDING, versions)]),
+  );
 });
 const of = (map: ReadonlyMap<string, Holding>, origin: string): Ranges => heldVersions(map.get(origin) ?? NO_HOLDING);
 const none = (): Ranges => Ranges.empty;
@@ -53,8 +67,8 @@ describe("missing versions", () => {
             [left, toLeft],
             [right, toRight],
           ] as const) {
-            // prettier-ignore
-            for (const { origin, versions } of got) side.set(origin, holdAlso(side.get(origin) ?? NO_HOLDING, versions));
+            for (const { origin, versions } of got)
+              side.set(origin, holdAlso(side.get(origin) ?? NO_HOLDING, versions));
           }
         }
         for (const origin of ["a", "b", "c"]) expect(of(left, origin).toString()).toBe(of(right, origin).toString());
@@ -89,7 +103,12 @@ describe("broadcast", () => {
     const { batches, wakeAfterMs } = broadcast.offer([change(2, config.coalesceBytesMax)]);
     expect([batches.flat().length, wakeAfterMs]).toEqual([1, undefined]);
     expect(broadcast.offer([change(3)]).batches).toEqual([]);
-    expect(broadcast.onWake().batches.flat().map((it) => it.version)).toEqual([3]); // prettier-ignore
+    expect(
+      broadcast
+        .onWake()
+        .batches.flat()
+        .map((it) => it.version),
+    ).toEqual([3]);
   });
 
   test("sends every change once and in order, with at most one pending timer", () => {

@@ -11,7 +11,10 @@ import { decodeFrame, encodeFrame, type Frame } from "./frame.js";
 const CASES = 30_000;
 const origin = "0a".repeat(24);
 const digest = "0b".repeat(32);
-const versions = Ranges.from([[1, 4], [9, 300]]); // prettier-ignore
+const versions = Ranges.from([
+  [1, 4],
+  [9, 300],
+]);
 const FRAMES: readonly Frame[] = [
   { kind: "hello", protocol: { oldest: 1, newest: 2 }, cluster: { name: "iad", generation: 2 }, node: "0c".repeat(16) },
   {
@@ -21,7 +24,13 @@ const FRAMES: readonly Frame[] = [
   { kind: "sum", holdingsHash: "0d".repeat(8), digest, isReply: true, isDurable: false },
   { kind: "holdings", holdings: new Map([[origin, { head: 400, gaps: versions }]]), isReply: false, isDurable: true },
   { kind: "want", wants: [{ origin, versions }] },
-  { kind: "empty", empties: [{ origin, versions }, { origin: "0e".repeat(24), versions }] }, // prettier-ignore
+  {
+    kind: "empty",
+    empties: [
+      { origin, versions },
+      { origin: "0e".repeat(24), versions },
+    ],
+  },
   { kind: "repairing", dependencies: new Map([[origin, 7]]) },
   { kind: "repaired", isComplete: true },
   { kind: "heads", heads: new Map([[origin, 7]]) },

@@ -89,12 +89,37 @@ describe("frames", () => {
   });
 
   const origin = "0a".repeat(24);
-  const versions = Ranges.from([[2, 3], [9, 9]]); // prettier-ignore
+  const versions = Ranges.from([
+    [2, 3],
+    [9, 9],
+  ]);
   const golden: [Frame, string][] = [
-    [{ kind: "hello", protocol: { oldest: 1, newest: 2 }, cluster: { name: "iad", generation: 2 }, node: "0b".repeat(16) }, `00010203696164${"02"}${"0b".repeat(16)}`], // prettier-ignore
-    [{ kind: "changes", changes: [{ origin, version: 1, hlc: 2n, body: new Uint8Array([3]) }] }, `0101${origin}01000000000000000200000000000000000103`], // prettier-ignore
-    [{ kind: "sum", holdingsHash: "0c".repeat(8), digest: "0d".repeat(32), isReply: true, isDurable: false }, `02${"0c".repeat(8)}${"0d".repeat(32)}01`], // prettier-ignore
-    [{ kind: "holdings", holdings: new Map([[origin, { head: 10, gaps: versions }]]), isReply: false, isDurable: true }, `0301${origin}0a020201060002`], // prettier-ignore
+    [
+      {
+        kind: "hello",
+        protocol: { oldest: 1, newest: 2 },
+        cluster: { name: "iad", generation: 2 },
+        node: "0b".repeat(16),
+      },
+      `00010203696164${"02"}${"0b".repeat(16)}`,
+    ],
+    [
+      { kind: "changes", changes: [{ origin, version: 1, hlc: 2n, body: new Uint8Array([3]) }] },
+      `0101${origin}01000000000000000200000000000000000103`,
+    ],
+    [
+      { kind: "sum", holdingsHash: "0c".repeat(8), digest: "0d".repeat(32), isReply: true, isDurable: false },
+      `02${"0c".repeat(8)}${"0d".repeat(32)}01`,
+    ],
+    [
+      {
+        kind: "holdings",
+        holdings: new Map([[origin, { head: 10, gaps: versions }]]),
+        isReply: false,
+        isDurable: true,
+      },
+      `0301${origin}0a020201060002`,
+    ],
     [{ kind: "want", wants: [{ origin, versions }] }, `0401${origin}0202010600`],
     [{ kind: "empty", empties: [] }, "0500"],
     [{ kind: "repairing", dependencies: new Map() }, "0700"],
@@ -165,11 +190,22 @@ describe("malformed frames", () => {
     refuses(new Uint8Array([13]));
     refuses(new Uint8Array([127]));
     expect(decodeFrame(new Uint8Array([200, 1, 2]), config)).toEqual({ kind: "unknown" }); // Unknown optional types are ignored.
-    refuses(new ByteWriter().u8(1).varint(2 ** 40).done()); // prettier-ignore
+    refuses(
+      new ByteWriter()
+        .u8(1)
+        .varint(2 ** 40)
+        .done(),
+    );
     const tight = { ...config, originsMax: 1, spansMax: 1 };
-    const many = Ranges.from([[1, 1], [3, 3]]); // prettier-ignore
+    const many = Ranges.from([
+      [1, 1],
+      [3, 3],
+    ]);
     for (const kind of ["want", "empty"] as const) {
-      const two = [{ origin: "0a".repeat(24), versions: Ranges.of(1, 1) }, { origin: "0b".repeat(24), versions: Ranges.of(1, 1) }]; // prettier-ignore
+      const two = [
+        { origin: "0a".repeat(24), versions: Ranges.of(1, 1) },
+        { origin: "0b".repeat(24), versions: Ranges.of(1, 1) },
+      ];
       const frames: Frame[] = [two, [{ origin: "0a".repeat(24), versions: many }]].map((items) =>
         kind === "want" ? { kind, wants: items } : { kind, empties: items },
       );

@@ -43,10 +43,20 @@ describe("an inbox full of versions far ahead", () => {
 
   test("drops later empty versions for earlier ones", () => {
     const inbox = new Inbox(config);
-    const scattered = (from: number): Ranges => Ranges.from(Array.from({ length: 8 }, (_, i) => [from + 2 * i, from + 2 * i] as const)); // prettier-ignore
+    const scattered = (from: number): Ranges =>
+      Ranges.from(Array.from({ length: 8 }, (_, i) => [from + 2 * i, from + 2 * i] as const));
     inbox.offerEmpty({ origin: "a", versions: scattered(100) }, NOTHING);
     inbox.offerEmpty({ origin: "a", versions: scattered(2) }, NOTHING);
-    expect(inbox.parkedVersions("a").toString()).toBe(scattered(2).union(Ranges.from([[100, 100], [102, 102]])).toString()); // prettier-ignore
+    expect(inbox.parkedVersions("a").toString()).toBe(
+      scattered(2)
+        .union(
+          Ranges.from([
+            [100, 100],
+            [102, 102],
+          ]),
+        )
+        .toString(),
+    );
   });
 
   test("accepts the next version of an origin when another has filled the inbox", () => {
@@ -85,7 +95,16 @@ describe("order", () => {
   test("releases a version when all its predecessors are applied or empty", () => {
     const inbox = new Inbox(defaultGossipConfig);
     inbox.offer(change("a", 8), held(["a", 2]));
-    inbox.offerEmpty({ origin: "a", versions: Ranges.from([[1, 4], [7, 7]]) }, held(["a", 2])); // prettier-ignore
+    inbox.offerEmpty(
+      {
+        origin: "a",
+        versions: Ranges.from([
+          [1, 4],
+          [7, 7],
+        ]),
+      },
+      held(["a", 2]),
+    );
     inbox.offer(change("a", 5), held(["a", 2]));
     inbox.offer(change("a", 6), held(["a", 2]));
     const { arrivals } = inbox.takeReady(held(["a", 2]), 1000, LATEST);
@@ -212,7 +231,16 @@ describe("limits", () => {
     const parked = Array.from({ length: 5 }, (_, i) => inbox.parkedVersions(`o${i}`).spanCount);
     expect(parked.reduce((sum, spans) => sum + spans, 0)).toBe(8);
     expect(inbox.droppedCount).toBe(92);
-    inbox.offerEmpty({ origin: "new", versions: Ranges.from([[1, 5], [50, 60]]) }, NOTHING); // prettier-ignore
+    inbox.offerEmpty(
+      {
+        origin: "new",
+        versions: Ranges.from([
+          [1, 5],
+          [50, 60],
+        ]),
+      },
+      NOTHING,
+    );
     expect(named(inbox.takeReady(NOTHING, 100, LATEST).arrivals)).toEqual(["new1-5 empty"]);
   });
 
@@ -220,7 +248,16 @@ describe("limits", () => {
     const inbox = new Inbox(config);
     for (let i = 0; i < 50; i++) {
       const holdings = held(["a", 10 * i]);
-      inbox.offerEmpty({ origin: "a", versions: Ranges.from([[10 * i + 2, 10 * i + 2], [10 * i + 4, 10 * i + 10]]) }, holdings); // prettier-ignore
+      inbox.offerEmpty(
+        {
+          origin: "a",
+          versions: Ranges.from([
+            [10 * i + 2, 10 * i + 2],
+            [10 * i + 4, 10 * i + 10],
+          ]),
+        },
+        holdings,
+      );
       inbox.offer(change("a", 10 * i + 1), holdings);
       inbox.offer(change("a", 10 * i + 3), holdings);
       expect(named(inbox.takeReady(holdings, 10_000, LATEST).arrivals).length).toBe(4);

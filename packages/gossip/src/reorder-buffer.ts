@@ -6,7 +6,8 @@ import { type Change, changeBytes, type Hlc, type OriginId, type Range, Ranges }
 import type { OriginRanges } from "./frame.js";
 
 export type Arrival =
-  { readonly kind: "change"; readonly change: Change } | { readonly kind: "empty"; readonly empty: OriginRanges };
+  | { readonly kind: "change"; readonly change: Change }
+  | { readonly kind: "empty"; readonly empty: OriginRanges };
 
 /** What one origin contributed to a slice in its turn. */
 export interface Turn {

@@ -54,7 +54,10 @@ describe("topology", () => {
     const views = new Map(
       all.map((self) => {
         const topology = new Topology(self, config);
-        topology.update(all.filter((node) => node !== self), always); // prettier-ignore
+        topology.update(
+          all.filter((node) => node !== self),
+          always,
+        );
         return [self, topology];
       }),
     );

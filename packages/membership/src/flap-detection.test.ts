@@ -9,7 +9,14 @@ import { Roster } from "./roster.js";
 const at = (monotonicMs: number): Now => ({ monotonicMs, wallMs: 0 });
 
 function setUp() {
-  const self = { nodeId: "0".repeat(32), boot: 1, incarnation: 0, state: "alive", address: "a:1", meta: { api: "" } } as const; // prettier-ignore
+  const self = {
+    nodeId: "0".repeat(32),
+    boot: 1,
+    incarnation: 0,
+    state: "alive",
+    address: "a:1",
+    meta: { api: "" },
+  } as const;
   const outbox = new Outbox(config, { name: "iad", generation: 1 }, new Roster(config, self), new Rng(1));
   const flapDetector = new FlapDetector(config, outbox);
   const told = (): unknown[] => outbox.drain().map((effect) => (effect.kind === "fitness" ? effect.isFit : effect));

@@ -12,7 +12,8 @@ import type { NodeId, Now } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
 
 export type SuspicionOutcome =
-  { readonly kind: "dead" | "stale" | "renewed" } | { readonly kind: "wait"; readonly atMs: number };
+  | { readonly kind: "dead" | "stale" | "renewed" }
+  | { readonly kind: "wait"; readonly atMs: number };
 
 interface Suspicion {
   readonly accuser: NodeId;

@@ -9,5 +9,12 @@ export {
   nodeIdOf,
   type Observation,
 } from "./membership/membership-cluster.js";
-export { countFalseDeaths, type Detection, measureDetection, measureMassRestart, ROUGH_CONDITIONS, type Stalls } from "./membership/detection.js"; // prettier-ignore
+export {
+  countFalseDeaths,
+  type Detection,
+  measureDetection,
+  measureMassRestart,
+  ROUGH_CONDITIONS,
+  type Stalls,
+} from "./membership/detection.js";
 export { PERFECT_NETWORK, type NetworkConditions, type Plan } from "./plan/plan.js";

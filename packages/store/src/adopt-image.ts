@@ -7,7 +7,7 @@
  * sends them.
  */
 import { AppError, type Hlc, messageOf } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { scrub } from "./check/scrub.js";
 import { readDelta } from "./files/delta.js";
 import { type ImageFacts, readFacts } from "./files/image.js";
@@ -65,11 +65,14 @@ function applyDeltas(imagePath: string, { cluster, generation }: AdoptImage, del
       try {
         for (const { changes, empties } of readDelta(path)) store.apply(changes, empties);
       } catch (thrown) {
-        throw thrown instanceof AppError && thrown.code === "checkpoint-damaged" ? damaged(thrown.message, index + 1) : thrown; // prettier-ignore
+        throw thrown instanceof AppError && thrown.code === "checkpoint-damaged"
+          ? damaged(thrown.message, index + 1)
+          : thrown;
       }
       while (store.schemas.isErasing) store.maintain(ERASED_AT_ONCE); // The delta's digest was taken after dropped data was erased.
       const found = store.digest();
-      if (found !== digest) throw damaged(`its rows do not follow from the checkpoint before: digest ${found}, not ${digest}`, index + 1); // prettier-ignore
+      if (found !== digest)
+        throw damaged(`its rows do not follow from the checkpoint before: digest ${found}, not ${digest}`, index + 1);
     }
     store.makeDurable();
   } finally {
@@ -77,7 +80,7 @@ function applyDeltas(imagePath: string, { cluster, generation }: AdoptImage, del
   }
 }
 
-function openGeneration(image: Database.Database, { generation, floor }: AdoptImage): void {
+function openGeneration(image: Database, { generation, floor }: AdoptImage): void {
   image.transaction(() => {
     image.prepare("DELETE FROM _patina_meta WHERE key IN ('node', 'db')").run();
     writeMeta(image, "generation", String(generation));
@@ -88,8 +91,8 @@ function openGeneration(image: Database.Database, { generation, floor }: AdoptIm
   })();
 }
 
-function inImage(imagePath: string, work: (image: Database.Database) => void): void {
-  let image: Database.Database;
+function inImage(imagePath: string, work: (image: Database) => void): void {
+  let image: Database;
   try {
     image = new Database(imagePath, { fileMustExist: true });
   } catch (cause) {
@@ -102,7 +105,7 @@ function inImage(imagePath: string, work: (image: Database.Database) => void): v
   }
 }
 
-function checkFacts(image: Database.Database, expected: { cluster: string; digest: string }): void {
+function checkFacts(image: Database, expected: { cluster: string; digest: string }): void {
   let facts: ImageFacts;
   try {
     facts = readFacts(image);
@@ -113,7 +116,7 @@ function checkFacts(image: Database.Database, expected: { cluster: string; diges
   if (facts.digest !== expected.digest) throw damaged(`its digest is ${facts.digest}, not ${expected.digest}`);
 }
 
-function checkRows(image: Database.Database): void {
+function checkRows(image: Database): void {
   const check = image.pragma("quick_check(1)", { simple: true });
   if (check !== "ok") throw damaged(`quick_check says ${String(check)}`);
   const [finding] = scrub(image);

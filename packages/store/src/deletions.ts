@@ -7,7 +7,7 @@
  * the state that its rows were taken from: rows deleted before the baseline cannot be among them.
  */
 import type { Heads, Hlc, OriginId } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database, PreparedStatement } from "@patina/sqlite";
 import { CLOCK_COLUMNS, dropMeta, readMeta, writeMeta } from "./tables/layout.js";
 import { quoteName } from "./sql/tokens.js";
 import type { StoreContext } from "./engine.js";
@@ -21,7 +21,7 @@ const BASELINE = "baseline";
 export class Deletions {
   readonly collector: TombstoneCollector;
   readonly #context: StoreContext;
-  readonly #read: Database.Statement;
+  readonly #read: PreparedStatement;
   #isFromCheckpoint: boolean;
   #baseline: Heads | undefined;
 
@@ -65,7 +65,7 @@ export class Deletions {
     const known = this.forgotten();
     const news = [...heads].filter(([origin, version]) => version > (known.get(origin) ?? 0));
     if (news.length === 0 && horizon <= this.horizon) return;
-    const note = (db: Database.Database): void => {
+    const note = (db: Database): void => {
       for (const [origin, version] of news) this.collector.note(this.#context.origins.indexOf(origin, db), version);
       this.collector.raiseHorizon(horizon);
     };
@@ -98,7 +98,7 @@ export class Deletions {
 
   /** Throws like `commit`. */
   noteBaseline(heads: Heads | undefined): void {
-    const note = (db: Database.Database): void => {
+    const note = (db: Database): void => {
       if (heads === undefined) dropMeta(db, BASELINE);
       else writeMeta(db, BASELINE, JSON.stringify(Object.fromEntries(heads)));
     };

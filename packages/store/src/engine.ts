@@ -3,7 +3,7 @@
  * readers. A schema change replaces the engine; holdings, digest, clock and recent changes stay.
  */
 import type { HlcClock, OriginId } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { Capture } from "./write/capture.js";
 import { CapturedWrites } from "./write/captured-writes.js";
 import { ChangeLog } from "./log/change-log.js";
@@ -38,9 +38,9 @@ import type { WriteGuard } from "./sqlite/write-guard.js";
 
 export interface EngineParts {
   /** Runs users' SQL, with capture triggers. */
-  readonly sql: Database.Database;
+  readonly sql: Database;
   /** Does all other work. */
-  readonly plain: Database.Database;
+  readonly plain: Database;
   readonly unknownData: UnknownData;
   readonly origins: Origins;
   readonly fence: GenerationFence;

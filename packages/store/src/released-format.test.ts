@@ -4,7 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import { heldVersions, Ranges } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { afterAll, beforeEach, expect, test } from "vitest";
 import type { SqliteStore } from "./sqlite-store.js";
 import { openStore, Scratch, scrubbed } from "./testing/scratch-store.js";

@@ -4,7 +4,7 @@
  * removed. Stamps stay as they are and nothing is gossiped, since the peers' rows are right.
  */
 import { type ChangedRow, compareStamps, holds, must, type Stamp } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import type { Bucket, BucketRow } from "./check/bucket.js";
 import type { ChangeLog } from "./log/change-log.js";
 import type { Digest } from "./log/digest.js";
@@ -15,7 +15,7 @@ import { decodeKey, decodeState, encodeState, rowHash, rowId } from "./rows/row-
 import type { StoredRow, TableRows } from "./rows/rows.js";
 
 interface Parts {
-  readonly db: Database.Database;
+  readonly db: Database;
   readonly origins: Origins;
   readonly digest: Digest;
   readonly log: ChangeLog;
@@ -89,7 +89,13 @@ function repairRow(
   if (offered !== undefined && theirs !== undefined && isNewer && isHeld && !isDeleted) {
     const clock = { ...theirs, origin: must(origins.knownIndex(theirs.origin), "an origin that is held") };
     const hash = rowHash(table.name, keyBytes, theirs, offered.state);
-    const values = rows.putState(key, keyBytes, decodeState(table, offered.state, offered.state.length), { ...clock, hash }, here); // prettier-ignore
+    const values = rows.putState(
+      key,
+      keyBytes,
+      decodeState(table, offered.state, offered.state.length),
+      { ...clock, hash },
+      here,
+    );
     // A sweep may have found the row missing and dropped its key from the log.
     parts.log.appendMore(parts.db, clock.origin, theirs.version, [{ table: table.name, key: keyBytes }]);
     // The digest still counts a row that vanished or lost its clock. Any other state replaces the one that was counted.

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { AppError, type Change, heldVersions, Ranges, type SqlValue } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { afterEach, describe, expect, test } from "vitest";
 import { defaultStoreLimits, type StoreLimits } from "./sqlite/limits.js";
 import { scrub } from "./check/scrub.js";
@@ -361,7 +361,7 @@ describe("the file", () => {
   });
 });
 
-function rawOf(store: SqliteStore): Database.Database {
+function rawOf(store: SqliteStore): Database {
   const [row] = store.read("SELECT file FROM pragma_database_list WHERE name = 'main'");
   return new Database(String(row?.[0]));
 }

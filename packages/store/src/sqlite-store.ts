@@ -28,7 +28,7 @@ import {
   type Write,
   type WriteOutcome,
 } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database, PreparedStatement } from "@patina/sqlite";
 import { Apps } from "./rows/apps.js";
 import { UnknownRows } from "./rows/unknown-rows.js";
 import { GenerationFence } from "./log/generation-fence.js";
@@ -68,8 +68,8 @@ const RETRY_CHANGES = 4;
 
 export class SqliteStore {
   readonly cluster: ClusterId;
-  readonly #sql: Database.Database;
-  readonly #plain: Database.Database;
+  readonly #sql: Database;
+  readonly #plain: Database;
   readonly #context: StoreContext;
   readonly #newDbId: () => DbId;
   readonly #guard: WriteGuard;
@@ -89,7 +89,7 @@ export class SqliteStore {
   readonly workers: Workers;
   /** Machines that moved to or from another region. */
   readonly moves: MoveNotes;
-  readonly #reads = new Map<string, Database.Statement>();
+  readonly #reads = new Map<string, PreparedStatement>();
   readonly #adoption: Adoption;
   /** Calls of `maintain` so far. */
   #turn = 0;

@@ -4,7 +4,7 @@
  * agent's database.
  */
 import { deserialize, serialize } from "node:v8";
-import type Database from "better-sqlite3";
+import type { Database, PreparedStatement } from "@patina/sqlite";
 import type { LiveQueriesLimits } from "./limits.js";
 import type { Counters, LiveRow, RowChanges } from "./live-rows.js";
 import type { QuerySpec } from "./query-spec.js";
@@ -33,9 +33,9 @@ const TRIMS_PER_ROUND = 4096;
 
 export class Journal {
   readonly #limits: LiveQueriesLimits;
-  readonly #replace: (thrown: unknown) => Database.Database;
-  readonly #statements = new Map<string, Database.Statement>();
-  #db: Database.Database;
+  readonly #replace: (thrown: unknown) => Database;
+  readonly #statements = new Map<string, PreparedStatement>();
+  #db: Database;
   /** The size of all changes so far. Each entry is stored under the sum at its end, which makes the oldest easy to drop. */
   #endsAt = 0;
   #trimmedAt = 0;
@@ -45,7 +45,7 @@ export class Journal {
   isOriginal = true;
 
   /** `replace` is called when the database fails. It must make sure that nobody reads that one again, and return an empty one. */
-  constructor(db: Database.Database, limits: LiveQueriesLimits, replace: (thrown: unknown) => Database.Database) {
+  constructor(db: Database, limits: LiveQueriesLimits, replace: (thrown: unknown) => Database) {
     this.#db = db;
     this.#limits = limits;
     this.#replace = replace;
@@ -136,7 +136,7 @@ export class Journal {
     }
   }
 
-  #sql(sql: string): Database.Statement {
+  #sql(sql: string): PreparedStatement {
     let statement = this.#statements.get(sql);
     if (statement === undefined) this.#statements.set(sql, (statement = this.#db.prepare(sql)));
     return statement;

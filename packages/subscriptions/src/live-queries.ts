@@ -3,7 +3,7 @@
  * all events has the query's current result.
  */
 import { AppError, must } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import type { TableKeys } from "./changed-keys.js";
 import { QueryIndex } from "./increments/query-index.js";
 import type { Journal, StoredQuery } from "./journal.js";
@@ -15,7 +15,7 @@ import { addLiveFunctions } from "./sql-functions.js";
 
 export interface LiveQueriesParts extends RunPorts {
   /** A read-only connection for this object alone. */
-  readonly db: Database.Database;
+  readonly db: Database;
   readonly journal: Journal;
   readonly limits: LiveQueriesLimits;
   /** Must never return an id twice. */

@@ -8,7 +8,7 @@
  * A run reads one snapshot. The keys that change meanwhile are collected, and applied after its result.
  */
 import { AppError, asAppError } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { ChangedKeys, type TableKeys } from "./changed-keys.js";
 import { Increments, type RowUpdates } from "./increments/increments.js";
 import type { QueryIndex, Reading } from "./increments/query-index.js";
@@ -31,7 +31,7 @@ export interface RunPorts {
 
 /** What all queries share. */
 export interface Surroundings extends RunPorts {
-  readonly db: Database.Database;
+  readonly db: Database;
   readonly limits: LiveQueriesLimits;
   readonly journal: Journal;
   readonly index: QueryIndex<LiveQuery>;

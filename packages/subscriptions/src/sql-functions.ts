@@ -1,7 +1,7 @@
 /** The SQL functions that connections of live queries have beside SQLite's own, or in their place. */
 import { isDeepStrictEqual } from "node:util";
 import { AppError, type SqlValue } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database, type PreparedStatement } from "@patina/sqlite";
 
 /** Statements that update by key call this for each row. It throws when the time is up: nothing else interrupts SQLite in a thread. */
 export const TICK = "_patina_tick";
@@ -26,16 +26,16 @@ export function dependsOnTime(what: string): AppError {
 }
 
 /** Has the original date functions. */
-let plain: Database.Database | undefined;
+let plain: Database | undefined;
 
 /** The word `now` may also come from a row, so the date functions are replaced by ones that refuse it. */
-export function addLiveFunctions(db: Database.Database, onTick: () => void): void {
+export function addLiveFunctions(db: Database, onTick: () => void): void {
   db.function(TICK, { deterministic: true, varargs: true }, () => {
     onTick();
     return 1;
   });
   for (const [name, places] of TIME_ARGUMENTS) {
-    const byCount: Database.Statement[] = [];
+    const byCount: PreparedStatement[] = [];
     db.function(name, { deterministic: true, varargs: true, safeIntegers: true }, (...values: unknown[]) => {
       if (places.some((at) => meansNow(values[at] as SqlValue | undefined))) throw dependsOnTime(`${name}()`);
       plain ??= new Database(":memory:").defaultSafeIntegers();
@@ -47,7 +47,7 @@ export function addLiveFunctions(db: Database.Database, onTick: () => void): voi
 }
 
 /** `corro_json_contains(part, whole)`, which queries written for Corrosion use. */
-export function addJsonContains(db: Database.Database): void {
+export function addJsonContains(db: Database): void {
   db.function("corro_json_contains", { deterministic: true }, (part: unknown, whole: unknown) => {
     if (typeof part !== "string" || typeof whole !== "string") throw new Error("corro_json_contains takes JSON text");
     return contains(JSON.parse(part), JSON.parse(whole)) ? 1n : 0n;

@@ -1,7 +1,7 @@
 /** Plans a query and runs all of it, in one snapshot. This can take any time, so it belongs in a process that can be killed. */
 import { AppError, type SqlValue } from "@patina/base";
 import { sqlError } from "@patina/store/threads";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { tooLarge } from "./limits.js";
 import type { KeyedPlan } from "./plan/keyed-plan.js";
 import { groupOf, isGarbled, matchText } from "./plan/match.js";
@@ -39,10 +39,10 @@ export interface Run {
 }
 
 export class WholeRuns {
-  readonly #db: Database.Database;
+  readonly #db: Database;
 
   /** `db` must be a read-only connection for this object alone. */
-  constructor(db: Database.Database) {
+  constructor(db: Database) {
     this.#db = db;
     addLiveFunctions(db, () => undefined);
   }

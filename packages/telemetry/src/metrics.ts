@@ -137,7 +137,15 @@ export class AgentMetrics {
   watchCheckpoints(look: () => CheckpointStanding): void {
     const registers = [this.registry];
     const read = (name: string, help: string, value: (standing: CheckpointStanding) => number | undefined): void => {
-      new Gauge({ name, help, registers, collect() { const now = value(look()); if (now !== undefined) this.set(now); } }); // prettier-ignore
+      new Gauge({
+        name,
+        help,
+        registers,
+        collect() {
+          const now = value(look());
+          if (now !== undefined) this.set(now);
+        },
+      });
     };
     read("patina_checkpoint_age_seconds", "Seconds since the cluster's newest checkpoint.", (it) => it.ageSeconds);
     read(
@@ -223,7 +231,14 @@ export class AgentMetrics {
       },
     });
     const read = (name: string, help: string, value: () => number): void => {
-      new Gauge({ name, help, registers, collect() { this.set(value()); } }); // prettier-ignore
+      new Gauge({
+        name,
+        help,
+        registers,
+        collect() {
+          this.set(value());
+        },
+      });
     };
     read("patina_peers_reachable", "Members with an open stream.", () => agent.reachable().length);
     read("patina_synced", "1 once caught up with a peer since the start.", () => (agent.hasSynced ? 1 : 0));

@@ -41,7 +41,14 @@ export class RouterMetrics {
     const leftOut = { name: "patina_dns_left_out_total", help: "Machines for which DNS answers had no room." };
     this.#dnsLeftOut = new Counter({ ...leftOut, registers });
     const read = (name: string, help: string, value: () => number): void => {
-      new Gauge({ name, help, registers, collect() { this.set(value()); } }); // prettier-ignore
+      new Gauge({
+        name,
+        help,
+        registers,
+        collect() {
+          this.set(value());
+        },
+      });
     };
     read("patina_map_apps", "Apps in the router's map.", apps);
     read("patina_map_quarantined_rows", "Quarantined rows of the global tier, which placements ignore.", quarantined);
@@ -52,9 +59,15 @@ export class RouterMetrics {
   watchRegions(count: () => Readonly<Record<"fresh" | "stale" | "expired", number>>): void {
     const help = "Regions that publish, by the age of the last heartbeat.";
     const registers = [this.#registry];
-    new Gauge({ name: "patina_regions", help, labelNames: ["grade"], registers, collect() {
-      for (const [grade, regions] of Object.entries(count())) this.set({ grade }, regions);
-    } }); // prettier-ignore
+    new Gauge({
+      name: "patina_regions",
+      help,
+      labelNames: ["grade"],
+      registers,
+      collect() {
+        for (const [grade, regions] of Object.entries(count())) this.set({ grade }, regions);
+      },
+    });
   }
 
   onResolved(result: string, corrections: number): void {

@@ -7,11 +7,28 @@ import { type Logger, logEvent } from "./log.js";
 import { AgentMetrics } from "./metrics.js";
 import { RouterMetrics } from "./router-metrics.js";
 
-const member = { nodeId: "0a".repeat(16), boot: 1, incarnation: 2, address: "h:1", meta: { api: "" }, state: "suspect" } as const; // prettier-ignore
+const member = {
+  nodeId: "0a".repeat(16),
+  boot: 1,
+  incarnation: 2,
+  address: "h:1",
+  meta: { api: "" },
+  state: "suspect",
+} as const;
 const change: Change = { origin: "0b".repeat(24), version: 3, hlc: 1n, body: new Uint8Array() };
 const events: AgentEvent[] = [
   { kind: "member", member, previous: "alive" },
-  { kind: "changed", source: "remote", rows: Array.from({ length: 3 }, () => ({ table: "t", key: [], kind: "upsert", appBefore: undefined, app: undefined })) }, // prettier-ignore
+  {
+    kind: "changed",
+    source: "remote",
+    rows: Array.from({ length: 3 }, () => ({
+      table: "t",
+      key: [],
+      kind: "upsert",
+      appBefore: undefined,
+      app: undefined,
+    })),
+  },
   { kind: "quarantined", change, reason: "why" },
   { kind: "fenced", table: "t", key: ["m"], origin: "0c".repeat(24), version: 5, owner: "w", epoch: 2, isOurs: true },
   { kind: "fenced", table: "t", key: ["m"], origin: "0d".repeat(24), version: 6, owner: "w", epoch: 2, isOurs: false },
@@ -35,7 +52,10 @@ describe("metrics", () => {
     stableRounds: 3,
   };
   const membership = () => ({ localHealth: 2, sentBytes: 7 });
-  const held = new Map([["o1", { gaps: Ranges.of(2, 4) }], ["o2", { gaps: Ranges.of(9, 9) }]]); // prettier-ignore
+  const held = new Map([
+    ["o1", { gaps: Ranges.of(2, 4) }],
+    ["o2", { gaps: Ranges.of(9, 9) }],
+  ]);
   const store = {
     quarantinedCount: () => 5,
     isComplete: true,
@@ -128,7 +148,10 @@ describe("metrics", () => {
   });
 
   test("labels never contain nodes, origins or reasons, since their number is unlimited", async () => {
-    metrics.observe({ kind: "start" }, events.map((event): Effect => ({ kind: "event", event }))); // prettier-ignore
+    metrics.observe(
+      { kind: "start" },
+      events.map((event): Effect => ({ kind: "event", event })),
+    );
     const text = await metrics.text();
     for (const word of [member.nodeId, change.origin, "fra", "h:9"]) expect(text).not.toContain(word);
   });
@@ -136,7 +159,8 @@ describe("metrics", () => {
 
 test("each event has a log level: routine events are silent, a lost database is fatal", () => {
   const lines: string[] = [];
-  const level = (name: string) => (fields: object, message: string) => lines.push(`${name}: ${message} ${Object.keys(fields).length}`); // prettier-ignore
+  const level = (name: string) => (fields: object, message: string) =>
+    lines.push(`${name}: ${message} ${Object.keys(fields).length}`);
   const names = ["debug", "info", "warn", "error", "fatal"];
   const log = Object.fromEntries(names.map((name) => [name, level(name)])) as unknown as Logger;
   for (const event of events) logEvent(log, event);

@@ -3,7 +3,7 @@
  * since every agent sees every change anyway.
  */
 import type { MachineState } from "@patina/endpoints";
-import Database from "better-sqlite3";
+import { Database, type PreparedStatement } from "@patina/sqlite";
 
 const SCHEMA = `
   CREATE TABLE IF NOT EXISTS present (tbl TEXT, key BLOB, app TEXT, id TEXT, at INTEGER, value TEXT, PRIMARY KEY (tbl, key)) WITHOUT ROWID;
@@ -39,8 +39,8 @@ export interface Entry {
 }
 
 export class Journal {
-  readonly #db: Database.Database;
-  readonly #statements = new Map<string, Database.Statement>();
+  readonly #db: Database;
+  readonly #statements = new Map<string, PreparedStatement>();
 
   constructor(path: string, nowMs: number) {
     this.#db = new Database(path);
@@ -137,7 +137,7 @@ export class Journal {
     this.#sql("INSERT OR REPLACE INTO present VALUES (?, ?, ?, ?, ?, ?)").run(table, key, row.app, id, at, value);
   }
 
-  #sql(sql: string): Database.Statement {
+  #sql(sql: string): PreparedStatement {
     const statement = this.#statements.get(sql) ?? this.#db.prepare(sql);
     this.#statements.set(sql, statement);
     return statement;

@@ -16,7 +16,10 @@ port.on("message", (order: LoadOrder) => {
   run(order).then(
     (report) => port.postMessage(report),
     // Ends this thread, and with it the wait in the parent.
-    (thrown: unknown) => setImmediate(() => { throw thrown; }), // prettier-ignore
+    (thrown: unknown) =>
+      setImmediate(() => {
+        throw thrown;
+      }),
   );
 });
 

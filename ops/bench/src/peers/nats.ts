@@ -57,7 +57,11 @@ export class NatsCluster {
     for (const { port, route, name } of members) {
       const cluster = ["--cluster_name", "bench", "--cluster", `nats://127.0.0.1:${route}`, "--routes", routes];
       const home = join(dir, name);
-      this.#servers.spawn(NATS_SERVER, ["-a", "127.0.0.1", "-p", String(port), "-n", name, ...cluster, "-js", "-sd", home], home); // prettier-ignore
+      this.#servers.spawn(
+        NATS_SERVER,
+        ["-a", "127.0.0.1", "-p", String(port), "-n", name, ...cluster, "-js", "-sd", home],
+        home,
+      );
     }
     for (const { port } of members) {
       const server = `127.0.0.1:${port}`;

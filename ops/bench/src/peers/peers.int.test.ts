@@ -25,7 +25,9 @@ async function stopped(file: string, peer: string): Promise<string> {
     await peer.deliver(1);
     await peer.stop();
     process.on("exit", () => console.log("ended"));`;
-  const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", script], { timeout: 50_000 }); // prettier-ignore
+  const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", script], {
+    timeout: 50_000,
+  });
   return stdout;
 }
 

@@ -24,7 +24,9 @@ export class SerfCluster {
       let join: string[] = [];
       for (let i = 0; i < size; i++) join = await cluster.#add(dir, `serf-${i}`, join);
       await cluster.#until(MEETS_WITHIN_MS, "all joined", () => {
-        return cluster.#agents.every(({ said }) => cluster.#agents.every(({ name }) => said.includes(`EventMemberJoin: ${name} `))); // prettier-ignore
+        return cluster.#agents.every(({ said }) =>
+          cluster.#agents.every(({ name }) => said.includes(`EventMemberJoin: ${name} `)),
+        );
       });
       return cluster;
     } catch (thrown) {
@@ -51,7 +53,11 @@ export class SerfCluster {
   async #add(dir: string, name: string, join_: string[]): Promise<string[]> {
     const [bind, rpc] = [`127.0.0.1:${await freePorts()}`, `127.0.0.1:${await freePorts()}`];
     const options = ["agent", "-node", name, "-bind", bind, "-rpc-addr", rpc, "-profile", "lan", "-log-level", "info"];
-    const process = this.#servers.spawn(SERF, [...options, ...join_.flatMap((at) => ["-retry-join", at])], join(dir, name)); // prettier-ignore
+    const process = this.#servers.spawn(
+      SERF,
+      [...options, ...join_.flatMap((at) => ["-retry-join", at])],
+      join(dir, name),
+    );
     const agent = { name, process, said: "" };
     process.stdout?.on("data", (piece: Buffer) => {
       agent.said += piece.toString();

@@ -8,7 +8,7 @@ import { AppError, must, type Write, type WriteOutcome } from "@patina/base";
 import { Maintenance, SWEEP_ENTRIES, sweepPauseMs } from "@patina/daemon";
 import { newDbId, newNodeId, systemNow } from "@patina/system";
 import { SqliteStore } from "@patina/store";
-import Database from "better-sqlite3";
+import { Database, type PreparedStatement } from "@patina/sqlite";
 import { type Machine, type Machines, MACHINES_SCHEMA, UPSERT } from "./machines.js";
 
 /** A store uses one connection of each kind. It is compared with plain SQLite of the same kind. */
@@ -94,8 +94,8 @@ export class AgentStore {
  * thread like an agent's.
  */
 export class BareDatabase {
-  readonly #db: Database.Database;
-  readonly #upsert: Database.Statement;
+  readonly #db: Database;
+  readonly #upsert: PreparedStatement;
   readonly #maintenance: Maintenance | undefined;
 
   constructor(path: string, synchronous: Durability, cutBy: "commits" | "thread" = "commits") {
@@ -104,7 +104,12 @@ export class BareDatabase {
     this.#db.pragma(`synchronous = ${synchronous}`);
     this.#db.pragma("temp_store = MEMORY");
     if (cutBy === "thread") this.#db.pragma("wal_autocheckpoint = 0");
-    this.#db.exec(MACHINES_SCHEMA.replaceAll("CREATE TABLE", "CREATE TABLE IF NOT EXISTS").replaceAll("CREATE INDEX", "CREATE INDEX IF NOT EXISTS")); // prettier-ignore
+    this.#db.exec(
+      MACHINES_SCHEMA.replaceAll("CREATE TABLE", "CREATE TABLE IF NOT EXISTS").replaceAll(
+        "CREATE INDEX",
+        "CREATE INDEX IF NOT EXISTS",
+      ),
+    );
     this.#upsert = this.#db.prepare(UPSERT);
     this.#maintenance = cutBy === "thread" ? new Maintenance(path) : undefined;
   }
@@ -128,7 +133,7 @@ export class BareDatabase {
 
 /** A second connection to a database file, to write back its write-ahead log from outside. */
 export class WalCheckpoints {
-  readonly #db: Database.Database;
+  readonly #db: Database;
 
   constructor(path: string) {
     this.#db = new Database(path, { fileMustExist: true });

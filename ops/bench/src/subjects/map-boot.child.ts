@@ -9,7 +9,7 @@ import { Rib } from "@patina/router";
 import { newDbId, newNodeId, systemNow } from "@patina/system";
 import { SqliteStore } from "@patina/store";
 import { createLogger } from "@patina/telemetry";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { INDEX_CLUSTER, INDEX_FILE, type MapBoot } from "./map-boot.js";
 
 const [dir = ".", mode] = process.argv.slice(2);

@@ -12,7 +12,7 @@ import { beginFrom, DataDir } from "@patina/daemon";
 import { newDbId, systemNow } from "@patina/system";
 import { Cluster, type Member } from "@patina/scenarios";
 import { SqliteStore } from "@patina/store";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { placesOnLoopback } from "../subjects/loopback.js";
 import { configText } from "../subjects/machines.js";
 import { type Figure, figure, figureAlone } from "../report.js";
@@ -63,12 +63,21 @@ export async function checkpointLargeSuite({ isQuick, dir, rng }: SuiteOptions):
       figure({ name: `database of ${rows.toLocaleString("en-US")} rows`, unit: "MiB", values: [bytes / MIB] }),
       figure({ name: "taking a base under 200 writes/s", unit: "s", values: [tookS] }),
       figure({ name: "write p99 before", unit: "ms", values: [percentile(quiet, 0.99)] }),
-      figureAlone({ name: "write p99 meanwhile", unit: "ms", values: [percentile(busy, 0.99)] }, { of: "value", atMost: 20 }),
-      figureAlone({ name: "memory grown meanwhile", unit: "MiB", values: [(rssPeak - rssBefore) / MIB] }, { of: "value", atMost: 256 }),
+      figureAlone(
+        { name: "write p99 meanwhile", unit: "ms", values: [percentile(busy, 0.99)] },
+        { of: "value", atMost: 20 },
+      ),
+      figureAlone(
+        { name: "memory grown meanwhile", unit: "MiB", values: [(rssPeak - rssBefore) / MIB] },
+        { of: "value", atMost: 256 },
+      ),
       figure({ name: "base, as stored", unit: "MiB", values: [baseStored / MIB] }),
-      figureAlone({ name: "delta of 1 % of the rows, of a base", unit: "%", values: [(100 * changed) / baseStored] }, { of: "value", atMost: 0.1 }),
+      figureAlone(
+        { name: "delta of 1 % of the rows, of a base", unit: "%", values: [(100 * changed) / baseStored] },
+        { of: "value", atMost: 0.1 },
+      ),
       ...(await restoreFigures(dir)),
-    ]; // prettier-ignore
+    ];
   } finally {
     await member.kill();
   }
@@ -82,7 +91,13 @@ async function prefill(cluster: Cluster, member: Member, rows: number, rng: Rng)
   const db = new Database(databaseOf(member), { readonly: true });
   const schemaSql = db.prepare("SELECT value FROM _patina_meta WHERE key = 'schema'").pluck().get() as string;
   db.close();
-  const store = new SqliteStore({ path: databaseOf(member), cluster: { name: "iad", generation: 1 }, node, newDbId, schemaSql }); // prettier-ignore
+  const store = new SqliteStore({
+    path: databaseOf(member),
+    cluster: { name: "iad", generation: 1 },
+    node,
+    newDbId,
+    schemaSql,
+  });
   for (let at = 0; at < rows; at += ROWS_PER_COMMIT) {
     const batch = Array.from({ length: Math.min(ROWS_PER_COMMIT, rows - at) }, (_, i) => machine(at + i, rng));
     const [outcome] = store.commit([{ kind: "rows", rows: batch }], systemNow().wallMs);
@@ -108,7 +123,10 @@ async function deltaOf(member: Member, dir: string, rows: number, rng: Rng): Pro
   const objects = openObjectStore(storeUrl(dir), { wallMs: () => systemNow().wallMs });
   for (let at = 0; at < changed; at += ROWS_PER_COMMIT) {
     const updates = Array.from({ length: Math.min(ROWS_PER_COMMIT, changed - at) }, () => {
-      return ["UPDATE machines SET state = 'stopped', memory_mb = ? WHERE id = ?", [rng.below(999), `machine-${rng.below(rows)}`]]; // prettier-ignore
+      return [
+        "UPDATE machines SET state = 'stopped', memory_mb = ? WHERE id = ?",
+        [rng.below(999), `machine-${rng.below(rows)}`],
+      ];
     });
     await member.client.transact(updates);
   }

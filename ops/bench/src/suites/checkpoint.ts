@@ -8,7 +8,7 @@ import { type Holding, holdAlso, must, NO_HOLDING, originNode, type OriginId, Ra
 import { fetchContent, FileObjectStore, type Manifest, takeCheckpoint } from "@patina/checkpoint";
 import { systemNow } from "@patina/system";
 import { adoptImage, type ImageFacts, takeImage } from "@patina/store";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { CLUSTER, loadStore, openStore } from "../subjects/databases.js";
 import { Machines } from "../subjects/machines.js";
 import { type Figure, figure } from "../report.js";

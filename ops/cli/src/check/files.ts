@@ -53,8 +53,12 @@ export function checkCertificate(credentials: Credentials, { api }: Pick<DaemonC
   if (isNamed) return found;
   return [
     ...found,
-    problem("certificate", `it does not name ${host}, which api.advertise does, so HTTPS clients refuse it`, `Add the name: patina tls issue --ca DIR --out DIR --renew --host ${host}`),
-  ]; // prettier-ignore
+    problem(
+      "certificate",
+      `it does not name ${host}, which api.advertise does, so HTTPS clients refuse it`,
+      `Add the name: patina tls issue --ca DIR --out DIR --renew --host ${host}`,
+    ),
+  ];
 }
 
 /** `dir` has the authorities of other clusters. */
@@ -92,6 +96,10 @@ export function checkDataDir(path: string, credentials: Credentials | undefined)
   const named = credentials?.self.node;
   if (node === undefined || named === undefined || node === named) return [];
   return [
-    problem("data directory", `${path} belongs to node ${node}, and the certificate names node ${named}`, "Issue a certificate for this node: patina tls issue --node-dir, or name another directory."),
-  ]; // prettier-ignore
+    problem(
+      "data directory",
+      `${path} belongs to node ${node}, and the certificate names node ${named}`,
+      "Issue a certificate for this node: patina tls issue --node-dir, or name another directory.",
+    ),
+  ];
 }

@@ -44,7 +44,12 @@ function remove(name: string): void {
 function list({ output }: { output: OutputFormat }): void {
   const { current, contexts } = readContexts();
   const rows = Object.entries(contexts).map(([name, url]) => ({ name, url, current: name === current }));
-  print(output, rows, () => renderTable(["", "name", "url"], rows.map((row) => [row.current ? "*" : "", row.name, row.url]))); // prettier-ignore
+  print(output, rows, () =>
+    renderTable(
+      ["", "name", "url"],
+      rows.map((row) => [row.current ? "*" : "", row.name, row.url]),
+    ),
+  );
 }
 
 function unknown(name: string): AppError {

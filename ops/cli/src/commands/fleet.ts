@@ -55,7 +55,11 @@ async function init(
       "Run `patina fleet renew global` and join those machines again, so that the global tier accepts the new regions.",
     );
   }
-  note(pc.dim(`  patina fleet add ${GLOBAL_CLUSTER} NAME --address HOST\n  export PATINA_IDENTITY=${resolve(fleet.operator)}`)); // prettier-ignore
+  note(
+    pc.dim(
+      `  patina fleet add ${GLOBAL_CLUSTER} NAME --address HOST\n  export PATINA_IDENTITY=${resolve(fleet.operator)}`,
+    ),
+  );
 }
 
 async function add(
@@ -118,6 +122,9 @@ function remove(cluster: string, name: string, { dir }: { dir: string }): void {
 function list({ dir, output }: { dir: string; output: OutputFormat }): void {
   const { machines } = new FleetDir(dir).read();
   print(output, machines, () => {
-    return renderTable(["cluster", "machine", "API"], machines.map((each) => [each.cluster, each.name, apiOf(each.address)])); // prettier-ignore
+    return renderTable(
+      ["cluster", "machine", "API"],
+      machines.map((each) => [each.cluster, each.name, apiOf(each.address)]),
+    );
   });
 }

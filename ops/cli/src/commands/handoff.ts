@@ -64,7 +64,9 @@ async function handOver(
 ): Promise<void> {
   const { region, agent, to } = options;
   if (region === undefined || to === undefined) {
-    throw new AppError("bad-request", "a hand-over needs --region and --to", { hint: "patina handoff TABLE KEY --to WORKER --region REGION" }); // prettier-ignore
+    throw new AppError("bad-request", "a hand-over needs --region and --to", {
+      hint: "patina handoff TABLE KEY --to WORKER --region REGION",
+    });
   }
   const agents = chosen(await fleetOf(options), region, agent);
   let refused: AppError | undefined;

@@ -119,7 +119,11 @@ async function discard(origin: string, version: string, options: DiscardFlags): 
     return { found: true, ...(await client.request<{ discarded: boolean }>("/v1/quarantine/discards", request)) };
   });
   print(options.output, answers, () => {
-    const rows = answers.map(({ agent, found, discarded }) => [agent, found ? "aside" : "not there", discarded ? "yes" : "no"]); // prettier-ignore
+    const rows = answers.map(({ agent, found, discarded }) => [
+      agent,
+      found ? "aside" : "not there",
+      discarded ? "yes" : "no",
+    ]);
     return renderTable(["agent", "change", "discarded"], rows);
   });
   if (!answers.some(({ found }) => found)) process.exitCode = EXIT.absent;

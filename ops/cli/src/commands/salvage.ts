@@ -76,11 +76,11 @@ async function list(files: readonly string[], options: SalvageFlags): Promise<vo
     if (deleted) count.deleted++;
   }
   const all = [...counts.values()];
-  print(
-    options.output,
-    all,
-    () =>
-    renderTable(["table", "written by", "rows", "of which deletions"], all.map((it) => [it.table, it.node, it.rows, it.deleted])), // prettier-ignore
+  print(options.output, all, () =>
+    renderTable(
+      ["table", "written by", "rows", "of which deletions"],
+      all.map((it) => [it.table, it.node, it.rows, it.deleted]),
+    ),
   );
 }
 
@@ -160,7 +160,7 @@ function passes({ table, origin, at }: SalvagedRow, filters: SalvageFlags): bool
   if (tables !== undefined && !tables.includes(table)) return false;
   if (origins !== undefined && !origins.some((start) => origin.startsWith(start))) return false;
   if (exceptOrigin.some((start) => origin.startsWith(start))) return false;
-  return (since === undefined || Date.parse(at) >= since) && (until === undefined || Date.parse(at) < until); // prettier-ignore
+  return (since === undefined || Date.parse(at) >= since) && (until === undefined || Date.parse(at) < until);
 }
 
 function parseLine(text: string, where: string): SalvagedRow {

@@ -111,7 +111,9 @@ async function appsIn(cluster: string, agents: readonly FleetAgent[]): Promise<n
 async function checkpointAgeMs(agents: readonly FleetAgent[]): Promise<number | null> {
   for (const { api } of agents) {
     const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
-    const answer = await client.request<{ notes: { level: string; atMs: number }[] }>("/v1/checkpoint-notes").catch(() => undefined); // prettier-ignore
+    const answer = await client
+      .request<{ notes: { level: string; atMs: number }[] }>("/v1/checkpoint-notes")
+      .catch(() => undefined);
     if (answer === undefined) continue;
     const taken = answer.notes.filter(({ level }) => level !== "verified").map(({ atMs }) => atMs);
     return taken.length === 0 ? null : Math.max(0, systemNow().wallMs - Math.max(...taken));

@@ -19,11 +19,17 @@ test("machines belong to workers in a new region, and data of the first release 
     holdDownMs: undefined,
   };
   const layout = layoutOf(shape);
-  const [old, fresh] = ["iad-1", "lhr-1"].map((name) => must(layout.agents.find((agent) => agent.name === name), name)); // prettier-ignore
+  const [old, fresh] = ["iad-1", "lhr-1"].map((name) =>
+    must(
+      layout.agents.find((agent) => agent.name === name),
+      name,
+    ),
+  );
   if (old === undefined || fresh === undefined) throw new Error("two agents");
   mkdirSync(old.node_dir, { recursive: true });
   writeFileSync(old.config, 'worker = "iad-1"\n');
-  const hasOwners = (): boolean[] => [old, fresh].map(({ config }) => readFileSync(config, "utf8").includes("machine_owners = true")); // prettier-ignore
+  const hasOwners = (): boolean[] =>
+    [old, fresh].map(({ config }) => readFileSync(config, "utf8").includes("machine_owners = true"));
   writeLayout(layout, shape);
   expect(hasOwners()).toEqual([false, true]);
   mkdirSync(fresh.node_dir, { recursive: true });

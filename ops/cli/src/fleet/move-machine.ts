@@ -68,7 +68,9 @@ export async function moveMachine(move: MoveMachine): Promise<MovedMachine> {
     if (plan.kind !== "step") throw refusalOf(plan, move, regions.length < Object.keys(move.fleet.regions).length);
     await perform(plan.step, { found, regions, move });
   }
-  throw new AppError("version-mismatch", `${move.id} keeps changing, so it was not moved`, { hint: "Does another program move it? Then try again." }); // prettier-ignore
+  throw new AppError("version-mismatch", `${move.id} keeps changing, so it was not moved`, {
+    hint: "Does another program move it? Then try again.",
+  });
 }
 
 interface Target {
@@ -97,11 +99,14 @@ function targetOf(regions: readonly Region[], { to, region }: MoveMachine): Targ
   );
   const up = named.find(({ worker }) => worker.state === "up" && worker.api !== null);
   const inRegions = [...new Set(named.map(({ name }) => name))];
-  if (inRegions.length > 1) throw new AppError("bad-request", `${inRegions.join(" and ")} have a worker ${to}`, { hint: "Add --region." }); // prettier-ignore
+  if (inRegions.length > 1)
+    throw new AppError("bad-request", `${inRegions.join(" and ")} have a worker ${to}`, { hint: "Add --region." });
   if (up !== undefined) return { region: up.name, client: clientOf(up.name, must(up.worker.api, "an API")) };
   if (named.length > 0) throw new AppError("agent-unreachable", `worker ${to} is down, so it cannot take a machine`);
   const known = regions.flatMap(({ workers }) => workers.map(({ worker }) => worker));
-  throw new AppError("row-absent", `no region has a worker ${to}`, { hint: `The workers are ${known.slice(0, 20).join(", ")}${known.length > 20 ? ", …" : ""}.` }); // prettier-ignore
+  throw new AppError("row-absent", `no region has a worker ${to}`, {
+    hint: `The workers are ${known.slice(0, 20).join(", ")}${known.length > 20 ? ", …" : ""}.`,
+  });
 }
 
 /** Always asks the same agent of a region, so that its conditions exclude rivals: the machine's worker, or the target. */
@@ -136,8 +141,14 @@ interface Context {
 async function perform(step: MoveStep, { found, regions, move }: Context): Promise<void> {
   const { id, table, set, say } = move;
   const { kind, region, note } = step;
-  const { seen } = must(found.find((it) => it.region === region), "the region of a step"); // prettier-ignore
-  const { client } = must(regions.find(({ name }) => name === region), "the region of a step"); // prettier-ignore
+  const { seen } = must(
+    found.find((it) => it.region === region),
+    "the region of a step",
+  );
+  const { client } = must(
+    regions.find(({ name }) => name === region),
+    "the region of a step",
+  );
   const row = kind === "arrive" ? { row: { ...step.row, ...set } } : {};
   try {
     await client.request("/v1/moves", { method: "POST", body: { kind, id, table, note, seen, ...row } });
@@ -173,7 +184,11 @@ function refusalOf(
 ): AppError {
   switch (plan.kind) {
     case "absent":
-      return new AppError("row-absent", `no region that answered has a machine ${id}`, isPartial ? { hint: "Try again when all regions answer." } : {}); // prettier-ignore
+      return new AppError(
+        "row-absent",
+        `no region that answered has a machine ${id}`,
+        isPartial ? { hint: "Try again when all regions answer." } : {},
+      );
     case "underway":
       return new AppError("version-mismatch", `${id} is moving from ${plan.from} to ${plan.to}`, {
         hint: "Finish that move first, with --to a worker there, or cancel it with --to a worker of its old region.",

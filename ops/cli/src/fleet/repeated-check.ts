@@ -28,7 +28,10 @@ export async function lastingFindings<T>(
   let found: T = await look();
   while (!isCertain(found) && systemNow().monotonicMs < untilMs) {
     await sleep(PAUSE_MS);
-    const again = await look().then((now) => ({ now }), () => undefined); // prettier-ignore
+    const again = await look().then(
+      (now) => ({ now }),
+      () => undefined,
+    );
     if (again !== undefined) found = intersect(found, again.now);
   }
   return found;

@@ -2,7 +2,7 @@
 import { type PatinaClient, stringifyExactly } from "@patina/api";
 import { AppError, asAppError, messageOf, type SqlValue, valueToJson } from "@patina/base";
 import { parseSchema, quoteName, type TableSchema } from "@patina/store";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { loadTable, type LoadOptions } from "./load-table.js";
 
 export interface CopiedTable {
@@ -57,7 +57,7 @@ export async function copyCorrosion(
   }
 }
 
-function open(path: string): { db: Database.Database; names: string[] } {
+function open(path: string): { db: Database; names: string[] } {
   try {
     const db = new Database(path, { readonly: true, fileMustExist: true }).defaultSafeIntegers().exec("BEGIN");
     const names = db.prepare(REPLICATED).pluck().all() as string[];
@@ -72,11 +72,7 @@ function open(path: string): { db: Database.Database; names: string[] } {
 }
 
 /** `table_info` leaves out generated columns, which the region computes itself. */
-function match(
-  db: Database.Database,
-  name: string,
-  tables: readonly TableSchema[],
-): { table: TableSchema; columns: string[] } {
+function match(db: Database, name: string, tables: readonly TableSchema[]): { table: TableSchema; columns: string[] } {
   const found = db.prepare("SELECT name, pk FROM pragma_table_info(?) ORDER BY pk").all(name) as {
     name: string;
     pk: bigint;
@@ -97,7 +93,7 @@ function match(
   return { table, columns };
 }
 
-async function* linesOf(db: Database.Database, table: string, columns: readonly string[]): LoadOptions["lines"] {
+async function* linesOf(db: Database, table: string, columns: readonly string[]): LoadOptions["lines"] {
   let number = 0;
   const rows = db
     .prepare(`SELECT ${columns.map(quoteName).join(", ")} FROM ${quoteName(table)}`)
@@ -111,7 +107,7 @@ async function* linesOf(db: Database.Database, table: string, columns: readonly 
 }
 
 /** Keys travel as SQLite's own literals, which keep their types. */
-async function prune(db: Database.Database, table: TableSchema, client: PatinaClient): Promise<number> {
+async function prune(db: Database, table: TableSchema, client: PatinaClient): Promise<number> {
   const [name, key] = [quoteName(table.name), table.key.map(quoteName).join(", ")];
   const select = `SELECT ${table.key.map((column) => `quote(${quoteName(column)})`).join(" || ', ' || ")} FROM ${name}`;
   let deleted = 0;

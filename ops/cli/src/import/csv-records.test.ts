@@ -48,7 +48,7 @@ test("a broken record is returned as it was, and takes no other record with it",
 
 test("a quote that is never closed costs one record, also in a file larger than a record may be", async () => {
   const rest = Array.from({ length: 300_000 }, (_, i) => `${i},y`);
-  const records = await read(['a,b', '0,"x', ...rest].join("\n"), [100_000, 900_000, 1_300_000]); // prettier-ignore
+  const records = await read(["a,b", '0,"x', ...rest].join("\n"), [100_000, 900_000, 1_300_000]);
   expect(records.length).toBe(rest.length + 2);
   expect(records.filter(({ problem }) => problem !== undefined)).toMatchObject([
     { line: 2, problem: expect.stringContaining("is a quote not closed?") },
@@ -57,7 +57,11 @@ test("a quote that is never closed costs one record, also in a file larger than 
 
 test("a long line is returned with its problem, and one that no table has ends the reading", async () => {
   const records = await read(`a\n${"x".repeat(RECORD_BYTES_MAX + 1)}\ny`, [1 << 20]);
-  expect(records.map(({ line, problem }) => [line, problem !== undefined])).toEqual([[1, false], [2, true], [3, false]]); // prettier-ignore
+  expect(records.map(({ line, problem }) => [line, problem !== undefined])).toEqual([
+    [1, false],
+    [2, true],
+    [3, false],
+  ]);
   const endless = Buffer.alloc(LINE_BYTES_MAX + 10, "x");
   await expect(read(endless, [LINE_BYTES_MAX + 1])).rejects.toMatchObject({
     code: "row-too-large",

@@ -17,7 +17,9 @@ export class Runbook {
   constructor(name: string, patina: (...args: string[]) => Promise<CommandResult>) {
     const text = readFileSync(fileURLToPath(new URL(`${name}.md`, RUNBOOKS)), "utf8");
     const blocks = [...text.matchAll(/^ *```sh\n([\s\S]*?)^ *```$/gm)].map(([, block = ""]) => block);
-    this.#commands = blocks.flatMap((block) => block.split("\n").map((line) => line.trim())).filter((line) => line !== ""); // prettier-ignore
+    this.#commands = blocks
+      .flatMap((block) => block.split("\n").map((line) => line.trim()))
+      .filter((line) => line !== "");
     this.#patina = patina;
   }
 

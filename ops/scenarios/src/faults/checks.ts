@@ -33,11 +33,16 @@ export async function checkAfterFaults(parts: Parts): Promise<void> {
   await checkFollowers(clients.followers, rows, report);
   await checkWatchers(clients.watchers, rows, report);
   report.check("`patina verify` finds equal copies and a correct index", await verifyFleet(region));
-  const divergences = await Promise.all(region.agents.map(async (agent) => {
-    const count = await agent.member.metric("patina_divergence_total");
-    const isForked = agent.member.logged().some(({ msg }) => msg === FORKED);
-    return [...(count > 0 ? [`${agent.name} saw equal holdings with unequal digests ${count} times`] : []), ...(isForked ? [`${agent.name} saw a forked history`] : [])]; // prettier-ignore
-  })); // prettier-ignore
+  const divergences = await Promise.all(
+    region.agents.map(async (agent) => {
+      const count = await agent.member.metric("patina_divergence_total");
+      const isForked = agent.member.logged().some(({ msg }) => msg === FORKED);
+      return [
+        ...(count > 0 ? [`${agent.name} saw equal holdings with unequal digests ${count} times`] : []),
+        ...(isForked ? [`${agent.name} saw a forked history`] : []),
+      ];
+    }),
+  );
   report.check("no divergence", divergences.flat());
 }
 
@@ -48,7 +53,11 @@ export async function checkHistories({ region, history, clients, report }: Parts
   const rows: Rows = first?.rows ?? new Map();
   const text = (of: Rows): string => JSON.stringify([...of.values()].toSorted((a, b) => (a.id < b.id ? -1 : 1)));
   const unequal = tables.filter((table) => text(table.rows) !== text(rows));
-  report.check("all agents have the same rows", unequal.map(({ agent }) => `${agent.name} differs from ${first?.agent.name}`), `${rows.size} rows`); // prettier-ignore
+  report.check(
+    "all agents have the same rows",
+    unequal.map(({ agent }) => `${agent.name} differs from ${first?.agent.name}`),
+    `${rows.size} rows`,
+  );
   for (const client of clients.writers) report.check(client.name, client.check(rows));
   const counts = `${history.count("acknowledged")} acknowledged, ${history.count("refused")} refused, ${history.count("unknown")} without an answer`;
   const refusals = [...history.refusals].map(([code, count]) => `${count} ${code}`).join(", ");

@@ -21,5 +21,7 @@ test("faults are chosen by kind and by number, and keep their time and agents", 
   const [first, second] = faults;
   expect(chosenFaults(faults, ["1", "2"], [])).toEqual([first, second]);
   expect(chosenFaults(faults, ["kill"], [])).toEqual(faults.filter(({ kind }) => kind === "kill"));
-  expect(chosenFaults(faults, [], ["kill", "1"])).toEqual(faults.filter(({ kind, number }) => kind !== "kill" && number !== 1)); // prettier-ignore
+  expect(chosenFaults(faults, [], ["kill", "1"])).toEqual(
+    faults.filter(({ kind, number }) => kind !== "kill" && number !== 1),
+  );
 });

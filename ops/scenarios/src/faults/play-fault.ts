@@ -95,7 +95,9 @@ async function emptyDisk({ agents, lastsMs, amount }: PlannedFault, { region, lo
   if (isCutOff) await delay(lastsMs);
   const lost = await losses.emptyDisk(agent);
   for (const end of undo) end();
-  say(`${agent.name}${isCutOff ? `, cut off for ${(lastsMs / 1000).toFixed(1)} s before` : ""}; ${lost} writes were only there`); // prettier-ignore
+  say(
+    `${agent.name}${isCutOff ? `, cut off for ${(lastsMs / 1000).toFixed(1)} s before` : ""}; ${lost} writes were only there`,
+  );
 }
 
 /** Copies the disk, lets the agent run on, and puts the copy back. The agent may be cut off at first. */
@@ -110,7 +112,9 @@ async function putBackOldDisk(
   const undo = isCutOff ? cutBothWays(region, [agent], region.others(agent)) : [];
   const lost = await losses.putBackDisk(agent);
   const age = `${(lastsMs / 1000).toFixed(1)} s old`;
-  say(`${agent.name}, ${age}${isCutOff ? `, cut off for ${(lastsMs / 1000).toFixed(1)} s` : ""}; ${lost} writes were only on the newer disk`); // prettier-ignore
+  say(
+    `${agent.name}, ${age}${isCutOff ? `, cut off for ${(lastsMs / 1000).toFixed(1)} s` : ""}; ${lost} writes were only on the newer disk`,
+  );
   if (!isCutOff) return;
   await delay(lastsMs);
   for (const end of undo) end();

@@ -24,7 +24,9 @@ const LOCATIONS: Readonly<Record<string, unknown>> = {
 /** Writes the configuration of an agent, whose certificate is on the machine already. */
 export function install(host: Host, cluster: string): Agent {
   const isGlobal = cluster === "global";
-  const text = isGlobal ? configureExample("global", cluster, globalChanges(host)) : configureExample("regional", cluster, regionalChanges(host, cluster)); // prettier-ignore
+  const text = isGlobal
+    ? configureExample("global", cluster, globalChanges(host))
+    : configureExample("regional", cluster, regionalChanges(host, cluster));
   writeFileSync(host.path(`/etc/patina/${cluster}.toml`), text);
   return {
     name: host.name.replace(".internal", ""),

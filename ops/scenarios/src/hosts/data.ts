@@ -3,7 +3,8 @@ import { waitUntil, expectThat } from "../real/cluster/wait-until.js";
 import type { Agent } from "./agent.js";
 import type { Deployment } from "./deployment.js";
 
-const INSERT = "INSERT INTO machines (id, app, state, cpus) VALUES (?, ?, 'started', ?) ON CONFLICT DO UPDATE SET cpus = excluded.cpus"; // prettier-ignore
+const INSERT =
+  "INSERT INTO machines (id, app, state, cpus) VALUES (?, ?, 'started', ?) ON CONFLICT DO UPDATE SET cpus = excluded.cpus";
 const EQUAL_WITHIN_MS = 60_000;
 const COVERED_WITHIN_MS = 60_000;
 const RESOLVED_WITHIN_MS = 60_000;

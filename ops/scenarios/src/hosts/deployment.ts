@@ -28,7 +28,11 @@ export class Deployment {
   private constructor(dir: string, names: readonly string[]) {
     this.#dir = dir;
     this.network = new Network(names.length);
-    const table = ["127.0.0.1 localhost", ...names.map((name, port) => `${this.network.hostOf(port)} ${name}`), ""].join("\n"); // prettier-ignore
+    const table = [
+      "127.0.0.1 localhost",
+      ...names.map((name, port) => `${this.network.hostOf(port)} ${name}`),
+      "",
+    ].join("\n");
     mkdirSync(this.volume, { recursive: true });
     writeFileSync(join(dir, "hosts"), table);
     run("mount", ["--bind", join(dir, "hosts"), "/etc/hosts"]); // This process reaches the machines by their names, too.
@@ -42,7 +46,18 @@ export class Deployment {
     for (const cluster of CLUSTERS) {
       const ca = deployment.authority(cluster);
       await expectDone("tls", "ca", ca, "--cluster", cluster);
-      await expectDone("tls", "client", "--ca", ca, "--name", "operator", "--right", "operate", "--out", deployment.#operator); // prettier-ignore
+      await expectDone(
+        "tls",
+        "client",
+        "--ca",
+        ca,
+        "--name",
+        "operator",
+        "--right",
+        "operate",
+        "--out",
+        deployment.#operator,
+      );
     }
     for (const cluster of CLUSTERS) {
       for (const name of hostNames(cluster)) await deployment.installNew(name, cluster);
@@ -98,7 +113,10 @@ export class Deployment {
 
   /** Removes an agent from the fleet file. */
   remove(cluster: string, agent: Agent): void {
-    this.#clusters.set(cluster, this.agents(cluster).filter((each) => each !== agent)); // prettier-ignore
+    this.#clusters.set(
+      cluster,
+      this.agents(cluster).filter((each) => each !== agent),
+    );
     this.#writeFleetFile();
   }
 

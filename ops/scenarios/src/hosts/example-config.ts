@@ -32,5 +32,7 @@ export function configureExample(name: "regional" | "global", region: string, ch
 
 function tomlOf(value: unknown): string {
   if (typeof value !== "object" || value === null || Array.isArray(value)) return JSON.stringify(value); // TOML writes these alike.
-  return `{ ${Object.entries(value).map(([key, each]) => `${key} = ${tomlOf(each)}`).join(", ")} }`; // prettier-ignore
+  return `{ ${Object.entries(value)
+    .map(([key, each]) => `${key} = ${tomlOf(each)}`)
+    .join(", ")} }`;
 }

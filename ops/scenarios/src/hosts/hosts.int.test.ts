@@ -26,5 +26,7 @@ test("nine bare machines become a fleet", { timeout: 240_000, ...skipBecause(why
 });
 
 test("an example configuration is changed only where it says so", () => {
-  expect(() => configureExample("global", "global", { "gossip.address": "0.0.0.0:1" })).toThrow("gossip.advertise has to be changed"); // prettier-ignore
+  expect(() => configureExample("global", "global", { "gossip.address": "0.0.0.0:1" })).toThrow(
+    "gossip.advertise has to be changed",
+  );
 });

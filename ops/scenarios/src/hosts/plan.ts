@@ -9,5 +9,7 @@ export const SPARE = "worker-4.iad.internal";
 /** The DNS names of the machines of a region, or of the global tier. */
 export function hostNames(cluster: string): string[] {
   const numbers = Array.from({ length: MACHINES[cluster] ?? 0 }, (_, at) => at + 1);
-  return numbers.map((number) => (cluster === "global" ? `global-${number}.internal` : `worker-${number}.${cluster}.internal`)); // prettier-ignore
+  return numbers.map((number) =>
+    cluster === "global" ? `global-${number}.internal` : `worker-${number}.${cluster}.internal`,
+  );
 }

@@ -39,7 +39,12 @@ try {
   await deployment.waitUntilFaultless();
   process.exit(0);
 } catch (thrown) {
-  const why = thrown instanceof ExpectationFailed ? thrown.message : thrown instanceof Error ? (thrown.stack ?? "") : messageOf(thrown); // prettier-ignore
+  const why =
+    thrown instanceof ExpectationFailed
+      ? thrown.message
+      : thrown instanceof Error
+        ? (thrown.stack ?? "")
+        : messageOf(thrown);
   process.stdout.write(`  FAILED  ${name}: ${why}\n`);
   process.exit(1);
 }

@@ -21,7 +21,11 @@ export class Service {
     const command = must(/^ExecStart=(.*)$/m.exec(text)?.[1], "a command in the unit");
     const root = fileURLToPath(ROOT).replace(/\/$/, "");
     this.#host = host;
-    this.#command = command.replaceAll("%i", instance).replace("/usr/bin/node", process.execPath).replaceAll("/opt/patina", root).split(" "); // prettier-ignore
+    this.#command = command
+      .replaceAll("%i", instance)
+      .replace("/usr/bin/node", process.execPath)
+      .replaceAll("/opt/patina", root)
+      .split(" ");
   }
 
   get pid(): number {

@@ -40,7 +40,12 @@ export async function playScenario(scenario: Scenario, { dir, isShort, members }
     await play({ cluster, network, writer, start, size, say });
     await expectHealthy(cluster, writer, WHOLE_WITHIN_MS);
   } catch (thrown) {
-    const why = thrown instanceof ExpectationFailed ? thrown.message : thrown instanceof Error ? (thrown.stack ?? "") : messageOf(thrown); // prettier-ignore
+    const why =
+      thrown instanceof ExpectationFailed
+        ? thrown.message
+        : thrown instanceof Error
+          ? (thrown.stack ?? "")
+          : messageOf(thrown);
     process.stdout.write(`  FAILED  ${why}\n`);
     return false;
   }

@@ -19,7 +19,10 @@ for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => pr
 process.stdin.on("end", () => process.exit(INTERRUPTED)).resume();
 
 const hasPassed = await playScenario(
-  must(REAL_SCENARIOS.find((scenario) => scenario.name === name), "a scenario of the list"), // prettier-ignore
+  must(
+    REAL_SCENARIOS.find((scenario) => scenario.name === name),
+    "a scenario of the list",
+  ),
   {
     dir: must(dir, "an empty directory"),
     isShort: values.short,

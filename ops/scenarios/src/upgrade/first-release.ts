@@ -6,6 +6,7 @@ import { PATINA } from "@patina/cli/testing";
 
 const COMMIT = "b09532c";
 const SQLITE = "node_modules/better-sqlite3/build/Release/better_sqlite3.node";
+const COMPILED = `native/${process.platform}-${process.arch}-${process.versions.modules}/better_sqlite3-12.11.1.node`;
 export const THIS_RELEASE = resolve(PATINA, "../../../..");
 
 /** Returns its directory. Needs git and an npm registry. */
@@ -19,7 +20,8 @@ export function buildFirstRelease(): string {
   execFileSync("git", ["-C", THIS_RELEASE, "archive", "--output", join(dir, "source.tar"), COMMIT], inDir);
   execFileSync("tar", ["-xf", "source.tar"], inDir);
   execFileSync("npm", ["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"], inDir);
-  cpSync(join(THIS_RELEASE, SQLITE), join(dir, SQLITE)); // Saves minutes. Its build compiles the module if this one does not load.
+  // Saves minutes. Its build compiles the module if this one is missing.
+  if (existsSync(join(THIS_RELEASE, COMPILED))) cpSync(join(THIS_RELEASE, COMPILED), join(dir, SQLITE));
   execFileSync(process.execPath, ["ops/dev/ready.mjs"], inDir);
   return dir;
 }

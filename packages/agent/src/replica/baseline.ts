@@ -36,7 +36,10 @@ export class Baseline {
   /** A peer reports what it holds. */
   noteHeld(peer: NodeId, holdings: Holdings): void {
     if (this.#isComplete || this.#included.has(peer)) return;
-    this.#reflected.set(peer, new Map([...holdings].map(([origin, { head, gaps }]) => [origin, (gaps.spans[0]?.[0] ?? head + 1) - 1]))); // prettier-ignore
+    this.#reflected.set(
+      peer,
+      new Map([...holdings].map(([origin, { head, gaps }]) => [origin, (gaps.spans[0]?.[0] ?? head + 1) - 1])),
+    );
   }
 
   /** A peer that is being filled reports its own baseline, which may have become lower. */
@@ -100,7 +103,9 @@ function greatest(a: Heads, b: Heads): Map<OriginId, number> {
 
 /** The lower version of each origin that is in both. */
 function least(a: Heads, b: Heads): Map<OriginId, number> {
-  return new Map([...a].flatMap(([origin, version]) => (b.has(origin) ? [[origin, Math.min(version, b.get(origin) ?? 0)]] : []))); // prettier-ignore
+  return new Map(
+    [...a].flatMap(([origin, version]) => (b.has(origin) ? [[origin, Math.min(version, b.get(origin) ?? 0)]] : [])),
+  );
 }
 
 function isLess(a: Heads, b: Heads): boolean {

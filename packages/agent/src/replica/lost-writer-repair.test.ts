@@ -1,48 +1,21 @@
 /** Whose rows repair the loss of a writer, and when its dependencies are dropped. */
-import { AppError, type Holding, must, type NodeId, type Now, type OriginId, Ranges, VERSION_MAX } from "@patina/base";
-import type { SnapshotPiece } from "@patina/gossip";
+import { AppError, must, type OriginId, Ranges, VERSION_MAX } from "@patina/base";
 import { describe, expect, test } from "vitest";
 import { defaultAgentConfig, testAgentConfig as config } from "../config.js";
 import { EarlyChanges } from "./early-changes.js";
-import type { ReplicaEffect } from "./replica-effect.js";
 import { LostWriterRepair } from "./lost-writer-repair.js";
-import { idOf, ModelStore, originOf } from "../testing/model-store.js";
-
-const LOST = originOf(9);
-const SELF = 2;
-const START = new Uint8Array();
-const at = (monotonicMs: number): Now => ({ wallMs: 1_790_000_000_000, monotonicMs });
-const upTo = (head: number, gaps = Ranges.empty): Holding => ({ head, gaps });
-
-/** A member with an unresolvable dependency on the lost writer. It holds 5 versions of that one and 3 of another. */
-function incompleteMember(enlisted: readonly number[], joined = Ranges.empty) {
-  const store = new ModelStore(SELF);
-  const settled: string[] = [];
-  const held = new Map<OriginId, Holding>([[originOf(1), upTo(3)], [LOST, upTo(5)]]); // prettier-ignore
-  store.holdings = () => held;
-  store.dependencies = () => new Map([...[...held].map(([origin, { head }]) => [origin, head] as const), [LOST, VERSION_MAX]]); // prettier-ignore
-  store.members = { ...store.members, roster: () => enlisted.map(idOf) };
-  store.unresolvable = {
-    list: () => (settled.length > 0 ? [] : [LOST]),
-    joined: () => joined,
-    hasEnded: (origin) => origin === LOST,
-    settle: (all) => void settled.push(...all.map(({ versions }) => `settled ${versions.toString()}`)),
-  };
-  const repair = new LostWriterRepair(store, config, new EarlyChanges(config));
-  return { store, settled, held, repair };
-}
-
-/** A peer's answer: it holds these versions of the lost writer, and may have the unresolvable dependency, too. */
-function piece(lost: Holding, isIncomplete = false, more: Partial<SnapshotPiece> = {}): SnapshotPiece {
-  const holdings = new Map([[originOf(1), upTo(3)], [LOST, lost]]); // prettier-ignore
-  const dependencies = new Map([[originOf(1), 3], [LOST, isIncomplete ? VERSION_MAX : lost.head]]); // prettier-ignore
-  return { holdings, dependencies, changes: [], after: START, next: START, ...more };
-}
-
-const asked = (effects: readonly ReplicaEffect[]): NodeId[] =>
-  effects.flatMap((it) => (it.kind === "frame" && it.frame.kind === "snapshot-want" ? [it.to] : []));
-const isRepaired = (effects: readonly ReplicaEffect[]): boolean =>
-  effects.some((it) => it.kind === "event" && it.event.kind === "restituted");
+import { idOf, originOf } from "../testing/model-store.js";
+import {
+  LOST,
+  SELF,
+  START,
+  at,
+  upTo,
+  incompleteMember,
+  piece,
+  asked,
+  isRepaired,
+} from "../testing/incomplete-member.js";
 
 test("the rows of one complete member are enough", () => {
   const { repair, settled } = incompleteMember([1, 2, 3, 4]);
@@ -121,8 +94,16 @@ test("dependencies on another lost writer that come with merged rows are dropped
   const later = config.lostWriterRepairEveryMs;
   repair.onRoundDue([idOf(1)], at(0));
   expect(asked(repair.onRoundDue([idOf(1)], at(later)))).toEqual([idOf(1)]);
-  const holdings = new Map([[originOf(1), upTo(3)], [LOST, upTo(6)], [other, upTo(4)]]); // prettier-ignore
-  const dependencies = new Map([[originOf(1), 3], [LOST, 6], [other, VERSION_MAX]]); // prettier-ignore
+  const holdings = new Map([
+    [originOf(1), upTo(3)],
+    [LOST, upTo(6)],
+    [other, upTo(4)],
+  ]);
+  const dependencies = new Map([
+    [originOf(1), 3],
+    [LOST, 6],
+    [other, VERSION_MAX],
+  ]);
   expect(isRepaired(repair.onPiece(idOf(1), piece(upTo(6), false, { holdings, dependencies }), at(later)))).toBe(true);
   expect(settled).toEqual(["settled 6", "settled "]);
 });
@@ -132,7 +113,10 @@ test("a complete peer that lacks a row merged from an incomplete one cannot sett
   const later = 3 * config.lostWriterRepairEveryMs;
   repair.onRoundDue([1, 3, 4].map(idOf), at(0));
   const [one] = asked(repair.onRoundDue([1, 3, 4].map(idOf), at(later)));
-  const complete = must([1, 3, 4].map(idOf).find((it) => it !== one), "a peer"); // prettier-ignore
+  const complete = must(
+    [1, 3, 4].map(idOf).find((it) => it !== one),
+    "a peer",
+  );
   repair.noteComparable(complete, true);
   expect(asked(repair.onPiece(must(one, "a peer"), piece(upTo(6), true), at(later)))).toEqual([complete]);
   expect(isRepaired(repair.onPiece(complete, piece(upTo(5)), at(later)))).toBe(false);
@@ -144,7 +128,10 @@ test("the versions of a complete member count alone, whatever incomplete ones ha
   const later = 3 * config.lostWriterRepairEveryMs;
   repair.onRoundDue([1, 3, 4].map(idOf), at(0));
   const [one] = asked(repair.onRoundDue([1, 3, 4].map(idOf), at(later)));
-  const complete = must([1, 3, 4].map(idOf).find((it) => it !== one), "a peer"); // prettier-ignore
+  const complete = must(
+    [1, 3, 4].map(idOf).find((it) => it !== one),
+    "a peer",
+  );
   repair.noteComparable(complete, true);
   expect(asked(repair.onPiece(must(one, "a peer"), piece(upTo(7), true), at(later)))).toEqual([complete]);
   expect(isRepaired(repair.onPiece(complete, piece(upTo(5)), at(later)))).toBe(true);
@@ -159,8 +146,16 @@ test("a version of another lost writer that no member can apply does not delay t
   store.quarantinedIn = (origin: OriginId) => (origin === other ? Ranges.of(4, 4) : Ranges.empty);
   repair.noteComparable(idOf(1), true);
   repair.onRoundDue([idOf(1)], at(0));
-  const holdings = new Map([[originOf(1), upTo(3)], [LOST, upTo(6)], [other, upTo(3)]]); // prettier-ignore
-  const dependencies = new Map([[originOf(1), 3], [LOST, 6], [other, 4]]); // prettier-ignore
+  const holdings = new Map([
+    [originOf(1), upTo(3)],
+    [LOST, upTo(6)],
+    [other, upTo(3)],
+  ]);
+  const dependencies = new Map([
+    [originOf(1), 3],
+    [LOST, 6],
+    [other, 4],
+  ]);
   expect(isRepaired(repair.onPiece(idOf(1), piece(upTo(6), false, { holdings, dependencies }), at(1)))).toBe(true);
   expect(settled).toEqual(["settled 6"]);
 });
@@ -252,9 +247,17 @@ test("without a complete member, the first member starts and the others wait", (
 test("no repair starts while another missing dependency can still arrive", () => {
   const { store, repair } = incompleteMember([1, 2]);
   repair.noteComparable(idOf(1), true);
-  store.dependencies = () => new Map([[originOf(1), 4], [LOST, VERSION_MAX]]); // prettier-ignore
+  store.dependencies = () =>
+    new Map([
+      [originOf(1), 4],
+      [LOST, VERSION_MAX],
+    ]);
   expect(repair.onRoundDue([idOf(1)], at(0))).toEqual([]);
-  store.dependencies = () => new Map([[originOf(1), 3], [LOST, VERSION_MAX]]); // prettier-ignore
+  store.dependencies = () =>
+    new Map([
+      [originOf(1), 3],
+      [LOST, VERSION_MAX],
+    ]);
   expect(asked(repair.onRoundDue([idOf(1)], at(1)))).toEqual([idOf(1)]);
 });
 
@@ -284,7 +287,11 @@ test("the last enlisted member needs no other rows", () => {
 
 test("a member that has just joined does not take itself for the last one", () => {
   const { store, repair, settled } = incompleteMember([SELF]);
-  store.dependencies = () => new Map([[originOf(1), 4], [LOST, VERSION_MAX]]); // prettier-ignore
+  store.dependencies = () =>
+    new Map([
+      [originOf(1), 4],
+      [LOST, VERSION_MAX],
+    ]);
   expect(repair.onRoundDue([idOf(1)], at(0))).toEqual([]);
   expect([settled, repair.isUnderWay]).toEqual([[], false]);
 });
@@ -305,7 +312,11 @@ test("a row that could not be merged prevents the repair only if our rows depend
   store.join = () => refuse;
   repair.noteComparable(idOf(1), true);
   repair.onRoundDue([idOf(1)], at(0));
-  const holdings = new Map([[originOf(1), upTo(3)], [LOST, upTo(6)], [other, upTo(4)]]); // prettier-ignore
+  const holdings = new Map([
+    [originOf(1), upTo(3)],
+    [LOST, upTo(6)],
+    [other, upTo(4)],
+  ]);
   const first = piece(upTo(6), false, { holdings, next: new Uint8Array([1]) });
   expect(asked(repair.onPiece(idOf(1), first, at(1)))).toEqual([idOf(1)]);
   store.unresolvable = { ...store.unresolvable, list: () => [LOST, other] };
@@ -318,7 +329,12 @@ test("a busy store is retried without losing progress", () => {
   const { store, repair, settled } = incompleteMember([SELF]);
   const { unresolvable } = store;
   const busy = new AppError("store-busy", "another one writes");
-  store.unresolvable = { ...unresolvable, settle: () => { throw busy; } }; // prettier-ignore
+  store.unresolvable = {
+    ...unresolvable,
+    settle: () => {
+      throw busy;
+    },
+  };
   expect(repair.onRoundDue([], at(0))).toEqual([]);
   store.unresolvable = unresolvable;
   expect(isRepaired(repair.onRoundDue([], at(1)))).toBe(true);

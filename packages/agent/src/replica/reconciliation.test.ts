@@ -10,7 +10,13 @@ import { idOf, ModelStore, originOf } from "../testing/model-store.js";
 const PEER = idOf(2);
 const OTHER = originOf(3);
 const NOW: Now = { wallMs: 1_790_000_000_000, monotonicMs: 0 };
-const change = (version: number, more: Partial<Change> = {}): Change => ({ origin: OTHER, version, hlc: 1n, body: new Uint8Array(3), ...more }); // prettier-ignore
+const change = (version: number, more: Partial<Change> = {}): Change => ({
+  origin: OTHER,
+  version,
+  hlc: 1n,
+  body: new Uint8Array(3),
+  ...more,
+});
 
 function frames(effects: readonly ReplicaEffect[]): Frame[] {
   return effects.flatMap((it) => (it.kind === "frame" ? [it.frame] : []));
@@ -57,8 +63,19 @@ test("requests and reports no more spans than the decoder accepts", () => {
   const gaps = scattered(2 * spansMax);
   const holding = { head: 4 * spansMax, gaps };
   const member = replica((store) => Object.assign(store, { holdings: () => new Map([[OTHER, holding]]) }));
-  const theirs = { kind: "holdings", holdings: new Map([[OTHER, { head: holding.head, gaps: Ranges.empty }]]), isReply: false, isDurable: true } as const; // prettier-ignore
-  const other = { kind: "sum", holdingsHash: "f".repeat(16), digest: "f".repeat(64), isReply: false, isDurable: true } as const; // prettier-ignore
+  const theirs = {
+    kind: "holdings",
+    holdings: new Map([[OTHER, { head: holding.head, gaps: Ranges.empty }]]),
+    isReply: false,
+    isDurable: true,
+  } as const;
+  const other = {
+    kind: "sum",
+    holdingsHash: "f".repeat(16),
+    digest: "f".repeat(64),
+    isReply: false,
+    isDurable: true,
+  } as const;
   const said = [other, theirs].flatMap((frame) => frames(member.onFrame(PEER, frame, NOW)));
   expect(new Set(said.map(({ kind }) => kind))).toEqual(new Set(["holdings", "want"]));
   for (const frame of said) expect(decodeFrame(encodeFrame(frame), config.gossip)).toEqual(frame);
@@ -117,7 +134,10 @@ test("an unresolvable dependency on our own versions is not a lost version of ou
 });
 
 test("tells a peer which of its own versions we still need", () => {
-  const dependencies = new Map([[originOf(2), 7], [OTHER, 3]]); // prettier-ignore
+  const dependencies = new Map([
+    [originOf(2), 7],
+    [OTHER, 3],
+  ]);
   const member = replica((store) => {
     store.dependencies = () => dependencies;
     Object.defineProperty(store, "isComplete", { value: false });
@@ -137,7 +157,10 @@ test("tells a peer that versions of our earlier database are lost", () => {
   const lost: Frame = { kind: "repairing", dependencies: new Map([[earlier, VERSION_MAX]]) };
   expect(frames(member.onFrame(PEER, reminder, NOW))).toEqual([lost]);
   // Dependencies of a peer's rows are not a reminder.
-  const dependencies = new Map([[earlier, 2], [OTHER, 1]]); // prettier-ignore
+  const dependencies = new Map([
+    [earlier, 2],
+    [OTHER, 1],
+  ]);
   expect(frames(member.onFrame(PEER, { kind: "repairing", dependencies }, NOW))).toEqual([]);
 });
 
@@ -163,8 +186,16 @@ test.each([
   [true, false, false],
   [false, true, false],
 ])("durable %s, complete %s: reports its versions as durable: %s", (isDurable, isComplete, expected) => {
-  const member = replica((store) => Object.defineProperties(store, { isDurable: { value: isDurable }, isComplete: { value: isComplete } })); // prettier-ignore
-  const sum: Frame = { kind: "sum", holdingsHash: "1".repeat(16), digest: "0".repeat(64), isReply: false, isDurable: true }; // prettier-ignore
+  const member = replica((store) =>
+    Object.defineProperties(store, { isDurable: { value: isDurable }, isComplete: { value: isComplete } }),
+  );
+  const sum: Frame = {
+    kind: "sum",
+    holdingsHash: "1".repeat(16),
+    digest: "0".repeat(64),
+    isReply: false,
+    isDurable: true,
+  };
   expect(frames(member.onFrame(PEER, sum, NOW))).toMatchObject([{ kind: "holdings", isDurable: expected }]);
   expect(frames(member.compareWith(PEER, NOW))).toMatchObject([{ kind: "sum", isDurable: expected }]);
 });

@@ -116,7 +116,11 @@ export class Reconciliation {
     const pieces = this.#bootstrap.isUnderWay
       ? this.#bootstrap.onRoundDue(servers, now)
       : this.#lostWriterRepair.onRoundDue(servers, now);
-    return [this.wakeForRound(), ...pieces, ...(peer === undefined ? [] : [this.#sum(peer, false), ...this.#reportDurable(peer)])]; // prettier-ignore
+    return [
+      this.wakeForRound(),
+      ...pieces,
+      ...(peer === undefined ? [] : [this.#sum(peer, false), ...this.#reportDurable(peer)]),
+    ];
   }
 
   /**

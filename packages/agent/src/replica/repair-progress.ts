@@ -66,7 +66,16 @@ export function startRepair(unresolvable: readonly OriginId[], store: StorePort)
     ...unresolvable,
     ...[...store.dependencies().keys()].filter((origin) => store.unresolvable.hasEnded(origin)),
   ]);
-  return { lostOrigins, roster, held, quarantined, unmerged: new Set(), merged: new Set(), incomplete: new Set(), heldByMerged: new Map() }; // prettier-ignore
+  return {
+    lostOrigins,
+    roster,
+    held,
+    quarantined,
+    unmerged: new Set(),
+    merged: new Set(),
+    incomplete: new Set(),
+    heldByMerged: new Map(),
+  };
 }
 
 /**

@@ -76,7 +76,8 @@ test("a new copy takes only snapshots from a peer of a release that sends rows w
   const changes = written(2, 2, 10);
   const held = new Map([[originOf(2), { head: 2, gaps: Ranges.empty }]]);
   const says = (frame: Parameters<Replica["onFrame"]>[1]): ReplicaEffect[] => replica.onFrame(idOf(2), frame, now);
-  const kinds = (effects: readonly ReplicaEffect[]): string[] => effects.flatMap((it) => (it.kind === "frame" ? [it.frame.kind] : [])); // prettier-ignore
+  const kinds = (effects: readonly ReplicaEffect[]): string[] =>
+    effects.flatMap((it) => (it.kind === "frame" ? [it.frame.kind] : []));
   const holdings = { kind: "holdings", holdings: held, isReply: true, isDurable: true } as const;
   expect(kinds(says(holdings))).toEqual(["want"]);
   says({ kind: "forgotten", heads: new Map([[originOf(2), 1]]), copy: undefined }); // No `horizon` frame came first.

@@ -71,7 +71,15 @@ export class Spread {
     if (!isWithin || this.announcesHeads) effects.push(...this.#advanced(this.#store.origin));
     if (!isWithin) return effects;
     const isUrgent = changes.some(({ rows }) => rows.some(({ kind }) => kind === "delete"));
-    return [...effects, ...this.#push(this.#broadcast.offer(changes.map(({ change }) => change), isUrgent))]; // prettier-ignore
+    return [
+      ...effects,
+      ...this.#push(
+        this.#broadcast.offer(
+          changes.map(({ change }) => change),
+          isUrgent,
+        ),
+      ),
+    ];
   }
 
   /** Changes of other members were applied. */
@@ -117,7 +125,8 @@ export class Spread {
       const held = holdings.get(origin) ?? NO_HOLDING;
       return { from, gaps: [{ origin, versions: held.gaps.union(Ranges.of(held.head + 1, head)) }] };
     });
-    const again = wakeAfterMs === undefined ? [] : [{ kind: "wake", afterMs: wakeAfterMs, timer: { kind: "pull" } } as const]; // prettier-ignore
+    const again =
+      wakeAfterMs === undefined ? [] : [{ kind: "wake", afterMs: wakeAfterMs, timer: { kind: "pull" } } as const];
     return { asks, effects: again };
   }
 

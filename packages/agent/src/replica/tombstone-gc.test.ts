@@ -49,7 +49,11 @@ test("a copy is too old if it lacks a forgotten deletion that could have removed
     expect(store.forgotten).toEqual(new Map(result ? [] : lacking)); // Missing deletions are recorded as forgotten.
     return result;
   };
-  const forgotten = new Map([[other, 3], [known, 5], [originOf(1), 9]]); // prettier-ignore
+  const forgotten = new Map([
+    [other, 3],
+    [known, 5],
+    [originOf(1), 9],
+  ]);
   expect(isTooOld(undefined, change.hlc, forgotten)).toBe(true);
   expect(isTooOld(undefined, change.hlc, new Map([[known, 5]]))).toBe(false); // It holds these versions.
   expect(isTooOld(undefined, change.hlc - 1n, forgotten)).toBe(false); // All its rows are younger.

@@ -115,7 +115,11 @@ describe("a stream we dial", () => {
 
   test("is closed and redialed if the greeting does not come in time", () => {
     const [, wake] = streams.connect(PEER, "b:1");
-    expect(wake).toEqual({ kind: "wake", afterMs: config.greetingTimeoutMs, timer: { kind: "greeting", stream: "out-1" } }); // prettier-ignore
+    expect(wake).toEqual({
+      kind: "wake",
+      afterMs: config.greetingTimeoutMs,
+      timer: { kind: "greeting", stream: "out-1" },
+    });
     expect(streams.onGreetingDue("out-1")).toEqual([{ kind: "close-stream", stream: "out-1", reason: "no greeting" }]);
     expect(kinds(streams.onClosed("out-1").effects)).toEqual(["wake"]);
     expect(streams.onGreetingDue("out-1")).toEqual([]);
@@ -125,7 +129,10 @@ describe("a stream we dial", () => {
 
   test("belongs to the node that greets if only an address was dialed, and is not redialed", () => {
     const [open, wake] = streams.dialOnce("c:1");
-    expect([open, wake?.kind]).toEqual([{ kind: "open-stream", stream: "out-1", node: undefined, address: "c:1" }, "wake"]); // prettier-ignore
+    expect([open, wake?.kind]).toEqual([
+      { kind: "open-stream", stream: "out-1", node: undefined, address: "c:1" },
+      "wake",
+    ]);
     streams.onOpened("out-1", "out", OTHER);
     expect(streams.onHello("out-1", hello(PEER)).refused?.reason).toBe("its certificate names another node");
     expect([streams.onHello("out-1", hello(OTHER)).node, streams.reachable()]).toEqual([OTHER, [OTHER]]);

@@ -119,7 +119,8 @@ describe("machines that got the same certificate", () => {
     net.run(LONG_MS);
     net.remove(3);
     net.run(LONG_MS);
-    for (const host of [first, second]) expect(told(must(host, "a host"), "outlived")).toContainEqual({ kind: "outlived", boot: 300 }); // prettier-ignore
+    for (const host of [first, second])
+      expect(told(must(host, "a host"), "outlived")).toContainEqual({ kind: "outlived", boot: 300 });
   });
 
   test("never make an agent restart above a start from the future", () => {
@@ -200,8 +201,13 @@ test("ignores reports of a later start on a stream without a greeting", () => {
   host.agent.handle({ kind: "stream-opened", stream: "in-x", direction: "in" }, { monotonicMs: 200, wallMs: WALL_MS });
   for (const atMs of [200, LONG_MS]) {
     const bytes = encodeFrame({ kind: "outlived", isThere: false, ...later });
-    const effects = host.agent.handle({ kind: "stream-frame", stream: "in-x", bytes }, { monotonicMs: atMs, wallMs: WALL_MS }); // prettier-ignore
-    expect(effects).toContainEqual(expect.objectContaining({ event: expect.objectContaining({ code: "no-greeting" }) as unknown })); // prettier-ignore
+    const effects = host.agent.handle(
+      { kind: "stream-frame", stream: "in-x", bytes },
+      { monotonicMs: atMs, wallMs: WALL_MS },
+    );
+    expect(effects).toContainEqual(
+      expect.objectContaining({ event: expect.objectContaining({ code: "no-greeting" }) as unknown }),
+    );
   }
   expect(host.agent.supersededBy).toBe(undefined);
 });

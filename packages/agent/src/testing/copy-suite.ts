@@ -21,7 +21,11 @@ export const COPY_CASES: readonly StoreCase[] = [
       for (const store of [a, b]) forgetDeletions(store, new Map([[a.origin, removed.version]]));
       equal(a.deletions.forgotten(), new Map([[a.origin, removed.version]]), "what is forgotten");
       assert(a.deletions.horizon >= removed.hlc, "a horizon that covers the deletion");
-      for (const [n, from] of [[3, a], [4, b]] as const) equal(subject.rows(rebuilt(from, subject.open(n), 1000)), ["l=1"], "rows"); // prettier-ignore
+      for (const [n, from] of [
+        [3, a],
+        [4, b],
+      ] as const)
+        equal(subject.rows(rebuilt(from, subject.open(n), 1000)), ["l=1"], "rows");
     },
   },
   {
@@ -52,7 +56,11 @@ export const COPY_CASES: readonly StoreCase[] = [
       const chains = changes.map(({ chain }) => chain);
       assert(new Set(chains).size === 3 && !chains.includes(undefined), "three chains");
       const again = subject.reopen(a);
-      equal([1, 2, 3, 4].map((version) => again.chains.own(version)), [...chains, undefined], "own chains"); // prettier-ignore
+      equal(
+        [1, 2, 3, 4].map((version) => again.chains.own(version)),
+        [...chains, undefined],
+        "own chains",
+      );
       equal(b.chains.latest(a.origin), { version: 3, chain: chains[2] }, "the link at a peer");
     },
   },

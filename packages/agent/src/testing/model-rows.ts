@@ -60,7 +60,12 @@ function isOlder(a: Pick<Stamp, "epoch" | "hlc">, b: Pick<Stamp, "epoch" | "hlc"
 export function encodeRows(rows: readonly RowChange[]): Uint8Array {
   const writer = new ByteWriter().varint(rows.length);
   for (const { place, epoch, hlc, text } of rows) {
-    writer.text(place).varint(epoch).u64(hlc).u8(text === undefined ? 0 : 1).text(text ?? ""); // prettier-ignore
+    writer
+      .text(place)
+      .varint(epoch)
+      .u64(hlc)
+      .u8(text === undefined ? 0 : 1)
+      .text(text ?? "");
   }
   return writer.done();
 }
@@ -88,7 +93,12 @@ export interface ModelOrigin {
   readonly link: { readonly version: number; readonly chain: bigint } | undefined;
 }
 
-export const UNKNOWN: ModelOrigin = { holding: { head: 0, gaps: Ranges.empty }, dependsUpTo: 0, hlc: 0n, link: { version: 0, chain: 0n } }; // prettier-ignore
+export const UNKNOWN: ModelOrigin = {
+  holding: { head: 0, gaps: Ranges.empty },
+  dependsUpTo: 0,
+  hlc: 0n,
+  link: { version: 0, chain: 0n },
+};
 
 export function changedRow({ table, deleted }: RowWrite): ChangedRow {
   return { table, key: [], kind: deleted === true ? "delete" : "upsert", appBefore: undefined, app: undefined };

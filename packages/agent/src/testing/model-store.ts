@@ -126,7 +126,9 @@ export class ModelStore implements StorePort {
     this.isFromCheckpoint = disk?.isFromCheckpoint ?? false;
     for (const { hlc } of this.origins.values()) this.#clock.observe(hlc);
     this.members = isEnlisting ? new Members(this) : NO_MEMBERS;
-    this.unresolvable = isEnlisting ? new Unresolvable(this) : { list: () => [], joined: () => Ranges.empty, hasEnded: () => false, settle: () => undefined }; // prettier-ignore
+    this.unresolvable = isEnlisting
+      ? new Unresolvable(this)
+      : { list: () => [], joined: () => Ranges.empty, hasEnded: () => false, settle: () => undefined };
     this.markUnresolvable();
     this.synced = this.disk();
   }
@@ -142,7 +144,11 @@ export class ModelStore implements StorePort {
 
   /** The live rows of `t`, by id. */
   get rows(): Map<string, ModelRow & { readonly text: string }> {
-    return new Map([...this.places].flatMap(([place, row]) => (place.startsWith("t/") && row.text !== undefined ? [[place.slice(2), { ...row, text: row.text }]] : []))); // prettier-ignore
+    return new Map(
+      [...this.places].flatMap(([place, row]) =>
+        place.startsWith("t/") && row.text !== undefined ? [[place.slice(2), { ...row, text: row.text }]] : [],
+      ),
+    );
   }
 
   get deletions(): DeletionsPort {
@@ -177,7 +183,10 @@ export class ModelStore implements StorePort {
       if (news.length === 0) return { ok: true, rowsAffected: [0], change: undefined, rows: [] };
       for (const [, { stamp }] of news) this.#clock.observe(stamp?.hlc ?? 0n);
       const hlc = this.#clock.tick(wallMs);
-      const change = this.#issue(news.map(([place, row]) => rowChangeOf(place, this.places.get(place), row, hlc)), hlc); // prettier-ignore
+      const change = this.#issue(
+        news.map(([place, row]) => rowChangeOf(place, this.places.get(place), row, hlc)),
+        hlc,
+      );
       return { ok: true, rowsAffected: [news.length], change, rows: news.map(([, row]) => changedRow(row)) };
     });
     this.makeDurable();
@@ -261,7 +270,9 @@ export class ModelStore implements StorePort {
   }
 
   holdings(): Holdings {
-    this.#view ??= new Map([...this.origins].flatMap(([origin, { holding }]) => (holding.head > 0 ? [[origin, holding]] : []))); // prettier-ignore
+    this.#view ??= new Map(
+      [...this.origins].flatMap(([origin, { holding }]) => (holding.head > 0 ? [[origin, holding]] : [])),
+    );
     return this.#view;
   }
 
@@ -303,7 +314,14 @@ export class ModelStore implements StorePort {
 
   digest(): string {
     const living = [...this.places].filter(([, { text }]) => text !== undefined);
-    this.#digest ??= hash32(living.map(([place, it]) => `${place}=${it.text}@${it.epoch}/${it.hlc}/${it.origin}/${it.version}`).sort().join()).toString(16).padStart(64, "0"); // prettier-ignore
+    this.#digest ??= hash32(
+      living
+        .map(([place, it]) => `${place}=${it.text}@${it.epoch}/${it.hlc}/${it.origin}/${it.version}`)
+        .sort()
+        .join(),
+    )
+      .toString(16)
+      .padStart(64, "0");
     return this.#digest;
   }
 
@@ -366,7 +384,12 @@ export class ModelStore implements StorePort {
     if (rows.length === 0) return undefined;
     const recent = this.#recent.get(id);
     if (recent !== undefined && decodeRows(recent.body).length === rows.length) return recent;
-    return { origin, version, hlc: rows.reduce((high, { hlc }) => (hlc > high ? hlc : high), 0n), body: encodeRows(rows) }; // prettier-ignore
+    return {
+      origin,
+      version,
+      hlc: rows.reduce((high, { hlc }) => (hlc > high ? hlc : high), 0n),
+      body: encodeRows(rows),
+    };
   }
 
   #join({ origin, version, hlc: changeHlc, body }: Change): void {

@@ -53,7 +53,10 @@ export class Members implements MembersPort {
 
   roster(): NodeId[] {
     const nodes = [...this.#store.places.keys()].filter((place) => place.startsWith(MEMBERS_TABLE));
-    return nodes.map((place) => place.slice(MEMBERS_TABLE.length + 1)).filter((node) => this.#isEnlisted(node)).sort(); // prettier-ignore
+    return nodes
+      .map((place) => place.slice(MEMBERS_TABLE.length + 1))
+      .filter((node) => this.#isEnlisted(node))
+      .sort();
   }
 
   copies(): readonly OriginId[] {
@@ -185,7 +188,9 @@ export class Deletions implements DeletionsPort {
 
   hasRowsUpTo(horizon: Hlc): boolean {
     const { origin: own } = this.#store;
-    return [...this.#store.places.values()].some(({ text, hlc, origin }) => text !== undefined && hlc <= horizon && origin !== own); // prettier-ignore
+    return [...this.#store.places.values()].some(
+      ({ text, hlc, origin }) => text !== undefined && hlc <= horizon && origin !== own,
+    );
   }
 
   get baseline(): Heads | undefined {

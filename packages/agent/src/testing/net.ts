@@ -66,7 +66,12 @@ export class Net {
     const address = `10.0.0.${n}:1`;
     this.hosts.delete(address);
     for (const [key, end] of this.#ends) {
-      if (end.to === address) this.give(key.slice(0, key.indexOf("/")), { kind: "stream-closed", stream: key.slice(key.indexOf("/") + 1), reason: "reset" }, 1); // prettier-ignore
+      if (end.to === address)
+        this.give(
+          key.slice(0, key.indexOf("/")),
+          { kind: "stream-closed", stream: key.slice(key.indexOf("/") + 1), reason: "reset" },
+          1,
+        );
       if (end.to === address || key.startsWith(`${address}/`)) this.#ends.delete(key);
     }
   }

@@ -32,7 +32,11 @@ function textOf(value: unknown): string {
   return JSON.stringify(value, (_, it: unknown) => (typeof it === "bigint" ? `${it}n` : it)) ?? "undefined";
 }
 
-export const row = (id: string, value: string, more: Partial<RowWrite> = {}): RowWrite => ({ table: "t", values: { id, value }, ...more }); // prettier-ignore
+export const row = (id: string, value: string, more: Partial<RowWrite> = {}): RowWrite => ({
+  table: "t",
+  values: { id, value },
+  ...more,
+});
 export const gone = (id: string, more: Partial<RowWrite> = {}): RowWrite => row(id, "", { deleted: true, ...more });
 
 function put(store: StorePort, rows: readonly RowWrite[], wallMs = WALL_MS): Change | undefined {
@@ -109,7 +113,11 @@ export const ROW_CASES: readonly StoreCase[] = [
         changes.push(must(put(store, [row("a", String(changes.length))], wallMs), "a change"));
         store = subject.reopen(store);
       }
-      equal(changes.map(({ version }) => version), [1, 2, 3, 4, 5], "versions"); // prettier-ignore
+      equal(
+        changes.map(({ version }) => version),
+        [1, 2, 3, 4, 5],
+        "versions",
+      );
       changes.reduce((last, next) => {
         assert(next.hlc > last.hlc, "a stamp greater than the last");
         return next;
@@ -133,7 +141,10 @@ export const ROW_CASES: readonly StoreCase[] = [
       const store = subject.open(1);
       const bad: RowWrite = { table: "nowhere", values: { id: "x" } };
       const rows = [[row("a", "1")], [row("x", "1"), bad], [row("b", "1")]];
-      const outcomes = store.commit(rows.map((it) => ({ kind: "rows", rows: it })), WALL_MS); // prettier-ignore
+      const outcomes = store.commit(
+        rows.map((it) => ({ kind: "rows", rows: it })),
+        WALL_MS,
+      );
       const said = (it: WriteOutcome): unknown => (it.ok ? it.change?.version : it.error.code);
       equal(outcomes.map(said), [1, "table-unknown", 2], "outcomes");
       equal(subject.rows(store), ["a=1", "b=1"], "rows");
@@ -152,7 +163,12 @@ export const ROW_CASES: readonly StoreCase[] = [
     sentence: "changes give the same state in any order, with duplicates",
     run: (subject) => {
       const [a, b, c] = [subject.open(1), subject.open(2), subject.open(3)];
-      const changes = [made(a, row("k", "a"), row("l", "a")), made(b, row("k", "b")), made(a, gone("l")), made(b, row("m", "b"))]; // prettier-ignore
+      const changes = [
+        made(a, row("k", "a"), row("l", "a")),
+        made(b, row("k", "b")),
+        made(a, gone("l")),
+        made(b, row("m", "b")),
+      ];
       const [first, second, third, last] = changes as [Change, Change, Change, Change];
       equal(give(a, last, second, last), 2, "applied");
       equal(give(b, third), 1, "applied");
@@ -236,7 +252,12 @@ export const ROW_CASES: readonly StoreCase[] = [
       give(b, made(a, gone("k0")));
       give(a, made(b, row("k1", "b"), row("k9", "b")));
       const again = subject.reopen(a);
-      for (const [n, bytesMax] of [[3, 1], [4, 40], [5, 1 << 20]] as const) equalStores(subject, again, rebuilt(again, subject.open(n), bytesMax)); // prettier-ignore
+      for (const [n, bytesMax] of [
+        [3, 1],
+        [4, 40],
+        [5, 1 << 20],
+      ] as const)
+        equalStores(subject, again, rebuilt(again, subject.open(n), bytesMax));
       equal(again.extract(again.origin, Ranges.of(900, 999), 100), { changes: [], empty: Ranges.empty }, "not held");
     },
   },
@@ -359,10 +380,21 @@ export const ROW_CASES: readonly StoreCase[] = [
       const [given, text] = [a.holdings(), held(a)];
       made(a, row("y", "a"), row("z", "a"));
       made(a, gone("z"));
-      const all = (store: StorePort): unknown[] => [store.origin, subject.rows(store), held(store), store.comparableDigest(), store.highWater(), [...store.dependencies()].map((it) => it.join(":")).sort()]; // prettier-ignore
+      const all = (store: StorePort): unknown[] => [
+        store.origin,
+        subject.rows(store),
+        held(store),
+        store.comparableDigest(),
+        store.highWater(),
+        [...store.dependencies()].map((it) => it.join(":")).sort(),
+      ];
       const before = textOf(all(a));
       equal(textOf(all(subject.reopen(a))), before, "after a restart");
-      equal([...given].map(([of, holding]) => `${of}:${heldVersions(holding).toString()}`), text, "the holdings given out"); // prettier-ignore
+      equal(
+        [...given].map(([of, holding]) => `${of}:${heldVersions(holding).toString()}`),
+        text,
+        "the holdings given out",
+      );
     },
   },
 ];

@@ -34,7 +34,13 @@ describe("a request from a browser", () => {
   });
 
   test("is judged by the name without port and brackets", () => {
-    expect([nameIn("[fe80::1]:80"), nameIn("A:1"), nameIn(""), nameIn(undefined), nameIn("a:b:c")]).toEqual(["fe80::1", "a", undefined, undefined, undefined]); // prettier-ignore
+    expect([nameIn("[fe80::1]:80"), nameIn("A:1"), nameIn(""), nameIn(undefined), nameIn("a:b:c")]).toEqual([
+      "fe80::1",
+      "a",
+      undefined,
+      undefined,
+      undefined,
+    ]);
   });
 });
 
@@ -85,7 +91,13 @@ class Door {
 
 test("each mode admits the callers that it says", async () => {
   const withToken = { authorization: `Bearer ${TOKEN}` };
-  const cases = [{}, withToken, { authorization: "Bearer x" }, { authorization: "Basic eDp5" }, { anonymous: "operate" as const }]; // prettier-ignore
+  const cases = [
+    {},
+    withToken,
+    { authorization: "Bearer x" },
+    { authorization: "Basic eDp5" },
+    { anonymous: "operate" as const },
+  ];
   const seen = async (door: Door): Promise<string[]> => Promise.all(cases.map(async (more) => door.codeOf(more)));
   const who = `in: token ${"1".repeat(16)} ci`;
   const everybody = ["in: anonymous", who, "in: anonymous", "in: anonymous", "in: anonymous"];
@@ -94,7 +106,13 @@ test("each mode admits the callers that it says", async () => {
   expect(await seen(reporting)).toEqual(everybody);
   expect(reporting.guard.unfit.list().reduce((sum, { requests }) => sum + requests, 0)).toBe(4);
   const enforcing = new Door("enforce");
-  expect(await seen(enforcing)).toEqual(["credential-missing", "right-missing", "credential-refused", "credential-refused", "in: anonymous"]); // prettier-ignore
+  expect(await seen(enforcing)).toEqual([
+    "credential-missing",
+    "right-missing",
+    "credential-refused",
+    "credential-refused",
+    "in: anonymous",
+  ]);
   expect(await new Door("enforce", "operate").codeOf(withToken)).toBe(who);
   expect(await new Door("enforce", "nonsense").codeOf(withToken, "read")).toBe("right-missing");
   enforcing.nowMs = 10_000;
@@ -137,5 +155,9 @@ test("the list of unfit callers has a limit, and counts the rest", () => {
   const caller = { name: undefined, right: "read", problem: "none", route: "GET /", lastMs: 1 } as const;
   for (let i = 0; i < 1005; i++) callers.note({ ...caller, from: `10.0.${i >> 8}.${i & 255}` });
   callers.note({ ...caller, from: "10.0.0.0", lastMs: 2 });
-  expect([callers.list().length, callers.leftOut, callers.list()[0]]).toEqual([1000, 5, { ...caller, from: "10.0.0.0", lastMs: 2, requests: 2 }]); // prettier-ignore
+  expect([callers.list().length, callers.leftOut, callers.list()[0]]).toEqual([
+    1000,
+    5,
+    { ...caller, from: "10.0.0.0", lastMs: 2, requests: 2 },
+  ]);
 });

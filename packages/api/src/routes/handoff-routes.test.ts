@@ -22,7 +22,9 @@ const write = async (it: Write) => {
   asked.splice(0, asked.length, ...it.handoffs);
   const error = new AppError("not-owner", "it is v's", { details: { table: "t", owner: "v" } });
   if (it.handoffs.some(({ table }) => table === "theirs")) return { ok: false, error } as const;
-  const rows = it.handoffs.map(({ table }) => ({ table, key: [1n], kind: "upsert", appBefore: undefined, app: undefined }) as const); // prettier-ignore
+  const rows = it.handoffs.map(
+    ({ table }) => ({ table, key: [1n], kind: "upsert", appBefore: undefined, app: undefined }) as const,
+  );
   return { ok: true, rowsAffected: [rows.length], change: undefined, rows } as const;
 };
 addHandoffRoutes(app, { origin: "o", write }, owners);
@@ -43,13 +45,26 @@ test("a row is named by a value, by the values of its key in order, or by column
     { table: "t", key: [1n, "x"], to: "v" },
     { table: "gone", key: { a: 1n }, to: undefined },
   ]);
-  const rows = [{ table: "t", key: [1], owner: "v", epoch: 4 }, { table: "t", key: [1], owner: "v", epoch: 4 }, { table: "gone", key: [1], owner: null, epoch: null }]; // prettier-ignore
+  const rows = [
+    { table: "t", key: [1], owner: "v", epoch: 4 },
+    { table: "t", key: [1], owner: "v", epoch: 4 },
+    { table: "gone", key: [1], owner: null, epoch: null },
+  ];
   expect(json).toEqual({ rows, version: null, actor_id: "o" });
 });
 
 test("invalid requests are refused before anything is written", async () => {
   const row = { table: "t", key: "m" };
-  const bad = [row, { ...row, to: "" }, { ...row, claim: false }, { ...row, to: "v", claim: true }, { ...row, key: [], to: "v" }, { ...row, key: null, to: "v" }, [], "m"]; // prettier-ignore
+  const bad = [
+    row,
+    { ...row, to: "" },
+    { ...row, claim: false },
+    { ...row, to: "v", claim: true },
+    { ...row, key: [], to: "v" },
+    { ...row, key: null, to: "v" },
+    [],
+    "m",
+  ];
   for (const body of bad) expect(await post(body)).toMatchObject({ status: 400, json: { code: "bad-request" } });
 });
 

@@ -194,7 +194,10 @@ describe("an upload that reuses objects being deleted", () => {
   test("publishes an intact checkpoint, whenever a mark and a sweep run between its requests", async () => {
     const requests: string[] = [];
     const first = await World.withOld();
-    await first.world.take(1, first.world.seenBy((_, request) => void requests.push(request))); // prettier-ignore
+    await first.world.take(
+      1,
+      first.world.seenBy((_, request) => void requests.push(request)),
+    );
     expect(requests.length).toBeGreaterThan(6);
     for (let markAt = 0; markAt <= requests.length + 1; markAt++) {
       for (let sweepAt = markAt; sweepAt <= requests.length + 1; sweepAt++) {
@@ -251,7 +254,10 @@ describe("an upload that reuses objects being deleted", () => {
       if (request.startsWith("delete")) throw new AppError("object-store-access-denied", "may not delete");
     });
     const late = world.take(99, refusing);
-    await expect(late).rejects.toMatchObject({ code: "object-store-timeout", message: expect.stringContaining("may not delete") }); // prettier-ignore
+    await expect(late).rejects.toMatchObject({
+      code: "object-store-timeout",
+      message: expect.stringContaining("may not delete"),
+    });
   });
 });
 
@@ -292,7 +298,9 @@ test("a sweep that was suspended for long gives up", async () => {
   const { world } = await World.withOld();
   await world.prune();
   world.nowMs += GRACE_MS;
-  const frozen = world.seenBy((n, request) => void (request.startsWith("list v1/iad/epochs/") ? (world.nowMs += 13 * HOUR) : n)); // prettier-ignore
+  const frozen = world.seenBy(
+    (n, request) => void (request.startsWith("list v1/iad/epochs/") ? (world.nowMs += 13 * HOUR) : n),
+  );
   await expect(world.prune(frozen)).rejects.toMatchObject({ code: "object-store-timeout" });
 });
 

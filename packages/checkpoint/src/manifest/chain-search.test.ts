@@ -91,5 +91,12 @@ test("checkpoints that a rollback discarded are never tried", async () => {
 test("a store that damages everything is given up after ten tries", async () => {
   const bases: Manifest[] = [];
   for (let minute = 0; minute < 12; minute++) bases.push(await take(minute));
-  await expect(tried("latest", ...bases)).rejects.toMatchObject({ details: { damaged: bases.slice(2).reverse().map(({ id }) => id) } }); // prettier-ignore
+  await expect(tried("latest", ...bases)).rejects.toMatchObject({
+    details: {
+      damaged: bases
+        .slice(2)
+        .reverse()
+        .map(({ id }) => id),
+    },
+  });
 });

@@ -17,7 +17,10 @@ const policy = RETENTION_POLICIES.standard;
 
 let made = 0;
 function checkpoint(takenAtMs: number, level: Level = "base", parent: string | null = null, generation = 1) {
-  const id = manifestIdFor({ generation, takenAtMs, level }, (made++).toString(16).padStart(64, "0").split("").reverse().join("")); // prettier-ignore
+  const id = manifestIdFor(
+    { generation, takenAtMs, level },
+    (made++).toString(16).padStart(64, "0").split("").reverse().join(""),
+  );
   return { id, level, parent, generation, takenAtMs } satisfies StoredCheckpoint;
 }
 
@@ -103,7 +106,9 @@ test("a run deletes the oldest quarter of the bases, and later runs the others",
 
 test("a run deletes at least one base", () => {
   const stored = [checkpoint(START), checkpoint(START + 1), checkpoint(START + 2)];
-  const go = ids(stored).reverse().map((id) => ({ id, why: "old" })); // prettier-ignore
+  const go = ids(stored)
+    .reverse()
+    .map((id) => ({ id, why: "old" }));
   const { go: goes, keep } = limitDeletedBases({ asOfMs: START, keep: [], go }, stored, new Set());
   expect([ids(goes), ids(keep).length]).toEqual([[stored[0]?.id], 2]);
 });
@@ -127,11 +132,24 @@ test("a checkpoint dated in the future is kept, and changes nothing for the othe
 
 /** Random events in the history of a cluster. */
 const step = fc.oneof(
-  { weight: 6, arbitrary: fc.record({ kind: fc.constant("take" as const), level: fc.constantFrom(...LEVELS), afterMs: fc.integer({ min: 1, max: 2 * DAY }) }) }, // prettier-ignore
+  {
+    weight: 6,
+    arbitrary: fc.record({
+      kind: fc.constant("take" as const),
+      level: fc.constantFrom(...LEVELS),
+      afterMs: fc.integer({ min: 1, max: 2 * DAY }),
+    }),
+  },
   { weight: 3, arbitrary: fc.record({ kind: fc.constant("verify" as const), back: fc.nat(2) }) },
-  { weight: 1, arbitrary: fc.record({ kind: fc.constant("jump" as const), byMs: fc.integer({ min: -40 * DAY, max: 60 * DAY }) }) }, // prettier-ignore
+  {
+    weight: 1,
+    arbitrary: fc.record({ kind: fc.constant("jump" as const), byMs: fc.integer({ min: -40 * DAY, max: 60 * DAY }) }),
+  },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("generation" as const) }) },
-  { weight: 1, arbitrary: fc.record({ kind: fc.constant("fail" as const), forMs: fc.integer({ min: 1, max: 90 * DAY }) }) }, // prettier-ignore
+  {
+    weight: 1,
+    arbitrary: fc.record({ kind: fc.constant("fail" as const), forMs: fc.integer({ min: 1, max: 90 * DAY }) }),
+  },
   { weight: 4, arbitrary: fc.record({ kind: fc.constant("prune" as const) }) },
 );
 

@@ -18,22 +18,52 @@ describe("the next due checkpoint", () => {
   test("is of the longest level without one in its period, and each period has only one", () => {
     expect(due(DAY + 9999, [["base", DAY]])).toBeUndefined();
     expect(due(DAY + 10_000, [["base", DAY]])).toMatchObject({ level: "d0" });
-    expect(due(DAY + 19_999, [["base", DAY], ["d0", DAY + 10_000]])).toBeUndefined(); // prettier-ignore
-    expect(due(DAY + 300_000, [["base", DAY], ["d0", DAY + 299_000]])).toMatchObject({ level: "d1" }); // prettier-ignore
-    expect(due(DAY + 3_600_000, [["base", DAY], ["d1", DAY + 3_590_000]])).toMatchObject({ level: "d2" }); // prettier-ignore
+    expect(
+      due(DAY + 19_999, [
+        ["base", DAY],
+        ["d0", DAY + 10_000],
+      ]),
+    ).toBeUndefined();
+    expect(
+      due(DAY + 300_000, [
+        ["base", DAY],
+        ["d0", DAY + 299_000],
+      ]),
+    ).toMatchObject({ level: "d1" });
+    expect(
+      due(DAY + 3_600_000, [
+        ["base", DAY],
+        ["d1", DAY + 3_590_000],
+      ]),
+    ).toMatchObject({ level: "d2" });
     expect(
       due(2 * DAY, [
         ["base", DAY],
         ["d2", 2 * DAY - 1],
       ]),
     ).toEqual({ level: "base", period: 2 });
-    expect(due(DAY + 3_600_001, [["base", DAY], ["d2", DAY + 3_600_000]])).toBeUndefined(); // prettier-ignore
+    expect(
+      due(DAY + 3_600_001, [
+        ["base", DAY],
+        ["d2", DAY + 3_600_000],
+      ]),
+    ).toBeUndefined();
   });
 
   test("does not depend on checkpoints dated in the future", () => {
     expect(due(DAY + 5, [["base", 30 * DAY]])).toEqual({ level: "base", period: 1 });
-    expect(due(DAY + 10_000, [["base", DAY], ["d1", 30 * DAY]])).toMatchObject({ level: "d0" }); // prettier-ignore
-    expect(due(DAY + 10_000, [["base", DAY], ["d0", DAY + 15_000]])).toBeUndefined(); // prettier-ignore
+    expect(
+      due(DAY + 10_000, [
+        ["base", DAY],
+        ["d1", 30 * DAY],
+      ]),
+    ).toMatchObject({ level: "d0" });
+    expect(
+      due(DAY + 10_000, [
+        ["base", DAY],
+        ["d0", DAY + 15_000],
+      ]),
+    ).toBeUndefined();
   });
 
   test("a restore reads few checkpoints, even if the schedule runs at irregular times", () => {
@@ -49,7 +79,8 @@ describe("the next due checkpoint", () => {
           newest.set(next.level, nowMs);
           for (const level of ["base", "d2", "d1", "d0"] as const) {
             if (level === next.level) chains.set(level, (chains.get(level) ?? 0) + 1);
-            if (["base", "d2", "d1", "d0"].indexOf(level) > ["base", "d2", "d1", "d0"].indexOf(next.level)) chains.set(level, 0); // prettier-ignore
+            if (["base", "d2", "d1", "d0"].indexOf(level) > ["base", "d2", "d1", "d0"].indexOf(next.level))
+              chains.set(level, 0);
           }
           expect(chains.get("d0") ?? 0).toBeLessThanOrEqual(29);
           expect(chains.get("d1") ?? 0).toBeLessThanOrEqual(11);

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { SqliteStore } from "@patina/store";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { expect, onTestFinished, test } from "vitest";
 import { shortId } from "../ids.js";
 import { corrosionDialect } from "./dialect.js";

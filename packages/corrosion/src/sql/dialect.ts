@@ -2,7 +2,7 @@
 import { Ranges, type SqlValue, type Statement } from "@patina/base";
 import { assertReadStatement, bindable, isWord, tokenize } from "@patina/store/threads";
 import { addJsonContains, typedCellsText } from "@patina/subscriptions";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { shortId } from "../ids.js";
 import { REQUOTE, withSingleQuotes } from "./double-quotes.js";
 
@@ -16,7 +16,7 @@ const BOOKKEEPING = `
 `;
 
 /** An empty database with the schema's tables. In the real one they are views, for which no write compiles. */
-let scratch: { readonly schemaSql: string; readonly db: Database.Database } | undefined;
+let scratch: { readonly schemaSql: string; readonly db: Database } | undefined;
 
 /** Read before the query: a function cannot use the connection that calls it, and an argument would let callers run any SQL. */
 let schemaSql = "";
@@ -33,7 +33,7 @@ function requote(sql: string): string {
 }
 
 export const corrosionDialect = {
-  open(db: Database.Database): void {
+  open(db: Database): void {
     addJsonContains(db);
     db.function("patina_actor", (origin: unknown) => Buffer.from(shortId(String(origin)), "hex"));
     db.function("patina_spans", (gaps: unknown) => JSON.stringify(Ranges.parse(String(gaps)).spans));
@@ -41,11 +41,7 @@ export const corrosionDialect = {
     db.exec(BOOKKEEPING);
   },
 
-  start(
-    db: Database.Database,
-    given: string,
-    params: Statement["params"],
-  ): { columns: string[]; rows: Iterator<unknown> } {
+  start(db: Database, given: string, params: Statement["params"]): { columns: string[]; rows: Iterator<unknown> } {
     assertReadStatement(given);
     if (given.includes(REQUOTE))
       schemaSql = String(db.prepare("SELECT value FROM _patina_meta WHERE key = 'schema'").pluck().get());

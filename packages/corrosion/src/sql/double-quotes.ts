@@ -4,7 +4,7 @@
  */
 import { messageOf } from "@patina/base";
 import { type Token, tokenize } from "@patina/store/threads";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 
 /** The SQL function of the dialect that does this for statements that run elsewhere. */
 export const REQUOTE = "patina_requote";
@@ -16,7 +16,7 @@ export function isAboutQuotes(thrown: unknown): boolean {
 }
 
 /** The statement with single quotes around its strings. Other mistakes stay in it. */
-export function withSingleQuotes(db: Database.Database, sql: string): string {
+export function withSingleQuotes(db: Database, sql: string): string {
   if (!sql.includes('"')) return sql;
   const quoted = tokenize(sql).filter(({ text }, i, all) => {
     return text.startsWith('"') && all[i - 1]?.text !== "." && ![".", "("].includes(all[i + 1]?.text ?? "");
@@ -44,7 +44,7 @@ export function withSingleQuotes(db: Database.Database, sql: string): string {
   return rewritten();
 }
 
-function unknownName(db: Database.Database, sql: string): string | undefined {
+function unknownName(db: Database, sql: string): string | undefined {
   try {
     db.prepare(sql);
     return undefined;

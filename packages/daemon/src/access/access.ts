@@ -29,7 +29,8 @@ export interface AccessParts {
   readonly driver: Pick<AgentDriver, "store" | "write">;
   /** This member's certificate; undefined for plaintext. */
   readonly security:
-    { readonly credentials: Credentials; follow(onRenewed: (credentials: Credentials) => void): void } | undefined;
+    | { readonly credentials: Credentials; follow(onRenewed: (credentials: Credentials) => void): void }
+    | undefined;
   readonly metrics: AgentMetrics;
   readonly log: Logger;
 }

@@ -141,7 +141,17 @@ export class CheckpointMaintenance {
     const { objects, cluster, self, notes, onPruned } = this.#options;
     if (!(await this.#isMine(turn))) return;
     const noted = notes().map(({ manifest }) => manifest);
-    onPruned(await prune({ objects, cluster: cluster.name, policy, noted, by: self.slice(0, 8), isDryRun: false, force: false })); // prettier-ignore
+    onPruned(
+      await prune({
+        objects,
+        cluster: cluster.name,
+        policy,
+        noted,
+        by: self.slice(0, 8),
+        isDryRun: false,
+        force: false,
+      }),
+    );
   }
 
   async #isMine({ work, period, nowMs }: Turn): Promise<boolean> {
@@ -151,7 +161,13 @@ export class CheckpointMaintenance {
     if (turnOf(self, [self, ...others()], cluster.name, { work, period }) > 1) return false;
     if (nowMs < (this.#heldOffUntilMs.get(work) ?? 0)) return false;
     this.#heldOffUntilMs.set(work, nowMs + HOLD_OFF_MS);
-    const isMine = await claimPeriod(objects, cluster.name, { work, period, generation: cluster.generation, by: self, ttlMs: CLAIM_TTL_MS }); // prettier-ignore
+    const isMine = await claimPeriod(objects, cluster.name, {
+      work,
+      period,
+      generation: cluster.generation,
+      by: self,
+      ttlMs: CLAIM_TTL_MS,
+    });
     this.#heldOffUntilMs.delete(work);
     this.#settled.set(work, period);
     return isMine;

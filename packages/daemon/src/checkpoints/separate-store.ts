@@ -33,7 +33,10 @@ export class SeparateStore {
     if (now - this.#lookedMs < LOOK_EVERY_MS) return;
     this.#lookedMs = now;
     const own = notes().filter((note) => partsOfId(note.manifest)?.generation === cluster.generation);
-    const newest = own.filter(({ level }) => level !== "verified").toSorted((a, b) => a.atMs - b.atMs).at(-1); // prettier-ignore
+    const newest = own
+      .filter(({ level }) => level !== "verified")
+      .toSorted((a, b) => a.atMs - b.atMs)
+      .at(-1);
     if (newest === undefined) return;
     const isThere = (await objects.head(manifestKey(cluster.name, newest.manifest))) !== undefined;
     if (!isThere) this.#missing = { checkpoint: newest.manifest, atMs: now };

@@ -98,13 +98,7 @@ export class CheckpointService {
       onUnread: (err) => log.warn({ err }, "cannot read the newest checkpoint: its age is unknown"),
     });
     this.#drills = new DrillRunner({ ...location, cluster, nodeDir, nodeId, livePath });
-    const drill = async (id: string): Promise<Proof> => {
-      const proof = await this.#drills.run(id);
-      this.status.onDrilled(proof);
-      await noteVerified(driver, store, proof);
-      log.info({ checkpoint: proof.checkpoint, tookMs: proof.tookMs, bytes: proof.bytes }, "checkpoint verified by a test restore"); // prettier-ignore
-      return proof;
-    };
+    const drill = async (id: string): Promise<Proof> => this.#drill(id, options);
     const notes = (): readonly CheckpointNote[] => store.checkpoints.list();
     this.separateStore = new SeparateStore({ objects, cluster: store.cluster, notes, nowMs: () => clock.estimateMs() });
     this.checkpoints = new Checkpoints({ objects, cluster, taking, deltas, onTaken, drill, notes });
@@ -135,6 +129,17 @@ export class CheckpointService {
     this.#due = new DueCheckpoints({ objects, store, taking, self: nodeId, others, clock, onTaken });
     const maintain = async (): Promise<void> => maintenance.doWhatIsDue(clock);
     this.#scheduler = schedule === undefined ? undefined : this.#start(schedule, options, maintain);
+  }
+
+  async #drill(id: string, { driver, store, log }: CheckpointServiceOptions): Promise<Proof> {
+    const proof = await this.#drills.run(id);
+    this.status.onDrilled(proof);
+    await noteVerified(driver, store, proof);
+    log.info(
+      { checkpoint: proof.checkpoint, tookMs: proof.tookMs, bytes: proof.bytes },
+      "checkpoint verified by a test restore",
+    );
+    return proof;
   }
 
   #start(

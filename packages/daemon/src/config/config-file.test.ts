@@ -76,7 +76,8 @@ describe("configuration", () => {
   });
 
   test("an address that has no room in a datagram is refused", () => {
-    const of = (advertise: string): string => problemOf(GOOD.replace("127.0.0.1:8080\"", `127.0.0.1:8080"\nadvertise = "${advertise}"`)); // prettier-ignore
+    const of = (advertise: string): string =>
+      problemOf(GOOD.replace('127.0.0.1:8080"', `127.0.0.1:8080"\nadvertise = "${advertise}"`));
     for (const url of [`http://a/${"x".repeat(248)}`, "http://bücher.example"])
       expect(of(url)).toMatch(/api\.advertise: must have at most 256/);
   });

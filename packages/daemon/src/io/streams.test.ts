@@ -333,7 +333,11 @@ describe("replacing certificates at run time", () => {
       issuer.pair(next, { node }).then((pair) => parseCredentials({ ca: trusted, ...pair }));
     const both = next.certificate + iad.certificate;
     const carol = await issuer.credentials(iad, { node: CAROL });
-    const [a, b, c] = [await End.open({ ...alice, ca: both }), await End.open(await renewed(BOB, both)), await End.open({ ...carol, ca: both })]; // prettier-ignore
+    const [a, b, c] = [
+      await End.open({ ...alice, ca: both }),
+      await End.open(await renewed(BOB, both)),
+      await End.open({ ...carol, ca: both }),
+    ];
     a.dial(b, BOB);
     a.dial(c, CAROL);
     c.dial(a, ALICE);

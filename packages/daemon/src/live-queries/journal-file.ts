@@ -5,7 +5,7 @@
 import { closeSync, existsSync, fsyncSync, openSync, readFileSync, rmSync, statSync } from "node:fs";
 import { messageOf } from "@patina/base";
 import { newDbId } from "@patina/system";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 
 const FORMAT = 1;
 const BOOT_ID = "/proc/sys/kernel/random/boot_id";
@@ -23,7 +23,7 @@ export class JournalFile {
     this.#warn = warn;
   }
 
-  open(): Database.Database {
+  open(): Database {
     const boot = existsSync(BOOT_ID) ? readFileSync(BOOT_ID, "utf8") : newDbId();
     try {
       if (!this.#isComplete(boot)) {
@@ -39,7 +39,7 @@ export class JournalFile {
   }
 
   /** Goes on in memory. Throws if the file cannot be removed, since the next start would trust it. */
-  replace(thrown: unknown): Database.Database {
+  replace(thrown: unknown): Database {
     this.#remove();
     this.#warn(
       `cannot use ${this.#path} (${messageOf(thrown)}): clients of live queries will start over after a restart`,

@@ -4,7 +4,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { must } from "@patina/base";
 import { Journal, LiveQueries } from "@patina/subscriptions";
 import { newCounter, systemNow } from "@patina/system";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { Followers } from "./followers.js";
 import { JournalFile } from "./journal-file.js";
 import { failureOf, type FromThread, type LiveReply, type LiveRequest, type LiveThreadData } from "./protocol.js";

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { SqliteStore } from "@patina/store";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { defaultLiveQueriesConfig } from "./config.js";
 import type { LiveQueriesHost } from "./host.js";

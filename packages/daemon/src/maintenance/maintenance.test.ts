@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { AppError, type SqlValue } from "@patina/base";
 import { defaultStoreLimits, SqliteStore } from "@patina/store";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { afterAll, expect, test, vi } from "vitest";
 import type { Maintenance } from "./maintenance.js";
 
@@ -37,7 +37,9 @@ function open(at = path): SqliteStore {
 function put(store: SqliteStore, n: number): string {
   const values: Record<string, SqlValue> = { id: `k${n % 7}`, v: new Uint8Array(WRITE_BYTES).fill(n) };
   try {
-    return store.commit([{ kind: "rows", rows: [{ table: "t", values }] }], 1_790_000_000_000)[0]?.ok === true ? "ok" : "refused"; // prettier-ignore
+    return store.commit([{ kind: "rows", rows: [{ table: "t", values }] }], 1_790_000_000_000)[0]?.ok === true
+      ? "ok"
+      : "refused";
   } catch (thrown) {
     if (thrown instanceof AppError) return thrown.code;
     throw thrown;

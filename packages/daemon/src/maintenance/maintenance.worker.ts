@@ -1,7 +1,7 @@
 /** Does slow work on the database file one request at a time: WAL checkpoints and integrity checks. */
 import { statSync } from "node:fs";
 import { workerData } from "node:worker_threads";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { must } from "@patina/base";
 import { answer } from "../workers/rpc-server.js";
 import type { MaintenanceRequest, WrittenBack } from "./protocol.js";

@@ -3,7 +3,12 @@ import { expect, test } from "vitest";
 import { SilentSeeds } from "./silent-seeds.js";
 
 test("a seed is silent until a member sends from its address, unless it is this agent itself", () => {
-  const addresses = new Map([["one:1", "10.0.0.1:1"], ["two:1", "10.0.0.2:1"], ["me:1", "10.0.0.3:1"], ["10.0.0.3:1", "10.0.0.3:1"]]); // prettier-ignore
+  const addresses = new Map([
+    ["one:1", "10.0.0.1:1"],
+    ["two:1", "10.0.0.2:1"],
+    ["me:1", "10.0.0.3:1"],
+    ["10.0.0.3:1", "10.0.0.3:1"],
+  ]);
   const seeds = new SilentSeeds({
     seeds: ["one:1", "two:1", "me:1", "unknown:1"],
     self: "10.0.0.3:1",

@@ -38,7 +38,12 @@ describe("the black box", () => {
     box.noteRow("machines", new Uint8Array([1, 2, 3]));
     const seen = new BlackBox(box.memory).read();
     expect([seen.step, seen.input.length, seen.input[0], seen.table, [...seen.key]]).toEqual([
-      "frame of in-1", 4096, 7, "machines", [1, 2, 3]]); // prettier-ignore
+      "frame of in-1",
+      4096,
+      7,
+      "machines",
+      [1, 2, 3],
+    ]);
     box.noteStep("write");
     expect(new BlackBox(box.memory).read()).toMatchObject({ step: "write", table: "" });
   });

@@ -49,7 +49,13 @@ afterEach(async () => {
 async function start(node: number, place = node): Promise<Member> {
   const security = { keyring, credentials: await issuer.credentials(iad, { node: idOf(node), forMs: HOUR_MS }) };
   const dataDir = new DataDir(join(dir, String(place)), systemNow().wallMs, idOf(node));
-  const store = new SqliteStore({ path: dataDir.databasePath, cluster: CLUSTER, node: idOf(node), newDbId, schemaSql: SCHEMA }); // prettier-ignore
+  const store = new SqliteStore({
+    path: dataDir.databasePath,
+    cluster: CLUSTER,
+    node: idOf(node),
+    newDbId,
+    schemaSql: SCHEMA,
+  });
   const address = must(addresses[place], "an address");
   const gossip = { address, advertise: address, seeds: addresses.slice(1, 3) };
   const driver = await AgentDriver.start({ dataDir, store, gossip, api: "", config: CONFIG, security });

@@ -20,9 +20,15 @@ test("a new agent gets the 120 remaining rows of 12,000 written in bulk, and no 
   const left = ids.filter((_, n) => n % KEPT_EACH === 0);
   const batches = Array.from({ length: ROWS / AT_ONCE }, (_, n) => ids.slice(n * AT_ONCE, (n + 1) * AT_ONCE));
   for (const batch of batches) await write(must(writer, "an agent"), batch);
-  for (const batch of batches) await write(must(writer, "an agent"), batch.filter((id) => !left.includes(id)), true); // prettier-ignore
+  for (const batch of batches)
+    await write(
+      must(writer, "an agent"),
+      batch.filter((id) => !left.includes(id)),
+      true,
+    );
   await expectEverywhere(region, left);
-  const remembered = (): number[] => region.members.map(({ store }) => Number(store.read("SELECT count(*) FROM _patina_tombstones")[0]?.[0])); // prettier-ignore
+  const remembered = (): number[] =>
+    region.members.map(({ store }) => Number(store.read("SELECT count(*) FROM _patina_tombstones")[0]?.[0]));
   await vi.waitFor(() => expect(Math.max(...remembered())).toBe(0), { timeout: 40_000, interval: 100 });
   await region.start(2);
   await expectEverywhere(region, left);

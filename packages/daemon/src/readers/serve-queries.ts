@@ -4,16 +4,16 @@
  */
 import { AppError, must, type SqlValue, type Statement } from "@patina/base";
 import { sqlError } from "@patina/store/threads";
-import Database from "better-sqlite3";
+import { Database, type PreparedStatement } from "@patina/sqlite";
 import { becomeExpendable } from "./expendable.js";
 import type { ReaderReply, ReaderRequest, ReaderSettings } from "./protocol.js";
 
 /** Which SQL a listener accepts, and how it writes rows. */
 export interface Dialect {
-  open?(db: Database.Database): void;
+  open?(db: Database): void;
   /** Checks, compiles and binds the query. Rows are arrays. */
   start(
-    db: Database.Database,
+    db: Database,
     sql: string,
     params: Statement["params"],
   ): { readonly columns: readonly string[]; readonly types?: readonly string[]; readonly rows: Iterator<unknown> };
@@ -51,9 +51,9 @@ interface Running {
 class Connection {
   readonly #settings: ReaderSettings;
   readonly #dialect: Dialect;
-  readonly #db: Database.Database;
+  readonly #db: Database;
   /** Makes the connection reload the schema. */
-  readonly #refresh: Database.Statement;
+  readonly #refresh: PreparedStatement;
   #running: Running | undefined;
 
   constructor(settings: ReaderSettings, dialect: Dialect) {

@@ -14,7 +14,9 @@ test("only a running agent shares the address, and not the record of a node that
   expect(look(0, {})).toBe(0);
   expect([look(5000, { state: "suspect" }), look(9000, { state: "dead" })]).toEqual([0, 0]);
   expect(look(10_000, { incarnation: 1 })).toBe(1); // It has refuted that it is dead.
-  expect([look(20_000, { incarnation: 1, state: "dead" }), look(71_000, { incarnation: 1, state: "dead" })]).toEqual([1, 0]); // prettier-ignore
+  expect([look(20_000, { incarnation: 1, state: "dead" }), look(71_000, { incarnation: 1, state: "dead" })]).toEqual([
+    1, 0,
+  ]);
   expect(look(72_000, { incarnation: 2, address: "worker-2:7946" })).toBe(0);
 });
 

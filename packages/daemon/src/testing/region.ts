@@ -37,7 +37,10 @@ export class Region {
 
   static async of(members: number, config: AgentConfig = defaultAgentConfig): Promise<Region> {
     const port = await freePorts(members);
-    return new Region(Array.from({ length: members }, (_, n) => `127.0.0.1:${port + n}`), config); // prettier-ignore
+    return new Region(
+      Array.from({ length: members }, (_, n) => `127.0.0.1:${port + n}`),
+      config,
+    );
   }
 
   get members(): readonly Member[] {
@@ -47,7 +50,13 @@ export class Region {
   async start(node: number, config = this.#config): Promise<Member> {
     const dataDir = new DataDir(this.#dirOf(node), systemNow().wallMs);
     const { nodeId } = dataDir.identity;
-    const store = new SqliteStore({ path: dataDir.databasePath, cluster: CLUSTER, node: nodeId, newDbId, schemaSql: SCHEMA }); // prettier-ignore
+    const store = new SqliteStore({
+      path: dataDir.databasePath,
+      cluster: CLUSTER,
+      node: nodeId,
+      newDbId,
+      schemaSql: SCHEMA,
+    });
     const address = must(this.#addresses[node], "an address");
     const gossip = { address, advertise: address, seeds: this.#addresses };
     const driver = await AgentDriver.start({ dataDir, store, gossip, api: "", config });
@@ -107,5 +116,8 @@ export async function write({ driver }: Member, ids: readonly string[], deleted 
 }
 
 function idsIn({ store }: Member): string[] {
-  return store.read("SELECT id FROM notes").map(([id]) => String(id)).sort(); // prettier-ignore
+  return store
+    .read("SELECT id FROM notes")
+    .map(([id]) => String(id))
+    .sort();
 }

@@ -26,7 +26,9 @@ export function lowerThreadPriority(): void {
 export function lowerHelperThreadPriority(): void {
   if (process.platform !== "linux") return;
   const nice = Math.min(getPriority() + HELPERS_NICER_BY, NICE_MAX);
-  const helpers = readdirSync("/proc/self/task").map(Number).filter((thread) => thread !== process.pid); // prettier-ignore
+  const helpers = readdirSync("/proc/self/task")
+    .map(Number)
+    .filter((thread) => thread !== process.pid);
   for (const helper of helpers) ask(helper, nice);
 }
 

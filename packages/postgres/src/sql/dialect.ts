@@ -4,7 +4,7 @@
  */
 import type { SqlValue, Statement } from "@patina/base";
 import { assertReadStatement, bindable, nameOf, tokenize } from "@patina/store/threads";
-import type Database from "better-sqlite3";
+import type { ColumnDefinition, Database } from "@patina/sqlite";
 import { BOOL, BYTEA, type ColumnType, declaredType, FLOAT8, INT8, TEXT, TIMESTAMP } from "../column-types.js";
 import { BOOLEAN_COLUMN, CATALOG } from "./catalog.js";
 import { addFunctions } from "./functions.js";
@@ -14,13 +14,13 @@ const SAMPLE_ROWS_MAX = 1000;
 const SAMPLE_BYTES_MAX = 4 << 20;
 
 export const postgresDialect = {
-  open(db: Database.Database): void {
+  open(db: Database): void {
     addFunctions(db);
     db.exec(CATALOG);
   },
 
   start(
-    db: Database.Database,
+    db: Database,
     given: string,
     params: Statement["params"],
   ): { columns: string[]; types: string[]; rows: Iterator<unknown> } {
@@ -46,7 +46,7 @@ export const postgresDialect = {
 };
 
 /** Drivers send `true` as text without a type. It means 1 only where it is compared with a column that is declared boolean. */
-function withBooleans(db: Database.Database, sql: string, params: Statement["params"]): SqlValue[] {
+function withBooleans(db: Database, sql: string, params: Statement["params"]): SqlValue[] {
   return Object.values(params).map((value, i) => {
     if (value !== "true" && value !== "false") return value;
     const tokens = tokenize(sql).filter(({ text }) => !"=!<>".includes(text));
@@ -82,7 +82,7 @@ function readAhead(source: Iterator<SqlValue[]>): { sample: SqlValue[][]; rows: 
   return { sample, rows: { next, return: () => source.return?.() ?? { done: true, value: undefined } } };
 }
 
-function typeOf(column: Database.ColumnDefinition, cells: readonly SqlValue[]): ColumnType {
+function typeOf(column: ColumnDefinition, cells: readonly SqlValue[]): ColumnType {
   const values = cells.filter((cell) => cell !== null);
   const fits = ({ form }: ColumnType): boolean => values.every((value) => form.test(textOf(value)));
   // Grafana takes the column of this name for its time axis.

@@ -1,7 +1,7 @@
 /** The functions of PostgreSQL that clients call to find tables and columns. An array is JSON text. */
 import type { SqlValue } from "@patina/base";
 import { nameOf, quoteName, tokenize } from "@patina/store/threads";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { COLUMN_TYPES, declaredType, TEXT } from "../column-types.js";
 import { SETTINGS } from "../settings.js";
 
@@ -36,7 +36,7 @@ const FUNCTIONS: Readonly<Record<string, (...values: string[]) => SqlValue | boo
   patina_boolean: booleanOf,
 };
 
-export function addFunctions(db: Database.Database): void {
+export function addFunctions(db: Database): void {
   for (const [name, compute] of Object.entries(FUNCTIONS)) {
     db.function(name, { deterministic: true, varargs: true, safeIntegers: true }, (...values: unknown[]) => {
       const result = values[0] === null ? null : compute(...values.map(String));

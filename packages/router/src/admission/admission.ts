@@ -46,7 +46,12 @@ export interface KnownRegion {
 
 export type Refusal = {
   readonly code:
-    "region-foreign" | "region-replaced" | "request-late" | "too-many" | "clock-ahead" | "generation-ahead";
+    | "region-foreign"
+    | "region-replaced"
+    | "request-late"
+    | "too-many"
+    | "clock-ahead"
+    | "generation-ahead";
   readonly reason: string;
 };
 

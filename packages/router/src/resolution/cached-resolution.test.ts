@@ -51,7 +51,9 @@ class World {
   }
 
   answer(app: string, region: string, isHere: boolean, generation: number): void {
-    const said = isHere ? ({ outcome: "here", machines: [{ id: `${app}@${region}` }], ageMs: 0 } as const) : ({ outcome: "not-here" } as const); // prettier-ignore
+    const said = isHere
+      ? ({ outcome: "here", machines: [{ id: `${app}@${region}` }], ageMs: 0 } as const)
+      : ({ outcome: "not-here" } as const);
     this.answers.keep(app, { region, generation, ...said }, this.monotonicMs);
   }
 
@@ -83,9 +85,15 @@ const route = fc.record({
 }) satisfies fc.Arbitrary<Route>;
 const routes = fc.uniqueArray(route, { selector: (each) => each.region, maxLength: 3 });
 const step = fc.oneof(
-  { weight: 6, arbitrary: fc.integer({ min: 1, max: 8 }).map((ms) => (world: World) => void (world.monotonicMs += ms)) }, // prettier-ignore
+  {
+    weight: 6,
+    arbitrary: fc.integer({ min: 1, max: 8 }).map((ms) => (world: World) => void (world.monotonicMs += ms)),
+  },
   { weight: 1, arbitrary: fc.constant((world: World) => void (world.monotonicMs += config.answerMaxMs)) },
-  { weight: 4, arbitrary: fc.tuple(app, region, fc.boolean(), generation).map((args) => (world: World) => world.answer(...args)) }, // prettier-ignore
+  {
+    weight: 4,
+    arbitrary: fc.tuple(app, region, fc.boolean(), generation).map((args) => (world: World) => world.answer(...args)),
+  },
   {
     weight: 2,
     arbitrary: fc.tuple(app, routes).map(
@@ -95,11 +103,23 @@ const step = fc.oneof(
     ),
   },
   { weight: 1, arbitrary: app.map((name) => (world: World) => world.answers.outdate(name)) },
-  { weight: 2, arbitrary: fc.tuple(region, generation, fc.constantFrom(0, 0, config.freshMs, config.staleMs * 2)).map((args) => (world: World) => world.beat(...args)) }, // prettier-ignore
+  {
+    weight: 2,
+    arbitrary: fc
+      .tuple(region, generation, fc.constantFrom(0, 0, config.freshMs, config.staleMs * 2))
+      .map((args) => (world: World) => world.beat(...args)),
+  },
   { weight: 1, arbitrary: region.map((name) => (world: World) => void world.regions.delete(name)) },
   { weight: 1, arbitrary: fc.boolean().map((complete) => (world: World) => void (world.complete = complete)) },
   { weight: 1, arbitrary: fc.subarray(REGIONS).map((expected) => (world: World) => void (world.expected = expected)) },
-  { weight: 1, arbitrary: fc.tuple(region, fc.constantFrom(1, 2, 40, 400)).map(([name, ms]) => (world: World) => void world.rtts.set(name, ms)) }, // prettier-ignore
+  {
+    weight: 1,
+    arbitrary: fc.tuple(region, fc.constantFrom(1, 2, 40, 400)).map(
+      ([name, ms]) =>
+        (world: World) =>
+          void world.rtts.set(name, ms),
+    ),
+  },
 );
 
 test("agrees with a new resolution after any changes, or reports itself as outdated", () => {
@@ -150,7 +170,10 @@ test.each([
 ])("stands no longer than the oldest answer may be old, be it of %s or %s", (older, newer) => {
   const world = new World();
   for (const name of REGIONS) world.beat(name, 1);
-  world.fib.set("web", ["fra", "iad"].map((name) => ({ region: name, class: "serving", generation: 1, highWater: 1n }) as const)); // prettier-ignore
+  world.fib.set(
+    "web",
+    ["fra", "iad"].map((name) => ({ region: name, class: "serving", generation: 1, highWater: 1n }) as const),
+  );
   world.answer("web", older, true, 1);
   world.monotonicMs += 2;
   world.answer("web", newer, true, 1);

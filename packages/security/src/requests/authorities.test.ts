@@ -67,7 +67,10 @@ test("files beyond the limit are reported, and all others are read", async () =>
 });
 
 test("random files affect only their own regions", async () => {
-  const good = [["ams", await issuer.authority("ams")], ["syd", await issuer.authority("syd")]] as const; // prettier-ignore
+  const good = [
+    ["ams", await issuer.authority("ams")],
+    ["syd", await issuer.authority("syd")],
+  ] as const;
   const name = fc.stringMatching(/^[a-z][a-z0-9 ._-]{0,12}$/).filter((it) => !["ams", "syd"].includes(it));
   const content = fc.oneof(
     fc.string(),

@@ -8,7 +8,8 @@ export function problemsOf(world: World): string[] {
   const up = world.nodes.flatMap(({ i, store, agent }) => (store && agent ? [{ i, store, agent }] : []));
   const problems: string[] = [];
   const rows = up.map(({ store }) => rowsOf(store));
-  if (new Set(rows).size > 1) problems.push(`rows differ: ${rows.map((text, k) => `${up[k]?.i ?? ""}[${text}]`).join(" ")}`); // prettier-ignore
+  if (new Set(rows).size > 1)
+    problems.push(`rows differ: ${rows.map((text, k) => `${up[k]?.i ?? ""}[${text}]`).join(" ")}`);
   const held = up.map(({ store }) => heldBy(store));
   if (new Set(held).size > 1) problems.push(`holdings differ: ${held.join(" | ")}`);
   if (up.some(({ store }) => !store.isComplete)) problems.push("something is owed for good");
@@ -29,24 +30,39 @@ function writesMissingAt({ acknowledged }: World, i: number, { seen }: ExploredS
     const row = seen.get(`t/${key}`);
     if (row?.text !== undefined) {
       // A version that was lost with a disk may have been issued again with the same stamp, since the clock stands still.
-      const written = acknowledged.filter((it) => it.key === key && it.origin === row.origin && it.version === row.version && it.hlc === row.hlc); // prettier-ignore
-      if (written.length > 0 && !written.some((it) => it.text === row.text)) return [`a row of another write: ${key}=${row.text} at ${i}`]; // prettier-ignore
+      const written = acknowledged.filter(
+        (it) => it.key === key && it.origin === row.origin && it.version === row.version && it.hlc === row.hlc,
+      );
+      if (written.length > 0 && !written.some((it) => it.text === row.text))
+        return [`a row of another write: ${key}=${row.text} at ${i}`];
       if (compareStamps(row, write) >= 0) return [];
-      return [text === undefined ? `a deleted row is back: ${key}=${row.text} at ${i}` : `an acknowledged write is lost: ${key}=${text} at ${i}`]; // prettier-ignore
+      return [
+        text === undefined
+          ? `a deleted row is back: ${key}=${row.text} at ${i}`
+          : `an acknowledged write is lost: ${key}=${text} at ${i}`,
+      ];
     }
     // A write that may be lost may also have arrived.
-    const isDeleted = text === undefined || acknowledged.some((it) => it.key === key && it.text === undefined && compareStamps(it, write) > 0); // prettier-ignore
+    const isDeleted =
+      text === undefined ||
+      acknowledged.some((it) => it.key === key && it.text === undefined && compareStamps(it, write) > 0);
     return isDeleted ? [] : [`an acknowledged write is lost: ${key}=${text} at ${i}`];
   });
 }
 
 export function rowsOf({ seen }: ExploredStore): string {
   const rows = [...seen].filter(([place, { text }]) => /^(t|leases|u)\//.test(place) && text !== undefined);
-  return rows.map(([place, { text, more }]) => `${place.replace("t/", "")}=${text}${more === undefined ? "" : `/${more}`}`).sort().join(); // prettier-ignore
+  return rows
+    .map(([place, { text, more }]) => `${place.replace("t/", "")}=${text}${more === undefined ? "" : `/${more}`}`)
+    .sort()
+    .join();
 }
 
 export function heldBy(store: ExploredStore): string {
-  const held = [...store.holdings()].map(([origin, { head, gaps }]) => `${Number.parseInt(origin.slice(0, 32), 16) - 1}.${Number(origin.slice(-3))}:${head}${gaps.isEmpty ? "" : `-${gaps.toString()}`}`); // prettier-ignore
+  const held = [...store.holdings()].map(
+    ([origin, { head, gaps }]) =>
+      `${Number.parseInt(origin.slice(0, 32), 16) - 1}.${Number(origin.slice(-3))}:${head}${gaps.isEmpty ? "" : `-${gaps.toString()}`}`,
+  );
   return held.sort().join(" ");
 }
 

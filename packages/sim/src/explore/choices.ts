@@ -28,7 +28,9 @@ export function choicesOf(world: World, scope: Scope): string[] {
   const left = (word: string): boolean => (scope.limits[word] ?? 0) > (world.used[word] ?? 0);
   return [
     ...writes(world, scope, left),
-    ...(scope.isAtomic === true ? conversations(world, left) : [...world.queues.keys()].sort().map((key) => `deliver ${key.replace(">", " ")}`)), // prettier-ignore
+    ...(scope.isAtomic === true
+      ? conversations(world, left)
+      : [...world.queues.keys()].sort().map((key) => `deliver ${key.replace(">", " ")}`)),
     ...faults(world, scope, left),
     ...(left("quiet") ? ["quiet"] : []),
   ];
@@ -43,7 +45,11 @@ function writes({ nodes }: World, { writers, keys = ["a"], transactions = [] }: 
     return [
       ...(left("write") ? keys.map((key) => `write ${i} ${key}`) : []),
       ...(left("pair") ? [`pair ${i}`] : []),
-      ...(left("tx") ? transactions.filter((ops) => rowsIn(ops, "x").every(({ key, text }) => text !== undefined || isThere(key))).map((ops) => `tx ${i} ${ops}`) : []), // prettier-ignore
+      ...(left("tx")
+        ? transactions
+            .filter((ops) => rowsIn(ops, "x").every(({ key, text }) => text !== undefined || isThere(key)))
+            .map((ops) => `tx ${i} ${ops}`)
+        : []),
       ...(left("delete") ? keys.filter(isThere).map((key) => `delete ${i} ${key}`) : []),
     ];
   });
@@ -75,7 +81,12 @@ function faults(world: World, { faulty }: Scope, left: Left): string[] {
     if (isUp && left("image") && store?.isComplete === true) steps.push(`image ${i}`);
     if (left("lose")) steps.push(`lose ${i}`);
   }
-  if (left("cut")) steps.push(...pairsOf(nodes.length).filter(([i, j]) => !world.isCut(i, j)).map(([i, j]) => `cut ${i} ${j}`)); // prettier-ignore
+  if (left("cut"))
+    steps.push(
+      ...pairsOf(nodes.length)
+        .filter(([i, j]) => !world.isCut(i, j))
+        .map(([i, j]) => `cut ${i} ${j}`),
+    );
   return [...steps, ...[...world.cut].sort().map((link) => `heal ${link.replace("-", " ")}`)];
 }
 

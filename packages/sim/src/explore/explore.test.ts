@@ -7,22 +7,78 @@ import { replay } from "./replay.js";
 type History = readonly [what: string, history: string, limits: Readonly<Record<string, number>>];
 
 const HISTORIES: readonly History[] = [
-  ["a new member gets a row back that was deleted with its deletion forgotten", "2 | pair 0 · settle · delete 0 a · quiet · lose 1", {}],
+  [
+    "a new member gets a row back that was deleted with its deletion forgotten",
+    "2 | pair 0 · settle · delete 0 a · quiet · lose 1",
+    {},
+  ],
   ["an old disk divides the region", "2 | copy 0 · write 0 a · deliver 0 1 · back 0 · write 0 a", {}],
-  ["an old disk divides the region, though no client writes", "3 | write 0 a · settle · stop 2 · evict 0 2 · start 2 · talk 0 2 · copy 2 · quiet · back 2", {}],
-  ["an old disk is confirmed by a member that lags", "3 | copy 0 · write 0 a · deliver 0 1 · back 0 · talk 0 2 · write 0 a", {}],
-  ["an old disk is confirmed while the member that knows more is down", "3 | copy 0 · write 0 a · deliver 0 1 · stop 1 · back 0 · talk 0 2 · write 0 a · start 1", {}],
-  ["an old disk takes writes while nobody else is there", "4 | write 0 a · settle · copy 3 · write 3 b · settle · stop 0 · stop 1 · stop 2 · back 3 · write 3 b · quiet · start 0", {}],
-  ["an old database is taken for a new one: a peer restarted", "3 | write 0 a · settle · copy 2 · delete 0 a · quiet · crash 1 · back 2 · talk 1 2", {}],
-  ["an old database is taken for a new one: the node has had another", "3 | write 0 a · settle · copy 2 · lose 2 · settle · delete 0 a · quiet · back 2", {}],
-  ["an old database is taken for a new one: it was evicted", "3 | write 0 a · settle · copy 2 · stop 2 · evict 0 2 · start 2 · settle · delete 0 a · quiet · back 2", {}],
-  ["an old database is taken for a new one: nobody heard that it joined", "3 | write 0 a · settle · delete 0 a · lose 2 · talk 1 2 · stop 2 · evict 0 2 · quiet", {}],
-  ["a deleted row comes back out of quarantine", "3 | tx 0 +a+b · badpair 0 · check 1 on · tx 0 -a · quiet · crash 0 · crash 1 · lose 2 · sync 2 1 · sync 2 1 · talk 1 2 · check 2 off · settle · check 1 off · settle · check 0 off", { wantVersionsMax: 1, repairBytesMax: 1 }],
-  ["members show a value of before a drop that another schema beat", "2 | schema 0 text · settle · write 0 a · settle · schema 0 plain · settle · drop 0 · schema 0 text · schema 1 text", {}],
-  ["a drop is lost to a schema applied at the same time", "2 | schema 0 text · settle · write 0 a · settle · schema 0 plain · settle · write 0 a · schema 0 text · drop 1 · schema 1 text", {}],
-  ["a new member gets deleted rows from an evicted one", "3 | write 0 a · settle · stop 1 · delete 0 a · evict 0 1 · quiet · lose 2", {}],
-  ["an evicted member held the only copy, which its peers lost since", "4 | tx 0 +a+b+c · settle · cut 0 2 · tx 3 +a+b+c · copy 1 · quiet · lose 0 · back 1 · talk 0 1 · lose 3 · evict 0 2", {}],
-]; // prettier-ignore
+  [
+    "an old disk divides the region, though no client writes",
+    "3 | write 0 a · settle · stop 2 · evict 0 2 · start 2 · talk 0 2 · copy 2 · quiet · back 2",
+    {},
+  ],
+  [
+    "an old disk is confirmed by a member that lags",
+    "3 | copy 0 · write 0 a · deliver 0 1 · back 0 · talk 0 2 · write 0 a",
+    {},
+  ],
+  [
+    "an old disk is confirmed while the member that knows more is down",
+    "3 | copy 0 · write 0 a · deliver 0 1 · stop 1 · back 0 · talk 0 2 · write 0 a · start 1",
+    {},
+  ],
+  [
+    "an old disk takes writes while nobody else is there",
+    "4 | write 0 a · settle · copy 3 · write 3 b · settle · stop 0 · stop 1 · stop 2 · back 3 · write 3 b · quiet · start 0",
+    {},
+  ],
+  [
+    "an old database is taken for a new one: a peer restarted",
+    "3 | write 0 a · settle · copy 2 · delete 0 a · quiet · crash 1 · back 2 · talk 1 2",
+    {},
+  ],
+  [
+    "an old database is taken for a new one: the node has had another",
+    "3 | write 0 a · settle · copy 2 · lose 2 · settle · delete 0 a · quiet · back 2",
+    {},
+  ],
+  [
+    "an old database is taken for a new one: it was evicted",
+    "3 | write 0 a · settle · copy 2 · stop 2 · evict 0 2 · start 2 · settle · delete 0 a · quiet · back 2",
+    {},
+  ],
+  [
+    "an old database is taken for a new one: nobody heard that it joined",
+    "3 | write 0 a · settle · delete 0 a · lose 2 · talk 1 2 · stop 2 · evict 0 2 · quiet",
+    {},
+  ],
+  [
+    "a deleted row comes back out of quarantine",
+    "3 | tx 0 +a+b · badpair 0 · check 1 on · tx 0 -a · quiet · crash 0 · crash 1 · lose 2 · sync 2 1 · sync 2 1 · talk 1 2 · check 2 off · settle · check 1 off · settle · check 0 off",
+    { wantVersionsMax: 1, repairBytesMax: 1 },
+  ],
+  [
+    "members show a value of before a drop that another schema beat",
+    "2 | schema 0 text · settle · write 0 a · settle · schema 0 plain · settle · drop 0 · schema 0 text · schema 1 text",
+    {},
+  ],
+  [
+    "a drop is lost to a schema applied at the same time",
+    "2 | schema 0 text · settle · write 0 a · settle · schema 0 plain · settle · write 0 a · schema 0 text · drop 1 · schema 1 text",
+    {},
+  ],
+  [
+    "a new member gets deleted rows from an evicted one",
+    "3 | write 0 a · settle · stop 1 · delete 0 a · evict 0 1 · quiet · lose 2",
+    {},
+  ],
+  [
+    "an evicted member held the only copy, which its peers lost since",
+    "4 | tx 0 +a+b+c · settle · cut 0 2 · tx 3 +a+b+c · copy 1 · quiet · lose 0 · back 1 · talk 0 1 · lose 3 · evict 0 2",
+    {},
+  ],
+];
 
 describe("a history that once failed passes every check", () => {
   test.each(HISTORIES)("%s", (_, history, limits) => {
@@ -38,11 +94,19 @@ test("an invalid history is refused", () => {
 });
 
 /** These scopes are small enough for every test run. The others take minutes: `npm run explore`. */
-test.each(["pairs", "putback", "latecomer"])("scope %s is explored completely without findings", { timeout: 300_000 }, async (scope) => {
-  const [fields, main] = ["readable-fields.js", "main.js"].map((name) => fileURLToPath(new URL(`../../dist/explore/${name}`, import.meta.url)));
-  const child = spawn(process.execPath, ["--import", fields ?? "", main ?? "", scope], { stdio: ["ignore", "pipe", "inherit"] });
-  let output = "";
-  child.stdout.setEncoding("utf8").on("data", (text: string) => (output += text));
-  const code = await new Promise((resolve) => child.on("close", resolve));
-  expect([code, output]).toEqual([0, expect.stringMatching(/whole: \d+ states.*nothing found/)]);
-}); // prettier-ignore
+test.each(["pairs", "putback", "latecomer"])(
+  "scope %s is explored completely without findings",
+  { timeout: 300_000 },
+  async (scope) => {
+    const [fields, main] = ["readable-fields.js", "main.js"].map((name) =>
+      fileURLToPath(new URL(`../../dist/explore/${name}`, import.meta.url)),
+    );
+    const child = spawn(process.execPath, ["--import", fields ?? "", main ?? "", scope], {
+      stdio: ["ignore", "pipe", "inherit"],
+    });
+    let output = "";
+    child.stdout.setEncoding("utf8").on("data", (text: string) => (output += text));
+    const code = await new Promise((resolve) => child.on("close", resolve));
+    expect([code, output]).toEqual([0, expect.stringMatching(/whole: \d+ states.*nothing found/)]);
+  },
+);

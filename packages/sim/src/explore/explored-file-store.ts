@@ -11,7 +11,8 @@ const SCHEMA = `CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, value TEXT NOT NUL
 CREATE TABLE leases (id TEXT NOT NULL PRIMARY KEY, worker TEXT, term INTEGER NOT NULL DEFAULT 0);`;
 const CLUSTER = { name: "iad", generation: 1 };
 const [DATABASE, LOG] = ["state.db", "state.db-wal"];
-const CLOCK = "_patina_epoch, _patina_hlc, (SELECT origin FROM _patina_origins WHERE idx = _patina_origin), _patina_version"; // prettier-ignore
+const CLOCK =
+  "_patina_epoch, _patina_hlc, (SELECT origin FROM _patina_origins WHERE idx = _patina_origin), _patina_version";
 
 /** The files of a disk, and their content. */
 interface SavedFiles extends Saved {
@@ -108,14 +109,25 @@ export class ExploredFileStore extends SqliteStore implements ExploredStore {
 
   #look(): Saved {
     const isZoned = this.columns("t").includes("zone");
-    const tables = [["t", `value, NULL, ${isZoned ? "zone" : "NULL"}`], ["leases", "coalesce(worker, '') || ':' || term, worker, NULL"]]; // prettier-ignore
+    const tables = [
+      ["t", `value, NULL, ${isZoned ? "zone" : "NULL"}`],
+      ["leases", "coalesce(worker, '') || ':' || term, worker, NULL"],
+    ];
     const names = this.read("SELECT name FROM sqlite_schema WHERE name = '_patina_rows_u'");
     if (names.length > 0) tables.push(["u", "value, NULL, NULL"]);
     const seen = tables.flatMap(([table = "", columns = ""]) =>
       this.read(`SELECT id, ${columns}, ${CLOCK} FROM _patina_rows_${table}`).map((row): [string, SeenRow] => {
         const [id, text, owner, more, epoch, hlc, origin, version] = row;
         const stamp = { epoch: Number(epoch), hlc: hlc as Hlc, origin: origin as OriginId, version: Number(version) };
-        return [`${table}/${String(id)}`, { text: String(text), owner: owner === null ? undefined : String(owner), more: more === null ? undefined : String(more), ...stamp }]; // prettier-ignore
+        return [
+          `${table}/${String(id)}`,
+          {
+            text: String(text),
+            owner: owner === null ? undefined : String(owner),
+            more: more === null ? undefined : String(more),
+            ...stamp,
+          },
+        ];
       }),
     );
     return { seen: new Map(seen), held: this.holdings(), isImage: false };

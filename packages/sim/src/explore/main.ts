@@ -65,7 +65,8 @@ function exploreOne(name: ScopeName | TierScopeName, seconds: number): boolean {
   const secondsSince = (): number => (performance.now() - begunMs) / 1000;
   const options: SearchOptions = {
     isOver: () => secondsSince() > seconds,
-    onDepth: (depth, states) => process.stderr.write(`  ${depth} steps: ${states} states, ${secondsSince().toFixed(0)} s\n`), // prettier-ignore
+    onDepth: (depth, states) =>
+      process.stderr.write(`  ${depth} steps: ${states} states, ${secondsSince().toFixed(0)} s\n`),
     onFinding: ({ kind, history, problems }) => {
       say(`\n  ${kind}\n    ${replayOf(name, history)}\n    ${problems.join("\n    ")}`);
     },
@@ -101,9 +102,10 @@ function replayOf(name: ScopeName | TierScopeName, history: readonly string[]): 
 }
 
 function summaryOf({ isWhole, states, depth, findings, reached }: Explored, seconds: number): string {
-  const found = findings.length === 0 ? "nothing found" : findings.map(({ kind, times }) => `${times} × ${kind}`).join("\n  "); // prettier-ignore
+  const found =
+    findings.length === 0 ? "nothing found" : findings.map(({ kind, times }) => `${times} × ${kind}`).join("\n  ");
   const ways = [...reached].sort((a, b) => b[1] - a[1]).map(([what, times]) => `${what} ${times}`);
-  return `  ${isWhole ? "whole" : "out of time"}: ${states} states, ${depth} steps, ${seconds.toFixed(0)} s; ${found}\n  states in which: ${ways.join(", ")}`; // prettier-ignore
+  return `  ${isWhole ? "whole" : "out of time"}: ${states} states, ${depth} steps, ${seconds.toFixed(0)} s; ${found}\n  states in which: ${ways.join(", ")}`;
 }
 
 const { values, positionals } = parseOrder();

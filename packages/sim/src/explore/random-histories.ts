@@ -54,7 +54,6 @@ function shorten(
   history: readonly string[],
   problems: readonly string[],
 ): Pick<Finding, "history" | "problems"> {
-  // prettier-ignore
   const kind = kindOf(problems).split(";")[0];
   for (let size = Math.min(CUT_MAX, history.length - 1); size > 0; size--) {
     for (let at = history.length - size; at >= 0; at--) {

@@ -48,7 +48,11 @@ export function replay(text: string, gossip: Readonly<Record<string, number>> = 
   const lines: string[] = [];
   const steps = history.split("·").map((part) => part.trim());
   const problems = play(members, steps, (step, world) => {
-    const shown = world.nodes.map(({ i, store }) => (store === undefined ? `${i} down` : `${i}[${rowsOf(store)}] ${heldBy(store)}${store.isComplete ? "" : " incomplete"}`)); // prettier-ignore
+    const shown = world.nodes.map(({ i, store }) =>
+      store === undefined
+        ? `${i} down`
+        : `${i}[${rowsOf(store)}] ${heldBy(store)}${store.isComplete ? "" : " incomplete"}`,
+    );
     lines.push(`${step.padEnd(18)} ${shown.join("   ")}  ${[...new Set(world.events)].join(" ")}`.trimEnd());
     world.events = world.events.filter((it) => it.endsWith("divergence"));
   });

@@ -67,7 +67,27 @@ export function fingerprintOf(world: World, isSpent = true): string {
 }
 
 /** Fields that do not affect later behaviour: counters, limits, and values that other fields already contain. */
-const LEFT_OUT = new Set(["config", "rng", "store", "rateLimit", "requestCount", "request", "rounds", "broadcast", "applied", "begunMs", "syncedMs", "last", "recent", "view", "digest", "fingerprint", "stable", "synced", "lastHeard"]); // prettier-ignore
+const LEFT_OUT = new Set([
+  "config",
+  "rng",
+  "store",
+  "rateLimit",
+  "requestCount",
+  "request",
+  "rounds",
+  "broadcast",
+  "applied",
+  "begunMs",
+  "syncedMs",
+  "last",
+  "recent",
+  "view",
+  "digest",
+  "fingerprint",
+  "stable",
+  "synced",
+  "lastHeard",
+]);
 
 /** Writes state as text, with maps sorted by key and times relative to now. */
 class StateWriter {

@@ -6,8 +6,14 @@ import { isStoreStep, takeStoreStep, zoneOf } from "./store-steps.js";
 
 /** Steps that share a limit, with the name of the limit. */
 const LIMIT_OF: Readonly<Record<string, string>> = {
-  badpair: "bad", powerloss: "crash", put: "lease", take: "lease", touch: "lease", end: "lease", hand: "lease",
-}; // prettier-ignore
+  badpair: "bad",
+  powerloss: "crash",
+  put: "lease",
+  take: "lease",
+  touch: "lease",
+  end: "lease",
+  hand: "lease",
+};
 /** Steps without a limit, since they are neither writes nor faults. */
 const UNLIMITED = new Set(["some", "talk", "deliver", "frame", "start", "heal"]);
 
@@ -26,10 +32,8 @@ export function takeStep(world: World, step: string): void {
       return write(world, i, [{ key: b, text: textOf(world, "v") }]);
     case "delete":
       return write(world, i, [{ key: b, text: undefined }]);
-    case "pair": {
-      const text = textOf(world, "p");
-      return write(world, i, ["a", "b"].map((key) => ({ key, text }))); // prettier-ignore
-    }
+    case "pair":
+      return write(world, i, pairOf(textOf(world, "p")));
     case "tx":
       return write(world, i, rowsIn(b, textOf(world, "x")));
     case "frame":
@@ -83,13 +87,20 @@ export function takeStep(world: World, step: string): void {
   }
 }
 
+function pairOf(text: string): { key: string; text: string }[] {
+  return ["a", "b"].map((key) => ({ key, text }));
+}
+
 function textOf(world: World, mark: string): string {
   return `${mark}${++world.texts}`;
 }
 
 /** Parses `+a-b+c`: write a, delete b, write c. Only the last operation on each row counts. */
 export function rowsIn(ops: string, text: string): WrittenText[] {
-  const written = [...ops.matchAll(/([+-])([a-z])/g)].map(([, sign, key = ""]) => ({ key, text: sign === "+" ? text : undefined })); // prettier-ignore
+  const written = [...ops.matchAll(/([+-])([a-z])/g)].map(([, sign, key = ""]) => ({
+    key,
+    text: sign === "+" ? text : undefined,
+  }));
   return [...new Map(written.map((it) => [it.key, it])).values()];
 }
 
@@ -123,13 +134,16 @@ function cutLink(world: World, i: number, j: number): void {
 
 function healLink(world: World, i: number, j: number): void {
   world.cut.delete(linkOf(i, j));
-  for (const [from, to] of [[i, j], [j, i]] as const) {
+  for (const [from, to] of [
+    [i, j],
+    [j, i],
+  ] as const) {
     if (world.nodes[from]?.redials.has(to) !== true) continue;
     const node = world.own(from);
     node.redials = new Set([...node.redials].filter((it) => it !== to));
     const other = must(world.nodes[to], "a node").id;
     if (node.isUp) world.give(from, { kind: "wake", timer: { kind: "redial", node: other } });
-  } // prettier-ignore
+  }
   world.run();
 }
 
@@ -164,7 +178,9 @@ function allowLosses(world: World, i: number, lose: () => void): void {
     const row = seen.get(`t/${it.key}`);
     return row === undefined ? holds(held.get(it.origin), it.version) : compareStamps(row, it) >= 0;
   };
-  world.acknowledged = world.acknowledged.map((it) => (it.isLossAllowed || disks.some((disk) => has(disk, it)) ? it : { ...it, isLossAllowed: true })); // prettier-ignore
+  world.acknowledged = world.acknowledged.map((it) =>
+    it.isLossAllowed || disks.some((disk) => has(disk, it)) ? it : { ...it, isLossAllowed: true },
+  );
 }
 
 /** Time passes without healing anything, long enough to forget deletions that all members hold. */
@@ -220,5 +236,8 @@ export function settle(world: World): number {
 }
 
 function stateOf(store: ExploredStore): string {
-  return `${store.digest()}${store.isComplete}${[...store.holdings()].map(([origin, { head, gaps }]) => `${origin}${head}${gaps.toString()}`).sort().join()}`; // prettier-ignore
+  return `${store.digest()}${store.isComplete}${[...store.holdings()]
+    .map(([origin, { head, gaps }]) => `${origin}${head}${gaps.toString()}`)
+    .sort()
+    .join()}`;
 }

@@ -33,7 +33,25 @@ const SQL: Readonly<Record<string, readonly string[]>> = {
 const CHECK = ", ok TEXT CHECK (value NOT LIKE 'bad%')";
 const LATER = "\nCREATE TABLE u (id TEXT NOT NULL PRIMARY KEY, value TEXT NOT NULL DEFAULT '');";
 const KEYS = ["a", "b", "c"];
-const STEPS = new Set(["schema", "erase", "put", "take", "touch", "end", "hand", "sql", "check", "later", "u", "bad", "badpair", "retry", "mix", "tag", "match"]); // prettier-ignore
+const STEPS = new Set([
+  "schema",
+  "erase",
+  "put",
+  "take",
+  "touch",
+  "end",
+  "hand",
+  "sql",
+  "check",
+  "later",
+  "u",
+  "bad",
+  "badpair",
+  "retry",
+  "mix",
+  "tag",
+  "match",
+]);
 
 export function isStoreStep(word: string): boolean {
   return STEPS.has(word);
@@ -56,12 +74,18 @@ export function takeStoreStep(world: World, word: string, i: number, b: string, 
       return write(world, i, { kind: "handoffs", handoffs: [{ table: "leases", key: ["a"], to: undefined }] });
     case "mix": {
       const row = { table: "t", values: { id: c.slice(1), value: `m${n}` } };
-      const owned = b === "end" ? { table: "leases", values: { id: "a" }, deleted: true } : { table: "leases", values: { id: "a", worker: b === "put" ? `w${i}` : b, term: BigInt(n) } }; // prettier-ignore
+      const owned =
+        b === "end"
+          ? { table: "leases", values: { id: "a" }, deleted: true }
+          : { table: "leases", values: { id: "a", worker: b === "put" ? `w${i}` : b, term: BigInt(n) } };
       const first = c.startsWith("-") ? { table: "t", values: { id: c.slice(1) }, deleted: true } : row;
       return write(world, i, { kind: "rows", rows: [first, owned] });
     }
     case "sql": {
-      const statements = must(SQL[b], `SQL named "${b}"`).map((sql) => ({ sql: sql.replaceAll("#", String(n)), params: [] })); // prettier-ignore
+      const statements = must(SQL[b], `SQL named "${b}"`).map((sql) => ({
+        sql: sql.replaceAll("#", String(n)),
+        params: [],
+      }));
       return write(world, i, { kind: "statements", statements });
     }
     case "bad":

@@ -338,8 +338,27 @@ export function linkOf(i: number, j: number): string {
 
 function newNode(i: number): NodeState {
   const id = (i + 1).toString(16).padStart(32, "0");
-  const nothing = { store: undefined, agent: undefined, disk: undefined, copy: undefined, tag: undefined, abandoned: undefined, fingerprint: undefined }; // prettier-ignore
-  return { i, id, address: `n${i}`, databases: 0, boot: 0, isUp: false, isDue: false, hasLostDisk: false, redials: new Set(), ...nothing }; // prettier-ignore
+  const nothing = {
+    store: undefined,
+    agent: undefined,
+    disk: undefined,
+    copy: undefined,
+    tag: undefined,
+    abandoned: undefined,
+    fingerprint: undefined,
+  };
+  return {
+    i,
+    id,
+    address: `n${i}`,
+    databases: 0,
+    boot: 0,
+    isUp: false,
+    isDue: false,
+    hasLostDisk: false,
+    redials: new Set(),
+    ...nothing,
+  };
 }
 
 function memberOf({ id, boot, address }: NodeState, state: MemberState): Member {

@@ -2,7 +2,16 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type Change, type EmptyVersions, type Heads, must, type OriginId, type Ranges, Rng, type Write } from "@patina/base"; // prettier-ignore
+import {
+  type Change,
+  type EmptyVersions,
+  type Heads,
+  must,
+  type OriginId,
+  type Ranges,
+  Rng,
+  type Write,
+} from "@patina/base";
 import type { StorePort } from "@patina/agent";
 import { COPY_CASES, ModelStore, ROW_CASES, type StoreSubject } from "@patina/agent/testing";
 import { SqliteStore } from "@patina/store";

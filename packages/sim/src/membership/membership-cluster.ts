@@ -3,7 +3,14 @@
  * All nodes run the production class and codec.
  */
 import { type ClusterId, must, type NodeId, Rng } from "@patina/base";
-import { defaultMembershipConfig, type Member, Membership, type MembershipConfig, type MembershipEffect, type MembershipInput } from "@patina/membership"; // prettier-ignore
+import {
+  defaultMembershipConfig,
+  type Member,
+  Membership,
+  type MembershipConfig,
+  type MembershipEffect,
+  type MembershipInput,
+} from "@patina/membership";
 import { VirtualNetwork } from "../network/virtual-network.js";
 import type { Direction } from "../plan/fault.js";
 import { type NetworkConditions, PERFECT_NETWORK } from "../plan/plan.js";
@@ -126,7 +133,9 @@ export class MembershipCluster {
   /** Ends the process, but not its machine: members with a stream to it redial, and are refused. */
   kill(index: number): void {
     this.crash(index);
-    const linked = this.#rng.shuffle(this.up).slice(0, this.size <= DIRECT_MEMBERS_MAX ? this.size : 3 * Math.sqrt(this.size)); // prettier-ignore
+    const linked = this.#rng
+      .shuffle(this.up)
+      .slice(0, this.size <= DIRECT_MEMBERS_MAX ? this.size : 3 * Math.sqrt(this.size));
     for (const by of linked) {
       this.#schedule(by, this.nowMs + this.#rng.between(...REDIALED_MS), {
         kind: "unreachable",

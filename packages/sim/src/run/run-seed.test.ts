@@ -140,7 +140,9 @@ test.each(BUGS)("the checkers find a planted bug: %s", { timeout: 120_000 }, (_n
 
 test("a failing plan is reduced to the faults that it needs", { timeout: 120_000 }, () => {
   const wrapStore = tornApply;
-  const failed = [1, 2, 3, 4, 5, 6, 7, 8].map((seed) => runSeed(seed, { wrapStore })).find(({ problems, plan }) => problems.length > 0 && plan.faults.length > 3); // prettier-ignore
+  const failed = [1, 2, 3, 4, 5, 6, 7, 8]
+    .map((seed) => runSeed(seed, { wrapStore }))
+    .find(({ problems, plan }) => problems.length > 0 && plan.faults.length > 3);
   expect(failed).toBeDefined();
   if (failed === undefined) return;
   const { plan } = shrinkFailure(failed, wrapStore);

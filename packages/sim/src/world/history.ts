@@ -87,7 +87,11 @@ export class History {
   /** Forgets this version and all later ones of the origin, since the only disk that had them was lost. */
   #forgetFrom(origin: OriginId, version: number): void {
     const isLost = ({ stamp }: RowState): boolean => stamp.origin === origin && stamp.version >= version;
-    for (const [id, states] of this.#rows) this.#rows.set(id, states.filter((state) => !isLost(state))); // prettier-ignore
+    for (const [id, states] of this.#rows)
+      this.#rows.set(
+        id,
+        states.filter((state) => !isLost(state)),
+      );
   }
 
   #note(state: RowState): void {

@@ -43,7 +43,21 @@ export function inject(world: World, fault: Injected): void {
   }
 }
 
-type MachineFault = Exclude<Injected, { kind: "partition" | "heal" | "clog" | "reset-streams" | "read-slowly" | "step-clock" | "freeze-clock" | "speak-other-protocol" | "restart" }>; // prettier-ignore
+type MachineFault = Exclude<
+  Injected,
+  {
+    kind:
+      | "partition"
+      | "heal"
+      | "clog"
+      | "reset-streams"
+      | "read-slowly"
+      | "step-clock"
+      | "freeze-clock"
+      | "speak-other-protocol"
+      | "restart";
+  }
+>;
 
 function injectMachineFault(world: World, machine: Machine, fault: MachineFault): void {
   if (fault.kind === "end-twin") return endTwin(world, machine);

@@ -14,7 +14,20 @@ import type { History } from "./history.js";
  * Faults that make a running node seem dead even to a correct detector. A false death then costs time, but is no error. Clock
  * faults belong to them: if a clock is off by more than a minute, boot numbers seem to be from the future and are ignored.
  */
-const DISTURBANCES: readonly FaultClass[] = ["clock-step", "clock-drift", "loss", "reordering", "delay", "asymmetric-delay", "clog", "partition", "long-partition", "stall", "long-stall", "twin"]; // prettier-ignore
+const DISTURBANCES: readonly FaultClass[] = [
+  "clock-step",
+  "clock-drift",
+  "loss",
+  "reordering",
+  "delay",
+  "asymmetric-delay",
+  "clog",
+  "partition",
+  "long-partition",
+  "stall",
+  "long-stall",
+  "twin",
+];
 
 /** The latest event about a member. */
 interface Seen {

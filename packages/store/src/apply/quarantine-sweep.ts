@@ -4,13 +4,13 @@
  * is in quarantine, no peer compares digests with this member.
  */
 import type { Holdings } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import type { Origins } from "../log/origins.js";
 import type { Quarantine, QuarantineCursor } from "../log/quarantine.js";
 import type { SupersededRows } from "../log/superseded-rows.js";
 
 export interface QuarantineSweepParts {
-  readonly db: Database.Database;
+  readonly db: Database;
   readonly supersededRows: SupersededRows;
   readonly origins: Origins;
   readonly quarantine: Quarantine;

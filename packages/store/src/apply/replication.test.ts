@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Change, heldVersions, holds, must, Ranges, type SqlValue, type Write } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { tableOf } from "../tables/layout.js";
@@ -26,7 +26,9 @@ const sql = (text: string, ...params: SqlValue[]): Write => {
 };
 const write: fc.Arbitrary<Write> = fc.oneof(
   fc.tuple(key, fc.nat(5)).map(([id, n]) => sql("INSERT OR REPLACE INTO t VALUES (?, 'r', ?)", id, BigInt(n))),
-  fc.tuple(key, fc.string({ unit: "grapheme", maxLength: 3 })).map(([id, v]) => sql("UPDATE t SET v = ? WHERE id <= ?", v, id)), // prettier-ignore
+  fc
+    .tuple(key, fc.string({ unit: "grapheme", maxLength: 3 }))
+    .map(([id, v]) => sql("UPDATE t SET v = ? WHERE id <= ?", v, id)),
   key.map((id) => sql("DELETE FROM t WHERE id = ?", id)),
   fc.tuple(key, key).map(([from, to]) => sql("UPDATE OR REPLACE t SET id = ? WHERE id = ?", to, from)),
   key.map((id) => sql("INSERT INTO t (id) VALUES (?) ON CONFLICT DO UPDATE SET n = coalesce(n, 0) + 1", id)),
@@ -43,7 +45,11 @@ const write: fc.Arbitrary<Write> = fc.oneof(
   fc.constant(sql("INSERT INTO t (id) VALUES (NULL)")),
 );
 const step = fc.oneof(
-  fc.record({ writeAt: fc.nat(NODES - 1), writes: fc.array(write, { minLength: 1, maxLength: 3 }), skewMs: fc.integer({ min: -5000, max: 5000 }) }), // prettier-ignore
+  fc.record({
+    writeAt: fc.nat(NODES - 1),
+    writes: fc.array(write, { minLength: 1, maxLength: 3 }),
+    skewMs: fc.integer({ min: -5000, max: 5000 }),
+  }),
   fc.record({ giveTo: fc.nat(NODES - 1), picks: fc.array(fc.nat(), { minLength: 1, maxLength: 5 }) }),
 );
 

@@ -11,7 +11,7 @@ import {
   type SqlValue,
   type Stamp,
 } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import type { Origins } from "../log/origins.js";
 import type { Owners } from "../owners/ownership.js";
 import { resolve, type RowState } from "../owners/resolve.js";
@@ -31,7 +31,7 @@ import type { UnknownRow, UnknownRows } from "../rows/unknown-rows.js";
 import type { StoreLimits } from "../sqlite/limits.js";
 
 export interface RowMergerParts {
-  readonly db: Database.Database;
+  readonly db: Database;
   readonly rows: ReadonlyMap<string, TableRows>;
   readonly unknownRows: UnknownRows;
   readonly dropped: DroppedNames;

@@ -1,6 +1,6 @@
 /** Reads one bucket of a table row by row, for comparison and repair after its digest turned out to be wrong. */
 import type { OriginId, Stamp } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { addHash, bucketOf, BUCKETS, Digest, sumText } from "../log/digest.js";
 import { UnknownColumns } from "../rows/unknown-columns.js";
 import { tablesOf } from "../tables/hidden.js";
@@ -26,7 +26,7 @@ export interface Bucket {
 }
 
 /** Reads the whole table, so call it in another thread than the one that gossips. A missing table has no rows. */
-export function readBucket(db: Database.Database, table: string, bucket: number): Bucket {
+export function readBucket(db: Database, table: string, bucket: number): Bucket {
   return db.transaction(() => {
     const found = tablesOf(db, parseSchema(readMeta(db, "schema") ?? "")).find(({ name }) => name === table);
     const origins = new Map(db.prepare("SELECT idx, origin FROM _patina_origins").raw().all() as [number, string][]);

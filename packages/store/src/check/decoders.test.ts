@@ -1,5 +1,23 @@
 /** Damaged input of every kind: decoders throw only the documented errors, and a store quarantines the whole change. */
-import { ByteReader, ByteWriter, type Change, MalformedError, must, Ranges, readChange, readHeads, readHoldings, readRanges, readValue, Rng, writeChange, writeHeads, writeHoldings, writeRanges, writeValue } from "@patina/base"; // prettier-ignore
+import {
+  ByteReader,
+  ByteWriter,
+  type Change,
+  MalformedError,
+  must,
+  Ranges,
+  readChange,
+  readHeads,
+  readHoldings,
+  readRanges,
+  readValue,
+  Rng,
+  writeChange,
+  writeHeads,
+  writeHoldings,
+  writeRanges,
+  writeValue,
+} from "@patina/base";
 import { mutateBytes, randomBytes, weightMax, weightOf } from "@patina/base/testing";
 import { afterAll, describe, expect, test } from "vitest";
 import { tableOf } from "../tables/layout.js";
@@ -45,7 +63,16 @@ const written = (write: (writer: ByteWriter) => unknown): Uint8Array => {
   return writer.done();
 };
 const holdings = new Map([
-  ["0a".repeat(24), { head: 90, gaps: Ranges.from([[2, 3], [8, 8]]) }], // prettier-ignore
+  [
+    "0a".repeat(24),
+    {
+      head: 90,
+      gaps: Ranges.from([
+        [2, 3],
+        [8, 8],
+      ]),
+    },
+  ],
   ["0b".repeat(24), { head: 300, gaps: Ranges.empty }],
 ]);
 const values = ["x", 5n, 1.5, null, new Uint8Array([1, 2]), 1n << 50n] as const;
@@ -64,12 +91,46 @@ const DECODERS: readonly Decoder[] = [
     valid: [encodeKey(values), encodeKey(["a", 1n])],
     decode: (bytes) => decodeKey(bytes, BYTES_MAX),
   },
-  { name: "decodeState", valid: [encodeState(T, [new Uint8Array(9), 8n, 2.5, "v"])], decode: (bytes) => decodeState(T, bytes, BYTES_MAX) }, // prettier-ignore
-  { name: "readChange", valid: changes.map((it) => written((writer) => writeChange(writer, it))), decode: (bytes) => readChange(new ByteReader(bytes), BYTES_MAX) }, // prettier-ignore
-  { name: "readHoldings", valid: [written((writer) => writeHoldings(writer, holdings))], decode: (bytes) => [...readHoldings(new ByteReader(bytes), 10, 10)].map(([of, { gaps }]) => [of, gaps.spans]) }, // prettier-ignore
-  { name: "readHeads", valid: [written((writer) => writeHeads(writer, new Map([["0a".repeat(24), 9]])))], decode: (bytes) => readHeads(new ByteReader(bytes), 10) }, // prettier-ignore
-  { name: "readRanges", valid: [written((writer) => writeRanges(writer, Ranges.from([[1, 5], [9, 400]])))], decode: (bytes) => readRanges(new ByteReader(bytes), 10).spans }, // prettier-ignore
-  { name: "readValue", valid: values.map((value) => written((writer) => writeValue(writer, value))), decode: (bytes) => readValue(new ByteReader(bytes), BYTES_MAX) }, // prettier-ignore
+  {
+    name: "decodeState",
+    valid: [encodeState(T, [new Uint8Array(9), 8n, 2.5, "v"])],
+    decode: (bytes) => decodeState(T, bytes, BYTES_MAX),
+  },
+  {
+    name: "readChange",
+    valid: changes.map((it) => written((writer) => writeChange(writer, it))),
+    decode: (bytes) => readChange(new ByteReader(bytes), BYTES_MAX),
+  },
+  {
+    name: "readHoldings",
+    valid: [written((writer) => writeHoldings(writer, holdings))],
+    decode: (bytes) => [...readHoldings(new ByteReader(bytes), 10, 10)].map(([of, { gaps }]) => [of, gaps.spans]),
+  },
+  {
+    name: "readHeads",
+    valid: [written((writer) => writeHeads(writer, new Map([["0a".repeat(24), 9]])))],
+    decode: (bytes) => readHeads(new ByteReader(bytes), 10),
+  },
+  {
+    name: "readRanges",
+    valid: [
+      written((writer) =>
+        writeRanges(
+          writer,
+          Ranges.from([
+            [1, 5],
+            [9, 400],
+          ]),
+        ),
+      ),
+    ],
+    decode: (bytes) => readRanges(new ByteReader(bytes), 10).spans,
+  },
+  {
+    name: "readValue",
+    valid: values.map((value) => written((writer) => writeValue(writer, value))),
+    decode: (bytes) => readValue(new ByteReader(bytes), BYTES_MAX),
+  },
 ];
 
 describe(`${CASES} damaged inputs`, () => {

@@ -1,6 +1,6 @@
 /** A restored copy is compared with a live one, but only rows that both have in the same version. */
 import { must, type Write } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
 import { takeImage } from "../files/image.js";
 import type { SqliteStore } from "../sqlite-store.js";

@@ -2,7 +2,7 @@
  * Compares sample rows of a restored copy with a live one. The copies differ wherever something was written since, but
  * a row with the same version must be the same in both, unless data of its table was dropped in between.
  */
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { readMeta, rowsTable } from "../tables/layout.js";
 import { erasedSince } from "../migration/eraser.js";
 import { parseSchema, type TableSchema } from "../tables/schema.js";
@@ -43,12 +43,7 @@ export function compareSample(restoredPath: string, livePath: string, perTable: 
 }
 
 /** For each row that both copies have in the same version, whether it is the same. */
-function compareTable(
-  restored: Database.Database,
-  live: Database.Database,
-  table: TableSchema,
-  rows: number,
-): boolean[] {
+function compareTable(restored: Database, live: Database, table: TableSchema, rows: number): boolean[] {
   const key = table.key.map(quoteName);
   const select = `SELECT o.origin, _patina_version, _patina_hash, ${key.join(", ")} FROM ${quoteName(rowsTable(table.name))}
     JOIN _patina_origins o ON o.idx = _patina_origin`;

@@ -1,5 +1,5 @@
 /** A scrub reads table by table, and between two tables the write-ahead log can be reset. */
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
 import { openStore, Scratch } from "../testing/scratch-store.js";
 import { scrubTables } from "./scrub.js";

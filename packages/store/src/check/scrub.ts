@@ -3,7 +3,7 @@
  * bits, and images that differ from their manifest.
  */
 import type { Stamp } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { UnknownRows } from "../rows/unknown-rows.js";
 import { addHash, BUCKETS, Digest, sumText } from "../log/digest.js";
 import { UnknownColumns } from "../rows/unknown-columns.js";
@@ -21,7 +21,7 @@ export interface ScrubFinding {
 }
 
 /** Checks every bucket of every table in the file that `db` has open. Returns nothing if rows and digest agree. */
-export function scrub(db: Database.Database): ScrubFinding[] {
+export function scrub(db: Database): ScrubFinding[] {
   return [...scrubTables(db)].flat();
 }
 
@@ -29,7 +29,7 @@ export function scrub(db: Database.Database): ScrubFinding[] {
  * Like `scrub`, table by table. Each table is read with its digest in one snapshot, and no longer than necessary, since
  * the write-ahead log cannot be reset meanwhile.
  */
-export function* scrubTables(db: Database.Database): Generator<ScrubFinding[], void, void> {
+export function* scrubTables(db: Database): Generator<ScrubFinding[], void, void> {
   const names = db.transaction(() => {
     const tables = tablesIn(db).map(({ name }) => name);
     return new Set([...tables, ...new UnknownRows(db).tables()]);
@@ -37,7 +37,7 @@ export function* scrubTables(db: Database.Database): Generator<ScrubFinding[], v
   for (const name of names) yield db.transaction(() => scrubTable(db, name))();
 }
 
-function scrubTable(db: Database.Database, name: string): ScrubFinding[] {
+function scrubTable(db: Database, name: string): ScrubFinding[] {
   const origins = new Map(db.prepare("SELECT idx, origin FROM _patina_origins").raw().all() as [number, string][]);
   const originOf = (index: number): string => origins.get(index) ?? "";
   const table = tablesIn(db).find((it) => it.name === name); // The table may have been dropped or created again since the names were read.
@@ -49,7 +49,7 @@ function scrubTable(db: Database.Database, name: string): ScrubFinding[] {
   return differing(name, new Digest(db).buckets(name), Array.from(total, sumText));
 }
 
-function tablesIn(db: Database.Database): Table[] {
+function tablesIn(db: Database): Table[] {
   return tablesOf(db, parseSchema(readMeta(db, "schema") ?? ""));
 }
 
@@ -61,7 +61,7 @@ function differing(table: string, expected: readonly string[], found: readonly s
 }
 
 function sumRows(
-  db: Database.Database,
+  db: Database,
   table: Table,
   unknownColumns: UnknownColumns,
   originOf: (index: number) => string,

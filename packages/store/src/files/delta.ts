@@ -24,7 +24,7 @@ import {
   readChange,
   writeChange,
 } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { Quarantine } from "../log/quarantine.js";
 import { SupersededRows } from "../log/superseded-rows.js";
 import { GenerationFence } from "../log/generation-fence.js";
@@ -98,7 +98,7 @@ export function takeDelta(path: string, since: Holdings, deltaPath: string, limi
   }
 }
 
-function obstacleTo(db: Database.Database, origins: Origins, since: Holdings): "behind" | "collected" | undefined {
+function obstacleTo(db: Database, origins: Origins, since: Holdings): "behind" | "collected" | undefined {
   if (!origins.isComplete || isErasing(db)) return "behind";
   for (const [origin, holding] of since) {
     if (!heldVersions(holding).subtract(heldVersions(origins.holding(origin))).isEmpty) return "behind";
@@ -116,7 +116,7 @@ function obstacleTo(db: Database.Database, origins: Origins, since: Holdings): "
 
 /** An extractor for a read-only connection, and the tables by name. */
 export function extractorOf(
-  db: Database.Database,
+  db: Database,
   origins: Origins,
 ): { readonly extractor: Extractor; readonly tables: ReadonlyMap<string, Table> } {
   const unknownData = { columns: new UnknownColumns(db), rows: new UnknownRows(db) };

@@ -1,7 +1,7 @@
 /** The identity of a database file: its cluster and generation, its node, and the id of its versions. */
 import { existsSync } from "node:fs";
 import { AppError, type ClusterId, type DbId, type NodeId } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { forgetLinks } from "../log/kept-links.js";
 import { FORMAT, readMeta, writeMeta } from "../tables/layout.js";
 
@@ -9,7 +9,7 @@ import { FORMAT, readMeta, writeMeta } from "../tables/layout.js";
  * Assigns a new file to this cluster, and refuses another cluster's file. Returns the file's generation, which a
  * restore may have changed.
  */
-export function checkCluster(db: Database.Database, cluster: ClusterId, path: string): number {
+export function checkCluster(db: Database, cluster: ClusterId, path: string): number {
   const name = readMeta(db, "cluster");
   if (name === undefined) {
     db.transaction(() => {
@@ -36,7 +36,7 @@ export function checkCluster(db: Database.Database, cluster: ClusterId, path: st
 }
 
 /** The file's database id. A new one, if the file is new, restored, or was another node's. */
-export function adoptDbId(db: Database.Database, node: NodeId, newDbId: () => DbId): DbId {
+export function adoptDbId(db: Database, node: NodeId, newDbId: () => DbId): DbId {
   const known = readMeta(db, "db");
   if (known !== undefined && readMeta(db, "node") === node) return known;
   const fresh = newDbId();
@@ -45,7 +45,7 @@ export function adoptDbId(db: Database.Database, node: NodeId, newDbId: () => Db
 }
 
 /** Sets a database id that has no versions yet. Call it inside a transaction. */
-export function nameDatabase(db: Database.Database, node: NodeId, id: DbId): void {
+export function nameDatabase(db: Database, node: NodeId, id: DbId): void {
   writeMeta(db, "node", node);
   writeMeta(db, "db", id);
   forgetLinks(db);

@@ -3,7 +3,7 @@
  * meanwhile. The identity of its node is removed, and the held versions stay.
  */
 import { AppError, heldVersions } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { Digest, sumText } from "../log/digest.js";
 import { tablesOf } from "../tables/hidden.js";
 import { readMeta } from "../tables/layout.js";
@@ -93,7 +93,7 @@ async function copyDatabase(path: string, copyPath: string, afterSlice: AfterSli
 }
 
 /** Copying does not check the pages, and a file that the disk has damaged must not become a checkpoint. */
-function checkPages(image: Database.Database): void {
+function checkPages(image: Database): void {
   const check = image.pragma("quick_check(1)", { simple: true });
   if (check === "ok") return;
   throw new AppError("store-failed", `the database is damaged: ${String(check)}`, {
@@ -105,7 +105,7 @@ function checkPages(image: Database.Database): void {
  * Describes a database for its manifest, inside the caller's transaction if there is one. Counting rows reads all of
  * them.
  */
-export function readFacts(db: Database.Database, extent: "with rows counted" | "cheaply" = "cheaply"): ImageFacts {
+export function readFacts(db: Database, extent: "with rows counted" | "cheaply" = "cheaply"): ImageFacts {
   const sql = readMeta(db, "schema") ?? "";
   const schema = parseSchema(sql);
   const origins = new Origins(db);

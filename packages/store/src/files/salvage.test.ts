@@ -58,6 +58,9 @@ test("writes an infinity as a value that can be read back", () => {
   const { values } = JSON.parse(readFileSync(target, "utf8")) as SalvagedRow;
   expect(values).toEqual({ id: "k", r: "9e999", n: "-9e999" });
   put({ ...values, id: "again" });
-  expect(store.read("SELECT r, n FROM t")).toEqual([[Infinity, -Infinity], [Infinity, -Infinity]]); // prettier-ignore
+  expect(store.read("SELECT r, n FROM t")).toEqual([
+    [Infinity, -Infinity],
+    [Infinity, -Infinity],
+  ]);
   store.close();
 });

@@ -15,7 +15,7 @@ import {
   valueToJson,
 } from "@patina/base";
 import { moveDurably } from "@patina/system";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { Origins } from "../log/origins.js";
 import { decodeBody, decodeKey, decodeState } from "../rows/row-codec.js";
 import { RESERVED_PREFIX } from "../sql/reserved.js";

@@ -13,7 +13,7 @@
  *   keys := (table text, count, key bytes…)…
  */
 import { ByteWriter } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database, PreparedStatement } from "@patina/sqlite";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 import { decodeKeys, type LoggedKey, type LogReader } from "./log-reader.js";
 
@@ -33,18 +33,18 @@ const APPEND = new SharedStatement("INSERT OR REPLACE INTO _patina_log VALUES (?
 const writer = new ByteWriter(4096);
 
 export class ChangeLog {
-  readonly #db: Database.Database;
+  readonly #db: Database;
   readonly #reader: LogReader;
-  readonly #next: Database.Statement;
-  readonly #drop: Database.Statement;
-  readonly #lastPart: Database.Statement;
+  readonly #next: PreparedStatement;
+  readonly #drop: PreparedStatement;
+  readonly #lastPart: PreparedStatement;
   #keys: number;
   /** Living keys when the last sweep ended. Before the first sweep this is an estimate. */
   #alive: number;
   #swept: { readonly after: Place; readonly kept: number } | undefined;
 
   /** `db` is the connection that sweeps, and `reader` must read on it. `append` takes the connection that writes. */
-  constructor(db: Database.Database, reader: LogReader) {
+  constructor(db: Database, reader: LogReader) {
     this.#db = db;
     this.#reader = reader;
     this.#next = db
@@ -65,7 +65,7 @@ export class ChangeLog {
   }
 
   /** Logs which rows a version wrote. Call it inside the transaction that wrote them. */
-  append(db: Database.Database, origin: number, version: number, keys: readonly LoggedKey[]): void {
+  append(db: Database, origin: number, version: number, keys: readonly LoggedKey[]): void {
     this.#appendFrom(0, db, origin, version, keys);
   }
 
@@ -73,13 +73,13 @@ export class ChangeLog {
    * Logs more rows of a version. They get numbers of their own, since the version as a whole may still arrive, and its
    * parts must not replace these.
    */
-  appendMore(db: Database.Database, origin: number, version: number, keys: readonly LoggedKey[]): void {
+  appendMore(db: Database, origin: number, version: number, keys: readonly LoggedKey[]): void {
     if (keys.length === 0) return;
     const part = Math.max(MORE_FROM, Number(this.#lastPart.get(origin, version)) + 1);
     this.#appendFrom(part, db, origin, version, keys);
   }
 
-  #appendFrom(first: number, db: Database.Database, origin: number, version: number, keys: readonly LoggedKey[]): void {
+  #appendFrom(first: number, db: Database, origin: number, version: number, keys: readonly LoggedKey[]): void {
     const append = APPEND.on(db);
     for (let part = first, at = 0; at < keys.length; part++) {
       const end = entryEnd(keys, at);

@@ -7,7 +7,7 @@
  */
 import { createHash } from "node:crypto";
 import { endianness } from "node:os";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 
 export const BUCKETS = 256;
@@ -17,13 +17,13 @@ const WRITE = new SharedStatement(
 );
 
 export class Digest {
-  readonly #db: Database.Database;
+  readonly #db: Database;
   readonly #sums = new Map<string, BigUint64Array>();
   readonly #touched = new Set<string>();
   /** The total of a table's buckets, until a row of the table changes. Empty for a table without rows. */
   readonly #totals = new Map<string, string>();
 
-  constructor(db: Database.Database) {
+  constructor(db: Database) {
     this.#db = db;
     this.reload();
   }
@@ -47,7 +47,7 @@ export class Digest {
   }
 
   /** Writes the changed sums. Call it inside the transaction, before its commit. */
-  flush(db: Database.Database): void {
+  flush(db: Database): void {
     for (const table of this.#touched) {
       WRITE.on(db).run(table, sumsBytes(this.#sumsOf(table)));
       this.#totals.delete(table);

@@ -4,7 +4,7 @@
  * floor. Changes beyond the fence belong to the old generation and are refused.
  */
 import type { Change, Hlc } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { readMeta } from "../tables/layout.js";
 import type { Origins } from "./origins.js";
 
@@ -15,7 +15,7 @@ export class GenerationFence {
   /** The last version of each closed origin, by the origin's dense number. */
   readonly #heads: ReadonlyMap<number, number>;
 
-  constructor(db: Database.Database, origins: Origins) {
+  constructor(db: Database, origins: Origins) {
     this.floor = BigInt(readMeta(db, "floor") ?? 0);
     this.#origins = origins;
     const rows = db.prepare("SELECT origin, head FROM _patina_closed").all() as { origin: number; head: number }[];

@@ -3,7 +3,7 @@
  * for one of them, another copy of this database has issued versions under the same id.
  */
 import type { OriginId } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import type { Link } from "./hash-chain.js";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 import type { Origins } from "./origins.js";
@@ -16,16 +16,16 @@ const READ = new SharedStatement("SELECT chain FROM _patina_links WHERE slot = ?
 const FORGET = new SharedStatement("DELETE FROM _patina_links");
 
 /** Call it inside the transaction that issues the version. */
-export function noteLink(db: Database.Database, { version, chain }: Link): void {
+export function noteLink(db: Database, { version, chain }: Link): void {
   PUT.on(db).run(version % LINKS_MAX, version, BigInt.asIntN(64, chain));
 }
 
-export function forgetLinks(db: Database.Database): void {
+export function forgetLinks(db: Database): void {
   FORGET.on(db).run();
 }
 
 interface ChainsOf {
-  readonly plain: Database.Database;
+  readonly plain: Database;
   readonly origins: Pick<Origins, "link">;
   readonly self: OriginId;
 }

@@ -3,7 +3,7 @@
  * later version has overwritten it. It never writes, so it also serves read-only connections.
  */
 import { ByteReader } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database, PreparedStatement } from "@patina/sqlite";
 import type { UnknownRows } from "../rows/unknown-rows.js";
 import type { Marks } from "../rows/ownership-marks.js";
 import { NAME_BYTES_MAX } from "../sqlite/limits.js";
@@ -23,13 +23,13 @@ export interface LoggedRow {
 }
 
 export class LogReader {
-  readonly #db: Database.Database;
+  readonly #db: Database;
   readonly #rows: ReadonlyMap<string, TableRows>;
   readonly #unknownRows: UnknownRows;
   readonly #marks: Marks;
-  readonly #read: Database.Statement;
+  readonly #read: PreparedStatement;
 
-  constructor(db: Database.Database, rows: ReadonlyMap<string, TableRows>, unknownRows: UnknownRows, marks: Marks) {
+  constructor(db: Database, rows: ReadonlyMap<string, TableRows>, unknownRows: UnknownRows, marks: Marks) {
     this.#db = db;
     this.#rows = rows;
     this.#unknownRows = unknownRows;

@@ -16,7 +16,7 @@ import {
   Ranges,
   VERSION_MAX,
 } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { FIRST_LINK, type Link } from "./hash-chain.js";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 
@@ -51,13 +51,13 @@ interface Known {
 const UNRESOLVABLE = VERSION_MAX;
 
 export class Origins {
-  readonly #db: Database.Database;
+  readonly #db: Database;
   readonly #byOrigin = new Map<OriginId, Known>();
   readonly #byIndex = new Map<number, Known>();
   readonly #changed = new Set<Known>();
   #view: Holdings | undefined;
 
-  constructor(db: Database.Database) {
+  constructor(db: Database) {
     this.#db = db;
     this.reload();
   }
@@ -98,7 +98,7 @@ export class Origins {
   }
 
   /** The origin's dense number, assigned at its first use. Call it inside a transaction. */
-  indexOf(origin: OriginId, db: Database.Database): number {
+  indexOf(origin: OriginId, db: Database): number {
     const known = this.#byOrigin.get(origin);
     if (known !== undefined) return known.index;
     const { lastInsertRowid } = INSERT.on(db).run(origin);
@@ -122,7 +122,7 @@ export class Origins {
   }
 
   /** Marks versions as held. The next `flush` of the same transaction writes it to disk. */
-  hold(origin: OriginId, versions: Ranges, hlc: Hlc, db: Database.Database): void {
+  hold(origin: OriginId, versions: Ranges, hlc: Hlc, db: Database): void {
     this.indexOf(origin, db);
     const known = must(this.#byOrigin.get(origin), "an origin just numbered");
     known.holding = holdAlso(known.holding, versions);
@@ -155,7 +155,7 @@ export class Origins {
   }
 
   /** Records that the rows depend on the origin's versions up to `head`. Written like `hold`. */
-  dependOn(origin: OriginId, head: number, db: Database.Database): void {
+  dependOn(origin: OriginId, head: number, db: Database): void {
     this.indexOf(origin, db);
     const known = must(this.#byOrigin.get(origin), "an origin just numbered");
     if (head <= known.dependsOn || holdsUpTo(known.holding, head)) return;
@@ -197,7 +197,7 @@ export class Origins {
   }
 
   /** Writes the changed origins. Call it inside the transaction, before its commit. */
-  flush(db: Database.Database): void {
+  flush(db: Database): void {
     const statement = UPDATE.on(db);
     for (const { holding, dependsOn, hlc, link, index } of this.#changed) {
       const chain = BigInt.asIntN(64, link?.chain ?? 0n);

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type Change, hlcFromMs, must, Ranges, type RowWrite } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { afterEach, describe, expect, test } from "vitest";
 import type { QuarantineCursor } from "./quarantine.js";
 import { defaultStoreLimits } from "../sqlite/limits.js";

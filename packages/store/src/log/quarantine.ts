@@ -7,7 +7,7 @@
  *                               └─► discarded on request ─► held as an empty version
  */
 import { type Change, type Hlc, type OriginId, type Range, Ranges } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database, PreparedStatement } from "@patina/sqlite";
 import type { Mirror } from "../sqlite/transactions.js";
 import type { Origins } from "./origins.js";
 import { tablesNamed } from "../rows/row-codec.js";
@@ -35,19 +35,19 @@ export class Quarantine implements Mirror {
   readonly #origins: Origins;
   /** Counted at the first request and updated from then on, since counting reads the whole table. */
   #size: { readonly count: number; readonly bytes: number } | undefined;
-  readonly #put: Database.Statement;
-  readonly #drop: Database.Statement;
-  readonly #window: Database.Statement;
-  readonly #list: Database.Statement;
-  readonly #next: Database.Statement;
-  readonly #measure: Database.Statement;
-  readonly #bytesOf: Database.Statement;
-  readonly #oldest: Database.Statement;
-  readonly #versions: Database.Statement;
+  readonly #put: PreparedStatement;
+  readonly #drop: PreparedStatement;
+  readonly #window: PreparedStatement;
+  readonly #list: PreparedStatement;
+  readonly #next: PreparedStatement;
+  readonly #measure: PreparedStatement;
+  readonly #bytesOf: PreparedStatement;
+  readonly #oldest: PreparedStatement;
+  readonly #versions: PreparedStatement;
 
-  constructor(db: Database.Database, origins: Origins) {
+  constructor(db: Database, origins: Origins) {
     this.#origins = origins;
-    const raw = (sql: string): Database.Statement => db.prepare(sql).raw().safeIntegers(true);
+    const raw = (sql: string): PreparedStatement => db.prepare(sql).raw().safeIntegers(true);
     const after = "FROM _patina_quarantine WHERE (origin, version) > (?, ?) ORDER BY origin, version LIMIT ?";
     this.#put = db.prepare("INSERT INTO _patina_quarantine VALUES (?, ?, ?, ?, ?)");
     this.#drop = db.prepare("DELETE FROM _patina_quarantine WHERE origin = ? AND version = ?");

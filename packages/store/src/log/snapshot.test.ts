@@ -1,5 +1,5 @@
 /** Reads all rows in pieces, with rows written around the engine among them, and from invalid cursors. */
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
 import type { SqliteStore } from "../sqlite-store.js";
 import { openStore, Scratch } from "../testing/scratch-store.js";
@@ -45,7 +45,12 @@ test("an invalid cursor starts from the beginning", () => {
   const { next } = store.snapshot(undefined, 1000);
   const cursor = next ?? new Uint8Array();
   expect(versionsFrom(store, cursor)).toBeLessThan(ROWS);
-  const damaged = [Buffer.from([1, 2, 3]), cursor.slice(0, -1), Buffer.concat([cursor, Buffer.from([9, 9])]), cursor.map((byte, at) => (at === 4 ? 77 : byte))]; // prettier-ignore
+  const damaged = [
+    Buffer.from([1, 2, 3]),
+    cursor.slice(0, -1),
+    Buffer.concat([cursor, Buffer.from([9, 9])]),
+    cursor.map((byte, at) => (at === 4 ? 77 : byte)),
+  ];
   for (const each of damaged) expect(versionsFrom(store, each)).toBe(ROWS);
   store.close();
 });

@@ -18,7 +18,7 @@ import {
   type OriginId,
   type SqlValue,
 } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database, PreparedStatement } from "@patina/sqlite";
 import type { GenerationFence } from "./generation-fence.js";
 import type { Origins } from "./origins.js";
 import type { Marks } from "../rows/ownership-marks.js";
@@ -28,7 +28,7 @@ import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
 import { quoteName } from "../sql/tokens.js";
 
 export interface SnapshotParts {
-  readonly db: Database.Database;
+  readonly db: Database;
   readonly rows: ReadonlyMap<string, TableRows>;
   readonly unknownData: UnknownData;
   readonly marks: Marks;
@@ -65,7 +65,7 @@ const START: Cursor = { phase: TABLES, table: "", key: new Uint8Array() };
 export class SnapshotReader {
   readonly #parts: SnapshotParts;
   readonly #schema: number;
-  readonly #statements = new Map<string, Database.Statement>();
+  readonly #statements = new Map<string, PreparedStatement>();
 
   constructor(parts: SnapshotParts) {
     this.#parts = parts;
@@ -115,7 +115,14 @@ export class SnapshotReader {
   *#read(cursor: Cursor): Generator<Read, void, void> {
     const { rows, marks, db } = this.#parts;
     const table = rows.get(cursor.table)?.table;
-    const read = cursor.phase === TABLES ? (table === undefined ? [] : this.#knownRows(table, cursor.key)) : cursor.phase === UNKNOWN_ROWS ? this.#unknownRows(cursor) : this.#tombstones(cursor); // prettier-ignore
+    const read =
+      cursor.phase === TABLES
+        ? table === undefined
+          ? []
+          : this.#knownRows(table, cursor.key)
+        : cursor.phase === UNKNOWN_ROWS
+          ? this.#unknownRows(cursor)
+          : this.#tombstones(cursor);
     for (const { row, clock } of read) {
       const mark = marks.read(db, row.table, row.key, row.epoch);
       yield { row: mark === undefined ? row : { ...row, ...mark }, clock };
@@ -156,7 +163,11 @@ export class SnapshotReader {
     const sql = `${select} WHERE (tbl, key) > (?, ?) ORDER BY tbl, key`;
     for (const [tbl, keyBytes, epoch, hlc, origin, version, last] of this.#each(sql, [table, key])) {
       const clock = { epoch: Number(epoch), hlc: hlc as bigint, origin: Number(origin), version: Number(version) };
-      yield { row: { table: tbl as string, key: keyBytes as Uint8Array, epoch: clock.epoch, hlc: clock.hlc }, last, clock }; // prettier-ignore
+      yield {
+        row: { table: tbl as string, key: keyBytes as Uint8Array, epoch: clock.epoch, hlc: clock.hlc },
+        last,
+        clock,
+      };
     }
   }
 

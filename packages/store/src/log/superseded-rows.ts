@@ -3,7 +3,7 @@
  * if the change could be applied here, and would bring deleted rows back at a peer that never received the deletion.
  */
 import { type Change, compareStamps, MalformedError } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import type { DroppedNames } from "../rows/dropped-names.js";
 import type { Origins } from "./origins.js";
 import type { UnknownRows } from "../rows/unknown-rows.js";
@@ -12,7 +12,7 @@ import type { Clock, TableRows } from "../rows/rows.js";
 import { readTombstone } from "../rows/tombstones.js";
 
 export interface SupersededRowsParts {
-  readonly db: Database.Database;
+  readonly db: Database;
   readonly rows: ReadonlyMap<string, TableRows>;
   readonly unknownRows: UnknownRows;
   readonly dropped: DroppedNames;

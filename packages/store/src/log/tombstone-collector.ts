@@ -9,7 +9,7 @@
  *            and lose to the tombstones of the others
  */
 import type { Hlc } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database, PreparedStatement } from "@patina/sqlite";
 import { readMeta, writeMeta } from "../tables/layout.js";
 import { raiseAppHigh } from "../rows/app-high.js";
 import { dropMark } from "../rows/ownership-marks.js";
@@ -35,9 +35,9 @@ const UNNOTED = `
 type Row = [tbl: string, key: Buffer, hlc: Hlc, origin: bigint, version: bigint, app: string | null, hasCut: bigint];
 
 export class TombstoneCollector {
-  readonly #db: Database.Database;
-  readonly #next: Database.Statement;
-  readonly #noteCollected: Database.Statement;
+  readonly #db: Database;
+  readonly #next: PreparedStatement;
+  readonly #noteCollected: PreparedStatement;
   /** The version up to which each origin is stable, by its dense number. */
   #stable: ReadonlyMap<number, number> = new Map();
   /** Tombstones before `#before` may go. Those up to `#beforeIfMany` may go only if too many are kept. */
@@ -54,7 +54,7 @@ export class TombstoneCollector {
   #dropped: Hlc = 0n;
 
   /** Beyond `keptMax` tombstones, the oldest go if they may. */
-  constructor(db: Database.Database, keptMax: number) {
+  constructor(db: Database, keptMax: number) {
     this.#db = db;
     this.#keptMax = keptMax;
     db.exec(UNNOTED);

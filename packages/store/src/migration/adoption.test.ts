@@ -48,7 +48,10 @@ test.each<[what: string, sql: string, ignored?: string[]]>([
   write(store, put({ id: "l", a: 6 }), { kind: "statements", statements: [{ sql: "UPDATE t SET a = 7", params: [] }] });
   store.close();
   const again = openStore(path, 1, FIRST);
-  expect(again.read("SELECT id, a FROM t ORDER BY id")).toEqual([["k", 7n], ["l", 7n]]); // prettier-ignore
+  expect(again.read("SELECT id, a FROM t ORDER BY id")).toEqual([
+    ["k", 7n],
+    ["l", 7n],
+  ]);
   expect(again.schemas.unadopted).toBeUndefined();
   again.close();
 });
@@ -113,7 +116,10 @@ test("a trial leaves the rows of unknown tables where they are", () => {
 test("holds a schema version that this release cannot read, and goes on", () => {
   const path = scratch.newPath();
   const store = openStore(path, 1, FIRST);
-  write(store, put({ id: "k" }), { kind: "rows", rows: [schemaWrite({ version: 1, sql: "CREATE TABULATION t", author: "a".repeat(32), dropped: [] })] }); // prettier-ignore
+  write(store, put({ id: "k" }), {
+    kind: "rows",
+    rows: [schemaWrite({ version: 1, sql: "CREATE TABULATION t", author: "a".repeat(32), dropped: [] })],
+  });
   expect(store.schemas.unadopted).toMatchObject({ code: "schema-invalid" });
   write(store, put({ id: "l" }));
   store.close();

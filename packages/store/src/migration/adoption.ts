@@ -4,7 +4,7 @@
  * it is applied. A member whose rows violate a schema that arrived keeps its own schema and reports the problem.
  */
 import { AppError, messageOf } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { forgetTemporary } from "../sqlite/forget-temporary.js";
 import { readMeta } from "../tables/layout.js";
 import { isFatal, transactionError } from "../sqlite/sqlite-error.js";
@@ -14,11 +14,11 @@ import { parseSchema, type Schema } from "../tables/schema.js";
 import { schemaHistory, schemaToOpen } from "../tables/schema-history.js";
 
 export class Adoption {
-  readonly #db: Database.Database;
+  readonly #db: Database;
   readonly #unknownData: UnknownData;
   #problem: AppError | undefined;
 
-  constructor(db: Database.Database, unknownData: UnknownData) {
+  constructor(db: Database, unknownData: UnknownData) {
     this.#db = db;
     this.#unknownData = unknownData;
   }

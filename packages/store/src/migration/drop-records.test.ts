@@ -1,6 +1,6 @@
 /** Records of drops, together with files and members of the first release, which wrote no records. */
 import { type Change, must, type SqlValue, type Write } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { afterAll, afterEach, expect, test } from "vitest";
 import { tableOf } from "../tables/layout.js";
 import { decodeBody, decodeKey, decodeState, encodeBody, encodeState } from "../rows/row-codec.js";
@@ -82,7 +82,7 @@ test("the history shows only versions, and each dropped name once", () => {
   drop(store, "t.n");
   drop(store, "t.n", "t.m");
   const { history } = store.schemas.current();
-  expect(history.map(({ version, dropped }) => [version, ...dropped])).toEqual([[3, "t.n", "t.m"], [2, "t.n"], [1]]); // prettier-ignore
+  expect(history.map(({ version, dropped }) => [version, ...dropped])).toEqual([[3, "t.n", "t.m"], [2, "t.n"], [1]]);
 });
 
 test("a drop and a return by a release without records erase the values stamped before the return", () => {
@@ -96,7 +96,10 @@ test("a drop and a return by a release without records erase the values stamped 
   late.apply([returned, unaware, dropped, ...before]);
   for (const store of [b, late]) {
     while (store.maintain(1));
-    expect(all(store)).toEqual([["1", "m1", null], ["2", "new", null]]); // prettier-ignore
+    expect(all(store)).toEqual([
+      ["1", "m1", null],
+      ["2", "new", null],
+    ]);
   }
   expect(late.comparableDigest()).toBe(b.comparableDigest());
 });

@@ -14,7 +14,7 @@
  * list.
  */
 import { AppError, type RowWrite, type Write } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { hashOf } from "../rows/row-codec.js";
 import { splitName } from "../rows/dropped-names.js";
 import { parseSchema, type Schema } from "../tables/schema.js";
@@ -28,13 +28,13 @@ import {
 } from "../tables/schema-history.js";
 
 /** Adds the records of dropped and added names to each schema version in a local write. */
-export function withRecords(db: Database.Database, current: Schema, write: Write): Write {
+export function withRecords(db: Database, current: Schema, write: Write): Write {
   if (write.kind !== "rows" || !write.rows.some(({ table }) => table === SCHEMAS_TABLE_NAME)) return write;
   const rows = write.rows.flatMap((row) => (row.table === SCHEMAS_TABLE_NAME ? recordsOf(db, current, row) : [row]));
   return { ...write, rows };
 }
 
-function recordsOf(db: Database.Database, current: Schema, row: RowWrite): RowWrite[] {
+function recordsOf(db: Database, current: Schema, row: RowWrite): RowWrite[] {
   const text = (column: string): string => String(row.values[column] ?? "");
   const [version, author] = [Number(row.values["version"]), text("author")];
   const record = (kind: RecordKind, name: string, key: string): RowWrite => {
@@ -42,7 +42,9 @@ function recordsOf(db: Database.Database, current: Schema, row: RowWrite): RowWr
     return { table: SCHEMAS_TABLE_NAME, values };
   };
   const before = listedNames(db);
-  const given = text("dropped").split(",").filter((name) => name !== ""); // prettier-ignore
+  const given = text("dropped")
+    .split(",")
+    .filter((name) => name !== "");
   const listed = [...new Set(given)];
   const drops = listed.filter((name) => !before.has(name) || given.indexOf(name) < given.lastIndexOf(name));
   // A name is listed twice if its drop has a record. Releases without records read that as one drop.

@@ -8,7 +8,7 @@
  * again, only data stamped before the drop is erased.
  */
 import type { Hlc, SqlValue } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import type { Digest } from "../log/digest.js";
 import { splitName, stateWithout } from "../rows/dropped-names.js";
 import { CLOCK_COLUMNS, readMeta, writeMeta } from "../tables/layout.js";
@@ -20,7 +20,7 @@ import { type Drop, type Drops, readDrops } from "../tables/schema-history.js";
 import { quoteName } from "../sql/tokens.js";
 
 export interface EraserParts {
-  readonly db: Database.Database;
+  readonly db: Database;
   readonly rows: ReadonlyMap<string, TableRows>;
   readonly unknownData: UnknownData;
   readonly digest: Digest;
@@ -34,7 +34,7 @@ function markOf({ name, before }: Drop): string {
   return `${name}@${before}`;
 }
 
-function erasedIn(db: Database.Database): string[] {
+function erasedIn(db: Database): string[] {
   return (readMeta(db, ERASED) ?? "").split(",").filter((mark) => mark !== "");
 }
 
@@ -42,13 +42,13 @@ function erasedIn(db: Database.Database): string[] {
  * Tables with dropped data that is erased in `later` but not in `earlier`, so the same version of a row differs in the
  * two.
  */
-export function erasedSince(earlier: Database.Database, later: Database.Database): string[] {
+export function erasedSince(earlier: Database, later: Database): string[] {
   const done = erasedIn(earlier);
   return readDrops(later).names.flatMap((drop) => (done.includes(markOf(drop)) ? [] : splitName(drop.name)[0]));
 }
 
 /** Whether dropped data is still being erased. Until then the rows are in a state that no other member has. */
-export function isErasing(db: Database.Database): boolean {
+export function isErasing(db: Database): boolean {
   return erasedSince(db, db).length > 0;
 }
 

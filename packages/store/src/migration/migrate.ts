@@ -6,7 +6,7 @@
  * Adding a column costs nothing per row, because SQLite stores a default only when the row is written.
  */
 import { AppError, type SqlValue } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { hiddenColumns, hiddenTable, hide, tablesOf, unhide } from "../tables/hidden.js";
 import {
   CLOCK_DEFINITIONS,
@@ -31,7 +31,7 @@ import { isWord, nameOf, quoteName, type Token, tokenize } from "../sql/tokens.j
  * Migrates in one transaction, so either the whole schema is adopted or nothing changes. The engine's triggers must be
  * dropped before, since a renamed column would break them.
  */
-export function migrate(db: Database.Database, schema: Schema, unknownData: UnknownData): void {
+export function migrate(db: Database, schema: Schema, unknownData: UnknownData): void {
   const missing = SYSTEM_TABLES.filter((table) => !isThere(db, table));
   for (const table of missing) createTable(db, table);
   const before = readMeta(db, "schema");
@@ -57,7 +57,7 @@ export function migrate(db: Database.Database, schema: Schema, unknownData: Unkn
 export type Tables = Pick<Schema, "tables" | "indexes">;
 
 /** Changes the definitions of tables and indexes. A table whose text is the same costs nothing. */
-export function changeTables(db: Database.Database, old: Tables, wanted: Tables, unknownData: UnknownData): void {
+export function changeTables(db: Database, old: Tables, wanted: Tables, unknownData: UnknownData): void {
   const [before, after, indexes] = [byName(old.tables), byName(wanted.tables), byName(wanted.indexes)];
   const views = namesOf(db, "view");
   const isChanged = ({ name }: TableSchema): boolean =>
@@ -80,11 +80,11 @@ export function changeTables(db: Database.Database, old: Tables, wanted: Tables,
   for (const { name, sql, table } of wanted.indexes) if (!there.has(name)) db.exec(indexOnRows(sql, table));
 }
 
-function namesOf(db: Database.Database, type: "index" | "view"): Set<unknown> {
+function namesOf(db: Database, type: "index" | "view"): Set<unknown> {
   return new Set(db.prepare("SELECT name FROM sqlite_schema WHERE type = ?").pluck().all(type));
 }
 
-function isThere(db: Database.Database, { name }: TableSchema): boolean {
+function isThere(db: Database, { name }: TableSchema): boolean {
   return db.prepare("SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = ?").get(rowsTable(name)) !== undefined;
 }
 
@@ -98,7 +98,7 @@ interface TableParts {
 }
 
 function migrateTable(
-  db: Database.Database,
+  db: Database,
   before: TableSchema | undefined,
   wanted: TableSchema,
   { unknownData, indexes }: TableParts,
@@ -139,12 +139,7 @@ function migrateTable(
 }
 
 /** Moves the columns' values to the unknown columns of their rows. */
-function moveColumnsOut(
-  db: Database.Database,
-  table: Table,
-  columns: readonly Column[],
-  unknownData: UnknownData,
-): void {
+function moveColumnsOut(db: Database, table: Table, columns: readonly Column[], unknownData: UnknownData): void {
   let there = table;
   for (const { name } of columns) {
     moveColumnOut(db, there, name, unknownData);
@@ -153,7 +148,7 @@ function moveColumnsOut(
 }
 
 /** A column that was moved out is no longer in the table, so it needs no new name. */
-function hideColumn(db: Database.Database, table: TableSchema, column: Column): void {
+function hideColumn(db: Database, table: TableSchema, column: Column): void {
   const { name, definition } = column;
   const isAside = hasCheck(column);
   if (!isAside) alter(db, table, renaming(name, hiddenName(name)));
@@ -173,7 +168,7 @@ function shapeOf({ key, options, checks }: TableSchema): string {
   return [...key, options, checks].join();
 }
 
-function alter(db: Database.Database, table: TableSchema, change: string): void {
+function alter(db: Database, table: TableSchema, change: string): void {
   db.exec(`ALTER TABLE ${quoteName(rowsTable(table.name))} ${change}`);
 }
 
@@ -181,7 +176,7 @@ function alter(db: Database.Database, table: TableSchema, change: string): void 
  * Refuses a default that its column's type would convert. SQLite gives existing rows the default as written and new
  * rows the converted value, as with `TEXT DEFAULT 1.10`, so members would have different rows.
  */
-function addColumn(db: Database.Database, table: TableSchema, column: Column): void {
+function addColumn(db: Database, table: TableSchema, column: Column): void {
   alter(db, table, `ADD COLUMN ${column.definition}`);
   if (column.isGenerated) return;
   const one = db.prepare(`SELECT ${quoteName(column.name)} FROM ${quoteName(rowsTable(table.name))} LIMIT 1`);
@@ -197,7 +192,7 @@ function renaming(from: string, to: string): string {
 }
 
 /** Creates the table in its final form, because SQLite reads the whole schema again after each ALTER TABLE. */
-function createTable(db: Database.Database, { name, createSql: sql }: TableSchema): void {
+function createTable(db: Database, { name, createSql: sql }: TableSchema): void {
   const rows = quoteName(rowsTable(name));
   const all = tokenize(sql);
   const tokens = all.slice(all.findIndex(({ text }) => text === "("));
@@ -214,7 +209,7 @@ function createTable(db: Database.Database, { name, createSql: sql }: TableSchem
   db.exec(`CREATE TABLE ${rows} ${pieces.join("")}`);
 }
 
-function createView(db: Database.Database, table: TableSchema): void {
+function createView(db: Database, table: TableSchema): void {
   const columns = table.columns.map(({ name }) => quoteName(name)).join(", ");
   db.exec(`CREATE VIEW ${quoteName(table.name)} AS SELECT ${columns} FROM ${quoteName(rowsTable(table.name))}`);
 }

@@ -4,7 +4,7 @@
  * keeps its state, hash and clock.
  */
 import { type Hlc, must, type SqlValue } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database, PreparedStatement } from "@patina/sqlite";
 import { isSameValue } from "../tables/affinity.js";
 import type { UnknownRows } from "../rows/unknown-rows.js";
 import type { UnknownColumn } from "../rows/unknown-columns.js";
@@ -18,7 +18,7 @@ import { isFatal } from "../sqlite/sqlite-error.js";
 
 /** Moves all rows to the unknown rows, and drops the table. */
 export function moveTableOut(
-  db: Database.Database,
+  db: Database,
   table: Table,
   { columns: unknownColumns, rows: unknownRows }: UnknownData,
 ): void {
@@ -32,7 +32,7 @@ export function moveTableOut(
 
 /** Moves a column's values to the unknown columns of their rows, and drops the column. */
 export function moveColumnOut(
-  db: Database.Database,
+  db: Database,
   table: Table,
   name: string,
   { columns: unknownColumns }: UnknownData,
@@ -52,7 +52,7 @@ export function moveColumnOut(
  * added again. This member may have shown them until it learned of the drop.
  */
 export function moveStaleDataOut(
-  db: Database.Database,
+  db: Database,
   tables: ReadonlyMap<string, TableRows>,
   unknownData: UnknownData,
   drops: readonly Drop[],
@@ -66,7 +66,7 @@ export function moveStaleDataOut(
   }
 }
 
-function moveRowsOut(db: Database.Database, rows: TableRows, before: Hlc, { rows: unknownRows }: UnknownData): void {
+function moveRowsOut(db: Database, rows: TableRows, before: Hlc, { rows: unknownRows }: UnknownData): void {
   const { table } = rows;
   for (const key of keysBefore(db, table, before)) {
     const keyBytes = encodeKey(key);
@@ -79,7 +79,7 @@ function moveRowsOut(db: Database.Database, rows: TableRows, before: Hlc, { rows
 }
 
 function moveValuesOut(
-  db: Database.Database,
+  db: Database,
   table: Table,
   name: string,
   before: Hlc,
@@ -102,7 +102,7 @@ function moveValuesOut(
 }
 
 /** Keys of rows that are stamped before `hlc`. With a column, only rows whose value is not the default. */
-function keysBefore(db: Database.Database, table: Table, hlc: Hlc, column?: ValueColumn): SqlValue[][] {
+function keysBefore(db: Database, table: Table, hlc: Hlc, column?: ValueColumn): SqlValue[][] {
   const key = table.key.map(quoteName).join(", ");
   const old = `SELECT ${key} FROM ${quoteName(table.rowsTable)} WHERE ${CLOCK_COLUMNS[1]} < ?`;
   if (column === undefined) return db.prepare(old).raw().safeIntegers(true).all(hlc) as SqlValue[][];
@@ -113,7 +113,7 @@ function keysBefore(db: Database.Database, table: Table, hlc: Hlc, column?: Valu
 
 /** Moves in the rows and values that these tables can take. Dropped data and data that does not fit stay out. */
 export function moveDataIn(
-  db: Database.Database,
+  db: Database,
   tables: ReadonlyMap<string, TableRows>,
   unknownData: UnknownData,
   dropped: DroppedNames,
@@ -139,7 +139,7 @@ export function moveDataIn(
   }
 }
 
-function moveRowsIn(db: Database.Database, rows: TableRows, unknownRows: UnknownRows, dropped: DroppedNames): void {
+function moveRowsIn(db: Database, rows: TableRows, unknownRows: UnknownRows, dropped: DroppedNames): void {
   const { table } = rows;
   for (const { key, row } of unknownRows.rows(db, table.name)) {
     const columns = decodeKey(key, key.length);
@@ -159,11 +159,11 @@ function moveRowsIn(db: Database.Database, rows: TableRows, unknownRows: Unknown
 /** The statements for one column of one row. They are prepared once, since every row may have a value to move. */
 interface Cells {
   readonly defaultValue: SqlValue;
-  readonly read: Database.Statement;
-  readonly write: Database.Statement;
+  readonly read: PreparedStatement;
+  readonly write: PreparedStatement;
 }
 
-function cellsOf(db: Database.Database, table: Table, { column, defaultValue }: ValueColumn): Cells {
+function cellsOf(db: Database, table: Table, { column, defaultValue }: ValueColumn): Cells {
   const where = table.key.map((part) => `${quoteName(part)} = ?`).join(" AND ");
   const rows = quoteName(table.rowsTable);
   return {
@@ -180,12 +180,7 @@ function cellsOf(db: Database.Database, table: Table, { column, defaultValue }: 
  * False if the column is missing or would change the value. A value that equals the default stays out too, since a row's state
  * omits defaults in columns.
  */
-function moveValueIn(
-  db: Database.Database,
-  cells: Cells | undefined,
-  key: readonly SqlValue[],
-  value: SqlValue,
-): boolean {
+function moveValueIn(db: Database, cells: Cells | undefined, key: readonly SqlValue[], value: SqlValue): boolean {
   if (cells === undefined || isSameValue(value, cells.defaultValue)) return false;
   const before = cells.read.get(...key);
   try {

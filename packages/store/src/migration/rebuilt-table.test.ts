@@ -45,20 +45,25 @@ function atOnce(loser: readonly [schema: string, ...rows: string[]], winner: rea
 
 describe("members that applied two schemas at the same time agree on the later one's", () => {
   test("check, and keep rows that only the other schema accepts", () => {
-    const schema = (check: string): string => `${BASE} CREATE TABLE u (id TEXT NOT NULL PRIMARY KEY, n INTEGER, m INTEGER, CHECK (${check}));`; // prettier-ignore
+    const schema = (check: string): string =>
+      `${BASE} CREATE TABLE u (id TEXT NOT NULL PRIMARY KEY, n INTEGER, m INTEGER, CHECK (${check}));`;
     const { a, b } = atOnce(
       [schema("n < m"), "INSERT INTO u VALUES ('lost', 1, 2)", "INSERT INTO u VALUES ('both', NULL, 2)"],
       [schema("n > m"), "INSERT INTO u VALUES ('kept', 2, 1)"],
     );
     for (const store of [a, b]) {
       expect(() => sql(store, "INSERT INTO u VALUES ('x', 1, 2)")).toThrow(AppError);
-      expect(all(store, "u")).toEqual([["both", null, 2n], ["kept", 2n, 1n]]); // prettier-ignore
+      expect(all(store, "u")).toEqual([
+        ["both", null, 2n],
+        ["kept", 2n, 1n],
+      ]);
     }
     expect([a.read("SELECT count(*) FROM _patina_aside"), b.quarantinedCount()]).toEqual([[[1n]], 1]);
   });
 
   test("key, with its indexes", () => {
-    const schema = (key: string): string => `${BASE} CREATE TABLE u (k INTEGER NOT NULL, l TEXT NOT NULL DEFAULT '', n INTEGER, PRIMARY KEY (${key})); CREATE INDEX u_n ON u (n);`; // prettier-ignore
+    const schema = (key: string): string =>
+      `${BASE} CREATE TABLE u (k INTEGER NOT NULL, l TEXT NOT NULL DEFAULT '', n INTEGER, PRIMARY KEY (${key})); CREATE INDEX u_n ON u (n);`;
     const { a, b } = atOnce(
       [schema("k"), "INSERT INTO u VALUES (1, 'lost', 7)"],
       [schema("k, l"), "INSERT INTO u VALUES (1, 'kept', 8)"],
@@ -77,7 +82,10 @@ describe("members that applied two schemas at the same time agree on the later o
       [schema("INTEGER"), "INSERT INTO t (id, x) VALUES ('2', 5)"],
     );
     for (const store of [a, b]) {
-      expect(all(store, "t")).toEqual([["1", "", "word"], ["2", "", 5n]]); // prettier-ignore
+      expect(all(store, "t")).toEqual([
+        ["1", "", "word"],
+        ["2", "", 5n],
+      ]);
       expect(planOf(store, "SELECT id FROM t WHERE x = 5")).toContain("t_x");
     }
     expect(a.digest()).toBe(b.digest());
@@ -91,7 +99,10 @@ describe("members that applied two schemas at the same time agree on the later o
       [schema("INTEGER"), "INSERT INTO t (id, x) VALUES ('2', 5)"],
     );
     for (const store of [a, b]) {
-      expect(all(store, "t")).toEqual([["1", "", "word", "word!"], ["2", "", 5n, "5!"]]); // prettier-ignore
+      expect(all(store, "t")).toEqual([
+        ["1", "", "word", "word!"],
+        ["2", "", 5n, "5!"],
+      ]);
       expect(planOf(store, "SELECT id FROM t WHERE y = '5!'")).toContain("t_y");
     }
     expect(a.digest()).toBe(b.digest());

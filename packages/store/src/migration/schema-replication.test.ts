@@ -1,5 +1,4 @@
 /** A schema that is applied once is adopted everywhere, rewrites no row, and loses no value in any mix of schemas. */
-import { AppError, type Change, heldVersions, must, type SqlValue } from "@patina/base";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
 import type { SqliteStore } from "../sqlite-store.js";
 import { ScratchNodes } from "../testing/scratch-store.js";
@@ -14,46 +13,7 @@ const reopened = (store: SqliteStore, schemaSql?: string): SqliteStore => nodes.
 
 afterEach(() => nodes.end());
 afterAll(() => nodes.remove());
-
-let tick = 0;
-
-function sql(store: SqliteStore, text: string, ...params: SqlValue[]): Change {
-  const [outcome] = store.commit([{ kind: "statements", statements: [{ sql: text, params }] }], WALL + ++tick);
-  if (outcome?.ok !== true) throw must(outcome, "an outcome").error;
-  return must(outcome.change, "a change");
-}
-
-function put(store: SqliteStore, values: Record<string, SqlValue>): Change {
-  const [outcome] = store.commit([{ kind: "rows", rows: [{ table: "t", values }] }], WALL + ++tick);
-  if (outcome?.ok !== true) throw must(outcome, "an outcome").error;
-  return must(outcome.change, "a change");
-}
-
-function apply(store: SqliteStore, schema: string, ignored: string[] = []): Change {
-  const { write } = store.schemas.plan(schema, ignored);
-  const [outcome] = store.commit([{ kind: "rows", rows: [must(write, "something to apply")] }], WALL + ++tick);
-  if (outcome?.ok !== true) throw must(outcome, "an outcome").error;
-  return must(outcome.change, "a change");
-}
-
-/** Sends all versions of `from`, as read back from its rows. */
-function pull(to: SqliteStore, from: SqliteStore): void {
-  for (const [origin, holding] of from.holdings()) {
-    const wanted = heldVersions(holding).subtract(heldVersions(to.holdings().get(origin) ?? { head: 0, gaps: heldVersions(holding).subtract(heldVersions(holding)) })); // prettier-ignore
-    const { changes, empty } = from.extract(origin, wanted, 1 << 30);
-    expect(to.apply(changes, [{ origin, versions: empty }]).quarantined).toEqual([]);
-  }
-}
-
-const all = (store: SqliteStore, table = "t"): SqlValue[][] => store.read(`SELECT * FROM ${table} ORDER BY 1`);
-const codeOf = (work: () => unknown): string => {
-  try {
-    work();
-  } catch (thrown) {
-    return thrown instanceof AppError ? thrown.code : String(thrown);
-  }
-  return "ok";
-};
+import { sql, put, apply, pull, all, codeOf } from "../testing/schema-steps.js";
 
 describe("an additive schema", () => {
   test("is applied at one member, adopted by the others, and touches no row", () => {
@@ -84,7 +44,9 @@ describe("an additive schema", () => {
     expect(codeOf(() => a.schemas.plan(WIDER.replace("n INTEGER", "n TEXT")))).toBe("schema-destructive");
     expect(codeOf(() => a.schemas.plan(BASE))).toBe("schema-destructive");
     expect(codeOf(() => a.schemas.plan(WIDER, ["t.a"]))).toBe("bad-request");
-    expect(a.schemas.plan(`${WIDER} CREATE INDEX by_n ON t (n); CREATE TABLE u (id TEXT NOT NULL PRIMARY KEY);`).plan).toEqual({ adds: ["table u", "index by_n"], removes: [], conflicts: [], warnings: [], apps: [] }); // prettier-ignore
+    expect(
+      a.schemas.plan(`${WIDER} CREATE INDEX by_n ON t (n); CREATE TABLE u (id TEXT NOT NULL PRIMARY KEY);`).plan,
+    ).toEqual({ adds: ["table u", "index by_n"], removes: [], conflicts: [], warnings: [], apps: [] });
   });
 
   test("that ships with a newer program is adopted unless the cluster has applied another", () => {
@@ -107,7 +69,10 @@ describe("rows of a schema that has not arrived yet", () => {
       sql(a, "DELETE FROM u WHERE id = 'gone'"),
     ];
     for (const change of rows) expect(b.apply([change]).quarantined).toEqual([]); // The schema itself has not arrived.
-    expect(all(b)).toEqual([["1", "x"], ["2", "y"]]); // prettier-ignore
+    expect(all(b)).toEqual([
+      ["1", "x"],
+      ["2", "y"],
+    ]);
     expect(b.tableDigests()["u"]).toBe(a.tableDigests()["u"]);
     const again = reopened(b);
     pull(c, again);
@@ -155,7 +120,11 @@ describe("two schemas applied at the same time", () => {
       expect(store.quarantinedCount()).toBe(0);
       expect(all(store)).toEqual(all(b));
     }
-    expect(all(c)).toEqual([["1", "a", "word", null], ["2", "a", null, null], ["3", "b", 6n, "why"]]); // prettier-ignore
+    expect(all(c)).toEqual([
+      ["1", "a", "word", null],
+      ["2", "a", null, null],
+      ["3", "b", 6n, "why"],
+    ]);
     const write = sql(c, "UPDATE t SET x = 9 WHERE id = '2'");
     for (const store of [a, b]) store.apply([write]);
     for (const store of [a, b, c]) expect([all(store)[1], store.digest()]).toEqual([["2", "a", 9n, null], a.digest()]);
@@ -187,179 +156,6 @@ test("rows of a table that has another key here cause no ownership conflict", ()
   expect(b.owners.conflicts()).toEqual({ doubtful: [], fenced: [] });
 });
 
-describe("a destructive schema", () => {
-  test("hides what it names, keeps the data, and shows it again when the name returns", () => {
-    const [a, b] = [node(WIDER), node(WIDER)];
-    b.apply([sql(a, "INSERT INTO t VALUES ('1', 'x', 'ams', 7), ('2', 'y', 'z', 8)")]);
-    const digest = a.tableDigests()["t"];
-    const hiding = apply(a, BASE, ["t.zone", "t.n"]);
-    expect(all(a)).toEqual([["1", "x"], ["2", "y"]]); // prettier-ignore
-    expect(a.tableDigests()["t"]).toBe(digest);
-    expect(codeOf(() => sql(a, "UPDATE t SET n = 1"))).toBe("sql-error");
-    const change = sql(a, "UPDATE t SET a = 'new' WHERE id = '1'");
-    const object = put(a, { id: "2", a: "y2" });
-    for (const it of [hiding, change, object]) b.apply([it]);
-    const back = apply(b, WIDER);
-    a.apply([back]);
-    for (const store of [a, b]) expect(all(store)).toEqual([["1", "new", "ams", 7n], ["2", "y2", "z", 8n]]); // prettier-ignore
-    expect(a.digest()).toBe(b.digest());
-  });
-
-  test("erases dropped data everywhere, also in changes that arrive later, and frees the name", () => {
-    const schema = `${WIDER} CREATE TABLE u (id TEXT NOT NULL PRIMARY KEY);`;
-    const [a, b] = [node(schema), node(schema)];
-    const old = [
-      sql(a, "INSERT INTO t VALUES ('1', 'x', 'ams', 7), ('2', 'y', 'z', 8), ('3', 'w', 'z', NULL)"),
-      sql(a, "INSERT INTO u VALUES ('1'), ('2')"),
-    ];
-    const hiding = apply(a, BASE, ["t.zone", "t.n", "u"]);
-    expect(codeOf(() => a.schemas.drop(["t.a"]))).toBe("bad-request");
-    const [outcome] = a.commit([{ kind: "rows", rows: [a.schemas.drop(["t.zone", "t.n", "u"])] }], WALL + ++tick);
-    const dropping = must(outcome?.ok === true ? outcome.change : undefined, "a change");
-    expect(a.comparableDigest()).toBeUndefined();
-    while (a.maintain(2));
-    for (const change of [hiding, dropping, ...old]) b.apply([change]); // The oldest writes arrive last.
-    while (b.maintain(2));
-    expect(a.comparableDigest()).toBe(b.comparableDigest());
-    expect([a.comparableDigest() !== undefined, all(b), Object.keys(b.tableDigests()).includes("u")]).toEqual([true, [["1", "x"], ["2", "y"], ["3", "w"]], false]); // prettier-ignore
-    const back = apply(b, `${BASE.slice(0, -2)}, n TEXT); CREATE TABLE u (k INTEGER NOT NULL PRIMARY KEY);`);
-    a.apply([back]);
-    a.apply([sql(b, "UPDATE t SET n = 'seven' WHERE id = '1'")]);
-    a.apply([sql(b, "INSERT INTO u VALUES (5)")]);
-    expect([all(a), all(a, "u")]).toEqual([[["1", "x", "seven"], ["2", "y", null], ["3", "w", null]], [[5n]]]); // prettier-ignore
-    expect(reopened(a).comparableDigest()).toBe(b.comparableDigest());
-  });
-
-  test("erases rows of a table that a member never had, whatever arrives first", () => {
-    const [OTHER, gone] = [
-      "CREATE TABLE o (id TEXT NOT NULL PRIMARY KEY);",
-      "CREATE TABLE u (id TEXT NOT NULL PRIMARY KEY);",
-    ];
-    const a = node(`${WIDER} ${OTHER} ${gone}`);
-    const drop = (...names: string[]): Change => {
-      const [outcome] = a.commit([{ kind: "rows", rows: [a.schemas.drop(names)] }], WALL + ++tick);
-      return must(outcome?.ok === true ? outcome.change : undefined, "a change");
-    };
-    const rows = [
-      sql(a, "INSERT INTO t VALUES ('1', 'x', 'ams', 7), ('2', 'y', 'z', 8), ('3', 'w', 'z', NULL)"),
-      sql(a, "INSERT INTO u VALUES ('1'), ('2'), ('3'), ('4'), ('5')"),
-      sql(a, "DELETE FROM u WHERE id = '5'"),
-    ];
-    const versions = [
-      apply(a, `${BASE} ${OTHER}`, ["t.zone", "t.n", "u"]),
-      drop("t.zone", "t.n", "u"),
-      apply(a, OTHER, ["t"]), // New members have no table t from now on, and keep its rows for members that have it.
-    ];
-    while (a.maintain(2));
-    for (const order of [
-      [...rows, ...versions],
-      [...versions, ...rows],
-      [...rows, ...versions.toReversed()],
-    ]) {
-      const late = node(OTHER);
-      late.apply(order);
-      while (late.maintain(2));
-      expect(late.comparableDigest()).toBe(a.comparableDigest());
-      expect(Object.keys(late.tableDigests())).toEqual(["_patina_schemas", "t"]);
-      const again = reopened(late);
-      expect(again.comparableDigest()).toBe(a.comparableDigest());
-      apply(again, `${OTHER} ${BASE}`);
-      expect(all(again)).toEqual([["1", "x"], ["2", "y"], ["3", "w"]]); // prettier-ignore
-    }
-  });
-
-  test("erases dropped columns of rows that arrive at a member without the table after it has erased the rest", () => {
-    const other = "CREATE TABLE o (id TEXT NOT NULL PRIMARY KEY);";
-    const [a, late] = [node(`${WIDER} ${other}`), node(other)];
-    const row = sql(a, "INSERT INTO t VALUES ('1', 'x', 'ams', 7)");
-    const hiding = apply(a, `${BASE} ${other}`, ["t.zone", "t.n"]);
-    const [dropped] = a.commit([{ kind: "rows", rows: [a.schemas.drop(["t.zone", "t.n"])] }], WALL + ++tick);
-    const dropping = must(dropped?.ok === true ? dropped.change : undefined, "a change");
-    late.apply([hiding, dropping, apply(a, other, ["t"])]);
-    while (late.maintain(2));
-    late.apply([row]);
-    while (a.maintain(2));
-    expect(late.comparableDigest()).toBe(a.comparableDigest());
-  });
-
-  test("a dropped name that is used again shows no old data, at any member and in any order", () => {
-    const schema = `${WIDER} CREATE TABLE u (id TEXT NOT NULL PRIMARY KEY, n INTEGER);`;
-    const [a, ...others] = Array.from({ length: 5 }, () => node(schema));
-    if (a === undefined) throw new Error("no node");
-    const old = [
-      sql(
-        a,
-        "INSERT INTO t VALUES ('1', 'x', 'ams', 7), ('2', 'y', 'z', 8), ('3', 'w', 'z', NULL), ('4', 'v', 'z', 9)",
-      ),
-      sql(a, "INSERT INTO u VALUES ('1', 1), ('2', 2), ('3', 3)"),
-      sql(a, "DELETE FROM u WHERE id = '3'"),
-    ];
-    const hiding = apply(a, BASE, ["t.zone", "t.n", "u"]);
-    const [outcome] = a.commit([{ kind: "rows", rows: [a.schemas.drop(["t.zone", "t.n", "u"])] }], WALL + ++tick);
-    const dropping = must(outcome?.ok === true ? outcome.change : undefined, "a change");
-    while (a.maintain(2));
-    const back = [apply(a, schema), sql(a, "INSERT INTO u VALUES ('2', 20), ('9', 90)"), sql(a, "UPDATE t SET n = 70 WHERE id = '1'")]; // prettier-ignore
-    while (a.maintain(2));
-    expect([all(a, "u"), all(a)]).toEqual([
-      [["2", 20n], ["9", 90n]],
-      [["1", "x", "z", 70n], ["2", "y", "z", null], ["3", "w", "z", null], ["4", "v", "z", null]],
-    ]); // prettier-ignore
-    const orders = [
-      [...old, hiding, dropping, ...back], // All at once, so the dropped data was never swept.
-      [...old, hiding, ...back, dropping],
-      [...old, ...back.toReversed(), dropping, hiding],
-      [hiding, dropping, ...back, ...old],
-    ];
-    for (const [i, order] of orders.entries()) {
-      const store = must(others[i], "a store");
-      for (const change of order) store.apply([change]);
-      while (store.maintain(2));
-      const again = (others[i] = reopened(store));
-      expect([i, all(again, "u"), all(again)]).toEqual([i, all(a, "u"), all(a)]);
-      expect([i, again.comparableDigest(), again.quarantinedCount()]).toEqual([i, a.comparableDigest(), 0]);
-    }
-    a.apply([sql(must(others[2], "a store"), "INSERT INTO u VALUES ('1', 10)")]);
-    expect(all(a, "u")).toEqual([["1", 10n], ["2", 20n], ["9", 90n]]); // prettier-ignore
-  });
-
-  test("a name that is used again loses nothing at a member that received only the drop", () => {
-    const schema = `${WIDER} CREATE TABLE u (id TEXT NOT NULL PRIMARY KEY);`;
-    const [a, b, swept, late] = [node(schema), node(schema), node(schema), node(schema)];
-    const row = sql(a, "INSERT INTO u VALUES ('1'), ('2')");
-    const hiding = apply(a, BASE, ["t.n", "t.zone", "u"]);
-    const [outcome] = a.commit([{ kind: "rows", rows: [a.schemas.drop(["t.n", "u"])] }], WALL + ++tick);
-    const before = [row, hiding, must(outcome?.ok === true ? outcome.change : undefined, "a change")];
-    for (const store of [b, swept, late]) store.apply(before);
-    while (swept.maintain(2));
-    const back = apply(a, `${BASE.slice(0, -2)}, n TEXT); CREATE TABLE u (id TEXT NOT NULL PRIMARY KEY, v TEXT);`);
-    b.apply([back]);
-    const written = [sql(b, "INSERT INTO t VALUES ('1', 'x', 'new')"), sql(b, "INSERT INTO u VALUES ('1', 'new')")];
-    a.apply(written);
-    for (const store of [swept, late]) {
-      store.apply(written);
-      while (store.maintain(2));
-      store.apply([back]);
-    }
-    for (const store of [a, b, swept, late]) {
-      while (store.maintain(2));
-      expect([all(store), all(store, "u")]).toEqual([[["1", "x", "new"]], [["1", "new"]]]);
-      expect(store.comparableDigest()).toBe(a.comparableDigest());
-    }
-  });
-
-  test("users cannot see a hidden table, but new members still receive its rows", () => {
-    const schema = `${BASE} CREATE TABLE u (id TEXT NOT NULL PRIMARY KEY);`;
-    const [a, late] = [node(schema), node(schema)];
-    sql(a, "INSERT INTO u VALUES ('1')");
-    apply(a, BASE, ["u"]);
-    expect(codeOf(() => sql(a, "INSERT INTO u VALUES ('2')"))).toBe("sql-error");
-    pull(late, a);
-    expect([late.digest(), late.schemas.current().sql]).toEqual([a.digest(), BASE]);
-    apply(late, schema);
-    expect(all(late, "u")).toEqual([["1"]]);
-  });
-});
-
 test("schema files written for Corrosion load unchanged", () => {
   const store = node(`
     CREATE TABLE consul_services (
@@ -381,7 +177,18 @@ test("schema files written for Corrosion load unchanged", () => {
   sql(store, "INSERT INTO consul_services (node, id, meta) VALUES ('n', 'i', ?)", '{"app_id": 5, "machine_id": "m"}');
   expect(store.read("SELECT app_id, instance_id FROM consul_services WHERE app_id = 5")).toEqual([[5n, "m"]]);
   sql(store, "INSERT INTO kv VALUES (x'01', '5', 1, '{}')");
-  const [put] = store.commit([{ kind: "rows", rows: [{ table: "kv", values: { k: new Uint8Array([2]), v: "6" } }, { table: "strict_kv", values: { k: "s", v: "6" } }] }], WALL); // prettier-ignore
+  const [put] = store.commit(
+    [
+      {
+        kind: "rows",
+        rows: [
+          { table: "kv", values: { k: new Uint8Array([2]), v: "6" } },
+          { table: "strict_kv", values: { k: "s", v: "6" } },
+        ],
+      },
+    ],
+    WALL,
+  );
   expect(put?.ok).toBe(true);
   expect(store.read("SELECT v FROM kv ORDER BY k")).toEqual([[5n], [6n]]);
   expect(store.read("SELECT v FROM strict_kv")).toEqual([["6"]]);

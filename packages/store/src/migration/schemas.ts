@@ -1,6 +1,6 @@
 /** The cluster's schema for callers of the store: its versions, and the writes that change it. */
 import type { AppError, NodeId, RowWrite, Write } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import type { Adoption } from "./adoption.js";
 import { withRecords } from "./drop-records.js";
 import type { Eraser } from "./eraser.js";
@@ -10,7 +10,7 @@ import { dropVersion, schemaHistory, type SchemaVersion, schemaWrite } from "../
 import { planChange, type PlannedSchema } from "./trial.js";
 
 export interface SchemasParts {
-  readonly db: Database.Database;
+  readonly db: Database;
   /** This node, recorded as the author of the versions that it applies. */
   readonly author: NodeId;
   readonly adoption: Adoption;

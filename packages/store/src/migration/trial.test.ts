@@ -1,6 +1,6 @@
 /** Plans on a connection that only reads, and schemas at their limits. */
 import { must, type Write } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { afterAll, expect, onTestFinished, test } from "vitest";
 import { openStore, Scratch } from "../testing/scratch-store.js";
 import { planChange } from "./trial.js";

@@ -4,7 +4,7 @@
  * tables there are.
  */
 import { AppError, messageOf, must, type NodeId, type RowWrite } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { UnknownColumns } from "../rows/unknown-columns.js";
 import { UnknownRows } from "../rows/unknown-rows.js";
 import { isWord, quoteName, tokenize } from "../sql/tokens.js";
@@ -33,7 +33,7 @@ export interface PlannedSchema {
 const TABLES_PER_TRIAL = 32;
 
 /** Throws `schema-invalid`, `schema-destructive`, `schema-too-large`, `bad-request`, or `disk-full` without room for the copies. */
-export function planChange(db: Database.Database, change: SchemaChange): PlannedSchema {
+export function planChange(db: Database, change: SchemaChange): PlannedSchema {
   const current = parseSchema(must(readMeta(db, "schema"), "a schema"));
   const history = schemaHistory(db);
   const { plan, next } = nextVersion(current, history, change);
@@ -74,7 +74,7 @@ function touchedTables(current: Schema, wanted: Schema): Map<string, boolean> {
   return touched;
 }
 
-function tryOut(db: Database.Database, touched: ReadonlyMap<string, boolean>, current: Schema, wanted: Schema): void {
+function tryOut(db: Database, touched: ReadonlyMap<string, boolean>, current: Schema, wanted: Schema): void {
   const partOf = ({ tables, indexes }: Schema): Tables => ({
     tables: tables.filter(({ name }) => touched.has(name.toLowerCase())),
     indexes: indexes.filter(({ table }) => touched.has(table.toLowerCase())),
@@ -109,7 +109,7 @@ function tryOut(db: Database.Database, touched: ReadonlyMap<string, boolean>, cu
   }
 }
 
-function copyRows(from: Database.Database, to: Database.Database, table: string, isWhole: boolean): void {
+function copyRows(from: Database, to: Database, table: string, isWhole: boolean): void {
   const stored = to.prepare("SELECT name FROM pragma_table_info(?)").pluck().all(table) as string[];
   const [name, columns] = [quoteName(table), stored.map(quoteName).join(", ")];
   const insert = to.prepare(`INSERT INTO ${name} (${columns}) VALUES (${stored.map(() => "?").join(", ")})`);

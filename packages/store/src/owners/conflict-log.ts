@@ -3,15 +3,25 @@
  * epoch. Beyond `recordsMax` the oldest records go. No decision depends on them.
  */
 import type { DoubtfulRow, FencedWrite } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { decodeKey } from "../rows/row-codec.js";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 
-const FENCE = new SharedStatement("INSERT OR IGNORE INTO _patina_fenced (tbl, key, origin, version, owner, epoch) VALUES (?, ?, ?, ?, ?, ?)"); // prettier-ignore
-const TRIM_FENCED = new SharedStatement("DELETE FROM _patina_fenced WHERE seq <= (SELECT max(seq) FROM _patina_fenced) - ?"); // prettier-ignore
-const DOUBT = new SharedStatement("INSERT OR REPLACE INTO _patina_doubtful (tbl, key, epoch, owner, other) VALUES (?, ?, ?, ?, ?)"); // prettier-ignore
-const TRIM_DOUBTFUL = new SharedStatement("DELETE FROM _patina_doubtful WHERE seq <= (SELECT max(seq) FROM _patina_doubtful) - ?"); // prettier-ignore
-const READ_DOUBT = new SharedStatement("SELECT tbl, key, epoch, owner, other FROM _patina_doubtful WHERE tbl = ? AND key = ?"); // prettier-ignore
+const FENCE = new SharedStatement(
+  "INSERT OR IGNORE INTO _patina_fenced (tbl, key, origin, version, owner, epoch) VALUES (?, ?, ?, ?, ?, ?)",
+);
+const TRIM_FENCED = new SharedStatement(
+  "DELETE FROM _patina_fenced WHERE seq <= (SELECT max(seq) FROM _patina_fenced) - ?",
+);
+const DOUBT = new SharedStatement(
+  "INSERT OR REPLACE INTO _patina_doubtful (tbl, key, epoch, owner, other) VALUES (?, ?, ?, ?, ?)",
+);
+const TRIM_DOUBTFUL = new SharedStatement(
+  "DELETE FROM _patina_doubtful WHERE seq <= (SELECT max(seq) FROM _patina_doubtful) - ?",
+);
+const READ_DOUBT = new SharedStatement(
+  "SELECT tbl, key, epoch, owner, other FROM _patina_doubtful WHERE tbl = ? AND key = ?",
+);
 const END_DOUBT = new SharedStatement("DELETE FROM _patina_doubtful WHERE tbl = ? AND key = ?");
 
 interface Stored {
@@ -28,19 +38,19 @@ export class ConflictLog {
   /** Whether there may be doubtful rows. There hardly ever are, and then rows need no look-up. */
   #mayDoubt: boolean;
 
-  constructor(db: Database.Database, recordsMax: number) {
+  constructor(db: Database, recordsMax: number) {
     this.#recordsMax = recordsMax;
     this.#mayDoubt = db.prepare("SELECT 1 FROM _patina_doubtful LIMIT 1").get() !== undefined;
   }
 
   /** Records a fenced write of this member. */
-  recordFenced(db: Database.Database, key: Uint8Array, { table, origin, version, owner, epoch }: FencedWrite): void {
+  recordFenced(db: Database, key: Uint8Array, { table, origin, version, owner, epoch }: FencedWrite): void {
     FENCE.on(db).run(table, key, origin, version, owner ?? null, epoch);
     TRIM_FENCED.on(db).run(this.#recordsMax);
   }
 
   /** False if these two owners' claims to the row in this epoch are on record already. */
-  recordDoubtful(db: Database.Database, key: Uint8Array, { table, epoch, owner, other }: DoubtfulRow): boolean {
+  recordDoubtful(db: Database, key: Uint8Array, { table, epoch, owner, other }: DoubtfulRow): boolean {
     const known = READ_DOUBT.on(db).get(table, key) as StoredDoubt | undefined;
     const pair = [owner ?? null, other ?? null];
     const isNew = known?.epoch !== epoch || !pair.includes(known.owner) || !pair.includes(known.other);
@@ -50,22 +60,22 @@ export class ConflictLog {
     return isNew;
   }
 
-  isDoubtful(db: Database.Database, table: string, key: Uint8Array, epoch: number): boolean {
+  isDoubtful(db: Database, table: string, key: Uint8Array, epoch: number): boolean {
     if (!this.#mayDoubt) return false;
     return (READ_DOUBT.on(db).get(table, key) as StoredDoubt | undefined)?.epoch === epoch;
   }
 
   /** Removes the record of a doubtful row, after its next epoch began or the row was deleted. */
-  endDoubt(db: Database.Database, table: string, key: Uint8Array): void {
+  endDoubt(db: Database, table: string, key: Uint8Array): void {
     if (this.#mayDoubt) END_DOUBT.on(db).run(table, key);
   }
 
-  doubtfulCount(db: Database.Database): number {
+  doubtfulCount(db: Database): number {
     return this.#mayDoubt ? Number(db.prepare("SELECT count(*) FROM _patina_doubtful").pluck().get()) : 0;
   }
 
   /** Oldest first. */
-  doubtful(db: Database.Database): DoubtfulRow[] {
+  doubtful(db: Database): DoubtfulRow[] {
     const rows = db.prepare("SELECT tbl, key, epoch, owner, other FROM _patina_doubtful ORDER BY seq").all();
     return (rows as StoredDoubt[]).map(({ other, ...row }) => {
       return { kind: "doubtful", ...recordOf(row), other: other ?? undefined };
@@ -73,7 +83,7 @@ export class ConflictLog {
   }
 
   /** Oldest first. */
-  fenced(db: Database.Database): FencedWrite[] {
+  fenced(db: Database): FencedWrite[] {
     const sql = "SELECT tbl, key, origin, version, owner, epoch FROM _patina_fenced ORDER BY seq";
     return (db.prepare(sql).all() as StoredFence[]).map(({ origin, version, ...row }) => {
       return { kind: "fenced", ...recordOf(row), origin, version, isOurs: true };

@@ -21,21 +21,69 @@ const sql = (text: string, ...params: (string | bigint)[]): Write => {
 };
 
 const asked: fc.Arbitrary<readonly [Wish, Write]> = fc.oneof(
-  { weight: 3, arbitrary: fc.record({ id, owner, n }).map((it) => [it, { kind: "rows", rows: [{ table: "machines", values: { id: it.id, worker: it.owner, n: it.n } }] }] as const) }, // prettier-ignore
-  { weight: 3, arbitrary: fc.record({ id, n }).map((it) => [it, sql("UPDATE machines SET n = ? WHERE id = ?", it.n, it.id)] as const) }, // prettier-ignore
-  { weight: 1, arbitrary: fc.record({ id, owner }).map((it) => [it, sql("UPDATE machines SET worker = ? WHERE id = ?", it.owner, it.id)] as const) }, // prettier-ignore
-  { weight: 1, arbitrary: id.map((it) => [{ id: it, isEnd: true }, sql("DELETE FROM machines WHERE id = ?", it)] as const) }, // prettier-ignore
-  { weight: 1, arbitrary: id.map((it) => [{ id: it, isEnd: true }, { kind: "rows", rows: [{ table: "machines", values: { id: it }, deleted: true }] }] as const) }, // prettier-ignore
-  { weight: 2, arbitrary: fc.record({ id, owner: fc.constantFrom(...WORKERS) }).map((it) => [it, { kind: "handoffs", handoffs: [{ table: "machines", key: [it.id], to: it.owner }] }] as const) }, // prettier-ignore
+  {
+    weight: 3,
+    arbitrary: fc
+      .record({ id, owner, n })
+      .map(
+        (it) =>
+          [
+            it,
+            { kind: "rows", rows: [{ table: "machines", values: { id: it.id, worker: it.owner, n: it.n } }] },
+          ] as const,
+      ),
+  },
+  {
+    weight: 3,
+    arbitrary: fc
+      .record({ id, n })
+      .map((it) => [it, sql("UPDATE machines SET n = ? WHERE id = ?", it.n, it.id)] as const),
+  },
+  {
+    weight: 1,
+    arbitrary: fc
+      .record({ id, owner })
+      .map((it) => [it, sql("UPDATE machines SET worker = ? WHERE id = ?", it.owner, it.id)] as const),
+  },
+  {
+    weight: 1,
+    arbitrary: id.map((it) => [{ id: it, isEnd: true }, sql("DELETE FROM machines WHERE id = ?", it)] as const),
+  },
+  {
+    weight: 1,
+    arbitrary: id.map(
+      (it) =>
+        [
+          { id: it, isEnd: true },
+          { kind: "rows", rows: [{ table: "machines", values: { id: it }, deleted: true }] },
+        ] as const,
+    ),
+  },
+  {
+    weight: 2,
+    arbitrary: fc
+      .record({ id, owner: fc.constantFrom(...WORKERS) })
+      .map((it) => [it, { kind: "handoffs", handoffs: [{ table: "machines", key: [it.id], to: it.owner }] }] as const),
+  },
 );
 const at = fc.nat(WORKERS.length - 1);
 const skewMs = fc.constantFrom(0, 0, 0, HOUR_MS, -HOUR_MS);
 const step = fc.oneof(
   { weight: 6, arbitrary: fc.record({ kind: fc.constant("write" as const), at, asked, skewMs }) },
   { weight: 3, arbitrary: fc.record({ kind: fc.constant("claim" as const), at, id, skewMs }) },
-  { weight: 5, arbitrary: fc.record({ kind: fc.constant("deliver" as const), at, picks: fc.array(fc.nat(), { minLength: 1, maxLength: 4 }) }) }, // prettier-ignore
+  {
+    weight: 5,
+    arbitrary: fc.record({
+      kind: fc.constant("deliver" as const),
+      at,
+      picks: fc.array(fc.nat(), { minLength: 1, maxLength: 4 }),
+    }),
+  },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("repair" as const), at, from: at }) },
-  { weight: 1, arbitrary: fc.record({ kind: fc.constant("crash" as const), at, keptShare: fc.constantFrom(0, 0.5, 1) }) }, // prettier-ignore
+  {
+    weight: 1,
+    arbitrary: fc.record({ kind: fc.constant("crash" as const), at, keptShare: fc.constantFrom(0, 0.5, 1) }),
+  },
 );
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
 
@@ -52,7 +100,11 @@ function perform(world: OwnersWorld, it: Step): Worker {
       break;
     }
     case "deliver":
-      if (world.log.length > 0) world.deliver(worker, it.picks.map((pick) => must(world.log[pick % world.log.length], "a change"))); // prettier-ignore
+      if (world.log.length > 0)
+        world.deliver(
+          worker,
+          it.picks.map((pick) => must(world.log[pick % world.log.length], "a change")),
+        );
       break;
     case "repair":
       if (it.from !== it.at) world.repair(worker, must(world.workers[it.from], "a worker"));

@@ -1,14 +1,25 @@
 /** Row ownership: which worker may write a row, how a row changes its owner, and which conflicts are reported. */
-import { type Change, type Handoff, heldVersions, must, type OwnershipConflict, type RowWrite, type SqlValue, type Write, type WriteOutcome } from "@patina/base"; // prettier-ignore
+import { type Handoff, must, type SqlValue, type Write } from "@patina/base";
 import { afterEach, describe, expect, test } from "vitest";
 import { adoptImage } from "../adopt-image.js";
 import { takeImage } from "../files/image.js";
 import { defaultStoreLimits, type StoreLimits } from "../sqlite/limits.js";
-import { decodeBody } from "../rows/row-codec.js";
 import type { SqliteStore } from "../sqlite-store.js";
+import {
+  commit,
+  put,
+  drop,
+  sql,
+  handOver,
+  claim,
+  codeOf,
+  changeOf,
+  epochOf,
+  row,
+  pull,
+} from "../testing/owner-steps.js";
 import { dbIdOf, openStore, Scratch, scrubbed } from "../testing/scratch-store.js";
 
-const WALL = 1_790_000_000_000;
 const SCHEMA = `
 -- @app app
 -- @owner worker
@@ -44,35 +55,7 @@ afterEach(() => {
 });
 
 const limited = (conflictsKeptMax: number): StoreLimits => ({ ...defaultStoreLimits, conflictsKeptMax });
-let wall = WALL;
-const commit = (store: SqliteStore, write: Write): WriteOutcome => must(store.commit([write], (wall += 10))[0], "an outcome"); // prettier-ignore
-const put = (store: SqliteStore, values: RowWrite["values"], more: Partial<RowWrite> = {}): WriteOutcome =>
-  commit(store, { kind: "rows", rows: [{ table: "machines", values, ...more }] });
-const drop = (store: SqliteStore, id: string): WriteOutcome => put(store, { id }, { deleted: true });
-const sql = (store: SqliteStore, text: string, ...params: SqlValue[]): WriteOutcome =>
-  commit(store, { kind: "statements", statements: [{ sql: text, params }] });
-const handOver = (store: SqliteStore, id: string, to: string): WriteOutcome =>
-  commit(store, { kind: "handoffs", handoffs: [{ table: "machines", key: [id], to }] });
-const claim = (store: SqliteStore, id: string): WriteOutcome =>
-  commit(store, { kind: "handoffs", handoffs: [{ table: "machines", key: { id }, to: undefined }] });
 
-const codeOf = (it: WriteOutcome): string => (it.ok ? "ok" : it.error.code);
-function changeOf(outcome: WriteOutcome): Change {
-  if (!outcome.ok) throw outcome.error;
-  return must(outcome.change, "a change");
-}
-const epochOf = (change: Change): number => must(decodeBody(change.body, change.hlc, 9)[0], "a row").epoch;
-const row = (store: SqliteStore, id: string): SqlValue[] | undefined => store.read("SELECT worker, n FROM machines WHERE id = ?", [id])[0]; // prettier-ignore
-
-/** Sends the versions that `to` lacks, as read back from the rows of `from`. */
-function pull(to: SqliteStore, from: SqliteStore): readonly OwnershipConflict[] {
-  const found: OwnershipConflict[] = [];
-  for (const [origin, holding] of from.holdings()) {
-    const { changes, empty } = from.extract(origin, heldVersions(holding), 1 << 30);
-    found.push(...to.apply(changes, [{ origin, versions: empty }], from.dependencies()).conflicts);
-  }
-  return found;
-}
 function expectEqual(...stores: SqliteStore[]): void {
   for (const a of stores) for (const b of stores) if (a !== b) pull(a, b);
   expect(new Set(stores.map((store) => store.digest())).size).toBe(1);
@@ -85,12 +68,30 @@ describe("a local write", () => {
     pull(b, a);
     const digest = b.digest();
     const writes: Write[] = [
-      { kind: "rows", rows: [{ table: "machines", values: { id: "mine", worker: "b" } }, { table: "machines", values: { id: "m", worker: "b" } }] }, // prettier-ignore
+      {
+        kind: "rows",
+        rows: [
+          { table: "machines", values: { id: "mine", worker: "b" } },
+          { table: "machines", values: { id: "m", worker: "b" } },
+        ],
+      },
       { kind: "rows", rows: [{ table: "machines", values: { id: "m" }, deleted: true }] },
       { kind: "statements", statements: [{ sql: "UPDATE machines SET n = 2", params: [] }] },
       { kind: "statements", statements: [{ sql: "UPDATE machines SET worker = 'b'", params: [] }] },
-      { kind: "statements", statements: [{ sql: "UPDATE machines SET worker = 'b', n = 3", params: [] }, { sql: "UPDATE machines SET worker = 'a'", params: [] }] }, // prettier-ignore
-      { kind: "statements", statements: [{ sql: "UPDATE machines SET worker = 'b'", params: [] }, { sql: "DELETE FROM machines", params: [] }] }, // prettier-ignore
+      {
+        kind: "statements",
+        statements: [
+          { sql: "UPDATE machines SET worker = 'b', n = 3", params: [] },
+          { sql: "UPDATE machines SET worker = 'a'", params: [] },
+        ],
+      },
+      {
+        kind: "statements",
+        statements: [
+          { sql: "UPDATE machines SET worker = 'b'", params: [] },
+          { sql: "DELETE FROM machines", params: [] },
+        ],
+      },
       { kind: "statements", statements: [{ sql: "DELETE FROM machines", params: [] }] },
       { kind: "statements", statements: [{ sql: "REPLACE INTO machines (id, worker) VALUES ('m', 'b')", params: [] }] },
       { kind: "statements", statements: [{ sql: "UPDATE machines SET id = 'other'", params: [] }] },
@@ -133,7 +134,7 @@ describe("a local write", () => {
     put(a, { id: "m", worker: "a" });
     const give: Write = { kind: "statements", statements: [{ sql: "UPDATE machines SET worker = 'b'", params: [] }] };
     const late: Write = { kind: "statements", statements: [{ sql: "UPDATE machines SET n = 9", params: [] }] };
-    expect(a.commit([give, late], wall).map(codeOf)).toEqual(["ok", "not-owner"]);
+    expect(a.commit([give, late], clock.wallMs).map(codeOf)).toEqual(["ok", "not-owner"]);
     expect(row(a, "m")).toEqual(["b", 0n]);
   });
 });
@@ -160,10 +161,18 @@ describe("a change of owner", () => {
     pull(b, a);
     pull(c, a);
     const taken = changeOf(claim(b, "m"));
-    wall += 3_600_000;
+    clock.wallMs += 3_600_000;
     const late = changeOf(put(a, { id: "m", worker: "a", n: 66n }));
     expect(c.apply([late]).conflicts).toEqual([]);
-    const fenced = { kind: "fenced", table: "machines", key: ["m"], origin: a.origin, version: 2, owner: "b", epoch: 1 }; // prettier-ignore
+    const fenced = {
+      kind: "fenced",
+      table: "machines",
+      key: ["m"],
+      origin: a.origin,
+      version: 2,
+      owner: "b",
+      epoch: 1,
+    };
     expect(c.apply([taken]).conflicts).toEqual([{ ...fenced, isOurs: false }]);
     expect(b.apply([late]).conflicts).toEqual([{ ...fenced, isOurs: false }]);
     expect(a.apply([taken]).conflicts).toEqual([{ ...fenced, isOurs: true }]);
@@ -216,7 +225,10 @@ describe("a change of owner", () => {
   test("of many rows is one transaction, which a missing row or an invalid key fails", () => {
     const a = storeOf("a");
     sql(a, "INSERT INTO pairs VALUES (1, 'x', 'a'), (2, 'y', 'a')");
-    const all = [{ table: "pairs", key: [1n, "x"], to: "b" }, { table: "pairs", key: { b: "y", a: "2" }, to: "b" }]; // prettier-ignore
+    const all = [
+      { table: "pairs", key: [1n, "x"], to: "b" },
+      { table: "pairs", key: { b: "y", a: "2" }, to: "b" },
+    ];
     const ask = (...handoffs: Handoff[]): string => codeOf(commit(a, { kind: "handoffs", handoffs }));
     expect(ask(...all, { table: "pairs", key: [3n, "z"], to: "b" })).toBe("row-absent");
     for (const key of [[1n], [1n, "x", "y"], { a: 1n }, { a: 1n, c: "x" }, [1n, null]]) {
@@ -262,7 +274,11 @@ describe("a forgotten tombstone", () => {
     claim(a, "kept");
     drop(a, "kept");
     drop(a, "gone");
-    a.deletions.noteStable(new Map([[a.origin, 99]]), BigInt(wall + 1000) << 16n, BigInt(wall + 1000) << 16n);
+    a.deletions.noteStable(
+      new Map([[a.origin, 99]]),
+      BigInt(clock.wallMs + 1000) << 16n,
+      BigInt(clock.wallMs + 1000) << 16n,
+    );
     while (a.maintain(100)) continue;
     const tombs = a.read("SELECT _patina_tombstones.key = _patina_marks.key FROM _patina_tombstones, _patina_marks");
     expect(tombs).toEqual([[1n]]);
@@ -280,7 +296,10 @@ describe("two owners of one epoch", () => {
     const first = changeOf(claim(b, "m"));
     const second = changeOf(claim(c, "m"));
     const doubt = { kind: "doubtful", table: "machines", key: ["m"], epoch: 1, owner: "c", other: "b" } as const;
-    expect(b.apply([second]).conflicts).toMatchObject([doubt, { kind: "fenced", version: 1, isOurs: true, owner: "c" }]); // prettier-ignore
+    expect(b.apply([second]).conflicts).toMatchObject([
+      doubt,
+      { kind: "fenced", version: 1, isOurs: true, owner: "c" },
+    ]);
     expect(c.apply([first]).conflicts).toEqual([doubt]);
     expect(a.apply([second, first]).conflicts).toEqual([doubt]);
     for (const store of [a, b, c]) {
@@ -300,7 +319,10 @@ describe("two owners of one epoch", () => {
     pull(b, a);
     claim(b, "m");
     sql(a, "UPDATE machines SET worker = NULL");
-    expect(pull(b, a)).toMatchObject([{ kind: "doubtful", owner: undefined, other: "b" }, { kind: "fenced", isOurs: true }]); // prettier-ignore
+    expect(pull(b, a)).toMatchObject([
+      { kind: "doubtful", owner: undefined, other: "b" },
+      { kind: "fenced", isOurs: true },
+    ]);
   });
 });
 

@@ -18,7 +18,7 @@ import {
   type SqlValue,
   valueToJson,
 } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { ConflictLog } from "./conflict-log.js";
 import type { Self, StateConflict } from "./resolve.js";
 import { type Mark, Marks } from "../rows/ownership-marks.js";
@@ -42,10 +42,10 @@ export class Owners {
   readonly conflictLog: ConflictLog;
   /** Conflicts found where no caller could be told. The next outcome reports them. */
   readonly unreported: OwnershipConflict[] = [];
-  readonly #db: Database.Database;
+  readonly #db: Database;
   readonly #origins: Origins;
 
-  constructor(db: Database.Database, self: Self, origins: Origins, recordsMax: number) {
+  constructor(db: Database, self: Self, origins: Origins, recordsMax: number) {
     this.#db = db;
     this.self = self;
     this.marks = new Marks(db);
@@ -63,7 +63,7 @@ export class Owners {
   }
 
   /** Gives a local write its epoch and mark. Throws `not-owner` if this worker may not make it. */
-  authorize(db: Database.Database, row: PendingRow): PendingRow {
+  authorize(db: Database, row: PendingRow): PendingRow {
     const { table } = row.rows;
     if (table.ownerIndex === -1) return withMark(row, this.marks.read(db, table.name, row.keyBytes, row.epoch));
     if (row.hlc !== undefined) throw ordered(table.name);
@@ -85,21 +85,21 @@ export class Owners {
   }
 
   /** Stores the mark of a row that was written here. A new epoch or a deletion ends its doubt. */
-  noteWritten(db: Database.Database, { rows, keyBytes, epoch, mark, beginsEpoch, state }: PendingRow): void {
+  noteWritten(db: Database, { rows, keyBytes, epoch, mark, beginsEpoch, state }: PendingRow): void {
     const { name } = rows.table;
     this.marks.put(db, name, keyBytes, epoch, mark ?? NO_MARK);
     if (beginsEpoch === true || state === undefined) this.conflictLog.endDoubt(db, name, keyBytes);
   }
 
   /** Stores the mark of a remote row that won. A new epoch or a deletion ends its doubt. */
-  noteMerged(db: Database.Database, row: RowChange, epochBefore: number | undefined): void {
+  noteMerged(db: Database, row: RowChange, epochBefore: number | undefined): void {
     const { table, key, epoch, cut, owner, state } = row;
     this.marks.put(db, table, key, epoch, { cut, owner });
     if (epoch !== epochBefore || state === undefined) this.conflictLog.endDoubt(db, table, key);
   }
 
   /** Records a conflict between two states of a row, and returns what is new about it for callers to report. */
-  record(db: Database.Database, place: Place, conflict: StateConflict): OwnershipConflict[] {
+  record(db: Database, place: Place, conflict: StateConflict): OwnershipConflict[] {
     const { table, key, keyBytes } = place;
     const { winner, loser, isFenced, isDoubtful } = conflict;
     const { owner } = winner;

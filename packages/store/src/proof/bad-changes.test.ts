@@ -90,7 +90,10 @@ test("a snapshot brings every row that this schema accepts", () => {
   const property = fc.property(items, (list) => {
     withStores([LOOSE, STRICT], ([writer, reader]) => {
       const [from, to] = [must(writer, "a writer"), must(reader, "a reader")];
-      const { good } = write([from, from], list.map((it) => ({ ...it, damage: undefined }))); // prettier-ignore
+      const { good } = write(
+        [from, from],
+        list.map((it) => ({ ...it, damage: undefined })),
+      );
       for (let after: Uint8Array | undefined, isFirst = true; isFirst || after !== undefined; isFirst = false) {
         const { changes, next } = from.snapshot(after, 50);
         to.join(changes, new Map());

@@ -92,11 +92,15 @@ test(
 /** The holdings as another process reads them from the file. */
 async function onDisk(path: string): Promise<string> {
   const { holdings } = await takeImage(path, scratch.newPath());
-  return Object.entries(holdings).map(([origin, held]) => `${origin}=${held}`).sort().join(";"); // prettier-ignore
+  return Object.entries(holdings)
+    .map(([origin, held]) => `${origin}=${held}`)
+    .sort()
+    .join(";");
 }
 
 const hasStrace = spawnSync("strace", ["-V"]).status === 0;
-if (!hasStrace) process.stdout.write("crash: strace is not here (ops/dev/debian-packages.sh): the write barrier is not checked\n"); // prettier-ignore
+if (!hasStrace)
+  process.stdout.write("crash: strace is not here (ops/dev/debian-packages.sh): the write barrier is not checked\n");
 
 test.skipIf(!hasStrace)(
   "every commit syncs the log between its last write and its acknowledgement, and so does makeDurable",

@@ -15,7 +15,10 @@ const scratch = new Scratch("delta");
 afterAll(() => scratch.remove());
 
 const put = (id: string, v: string): Write => ({ kind: "rows", rows: [{ table: "t", values: { id, v } }] });
-const remove = (id: string): Write => ({ kind: "statements", statements: [{ sql: "DELETE FROM t WHERE id = ?", params: [id] }] }); // prettier-ignore
+const remove = (id: string): Write => ({
+  kind: "statements",
+  statements: [{ sql: "DELETE FROM t WHERE id = ?", params: [id] }],
+});
 
 function write(store: SqliteStore, writes: readonly Write[], wallMs = WALL_MS): void {
   for (const outcome of store.commit(writes, wallMs)) if (!outcome.ok) throw outcome.error;
@@ -42,7 +45,15 @@ describe("deltas", () => {
   test("a base and its deltas, taken at any moments, lead to the last state", async () => {
     const history = fc.array(
       fc.oneof(
-        { weight: 6, arbitrary: fc.record({ kind: fc.constant("put" as const), id: fc.nat(9), v: fc.string({ maxLength: 4 }), at: fc.nat(1) }) }, // prettier-ignore
+        {
+          weight: 6,
+          arbitrary: fc.record({
+            kind: fc.constant("put" as const),
+            id: fc.nat(9),
+            v: fc.string({ maxLength: 4 }),
+            at: fc.nat(1),
+          }),
+        },
         { weight: 2, arbitrary: fc.record({ kind: fc.constant("delete" as const), id: fc.nat(9), at: fc.nat(1) }) },
         { weight: 1, arbitrary: fc.record({ kind: fc.constant("sync" as const) }) },
         { weight: 2, arbitrary: fc.record({ kind: fc.constant("delta" as const), depth: fc.nat(3) }) },
@@ -77,7 +88,9 @@ describe("deltas", () => {
         const restored = openStore(image, 3, SCHEMA);
         expect(restored.digest()).toBe(stores[0].digest());
         expect(holdingsHash(restored.holdings())).toBe(holdingsHash(stores[0].holdings()));
-        expect(restored.read("SELECT id, v FROM t ORDER BY id")).toEqual(stores[0].read("SELECT id, v FROM t ORDER BY id")); // prettier-ignore
+        expect(restored.read("SELECT id, v FROM t ORDER BY id")).toEqual(
+          stores[0].read("SELECT id, v FROM t ORDER BY id"),
+        );
         for (const store of [...stores, restored]) store.close();
         expect(scrubbed(image)).toBe("");
       }),

@@ -5,11 +5,11 @@
  */
 import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, copyFileSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync, writeSync } from "node:fs"; // prettier-ignore
+import { closeSync, copyFileSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { AppError, type Holdings, Ranges, Rng, type SqlValue } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { afterAll, describe, expect, test } from "vitest";
 import type { SqliteStore } from "../sqlite-store.js";
 import { CRASH_WALL_MS, groupWrite, openCrashStore, tornGroups } from "../testing/crash-workload.js";
@@ -96,9 +96,11 @@ afterAll(() => {
   for (const at of mounts) spawnSync("umount", ["--lazy", at]);
 });
 const canMount = mountSmall("probe", "64k") !== "";
-if (!canMount) process.stdout.write("faults: file systems cannot be mounted here: full and read-only disks are not tested\n"); // prettier-ignore
+if (!canMount)
+  process.stdout.write("faults: file systems cannot be mounted here: full and read-only disks are not tested\n");
 const hasFiu = spawnSync("fiu-run", []).error === undefined;
-if (!hasFiu) process.stdout.write("faults: fiu-run is not here (ops/dev/debian-packages.sh): I/O errors are not tested\n"); // prettier-ignore
+if (!hasFiu)
+  process.stdout.write("faults: fiu-run is not here (ops/dev/debian-packages.sh): I/O errors are not tested\n");
 
 test.skipIf(!canMount)("a full disk", { timeout: 60_000 }, async () => {
   const [at, path] = [mountSmall("full", "3m"), join(scratch.dir, "full", "state.db")];
@@ -193,9 +195,11 @@ describe("a damaged file", () => {
 
 /** The rows that users see, and the holdings. */
 function contentOf(store: SqliteStore): string {
-  const cell = (value: SqlValue): string => (value instanceof Uint8Array ? Buffer.from(value).toString("hex") : String(value)); // prettier-ignore
+  const cell = (value: SqlValue): string =>
+    value instanceof Uint8Array ? Buffer.from(value).toString("hex") : String(value);
   const tables = ["groups", "ledger"].map((table) => store.read(`SELECT * FROM ${table} ORDER BY id`));
-  const held = (holdings: Holdings): string[] => [...holdings].map(([of, { head, gaps }]) => `${of}:${head}!${gaps.toString()}`); // prettier-ignore
+  const held = (holdings: Holdings): string[] =>
+    [...holdings].map(([of, { head, gaps }]) => `${of}:${head}!${gaps.toString()}`);
   return JSON.stringify([tables.map((rows) => rows.map((row) => row.map(cell).join("|"))), held(store.holdings())]);
 }
 

@@ -4,7 +4,7 @@
  */
 import { copyFileSync } from "node:fs";
 import { hlcFromMs, must, Ranges, Rng, type Write } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { afterAll, beforeEach, describe, expect, test } from "vitest";
 import { adoptImage } from "../adopt-image.js";
 import { type ImageFacts, takeImage } from "../files/image.js";

@@ -6,7 +6,19 @@ import { afterAll, expect, test } from "vitest";
 import type { SqliteStore } from "../sqlite-store.js";
 import { Oracle } from "../testing/oracle.js";
 import { openStore, Scratch, scrubbed } from "../testing/scratch-store.js";
-import { ARRIVALS, checkRows, FOUR, type History, histories, permutations, type Scenario, SmallWorld, THREE, WORLD_SCHEMA, withDuplicate } from "../testing/small-world.js"; // prettier-ignore
+import {
+  ARRIVALS,
+  checkRows,
+  FOUR,
+  type History,
+  histories,
+  permutations,
+  type Scenario,
+  SmallWorld,
+  THREE,
+  WORLD_SCHEMA,
+  withDuplicate,
+} from "../testing/small-world.js";
 
 const scratch = new Scratch("small");
 afterAll(() => scratch.remove());
@@ -108,7 +120,6 @@ function arrive(
   arrivals: readonly Change[],
   crash: { after: number; kept: number } | undefined,
 ): string {
-  // prettier-ignore
   let path = scratch.newPath();
   copyFileSync(template, path);
   const open = (): SqliteStore => openStore(path, 9, WORLD_SCHEMA, { walAutocheckpointPages: 0 });

@@ -3,13 +3,13 @@
  * app's high-water mark must not fall, or the index would seem newer than its region.
  */
 import type { Hlc } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 
 const RAISE = new SharedStatement(
   "INSERT INTO _patina_app_high VALUES (?, ?, ?) ON CONFLICT DO UPDATE SET hlc = max(hlc, excluded.hlc)",
 );
 
-export function raiseAppHigh(db: Database.Database, table: string, app: string, hlc: Hlc): void {
+export function raiseAppHigh(db: Database, table: string, app: string, hlc: Hlc): void {
   RAISE.on(db).run(table, app, hlc);
 }

@@ -88,7 +88,11 @@ export class DroppedNames {
 /** The state of an unknown table's row, without these columns. */
 export function stateWithout(state: Uint8Array, columns: readonly string[]): Uint8Array {
   const { unknownColumns } = decodeState(NO_TABLE, state, state.length);
-  return encodeState(NO_TABLE, [], unknownColumns.filter(([name]) => !columns.includes(name))); // prettier-ignore
+  return encodeState(
+    NO_TABLE,
+    [],
+    unknownColumns.filter(([name]) => !columns.includes(name)),
+  );
 }
 
 interface Stripped {

@@ -4,7 +4,7 @@
  * it out, since a state always has the same mark.
  */
 import type { Cut, Hlc } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 
 export interface Mark {
@@ -13,7 +13,9 @@ export interface Mark {
   readonly owner: string | undefined;
 }
 
-const READ = new SharedStatement("SELECT owner, hlc, origin, version FROM _patina_marks WHERE tbl = ? AND key = ? AND epoch = ?"); // prettier-ignore
+const READ = new SharedStatement(
+  "SELECT owner, hlc, origin, version FROM _patina_marks WHERE tbl = ? AND key = ? AND epoch = ?",
+);
 const PUT = new SharedStatement("INSERT OR REPLACE INTO _patina_marks VALUES (?, ?, ?, ?, ?, ?, ?)");
 const DROP = new SharedStatement("DELETE FROM _patina_marks WHERE tbl = ? AND key = ?");
 
@@ -28,12 +30,12 @@ export class Marks {
   /** Tables that may have marks. Tables without owners have none, so their rows need no look-up. */
   readonly #tables: Set<string>;
 
-  constructor(db: Database.Database) {
+  constructor(db: Database) {
     this.#tables = new Set(db.prepare("SELECT DISTINCT tbl FROM _patina_marks").pluck().all() as string[]);
   }
 
   /** The mark of the row's state in this epoch. */
-  read(db: Database.Database, table: string, key: Uint8Array, epoch: number): Mark | undefined {
+  read(db: Database, table: string, key: Uint8Array, epoch: number): Mark | undefined {
     if (!this.#tables.has(table)) return undefined;
     const row = READ.on(db).safeIntegers(true).get(table, key, epoch) as Stored | undefined;
     if (row === undefined) return undefined;
@@ -43,7 +45,7 @@ export class Marks {
   }
 
   /** Stores the mark of a row's new state. */
-  put(db: Database.Database, table: string, key: Uint8Array, epoch: number, { cut, owner }: Mark): void {
+  put(db: Database, table: string, key: Uint8Array, epoch: number, { cut, owner }: Mark): void {
     if (cut === undefined && owner === undefined) {
       if (this.#tables.has(table)) DROP.on(db).run(table, key);
       return;
@@ -54,6 +56,6 @@ export class Marks {
 }
 
 /** Call it when the row's tombstone is forgotten. */
-export function dropMark(db: Database.Database, table: string, key: Uint8Array): void {
+export function dropMark(db: Database, table: string, key: Uint8Array): void {
   DROP.on(db).run(table, key);
 }

@@ -5,11 +5,22 @@ import { describe, expect, test } from "vitest";
 import { addHash, BUCKETS, sumText } from "../log/digest.js";
 import { tableOf } from "../tables/layout.js";
 import { RecentChanges } from "../log/recent-changes.js";
-import { decodeBody, decodeKey, decodeState, encodeBody, encodeKey, encodeState, type RowChange, rowHash } from "./row-codec.js"; // prettier-ignore
+import {
+  decodeBody,
+  decodeKey,
+  decodeState,
+  encodeBody,
+  encodeKey,
+  encodeState,
+  type RowChange,
+  rowHash,
+} from "./row-codec.js";
 import { parseSchema } from "../tables/schema.js";
 
 const table = (sql: string): ReturnType<typeof tableOf> => tableOf(must(parseSchema(sql).tables[0], "a table"));
-const T = table("CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, b INTEGER NOT NULL DEFAULT 7, a TEXT, c BLOB, d REAL DEFAULT 0)"); // prettier-ignore
+const T = table(
+  "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, b INTEGER NOT NULL DEFAULT 7, a TEXT, c BLOB, d REAL DEFAULT 0)",
+);
 const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 
 const value: fc.Arbitrary<SqlValue> = fc.oneof(
@@ -29,7 +40,13 @@ const row: fc.Arbitrary<RowChange> = fc
     state: fc.option(bytes, { nil: undefined }),
     app: fc.option(fc.string({ unit: "grapheme", maxLength: 5 }), { nil: undefined }),
     owner: fc.option(fc.string({ unit: "grapheme", maxLength: 5 }), { nil: undefined }),
-    cut: fc.option(fc.constantFrom({ hlc: 1n, origin: "0c".repeat(24), version: 1 }, { hlc: 1n << 61n, origin: "ff".repeat(24), version: 2 ** 50 }), { nil: undefined }), // prettier-ignore
+    cut: fc.option(
+      fc.constantFrom(
+        { hlc: 1n, origin: "0c".repeat(24), version: 1 },
+        { hlc: 1n << 61n, origin: "ff".repeat(24), version: 2 ** 50 },
+      ),
+      { nil: undefined },
+    ),
   })
   .map((it) => (it.state === undefined ? it : { ...it, app: undefined, owner: undefined }));
 
@@ -46,7 +63,9 @@ describe("states and keys", () => {
   });
 
   test("leave out defaults, in the order of names, so that an added column changes no byte", () => {
-    const wider = table("CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, aa TEXT DEFAULT 'x', d REAL DEFAULT 0, b INTEGER NOT NULL DEFAULT 7, a TEXT, c BLOB)"); // prettier-ignore
+    const wider = table(
+      "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, aa TEXT DEFAULT 'x', d REAL DEFAULT 0, b INTEGER NOT NULL DEFAULT 7, a TEXT, c BLOB)",
+    );
     expect(T.values.map(({ name }) => name)).toEqual(["a", "b", "c", "d"]);
     expect(hexOf(encodeState(T, [null, 7n, null, 0]))).toBe("00");
     expect(hexOf(encodeState(T, ["z", 8n, null, 0]))).toBe("020161" + "04017a" + "0162" + "0110");
@@ -69,7 +88,11 @@ describe("states and keys", () => {
     const state = encodeState(wider, ["x", 7n, "z"]);
     const { values, unknownColumns } = decodeState(T, state, 100);
     expect(values).toEqual([null, 7n, null, 0]);
-    expect(unknownColumns).toEqual([["aa", "x"], ["b", 7n], ["zone", "z"]]); // prettier-ignore
+    expect(unknownColumns).toEqual([
+      ["aa", "x"],
+      ["b", 7n],
+      ["zone", "z"],
+    ]);
     expect(hexOf(encodeState(T, values, unknownColumns))).toBe(hexOf(state));
     expect(decodeState(wider, encodeState(T, values, unknownColumns), 100)).toEqual({
       values: ["x", 7n, "z"],
@@ -163,8 +186,13 @@ describe("the digest's arithmetic", () => {
         const sums = new BigUint64Array(BUCKETS);
         const key = encodeKey(["k"]);
         for (const it of hashes) addHash(sums, key, it);
-        const model = BigInt.asUintN(64, hashes.reduce((total, it) => total + it, 0n)); // prettier-ignore
-        expect(sums.filter((sum) => sum !== 0n)).toEqual(model === 0n ? new BigUint64Array() : new BigUint64Array([model])); // prettier-ignore
+        const model = BigInt.asUintN(
+          64,
+          hashes.reduce((total, it) => total + it, 0n),
+        );
+        expect(sums.filter((sum) => sum !== 0n)).toEqual(
+          model === 0n ? new BigUint64Array() : new BigUint64Array([model]),
+        );
         for (const it of hashes.toReversed()) addHash(sums, key, -it);
         expect(sums.every((sum) => sum === 0n)).toBe(true);
         expect(BigInt(`0x${sumText(model)}`)).toBe(model);

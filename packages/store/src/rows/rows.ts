@@ -1,6 +1,6 @@
 /** Reads and writes one table's rows with their clocks. Statements are compiled at their first use. */
 import { type Hlc, must, type SqlValue } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database, PreparedStatement } from "@patina/sqlite";
 import { isSameValue, isStoredAsIs } from "../tables/affinity.js";
 import type { UnknownRows, UnknownRow } from "./unknown-rows.js";
 import type { UnknownColumn, UnknownColumns } from "./unknown-columns.js";
@@ -52,12 +52,12 @@ export class TableRows {
   readonly #stamp: SharedStatement;
   readonly #delete: SharedStatement;
   readonly #keyProbe: KeyProbe;
-  readonly #db: Database.Database;
+  readonly #db: Database;
   readonly #unknownData: UnknownData;
   /** By the columns that they set, the latest prepared last. */
-  readonly #updates = new Map<string, Database.Statement>();
+  readonly #updates = new Map<string, PreparedStatement>();
 
-  constructor(db: Database.Database, table: Table, unknownData: UnknownData) {
+  constructor(db: Database, table: Table, unknownData: UnknownData) {
     this.#db = db;
     this.#unknownData = unknownData;
     this.table = table;
@@ -67,7 +67,7 @@ export class TableRows {
     const where = key.map((name) => `${name} = ?`).join(" AND ");
     const all = [...key, ...values, ...CLOCK_COLUMNS];
     const updates = [...values, ...CLOCK_COLUMNS].map((name) => `${name} = excluded.${name}`).join(", ");
-    const raw = (statement: Database.Statement): Database.Statement => statement.raw().safeIntegers(true);
+    const raw = (statement: PreparedStatement): PreparedStatement => statement.raw().safeIntegers(true);
     this.#read = new SharedStatement(
       `SELECT ${[...values, ...CLOCK_COLUMNS].join(", ")} FROM ${rows} WHERE ${where}`,
       raw,
@@ -156,7 +156,7 @@ export class TableRows {
     this.#updateOf(changed).run(...set, epoch, hlc, origin, version, hash, ...key);
   }
 
-  #updateOf(changed: readonly number[]): Database.Statement {
+  #updateOf(changed: readonly number[]): PreparedStatement {
     const mask = changed.join(",");
     const cached = this.#updates.get(mask);
     if (cached !== undefined) return cached;
@@ -227,11 +227,11 @@ export function ownerName(value: SqlValue | undefined): string | undefined {
  * written to a TEMP table with the types of the key columns, so SQLite's own rules apply.
  */
 class KeyProbe {
-  readonly #db: Database.Database;
+  readonly #db: Database;
   readonly #table: Table;
-  #statements: Record<"insert" | "read" | "clear", Database.Statement> | undefined;
+  #statements: Record<"insert" | "read" | "clear", PreparedStatement> | undefined;
 
-  constructor(db: Database.Database, table: Table) {
+  constructor(db: Database, table: Table) {
     this.#db = db;
     this.#table = table;
   }
@@ -257,7 +257,7 @@ class KeyProbe {
     this.#db.exec(`CREATE TABLE IF NOT EXISTS ${this.#name} AS SELECT ${columns} FROM ${rows} WHERE 0`);
   }
 
-  #prepare(): Record<"insert" | "read" | "clear", Database.Statement> {
+  #prepare(): Record<"insert" | "read" | "clear", PreparedStatement> {
     const { key } = this.#table;
     return {
       insert: this.#db.prepare(`INSERT INTO ${this.#name} VALUES (${key.map(() => "?").join(", ")})`),
@@ -290,17 +290,13 @@ export function clockOf(row: readonly SqlValue[], at: number): HashedClock | und
   };
 }
 
-export function rowsOf(
-  db: Database.Database,
-  tables: readonly Table[],
-  unknownData: UnknownData,
-): Map<string, TableRows> {
+export function rowsOf(db: Database, tables: readonly Table[], unknownData: UnknownData): Map<string, TableRows> {
   return new Map(tables.map((table) => [table.name, new TableRows(db, table, unknownData)]));
 }
 
 /** Every row of a table, found through the key's index, as readers find them. */
 export function* eachRow(
-  db: Database.Database,
+  db: Database,
   table: Table,
   unknownColumns: UnknownColumns,
 ): Generator<StoredRow & { readonly key: readonly SqlValue[]; readonly keyBytes: Uint8Array }, void, void> {

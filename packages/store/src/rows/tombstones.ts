@@ -3,7 +3,7 @@
  * them.
  */
 import type { Hlc } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import type { Clock } from "./rows.js";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 
@@ -26,7 +26,7 @@ interface Stored {
   readonly app: string | null;
 }
 
-export function readTombstone(db: Database.Database, table: string, key: Uint8Array): Tombstone | undefined {
+export function readTombstone(db: Database, table: string, key: Uint8Array): Tombstone | undefined {
   const row = READ.on(db).safeIntegers(true).get(table, key) as Stored | undefined;
   if (row === undefined) return undefined;
   const { epoch, hlc, origin, version, app } = row;
@@ -34,7 +34,7 @@ export function readTombstone(db: Database.Database, table: string, key: Uint8Ar
 }
 
 export function putTombstone(
-  db: Database.Database,
+  db: Database,
   table: string,
   key: Uint8Array,
   { epoch, hlc, origin, version, app }: Tombstone,
@@ -42,6 +42,6 @@ export function putTombstone(
   PUT.on(db).run(table, key, epoch, hlc, origin, version, app ?? null);
 }
 
-export function dropTombstone(db: Database.Database, table: string, key: Uint8Array): void {
+export function dropTombstone(db: Database, table: string, key: Uint8Array): void {
   DROP.on(db).run(table, key);
 }

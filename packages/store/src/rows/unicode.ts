@@ -3,7 +3,7 @@
  * bytes, but JavaScript reads them back as U+FFFD, so the stored row and the sent row would differ.
  */
 import { AppError, must, type SqlValue } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import type { Table } from "../tables/layout.js";
 import { quoteName } from "../sql/tokens.js";
 
@@ -24,7 +24,7 @@ export function assertUnicode(value: SqlValue, what: string): void {
 
 /** Refuses text that SQL left in a row. U+FFFD may be the real character, or stand for invalid bytes. */
 export function assertStoredText(
-  db: Database.Database,
+  db: Database,
   table: Table,
   key: readonly SqlValue[],
   values: readonly SqlValue[],
@@ -34,7 +34,13 @@ export function assertStoredText(
     if (typeof value !== "string" || !value.includes(REPLACEMENT)) return; // Nearly always, so the bytes are hardly ever read.
     const where = table.key.map((part) => `${quoteName(part)} = ?`).join(" AND ");
     const sql = `SELECT CAST(${quoteName(column)} AS BLOB) FROM ${quoteName(table.rowsTable)} WHERE ${where}`;
-    const bytes = must(db.prepare(sql).pluck().get(...key), "a row just read") as Buffer; // prettier-ignore
+    const bytes = must(
+      db
+        .prepare(sql)
+        .pluck()
+        .get(...key),
+      "a row just read",
+    ) as Buffer;
     if (!bytes.equals(Buffer.from(value))) throw notUnicode(`${table.name}.${name}`, name);
   });
 }

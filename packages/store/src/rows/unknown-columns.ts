@@ -4,7 +4,7 @@
  * their column when a schema brings it.
  */
 import { ByteReader, ByteWriter, readValue, type SqlValue, writeValue } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 import { NAME_BYTES_MAX } from "../sqlite/limits.js";
 
@@ -20,18 +20,18 @@ export class UnknownColumns {
   /** Tables that may have such values. Hardly any table has, and its rows need no look-up. */
   readonly #tables: Set<string>;
 
-  constructor(db: Database.Database) {
+  constructor(db: Database) {
     this.#tables = new Set(db.prepare("SELECT DISTINCT tbl FROM _patina_extras").pluck().all() as string[]);
   }
 
-  read(db: Database.Database, table: string, key: Uint8Array): readonly UnknownColumn[] {
+  read(db: Database, table: string, key: Uint8Array): readonly UnknownColumn[] {
     if (!this.#tables.has(table)) return [];
     const row = READ.on(db).get(table, key) as { state: Buffer } | undefined;
     return row === undefined ? [] : decodeColumns(row.state);
   }
 
   /** Replaces all unknown columns of the row. */
-  put(db: Database.Database, table: string, key: Uint8Array, unknownColumns: readonly UnknownColumn[]): void {
+  put(db: Database, table: string, key: Uint8Array, unknownColumns: readonly UnknownColumn[]): void {
     if (unknownColumns.length > 0) {
       this.#tables.add(table);
       PUT.on(db).run(table, key, encodeColumns(unknownColumns));
@@ -39,7 +39,7 @@ export class UnknownColumns {
   }
 
   /** Every row of a table that has unknown columns. */
-  all(db: Database.Database, table: string): { key: Uint8Array; unknownColumns: readonly UnknownColumn[] }[] {
+  all(db: Database, table: string): { key: Uint8Array; unknownColumns: readonly UnknownColumn[] }[] {
     if (!this.#tables.has(table)) return [];
     const rows = ALL.on(db).all(table) as { key: Buffer; state: Buffer }[];
     return rows.map(({ key, state }) => ({ key, unknownColumns: decodeColumns(state) }));

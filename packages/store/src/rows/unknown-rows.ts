@@ -3,7 +3,7 @@
  * peers like any other row, and move into their table when a schema brings it.
  */
 import type { Hlc } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import type { HashedClock } from "./rows.js";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 
@@ -49,27 +49,27 @@ export class UnknownRows {
   /** Tables that may have such rows. Hardly any table has, and then a row needs no look-up. */
   readonly #tables: Set<string>;
 
-  constructor(db: Database.Database) {
+  constructor(db: Database) {
     this.#tables = new Set(db.prepare("SELECT DISTINCT tbl FROM _patina_aside").pluck().all() as string[]);
   }
 
-  read(db: Database.Database, table: string, key: Uint8Array): UnknownRow | undefined {
+  read(db: Database, table: string, key: Uint8Array): UnknownRow | undefined {
     if (!this.#tables.has(table)) return undefined;
     const row = READ.on(db).safeIntegers(true).get(table, key) as Stored | undefined;
     return row && unknownRow(row);
   }
 
-  put(db: Database.Database, table: string, key: Uint8Array, { clock, state }: UnknownRow): void {
+  put(db: Database, table: string, key: Uint8Array, { clock, state }: UnknownRow): void {
     this.#tables.add(table);
     PUT.on(db).run(table, key, clock.epoch, clock.hlc, clock.origin, clock.version, clock.hash, state);
   }
 
-  drop(db: Database.Database, table: string, key: Uint8Array): void {
+  drop(db: Database, table: string, key: Uint8Array): void {
     if (this.#tables.has(table)) DROP.on(db).run(table, key);
   }
 
   /** The next rows of a table in the order of keys: after key `after`, and stamped before `before`. */
-  page(db: Database.Database, table: string, { after, before, rowsMax }: PageOptions): KeyedRow[] {
+  page(db: Database, table: string, { after, before, rowsMax }: PageOptions): KeyedRow[] {
     if (!this.#tables.has(table)) return [];
     const rows = PAGE.on(db)
       .safeIntegers(true)
@@ -82,7 +82,7 @@ export class UnknownRows {
     return [...this.#tables].sort();
   }
 
-  rows(db: Database.Database, table: string): KeyedRow[] {
+  rows(db: Database, table: string): KeyedRow[] {
     if (!this.#tables.has(table)) return [];
     const rows = ALL.on(db).safeIntegers(true).all(table) as Stored[];
     return rows.map((row) => ({ key: row.key, row: unknownRow(row) }));

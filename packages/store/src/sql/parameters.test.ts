@@ -1,6 +1,6 @@
 /** Parameters in every notation, bound by better-sqlite3 itself. */
 import type { Statement } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
 import { bindable } from "./parameters.js";
 

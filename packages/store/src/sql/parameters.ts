@@ -56,8 +56,7 @@ export function bindable({ sql, params }: Statement): unknown[] {
   const named: Record<string, SqlValue> = {};
   params.forEach((value, i) => {
     const name = names.get(i + 1);
-    if (name === undefined)
-      plain.push(value); // A number that the statement skips still has a place in the list.
+    if (name === undefined) plain.push(value); // A number that the statement skips still has a place in the list.
     else if (Object.hasOwn(named, name)) throw namedTwice(name);
     else named[name] = value;
   });

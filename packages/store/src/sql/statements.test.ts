@@ -32,20 +32,35 @@ describe("writes rewritten for the table with the rows", () => {
     ["INSERT INTO t AS x (id) VALUES (1)", `INSERT INTO ${R} AS x (id) VALUES (1)`],
     ["INSERT OR IGNORE INTO t VALUES (1, 2)", `INSERT OR IGNORE INTO ${R} AS "t" ${C}  VALUES (1, 2)`],
     ["REPLACE INTO t VALUES (1, 2)", `REPLACE INTO ${R} AS "t" ${C}  VALUES (1, 2)`],
-    ["INSERT INTO t(id)VALUES(1)ON CONFLICT(id)DO UPDATE SET a=t.a WHERE t.a<9", `INSERT INTO ${R} AS "t"(id)VALUES(1)ON CONFLICT(id)DO UPDATE SET a=t.a WHERE t.a<9`], // prettier-ignore
+    [
+      "INSERT INTO t(id)VALUES(1)ON CONFLICT(id)DO UPDATE SET a=t.a WHERE t.a<9",
+      `INSERT INTO ${R} AS "t"(id)VALUES(1)ON CONFLICT(id)DO UPDATE SET a=t.a WHERE t.a<9`,
+    ],
     ["INSERT INTO main.t VALUES (1, 2)", `INSERT INTO ${R} AS "t" ${C}  VALUES (1, 2)`],
     ['INSERT INTO "main" . [t] VALUES (1, 2)', `INSERT INTO ${R} AS "t" ${C}  VALUES (1, 2)`],
     ["INSERT/**/INTO--\nt/* ( */VALUES(1,2)", `INSERT/**/INTO--\n${R} AS "t" ${C} /* ( */VALUES(1,2)`],
-    ['INSERT INTO "odd ""one""" VALUES (1, 2)', 'INSERT INTO "_patina_rows_odd ""one""" AS "odd ""one""" ("""", "b")  VALUES (1, 2)'], // prettier-ignore
+    [
+      'INSERT INTO "odd ""one""" VALUES (1, 2)',
+      'INSERT INTO "_patina_rows_odd ""one""" AS "odd ""one""" ("""", "b")  VALUES (1, 2)',
+    ],
     ["UPDATE t SET a = 1", `UPDATE ${R} AS "t" SET a = 1`],
     ["UPDATE OR IGNORE t SET a = 1", `UPDATE OR IGNORE ${R} AS "t" SET a = 1`],
     ["UPDATE t AS x SET a = x.a", `UPDATE ${R} AS x SET a = x.a`],
-    ["UPDATE t SET a = o.a FROM t AS o WHERE o.id = t.id", `UPDATE ${R} AS "t" SET a = o.a FROM t AS o WHERE o.id = t.id`], // prettier-ignore
+    [
+      "UPDATE t SET a = o.a FROM t AS o WHERE o.id = t.id",
+      `UPDATE ${R} AS "t" SET a = o.a FROM t AS o WHERE o.id = t.id`,
+    ],
     ["UPDATE t INDEXED BY t_a SET a = 1", `UPDATE ${R} AS "t" INDEXED BY t_a SET a = 1`],
     ["DELETE FROM t", `DELETE FROM ${R} AS "t"`],
     ["DELETE FROM t AS x WHERE x.id IN (SELECT id FROM t)", `DELETE FROM ${R} AS x WHERE x.id IN (SELECT id FROM t)`],
-    ["WITH d(i) AS (SELECT id FROM t) DELETE FROM t WHERE id IN d", `WITH d(i) AS (SELECT id FROM t) DELETE FROM ${R} AS "t" WHERE id IN d`], // prettier-ignore
-    ["WITH t AS (SELECT 1 AS id) INSERT INTO t SELECT id, 2 FROM t", `WITH t AS (SELECT 1 AS id) INSERT INTO ${R} AS "t" ${C}  SELECT id, 2 FROM t`], // prettier-ignore
+    [
+      "WITH d(i) AS (SELECT id FROM t) DELETE FROM t WHERE id IN d",
+      `WITH d(i) AS (SELECT id FROM t) DELETE FROM ${R} AS "t" WHERE id IN d`,
+    ],
+    [
+      "WITH t AS (SELECT 1 AS id) INSERT INTO t SELECT id, 2 FROM t",
+      `WITH t AS (SELECT 1 AS id) INSERT INTO ${R} AS "t" ${C}  SELECT id, 2 FROM t`,
+    ],
   ])("%s", (sql, expected) => {
     expect(rewriteWrite(sql, find)).toBe(expected);
   });
@@ -105,13 +120,9 @@ describe("writes rewritten for the table with the rows", () => {
     "INSERT INTO",
     "DELETE FROM 5",
     "WITH replace AS (SELECT 1) DELETE FROM t",
-  ])(
-    // prettier-ignore
-    "%s names no table",
-    (sql) => {
-      expect(codeOf(() => rewriteWrite(sql, find))).toBe("sql-error");
-    },
-  );
+  ])("%s names no table", (sql) => {
+    expect(codeOf(() => rewriteWrite(sql, find))).toBe("sql-error");
+  });
 
   test("a value that looks like a clause or a name stays a value", () => {
     const plain = [

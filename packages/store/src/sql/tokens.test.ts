@@ -15,7 +15,10 @@ describe("tokens", () => {
     ["/*/a*/b", ["word b"]],
     ["'--' \"/*\" `''` [a'b]", ["string '--'", 'quoted "/*"', "quoted `''`", "quoted [a'b]"]],
     ["'it''s' \"a\"\"b\" x'0f' X''", ["string 'it''s'", 'quoted "a""b"', "blob x'0f'", "blob X''"]],
-    ["1 .5 1.5e3 0x1F a.b", ["number 1", "number .5", "number 1.5e3", "number 0x1F", "word a", "punctuation .", "word b"]], // prettier-ignore
+    [
+      "1 .5 1.5e3 0x1F a.b",
+      ["number 1", "number .5", "number 1.5e3", "number 0x1F", "word a", "punctuation .", "word b"],
+    ],
     ["?1 ? :n @a $b", ["parameter ?1", "parameter ?", "parameter :n", "parameter @a", "parameter $b"]],
     ["?RETURNING", ["parameter ?", "word RETURNING"]],
     ["\ufeffa b\ufeff", ["word a", "word b\ufeff"]],
@@ -42,7 +45,16 @@ describe("tokens", () => {
   });
 
   test("depth counts the parentheses around a token", () => {
-    expect(tokenize("a (b (c)) d").map(({ text, depth }) => `${text}${depth}`)).toEqual(["a0", "(0", "b1", "(1", "c2", ")1", ")0", "d0"]); // prettier-ignore
+    expect(tokenize("a (b (c)) d").map(({ text, depth }) => `${text}${depth}`)).toEqual([
+      "a0",
+      "(0",
+      "b1",
+      "(1",
+      "c2",
+      ")1",
+      ")0",
+      "d0",
+    ]);
   });
 
   test("statements end at semicolons outside quotes, and empty ones are dropped", () => {
@@ -59,12 +71,32 @@ describe("tokens", () => {
   });
 
   test("tokens are in order and cover everything but blanks and comments, or tokenizing throws", () => {
-    const piece = fc.constantFrom("a", " ", "'", '"', "[", "]", "`", "--", "/*", "*/", "\n", "(", ")", ";", "x'", "?", ".", "1", "\ufeff", "é"); // prettier-ignore
+    const piece = fc.constantFrom(
+      "a",
+      " ",
+      "'",
+      '"',
+      "[",
+      "]",
+      "`",
+      "--",
+      "/*",
+      "*/",
+      "\n",
+      "(",
+      ")",
+      ";",
+      "x'",
+      "?",
+      ".",
+      "1",
+      "\ufeff",
+      "é",
+    );
     fc.assert(
       fc.property(
         fc.array(piece, { maxLength: 30 }).map((it) => it.join("")),
         (sql) => {
-          // prettier-ignore
           let tokens;
           try {
             tokens = tokenize(sql);

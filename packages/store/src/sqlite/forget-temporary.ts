@@ -2,11 +2,11 @@
  * Removes the engine's temporary triggers and tables from a connection. They refer to tables by name, so a schema
  * change would break them.
  */
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { quoteName } from "../sql/tokens.js";
 
 /** Call it before and after a schema change. */
-export function forgetTemporary(db: Database.Database): void {
+export function forgetTemporary(db: Database): void {
   const rows = db
     .prepare("SELECT type, name FROM sqlite_temp_schema WHERE name LIKE '\\_patina\\_%' ESCAPE '\\'")
     .all();

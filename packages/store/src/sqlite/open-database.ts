@@ -1,14 +1,14 @@
 /** Opens the store's connections, with the settings that durability and limits depend on. */
 import { AppError, messageOf } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import type { StoreLimits } from "./limits.js";
 
 /** SQLite's page cache per connection. It holds all of a region with a hundred thousand rows. */
 const CACHE_KIB = 64 << 10;
 
 /** Throws `store-failed` if the file cannot be opened or is not SQLite's. */
-function openDatabase(path: string, { pagesMax }: StoreLimits, walAutocheckpointPages: number): Database.Database {
-  let db: Database.Database | undefined;
+function openDatabase(path: string, { pagesMax }: StoreLimits, walAutocheckpointPages: number): Database {
+  let db: Database | undefined;
   try {
     db = new Database(path);
     db.pragma("journal_mode = WAL");
@@ -39,7 +39,7 @@ export function openBoth(
   path: string,
   limits: StoreLimits,
   walAutocheckpointPages: number,
-): [sql: Database.Database, plain: Database.Database] {
+): [sql: Database, plain: Database] {
   const sql = openDatabase(path, limits, walAutocheckpointPages);
   try {
     return [sql, openDatabase(path, limits, walAutocheckpointPages)];

@@ -1,18 +1,18 @@
 /** A statement for several connections, compiled on each at its first use. */
-import type Database from "better-sqlite3";
+import type { Database, PreparedStatement } from "@patina/sqlite";
 
 export class SharedStatement {
   readonly #sql: string;
-  readonly #setUp: (statement: Database.Statement) => Database.Statement;
-  readonly #byConnection = new WeakMap<Database.Database, Database.Statement>();
+  readonly #setUp: (statement: PreparedStatement) => PreparedStatement;
+  readonly #byConnection = new WeakMap<Database, PreparedStatement>();
 
   /** `setUp` configures the compiled statement, for example to return raw rows. */
-  constructor(sql: string, setUp = (statement: Database.Statement): Database.Statement => statement) {
+  constructor(sql: string, setUp = (statement: PreparedStatement): PreparedStatement => statement) {
     this.#sql = sql;
     this.#setUp = setUp;
   }
 
-  on(db: Database.Database): Database.Statement {
+  on(db: Database): PreparedStatement {
     let statement = this.#byConnection.get(db);
     if (statement === undefined) this.#byConnection.set(db, (statement = this.#setUp(db.prepare(this.#sql))));
     return statement;

@@ -1,6 +1,6 @@
 /** Running out of memory does not mean that the file failed: the transaction is undone, and the store goes on. */
 import { type Change, must, type SqlValue, type WriteOutcome } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
 import { openStore, Scratch, scrubbed } from "../testing/scratch-store.js";
 

@@ -1,6 +1,6 @@
 /** Sorts SQLite's errors: the caller's mistake, a reason to retry, or a file that can no longer take writes. */
 import { AppError, messageOf } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { RESERVED_PREFIX } from "../sql/reserved.js";
 
 const FATAL = /^SQLITE_(FULL|IOERR|CORRUPT|NOTADB|READONLY|CANTOPEN|NOMEM)/;

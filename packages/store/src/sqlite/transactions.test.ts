@@ -1,5 +1,5 @@
 /** What another connection sees of a transaction: the work and its mirrors are committed together or not at all. */
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
 import { Scratch } from "../testing/scratch-store.js";
 import { type Mirror, Transactions } from "./transactions.js";
@@ -12,7 +12,8 @@ test("commits the work and its mirrors together; if either fails, neither is wri
   const [db, other] = [new Database(path), new Database(path)];
   db.pragma("journal_mode = WAL");
   db.exec("CREATE TABLE work (n INTEGER); CREATE TABLE mirrored (n INTEGER)");
-  const seen = (): number[][] => ["work", "mirrored"].map((table) => other.prepare(`SELECT n FROM ${table}`).pluck().all() as number[]); // prettier-ignore
+  const seen = (): number[][] =>
+    ["work", "mirrored"].map((table) => other.prepare(`SELECT n FROM ${table}`).pluck().all() as number[]);
   let [isBroken, reloads, seenMeanwhile] = [false, 0, [[-1]]];
   const mirror: Mirror = {
     flush: (at) => {
@@ -28,7 +29,11 @@ test("commits the work and its mirrors together; if either fails, neither is wri
   expect([seenMeanwhile, seen(), reloads]).toEqual([[[], []], [[1], [1]], 0]);
   isBroken = true;
   expect(work).toThrow("broken");
-  expect(() => transactions.run("FULL", () => { throw new Error("no"); })).toThrow("no"); // prettier-ignore
+  expect(() =>
+    transactions.run("FULL", () => {
+      throw new Error("no");
+    }),
+  ).toThrow("no");
   expect([seen(), reloads]).toEqual([[[1], [1]], 2]);
   for (const each of [db, other]) each.close();
 });

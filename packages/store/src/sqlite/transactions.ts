@@ -4,7 +4,7 @@
  * Each transaction has its own durability. FULL syncs the write-ahead log before it returns, and with it all earlier
  * NORMAL transactions.
  */
-import type Database from "better-sqlite3";
+import type { Database, PreparedStatement } from "@patina/sqlite";
 import { isFatal, transactionError } from "./sqlite-error.js";
 
 /** `FULL` survives a power loss, `NORMAL` only a crash of the process. */
@@ -12,7 +12,7 @@ export type Durability = "FULL" | "NORMAL";
 
 /** An object that mirrors part of the database in memory and is written with each transaction. */
 export interface Mirror {
-  flush(db: Database.Database): void;
+  flush(db: Database): void;
   reload(): void;
 }
 
@@ -25,19 +25,19 @@ export interface SyncState {
 class PartFailed extends Error {}
 
 export class Transactions {
-  readonly #db: Database.Database;
+  readonly #db: Database;
   readonly #mirrors: readonly Mirror[];
-  readonly #begin: Database.Statement;
-  readonly #beginReading: Database.Statement;
-  readonly #commit: Database.Statement;
-  readonly #savepoint: Database.Statement;
-  readonly #release: Database.Statement;
-  readonly #changes: Database.Statement;
+  readonly #begin: PreparedStatement;
+  readonly #beginReading: PreparedStatement;
+  readonly #commit: PreparedStatement;
+  readonly #savepoint: PreparedStatement;
+  readonly #release: PreparedStatement;
+  readonly #changes: PreparedStatement;
   readonly #sync: SyncState;
   #durability: Durability | undefined;
   #hasSavepoints = true;
 
-  constructor(db: Database.Database, mirrors: readonly Mirror[], sync: SyncState) {
+  constructor(db: Database, mirrors: readonly Mirror[], sync: SyncState) {
     this.#db = db;
     this.#sync = sync;
     this.#mirrors = mirrors;
@@ -55,7 +55,7 @@ export class Transactions {
   }
 
   /** Commits all of `work` or nothing. Throws `store-busy` or `store-failed` if the commit fails. */
-  run<T>(durability: Durability, work: (db: Database.Database) => T): T {
+  run<T>(durability: Durability, work: (db: Database) => T): T {
     try {
       this.#setDurability(durability);
       this.#begin.run();
@@ -89,7 +89,7 @@ export class Transactions {
    * Like `run`, for work whose parts (`inSavepoint`) hardly ever fail. Savepoints take a tenth of a small write, so the
    * work runs without them first. If a part fails, the work runs again with savepoints, so it must be repeatable.
    */
-  runOptimistically<T>(durability: Durability, work: (db: Database.Database) => T): T {
+  runOptimistically<T>(durability: Durability, work: (db: Database) => T): T {
     this.#hasSavepoints = false;
     try {
       return this.run(durability, work);
@@ -102,7 +102,7 @@ export class Transactions {
   }
 
   /** Keeps all of `work` or nothing, while the transaction goes on. Throws what `work` throws; see `isOverWith`. */
-  inSavepoint<T>(work: (db: Database.Database) => T): T {
+  inSavepoint<T>(work: (db: Database) => T): T {
     if (!this.#hasSavepoints) return this.#withoutSavepoint(work);
     this.#savepoint.run();
     try {
@@ -115,7 +115,7 @@ export class Transactions {
     }
   }
 
-  #withoutSavepoint<T>(work: (db: Database.Database) => T): T {
+  #withoutSavepoint<T>(work: (db: Database) => T): T {
     try {
       return work(this.#db);
     } catch (cause) {

@@ -4,7 +4,7 @@
  * lost one.
  */
 import { must, type RowWrite } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database, PreparedStatement } from "@patina/sqlite";
 import { rowsTable } from "./layout.js";
 import { parseSchema, type TableSchema } from "./schema.js";
 
@@ -30,9 +30,9 @@ export interface CheckpointNote {
 }
 
 export class CheckpointNotes {
-  readonly #read: Database.Statement;
+  readonly #read: PreparedStatement;
 
-  constructor(db: Database.Database) {
+  constructor(db: Database) {
     this.#read = db
       .prepare(`SELECT level, manifest, at FROM ${rowsTable(CHECKPOINTS_TABLE.name)} ORDER BY level`)
       .raw();

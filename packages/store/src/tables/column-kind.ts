@@ -6,7 +6,16 @@ import type { Column } from "./schema.js";
 
 /** `time` holds dates as text or as numbers. `json` and `other` hold text, which SQLite turns into a number if it looks like one. */
 export type ColumnKind =
-  "text" | "integer" | "boolean" | "real" | "decimal" | "time" | "json" | "other" | "blob" | "any";
+  | "text"
+  | "integer"
+  | "boolean"
+  | "real"
+  | "decimal"
+  | "time"
+  | "json"
+  | "other"
+  | "blob"
+  | "any";
 
 export function kindOf({ type, affinity }: Pick<Column, "type" | "affinity">): ColumnKind {
   if (affinity === "text") return "text";

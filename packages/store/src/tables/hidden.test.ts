@@ -64,7 +64,10 @@ describe("a hidden column", () => {
     apply(a, BASE, ["t.n", "t.o"]);
     apply(a, wider("n INTEGER, o INTEGER"));
     sql(a, "INSERT INTO t VALUES ('2', 'y', 2, 9, 10)");
-    expect(a.read("SELECT n, o FROM t ORDER BY id")).toEqual([[7n, null], [9n, 10n]]); // prettier-ignore
+    expect(a.read("SELECT n, o FROM t ORDER BY id")).toEqual([
+      [7n, null],
+      [9n, 10n],
+    ]);
   });
 
   test("returns with its values after a column with a CHECK was hidden in between", () => {
@@ -90,7 +93,10 @@ describe("a hidden column", () => {
     const a = node(wider("n INTEGER"));
     sql(a, "INSERT INTO t VALUES ('1', 'x', 1, 7)");
     apply(a, BASE, ["t.n"]);
-    const write = { kind: "statements", statements: [{ sql: "REPLACE INTO t VALUES ('1', 'x', 1)", params: [] }] } as const; // prettier-ignore
+    const write = {
+      kind: "statements",
+      statements: [{ sql: "REPLACE INTO t VALUES ('1', 'x', 1)", params: [] }],
+    } as const;
     expect(a.commit([write], WALL)[0]).toMatchObject({ ok: true, change: undefined });
   });
 
@@ -135,22 +141,32 @@ describe("a hidden column", () => {
     apply(a, BASE, ["t.n"]);
     sql(a, "REPLACE INTO t VALUES ('1', 'new', 1)");
     apply(a, wider(column));
-    expect(all(a)).toEqual([["1", "new", 1n, 7n], ["2", "y", 2n, null]]); // prettier-ignore
+    expect(all(a)).toEqual([
+      ["1", "new", 1n, 7n],
+      ["2", "y", 2n, null],
+    ]);
     expect(() => sql(a, "UPDATE t SET n = -1")).toThrow(AppError);
     apply(a, BASE, ["t.n"]);
     commit(a, { kind: "rows", rows: [a.schemas.drop(["t.n"])] });
     while (a.maintain(1));
     apply(a, wider(column));
-    expect(all(nodes.reopened(a))).toEqual([["1", "new", 1n, null], ["2", "y", 2n, null]]); // prettier-ignore
+    expect(all(nodes.reopened(a))).toEqual([
+      ["1", "new", 1n, null],
+      ["2", "y", 2n, null],
+    ]);
   });
 });
 
 test("names with a comma or a point can be hidden, but not dropped", () => {
-  const a = node(`${BASE} CREATE TABLE "t.a" (id TEXT NOT NULL PRIMARY KEY); CREATE TABLE "t,m" (id TEXT NOT NULL PRIMARY KEY, "x.y" TEXT);`); // prettier-ignore
+  const a = node(
+    `${BASE} CREATE TABLE "t.a" (id TEXT NOT NULL PRIMARY KEY); CREATE TABLE "t,m" (id TEXT NOT NULL PRIMARY KEY, "x.y" TEXT);`,
+  );
   sql(a, "INSERT INTO t VALUES ('1', 'kept', 5)");
   apply(a, BASE, ["t.a", "t,m"]);
   for (const name of ["t.a", "t,m"]) {
-    expect(() => a.schemas.drop([name])).toThrow(expect.objectContaining({ code: "bad-request", message: expect.stringContaining("cannot be dropped") })); // prettier-ignore
+    expect(() => a.schemas.drop([name])).toThrow(
+      expect.objectContaining({ code: "bad-request", message: expect.stringContaining("cannot be dropped") }),
+    );
   }
   expect(all(a)).toEqual([["1", "kept", 5n]]);
 });
@@ -220,7 +236,11 @@ test("rows written while a column is being erased do not keep its values", () =>
   apply(a, wider("n TEXT"));
   commit(a, { kind: "rows", rows: [{ table: "t", values: { id: "2", a: "w" } }] });
   while (a.maintain(1));
-  expect(a.read("SELECT a, n FROM t ORDER BY id")).toEqual([["w", null], ["w", null], ["z", null]]); // prettier-ignore
+  expect(a.read("SELECT a, n FROM t ORDER BY id")).toEqual([
+    ["w", null],
+    ["w", null],
+    ["z", null],
+  ]);
   expect(a.read("SELECT * FROM _patina_extras")).toEqual([]);
 });
 

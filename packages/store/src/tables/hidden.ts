@@ -3,7 +3,7 @@
  * them.
  */
 import { must } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { type Table, tableOf } from "./layout.js";
 import { type Column, parseSchema, type Schema, type TableSchema } from "./schema.js";
 import { SYSTEM_TABLES } from "./system-tables.js";
@@ -19,7 +19,7 @@ interface Hidden {
 
 /** With `isAside`, the column itself is gone from the table, and its values are among the unknown columns. */
 export function hide(
-  db: Database.Database,
+  db: Database,
   table: string,
   column: string,
   { definition, isAside = false }: { readonly definition: string; readonly isAside?: boolean },
@@ -28,7 +28,7 @@ export function hide(
   db.prepare("INSERT OR REPLACE INTO _patina_hidden VALUES (?, ?, ?)").run(table, column, kept);
 }
 
-export function unhide(db: Database.Database, table: string, column: string): void {
+export function unhide(db: Database, table: string, column: string): void {
   db.prepare("DELETE FROM _patina_hidden WHERE tbl = ? AND name = ?").run(table, column);
 }
 
@@ -36,13 +36,13 @@ export function unhide(db: Database.Database, table: string, column: string): vo
 const ASIDE = "";
 
 /** A hidden table with its last definition. */
-export function hiddenTable(db: Database.Database, name: string): TableSchema | undefined {
+export function hiddenTable(db: Database, name: string): TableSchema | undefined {
   const row = hiddenOf(db, name).find((it) => it.name === "");
   return row && parseTable(row.definition);
 }
 
 /** The hidden columns that are still in the table. */
-export function hiddenColumns(db: Database.Database, { name: table, options }: TableSchema): Column[] {
+export function hiddenColumns(db: Database, { name: table, options }: TableSchema): Column[] {
   return hiddenOf(db, table)
     .filter(({ name, definition }) => name !== "" && definition !== ASIDE)
     .map(({ name, definition }) => {
@@ -58,14 +58,14 @@ export interface HiddenName {
   readonly isDroppable: boolean;
 }
 
-export function hiddenNames(db: Database.Database): HiddenName[] {
+export function hiddenNames(db: Database): HiddenName[] {
   return hiddenIn(db).map(({ tbl, name }) => {
     return { name: name === "" ? tbl : `${tbl}.${name}`, isDroppable: !/[.,]/.test(`${tbl}${name}`) };
   });
 }
 
 /** All replicated tables in the file: the schema's, hidden ones, and the engine's own. */
-export function tablesOf(db: Database.Database, schema: Schema): Table[] {
+export function tablesOf(db: Database, schema: Schema): Table[] {
   const hidden = hiddenIn(db).filter(({ name }) => name === "");
   return [
     ...SYSTEM_TABLES.map((table) => tableOf(table)),
@@ -81,12 +81,12 @@ function parseTable(definition: string): TableSchema {
   return must(parseSchema(definition).tables[0], "a hidden table");
 }
 
-function hiddenIn(db: Database.Database): Hidden[] {
+function hiddenIn(db: Database): Hidden[] {
   return db.prepare("SELECT tbl, name, definition FROM _patina_hidden ORDER BY tbl, name").all() as Hidden[];
 }
 
 const OF_TABLE = new SharedStatement("SELECT tbl, name, definition FROM _patina_hidden WHERE tbl = ? ORDER BY name");
 
-function hiddenOf(db: Database.Database, table: string): Hidden[] {
+function hiddenOf(db: Database, table: string): Hidden[] {
   return OF_TABLE.on(db).all(table) as Hidden[];
 }

@@ -21,7 +21,7 @@
  *   _patina_meta              the file's cluster, generation, node, database id, schema and other single values
  */
 import { must, type SqlValue } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import type { Affinity } from "./affinity.js";
 import { kindOf } from "./column-kind.js";
 import type { TypedColumn } from "./column-value.js";
@@ -95,24 +95,24 @@ export function hiddenName(column: string): string {
   return `${RESERVED_PREFIX}hidden_${column}`;
 }
 
-export function readMeta(db: Database.Database, key: string): string | undefined {
+export function readMeta(db: Database, key: string): string | undefined {
   return READ_META.on(db).get(key) as string | undefined;
 }
 
-export function writeMeta(db: Database.Database, key: string, value: string): void {
+export function writeMeta(db: Database, key: string, value: string): void {
   WRITE_META.on(db).run(key, value);
 }
 
-export function dropMeta(db: Database.Database, key: string): void {
+export function dropMeta(db: Database, key: string): void {
   DROP_META.on(db).run(key);
 }
 
 /** Writes something, because a commit at FULL syncs the log only if it has written to it. */
-export function countSync(db: Database.Database): void {
+export function countSync(db: Database): void {
   writeMeta(db, "syncs", String(Number(readMeta(db, "syncs") ?? 0) + 1));
 }
 
-export function createEngineTables(db: Database.Database): void {
+export function createEngineTables(db: Database): void {
   db.exec(ENGINE_TABLES);
 }
 

@@ -5,7 +5,7 @@
  * empty database and a new id.
  */
 import { type DbId, type Hlc, must, type NodeId, type OriginId, originId, type RowWrite } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database, PreparedStatement } from "@patina/sqlite";
 import { rowsTable } from "./layout.js";
 import { parseSchema, type TableSchema } from "./schema.js";
 
@@ -31,12 +31,12 @@ interface Enlisted {
 }
 
 export class Members {
-  readonly #read: Database.Statement;
+  readonly #read: PreparedStatement;
   readonly #self: { readonly node: NodeId; db: DbId };
   #byNode: ReadonlyMap<NodeId, Enlisted> = new Map();
   #copies: readonly OriginId[] = [];
 
-  constructor(db: Database.Database, self: { readonly node: NodeId; readonly db: DbId }) {
+  constructor(db: Database, self: { readonly node: NodeId; readonly db: DbId }) {
     this.#read = db
       .prepare(`SELECT node, db, evicted, _patina_hlc AS hlc FROM ${rowsTable(MEMBERS_TABLE.name)} ORDER BY node`)
       .safeIntegers(true);

@@ -1,7 +1,7 @@
 /** Notes about machines that moved to another region, and the engine's newer tables in older databases. */
 import { afterAll, beforeEach, expect, test } from "vitest";
 import type { WriteOutcome } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import type { SqliteStore } from "../sqlite-store.js";
 import { moveTableOut } from "../migration/move-data.js";
 import { UnknownColumns } from "../rows/unknown-columns.js";
@@ -31,7 +31,10 @@ test("a machine that moved away can only be created again by a claim", () => {
   expect(sql(create)?.ok).toBe(true);
   const departure = { table: "machines", values: { id: "m-1" }, deleted: true, claim: true } as const;
   expect(store.commit([{ kind: "rows", rows: [departure, move("gone")] }], 1_800_000_001_000)[0]?.ok).toBe(true);
-  expect(sql(create)).toMatchObject({ ok: false, error: { code: "not-owner", message: "machines (m-1) has moved to region lhr" } }); // prettier-ignore
+  expect(sql(create)).toMatchObject({
+    ok: false,
+    error: { code: "not-owner", message: "machines (m-1) has moved to region lhr" },
+  });
   expect(sql(create.replace("m-1", "m-2"))?.ok).toBe(true);
   const values = { id: "m-1", app: "web", worker: self };
   const arrival = { table: "machines", values, claim: true } as const;

@@ -4,7 +4,7 @@
  */
 import { AppError, must, type RowWrite, type SqlValue } from "@patina/base";
 import type { MoveNote } from "@patina/endpoints";
-import type Database from "better-sqlite3";
+import type { Database, PreparedStatement } from "@patina/sqlite";
 import { rowsTable } from "./layout.js";
 import { parseSchema, type TableSchema } from "./schema.js";
 
@@ -34,12 +34,12 @@ export interface StoredMove {
 }
 
 export class MoveNotes {
-  readonly #read: Database.Statement;
+  readonly #read: PreparedStatement;
   #byApp: ReadonlyMap<string, readonly StoredMove[]> = new Map();
   /** Of machines that moved away, by table and id. */
   #gone: ReadonlyMap<string, StoredMove> = new Map();
 
-  constructor(db: Database.Database) {
+  constructor(db: Database) {
     this.#read = db.prepare(`SELECT tbl, id, app, at, note FROM ${rowsTable(MOVES_TABLE.name)} ORDER BY at`).raw();
     this.reload();
   }

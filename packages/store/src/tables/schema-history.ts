@@ -3,7 +3,7 @@
  * same version number, they write the same row. The greater stamp wins everywhere, and the loser's member sees it.
  */
 import { AppError, type Hlc, must, type NodeId, type RowWrite } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { CLOCK_COLUMNS, readMeta, rowsTable } from "./layout.js";
 import { parseSchema, type Schema, type TableSchema } from "./schema.js";
 import { assertAdditive, assertUsable, isAnnotation, planSchema, type SchemaPlan } from "./schema-plan.js";
@@ -38,7 +38,7 @@ export interface SchemaVersion {
 }
 
 /** Every version, the latest first. Empty if no schema was ever applied. */
-export function schemaHistory(db: Database.Database): SchemaVersion[] {
+export function schemaHistory(db: Database): SchemaVersion[] {
   return storedVersions(db)
     .filter(({ version }) => version > 0)
     .map(({ version, sql, author, listed }) => ({ version, sql, author, dropped: [...listed.keys()] }))
@@ -56,7 +56,7 @@ interface StoredVersion extends Omit<SchemaVersion, "dropped"> {
 }
 
 /** Every row of the table, the oldest version first. */
-function storedVersions(db: Database.Database): StoredVersion[] {
+function storedVersions(db: Database): StoredVersion[] {
   if (db.prepare("SELECT 1 FROM sqlite_schema WHERE name = ?").get(rowsTable(SCHEMAS_TABLE.name)) === undefined)
     return [];
   const rows = db.prepare(VERSIONS).raw().safeIntegers(true).all();
@@ -68,7 +68,7 @@ function storedVersions(db: Database.Database): StoredVersion[] {
 }
 
 /** The dropped names in the latest version, and whether the drop of each has a record. */
-export function listedNames(db: Database.Database): ReadonlyMap<string, boolean> {
+export function listedNames(db: Database): ReadonlyMap<string, boolean> {
   const latest = storedVersions(db).at(-1);
   return latest !== undefined && latest.version > 0 ? latest.listed : new Map();
 }
@@ -95,7 +95,7 @@ export interface Drops {
   readonly isAdopted: boolean;
 }
 
-export function readDrops(db: Database.Database): Drops {
+export function readDrops(db: Database): Drops {
   const stored = storedVersions(db);
   const versions = stored.filter(({ version }) => version > 0);
   const latest = versions.at(-1);
@@ -166,7 +166,7 @@ export function schemaWrite({ version, sql, author, dropped }: SchemaVersion): R
  * The schema to open a file with: the cluster's if one was applied, otherwise the program's. Throws
  * `schema-destructive` if the program's schema does more than add to the file's.
  */
-export function schemaToOpen(db: Database.Database, shipped: Schema): Schema {
+export function schemaToOpen(db: Database, shipped: Schema): Schema {
   const [latest] = schemaHistory(db);
   if (latest !== undefined) return parseSchema(latest.sql);
   const here = readMeta(db, "schema");

@@ -1,6 +1,6 @@
 /** Which schemas are valid, how they are parsed, and how a file moves from one schema to the next. */
 import { AppError } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { UnknownRows } from "../rows/unknown-rows.js";
 import { UnknownColumns } from "../rows/unknown-columns.js";
@@ -35,7 +35,13 @@ CREATE INDEX i ON "m x" (app) WHERE app <> '';
 CREATE VIEW v AS SELECT 1;`;
     const schema = parseSchema(sql);
     const [table, other] = schema.tables;
-    expect([table?.name, table?.key, table?.appColumn, other?.key, other?.appColumn]).toEqual(["m x", ["b", "a"], "app", ["id"], undefined]); // prettier-ignore
+    expect([table?.name, table?.key, table?.appColumn, other?.key, other?.appColumn]).toEqual([
+      "m x",
+      ["b", "a"],
+      "app",
+      ["id"],
+      undefined,
+    ]);
     expect(table?.columns.map(({ name, isKey, isGenerated }) => [name, isKey, isGenerated])).toEqual([
       ["b", true, false],
       ["a", true, false],
@@ -152,7 +158,7 @@ describe("a table's own checks", () => {
 });
 
 describe("a file", () => {
-  let db: Database.Database;
+  let db: Database;
   beforeEach(() => {
     db = new Database(":memory:");
     createEngineTables(db);
@@ -163,19 +169,31 @@ describe("a file", () => {
   const to = (sql: string): void =>
     migrate(db, parseSchema(sql), { columns: new UnknownColumns(db), rows: new UnknownRows(db) });
   const names = (): unknown[] =>
-    db.prepare("SELECT type || ' ' || name FROM sqlite_schema WHERE name NOT GLOB '_patina_[motdq]*' AND name NOT GLOB 'sqlite_*' ORDER BY 1").pluck().all(); // prettier-ignore
+    db
+      .prepare(
+        "SELECT type || ' ' || name FROM sqlite_schema WHERE name NOT GLOB '_patina_[motdq]*' AND name NOT GLOB 'sqlite_*' ORDER BY 1",
+      )
+      .pluck()
+      .all();
 
   test("shows exactly the user's columns, and keeps the clocks with the rows", () => {
     to(A);
     expect(names()).toEqual(expect.arrayContaining(["table _patina_rows_a", "view a"]));
-    expect(db.prepare("SELECT * FROM a").columns().map(({ name }) => name)).toEqual(["id", "v"]); // prettier-ignore
+    expect(
+      db
+        .prepare("SELECT * FROM a")
+        .columns()
+        .map(({ name }) => name),
+    ).toEqual(["id", "v"]);
   });
 
   test("adds tables, columns, indexes and views in the order that users wrote them", () => {
     to(A);
     db.exec("INSERT INTO _patina_rows_a (id, v) VALUES ('1', 'x')");
-    to(`CREATE TABLE a (${KEY}, w INTEGER NOT NULL DEFAULT 7, v TEXT); CREATE TABLE b (${KEY});
-        CREATE INDEX a_w ON main.a (w);`.replace("main.", "")); // prettier-ignore
+    to(
+      `CREATE TABLE a (${KEY}, w INTEGER NOT NULL DEFAULT 7, v TEXT); CREATE TABLE b (${KEY});
+        CREATE INDEX a_w ON main.a (w);`.replace("main.", ""),
+    );
     expect(db.prepare("SELECT * FROM a").all()).toEqual([{ id: "1", w: 7, v: "x" }]);
     to(`CREATE TABLE a (${KEY}, w INTEGER NOT NULL DEFAULT 7, v TEXT); CREATE TABLE b (${KEY});
         CREATE INDEX a_w ON a (w, v); CREATE VIEW only AS SELECT v FROM a;`);

@@ -12,7 +12,7 @@
  */
 import { createHash } from "node:crypto";
 import { AppError, messageOf, type SqlValue } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { type Affinity, affinityOf, isStoredAsIs } from "./affinity.js";
 import { located } from "../sql/located.js";
 import { isReserved } from "../sql/reserved.js";
@@ -151,7 +151,7 @@ function classify(sql: string, tokens: readonly Token[], isInternal: boolean): S
   return { kind, name, sql: text, tokens };
 }
 
-function execute(scratch: Database.Database, sql: string): void {
+function execute(scratch: Database, sql: string): void {
   try {
     scratch.exec(sql);
   } catch (cause) {
@@ -172,7 +172,7 @@ interface ColumnInfo {
 }
 
 function readTable(
-  scratch: Database.Database,
+  scratch: Database,
   defaults: TableContext["defaults"],
   statement: Statement,
   sql: string,
@@ -239,7 +239,7 @@ function annotatedColumn(
 }
 
 interface TableContext {
-  readonly scratch: Database.Database;
+  readonly scratch: Database;
   /** Evaluated defaults, by the statement that found them. Most columns share a few. */
   readonly defaults: Map<string, SqlValue>;
   readonly table: string;
@@ -255,7 +255,7 @@ function tableOptions({ tokens }: Statement): string {
 }
 
 /** Keys that SQLite takes for equal must have equal bytes, or members would keep one row under two keys. */
-function refuseCollation(scratch: Database.Database, table: string, pkIndex: string | undefined): void {
+function refuseCollation(scratch: Database, table: string, pkIndex: string | undefined): void {
   if (pkIndex === undefined) return;
   const parts = scratch.pragma(`index_xinfo(${quoteName(pkIndex)})`) as { key: number; name: string; coll: string }[];
   const bad = parts.find(({ key, coll }) => key === 1 && coll !== "BINARY");
@@ -292,7 +292,12 @@ function readColumn(context: TableContext, info: ColumnInfo, definition: string)
 function rulesOf(definition: string): string {
   const tokens = tokenize(definition);
   const at = tokens.findIndex((token) => isWord(token, "CHECK", "COLLATE", "GENERATED", "AS"));
-  return at === -1 ? "" : tokens.slice(at).map(({ value }) => value).join(" "); // prettier-ignore
+  return at === -1
+    ? ""
+    : tokens
+        .slice(at)
+        .map(({ value }) => value)
+        .join(" ");
 }
 
 /** The default as the column stores it. It must be the same on every node at any time. */

@@ -3,7 +3,7 @@
  * worker runs. Membership datagrams have no room for the name.
  */
 import { must, type NodeId, type RowWrite } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database, PreparedStatement } from "@patina/sqlite";
 import { rowsTable } from "./layout.js";
 import { parseSchema, type TableSchema } from "./schema.js";
 
@@ -15,9 +15,9 @@ export const WORKERS_TABLE: TableSchema = must(
 );
 
 export class Workers {
-  readonly #read: Database.Statement;
+  readonly #read: PreparedStatement;
 
-  constructor(db: Database.Database) {
+  constructor(db: Database) {
     this.#read = db.prepare(`SELECT node, worker FROM ${rowsTable(WORKERS_TABLE.name)} ORDER BY node`).raw();
   }
 

@@ -21,7 +21,18 @@ const id = fc.constantFrom("a", "b", "c", "d", "é");
 const small = fc.integer({ min: -2, max: 6 }).map(BigInt);
 const number = fc.integer({ min: 1, max: 9 }).map(BigInt);
 const note = fc.oneof(fc.constantFrom(null, "", "x", "5", "'\";--"), fc.string({ unit: "grapheme", maxLength: 4 }));
-const loose: fc.Arbitrary<SqlValue> = fc.constantFrom<SqlValue>(null, 5n, 5, 5.5, "5", "5.0", "five", -0, 1n << 62n, new Uint8Array([0, 255])); // prettier-ignore
+const loose: fc.Arbitrary<SqlValue> = fc.constantFrom<SqlValue>(
+  null,
+  5n,
+  5,
+  5.5,
+  "5",
+  "5.0",
+  "five",
+  -0,
+  1n << 62n,
+  new Uint8Array([0, 255]),
+);
 
 interface Statement {
   readonly sql: string;
@@ -61,7 +72,10 @@ const sqlWrite = fc
   .array(statement, { minLength: 1, maxLength: 3 })
   .map((statements): Write => ({ kind: "statements", statements }));
 
-const machine = fc.record({ id, app: id, n: small, note, loose, ratio: fc.constantFrom(1, 0.5, 2n) }, { requiredKeys: ["id"] }); // prettier-ignore
+const machine = fc.record(
+  { id, app: id, n: small, note, loose, ratio: fc.constantFrom(1, 0.5, 2n) },
+  { requiredKeys: ["id"] },
+);
 const row = fc.oneof(
   fc.record({ table: fc.constant("machines"), values: machine, deleted: fc.boolean() }),
   fc.record({ table: fc.constant("pairs"), values: fc.record({ a: small, b: id, v: note }), deleted: fc.boolean() }),
@@ -75,7 +89,7 @@ const stampedWrite = fc
     deleted: fc.boolean(),
     epoch: fc.nat(2),
     aheadMs: fc.constantFrom(-HOUR_MS, 0, 1, 2 * HOUR_MS),
-  }) // prettier-ignore
+  })
   .map(({ values, deleted, epoch, aheadMs }): Write => {
     const stamp = { epoch, hlc: BigInt(WALL_MS + aheadMs) << 16n };
     return { kind: "rows", rows: [{ table: "machines", values, deleted, stamp }] };
@@ -90,11 +104,29 @@ export const fleetStep = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("stamped" as const), at, write: stampedWrite }) },
   { weight: 3, arbitrary: fc.record({ kind: fc.constant("again" as const), at, pick: fc.nat(3) }) },
   { weight: 6, arbitrary: fc.record({ kind: fc.constant("deliver" as const), at, picks }) },
-  { weight: 2, arbitrary: fc.record({ kind: fc.constant("repair" as const), at, from: fc.nat(), bytesMax: fc.constantFrom(1, 150, 1 << 20) }) }, // prettier-ignore
+  {
+    weight: 2,
+    arbitrary: fc.record({
+      kind: fc.constant("repair" as const),
+      at,
+      from: fc.nat(),
+      bytesMax: fc.constantFrom(1, 150, 1 << 20),
+    }),
+  },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("reopen" as const), at }) },
-  { weight: 1, arbitrary: fc.record({ kind: fc.constant("lose-power" as const), at, keptShare: fc.double({ min: 0, max: 1, noNaN: true }) }) }, // prettier-ignore
+  {
+    weight: 1,
+    arbitrary: fc.record({
+      kind: fc.constant("lose-power" as const),
+      at,
+      keptShare: fc.double({ min: 0, max: 1, noNaN: true }),
+    }),
+  },
   { weight: 1, arbitrary: fc.record({ kind: fc.constant("adopt" as const), at, from: fc.nat() }) },
-  { weight: 1, arbitrary: fc.record({ kind: fc.constant("clock-step" as const), at, byMs: fc.constantFrom(-HOUR_MS, HOUR_MS) }) }, // prettier-ignore
+  {
+    weight: 1,
+    arbitrary: fc.record({ kind: fc.constant("clock-step" as const), at, byMs: fc.constantFrom(-HOUR_MS, HOUR_MS) }),
+  },
   {
     weight: 1,
     arbitrary: fc.record({ kind: fc.constant("clock-rate" as const), at, rate: fc.constantFrom(0, 1, 10) }),
@@ -119,7 +151,11 @@ export async function perform(fleet: Fleet, step: FleetStep): Promise<Node[]> {
       break;
     }
     case "deliver":
-      if (fleet.log.length > 0) fleet.deliver(node, step.picks.map((pick) => must(fleet.log[pick % fleet.log.length], "a change"))); // prettier-ignore
+      if (fleet.log.length > 0)
+        fleet.deliver(
+          node,
+          step.picks.map((pick) => must(fleet.log[pick % fleet.log.length], "a change")),
+        );
       break;
     case "repair":
       if (nodeAt(step.from) !== node) fleet.repair(node, nodeAt(step.from), step.bytesMax);

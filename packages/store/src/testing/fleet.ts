@@ -253,7 +253,9 @@ export class Fleet {
       const written = must(this.#rows.get(versionId(change)), "a version").map(text);
       const said = readBody(change).map(text);
       equal(said.filter((it) => !written.includes(it)).join(), "", "it says what was never written");
-      const lost = live(change.version).map(text).filter((it) => !said.includes(it)); // prettier-ignore
+      const lost = live(change.version)
+        .map(text)
+        .filter((it) => !said.includes(it));
       equal(lost.join(), "", "it leaves out what still counts");
     }
     for (const [low, high] of empty.spans) {
@@ -279,7 +281,11 @@ function checkNode({ index, store, oracle, twin }: Node): void {
 /** Digests are equal exactly if the states are, and complete states with equal holdings have equal digests. */
 function checkPair(a: Node, b: Node): void {
   const isEqual = a.oracle.stateText((row) => a.twin.fill(row)) === b.oracle.stateText((row) => b.twin.fill(row));
-  equal(a.store.digest() === b.store.digest(), isEqual, `digests of nodes ${a.index} and ${b.index}, states equal: ${isEqual}`); // prettier-ignore
+  equal(
+    a.store.digest() === b.store.digest(),
+    isEqual,
+    `digests of nodes ${a.index} and ${b.index}, states equal: ${isEqual}`,
+  );
   if (a.oracle.heldText() !== b.oracle.heldText()) return;
   const digests = [a.store.comparableDigest(), b.store.comparableDigest()];
   if (!digests.includes(undefined)) equal(digests[0], digests[1], "equal holdings with unequal digests");

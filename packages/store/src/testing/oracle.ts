@@ -158,6 +158,9 @@ export class Oracle {
   /** The live rows with their stamps as one text. Two states are equal if these texts are. */
   stateText(fill: (row: OracleRow) => string): string {
     const live = [...this.winners.values()].filter(({ cells }) => cells !== undefined);
-    return live.map((row) => `${idOf(row)}@${row.stamp.join("/")}=${fill(row)}`).sort().join("\n"); // prettier-ignore
+    return live
+      .map((row) => `${idOf(row)}@${row.stamp.join("/")}=${fill(row)}`)
+      .sort()
+      .join("\n");
   }
 }

@@ -4,7 +4,16 @@
  */
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { copyFileSync, existsSync, statSync, truncateSync } from "node:fs";
-import { type Change, heldVersions, must, type OwnershipConflict, type Range, Ranges, type SqlValue, type Write } from "@patina/base"; // prettier-ignore
+import {
+  type Change,
+  heldVersions,
+  must,
+  type OwnershipConflict,
+  type Range,
+  Ranges,
+  type SqlValue,
+  type Write,
+} from "@patina/base";
 import type { SqliteStore } from "../sqlite-store.js";
 import { Oracle, type OracleRow, idOf, isGreater, readBody } from "./oracle.js";
 import { openStore, type Scratch, scrubbed } from "./scratch-store.js";
@@ -182,7 +191,11 @@ export class OwnersWorld {
       const shown = must(seen.oracle.winners.get(id), "a row").stamp[0];
       ok(shown >= epoch, `a state of ${id} shows that is of an epoch before ${epoch}`);
     }
-    deepEqual(store.owners.conflicts().doubtful.map(idOf).sort(), [...seen.doubtful].sort(), `doubtful rows of ${name}`); // prettier-ignore
+    deepEqual(
+      store.owners.conflicts().doubtful.map(idOf).sort(),
+      [...seen.doubtful].sort(),
+      `doubtful rows of ${name}`,
+    );
   }
 
   /** Everything has arrived everywhere: each row has one owner, and writers of fenced writes were told. */
@@ -213,10 +226,16 @@ export class OwnersWorld {
     for (const [epoch, rows] of states) {
       const last = rows.reduce((a, b) => (isGreater(a.stamp, b.stamp) ? a : b));
       const next = states.get(epoch.replace(/@.*/, `@${last.stamp[0] + 1}`)) ?? [];
-      const writer = must(this.workers.find(({ store }) => store.origin === last.stamp[2]), "a writer"); // prettier-ignore
+      const writer = must(
+        this.workers.find(({ store }) => store.origin === last.stamp[2]),
+        "a writer",
+      );
       const isUnseen = next.every(({ cut }) => isGreater(last.stamp, [last.stamp[0], ...must(cut, "a cut")]));
       if (next.length === 0 || !isUnseen || !["", writer.name].includes(ownerIn(last))) continue;
-      ok(writer.told.has(`${idOf(last)}:${last.stamp[3]}`), `${writer.name} was not told of ${idOf(last)}@${last.stamp.join("/")}`); // prettier-ignore
+      ok(
+        writer.told.has(`${idOf(last)}:${last.stamp[3]}`),
+        `${writer.name} was not told of ${idOf(last)}@${last.stamp.join("/")}`,
+      );
     }
     for (const { store, told, name } of this.workers) {
       for (const fenced of store.owners.conflicts().fenced) {
@@ -246,7 +265,10 @@ function wasFenced(
   name: string,
 ): boolean {
   const all = [...states].flatMap(([at, rows]) => (at.startsWith(`${id}@`) ? rows : []));
-  const lost = must(all.find(({ stamp }) => stamp[2] === origin && stamp[3] === version), "the write"); // prettier-ignore
+  const lost = must(
+    all.find(({ stamp }) => stamp[2] === origin && stamp[3] === version),
+    "the write",
+  );
   const winners = states.get(`${id}@${epoch}`) ?? [];
   const [of] = lost.stamp;
   const rivals = (states.get(`${id}@${of}`) ?? []).filter(({ stamp }) => stamp[2] !== origin);

@@ -146,7 +146,10 @@ export class SchemaWorld {
       case "write": // All columns that the member shows.
         return this.#put(store, { table, values: { id: KEY, ...this.#newValues(store) } });
       case "update": // One column, while the others stay.
-        return this.#commit(store, { kind: "statements", statements: [{ sql: `UPDATE ${table} SET v = ?`, params: [`v${this.#ticks}`] }] }); // prettier-ignore
+        return this.#commit(store, {
+          kind: "statements",
+          statements: [{ sql: `UPDATE ${table} SET v = ?`, params: [`v${this.#ticks}`] }],
+        });
       case "delete":
         return this.#put(store, { table, values: { id: KEY }, deleted: true });
       case "deliver":
@@ -262,5 +265,8 @@ function snapshot(from: SqliteStore, to: SqliteStore): void {
     sweep(to);
     after = next;
   } while (after !== undefined);
-  to.apply([], held.filter(({ origin }) => origin !== to.origin)); // prettier-ignore
+  to.apply(
+    [],
+    held.filter(({ origin }) => origin !== to.origin),
+  );
 }

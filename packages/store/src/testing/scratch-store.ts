@@ -6,7 +6,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { scrub } from "../check/scrub.js";
 import { SqliteStore } from "../sqlite-store.js";
 import type { StoreOptions } from "../store-options.js";
@@ -56,7 +56,9 @@ export function openStore(
 export function scrubbed(path: string): string {
   const db = new Database(path);
   try {
-    return scrub(db).map((finding) => JSON.stringify(finding)).join("; "); // prettier-ignore
+    return scrub(db)
+      .map((finding) => JSON.stringify(finding))
+      .join("; ");
   } finally {
     db.close();
   }

@@ -22,13 +22,20 @@ export interface Scenario {
 /** For each replica, the writes in the order in which it makes or receives them. A repeated one is a duplicate. */
 export type History = readonly (readonly number[])[];
 
-const put = (id: string, v: string, more: object = {}): Write => ({ kind: "rows", rows: [{ table: "t", values: { id, v }, ...more }] }); // prettier-ignore
-const sql = (text: string, ...params: SqlValue[]): Write => ({ kind: "statements", statements: [{ sql: text, params }] }); // prettier-ignore
+const put = (id: string, v: string, more: object = {}): Write => ({
+  kind: "rows",
+  rows: [{ table: "t", values: { id, v }, ...more }],
+});
+const sql = (text: string, ...params: SqlValue[]): Write => ({
+  kind: "statements",
+  statements: [{ sql: text, params }],
+});
 
 const WRITES = {
   putK: (p: string) => put(`${p}k`, "from an object"),
   putBoth: (p: string) => sql("REPLACE INTO t (id, v) VALUES (?, 'both'), (?, 'both')", `${p}k`, `${p}l`),
-  upsert: (p: string) => sql("INSERT INTO t (id, n) VALUES (?, 1) ON CONFLICT DO UPDATE SET n = coalesce(n, 0) + 1", `${p}k`), // prettier-ignore
+  upsert: (p: string) =>
+    sql("INSERT INTO t (id, n) VALUES (?, 1) ON CONFLICT DO UPDATE SET n = coalesce(n, 0) + 1", `${p}k`),
   drop: (p: string) => sql("DELETE FROM t WHERE id >= ? AND id < ?", p, `${p}~`),
   move: (p: string) => sql("UPDATE OR REPLACE t SET id = ? WHERE id = ?", `${p}l`, `${p}k`),
   tieA: (p: string, hlc: bigint) => put(`${p}k`, "tie", { stamp: { epoch: 1, hlc } }),
@@ -166,6 +173,7 @@ export function checkRows(store: SqliteStore, oracle: Oracle, prefix: string): v
   const rows = store.read("SELECT * FROM t WHERE id >= ? AND id < ? ORDER BY id", [prefix, `${prefix}~`]);
   const live = [...oracle.winners.values()].filter(({ cells }) => cells !== undefined);
   const expected = live.map(({ key: [id], cells }) => [id, cells?.get("v") ?? "d", cells?.get("n") ?? null]);
-  const text = (it: readonly (readonly (SqlValue | undefined)[])[]): string[] => it.map((row) => row.map(textOf).join("|")).sort(); // prettier-ignore
+  const text = (it: readonly (readonly (SqlValue | undefined)[])[]): string[] =>
+    it.map((row) => row.map(textOf).join("|")).sort();
   deepEqual(text(rows), text(expected), live.map(idOf).join());
 }

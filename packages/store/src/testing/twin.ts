@@ -3,7 +3,7 @@
  * effect on the store as on the twin. Rows that win according to the oracle are written to the twin one by one.
  */
 import { must, type RowWrite, type SqlValue, type Write } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database, type PreparedStatement } from "@patina/sqlite";
 import { type OracleRow, idOf, textOf } from "./oracle.js";
 
 interface TwinTable {
@@ -17,9 +17,9 @@ interface TwinTable {
 const quoted = (name: string): string => `"${name}"`;
 
 export class Twin {
-  readonly #db: Database.Database;
+  readonly #db: Database;
   readonly #tables: ReadonlyMap<string, TwinTable>;
-  readonly #statements = new Map<string, Database.Statement>();
+  readonly #statements = new Map<string, PreparedStatement>();
 
   constructor(schemaSql: string) {
     this.#db = new Database(":memory:");
@@ -127,7 +127,7 @@ export class Twin {
     return this.#prepare(sql).run(...given.map(([, value]) => value)).changes;
   }
 
-  #prepare(sql: string): Database.Statement {
+  #prepare(sql: string): PreparedStatement {
     let statement = this.#statements.get(sql);
     if (statement === undefined) this.#statements.set(sql, (statement = this.#db.prepare(sql)));
     return statement;
@@ -139,7 +139,7 @@ export class Twin {
 }
 
 /** Generated keys, which the store refuses although SQLite would not. No write of the oracle has a key of -1. */
-function refuseGeneratedKeys(db: Database.Database, table: string): void {
+function refuseGeneratedKeys(db: Database, table: string): void {
   const keys = (db.pragma(`table_info(${quoted(table)})`) as { name: string; pk: number }[]).filter(({ pk }) => pk > 0);
   const indexes = db.pragma(`index_list(${quoted(table)})`) as { origin: string }[];
   if (indexes.some(({ origin }) => origin === "pk")) return;
@@ -147,7 +147,7 @@ function refuseGeneratedKeys(db: Database.Database, table: string): void {
     BEGIN SELECT RAISE(ABORT, 'a row without a key'); END`);
 }
 
-function readTable(db: Database.Database, name: string): TwinTable {
+function readTable(db: Database, name: string): TwinTable {
   const columns = db.pragma(`table_xinfo(${quoted(name)})`) as {
     name: string;
     pk: number;
@@ -155,14 +155,17 @@ function readTable(db: Database.Database, name: string): TwinTable {
     dflt_value: string | null;
   }[];
   const stored = columns.filter(({ hidden }) => hidden === 0);
-  const key = stored.filter(({ pk }) => pk > 0).sort((a, b) => a.pk - b.pk).map((column) => column.name); // prettier-ignore
+  const key = stored
+    .filter(({ pk }) => pk > 0)
+    .sort((a, b) => a.pk - b.pk)
+    .map((column) => column.name);
   const values = stored.filter(({ pk }) => pk === 0).map((column) => column.name);
   return { name, key, values, defaults: readDefaults(db, name, key, values) };
 }
 
 /** A row in which only the key was given, as SQLite stores it. */
 function readDefaults(
-  db: Database.Database,
+  db: Database,
   name: string,
   key: readonly string[],
   values: readonly string[],

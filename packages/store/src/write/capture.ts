@@ -7,7 +7,7 @@
  * REPLACE deletes the row and writes it again without them.
  */
 import { AppError, must, type SqlValue } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database, PreparedStatement } from "@patina/sqlite";
 import { CLOCK_COLUMNS, type Table } from "../tables/layout.js";
 import { encodeKey, rowId } from "../rows/row-codec.js";
 import { clockOf, type HashedClock, ownerName } from "../rows/rows.js";
@@ -33,14 +33,22 @@ export interface TouchedRow {
 const TOUCH = "_patina_touch";
 
 /** What triggers report. `inserting` and `inserted` exist only for tables whose keys SQLite would generate. */
-const EVENT = { written: 0n, gone: 1n, movedHere: 2n, appChanged: 3n, ownerChanged: 4n, inserting: 5n, inserted: 6n } as const; // prettier-ignore
+const EVENT = {
+  written: 0n,
+  gone: 1n,
+  movedHere: 2n,
+  appChanged: 3n,
+  ownerChanged: 4n,
+  inserting: 5n,
+  inserted: 6n,
+} as const;
 
 /** A BEFORE INSERT trigger sees this key if SQLite is going to generate one. */
 const NO_KEY = -1n;
 
 export class Capture {
-  readonly #db: Database.Database;
-  readonly #hasTrigger: Database.Statement;
+  readonly #db: Database;
+  readonly #hasTrigger: PreparedStatement;
   /** Tables whose triggers are committed, and tables whose triggers a rollback may have removed again. */
   readonly #watched = new Set<Table>();
   readonly #unsettled = new Set<Table>();
@@ -52,7 +60,7 @@ export class Capture {
   #events: SqlValue[][] | undefined;
 
   /** A transaction is refused once it has touched rows more than `eventsMax` times. */
-  constructor(db: Database.Database, tables: readonly Table[], eventsMax: number) {
+  constructor(db: Database, tables: readonly Table[], eventsMax: number) {
     this.#tables = tables;
     this.#eventsMax = eventsMax;
     // Without this, REPLACE deletes rows without firing triggers.
@@ -171,7 +179,7 @@ function appOf(value: SqlValue | undefined): string | undefined {
   return value === null || value === undefined ? undefined : String(value);
 }
 
-function createTriggers(db: Database.Database, table: Table, index: number): void {
+function createTriggers(db: Database, table: Table, index: number): void {
   const rows = quoteName(table.rowsTable);
   // An INTEGER PRIMARY KEY is the rowid, which has other names too.
   const rowids = ["rowid", "oid", "_rowid_"].filter((name) => !table.writable.has(name));

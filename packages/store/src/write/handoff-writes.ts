@@ -3,7 +3,7 @@
  * Only the owner may hand a row over, while any worker may claim it, which ends the owner's epoch.
  */
 import { AppError, type Handoff, must, type SqlValue } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { tableNamed } from "./object.js";
 import type { Owners } from "../owners/ownership.js";
 import { unknownColumnsLeft, type PendingRow } from "../rows/pending-row.js";
@@ -22,7 +22,7 @@ export class HandoffWrites {
    * The rows that the hand-overs change. Throws `row-absent`, `table-unknown`, or `bad-request` for a table without
    * owners or an invalid key.
    */
-  pending(db: Database.Database, handoffs: readonly Handoff[], tables: ReadonlyMap<string, TableRows>): PendingRow[] {
+  pending(db: Database, handoffs: readonly Handoff[], tables: ReadonlyMap<string, TableRows>): PendingRow[] {
     const pending = new Map<string, PendingRow>();
     for (const handoff of handoffs) {
       const rows = rowsOf(handoff, tables);
@@ -37,7 +37,7 @@ export class HandoffWrites {
   }
 
   #pendingRow(
-    db: Database.Database,
+    db: Database,
     { to }: Handoff,
     rows: TableRows,
     { key, keyBytes }: Pick<PendingRow, "key" | "keyBytes">,
@@ -95,7 +95,9 @@ function keyOf({ table, key }: Handoff, columns: readonly string[]): SqlValue[] 
   const given = Array.isArray(key) ? (key as readonly SqlValue[]) : undefined;
   const named = key as Readonly<Record<string, SqlValue>>;
   const size = given?.length ?? Object.keys(named).length;
-  const values = columns.map((column, i) => given?.[i] ?? (given || !Object.hasOwn(named, column) ? null : named[column]) ?? null); // prettier-ignore
+  const values = columns.map(
+    (column, i) => given?.[i] ?? (given || !Object.hasOwn(named, column) ? null : named[column]) ?? null,
+  );
   if (size !== columns.length || values.includes(null)) {
     throw new AppError("bad-request", `the key of ${table} is (${columns.join(", ")})`, {
       hint: "Give all of its values, in that order or by column.",

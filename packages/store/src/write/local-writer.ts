@@ -12,7 +12,7 @@ import {
   type Write,
   type WriteOutcome,
 } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import type { CapturedWrites } from "./captured-writes.js";
 import { nextLink } from "../log/hash-chain.js";
 import type { ChangeLog } from "../log/change-log.js";
@@ -72,7 +72,7 @@ export class LocalWriter {
     const { origins, self, captured, plain } = this.#parts;
     const connection = writes.every(({ kind }) => kind !== "statements") ? plain : captured;
     if (connection === captured) this.#parts.statements.prepare();
-    const work = (db: Database.Database): WriteOutcome[] => {
+    const work = (db: Database): WriteOutcome[] => {
       origins.indexOf(self, db); // Before any savepoint: a rollback must not take the number back.
       return writes.map((write) => this.#outcome(connection, write, wallMs));
     };
@@ -90,7 +90,7 @@ export class LocalWriter {
     }
   }
 
-  #run(connection: WriteConnection, db: Database.Database, write: Write, wallMs: number): WriteOutcome {
+  #run(connection: WriteConnection, db: Database, write: Write, wallMs: number): WriteOutcome {
     const { objects, statements, handoffs } = this.#parts;
     if (write.kind === "statements") {
       const { pending, rowsAffected } = statements.run(write.statements);
@@ -109,7 +109,7 @@ export class LocalWriter {
     return tag === undefined ? outcome : { ...outcome, tag };
   }
 
-  #finish(db: Database.Database, wanted: readonly PendingRow[], rowsAffected: number[], wallMs: number): WriteOutcome {
+  #finish(db: Database, wanted: readonly PendingRow[], rowsAffected: number[], wallMs: number): WriteOutcome {
     const { owners, moves, dropped } = this.#parts;
     const pending = wanted.map((row) => {
       const isCreated = row.before === undefined && row.state !== undefined && row.isClaim !== true;

@@ -1,6 +1,6 @@
 /** Users' writes, rewritten and compiled once. If the cache is full, the least recently used go. */
 import { AppError, must, type Statement } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database, PreparedStatement } from "@patina/sqlite";
 import type { StoreLimits } from "../sqlite/limits.js";
 import { rewriteWrite } from "../sql/write-statement.js";
 import { assertUnicode } from "../rows/unicode.js";
@@ -9,7 +9,7 @@ import type { Table } from "../tables/layout.js";
 import { TypedStatements } from "./typed-values.js";
 
 export interface CompiledWrite {
-  readonly compiled: Database.Statement<unknown[]>;
+  readonly compiled: PreparedStatement<unknown[]>;
   /** The table that it writes. */
   readonly table: Table;
   readonly isTyped: boolean;
@@ -18,13 +18,13 @@ export interface CompiledWrite {
 type FindTable = (name: string) => Table | undefined;
 
 export class StatementCache {
-  readonly #db: Database.Database;
+  readonly #db: Database;
   readonly #find: FindTable;
   readonly #limits: StoreLimits;
   readonly #typed: TypedStatements;
   readonly #statements = new Map<string, CompiledWrite>();
 
-  constructor(db: Database.Database, find: FindTable, limits: StoreLimits) {
+  constructor(db: Database, find: FindTable, limits: StoreLimits) {
     this.#db = db;
     this.#typed = new TypedStatements(db);
     this.#find = find;

@@ -5,7 +5,7 @@
  *   UPDATE t SET n = ?   →   UPDATE t SET n = _patina_value(0, ?)
  */
 import { AppError, must, type RowWrite, type SqlValue } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { assignmentsOf } from "../sql/assignments.js";
 import { foldName, type Token, tokenize } from "../sql/tokens.js";
 import { columnValue, type TypedColumn } from "../tables/column-value.js";
@@ -46,7 +46,7 @@ export class TypedStatements {
   /** The functions' first argument is an index of this list. It has each column of the schema once at most. */
   readonly #columns: TypedColumn[] = [];
 
-  constructor(db: Database.Database) {
+  constructor(db: Database) {
     const convert = (index: unknown, value: unknown): SqlValue =>
       columnValue(must(this.#columns[Number(index)], "a column"), value as SqlValue);
     db.function(VALUE, { safeIntegers: true }, convert);

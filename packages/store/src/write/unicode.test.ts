@@ -35,7 +35,10 @@ describe("text that is not valid Unicode", () => {
     ["made of bytes", sql("UPDATE t SET a = CAST(x'41ff42' AS TEXT)")],
     ["made of a surrogate's bytes", sql("INSERT INTO t (id, a) VALUES ('new', CAST(x'eda080' AS TEXT))")],
     ["made of half a character", sql("UPDATE t SET a = CAST(substr(CAST('é' AS BLOB), 1, 1) AS TEXT)")],
-    ["made of a number", sql("INSERT INTO t (id, b) VALUES ('k', char(0xd800)) ON CONFLICT DO UPDATE SET b = excluded.b")], // prettier-ignore
+    [
+      "made of a number",
+      sql("INSERT INTO t (id, b) VALUES ('k', char(0xd800)) ON CONFLICT DO UPDATE SET b = excluded.b"),
+    ],
   ])("%s is refused, while other writes of its group are kept", (_, write) => {
     const store = node();
     commit(store, put({ id: "k", a: "before" }));

@@ -1,5 +1,14 @@
 /** Writes that once bypassed the engine, or gave a row two states. Each must leave rows, digest and peers equal. */
-import { AppError, type Change, heldVersions, must, Ranges, type RowWrite, type SqlValue, type WriteOutcome } from "@patina/base"; // prettier-ignore
+import {
+  AppError,
+  type Change,
+  heldVersions,
+  must,
+  Ranges,
+  type RowWrite,
+  type SqlValue,
+  type WriteOutcome,
+} from "@patina/base";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
 import type { SqliteStore } from "../sqlite-store.js";
 import { ScratchNodes } from "../testing/scratch-store.js";
@@ -13,7 +22,10 @@ afterEach(() => nodes.end());
 afterAll(() => nodes.remove());
 
 function sql(store: SqliteStore, ...statements: [sql: string, ...params: SqlValue[]][]): WriteOutcome {
-  const write = { kind: "statements", statements: statements.map(([text, ...params]) => ({ sql: text, params })) } as const; // prettier-ignore
+  const write = {
+    kind: "statements",
+    statements: statements.map(([text, ...params]) => ({ sql: text, params })),
+  } as const;
   return must(store.commit([write], WALL)[0], "an outcome");
 }
 
@@ -109,7 +121,10 @@ describe("whole objects", () => {
     const a = node();
     put(a, row({ id: 5n, a: "x" }));
     put(a, row({ id: "5", a: "y" }), row({ id: 1.5 }));
-    expect(all(a)).toEqual([["1.5", "d", null], ["5", "y", null]]); // prettier-ignore
+    expect(all(a)).toEqual([
+      ["1.5", "d", null],
+      ["5", "y", null],
+    ]);
     joiner(a);
     put(a, row({ id: 5n }, { deleted: true }));
     expect(all(joiner(a))).toEqual([["1.5", "d", null]]);
@@ -130,7 +145,10 @@ describe("whole objects", () => {
   test("distinguish null from a missing column, whatever the column's name", () => {
     const a = node("CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a TEXT DEFAULT 'd', constructor TEXT);");
     put(a, row({ id: "1", a: null }), row({ id: "2" }));
-    expect(all(a)).toEqual([["1", null, null], ["2", "d", null]]); // prettier-ignore
+    expect(all(a)).toEqual([
+      ["1", null, null],
+      ["2", "d", null],
+    ]);
   });
 
   test.each<[string, RowWrite, string]>([
@@ -166,7 +184,10 @@ describe("users' SQL", () => {
       const a = node(schema);
       sql(a, ["INSERT INTO t VALUES (1, 'x'), (2, 'y')"]);
       expect(changeOf(sql(a, [`UPDATE t SET ${name} = 7 WHERE id = 1`]))?.version).toBe(2);
-      expect(all(joiner(a, schema))).toEqual([[2n, "y"], [7n, "x"]]); // prettier-ignore
+      expect(all(joiner(a, schema))).toEqual([
+        [2n, "y"],
+        [7n, "x"],
+      ]);
     },
   );
 
@@ -203,7 +224,11 @@ describe("users' SQL", () => {
       ),
     ) as Change;
     b.apply([first, second]);
-    expect(all(a)).toEqual([["a", "x", 1n], ["b1", "y", 12n], ["c1", "c1", 3n]]); // prettier-ignore
+    expect(all(a)).toEqual([
+      ["a", "x", 1n],
+      ["b1", "y", 12n],
+      ["c1", "c1", 3n],
+    ]);
     expect([all(b), b.digest()]).toEqual([all(a), a.digest()]);
     expect(changeOf(sql(a, ["UPDATE t SET n = n + 0"]))).toBeUndefined();
     joiner(a);
@@ -271,7 +296,15 @@ describe("versions read back", () => {
   test("are reported as empty, in one range, if later versions overwrote them", () => {
     const a = node();
     for (let i = 0; i < 40; i++) sql(a, ["INSERT OR REPLACE INTO t VALUES (?, 'x', ?)", `k${i % 3}`, BigInt(i)]);
-    const { changes, empty } = a.extract(a.origin, Ranges.from([[1, 5], [8, 39], [90, 99]]), 1 << 20); // prettier-ignore
+    const { changes, empty } = a.extract(
+      a.origin,
+      Ranges.from([
+        [1, 5],
+        [8, 39],
+        [90, 99],
+      ]),
+      1 << 20,
+    );
     expect([changes.map(({ version }) => version), empty.toString()]).toEqual([[38, 39], "1-5,8-37"]);
   });
 
@@ -282,7 +315,10 @@ describe("versions read back", () => {
     sql(a, ["DELETE FROM t WHERE id = '2'"]);
     const [b, c] = [joiner(a, schema), joiner(joiner(a, schema), schema)];
     expect(a.apps.highWater("t", "web")).toBeGreaterThan(0n);
-    expect([b.apps.highWater("t", "web"), c.apps.highWater("t", "web")]).toEqual([a.apps.highWater("t", "web"), a.apps.highWater("t", "web")]); // prettier-ignore
+    expect([b.apps.highWater("t", "web"), c.apps.highWater("t", "web")]).toEqual([
+      a.apps.highWater("t", "web"),
+      a.apps.highWater("t", "web"),
+    ]);
   });
 
   test("a row's app may be part of its key", () => {

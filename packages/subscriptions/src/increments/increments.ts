@@ -3,7 +3,7 @@
  * were when the key was reported. So a key that is reported late or twice does no harm.
  */
 import { must, type SqlValue } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database, PreparedStatement } from "@patina/sqlite";
 import type { TableKeys } from "../changed-keys.js";
 import type { KeyedPlan, KeyedSource } from "../plan/keyed-plan.js";
 import { groupOf, isGarbled, keysOf, matchText } from "../plan/match.js";
@@ -16,7 +16,7 @@ import type { QueryIndex, Reading } from "./query-index.js";
 export type RowUpdates = Map<string, string | undefined>;
 
 export interface IncrementsParts<Query> {
-  readonly db: Database.Database;
+  readonly db: Database;
   readonly index: QueryIndex<Query>;
   readonly query: Query;
   readonly plan: Plan;
@@ -32,7 +32,7 @@ export class Increments<Query> {
   readonly #keyed: KeyedPlan;
   readonly #sources: readonly Source<Query>[];
   readonly #byGroup = new MultiMap<string>();
-  readonly #statements = new Map<string, Database.Statement>();
+  readonly #statements = new Map<string, PreparedStatement>();
   /** The values for the key are replaced at each use. */
   readonly #bound: Record<string, SqlValue>;
   #size = 0;

@@ -4,7 +4,7 @@
  */
 import type { SqlValue } from "@patina/base";
 import { quoteName } from "@patina/store/threads";
-import type Database from "better-sqlite3";
+import type { Database, PreparedStatement } from "@patina/sqlite";
 import { bucketOf, type Equalities } from "../plan/equalities.js";
 import { keyText } from "../value-text.js";
 import { MultiMap } from "./multi-map.js";
@@ -19,7 +19,7 @@ export interface Reading<Query> {
 
 /** The readings whose equalities name the same columns share one look at a changed row. */
 interface Probe<Query> {
-  statement: Database.Statement | undefined;
+  statement: PreparedStatement | undefined;
   readonly byBucket: MultiMap<Reading<Query>>;
 }
 
@@ -31,10 +31,10 @@ interface TableIndex<Query> {
 }
 
 export class QueryIndex<Query> {
-  readonly #db: Database.Database;
+  readonly #db: Database;
   readonly #tables = new Map<string, TableIndex<Query>>();
 
-  constructor(db: Database.Database) {
+  constructor(db: Database) {
     this.#db = db;
   }
 

@@ -62,7 +62,11 @@ function readingsOf(tokens: Tokens): [Tokens, Tokens[]][] {
   if (at === -1) return [];
   const left = tokens.slice(0, at);
   const right = tokens.slice(tokens[at + 1]?.text === "=" ? at + 2 : at + 1);
-  if (tokens[at]?.text === "=") return [[left, [right]], [right, [left]]]; // prettier-ignore
+  if (tokens[at]?.text === "=")
+    return [
+      [left, [right]],
+      [right, [left]],
+    ];
   const list = inside(right, 0);
   return list.length === right.length - 2 ? [[left, itemsOf(list)]] : [];
 }

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { AppError } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { afterAll, describe, expect, test } from "vitest";
 import { defaultLiveQueriesLimits } from "../limits.js";
 import type { LiveParams } from "../live-parameters.js";

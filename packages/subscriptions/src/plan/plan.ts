@@ -1,7 +1,7 @@
 /** Decides how a SELECT is kept live. A plan is plain data, so that a process can make it and a thread can follow it. */
 import { AppError, messageOf, type SqlValue } from "@patina/base";
 import { assertReadStatement, isWord, nameOf, numberParameters, parseSchema, tokenize } from "@patina/store/threads";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { bindParameters, textOf } from "../live-parameters.js";
 import type { QuerySpec } from "../query-spec.js";
 import { dependsOnTime, meansNow, TIME_ARGUMENTS } from "../sql-functions.js";
@@ -27,7 +27,7 @@ export interface Plan {
 const ABOUT_THE_FILE = /^(pragma_\w+|dbstat)$/i;
 
 /** Throws `subscription-unsupported` with the reason, `sql-error`, or SQLite's own error. */
-export function planOf(db: Database.Database, spec: QuerySpec): Plan {
+export function planOf(db: Database, spec: QuerySpec): Plan {
   const tokens = selectTokens(spec.sql);
   const described = db.prepare(spec.sql).columns();
   const parameters = numberParameters(tokens);
@@ -93,7 +93,7 @@ function refuseNow(tokens: Tokens, constantOf: ConstantOf): void {
   }
 }
 
-function compiles(db: Database.Database, sql: string): boolean {
+function compiles(db: Database, sql: string): boolean {
   try {
     return db.prepare(sql).readonly;
   } catch {

@@ -1,6 +1,6 @@
 /** Reads from SQLite's compiled program which tables a query opens and which functions it calls, through any view or subquery. */
 import { AppError, type SqlValue } from "@patina/base";
-import type Database from "better-sqlite3";
+import type { Database } from "@patina/sqlite";
 import { dependsOnTime } from "../sql-functions.js";
 
 export interface Program {
@@ -22,7 +22,7 @@ const ROWS_PREFIX = "_patina_rows_";
 const DETERMINISTIC = 0x800;
 
 /** Throws `subscription-unsupported` for a function of time or chance. */
-export function readProgram(db: Database.Database, sql: string, bound: Readonly<Record<string, SqlValue>>): Program {
+export function readProgram(db: Database, sql: string, bound: Readonly<Record<string, SqlValue>>): Program {
   const program = db.prepare(`EXPLAIN ${sql}`).all(bound) as Instruction[];
   const all = (...opcodes: string[]): Instruction[] => program.filter(({ opcode }) => opcodes.includes(opcode));
   const called = ({ p4 }: Instruction): string => p4?.split("(")[0] ?? "count";
@@ -39,7 +39,7 @@ export function readProgram(db: Database.Database, sql: string, bound: Readonly<
   };
 }
 
-function assertDeterministic(db: Database.Database, name: string): void {
+function assertDeterministic(db: Database, name: string): void {
   if (name.startsWith("current_")) throw dependsOnTime(name.toUpperCase());
   if (name.startsWith("sqlite_")) return; // The version and the build's options stay the same while the agent runs.
   const flags = db.prepare("SELECT flags FROM pragma_function_list WHERE name = ? AND type = 's'").pluck().all(name);

@@ -26,7 +26,16 @@ export function selectParts(tokens: Tokens, tables: readonly Table[]): SelectPar
   const isNested = (token: Token, i: number): boolean =>
     (i > 0 && isWord(token, "SELECT", "VALUES")) || (isWord(token, "IN") && tokens[i + 1]?.text !== "(");
   if (!isWord(tokens[0], "SELECT") || tokens.some(isNested)) return undefined;
-  const clauses: Record<(typeof CLAUSES)[number], Token[]> = { SELECT: [], FROM: [], WHERE: [], GROUP: [], HAVING: [], WINDOW: [], ORDER: [], LIMIT: [] }; // prettier-ignore
+  const clauses: Record<(typeof CLAUSES)[number], Token[]> = {
+    SELECT: [],
+    FROM: [],
+    WHERE: [],
+    GROUP: [],
+    HAVING: [],
+    WINDOW: [],
+    ORDER: [],
+    LIMIT: [],
+  };
   let current = clauses.SELECT;
   for (const [i, token] of tokens.entries()) {
     const clause = clauseAt(tokens, i);

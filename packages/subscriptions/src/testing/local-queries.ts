@@ -2,7 +2,7 @@
 import { setImmediate } from "node:timers/promises";
 import type { AppError, ChangedRow, Statement, WriteOutcome } from "@patina/base";
 import { SqliteStore } from "@patina/store";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { Journal } from "../journal.js";
 import { defaultLiveQueriesLimits, type LiveQueriesLimits } from "../limits.js";
 import type { LiveParams } from "../live-parameters.js";
@@ -16,7 +16,7 @@ export type Following = Follower & { readonly id: string };
 
 export class LocalQueries {
   live: LiveQueries;
-  journal: Database.Database = new Database(":memory:");
+  journal: Database = new Database(":memory:");
   readonly ended = new Map<string, AppError>();
   /** All change lines so far. */
   readonly lines: string[] = [];
@@ -28,7 +28,7 @@ export class LocalQueries {
   #ids = 0;
   #waiting: (() => void)[] = [];
   #followers: Following[] = [];
-  readonly #connections: readonly [Database.Database, Database.Database];
+  readonly #connections: readonly [Database, Database];
   readonly #limits: LiveQueriesLimits;
 
   constructor(path: string, limits: Partial<LiveQueriesLimits> = {}) {

@@ -2,7 +2,7 @@
  * Rows are created and deleted again and again, as machines are. The metadata of deleted rows must not grow. The store's clock
  * advances by one second per fifty cycles, and maintenance and rounds of anti-entropy happen as often as in an agent.
  */
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { setImmediate } from "node:timers/promises";
 import { join } from "node:path";
 import { defaultAgentConfig } from "@patina/agent";
@@ -34,12 +34,15 @@ export async function churnFigures({ isQuick, dir, rng }: SuiteOptions): Promise
     await churn.run(sizes.cycles);
     const end = tableSizes(path);
     const kib = (name: string, bytes: number): Figure => figure({ name, unit: "KiB", values: [bytes / 1024] });
-    const what = `metadata after ${sizes.cycles.toLocaleString("en-US")} create/delete cycles of ${sizes.live.toLocaleString("en-US")} rows`; // prettier-ignore
+    const what = `metadata after ${sizes.cycles.toLocaleString("en-US")} create/delete cycles of ${sizes.live.toLocaleString("en-US")} rows`;
     const parts = ["_patina_tombstones", "_patina_log", "_patina_app_high"];
     return [
       kib(`metadata at the start, after ${sizes.warmUp.toLocaleString("en-US")} cycles`, metadataBytes(start)),
       kib(what, metadataBytes(end)),
-      ...parts.flatMap((name) => [kib(`  ${name}, start`, start.get(name) ?? 0), kib(`  ${name}, end`, end.get(name) ?? 0)]), // prettier-ignore
+      ...parts.flatMap((name) => [
+        kib(`  ${name}, start`, start.get(name) ?? 0),
+        kib(`  ${name}, end`, end.get(name) ?? 0),
+      ]),
       growth("metadata, end to start", start, end),
     ];
   } finally {

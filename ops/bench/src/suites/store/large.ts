@@ -33,7 +33,11 @@ export async function storeLargeSuite({ isQuick, dir, rng }: SuiteOptions): Prom
     await rm(own, { recursive: true });
     return rates;
   };
-  const small = await measure({ ...large, rows: large.rows / TIMES_AS_LARGE, transactions: Math.min(large.transactions, large.rows / TIMES_AS_LARGE / 250) }); // prettier-ignore
+  const small = await measure({
+    ...large,
+    rows: large.rows / TIMES_AS_LARGE,
+    transactions: Math.min(large.transactions, large.rows / TIMES_AS_LARGE / 250),
+  });
   const rates = await measure(large);
   const lost = (Object.keys(PEERS) as (keyof typeof PEERS)[]).map((name) => {
     const ratioOf = (of: Rates): number => medianRatio(of[name], of[PEERS[name]]);

@@ -55,7 +55,9 @@ async function addColumn(store: SqliteStore, definition: string): Promise<Cost> 
     row = must(store.schemas.plan(wider).write, "a column to add");
     schemaBytes = must(commitOne(store, { kind: "rows", rows: [row] }).change, "a version of the schema").body.length;
   });
-  const [versions = [0n]] = store.read("SELECT count(*) FROM _patina_rows_machines WHERE _patina_version > ?", [BigInt(before)]); // prettier-ignore
+  const [versions = [0n]] = store.read("SELECT count(*) FROM _patina_rows_machines WHERE _patina_version > ?", [
+    BigInt(before),
+  ]);
   const { changes } = store.extract(store.origin, Ranges.of(before + 1, head()), Infinity);
   const bytes = changes.reduce((sum, { body }) => sum + body.length, 0);
   return { seconds, rowVersions: Number(versions[0]), schemaBytes, otherBytes: bytes - schemaBytes };

@@ -13,7 +13,8 @@ const FULL: ThroughputSizes = { rows: 100_000, transactions: 400, singles: 1000,
 const QUICK: ThroughputSizes = { rows: 10_000, transactions: 15, singles: 100, rounds: 2 };
 
 const SUBJECTS: Readonly<Record<string, Suite>> = {
-  throughput: async ({ isQuick, dir, rng }) => throughputFigures(await measureThroughput(dir, isQuick ? QUICK : FULL, rng)), // prettier-ignore
+  throughput: async ({ isQuick, dir, rng }) =>
+    throughputFigures(await measureThroughput(dir, isQuick ? QUICK : FULL, rng)),
   groups: groupCommitFigures,
   delay: loopDelayFigures,
   schema: schemaChangeFigures,

@@ -44,7 +44,9 @@ export class ConditionalClient implements Client {
     return [...this.#updates].flatMap(([key, updates]) => {
       const behind = new Set<string>();
       for (let id = rows.get(key)?.role ?? ""; id !== ""; id = updates.get(id)?.read ?? "") behind.add(id);
-      const invented = [...behind].filter((id) => updates.get(id)?.write.outcome !== "acknowledged" && updates.get(id)?.write.outcome !== "unknown"); // prettier-ignore
+      const invented = [...behind].filter(
+        (id) => updates.get(id)?.write.outcome !== "acknowledged" && updates.get(id)?.write.outcome !== "unknown",
+      );
       // Another disk of the agent may have lacked a write that reached only some agents in time.
       const lost = [...updates.values()].filter(
         ({ write }) => isKept(write) && !write.wasLate && !behind.has(write.id),

@@ -53,7 +53,10 @@ export class DeleteClient implements Client {
       if (last === -1) texts.add("");
       const text = rows.get(id)?.role ?? "";
       if (texts.has(text)) return [];
-      const past = steps.map(({ write, isDeletion }) => `${isDeletion ? "deleted" : "written"} at ${write.agent.name} by ${write.id} (${write.outcome})`); // prettier-ignore
+      const past = steps.map(
+        ({ write, isDeletion }) =>
+          `${isDeletion ? "deleted" : "written"} at ${write.agent.name} by ${write.id} (${write.outcome})`,
+      );
       return [`${id} ${text === "" ? "is gone" : `has ${text}`}: ${past.join(", ")}`];
     });
   }

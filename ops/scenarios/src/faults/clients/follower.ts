@@ -54,7 +54,8 @@ export class Follower {
     const known = new Map([...this.#rows.values()].map((row) => [row.id, row]));
     for (const [id, row] of rows) {
       const seen = known.get(id);
-      if (JSON.stringify(seen) !== JSON.stringify(row)) return `${id} is ${seen === undefined ? "unknown" : `known with ${seen.role}`}, and has ${row.role}`; // prettier-ignore
+      if (JSON.stringify(seen) !== JSON.stringify(row))
+        return `${id} is ${seen === undefined ? "unknown" : `known with ${seen.role}`}, and has ${row.role}`;
     }
     const more = [...known.keys()].find((id) => !rows.has(id));
     if (more !== undefined) return `${more} is known, and gone`;
@@ -99,8 +100,10 @@ export class Follower {
   }
 
   #onChange([kind, row, cells, id]: Change): void {
-    if (id !== (this.#lastChange ?? 0) + 1) this.problems.push(`${this.agent.name}: change ${id} followed ${this.#lastChange}`); // prettier-ignore
-    if (this.#rows.has(row) !== (kind !== "insert")) this.problems.push(`${this.agent.name}: ${kind} of ${cells[0]} does not fit the rows before`); // prettier-ignore
+    if (id !== (this.#lastChange ?? 0) + 1)
+      this.problems.push(`${this.agent.name}: change ${id} followed ${this.#lastChange}`);
+    if (this.#rows.has(row) !== (kind !== "insert"))
+      this.problems.push(`${this.agent.name}: ${kind} of ${cells[0]} does not fit the rows before`);
     this.#lastChange = id;
     if (kind === "delete") this.#rows.delete(row);
     else this.#rows.set(row, rowOf(cells));

@@ -41,7 +41,8 @@ export class SetClient implements Client {
       const there = ids.filter((id) => rows.get(id)?.role === write.id);
       const where = `${ids.join(", ")}, sent to ${write.agent.name}`;
       if (there.length === 0 && isKept(write)) problems.push(`acknowledged and gone: ${where}`);
-      if (there.length > 0 && there.length < ids.length) problems.push(`half a transaction: ${there.join(", ")} of ${where}`); // prettier-ignore
+      if (there.length > 0 && there.length < ids.length)
+        problems.push(`half a transaction: ${there.join(", ")} of ${where}`);
       if (there.length > 0 && write.outcome === "refused") problems.push(`refused and there: ${where}`);
       for (const id of there) known.add(id);
     }

@@ -43,7 +43,11 @@ export class Watcher {
 
   /** Describes a difference from the rows of the region; undefined if the watcher knows exactly the app's machines. */
   differenceFrom(rows: Rows): string | undefined {
-    const text = (of: Iterable<Row>): string => [...of].map(({ id, role }) => `${id} ${role}`).toSorted().join(", "); // prettier-ignore
+    const text = (of: Iterable<Row>): string =>
+      [...of]
+        .map(({ id, role }) => `${id} ${role}`)
+        .toSorted()
+        .join(", ");
     const machines = text([...rows.values()].filter(({ app }) => app === this.#app));
     const seen = text([...this.#regions.values()].flat());
     return seen === machines ? undefined : `${this.router.name} shows ${seen} for ${this.#app}, not ${machines}`;

@@ -23,7 +23,11 @@ interface Coverage {
 export async function waitUntilCovered(region: Region, history: History): Promise<Coverage> {
   const lastMs = Math.max(...history.kept.map(({ acknowledgedMs }) => acknowledgedMs));
   const wallMs = (): number => systemNow().wallMs;
-  const store = await openCheckpointStore(pathToFileURL(region.checkpoints).href, { wallMs, keyFile: undefined, entropy: newBytes }); // prettier-ignore
+  const store = await openCheckpointStore(pathToFileURL(region.checkpoints).href, {
+    wallMs,
+    keyFile: undefined,
+    entropy: newBytes,
+  });
   let newest: Manifest | undefined;
   let obstacles: readonly string[] = [];
   const isCovered = async (): Promise<boolean> => {

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { cp, mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { type Holdings, Ranges } from "@patina/base";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { SmallDisk } from "../../real/sandbox/small-disk.js";
 
 const MEGABYTES = 128;
@@ -81,7 +81,11 @@ function holdingsIn(nodeDir: string): Holdings {
   try {
     const exists = database.prepare("SELECT 1 FROM sqlite_schema WHERE name = '_patina_origins'").get();
     if (exists === undefined) return new Map(); // The agent has only begun to create its database.
-    const rows = database.prepare("SELECT origin, head, gaps FROM _patina_origins").raw().all() as [string, number, string][]; // prettier-ignore
+    const rows = database.prepare("SELECT origin, head, gaps FROM _patina_origins").raw().all() as [
+      string,
+      number,
+      string,
+    ][];
     return new Map(rows.map(([origin, head, gaps]) => [origin, { head, gaps: Ranges.parse(gaps) }]));
   } finally {
     database.close();

@@ -86,12 +86,19 @@ export class Region {
     let waiting = "";
     const readyMs = await waitUntil("all agents are ready", withinMs, async () => {
       const answers = await Promise.all(this.all.map(async (agent) => ({ agent, ...(await agent.readiness()) })));
-      waiting = answers.flatMap(({ agent, ready, reasons }) => (ready ? [] : [`\n  ${agent.name}: ${reasons[0] ?? ""}`])).join(""); // prettier-ignore
+      waiting = answers
+        .flatMap(({ agent, ready, reasons }) => (ready ? [] : [`\n  ${agent.name}: ${reasons[0] ?? ""}`]))
+        .join("");
       return waiting === "";
     }).catch((thrown: unknown) => {
       throw new ExpectationFailed(`${messageOf(thrown)}${waiting}`);
     });
-    const equalMs = [this.agents, this.routers].map(async (agents) => waitUntilEqual(agents.map(({ member }) => member), withinMs)); // prettier-ignore
+    const equalMs = [this.agents, this.routers].map(async (agents) =>
+      waitUntilEqual(
+        agents.map(({ member }) => member),
+        withinMs,
+      ),
+    );
     return readyMs + Math.max(...(await Promise.all(equalMs)));
   }
 }

@@ -40,7 +40,9 @@ export const badData: Followed = {
     say("the region is rolled back");
 
     const generation = must(/iad is generation (\d+)/.exec(told)?.[1], "the generation");
-    const salvaged = members.map((member) => deployment.fetch(member, `${member.nodeDir}.replaced-by-generation-${generation}/salvage.ndjson`)); // prettier-ignore
+    const salvaged = members.map((member) =>
+      deployment.fetch(member, `${member.nodeDir}.replaced-by-generation-${generation}/salvage.ndjson`),
+    );
     const writer = await nodeOf(bad);
     expectThat((await page.next("salvage list", { SALVAGE: salvaged })).includes(writer), "the bad writer is listed");
     await page.next("salvage replay", { ...iad, SALVAGE: salvaged, WRITER: writer });

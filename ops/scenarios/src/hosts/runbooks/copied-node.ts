@@ -28,7 +28,10 @@ export const copiedNode: Followed = {
       const { code, reasons } = await original.client.request<Readiness>("/readyz", { accept: [503] });
       return code === "member-doubled" && reasons.join().includes(`${SPARE}:7946`);
     });
-    expectThat(original.host.journal.includes("another agent, started later, runs with this node's id"), "the log says so"); // prettier-ignore
+    expectThat(
+      original.host.journal.includes("another agent, started later, runs with this node's id"),
+      "the log says so",
+    );
     say("the original has detected the copy");
 
     await copy.service.stop();
@@ -83,7 +86,11 @@ async function copyMachine(deployment: Deployment, original: Agent): Promise<Age
     return /^patina_stable_rounds [1-9]/m.test(metrics);
   });
 
-  const others = deployment.agents("iad").filter((agent) => agent !== original).map((agent) => agent.host.port).concat(host.port); // prettier-ignore
+  const others = deployment
+    .agents("iad")
+    .filter((agent) => agent !== original)
+    .map((agent) => agent.host.port)
+    .concat(host.port);
   network.cut([original.host.port], others);
   network.cut(others, [original.host.port]);
   await startMachine(original, "c-2", "copied");

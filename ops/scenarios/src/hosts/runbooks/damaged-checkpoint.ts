@@ -15,7 +15,9 @@ export const damagedCheckpoint: Followed = {
   title: "a test restore finds damaged bytes, and the next base replaces them",
   async follow({ deployment, page, say }) {
     const padding = "x".repeat(ROW_BYTES);
-    const rows = Array.from({ length: ROWS }, (_, n) => JSON.stringify({ id: `d-${n}`, app: "large", address: `${n}${padding}` })); // prettier-ignore
+    const rows = Array.from({ length: ROWS }, (_, n) =>
+      JSON.stringify({ id: `d-${n}`, app: "large", address: `${n}${padding}` }),
+    );
     await deployment.agent("iad", 0).client.load("machines", new TextEncoder().encode(rows.join("\n")));
     await waitUntilEqual(deployment.agents("iad"));
     const { status, stdout, stderr } = await deployment.patina("checkpoint", "create", "--region", "iad", "-o", "json");

@@ -30,7 +30,10 @@ export const lostRegion: Followed = {
     await waitUntilEqual(members);
     expectThat((await digestOf(first)) === before, "all data of the checkpoint is back");
     expectThat((await machinesOf(second, "back")) === "r-1:1", "rows are back");
-    expectThat(second.host.journal.includes("this node's data belongs to a generation that has ended"), "the old disk is replaced"); // prettier-ignore
+    expectThat(
+      second.host.journal.includes("this node's data belongs to a generation that has ended"),
+      "the old disk is replaced",
+    );
     await page.next("verify");
     await waitUntilResolved(deployment, "back", "iad");
   },

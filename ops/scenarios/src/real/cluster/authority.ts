@@ -40,7 +40,9 @@ export class ClusterAuthority {
   async issue(dir: string, role: Role): Promise<MemberFiles> {
     const name = { role, node: newNodeId() };
     const { certificate, key } = await issueCertificate(this.#authority, name, this.#validity, newNodeId());
-    const [ca, cert, keyFile, keyring] = ["ca.crt", "member.crt", "member.key", "keyring.json"].map((file) => join(dir, file)) as [string, string, string, string]; // prettier-ignore
+    const [ca, cert, keyFile, keyring] = ["ca.crt", "member.crt", "member.key", "keyring.json"].map((file) =>
+      join(dir, file),
+    ) as [string, string, string, string];
     mkdirSync(dir, { recursive: true });
     writeFileSync(ca, this.#authority.certificate);
     writeFileSync(cert, certificate);

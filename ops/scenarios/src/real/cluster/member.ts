@@ -83,10 +83,14 @@ export class Member {
   start(): void {
     const log = openSync(this.#log, "a");
     const [command, ...args] = [...this.#within, process.execPath];
-    const child = spawn(command, [...args, this.#program, "--config", join(this.dir, "agent.toml"), "--exit-with-parent"], {
-      stdio: ["pipe", log, log],
-      env: { ...process.env, ...this.#env },
-    }); // prettier-ignore
+    const child = spawn(
+      command,
+      [...args, this.#program, "--config", join(this.dir, "agent.toml"), "--exit-with-parent"],
+      {
+        stdio: ["pipe", log, log],
+        env: { ...process.env, ...this.#env },
+      },
+    );
     closeSync(log);
     this.#process = child;
     this.#ended = new Promise((resolve) => {
@@ -105,9 +109,11 @@ export class Member {
   async ready(): Promise<void> {
     await waitUntil(`${this.name} is ready`, READY_WITHIN_MS, async () => {
       if (!this.isRunning) throw new Error(`${this.name} ended: ${this.lastLogLine()}`);
-      const readiness = await this.client.request<{ ready: boolean }>("/readyz", { accept: [503] }).catch(() => undefined);
+      const readiness = await this.client
+        .request<{ ready: boolean }>("/readyz", { accept: [503] })
+        .catch(() => undefined);
       return readiness?.ready === true;
-    }); // prettier-ignore
+    });
     this.#node ??= (await this.digest()).node;
   }
 
@@ -152,14 +158,19 @@ export class Member {
   /** The sum of a metric over all its labels. */
   async metric(name: string, labels = ""): Promise<number> {
     const response = await fetch(`${this.client.url}/metrics`, { signal: AbortSignal.timeout(ASK_TIMEOUT_MS) });
-    const lines = (await response.text()).split("\n").filter((line) => /^[{ ]/.test(line.slice(name.length)) && line.startsWith(name)); // prettier-ignore
+    const lines = (await response.text())
+      .split("\n")
+      .filter((line) => /^[{ ]/.test(line.slice(name.length)) && line.startsWith(name));
     return lines.filter((line) => line.includes(labels)).reduce((sum, line) => sum + Number(line.split(" ").at(-1)), 0);
   }
 
   /** The JSON lines that the agent has logged since this time. */
   logged(sinceMs = 0): Logged[] {
     const lines = existsSync(this.#log) ? readFileSync(this.#log, "utf8").split("\n") : [];
-    return lines.filter((line) => line.startsWith("{") && line.endsWith("}")).map((line) => JSON.parse(line) as Logged).filter(({ time }) => time >= sinceMs); // prettier-ignore
+    return lines
+      .filter((line) => line.startsWith("{") && line.endsWith("}"))
+      .map((line) => JSON.parse(line) as Logged)
+      .filter(({ time }) => time >= sinceMs);
   }
 
   /** The CPU time that the agent has used so far. */

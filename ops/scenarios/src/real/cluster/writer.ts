@@ -6,7 +6,8 @@ import type { Member } from "./member.js";
 const IN_FLIGHT = 16;
 /** These writes share one sync to disk, which is the fastest way to create many versions. */
 const MANY_IN_FLIGHT = 128;
-const INSERT = "INSERT INTO machines (id, app, worker, address, updated_ms) VALUES (?, ?, ?, ?, ?) ON CONFLICT (id) DO UPDATE SET updated_ms = excluded.updated_ms"; // prettier-ignore
+const INSERT =
+  "INSERT INTO machines (id, app, worker, address, updated_ms) VALUES (?, ?, ?, ?, ?) ON CONFLICT (id) DO UPDATE SET updated_ms = excluded.updated_ms";
 const APPS = 100;
 
 export interface Load {
@@ -81,7 +82,13 @@ export class Writer {
       await Promise.all(under);
     })();
     try {
-      return { result: await during(), latenciesMs, get refused() { return refused; } }; // prettier-ignore
+      return {
+        result: await during(),
+        latenciesMs,
+        get refused() {
+          return refused;
+        },
+      };
     } finally {
       isOver = true;
       await writing;

@@ -74,14 +74,16 @@ export class Network {
   /** Removes all cuts, losses and limits. */
   heal(): void {
     for (const [port, drops] of this.#drops.entries()) if (drops.splice(0).length > 0) this.#filter(port);
-    for (const port of this.#limited) for (const [device, ...at] of ends(port)) run("tc", [...at, "qdisc", "del", "dev", device, "root"]); // prettier-ignore
+    for (const port of this.#limited)
+      for (const [device, ...at] of ends(port)) run("tc", [...at, "qdisc", "del", "dev", device, "root"]);
     this.#limited.clear();
   }
 
   /** Limits the rate to and from a member, in the notation of tc: `1mbit`. */
   limit(port: Port, rate: string): void {
     const bucket = ["rate", rate, "burst", "16kb", "latency", `${LIMIT_QUEUE_MS}ms`];
-    for (const [device, ...at] of ends(port)) run("tc", [...at, "qdisc", "add", "dev", device, "root", "tbf", ...bucket]); // prettier-ignore
+    for (const [device, ...at] of ends(port))
+      run("tc", [...at, "qdisc", "add", "dev", device, "root", "tbf", ...bucket]);
     this.#limited.add(port);
   }
 
@@ -115,7 +117,11 @@ export class Network {
 function addMember(port: Port): void {
   const [name, link] = [nameOf(port), linkOf(port)];
   run("ip", ["netns", "add", name]);
-  run("ip", ["-batch", "-"], lines([`link add ${link} type veth peer name eth0 netns ${name}`, `link set ${link} master hub up`])); // prettier-ignore
+  run(
+    "ip",
+    ["-batch", "-"],
+    lines([`link add ${link} type veth peer name eth0 netns ${name}`, `link set ${link} master hub up`]),
+  );
   const host = `addr add ${hostOf(port)}/24 dev eth0`;
   run("ip", ["-n", name, "-batch", "-"], lines(["link set lo up", host, "link set eth0 up"]));
 }

@@ -31,7 +31,8 @@ export const partition: Scenario = {
     await Promise.all([writer.write(left, writes), writer.write(right, writes)]);
     say(`parted, and ${writes} writes acknowledged a side in ${seconds(systemNow().monotonicMs - cutMs.monotonicMs)}`);
     await waitUntil("each half takes the other for dead", PARTED_WITHIN_MS, () => {
-      const isDead = (side: typeof left, whom: typeof left): boolean => whom.every((it) => isDeadForAll(side, it, cutMs.wallMs)); // prettier-ignore
+      const isDead = (side: typeof left, whom: typeof left): boolean =>
+        whom.every((it) => isDeadForAll(side, it, cutMs.wallMs));
       return isDead(left, right) && isDead(right, left);
     });
     await delay(Math.max(0, size({ full: 60_000, short: 0 }) - (systemNow().monotonicMs - cutMs.monotonicMs)));

@@ -49,7 +49,9 @@ export const regionLoss: Scenario = {
       const lostMs = missing.map((key) => killedMs - (writer.acknowledged.get(key) ?? 0));
       oldestMs.push(Math.max(0, ...lostMs));
       writer.ignoreLosses(missing);
-      say(`back after ${seconds(tookMs)}; of ${writer.acknowledged.size + missing.length} rows ${missing.length} are missing, the oldest ${seconds(oldestMs.at(-1) ?? 0)} old`); // prettier-ignore
+      say(
+        `back after ${seconds(tookMs)}; of ${writer.acknowledged.size + missing.length} rows ${missing.length} are missing, the oldest ${seconds(oldestMs.at(-1) ?? 0)} old`,
+      );
     }
     const worstMs = Math.max(...oldestMs);
     say(`${oldestMs.length} losses: the oldest row missing was written ${seconds(worstMs)} before`);

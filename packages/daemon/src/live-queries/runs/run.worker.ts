@@ -1,7 +1,7 @@
 /** Runs one whole live query at a time. This is a process, because nothing can interrupt SQLite in a thread. */
 import { must } from "@patina/base";
 import { type RunOrder, WholeRuns } from "@patina/subscriptions";
-import Database from "better-sqlite3";
+import { Database } from "@patina/sqlite";
 import { becomeExpendable } from "../../readers/expendable.js";
 import { failureOf } from "../protocol.js";
 import type { FromRun, ToRun } from "./run-process.js";

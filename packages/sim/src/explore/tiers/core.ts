@@ -52,7 +52,12 @@ export class Core {
 
   /** Returns the changed rows, or why the message is refused. */
   publish(what: Publication, rows: readonly SummaryRow[], now: Now): readonly IndexState[] | Refusal {
-    const refusal = judgePublication(this, what, rows.map(({ highWater }) => highWater), now); // prettier-ignore
+    const refusal = judgePublication(
+      this,
+      what,
+      rows.map(({ highWater }) => highWater),
+      now,
+    );
     return refusal ?? this.write(placementWrites(what.region, what.generation, rows));
   }
 

@@ -6,18 +6,50 @@ import { TIER_SCOPES, type TierScopeName } from "./scopes.js";
 type History = readonly [what: string, scope: TierScopeName, history: string];
 
 const HISTORIES: readonly History[] = [
-  ["a renamed app and a changed schema hide an app that runs, while an agent is dead", "onedead", "move 0 a · restart 0 · wait 4000 · hide b · wait 4000 · show · wait 9000"],
+  [
+    "a renamed app and a changed schema hide an app that runs, while an agent is dead",
+    "onedead",
+    "move 0 a · restart 0 · wait 4000 · hide b · wait 4000 · show · wait 9000",
+  ],
   ["an app is missing after the schema left it out for a while", "onedead", "hide b · wait 4000 · show · wait 9000"],
   ["an app is missing after the same and a restart", "onedead", "hide b · wait 4000 · restart 0 · show · wait 9000"],
   ["a renamed app stays after a restart", "onedead", "move 0 a · restart 0 · wait 9000"],
-  ["the publishing agent renames an app, nobody hears of it, and it dies for good", "lastwords", "deafen 0 · move 0 a · wait 2000 · stop 0 · wait 9000"],
-  ["the publishing agent ends an app, nobody hears of it, and it dies for good", "lastwords", "deafen 0 · end 0 a · wait 4000 · stop 0 · wait 9000"],
-  ["an app stays that a restarted agent cannot withdraw, while half of the region is dead", "halved", "hide a · wait 4000 · show · wait 4000 · restart 0 · hide a"],
-  ["a late withdrawal removes an app that runs again", "latecomer", "hold send · end 0 a · wait 1000 · run 0 a · wait 4000 · arrive 0 · wait 1000"],
-  ["a late withdrawal removes an app that the schema left out for a while", "views", "hold send · hide a · wait 1000 · show · wait 4000 · arrive 0 · wait 1000"],
-  ["an old agent withdraws an app of the restored region at a global agent that is cut off", "restored", "split · restore 0 · wait 4000 · end 0 a · wait 4000 · merge · wait 4000"],
-  ["an old agent does so at a global agent that has lost its rows", "restored", "restore 0 · wait 4000 · split · empty 0 · empty 1 · end 0 a · wait 4000 · merge · wait 4000"],
-]; // prettier-ignore
+  [
+    "the publishing agent renames an app, nobody hears of it, and it dies for good",
+    "lastwords",
+    "deafen 0 · move 0 a · wait 2000 · stop 0 · wait 9000",
+  ],
+  [
+    "the publishing agent ends an app, nobody hears of it, and it dies for good",
+    "lastwords",
+    "deafen 0 · end 0 a · wait 4000 · stop 0 · wait 9000",
+  ],
+  [
+    "an app stays that a restarted agent cannot withdraw, while half of the region is dead",
+    "halved",
+    "hide a · wait 4000 · show · wait 4000 · restart 0 · hide a",
+  ],
+  [
+    "a late withdrawal removes an app that runs again",
+    "latecomer",
+    "hold send · end 0 a · wait 1000 · run 0 a · wait 4000 · arrive 0 · wait 1000",
+  ],
+  [
+    "a late withdrawal removes an app that the schema left out for a while",
+    "views",
+    "hold send · hide a · wait 1000 · show · wait 4000 · arrive 0 · wait 1000",
+  ],
+  [
+    "an old agent withdraws an app of the restored region at a global agent that is cut off",
+    "restored",
+    "split · restore 0 · wait 4000 · end 0 a · wait 4000 · merge · wait 4000",
+  ],
+  [
+    "an old agent does so at a global agent that has lost its rows",
+    "restored",
+    "restore 0 · wait 4000 · split · empty 0 · empty 1 · end 0 a · wait 4000 · merge · wait 4000",
+  ],
+];
 
 const stepsOf = (history: string): string[] => history.split(" · ");
 

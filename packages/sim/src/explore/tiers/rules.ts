@@ -92,7 +92,12 @@ function differences(
   region: string,
   truth: ReadonlyMap<string, PlacementClass>,
 ): string[] {
-  const rows = new Map(table.placements().filter((row) => row.region === region).map((row) => [String(row.app), row.class])); // prettier-ignore
+  const rows = new Map(
+    table
+      .placements()
+      .filter((row) => row.region === region)
+      .map((row) => [String(row.app), row.class]),
+  );
   const where = `of ${region} at router ${index}`;
   const state = rib.regions.get(region);
   const { grade } = gradeOf(state, world.now(), TIER_ROUTER_CONFIG);
@@ -104,7 +109,9 @@ function differences(
       return row === undefined || row === cls ? [] : [`class: ${app} ${where} is ${String(row)}, not ${cls}`];
     }),
     ...[...rows].flatMap(([app, cls]) => {
-      return rib.fib.lookup(app).some((route) => route.region === region && route.class === cls) ? [] : [`map: ${app} ${where}`]; // prettier-ignore
+      return rib.fib.lookup(app).some((route) => route.region === region && route.class === cls)
+        ? []
+        : [`map: ${app} ${where}`];
     }),
     ...(state?.generation === world.generations[region] ? [] : [`generation: ${state?.generation} ${where}`]),
     ...(grade === "fresh" ? [] : [`heartbeat: ${grade} ${where}`]),

@@ -4,7 +4,29 @@ import { hlcFromMs } from "@patina/base";
 import { type TwoTiers, WALL_MS } from "./two-tiers.js";
 
 /** Fields that later behaviour does not depend on: counters, caches, and what `used` limits. */
-const LEFT_OUT = new Set(["config", "used", "problems", "reached", "turns", "turn", "databases", "revision", "version", "sorted", "transitions", "repaired", "suppressed", "rowsSent", "rowsUnanswered", "high_water", "edition", "total", "dropped", "parts", "options"]); // prettier-ignore
+const LEFT_OUT = new Set([
+  "config",
+  "used",
+  "problems",
+  "reached",
+  "turns",
+  "turn",
+  "databases",
+  "revision",
+  "version",
+  "sorted",
+  "transitions",
+  "repaired",
+  "suppressed",
+  "rowsSent",
+  "rowsUnanswered",
+  "high_water",
+  "edition",
+  "total",
+  "dropped",
+  "parts",
+  "options",
+]);
 /** Numbers that only tell processes and calls apart. */
 const TAGS = new Set(["life", "call", "failures"]);
 /** Beyond this age, time makes no difference any more. */

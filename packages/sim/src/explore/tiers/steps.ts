@@ -6,8 +6,14 @@ import type { Agent, Trap, TwoTiers } from "./two-tiers.js";
 
 /** Steps that share a limit, with the name of the limit. Steps of `UNLIMITED` end a fault. */
 const LIMIT_OF: Readonly<Record<string, string>> = {
-  run: "write", end: "write", hold: "trap", lose: "trap", twice: "trap", reboot: "core", empty: "core",
-}; // prettier-ignore
+  run: "write",
+  end: "write",
+  hold: "trap",
+  lose: "trap",
+  twice: "trap",
+  reboot: "core",
+  empty: "core",
+};
 const UNLIMITED = new Set(["start", "hear", "show", "join", "merge", "arrive"]);
 /** The app that a moved machine goes to. */
 export const OTHER_APP = "z";

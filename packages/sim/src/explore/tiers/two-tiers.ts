@@ -253,7 +253,10 @@ export class TwoTiers {
 
   private takeFrom(from: Agent, to: Agent): void {
     const latest: Hlc = hlcFromMs(this.now(to.aheadMs).wallMs + CLOCK_ERROR_MAX_MS);
-    this.take(to, [...from.rows.machines.values()].filter(({ hlc }) => hlc <= latest)); // prettier-ignore
+    this.take(
+      to,
+      [...from.rows.machines.values()].filter(({ hlc }) => hlc <= latest),
+    );
   }
 
   private take(agent: Agent, machines: readonly Machine[]): void {
@@ -296,7 +299,10 @@ export class TwoTiers {
   private ask(agent: Agent, asked: Asked): void {
     const { name, life, region, aheadMs } = agent;
     const call = ++this.turns;
-    const order = rendezvous(region, this.cores.map(({ index }) => String(index))); // prettier-ignore
+    const order = rendezvous(
+      region,
+      this.cores.map(({ index }) => String(index)),
+    );
     agent.failures.set(call, failureOf(asked));
     this.later(ANSWER_WITHIN_MS, { kind: "late", agent: name, life, call });
     const sentMs = this.now(aheadMs).wallMs;
@@ -337,7 +343,10 @@ export class TwoTiers {
   /** A global agent handles a request. */
   private serve(request: Message): void {
     const core = must(this.cores[request.core], "a global agent");
-    const agent = must(this.agents.find(({ name }) => name === request.agent), "an agent"); // prettier-ignore
+    const agent = must(
+      this.agents.find(({ name }) => name === request.agent),
+      "an agent",
+    );
     this.travel({ ...request, kind: "answer", input: this.answerOf(core, agent, request) });
   }
 

@@ -24,7 +24,8 @@ export class Truth {
     for (const region of regions) {
       const apps = new Set(region.up.flatMap(({ detail }) => detail.apps()));
       const present = [...apps].filter((app) => isPresent(region, app));
-      for (const app of present) if (!this.#sinceMs.has(`${region.name}/${app}`)) this.#sinceMs.set(`${region.name}/${app}`, nowMs); // prettier-ignore
+      for (const app of present)
+        if (!this.#sinceMs.has(`${region.name}/${app}`)) this.#sinceMs.set(`${region.name}/${app}`, nowMs);
       const here = new Set(present.map((app) => `${region.name}/${app}`));
       for (const key of [...this.#sinceMs.keys()]) {
         if (key.startsWith(`${region.name}/`) && !here.has(key)) this.#sinceMs.delete(key);

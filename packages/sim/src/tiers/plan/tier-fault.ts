@@ -5,7 +5,13 @@ export type DiskFate = "kept" | "lost";
 
 /** Regions, their agents and global agents are given by number. */
 export type TierFault =
-  | { readonly kind: "agent-down"; readonly region: number; readonly agent: number; readonly disk: DiskFate; readonly forMs: number } // prettier-ignore
+  | {
+      readonly kind: "agent-down";
+      readonly region: number;
+      readonly agent: number;
+      readonly disk: DiskFate;
+      readonly forMs: number;
+    }
   /** All agents of a region are down, and its borders with them. */
   | { readonly kind: "region-lost"; readonly region: number; readonly forMs: number }
   /** The region's agents reach only each other and their own router. */
@@ -17,7 +23,13 @@ export type TierFault =
   /** The publishing agent sees hardly any of its region's machines, and takes the others for gone. */
   | { readonly kind: "border-blind"; readonly region: number; readonly forMs: number }
   /** Changes in the region arrive late at this agent. */
-  | { readonly kind: "agent-lags"; readonly region: number; readonly agent: number; readonly byMs: number; readonly forMs: number } // prettier-ignore
+  | {
+      readonly kind: "agent-lags";
+      readonly region: number;
+      readonly agent: number;
+      readonly byMs: number;
+      readonly forMs: number;
+    }
   /** All agents that borders publish to are down. The routers of the regions continue. */
   | { readonly kind: "tier-lost"; readonly disk: DiskFate; readonly forMs: number }
   /** Every global agent and router loses the whole index. */

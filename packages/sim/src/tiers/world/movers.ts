@@ -50,7 +50,12 @@ export class Movers {
     this.#world.after(STEP_EVERY_MS, "move decided", () => {
       // A region that does not answer may have the latest note.
       const isWhole = reads.size === regions.length;
-      const plan = isWhole ? planMove([...reads.values()].map(({ place }) => place), to.name) : undefined; // prettier-ignore
+      const plan = isWhole
+        ? planMove(
+            [...reads.values()].map(({ place }) => place),
+            to.name,
+          )
+        : undefined;
       if (plan?.kind === "step") this.#perform(plan.step, reads);
       if (plan?.kind === "done") this.#world.findings.tookPath("a machine moved to another region");
       const isOver = plan !== undefined && plan.kind !== "step";

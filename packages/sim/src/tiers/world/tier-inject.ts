@@ -58,7 +58,10 @@ export function injectTier(world: TierWorld, fault: TierFault): void {
   }
 }
 
-type GlobalFault = Extract<TierFault, { kind: "tier-lost" | "index-lost" | "global-down" | "global-cut" | "router-alone" | "corrupt" | "forge" }>; // prettier-ignore
+type GlobalFault = Extract<
+  TierFault,
+  { kind: "tier-lost" | "index-lost" | "global-down" | "global-cut" | "router-alone" | "corrupt" | "forge" }
+>;
 
 function injectGlobal(world: TierWorld, fault: GlobalFault): void {
   const { globals } = world;

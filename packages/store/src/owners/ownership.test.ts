@@ -12,6 +12,7 @@ import {
   sql,
   handOver,
   claim,
+  clock,
   codeOf,
   changeOf,
   epochOf,

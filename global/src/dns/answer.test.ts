@@ -4,8 +4,28 @@ import { describe, expect, test } from "vitest";
 import { Rng } from "@patina/base";
 import { defaultEndpointRules } from "@patina/endpoints";
 import type { InstanceRow, Placement } from "@patina/router";
+import { select } from "./selection.js";
 import { Turns } from "./turns.js";
-import { type Asked, type DnsConfig, endpointsOf, type KnownNames, nameOfAddress, parseName } from "./answer.js";
+import {
+  type Asked,
+  type DnsConfig,
+  type Endpoint,
+  endpointsOf,
+  type KnownNames,
+  nameOfAddress,
+  parseName,
+} from "./answer.js";
+
+function answerOf(
+  placement: Placement,
+  { rules, recordsMax }: DnsConfig,
+  rng: Pick<Rng, "shuffle">,
+  isEverywhere = false,
+): { endpoints: Endpoint[]; leftOut: number } {
+  const all = endpointsOf(placement, rules, isEverywhere);
+  const endpoints = select(all, recordsMax, (listed) => rng.shuffle(listed));
+  return { endpoints, leftOut: all.length - endpoints.length };
+}
 
 const config: DnsConfig = {
   domain: "apps.internal",
@@ -69,7 +89,7 @@ describe("the answer", () => {
   test("has the running instances of the first region that has any, up to the limit", () => {
     const stopped = [{ state: "stopped", address: "10.0.0.1:80" }];
     const running = ["10.0.0.2:80", "[fdaa::2]:81", "10.0.0.4"].map(started);
-    const found = endpointsOf(placed(stopped, running, [started("10.0.0.9")]), config, inOrder);
+    const found = answerOf(placed(stopped, running, [started("10.0.0.9")]), config, inOrder);
     expect(found.endpoints).toEqual([
       { host: "10.0.0.2", family: 4, port: 80, priority: 0 },
       { host: "fdaa::2", family: 6, port: 81, priority: 0 },
@@ -79,7 +99,7 @@ describe("the answer", () => {
 
   test("has the instances of all regions in turns, the nearest region with the first priority", () => {
     const regions = placed(["10.0.0.1", "10.0.0.2", "10.0.0.3"].map(started), [started("10.1.0.1")]);
-    const { endpoints, leftOut } = endpointsOf(regions, { ...config, recordsMax: 3 }, inOrder, true);
+    const { endpoints, leftOut } = answerOf(regions, { ...config, recordsMax: 3 }, inOrder, true);
     expect(endpoints.map(({ host, priority }) => `${priority} ${host}`)).toEqual([
       "0 10.0.0.1",
       "1 10.1.0.1",
@@ -93,7 +113,7 @@ describe("the answer", () => {
     const rng = new Rng(7);
     const seen = new Set<string>();
     for (let query = 0; query < 200; query++) {
-      const { endpoints, leftOut } = endpointsOf(placed(running), { ...config, recordsMax: 16 }, rng);
+      const { endpoints, leftOut } = answerOf(placed(running), { ...config, recordsMax: 16 }, rng);
       expect([endpoints.length, leftOut]).toEqual([16, 24]);
       seen.add(endpoints[0]?.host ?? "");
     }
@@ -101,11 +121,11 @@ describe("the answer", () => {
   });
 
   test.each(["", ":80", 7, null, "10.0.0", "[::1", "10.0.0.1:x"])("has nothing of the address %j", (address) => {
-    expect(endpointsOf(placed([started(address)]), config, inOrder)).toEqual({ endpoints: [], leftOut: 0 });
+    expect(answerOf(placed([started(address)]), config, inOrder)).toEqual({ endpoints: [], leftOut: 0 });
   });
 
   test("names a machine that is registered by its host name", () => {
-    const { endpoints } = endpointsOf(placed([started("Worker-1:80")]), config, inOrder);
+    const { endpoints } = answerOf(placed([started("Worker-1:80")]), config, inOrder);
     expect(endpoints).toEqual([{ host: "worker-1", family: "name", port: 80, priority: 0 }]);
   });
 
@@ -113,7 +133,7 @@ describe("the answer", () => {
     const { regions, ...rest } = placed([{ ...started("10.0.0.1"), worker: "w" }], [started("10.1.0.1")]);
     const [near, far] = regions.map((region) => ({ ...region, hosts: { worker: { w: "dead" } } }) as const);
     const of = (...those: (typeof near)[]): string[] =>
-      endpointsOf({ ...rest, regions: those.flatMap((it) => it ?? []) }, config, inOrder).endpoints.map(
+      answerOf({ ...rest, regions: those.flatMap((it) => it ?? []) }, config, inOrder).endpoints.map(
         ({ host }) => host,
       );
     expect([of(near, far), of(near)]).toEqual([["10.1.0.1"], ["10.0.0.1"]]);
@@ -121,7 +141,7 @@ describe("the answer", () => {
 
   test("accepts an address without a port, and IPv6 without brackets", () => {
     const rows = [{ address: "10.0.0.1" }, { address: "fdaa::1" }];
-    expect(endpointsOf(placed(rows), config, inOrder).endpoints.map(({ host, port }) => `${host} ${port}`)).toEqual([
+    expect(answerOf(placed(rows), config, inOrder).endpoints.map(({ host, port }) => `${host} ${port}`)).toEqual([
       "10.0.0.1 0",
       "fdaa::1 0",
     ]);

@@ -9,7 +9,6 @@
  * DNS: RFC 1034 and 1035; SRV: RFC 2782; caching of NXDOMAIN: RFC 2308.
  */
 import { isIP } from "node:net";
-import type { Rng } from "@patina/base";
 import { type Endpoint as Listed, type EndpointRules, endpointsToUse } from "@patina/endpoints";
 import type { Placement, ResolveOptions } from "@patina/router";
 
@@ -52,7 +51,7 @@ export type Asked =
   | { readonly kind: "foreign" };
 
 /** Instead of a region's name. */
-const EVERYWHERE = "all";
+export const EVERYWHERE = "all";
 
 /** The DNS ignores case. An app's name may have dots, which a region's name never has. */
 export function parseName(name: string, domain: string, { hasRegion, spellingOf }: KnownNames): Asked {
@@ -96,37 +95,13 @@ export function optionsFor(
   return { cachedMs: ttlSeconds * 1000, ...(region === undefined ? {} : { regions: [region] }) };
 }
 
-/** The endpoints of an answer, and how many it left out. */
-export interface Endpoints {
-  readonly endpoints: readonly Endpoint[];
-  readonly leftOut: number;
-}
-
-/**
- * The endpoints of the first region that has any, or of all regions, in the order that `rng` gives them, see turns.ts. Empty if no machine has an address.
- */
-export function endpointsOf(
-  { regions }: Placement,
-  { rules, recordsMax }: Pick<DnsConfig, "rules" | "recordsMax">,
-  rng: Pick<Rng, "shuffle">,
-  isEverywhere = false,
-): Endpoints {
-  const byRegion = new Map<string, Listed[]>();
-  for (const endpoint of endpointsToUse(regions, rules)) {
-    const listed = byRegion.get(endpoint.region);
-    if (listed === undefined) byRegion.set(endpoint.region, [endpoint]);
-    else listed.push(endpoint);
-  }
-  const found = [...byRegion.values()].slice(0, isEverywhere ? undefined : 1).map((listed) => rng.shuffle(listed));
-  // The regions take turns, so that a large one does not fill the answer.
-  const inTurns = found.flatMap((listed, priority) =>
-    listed.map((endpoint, i) => ({ endpoint: recordOf(endpoint, priority), at: i * found.length + priority })),
-  );
-  const chosen = inTurns
-    .sort((a, b) => a.at - b.at)
-    .slice(0, recordsMax)
-    .map(({ endpoint }) => endpoint);
-  return { endpoints: chosen, leftOut: inTurns.length - chosen.length };
+/** The endpoints of the first region that has any, or of all regions. Empty if no machine has an address. */
+export function endpointsOf({ regions }: Placement, rules: EndpointRules, isEverywhere = false): Endpoint[] {
+  const listed = endpointsToUse(regions, rules);
+  const nearestFirst = [...new Set(listed.map(({ region }) => region))];
+  return listed
+    .filter(({ region }) => isEverywhere || region === nearestFirst[0])
+    .map((endpoint) => recordOf(endpoint, nearestFirst.indexOf(endpoint.region)));
 }
 
 function recordOf({ host, port = 0 }: Listed, priority: number): Endpoint {

@@ -111,6 +111,7 @@ test("a region's own name exists and is empty", async () => {
   const port = await start(async (app) => absent(app));
   const codeOf = async (name: string): Promise<number> => ((await ask(port, name)).flags ?? 0) & 15;
   expect([await codeOf("iad.apps.internal"), await codeOf("mars.apps.internal")]).toEqual([NOERROR, NXDOMAIN]);
+  expect(await codeOf("all.apps.internal")).toBe(NOERROR);
 });
 
 test("only negative answers say how long they may be cached", async () => {

@@ -1,7 +1,7 @@
 /**
  * Answers DNS queries over UDP and TCP on one port. The number of concurrent queries is limited, each message may have one
- * question, and idle connections are closed. An answer that is too large for a datagram is marked as truncated, so that the
- * client asks again over TCP.
+ * question, and idle connections are closed. An answer that is too large for a datagram has the records that fit, and is
+ * marked as truncated, so that the client can ask again over TCP.
  */
 import type { RemoteInfo } from "node:dgram";
 import { createServer, type Server, type Socket } from "node:net";
@@ -9,7 +9,17 @@ import { AppError, Rng } from "@patina/base";
 import type { Placement, ResolveOptions } from "@patina/router";
 import { listenError, newSeed, parseAddress } from "@patina/system";
 import * as dns from "dns-packet";
-import { type Asked, type DnsConfig, endpointsOf, type KnownNames, optionsFor, parseName } from "./answer.js";
+import {
+  type Asked,
+  type DnsConfig,
+  type Endpoint,
+  endpointsOf,
+  EVERYWHERE,
+  type KnownNames,
+  optionsFor,
+  parseName,
+} from "./answer.js";
+import { ofType, type Order, select, stableOrder } from "./selection.js";
 import { Turns } from "./turns.js";
 import { HostNames, type Lookup } from "./host-names.js";
 import {
@@ -49,7 +59,13 @@ const UNREAD_BYTES_MAX = 1 << 16;
 /** A query is a name and little more. */
 const MESSAGE_BYTES_MAX = 4096;
 
-type Transport = "datagram" | "stream";
+/** How a query has arrived. */
+interface Arrival {
+  readonly transport: "datagram" | "stream";
+  readonly client: string;
+  /** The address that was asked, if it is known. */
+  readonly self: string | undefined;
+}
 
 export class DnsServer {
   readonly #options: DnsOptions;
@@ -95,7 +111,11 @@ export class DnsServer {
 
   async #onDatagram(message: Buffer, { address, port }: RemoteInfo, socket: UdpSocket): Promise<void> {
     if (port === 0) return; // A forged sender that cannot receive an answer.
-    const reply = await this.#answer(message, "datagram", socket.address);
+    const reply = await this.#answer(message, {
+      transport: "datagram",
+      client: unmapped(address),
+      self: socket.address,
+    });
     if (reply !== undefined && !this.#isClosed) socket.send(reply, port, address);
   }
 
@@ -120,7 +140,9 @@ export class DnsServer {
   }
 
   async #onMessage(message: Buffer, socket: Socket): Promise<void> {
-    const reply = await this.#answer(message, "stream", socket.localAddress?.replace(/^::ffff:/, ""));
+    const { remoteAddress = "", localAddress } = socket;
+    const self = localAddress === undefined ? undefined : unmapped(localAddress);
+    const reply = await this.#answer(message, { transport: "stream", client: unmapped(remoteAddress), self });
     if (reply === undefined || socket.destroyed) return;
     const head = Buffer.alloc(2);
     head.writeUInt16BE(reply.length);
@@ -129,7 +151,7 @@ export class DnsServer {
   }
 
   /** The reply's bytes; undefined if the message gets no reply. */
-  async #answer(message: Buffer, transport: Transport, self: string | undefined): Promise<Buffer | undefined> {
+  async #answer(message: Buffer, arrival: Arrival): Promise<Buffer | undefined> {
     if (message.length < 12 || message.length > MESSAGE_BYTES_MAX || this.#underWay >= QUESTIONS_MAX) return undefined;
     const id = message.readUInt16BE();
     const isReply = (message.readUInt8(2) & 0x80) !== 0;
@@ -138,8 +160,8 @@ export class DnsServer {
     this.#underWay++;
     try {
       const query = dns.decode(message);
-      const reply = withAuthority(await this.#reply(query, transport, self), this.#options.config);
-      return encodeReply(query, reply, transport === "stream" ? STREAM_BYTES : datagramMax(query));
+      const reply = withAuthority(await this.#reply(query, arrival), this.#options.config);
+      return encodeReply(query, reply, arrival.transport === "stream" ? STREAM_BYTES : datagramMax(query));
     } catch (thrown) {
       // The message is invalid, or has a name that cannot be encoded again. The client gets an error.
       return encodeBare(id, thrown instanceof AppError ? "SERVFAIL" : "FORMERR");
@@ -148,8 +170,7 @@ export class DnsServer {
     }
   }
 
-  /** `self`: the address that was asked, if it is known. */
-  async #reply(query: dns.DecodedPacket, transport: Transport, self: string | undefined): Promise<Reply> {
+  async #reply(query: dns.DecodedPacket, arrival: Arrival): Promise<Reply> {
     const { config, names, isOff } = this.#options;
     const [question, ...more] = query.questions ?? [];
     if (question === undefined || more.length > 0) return { code: "FORMERR", answers: [] };
@@ -161,41 +182,67 @@ export class DnsServer {
       case "foreign":
         return { code: "REFUSED", answers: [] };
       case "apex":
-        return { code: "NOERROR", answers: apex(question, config, self) };
+        return { code: "NOERROR", answers: apex(question, config, arrival.self) };
       case "nothing":
         return { code: "NXDOMAIN", answers: [] };
       case "address":
         return { code: "NOERROR", answers: addresses(question, [asked.endpoint], config) };
       case "app":
-        return this.#replyOfApp(question, asked, transport);
+        return this.#replyOfApp(question, asked, arrival);
     }
   }
 
-  async #replyOfApp(
-    question: dns.Question,
-    asked: Extract<Asked, { kind: "app" }>,
-    transport: Transport,
-  ): Promise<Reply> {
+  async #replyOfApp(question: dns.Question, asked: Extract<Asked, { kind: "app" }>, arrival: Arrival): Promise<Reply> {
     const { config, resolve, names } = this.#options;
     const placement = await resolve(asked.app, optionsFor(asked, config));
     // The named region has answered that it does not have the app, whether or not others do.
     const elsewhere = asked.region !== undefined && placement.missing.every(({ region }) => region !== asked.region);
     // Names exist below a region's name, so it exists as well, without records (RFC 8020).
-    const isRegion = asked.region === undefined && names.hasRegion(asked.app);
+    const isRegion = asked.region === undefined && (names.hasRegion(asked.app) || asked.app === EVERYWHERE);
     if (placement.result === "absent") return { code: isRegion ? "NOERROR" : "NXDOMAIN", answers: [] };
     if (placement.result === "unknown") return { code: elsewhere ? "NXDOMAIN" : "SERVFAIL", answers: [] };
-    // Clients ask for A and AAAA in pairs, and again over TCP after a truncated answer. Each series has turns of its own.
-    const turns = this.#turns.of(`${transport} ${question.type} ${asked.app}`);
-    const { endpoints, leftOut } = endpointsOf(placement, config, turns, asked.isEverywhere);
-    if (leftOut > 0) this.#options.onLeftOut(leftOut);
+    const endpoints = endpointsOf(placement, config.rules, asked.isEverywhere);
     const isSilent = endpoints.length === 0 && placement.regions.every(({ source }) => source === "index");
     if (isSilent) return { code: "SERVFAIL", answers: [] };
-    if (question.type === "SRV") return services(question, endpoints, config);
+    return this.#records(question, asked.app, endpoints, arrival);
+  }
+
+  async #records(
+    question: dns.Question,
+    app: string,
+    endpoints: readonly Endpoint[],
+    arrival: Arrival,
+  ): Promise<Reply> {
+    const { config } = this.#options;
+    // Clients ask for A and AAAA in pairs, and again over TCP after a truncated answer. Each series has turns of its own.
+    const turns = this.#turns.of(`${arrival.transport} ${question.type} ${app}`);
+    if (question.type === "SRV") {
+      const share = this.#select(question, endpoints, stableOrder(arrival.client));
+      const reorder = (answers: readonly dns.Answer[]): dns.Answer[] => turns.shuffle(answers).sort(byPriority);
+      return { ...services(question, share, config), reorder };
+    }
     const addressed = await this.#hosts.addressed(endpoints);
     // The names have no address at the moment. An empty answer would say that they never have.
     if (addressed.length === 0 && endpoints.length > 0) return { code: "SERVFAIL", answers: [] };
-    return { code: "NOERROR", answers: addresses(question, addressed, config) };
+    const selected = this.#select(question, addressed, (listed) => turns.shuffle(listed));
+    return { code: "NOERROR", answers: addresses(question, selected, config) };
   }
+
+  #select({ type }: dns.Question, endpoints: readonly Endpoint[], order: Order): Endpoint[] {
+    const wanted = ofType(type, endpoints);
+    const selected = select(wanted, this.#options.config.recordsMax, order);
+    if (selected.length < wanted.length) this.#options.onLeftOut(wanted.length - selected.length);
+    return selected;
+  }
+}
+
+function byPriority(a: dns.Answer, b: dns.Answer): number {
+  return a.type === "SRV" && b.type === "SRV" ? (a.data.priority ?? 0) - (b.data.priority ?? 0) : 0;
+}
+
+/** A socket for both families reports IPv4 addresses in IPv6's form. */
+function unmapped(address: string): string {
+  return address.replace(/^::ffff:/, "");
 }
 
 async function listening(on: Server, listen: () => void): Promise<void> {

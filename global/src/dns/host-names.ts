@@ -41,13 +41,14 @@ export class HostNames {
   /** The endpoints with addresses instead of names. A name without an address is left out. */
   async addressed(endpoints: readonly Endpoint[]): Promise<readonly Endpoint[]> {
     if (endpoints.every(({ family }) => family !== "name")) return endpoints;
-    const found = await Promise.all(
-      endpoints.map(async (endpoint) => {
-        if (endpoint.family !== "name") return [endpoint];
-        return (await this.#addressesOf(endpoint.host)).map((address) => ({ ...endpoint, ...address }));
-      }),
+    // Few lookups run at a time, so the names that have waited longest go first.
+    const lookedUpMs = (name: string): number => this.#known.get(name)?.atMs ?? Number.MIN_SAFE_INTEGER;
+    const names = [...new Set(endpoints.flatMap(({ host, family }) => (family === "name" ? [host] : [])))];
+    names.sort((a, b) => lookedUpMs(a) - lookedUpMs(b));
+    const found = new Map(await Promise.all(names.map(async (name) => [name, await this.#addressesOf(name)] as const)));
+    return endpoints.flatMap(
+      (endpoint) => found.get(endpoint.host)?.map((address) => ({ ...endpoint, ...address })) ?? [endpoint],
     );
-    return found.flat();
   }
 
   async #addressesOf(name: string): Promise<Addresses> {

@@ -1,6 +1,8 @@
 /** Builds DNS replies: the records for endpoints and for the domain itself, and the message around them. */
 import * as dns from "dns-packet";
 import { type DnsConfig, type Endpoint, nameOfAddress } from "./answer.js";
+import { compressNames } from "./compress.js";
+import { addressType, ofType } from "./selection.js";
 
 /** The size of a datagram without EDNS, and with it. */
 const PLAIN_BYTES = 512;
@@ -21,6 +23,8 @@ const CODES: Readonly<Record<Code, number>> = {
 export interface Reply {
   readonly code: Code;
   readonly answers: readonly dns.Answer[];
+  /** Orders the answers that fit. Without it they keep their order. */
+  readonly reorder?: (answers: readonly dns.Answer[]) => dns.Answer[];
   readonly additionals?: readonly dns.Answer[];
   /** Tells resolvers how long to cache a negative answer (RFC 2308). Without it they ask every time. */
   readonly authority?: dns.SoaAnswer;
@@ -31,11 +35,7 @@ export function addresses(
   endpoints: readonly Endpoint[],
   { ttlSeconds: ttl }: DnsConfig,
 ): dns.Answer[] {
-  const families = type === "A" ? [4] : type === "AAAA" ? [6] : isAny(type) ? [4, 6] : [];
-  const familyByHost = new Map(endpoints.map(({ host, family }) => [host, family]));
-  return [...familyByHost].flatMap(([data, family]) =>
-    family !== "name" && families.includes(family) ? [{ type: family === 4 ? "A" : "AAAA", name, ttl, data }] : [],
-  );
+  return ofType(type, endpoints).map(({ host, family }) => ({ type: addressType(family), name, ttl, data: host }));
 }
 
 /** The package's types lack it. */
@@ -58,16 +58,15 @@ export function services(
   endpoints: readonly Endpoint[],
   { domain, ttlSeconds: ttl }: DnsConfig,
 ): Reply {
-  const withPort = endpoints.filter(({ port }) => port > 0);
   return {
     code: "NOERROR",
-    answers: withPort.map(({ host, family, port, priority }) => {
+    answers: endpoints.map(({ host, family, port, priority }) => {
       const target = family === "name" ? host : nameOfAddress({ host, family }, domain);
       return { type: "SRV", name, ttl, data: { priority, weight: 1, port, target } };
     }),
-    additionals: withPort.flatMap(({ host, family }) => {
+    additionals: endpoints.flatMap(({ host, family }) => {
       if (family === "name") return []; // The client looks it up.
-      return [{ type: family === 4 ? "A" : "AAAA", name: nameOfAddress({ host, family }, domain), ttl, data: host }];
+      return [{ type: addressType(family), name: nameOfAddress({ host, family }, domain), ttl, data: host }];
     }),
   };
 }
@@ -91,7 +90,10 @@ function soa({ domain, ttlSeconds: ttl }: DnsConfig): dns.SoaAnswer {
   return { type: "SOA", name: domain, ttl, data };
 }
 
-/** Leaves out what does not fit, and marks the reply as truncated. */
+/**
+ * Sends what fits: additional records go first, then answers from the end, which marks the reply as truncated. Some clients,
+ * such as HAProxy, use a truncated reply and never ask over TCP.
+ */
 export function encodeReply(
   query: Pick<dns.Packet, "id" | "questions" | "additionals" | "flags">,
   reply: Reply,
@@ -100,19 +102,24 @@ export function encodeReply(
   const opt = optFor(query, reply.code);
   const asked = (query.flags ?? 0) & dns.RECURSION_DESIRED;
   const encode = ({ answers, additionals = [], authority }: Omit<Reply, "code">, flags = 0): Buffer =>
-    dns.encode({
-      type: "response",
-      ...(query.id === undefined ? {} : { id: query.id }),
-      flags: dns.AUTHORITATIVE_ANSWER | asked | flags | (CODES[reply.code] & 15),
-      questions: [...(query.questions ?? [])],
-      answers: [...answers],
-      authorities: authority === undefined ? [] : [authority],
-      additionals: [...additionals, ...opt],
-    });
+    compressNames(
+      dns.encode({
+        type: "response",
+        ...(query.id === undefined ? {} : { id: query.id }),
+        flags: dns.AUTHORITATIVE_ANSWER | asked | flags | (CODES[reply.code] & 15),
+        questions: [...(query.questions ?? [])],
+        answers: reply.reorder?.(answers) ?? [...answers],
+        authorities: authority === undefined ? [] : [authority],
+        additionals: [...additionals, ...opt],
+      }),
+    );
   const whole = encode(reply);
   if (whole.length <= bytesMax) return whole;
-  const bare = encode({ answers: reply.answers });
-  return bare.length <= bytesMax ? bare : encode({ answers: [] }, dns.TRUNCATED_RESPONSE);
+  let fitting = encode({ answers: reply.answers });
+  for (let count = reply.answers.length - 1; count >= 0 && fitting.length > bytesMax; count--) {
+    fitting = encode({ answers: reply.answers.slice(0, count) }, dns.TRUNCATED_RESPONSE);
+  }
+  return fitting;
 }
 
 export function encodeBare(id: number, code: Code): Buffer {

@@ -91,9 +91,9 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "DNS answers always have the same machines",
-    file: "global/src/dns/answer.ts",
-    from: ".map((listed) => rng.shuffle(listed))",
-    to: ".map((listed) => listed)",
+    file: "global/src/dns/selection.ts",
+    from: "(priority) => order(",
+    to: "(priority) => (",
     test: "global/src/dns/answer.test.ts",
   },
   {

@@ -5,6 +5,8 @@ export interface ServerLimits {
   readonly socketsMax: number;
   /** A request's path and headers. Larger ones are refused with `headers-too-large`. */
   readonly headerBytesMax: number;
+  /** How long a pipelined upgrade waits for the answers before it. Then its connection is closed. */
+  readonly upgradeWaitMs: number;
 }
 
-export const defaultServerLimits: ServerLimits = { socketsMax: 4096, headerBytesMax: 16 << 10 };
+export const defaultServerLimits: ServerLimits = { socketsMax: 4096, headerBytesMax: 16 << 10, upgradeWaitMs: 10_000 };

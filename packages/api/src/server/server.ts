@@ -74,7 +74,8 @@ export async function serveApi(app: Hono, at: ListenAt, extra: ExtraHandlers = {
   const admit = async (request: IncomingMessage): Promise<void> => {
     await guard?.admit(apiRequestOf(request, anonymous), "read", `GET ${request.url ?? ""}`);
   };
-  const { socketsMax, headerBytesMax } = { ...defaultServerLimits, ...extra.limits };
+  const limits = { ...defaultServerLimits, ...extra.limits };
+  const { headerBytesMax } = limits;
   const options = { ...LIMITS, maxHeaderSize: headerBytesMax };
   const plain = createServer(options, listener);
   const secure =
@@ -84,7 +85,7 @@ export async function serveApi(app: Hono, at: ListenAt, extra: ExtraHandlers = {
   for (const server of servers) {
     server.on("clientError", (error: Error, stream: Socket) => refuseUnreadable(error, stream, headerBytesMax));
   }
-  const closeSockets = serveSockets(servers, sockets, admit, socketsMax);
+  const closeSockets = serveSockets(servers, sockets, admit, limits);
   const silent = new Set<Socket>();
   const front = secure === undefined ? plain : sharedPort(plain, secure, silent);
   front.listen("path" in at ? { path: at.path } : { host: at.host, port: at.port });

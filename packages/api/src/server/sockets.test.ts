@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
+import { setImmediate } from "node:timers/promises";
 import { Hono } from "hono";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { WebSocket } from "ws";
@@ -11,6 +12,8 @@ import type { SocketHandler } from "./sockets.js";
 const app = new Hono();
 app.get("/livez", (c) => c.text("alive"));
 app.post("/livez", async (c) => c.text(await c.req.text()));
+app.get("/later", async (c) => c.text(await setImmediate("later")));
+app.get("/never", async () => new Promise<Response>(() => undefined));
 let server: HttpServer;
 
 beforeEach(async () => {
@@ -83,4 +86,29 @@ test("a path that is too long is refused with a code", async () => {
   expect(await answerTo(head("GET", `/${"a".repeat(20_000)}`, ""))).toMatch(
     /^HTTP\/1\.1 431 .*"code":"headers-too-large"/s,
   );
+});
+
+const plain = (path: string): string => head("GET", path, "Host: x\r\n\r\n");
+
+test.each([
+  ["another protocol", head("GET", "/livez", "Upgrade: h2c\r\n"), 200],
+  ["a WebSocket", head("GET", "/v1/echo", WEBSOCKET), 101],
+  ["a WebSocket on a wrong path", head("GET", "/nothing", WEBSOCKET), 404],
+])("a pipelined request for %s is answered after those before it", async (_, upgrade, status) => {
+  const socket = await dial(plain("/later") + plain("/livez") + upgrade);
+  let answers = "";
+  socket.on("data", (bytes) => (answers += String(bytes)));
+  await expect.poll(() => answers, { timeout: 5000 }).toMatch(new RegExp(`later.*aliveHTTP/1.1 ${status} `, "s"));
+  socket.destroy();
+});
+
+test.each([
+  ["an answer without an end", plain("/never")],
+  ["a request that Node refuses by itself", head("GET", "/livez", "Host: x\r\nExpect: much\r\n\r\n")],
+])("an upgrade behind %s ends only its connection", async (_, first) => {
+  await server.close();
+  const sockets = new Map([["/v1/echo", () => undefined]]);
+  server = await serveApi(app, { host: "127.0.0.1", port: 0 }, { sockets, limits: { upgradeWaitMs: 10 } });
+  await answerTo(first + head("GET", "/livez", "Upgrade: h2c\r\n"));
+  expect(await (await fetch(`http://127.0.0.1:${server.port}/livez`)).text()).toBe("alive");
 });

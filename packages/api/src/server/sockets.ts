@@ -5,6 +5,8 @@ import type { Socket } from "node:net";
 import { AppError } from "@patina/base";
 import { type RawData, WebSocket, WebSocketServer } from "ws";
 import { refuse } from "./refusal.js";
+import type { ServerLimits } from "./server-limits.js";
+import { takeUpgrades } from "./upgrades.js";
 
 /** One client's socket. */
 export interface ApiSocket {
@@ -30,40 +32,28 @@ export function serveSockets(
   servers: readonly (Server | HttpsServer)[],
   handlers: ReadonlyMap<string, SocketHandler>,
   admit: (request: IncomingMessage) => Promise<void>,
-  socketsMax: number,
+  { socketsMax, upgradeWaitMs }: ServerLimits,
 ): () => void {
   // Without a listener Node ignores upgrade offers, and answers such requests normally.
   if (handlers.size === 0) return () => undefined;
   const sockets = new WebSocketServer({ noServer: true, maxPayload: MESSAGE_BYTES_MAX });
-  /** Node no longer tracks upgraded connections, so the server would wait for them forever. */
-  const refused = new Set<Socket>();
-  const onUpgrade = (server: Server | HttpsServer, request: IncomingMessage, stream: Socket, head: Buffer): void => {
-    stream.on("error", () => stream.destroy()); // The client may be gone before it reads the answer.
-    const [path = "/"] = (request.url ?? "/").split("?");
-    const handler = handlers.get(path);
-    const leave = (): void => {
-      refused.add(stream);
-      stream.once("close", () => refused.delete(stream));
-    };
-    if (handler === undefined || !isOfWebSocket(request)) {
-      leave();
-      answerWithoutUpgrade(server, request, stream);
-      return;
-    }
-    admit(request)
-      .then(() => {
+  const closers = servers.map((server) =>
+    takeUpgrades(server, upgradeWaitMs, async (request, stream, head) => {
+      const [path = "/"] = (request.url ?? "/").split("?");
+      const handler = handlers.get(path);
+      if (handler === undefined || !isOfWebSocket(request)) return answerWithoutUpgrade(server, request, stream);
+      try {
+        await admit(request);
         if (sockets.clients.size >= socketsMax) throw tooMany(socketsMax);
         sockets.handleUpgrade(request, stream, head, (socket) => handler(apiSocketOf(socket)));
-      })
-      .catch(async (thrown: unknown) => {
-        leave();
+      } catch (thrown) {
         await refuse(thrown, stream);
-      });
-  };
-  for (const server of servers) server.on("upgrade", onUpgrade.bind(undefined, server));
+      }
+    }),
+  );
   return () => {
     for (const socket of sockets.clients) socket.terminate();
-    for (const stream of refused) stream.destroy();
+    for (const close of closers) close();
     sockets.close();
   };
 }

@@ -1,0 +1,34 @@
+/**
+ * Hands over connections whose client asks for an upgrade. Node reports such a request at once, even while answers to earlier,
+ * pipelined requests still use the connection, and no longer tracks the connection afterwards.
+ */
+import { once } from "node:events";
+import type { IncomingMessage, Server, ServerResponse } from "node:http";
+import type { Socket } from "node:net";
+
+type OnUpgrade = (request: IncomingMessage, stream: Socket, head: Buffer) => Promise<void>;
+
+/**
+ * Calls `onUpgrade` when the earlier answers are sent. If they take longer than `waitMs`, or `onUpgrade` fails, only that
+ * connection ends. The returned function ends all of these connections.
+ */
+export function takeUpgrades(server: Server, waitMs: number, onUpgrade: OnUpgrade): () => void {
+  const lastAnswers = new WeakMap<Socket, ServerResponse>();
+  const taken = new Set<Socket>();
+  const inTurn: OnUpgrade = async (request, stream, head) => {
+    const earlier = lastAnswers.get(stream);
+    if (earlier?.destroyed === false) await once(earlier, "close", { signal: AbortSignal.timeout(waitMs) });
+    if (stream.writable) await onUpgrade(request, stream, head);
+    else stream.destroy();
+  };
+  server.on("request", ({ socket }, response) => lastAnswers.set(socket, response));
+  server.on("upgrade", (request, stream: Socket, head) => {
+    taken.add(stream);
+    stream.once("close", () => taken.delete(stream));
+    stream.on("error", () => stream.destroy()); // The client may be gone before it reads the answer.
+    inTurn(request, stream, head).catch(() => stream.destroy());
+  });
+  return () => {
+    for (const stream of taken) stream.destroy();
+  };
+}

@@ -1,4 +1,5 @@
 /** Requests to the first agent that answers, and streams that begin again when they break. */
+import { type Failure, isRefusal, unanswered, writeError } from "./failure.js";
 import { errorOf, PatinaError } from "./patina-error.js";
 
 export interface HttpOptions {
@@ -18,6 +19,13 @@ export interface Ask {
   readonly accept?: readonly number[];
 }
 
+/** A whole answer. */
+interface Answer {
+  readonly status: number;
+  readonly headers: Headers;
+  readonly text: string;
+}
+
 const RETRY_MIN_MS = 100;
 const RETRY_MAX_MS = 5000;
 /** A stream that is silent for longer is opened again: the agent's machine may be gone. Consumers notice nothing. */
@@ -33,36 +41,47 @@ export interface Stream {
 
 export class Http {
   readonly #options: HttpOptions;
-  /** The agent that answered last. */
-  #at = 0;
+  /** The agents in the order in which to ask them. One that fails goes to the end. */
+  #urls: readonly string[];
 
   constructor(options: HttpOptions) {
     this.#options = options;
+    this.#urls = options.urls.map((url) => url.replace(/\/$/, ""));
   }
 
-  /**
-   * Asks one agent after the other until one answers. A write is sent to another agent only if it cannot have reached the first: after a
-   * timeout nobody knows.
-   */
-  async ask(request: Ask): Promise<Response> {
-    const { urls, timeoutMs } = this.#options;
+  /** Asks each agent at most once, until one answers. A write goes to the next agent only if it provably did not run. */
+  async ask(request: Ask): Promise<Answer> {
     let failed: PatinaError | undefined;
-    for (let tries = 0; tries < urls.length; tries++) {
-      const signal = anyOf(request.signal, AbortSignal.timeout(timeoutMs));
-      try {
-        const response = await this.#fetch(request, signal);
-        if (response.status < 300 || request.accept?.includes(response.status) === true) return response;
-        failed = errorOf(response.status, await response.text());
-        if (!failed.retryable || isWrite(request)) throw failed;
-      } catch (thrown) {
-        request.signal?.throwIfAborted();
-        if (thrown instanceof PatinaError) throw thrown;
-        failed = new PatinaError("agent-unreachable", `${this.#url} does not answer: ${reasonOf(thrown)}`);
-        if (isWrite(request) && signal.aborted) throw failed;
-      }
-      this.#at++;
+    // Failures replace the list, so those of concurrent calls do not disturb this loop.
+    for (const url of this.#urls) {
+      const outcome = await this.#askOne(url, request);
+      if (!("error" in outcome)) return outcome;
+      failed = outcome.error;
+      if (failed.retryable || failed.status >= 500) this.#demote(url);
+      if (isWrite(request) && outcome.mayHaveRun) throw writeError(failed);
+      if (!failed.retryable) throw failed;
     }
     throw failed ?? new PatinaError("bad-request", "name at least one agent");
+  }
+
+  async #askOne(url: string, request: Ask): Promise<Answer | Failure> {
+    const { timeoutMs } = this.#options;
+    // Not `AbortSignal.timeout`: inside `AbortSignal.any`, a garbage collection removes it.
+    const late = new AbortController();
+    const timer = setTimeout(() => late.abort(new Error(`timeout after ${timeoutMs} ms`)), timeoutMs);
+    try {
+      const response = await this.#fetch(url, request, anyOf(request.signal, late.signal));
+      const answer = { status: response.status, headers: response.headers, text: await response.text() };
+      if (answer.status < 300) return answer;
+      const error = errorOf(answer.status, answer.text);
+      if (isRefusal(error)) return { error, mayHaveRun: false };
+      return request.accept?.includes(answer.status) === true ? answer : { error, mayHaveRun: true };
+    } catch (thrown) {
+      request.signal?.throwIfAborted();
+      return thrown instanceof PatinaError ? { error: thrown, mayHaveRun: false } : unanswered(url, thrown);
+    } finally {
+      clearTimeout(timer);
+    }
   }
 
   /**
@@ -74,10 +93,11 @@ export class Http {
     signal: AbortSignal | undefined,
   ): AsyncGenerator<T[], void, void> {
     for (let failures = 0; ; failures++) {
+      const [url = ""] = this.#urls;
       const over = new AbortController();
       let silence = setTimeout(() => over.abort(), SILENT_MAX_MS);
       try {
-        const response = await this.#fetch(next(), anyOf(signal, over.signal));
+        const response = await this.#fetch(url, next(), anyOf(signal, over.signal));
         if (response.status >= 300) throw errorOf(response.status, await response.text());
         onOpen?.(response.headers);
         for await (const lines of linesOf(response)) {
@@ -93,20 +113,19 @@ export class Http {
         clearTimeout(silence);
         over.abort();
       }
-      this.#at++;
+      this.#demote(url);
       const afterMs = Math.min(RETRY_MAX_MS, RETRY_MIN_MS * 2 ** failures) * (0.5 + Math.random() / 2);
       await pause(afterMs, signal);
     }
   }
 
-  get #url(): string {
-    const { urls } = this.#options;
-    return (urls[this.#at % Math.max(1, urls.length)] ?? "").replace(/\/$/, "");
+  #demote(failed: string): void {
+    this.#urls = [...this.#urls.filter((url) => url !== failed), ...this.#urls.filter((url) => url === failed)];
   }
 
-  async #fetch({ path, method = "GET", body, headers }: Ask, signal: AbortSignal): Promise<Response> {
+  async #fetch(url: string, { path, method = "GET", body, headers }: Ask, signal: AbortSignal): Promise<Response> {
     const { token, fetch } = this.#options;
-    return fetch(this.#url + path, {
+    return fetch(url + path, {
       method,
       signal,
       headers: {
@@ -114,7 +133,7 @@ export class Http {
         ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
         ...headers,
       },
-      ...(body === undefined ? {} : { body: JSON.stringify(body) }),
+      ...(body === undefined ? {} : { body: jsonOf(body) }),
     });
   }
 }
@@ -145,7 +164,13 @@ async function pause(ms: number, signal: AbortSignal | undefined): Promise<void>
   signal?.throwIfAborted();
 }
 
-function reasonOf(thrown: unknown): string {
-  const { cause, message } = thrown as Error;
-  return cause instanceof Error ? cause.message : message;
+function jsonOf(body: unknown): string {
+  try {
+    return JSON.stringify(body);
+  } catch (thrown) {
+    throw new PatinaError("bad-request", `a value cannot be sent: ${String(thrown)}`, {
+      status: 400,
+      hint: "Pass only values that JSON has.",
+    });
+  }
 }

@@ -19,6 +19,7 @@ export class PatinaError extends Error {
 
   /** True if the same request may succeed later, or at another agent. */
   get retryable(): boolean {
+    if (this.code === "outcome-unknown") return false;
     return this.status === 0 || this.status === 429 || this.status >= 502;
   }
 }

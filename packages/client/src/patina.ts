@@ -48,7 +48,7 @@ export interface Patina<Tables extends Schema> {
     sql: TemplateStringsArray,
     ...values: readonly unknown[]
   ): AsyncGenerator<Row[], void, void>;
-  /** Runs one write statement, durably. */
+  /** Runs one write statement, durably and at most once. Throws `outcome-unknown` if its answer is lost. */
   execute(sql: TemplateStringsArray, ...values: readonly unknown[]): Promise<void>;
   table<Name extends keyof Tables & string>(name: Name): Table<Tables[Name]>;
 }
@@ -82,7 +82,7 @@ async function resolve(http: Http, app: string, { near, maxAge, signal }: Resolv
   };
   const path = `/v1/apps/${encodeURIComponent(app)}/placement?${new URLSearchParams(wanted).toString()}`;
   const response = await http.ask({ path, accept: [404, 503], signal });
-  const text = await response.text();
+  const { text } = response;
   const found = parsed<Omit<Placement, "result"> & { readonly result?: string }>(text);
   if (found?.result === "found" || found?.result === "absent") return found as Placement;
   if (found?.result === undefined) throw errorOf(response.status, text);
@@ -117,7 +117,7 @@ async function query<Row>(http: Http, statement: Statement): Promise<Row[]> {
   const response = await http.ask({ path: "/v1/queries", method: "POST", body: statement });
   let columns: readonly string[] = [];
   const rows: Row[] = [];
-  for (const line of (await response.text()).split("\n")) {
+  for (const line of response.text.split("\n")) {
     const event = parsed<{ columns?: string[]; row?: [number, Cells]; error?: string; code?: string }>(line);
     if (event?.error !== undefined) throw new PatinaError(event.code ?? "sql-error", event.error, { status: 400 });
     if (event?.columns !== undefined) columns = event.columns;
@@ -155,10 +155,13 @@ function tableOf<Row>(http: Http, name: string): Table<Row> {
   const path = `/v1/tables/${encodeURIComponent(name)}/rows`;
   return {
     get: async (key) => {
-      const wanted = new URLSearchParams(Object.entries(key).map(([column, value]) => [column, String(value)]));
+      const wanted = new URLSearchParams(
+        Object.entries(key).map(([column, value]): [string, string] => [column, String(value)]),
+      );
       const response = await http.ask({ path: `${path}?${wanted.toString()}`, accept: [404] });
-      const text = await response.text();
-      if (response.ok) return { row: JSON.parse(text) as Row, tag: response.headers.get("etag") ?? undefined };
+      const { text } = response;
+      if (response.status !== 404)
+        return { row: JSON.parse(text) as Row, tag: response.headers.get("etag") ?? undefined };
       const error = errorOf(response.status, text);
       if (error.code === "row-absent") return undefined;
       throw error;

@@ -1,0 +1,76 @@
+/** Failover between servers that are down, silent, or break off. */
+import { once } from "node:events";
+import { createServer, type RequestListener } from "node:http";
+import type { AddressInfo } from "node:net";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { expect, onTestFinished, test } from "vitest";
+import { connect } from "./patina.js";
+
+setFlagsFromString("--expose-gc");
+const collectGarbage = runInNewContext("gc") as () => void;
+
+async function serve(answer: RequestListener): Promise<{ url: string; requests: number; close: () => void }> {
+  const server = createServer((request, response) => {
+    served.requests++;
+    request.resume().once("end", () => answer(request, response));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const served = { url, requests: 0, close: () => server.close().closeAllConnections() };
+  onTestFinished(served.close);
+  return served;
+}
+
+const healthy: RequestListener = (_, response) => void response.end('{"columns":["n"]}\n{"row":[1,[7]]}\n');
+const FAULTS: [string, RequestListener][] = [
+  ["closes the connection", ({ socket }) => void socket.destroy()],
+  ["resets the connection", ({ socket }) => void socket.resetAndDestroy()],
+  ["stays silent", () => collectGarbage()],
+  ["stalls in its answer", (_, response) => void response.write("{", () => collectGarbage())],
+  ["is behind a proxy that gives up", (_, response) => void response.writeHead(504).end("Gateway Timeout")],
+];
+
+test.each(FAULTS)("when an agent %s, a write is not repeated, and calls go on to the next", async (_, fault) => {
+  const [a, b] = [await serve(fault), await serve(healthy)];
+  const writer = connect([a.url, b.url], { timeoutMs: 2000 });
+  const reading = connect([a.url, b.url], { timeoutMs: 2000 }).query`SELECT n FROM c`;
+  await expect(writer.execute`UPDATE c SET n = n + 1`).rejects.toMatchObject({
+    code: "outcome-unknown",
+    retryable: false,
+  });
+  expect(await reading).toEqual([{ n: 7 }]);
+  expect([a.requests, b.requests]).toEqual([2, 1]);
+  await writer.execute`UPDATE c SET n = n + 1`;
+  expect([a.requests, b.requests]).toEqual([2, 2]);
+});
+
+test("concurrent reads and writes all succeed while the first agent is down", async () => {
+  const [a, b] = [await serve(healthy), await serve(healthy)];
+  a.close();
+  const patina = connect([a.url, b.url]);
+  await Promise.all(
+    Array.from({ length: 100 }, async (_, n) => (n < 50 ? patina.query`SELECT 1` : patina.execute`DELETE FROM c`)),
+  );
+  expect(b.requests).toBe(100);
+  await expect(connect(a.url).execute`DELETE FROM c`).rejects.toMatchObject({
+    code: "agent-unreachable",
+    retryable: true,
+  });
+});
+
+test("a request that an agent is not ready for goes to the next one", async () => {
+  const a = await serve((_, response) => void response.writeHead(503).end('{"code":"not-ready"}'));
+  const b = await serve((_, response) => void response.end('{"result":"found"}'));
+  await connect([a.url, b.url]).execute`DELETE FROM c`;
+  expect(await connect([a.url, b.url]).resolve("web")).toEqual({ result: "found" });
+  expect([a.requests, b.requests]).toEqual([2, 2]);
+});
+
+test("a wrong statement goes to no other agent", async () => {
+  const a = await serve((_, response) => void response.writeHead(400).end('{"code":"sql-error"}'));
+  const b = await serve(healthy);
+  await expect(connect([a.url, b.url]).execute`DELETE`).rejects.toMatchObject({ code: "sql-error" });
+  await expect(connect(b.url).execute`DELETE FROM c WHERE n = ${1n}`).rejects.toMatchObject({ code: "bad-request" });
+  expect(b.requests).toBe(0);
+});

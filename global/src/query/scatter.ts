@@ -3,7 +3,7 @@
  * regions that answered and those that did not. A region that is down, late or different does not affect the others.
  */
 import { AppError, asAppError, messageOf } from "@patina/base";
-import { errorOf, PatinaClient } from "@patina/api";
+import { deadlineSignal, errorOf, PatinaClient } from "@patina/api";
 
 export interface Target {
   readonly region: string;
@@ -35,7 +35,7 @@ const OF_ONE_AGENT: ReadonlySet<string> = new Set(["agent-unreachable", "too-man
 
 export async function scatter(options: ScatterOptions): Promise<Gathered> {
   const { targets, deadlineMs } = options;
-  const signal = AbortSignal.any([options.signal, AbortSignal.timeout(deadlineMs)]);
+  const signal = AbortSignal.any([options.signal, deadlineSignal(deadlineMs)]);
   const gathering = new Gathering(options.write);
   const outcomes = await Promise.all(targets.map(async (target) => queryRegion(target, options, gathering, signal)));
   const missing = outcomes.flatMap((outcome) => outcome ?? []);

@@ -1,8 +1,11 @@
 /** The client with servers that disconnect or send invalid answers: always the same clear error, never a part of an answer. */
 import { createServer, type RequestListener, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { afterEach, expect, test } from "vitest";
-import { PatinaClient } from "./client.js";
+import tls from "node:tls";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { PatinaClient, useIdentity } from "./client.js";
 
 let server: Server | undefined;
 afterEach(() => server?.close());
@@ -54,4 +57,37 @@ test("a cancelled stream throws the caller's reason", async () => {
     }
   })();
   await expect(reading).rejects.toBe(reason);
+});
+
+test("a timeout survives a garbage collection", async () => {
+  setFlagsFromString("--expose-gc");
+  const collectGarbage = runInNewContext("gc") as () => void;
+  const client = await clientOf((_request, response) => void response.write("{"));
+  const collecting = setInterval(collectGarbage, 200);
+  onTestFinished(() => clearInterval(collecting));
+  await expect(client.request("/", { timeoutMs: 700 })).rejects.toThrow("timeout");
+});
+
+test("a transaction without an answer is sent once, and its error says that it may have run", async () => {
+  let requests = 0;
+  const client = await clientOf(({ socket }) => {
+    requests++;
+    socket.destroy();
+  });
+  await expect(client.transact(["DELETE FROM c"])).rejects.toThrow("outcome unknown");
+  expect(requests).toBe(1);
+  server?.close();
+  await expect(client.transact(["DELETE FROM c"])).rejects.toThrow(/^http.*ECONNREFUSED/);
+});
+
+test("the authorities are parsed once for all connections", async () => {
+  const client = await clientOf(() => undefined);
+  onTestFinished(useIdentity({ authorize: async () => undefined, authorities: () => tls.rootCertificates[0] ?? "" }));
+  const connect = vi.spyOn(tls, "connect");
+  onTestFinished(() => connect.mockRestore());
+  const secure = new PatinaClient(client.url.replace("http:", "https:"));
+  // The server speaks no TLS, so each request needs a new connection.
+  for (let n = 0; n < 3; n++) await expect(secure.request("/")).rejects.toThrow("does not answer");
+  const contexts = connect.mock.calls.map(([options]) => (options as tls.ConnectionOptions).secureContext);
+  expect([contexts.length, new Set(contexts).size, contexts.includes(undefined)]).toEqual([3, 1, false]);
 });

@@ -5,6 +5,7 @@ import type { OnError } from "./bodies/bulk-load.js";
 import { stringifyExactly } from "./bodies/exact-json.js";
 import type { RejectedLine } from "./bodies/rejected-lines.js";
 import { currentIdentity } from "./client-identity.js";
+import { deadlineSignal } from "./deadline.js";
 import { errorOf } from "./problem.js";
 
 export { type Identity, useIdentity } from "./client-identity.js";
@@ -53,8 +54,15 @@ export class PatinaClient {
     this.#timeoutMs = timeoutMs;
   }
 
+  /** Sent once. Without an answer it throws `agent-unreachable`, which says so if the transaction may have run. */
   async transact(statements: readonly unknown[]): Promise<TransactionResult> {
-    return this.request<TransactionResult>("/v1/transactions", { method: "POST", body: statements });
+    try {
+      return await this.request<TransactionResult>("/v1/transactions", { method: "POST", body: statements });
+    } catch (cause) {
+      if (!(cause instanceof AppError) || cause.code !== "agent-unreachable" || isUnconnected(cause)) throw cause;
+      const hint = "The write may have been committed. Read the rows before you repeat it.";
+      throw new AppError(cause.code, `outcome unknown: ${cause.message}`, { cause: cause.cause, hint });
+    }
   }
 
   /** Returns all rows of a query at once, for small results. */
@@ -165,7 +173,7 @@ export class PatinaClient {
     const authorization =
       signed ?? (socketPath === undefined ? await currentIdentity()?.authorize(this.url) : undefined);
     const signals = [
-      ...(timeoutMs === 0 ? [] : [AbortSignal.timeout(timeoutMs)]),
+      ...(timeoutMs === 0 ? [] : [deadlineSignal(timeoutMs)]),
       ...(signal === undefined ? [] : [signal]),
     ];
     try {
@@ -219,8 +227,12 @@ async function patientFetch(authorities: string | undefined): Promise<Fetch> {
  * demand, because loading takes longer than most commands.
  */
 async function loadPatientFetch(authorities: string | undefined, socketPath?: string): Promise<Fetch> {
-  const [{ Agent, fetch: fetchBy }, { rootCertificates }] = await Promise.all([import("undici"), import("node:tls")]);
-  const connect = authorities === undefined ? {} : { ca: [...rootCertificates, authorities] };
+  const [{ Agent, fetch: fetchBy }, tls] = await Promise.all([import("undici"), import("node:tls")]);
+  // With `ca` instead, each connection would parse all public authorities again, which blocks the thread for 40 ms.
+  const connect =
+    authorities === undefined
+      ? {}
+      : { secureContext: tls.createSecureContext({ ca: [...tls.rootCertificates, authorities] }) };
   const dispatcher = new Agent({
     headersTimeout: 0,
     bodyTimeout: 0,
@@ -236,6 +248,10 @@ function parsed(text: string): unknown {
   } catch {
     return undefined; // Each caller handles invalid JSON in its own way.
   }
+}
+
+function isUnconnected({ syscall, cause }: NodeJS.ErrnoException): boolean {
+  return syscall === "connect" || syscall === "getaddrinfo" || (cause instanceof Error && isUnconnected(cause));
 }
 
 /** The cause of a failed request is in the innermost error. */

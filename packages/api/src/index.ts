@@ -16,6 +16,7 @@ export { type Line, linesOf } from "./bodies/ndjson-lines.js";
 export type { RejectedLine } from "./bodies/rejected-lines.js";
 export { type Identity, useIdentity } from "./client-identity.js";
 export { type LoadResult, PatinaClient, type RequestOptions, type Sign, type TransactionResult } from "./client.js";
+export { deadlineSignal } from "./deadline.js";
 export type {
   AgentPort,
   AttachOptions,

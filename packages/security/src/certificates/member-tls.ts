@@ -8,7 +8,7 @@
 import { constants, X509Certificate } from "node:crypto";
 import type { ServerOptions } from "node:https";
 import type { Duplex } from "node:stream";
-import { connect, type SecureContextOptions, TLSSocket } from "node:tls";
+import { connect, createSecureContext, type SecureContext, type SecureContextOptions, TLSSocket } from "node:tls";
 import type { NodeId } from "@patina/base";
 import { authoritiesIn, type Credentials } from "./credentials.js";
 import { type MemberName, memberNameOf } from "./member-name.js";
@@ -51,6 +51,8 @@ export interface Dial {
 export class MemberTls {
   #credentials: Credentials;
   #authorities: readonly X509Certificate[];
+  /** Shared by all streams that we dial, so that the key and the certificates are parsed once. */
+  #dialContext: SecureContext | undefined;
 
   constructor(credentials: Credentials) {
     this.#credentials = credentials;
@@ -64,6 +66,7 @@ export class MemberTls {
   replace(credentials: Credentials): boolean {
     const { ca } = this.#credentials;
     this.#credentials = credentials;
+    this.#dialContext = undefined;
     if (ca === credentials.ca) return false;
     this.#authorities = authoritiesIn(credentials);
     return true;
@@ -91,8 +94,9 @@ export class MemberTls {
 
   /** Ends with an error, before a byte is sent, if another member answers, or none. */
   dial({ host, port, node }: Dial): TLSSocket {
+    this.#dialContext ??= createSecureContext(this.#context());
     return connect({
-      ...this.#context(),
+      secureContext: this.#dialContext,
       host,
       port,
       servername: "", // A member is identified by its node id, not by its address.

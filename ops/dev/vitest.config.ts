@@ -19,12 +19,17 @@ class LongFirst extends BaseSequencer {
   }
 }
 
+/** Set by test.mjs. Without it, any file can be run. */
+const SUITE = process.env["PATINA_SUITE"];
+const PROOFS = "*.proof.test.ts";
+const FILES = SUITE === "proof" ? PROOFS : "*.test.ts";
+
 export default defineConfig({
   root: fileURLToPath(new URL("../..", import.meta.url)),
   cacheDir: "node_modules/.cache/vitest",
   test: {
-    include: ["{packages,regional,global,ops}/**/src/**/*.test.ts", "ops/dev/**/*.test.ts"],
-    exclude: ["**/dist/**", "**/node_modules/**"],
+    include: [`{packages,regional,global,ops}/**/src/**/${FILES}`, `ops/dev/**/${FILES}`],
+    exclude: ["**/dist/**", "**/node_modules/**", ...(SUITE === "quick" ? [`**/${PROOFS}`] : [])],
     pool: "forks",
     maxWorkers: 2,
     // Separate processes and modules for each file would take a tenth longer.

@@ -1,27 +1,27 @@
 /** Assembles a global agent: the map built from the tables, the router that uses it, and the checks on publications. */
 import { messageOf } from "@patina/base";
-import { type Daemon, Closing } from "@patina/daemon";
+import { type Daemon } from "@patina/daemon";
 import { defaultRouterConfig, gradesOf, Rib } from "@patina/router";
-import { systemNow } from "@patina/system";
+import { Closing, systemNow } from "@patina/system";
 import { type Logger, RouterMetrics } from "@patina/telemetry";
 import { Hono } from "hono";
 import type { GlobalConfig } from "./config.js";
 import { DnsServer } from "./dns/dns-server.js";
-import { Borders } from "./admission/borders.js";
+import { Borders } from "./index/borders.js";
 import { addIntegrations } from "./integrations.js";
 import { Doubts } from "./regions/doubts.js";
 import { directPlacement } from "./placement/placement-route.js";
 import { Resolver } from "./placement/resolver.js";
-import { Reloads } from "./rib/reloads.js";
-import { RibFiles } from "./rib/rib-files.js";
-import { StoreRows } from "./rib/store-rows.js";
-import { addIndexRoutes } from "./routes/index-routes.js";
-import { addMapRoutes } from "./routes/map-routes.js";
-import { addQueryRoutes } from "./routes/query-routes.js";
-import { addRetireRoute } from "./routes/retire-route.js";
-import { addRouterRoutes } from "./routes/router-routes.js";
-import { addWatchRoutes } from "./routes/watch-routes.js";
-import { watchSocket } from "./routes/watch-socket.js";
+import { Reloads } from "./index/reloads.js";
+import { RibFiles } from "./index/rib-files.js";
+import { StoreRows } from "./index/store-rows.js";
+import { addIndexRoutes } from "./index/index-routes.js";
+import { addMapRoutes } from "./index/map-routes.js";
+import { addQueryRoutes } from "./query/query-routes.js";
+import { addRetireRoute } from "./index/retire-route.js";
+import { addRouterRoutes } from "./placement/router-routes.js";
+import { addWatchRoutes } from "./watch/watch-routes.js";
+import { watchSocket } from "./watch/watch-socket.js";
 import { Watches } from "./watch/watches.js";
 
 /** More addresses would not fit into a datagram, and clients try only a few. */

@@ -2,6 +2,6 @@
 export { globalConfigSchema } from "./config.js";
 export { addPlacementRoute, directPlacement } from "./placement/placement-route.js";
 export { Resolver, type ResolverOptions } from "./placement/resolver.js";
-export { RibFiles } from "./rib/rib-files.js";
-export { StoreRows } from "./rib/store-rows.js";
+export { RibFiles } from "./index/rib-files.js";
+export { StoreRows } from "./index/store-rows.js";
 export { SCHEMA_FILES } from "./tier.js";

@@ -4,14 +4,14 @@ import { addDiscovery, type Daemon, discoveryOperations, lazy, notConfigured, ov
 import type { Rib } from "@patina/router";
 import { systemNow } from "@patina/system";
 import type { Hono } from "hono";
-import type { Borders } from "./admission/borders.js";
+import type { Borders } from "./index/borders.js";
 import type { GlobalConfig } from "./config.js";
 import type { PageParts } from "./page/page-data.js";
 import type { Resolver } from "./placement/resolver.js";
 import { catalogStream } from "./regions/catalog-stream.js";
 import { fleetHistory } from "./regions/history.js";
 import { RegionAgents } from "./regions/region-agents.js";
-import type { Reloads } from "./rib/reloads.js";
+import type { Reloads } from "./index/reloads.js";
 
 export const integrationOperations: Operations = {
   ...discoveryOperations,

@@ -2,7 +2,7 @@
 import { Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
 import { globalConfigSchema } from "./config.js";
 import { GlobalTier } from "./global-tier.js";
-import { globalOperations } from "./routes/operations.js";
+import { globalOperations } from "./operations.js";
 import { DERIVED_TABLES, SCHEMA_FILES } from "./tier.js";
 
 await runProgram({

@@ -20,6 +20,7 @@ import {
   onlyTablesSkipFormatting,
 } from "./tidy/shape.js";
 import { testsNeedTheirPrograms } from "./tidy/programs.js";
+import { missingReferences } from "./tidy/references.js";
 import { parse, readSources, type Rule, type Source } from "./tidy/source.js";
 
 interface Held {
@@ -221,11 +222,17 @@ const HOUSE_RULES: readonly Held[] = [
   },
 ];
 
-const sources = readSources(fileURLToPath(new URL("../..", import.meta.url)));
+const root = fileURLToPath(new URL("../..", import.meta.url));
+const sources = readSources(root);
 
 test("finds the source files", () => {
   expect(sources.map(({ path }) => path)).toContain("packages/base/src/ids.ts");
   expect(sources.filter(({ path }) => path.includes("node_modules") || path.includes("/dist/"))).toEqual([]);
+});
+
+test("a package references the packages that it imports", () => {
+  expect(missingReferences(root, sources).join("\n")).toBe("");
+  expect(missingReferences(root, [parse(GOSSIP, `import "@patina/store";`)])).toHaveLength(1);
 });
 
 test("folders of a package do not import each other both ways", () => {

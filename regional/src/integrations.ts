@@ -7,11 +7,11 @@ import type { Hono } from "hono";
 import { stream } from "hono/streaming";
 import type { z } from "zod";
 import type { regionalConfigSchema } from "./config.js";
-import { Detail } from "./detail.js";
+import { Detail } from "./machines/detail.js";
 import { changesIn, machinesAt } from "./history/answers.js";
 import type { Journal } from "./history/journal.js";
 import type { Recorder } from "./history/recorder.js";
-import type { Workers } from "./workers.js";
+import type { Workers } from "./machines/workers.js";
 
 export const integrationOperations: Operations = {
   ...discoveryOperations,
@@ -47,7 +47,7 @@ export async function addIntegrations(routes: Hono, parts: Parts): Promise<Integ
   const { daemon, config, workers, rules } = parts;
   const { name: region } = daemon.store.cluster;
   const feed = lazy(
-    async () => new (await import("./catalog-feed.js")).CatalogFeed(daemon, new Detail(daemon.store), workers),
+    async () => new (await import("./machines/catalog-feed.js")).CatalogFeed(daemon, new Detail(daemon.store), workers),
   );
   routes.get("/v1/catalog", async (c) => {
     const gone = new AbortController();

@@ -1,12 +1,12 @@
 /** The program of a regional agent: `node regional/bundle/main.js --config FILE.toml`. */
 import { Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
-import { BorderDriver } from "./border-driver.js";
+import { BorderDriver } from "./border/border-driver.js";
 import { regionalConfigSchema } from "./config.js";
 import { addIntegrations, type Integrations } from "./integrations.js";
 import { regionalOperations } from "./operations.js";
 import { regionalRoutes } from "./routes.js";
 import { SCHEMA_FILES, asFirstReleased } from "./tier.js";
-import { Workers } from "./workers.js";
+import { Workers } from "./machines/workers.js";
 
 await runProgram({
   argv: process.argv.slice(2),

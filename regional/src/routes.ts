@@ -12,24 +12,24 @@
  *   POST /v1/border/doubts              reports from a router about wrong or invalid rows of this region
  *   POST /v1/border/withdrawals/confirm confirms that the held removals are correct
  */
-import { AppError } from "@patina/base";
 import { jsonBody, problemResponse } from "@patina/api";
+import { AppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import { type Context, Hono } from "hono";
 import { stream } from "hono/streaming";
 import { z } from "zod";
-import { appList } from "./app-list.js";
-import type { BorderDriver } from "./border-driver.js";
-import { addMoveRoutes } from "./moves.js";
-import { machinesOf } from "./machines.js";
-import { ageMsOf } from "./staleness.js";
-import { Detail } from "./detail.js";
-import { explainApp } from "./explain.js";
-import { PlacementFinder } from "./placement.js";
-import { parseToken, Waiting } from "./read-your-writes.js";
-import { Watches } from "./watches.js";
-import type { Workers } from "./workers.js";
+import { appList } from "./machines/app-list.js";
+import type { BorderDriver } from "./border/border-driver.js";
+import { addMoveRoutes } from "./moves/moves.js";
+import { machinesOf } from "./machines/machines.js";
+import { ageMsOf } from "./machines/staleness.js";
+import { Detail } from "./machines/detail.js";
+import { explainApp } from "./border/explain.js";
+import { PlacementFinder } from "./placement/placement.js";
+import { parseToken, Waiting } from "./placement/read-your-writes.js";
+import { Watches } from "./machines/watches.js";
+import type { Workers } from "./machines/workers.js";
 
 const INSTANCES_DEFAULT = 100;
 const INSTANCES_MAX = 10_000;

@@ -4,13 +4,13 @@ import { request } from "node:http";
 import { join } from "node:path";
 import { PatinaClient } from "@patina/api";
 import { assert, must } from "@patina/base";
+import { createAuthorityDir, openAuthorityDir } from "@patina/provisioning";
 import { issueClientCertificate, type KeyPair, signIdentity } from "@patina/security";
 import { newNodeId, systemNow } from "@patina/system";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { authorityDirOf } from "./fleet/fleet-security.js";
+import { authorityDirOf } from "./dev/fleet-security.js";
 import { callOf } from "./testing/callers.js";
 import { runPatina, startTestFleet, type TestFleet, until } from "./testing/fleet.js";
-import { createAuthorityDir, openAuthorityDir } from "./tls/authority-dir.js";
 
 const HOUR_MS = 3_600_000;
 const ANONYMOUS = "PATINA__API__ANONYMOUS";

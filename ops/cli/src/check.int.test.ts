@@ -3,12 +3,11 @@ import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { issueMember, memberPathsIn, openAuthorityDir } from "@patina/provisioning";
 import { parse, stringify } from "smol-toml";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { authorityDirOf } from "./fleet/fleet-security.js";
+import { authorityDirOf } from "./dev/fleet-security.js";
 import { runPatina, startTestFleet, type TestFleet, until } from "./testing/fleet.js";
-import { openAuthorityDir } from "./tls/authority-dir.js";
-import { issueMember, memberPathsIn } from "./tls/member-dir.js";
 
 let running: TestFleet;
 let home: string;

@@ -7,12 +7,11 @@ import { join } from "node:path";
 import { PatinaClient } from "@patina/api";
 import { must, parseHoldings } from "@patina/base";
 import { type ObjectStore, openCheckpointStore, takeCheckpoint } from "@patina/checkpoint";
+import { agentsOf, digestsOf, isEqual } from "@patina/fleet";
+import { Database } from "@patina/sqlite";
 import { SqliteStore, takeImage } from "@patina/store";
 import { newBytes, newDbId } from "@patina/system";
-import { Database } from "@patina/sqlite";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { digestsOf, isEqual } from "./fleet/consistency.js";
-import { agentsOf } from "./fleet/fleet-file.js";
 import { startTestFleet, type TestFleet, until } from "./testing/fleet.js";
 
 let running: TestFleet;

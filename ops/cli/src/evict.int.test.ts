@@ -1,9 +1,9 @@
 /** An evicted member that returns starts with an empty database, keeps the old one, and catches up. */
 import { readdirSync } from "node:fs";
-import { must } from "@patina/base";
 import { PatinaClient } from "@patina/api";
+import { must } from "@patina/base";
+import { digestsOf, isEqual } from "@patina/fleet";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { digestsOf, isEqual } from "./fleet/consistency.js";
 import { startTestFleet, type TestFleet, until } from "./testing/fleet.js";
 
 let running: TestFleet;

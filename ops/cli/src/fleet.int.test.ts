@@ -1,10 +1,9 @@
 /** The main features on real processes: two regions and a global tier, while agents and regions fail. */
 import { rmSync } from "node:fs";
-import { must } from "@patina/base";
 import { PatinaClient, placementDocument } from "@patina/api";
+import { must } from "@patina/base";
+import { checkIndex, digestsOf, findRouter, isEqual, waitUntilConsistent } from "@patina/fleet";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { checkIndex, digestsOf, isEqual, waitUntilConsistent } from "./fleet/consistency.js";
-import { findRouter } from "./fleet/find-agent.js";
 import { startTestFleet, type TestFleet, until } from "./testing/fleet.js";
 
 let running: TestFleet;

@@ -1,8 +1,8 @@
 /** Rows with owners on real agents: they are handed over and claimed while processes are killed. */
-import { type AppError, must } from "@patina/base";
 import { PatinaClient } from "@patina/api";
+import { type AppError, must } from "@patina/base";
+import { digestsOf, isEqual } from "@patina/fleet";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { digestsOf, isEqual } from "./fleet/consistency.js";
 import { startTestFleet, type TestFleet, until } from "./testing/fleet.js";
 
 const TABLES = `

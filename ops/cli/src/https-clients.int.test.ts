@@ -10,7 +10,7 @@ import { connect } from "node:tls";
 import { needs } from "@patina/base/testing";
 import { freePorts } from "@patina/security/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { authorityDirOf } from "./fleet/fleet-security.js";
+import { authorityDirOf } from "./dev/fleet-security.js";
 import { runCommand, runPatina, startTestFleet, type TestFleet, until } from "./testing/fleet.js";
 
 let running: TestFleet;

@@ -9,14 +9,12 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { PatinaClient } from "@patina/api";
 import { must } from "@patina/base";
+import { agentsOf, digestsOf, isEqual } from "@patina/fleet";
+import { issueMember, memberPathsIn, openAuthorityDir } from "@patina/provisioning";
 import { freePorts } from "@patina/security/testing";
 import { Database } from "@patina/sqlite";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { agentsOf } from "./fleet/fleet-file.js";
-import { digestsOf, isEqual } from "./fleet/consistency.js";
-import { openAuthorityDir } from "./tls/authority-dir.js";
-import { authorityDirOf } from "./fleet/fleet-security.js";
-import { issueMember, memberPathsIn } from "./tls/member-dir.js";
+import { authorityDirOf } from "./dev/fleet-security.js";
 import { startTestFleet, type TestFleet, until } from "./testing/fleet.js";
 
 const MAIN = fileURLToPath(new URL("../../../regional/bundle/main.js", import.meta.url));

@@ -1,7 +1,7 @@
 /** Machines move between workers and regions while agents are killed. A client always finds each of them once. */
 import { must } from "@patina/base";
+import { moveMachine } from "@patina/fleet";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { moveMachine } from "./fleet/move-machine.js";
 import { startTestFleet, type TestFleet, until } from "./testing/fleet.js";
 
 let running: TestFleet;

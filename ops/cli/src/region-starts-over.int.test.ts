@@ -4,9 +4,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { PatinaClient } from "@patina/api";
 import { must } from "@patina/base";
+import { agentsOf, findRouter } from "@patina/fleet";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { findRouter } from "./fleet/find-agent.js";
-import { agentsOf } from "./fleet/fleet-file.js";
 import { startTestFleet, type TestFleet, until } from "./testing/fleet.js";
 import { Runbook } from "./testing/runbook.js";
 

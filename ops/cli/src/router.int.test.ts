@@ -1,15 +1,15 @@
 /** A router on real processes: accepted and refused publications, invalid rows, and answers while others are down. */
-import { Validator } from "@seriousme/openapi-schema-validator";
-import { must } from "@patina/base";
 import { PatinaClient } from "@patina/api";
-import { systemNow } from "@patina/system";
+import { must } from "@patina/base";
+import { waitUntilConsistent } from "@patina/fleet";
+import { memberPathsIn } from "@patina/provisioning";
 import { readSecurity, type SignedRequest, signRequest } from "@patina/security";
+import { systemNow } from "@patina/system";
+import { Validator } from "@seriousme/openapi-schema-validator";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { PlacedAgent } from "./fleet/layout.js";
-import { waitUntilConsistent } from "./fleet/consistency.js";
+import type { PlacedAgent } from "./dev/layout.js";
 import { startTestFleet, type TestFleet, until } from "./testing/fleet.js";
 import { type Rogue, startRogue } from "./testing/rogue.js";
-import { memberPathsIn } from "./tls/member-dir.js";
 
 let running: TestFleet;
 let rogue: Rogue;

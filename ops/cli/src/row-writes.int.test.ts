@@ -7,9 +7,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { PatinaClient } from "@patina/api";
 import { must } from "@patina/base";
+import { agentsOf, digestsOf, isEqual } from "@patina/fleet";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { agentsOf } from "./fleet/fleet-file.js";
-import { digestsOf, isEqual } from "./fleet/consistency.js";
 import { startTestFleet, type TestFleet, until } from "./testing/fleet.js";
 
 let running: TestFleet;

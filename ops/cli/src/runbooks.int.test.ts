@@ -2,11 +2,10 @@
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { must } from "@patina/base";
 import { PatinaClient } from "@patina/api";
+import { must } from "@patina/base";
+import { digestsOf, findRouter, isEqual, waitUntilConsistent } from "@patina/fleet";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { digestsOf, isEqual, waitUntilConsistent } from "./fleet/consistency.js";
-import { findRouter } from "./fleet/find-agent.js";
 import { startTestFleet, type TestFleet, until } from "./testing/fleet.js";
 import { Runbook } from "./testing/runbook.js";
 

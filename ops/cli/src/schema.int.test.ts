@@ -2,10 +2,10 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { must } from "@patina/base";
 import { PatinaClient } from "@patina/api";
+import { must } from "@patina/base";
+import { digestsOf, isEqual } from "@patina/fleet";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { digestsOf, isEqual } from "./fleet/consistency.js";
 import { startTestFleet, type TestFleet, until } from "./testing/fleet.js";
 
 let running: TestFleet;

@@ -1,8 +1,8 @@
 /** A region that falls silent keeps its machines in the answers of a router, with a growing age. */
 import { Resolver } from "node:dns/promises";
 import { must } from "@patina/base";
+import { agentsOf } from "@patina/fleet";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { agentsOf } from "./fleet/fleet-file.js";
 import { startTestFleet, type TestFleet, until } from "./testing/fleet.js";
 
 let running: TestFleet;

@@ -1,15 +1,13 @@
 /** `patina tls` and its effects in a running fleet: rotated keys, and renewed, expired and invalid certificates. */
 import { copyFileSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { must } from "@patina/base";
 import { PatinaClient } from "@patina/api";
+import { must } from "@patina/base";
+import { memberPathsIn, openAuthorityDir, renewMember, type ShownCertificate } from "@patina/provisioning";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { PlacedAgent } from "./fleet/layout.js";
+import type { PlacedAgent } from "./dev/layout.js";
 import { runCommand, runPatina, startTestFleet, type TestFleet, until } from "./testing/fleet.js";
-import { openAuthorityDir } from "./tls/authority-dir.js";
-import { authorityDirOf } from "./fleet/fleet-security.js";
-import { memberPathsIn, renewMember } from "./tls/member-dir.js";
-import type { ShownCertificate } from "./tls/show-file.js";
+import { authorityDirOf } from "./dev/fleet-security.js";
 
 let running: TestFleet;
 let agents: readonly PlacedAgent[];

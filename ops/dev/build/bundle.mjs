@@ -11,6 +11,8 @@ import { root } from "./step.mjs";
 const ENTRIES = { regional: "main", global: "main", "ops/cli": "main", "packages/client": "index" };
 /** A bundler cannot follow the usual form of this module. */
 const ALIAS = { "jsonc-parser": join(root, "node_modules/jsonc-parser/lib/esm/main.js") };
+/** Importing one of Patina's modules has no effect, so a command or thread loads only the part of a package that it uses. */
+const TREESHAKE = { moduleSideEffects: [{ test: /\.ts$/, sideEffects: false }] };
 /** Has the time at which the last complete bundling began. */
 const STAMP = join(root, "node_modules/.patina-bundled");
 
@@ -26,7 +28,7 @@ async function bundle() {
   const { build } = await import("rolldown"); // Loaded on demand, since this file is imported before the install.
   const began = new Date();
   rmSync(STAMP, { force: true });
-  const shared = { tsconfig: false, logLevel: "warn", resolve: { alias: ALIAS } };
+  const shared = { tsconfig: false, logLevel: "warn", resolve: { alias: ALIAS }, treeshake: TREESHAKE };
   for (const [workspace, name] of Object.entries(ENTRIES)) {
     const dir = join(root, workspace, "bundle");
     rmSync(dir, { recursive: true, force: true });

@@ -1,6 +1,6 @@
 /** Planted bugs that let one bad item hold up or drop others. */
 const API = "packages/api/src/bodies";
-const IMPORT = "ops/cli/src/import";
+const IMPORT = "packages/importer/src";
 const AUTHORITIES = "packages/security/src/requests/authorities";
 
 export const PLANTED_BAD_ITEMS = [
@@ -41,9 +41,9 @@ export const PLANTED_BAD_ITEMS = [
   },
   {
     name: "an invalid entry drops all saved quarantined rows of a router",
-    file: "global/src/rib/rib-files.ts",
+    file: "global/src/index/rib-files.ts",
     from: "    if (lost > 0)",
     to: "    if (lost > 0) return nothing;\n    if (lost > 0)",
-    test: "global/src/rib/rib.test.ts",
+    test: "global/src/index/rib.test.ts",
   },
 ];

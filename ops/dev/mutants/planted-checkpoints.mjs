@@ -7,7 +7,7 @@ const SCHEDULE = `${CHECKPOINT}/schedule/schedule.test.ts`;
 const RESTORE = `${CHECKPOINT}/restoring/restore.test.ts`;
 const SEALING = `${CHECKPOINT}/sealing/sealing.test.ts`;
 const TAKING = `${CHECKPOINT}/checkpoint.test.ts`;
-const STARTING = "packages/daemon/src/checkpoints/prepare-data-dir.test.ts";
+const STARTING = "packages/recovery/src/restoring/prepare-data-dir.test.ts";
 const FENCE = `${STORE}/log/generation-fence.test.ts`;
 const DELTA = `${STORE}/proof/delta.test.ts`;
 
@@ -77,17 +77,17 @@ export const PLANTED_CHECKPOINTS = [
   },
   {
     name: "the rows of a node that missed a rollback are not saved",
-    file: "packages/daemon/src/checkpoints/prepare-data-dir.ts",
+    file: "packages/recovery/src/restoring/prepare-data-dir.ts",
     from: "if (await beginFromIntact(start, objects, now, fence)) return;",
     to: "if (await beginFromIntact(start, objects, now, undefined)) return;",
     test: STARTING,
   },
   {
     name: "a delta after a divergence builds on the checkpoints before it",
-    file: "packages/daemon/src/checkpoints/divergence.ts",
+    file: "packages/recovery/src/taking/divergence.ts",
     from: "return baseTakenAtMs > this.#lastMs;",
     to: "return baseTakenAtMs > 0 || this.#lastMs > 0;",
-    test: "packages/daemon/src/checkpoints/divergence.test.ts",
+    test: "packages/recovery/src/taking/divergence.test.ts",
   },
   {
     name: "a checkpoint that builds on a damaged one is tried",

@@ -66,7 +66,7 @@ export const PLANTED_ROUTER = [
     file: "packages/summary/src/border/pending-apps.ts",
     from: "if (problem === undefined) return cls;",
     to: "if (problem === undefined || cls !== undefined) return cls;",
-    test: "regional/src/border.test.ts",
+    test: "regional/src/border/border.test.ts",
   },
   {
     name: "an agent with an unusual address hides its region",
@@ -77,10 +77,10 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "stopped machines hide the started one",
-    file: "regional/src/instances.ts",
+    file: "regional/src/machines/instances.ts",
     from: 'const STARTED = "started";',
     to: 'const STARTED = "stopped";',
-    test: "regional/src/instances.test.ts",
+    test: "regional/src/machines/instances.test.ts",
   },
   {
     name: "a region that falls silent loses its machines",
@@ -98,10 +98,10 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "a certificate for tomorrow takes the place of today's",
-    file: "packages/daemon/src/security-watch.ts",
+    file: "packages/daemon/src/security/security-watch.ts",
     from: "if (stale !== undefined && validityProblem(",
     to: "if (stale === null && validityProblem(",
-    test: "packages/daemon/src/security-watch.test.ts",
+    test: "packages/daemon/src/security/security-watch.test.ts",
   },
   {
     name: "a heartbeat that comes late overwrites a later one",

@@ -1,5 +1,5 @@
 /**
- * Hidden inputs. Only two files of `system` read the clock and draw random numbers, and only the daemon and the programs call them:
+ * Hidden inputs. Only two files of `system` read the clock and draw random numbers, and only drivers and programs call them:
  * libraries take both as arguments, so a run can be replayed from a seed. Only programs read arguments and environment.
  */
 import ts from "typescript";
@@ -10,7 +10,21 @@ const ENTROPY = "packages/system/src/entropy.ts";
 const PROGRAMS = new Set(["regional/src/main.ts", "global/src/main.ts", "packages/sim/src/main.ts"]);
 
 /** Units that may import the clock and real randomness, beside everything in `ops/`. */
-const DRIVERS = new Set(["system", "daemon", "regional", "global"]);
+const DRIVERS = new Set([
+  "system",
+  "data-dir",
+  "queries",
+  "fleet",
+  "importer",
+  "recovery",
+  "registrar",
+  "daemon",
+  "provisioning",
+  "regional",
+  "global",
+]);
+/** A library inside a driver's package. */
+const LIVE_QUERY_ENGINE = "packages/queries/src/engine/";
 const READS_CLOCK = /^(systemNow|machineNs)$/;
 const DRAWS = /^new(Bytes|Counter|DbId|Key|NodeId|Seed)$/;
 
@@ -44,8 +58,9 @@ export const inputsComeThroughPrograms: Rule = (source) => {
   });
 };
 
-function isImportedByLibrary({ unit }: Source, node: ts.Node, name: RegExp): boolean {
-  if (DRIVERS.has(unit) || unit.startsWith("ops/") || !ts.isImportSpecifier(node)) return false;
+function isImportedByLibrary({ unit, path }: Source, node: ts.Node, name: RegExp): boolean {
+  const isDriver = DRIVERS.has(unit) && !path.startsWith(LIVE_QUERY_ENGINE);
+  if (isDriver || unit.startsWith("ops/") || !ts.isImportSpecifier(node)) return false;
   const { moduleSpecifier } = node.parent.parent.parent;
   return name.test(node.name.text) && ts.isStringLiteral(moduleSpecifier) && moduleSpecifier.text === "@patina/system";
 }

@@ -2,7 +2,6 @@
  * Connects the pure agent to the world: streams, the membership thread, timers and the clock. Everything that happens becomes
  * an input, every effect is performed in order. The only decision made here is how many waiting writes share one step.
  */
-import { AppError, asAppError, must, Rng, type Write, type WriteOutcome } from "@patina/base";
 import {
   Agent,
   type AgentConfig,
@@ -13,11 +12,12 @@ import {
   memberOf,
   type Ticketed,
 } from "@patina/agent";
+import { AppError, asAppError, must, Rng, type Write, type WriteOutcome } from "@patina/base";
+import type { DataDir } from "@patina/data-dir";
 import type { Member } from "@patina/membership";
 import type { Credentials, Security, SealerOptions } from "@patina/security";
 import type { BucketRow, QuarantineCursor, Repaired, SqliteStore } from "@patina/store";
 import { systemNow, syncAhead, newCounter, newSeed } from "@patina/system";
-import type { DataDir } from "./data-dir.js";
 import { supersededError } from "./replaced-errors.js";
 import { PausableQueue } from "./io/pausable-queue.js";
 import { BlackBox } from "./membership/black-box.js";

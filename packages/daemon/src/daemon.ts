@@ -2,37 +2,39 @@
  * Runs one agent: data directory, store, gossip, readers, live queries, checkpoints, metrics and HTTP. Everything opens in one
  * order, and closes in reverse when a step fails. Each tier adds its own tables and routes.
  */
-import { type AgentPort, type ExtraHandlers, type FleetPort, type Operations, agentRoutes } from "@patina/api";
 import { defaultAgentConfig } from "@patina/agent";
+import { type AgentPort, type ExtraHandlers, type FleetPort, type Operations, agentRoutes } from "@patina/api";
 import type { AppError, Write, WriteOutcome } from "@patina/base";
-import { newDbId, systemNow } from "@patina/system";
+import { DataDir } from "@patina/data-dir";
+import { defaultReaderPoolConfig, LiveQueriesHost, ReaderPool } from "@patina/queries";
+import {
+  BadStart,
+  Checkpoints,
+  type GenerationWatch,
+  openCheckpoints,
+  removeLeftovers,
+  removeUntaken,
+  restoreIfNecessary,
+  startCheckpoints,
+} from "@patina/recovery";
 import type { Credentials, Security } from "@patina/security";
 import { SqliteStore } from "@patina/store";
+import { Closing, newDbId, systemNow } from "@patina/system";
 import { AgentMetrics, createLogger, logEvent, type Logger } from "@patina/telemetry";
 import type { Hono } from "hono";
 import { Access, certificateOf } from "./access/access.js";
 import { AgentDriver, type AgentListener } from "./agent-driver.js";
 import { BlackBox } from "./membership/black-box.js";
-import { DataDir } from "./data-dir.js";
-import { defaultReaderPoolConfig, ReaderPool } from "./readers/pool.js";
 import { defaultWatchdogConfig } from "./membership/watchdog.js";
-import { LiveQueriesHost } from "./live-queries/host.js";
 import { Maintenance } from "./maintenance/maintenance.js";
-import { Checkpoints } from "./checkpoints/checkpoints.js";
-import { BadStart } from "./checkpoints/bad-start.js";
-import type { GenerationWatch } from "./checkpoints/generation-watch.js";
-import { removeLeftovers } from "./checkpoints/drill/drill-runner.js";
-import { openCheckpoints, restoreIfNecessary, startCheckpoints } from "./checkpoints/open.js";
-import { removeUntaken } from "./checkpoints/taking.js";
-import { Closing } from "./closing.js";
 import type { DaemonConfig } from "./config/config.js";
-import { refuseDerived } from "./derived-tables.js";
-import { withoutDroppedIndexes } from "./dropped-indexes.js";
-import { Integrity } from "./integrity.js";
-import { type Lag, watchLag } from "./lag.js";
-import { readinessOf } from "./readiness.js";
+import { refuseDerived } from "./schema/derived-tables.js";
+import { withoutDroppedIndexes } from "./schema/dropped-indexes.js";
+import { Integrity } from "./maintenance/integrity.js";
+import { type Lag, watchLag } from "./readiness/lag.js";
+import { readinessOf } from "./readiness/readiness.js";
 import { abandonDatabase, badCheckpoint, startAbove } from "./replaced-errors.js";
-import { SchemaWatch } from "./schema-watch.js";
+import { SchemaWatch } from "./schema/schema-watch.js";
 import {
   type FaultText,
   SETUP_FAULTS,
@@ -41,7 +43,7 @@ import {
   watchSetup,
 } from "./setup-faults/setup-faults.js";
 import { digestReport, ownersPort } from "./store-ports.js";
-import { openTransport, watchSecurity } from "./transport.js";
+import { openTransport, watchSecurity } from "./security/transport.js";
 
 export interface Tier {
   readonly role: "regional" | "global";

@@ -5,8 +5,7 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { AppError, asAppError, messageOf, printableLines } from "@patina/base";
-import { readSqlFiles } from "@patina/system";
-import { lowerHelperThreadPriority } from "./workers/thread-priority.js";
+import { lowerHelperThreadPriority, readSqlFiles } from "@patina/system";
 
 export interface Stoppable {
   stop(): Promise<void>;

@@ -1,8 +1,8 @@
 /** Errors of an agent that the cluster no longer accepts under its node id, each with what the operator does next. */
 import type { AgentEvent } from "@patina/agent";
 import { AppError, type Heads, type NodeId } from "@patina/base";
+import type { DataDir } from "@patina/data-dir";
 import type { SqliteStore } from "@patina/store";
-import type { DataDir } from "./data-dir.js";
 
 /** A newer process runs with the same node id. */
 export function supersededError(node: NodeId, by: { readonly boot: number; readonly address: string }): AppError {

@@ -5,7 +5,7 @@ import { AppError, type ChangedRow, hlcToMs, messageOf, type SqlValue, valueToJs
 import type { Daemon } from "@patina/daemon";
 import { decodeKey, encodeKey, quoteName, SCHEMAS_TABLE_NAME } from "@patina/store";
 import { systemNow } from "@patina/system";
-import { workerColumn } from "../machines.js";
+import { workerColumn } from "../machines/machines.js";
 import { Journal, type RowName, type Sighting } from "./journal.js";
 
 export interface RecorderOptions {

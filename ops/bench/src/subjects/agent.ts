@@ -2,10 +2,11 @@
 import { mkdirSync } from "node:fs";
 import { type AgentConfig, defaultAgentConfig } from "@patina/agent";
 import { AppError } from "@patina/base";
-import { AgentDriver, DataDir, Maintenance } from "@patina/daemon";
-import { newDbId, systemNow } from "@patina/system";
-import { SqliteStore } from "@patina/store";
+import { AgentDriver, Maintenance } from "@patina/daemon";
+import { DataDir } from "@patina/data-dir";
 import { freePorts } from "@patina/security/testing";
+import { SqliteStore } from "@patina/store";
+import { newDbId, systemNow } from "@patina/system";
 import { CLUSTER } from "./databases.js";
 import { MACHINES_SCHEMA } from "./machines.js";
 

@@ -17,8 +17,8 @@ import {
   TOOLS,
   until,
 } from "@patina/cli/testing";
-import { Closing } from "@patina/daemon";
 import { freePorts } from "@patina/security/testing";
+import { Closing } from "@patina/system";
 import { type Figure, figure, unmeasured } from "../report.js";
 import type { Suite } from "./suite.js";
 

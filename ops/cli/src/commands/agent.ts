@@ -1,10 +1,10 @@
 /** `patina agent --config FILE`: runs an agent of either tier in this process, until SIGTERM or Ctrl-C. */
 import { pathToFileURL } from "node:url";
 import { agentConfigSchema, loadConfig } from "@patina/daemon";
+import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { PROGRAMS } from "@patina/provisioning";
 import type { Command } from "commander";
 import { z } from "zod";
-import { GLOBAL_CLUSTER } from "../fleet/fleet-file.js";
-import { PROGRAMS } from "../fleet/programs.js";
 
 /** The rest of the file is checked by the agent itself. */
 const clusterOnly = z.looseObject({ cluster: agentConfigSchema.shape.cluster });

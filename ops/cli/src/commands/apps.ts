@@ -1,13 +1,12 @@
 /** `patina apps list|resolve|watch|withdraw`: in which regions apps run, according to the global tier and the regions. */
-import { type Command, Option } from "commander";
 import { authorizedFetch, PatinaClient } from "@patina/api/client";
 import { AppError, type ErrorCode, messageOf, EXIT, printable } from "@patina/base";
 import { connect, PatinaError } from "@patina/client";
 import { formatAddress } from "@patina/endpoints";
+import { agentsOf, findRouter } from "@patina/fleet";
+import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { appSegment } from "../app-segment.js";
-import { agentsOf } from "../fleet/fleet-file.js";
-import { findRouter } from "../fleet/find-agent.js";
 import { note, print, printJson, printText, renderTable } from "../output.js";
 import { resolvePast, TIME_HELP } from "./history.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";

@@ -1,9 +1,8 @@
 /** Options and helpers of all checkpoint commands: the clusters to work on, and the checkpoints that their members remember. */
-import type { Command } from "commander";
-import { AppError } from "@patina/base";
 import type { PatinaClient } from "@patina/api/client";
-import { agentsOf, type Fleet } from "../fleet/fleet-file.js";
-import { findRegionAgent, findRouter } from "../fleet/find-agent.js";
+import { AppError } from "@patina/base";
+import { agentsOf, findRegionAgent, findRouter, type Fleet } from "@patina/fleet";
+import type { Command } from "commander";
 import { type CommonOptions, withCommon } from "./options.js";
 
 export interface ClusterFlags extends CommonOptions {

@@ -1,9 +1,9 @@
 /** `patina checkpoint drill` and `info`: test restores, the age of checkpoints, and how long a restore takes. */
-import type { Command } from "commander";
 import { listCheckpoints, type Manifest, type Proof, readChain, readProofs } from "@patina/checkpoint";
+import type { Fleet } from "@patina/fleet";
+import { checkpointStoreOf } from "@patina/recovery";
+import type { Command } from "commander";
 import { pc } from "../colours.js";
-import { checkpointStoreOf } from "../fleet/checkpoint-store.js";
-import type { Fleet } from "../fleet/fleet-file.js";
 import { print, renderTable, seconds } from "../output.js";
 import {
   findClusterAgent,

@@ -1,6 +1,5 @@
 /** `patina checkpoint keygen` and `rotate-key`: the key file of a signed or encrypted store. */
 import { existsSync } from "node:fs";
-import type { Command } from "commander";
 import { AppError, must } from "@patina/base";
 import {
   isRotated,
@@ -12,9 +11,9 @@ import {
   rewrapStoreKey,
   withNewKey,
 } from "@patina/checkpoint";
-import { newBytes } from "@patina/system";
+import { newBytes, writeSecret } from "@patina/system";
+import type { Command } from "commander";
 import { note } from "../output.js";
-import { writeSecret } from "../tls/durable-files.js";
 
 export function addCheckpointKeys(checkpoint: Command): void {
   checkpoint

@@ -1,10 +1,10 @@
 /** `patina checkpoint prune`: shows which checkpoints the retention policy deletes, and why. `--yes` deletes them. */
-import { type Command, Option } from "commander";
 import { AppError, EXIT } from "@patina/base";
 import { prune, type PruneReport, RETENTION_POLICIES, type RetentionName } from "@patina/checkpoint";
+import { checkpointStoreOf } from "@patina/recovery";
 import { newDbId } from "@patina/system";
+import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
-import { checkpointStoreOf } from "../fleet/checkpoint-store.js";
 import { print, renderTable } from "../output.js";
 import { type ClusterFlags, clustersOf, notesOf, withClusterOptions } from "./checkpoint-clusters.js";
 import { fleetOf } from "./options.js";

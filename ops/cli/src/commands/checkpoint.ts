@@ -2,7 +2,6 @@
  * `patina checkpoint create|list|show|verify`; the other subcommands are in the files beside this one. Only `create` needs a
  * running agent; the others read the object store.
  */
-import type { Command } from "commander";
 import { AppError, EXIT } from "@patina/base";
 import {
   type CatalogEntry,
@@ -15,11 +14,11 @@ import {
   type VerifyReport,
   UPLOAD_MS_MAX,
 } from "@patina/checkpoint";
-import { restoreAside, verifyByRestore } from "@patina/daemon";
+import type { Fleet } from "@patina/fleet";
+import { checkpointStoreOf, restoreAside, testRestorePrefix, verifyByRestore } from "@patina/recovery";
 import { systemNow } from "@patina/system";
+import type { Command } from "commander";
 import { pc } from "../colours.js";
-import { checkpointStoreOf, testRestorePrefix } from "../fleet/checkpoint-store.js";
-import type { Fleet } from "../fleet/fleet-file.js";
 import { note, type OutputFormat, print, renderTable, seconds } from "../output.js";
 import {
   findClusterAgent,

@@ -1,7 +1,7 @@
 /** `patina context add|use|list|remove`: names the fleets that a person works on, by the URL of any agent. */
 import { AppError } from "@patina/base";
 import type { Command } from "commander";
-import { readContexts, writeContexts } from "../fleet/contexts.js";
+import { readContexts, writeContexts } from "../contexts/contexts.js";
 import { note, type OutputFormat, print, renderTable } from "../output.js";
 import { outputOption } from "./output-option.js";
 

@@ -1,8 +1,8 @@
 /** The summary that `patina dev` prints when the fleet is ready: regions, apps, addresses and commands to try. */
 import { must } from "@patina/base";
+import { findRouter } from "@patina/fleet";
 import { pc } from "../colours.js";
-import type { Layout } from "../fleet/layout.js";
-import { findRouter } from "../fleet/find-agent.js";
+import type { Layout } from "../dev/layout.js";
 import { renderTable } from "../output.js";
 
 interface AppsDocument {

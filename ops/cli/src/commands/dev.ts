@@ -1,13 +1,11 @@
 /** `patina dev`: runs a two-tier fleet with sample data on this machine until Ctrl-C. */
-import type { Command } from "commander";
 import { AppError, EXIT } from "@patina/base";
+import { DEFAULT_DIR, findRouter, waitUntilConsistent } from "@patina/fleet";
 import { systemNow } from "@patina/system";
+import type { Command } from "commander";
 import { pc } from "../colours.js";
-import { DEFAULT_DIR } from "../fleet/fleet-file.js";
-import { DEFAULT_SHAPE } from "../fleet/layout.js";
-import { LocalFleet } from "../fleet/local-fleet.js";
-import { findRouter } from "../fleet/find-agent.js";
-import { waitUntilConsistent } from "../fleet/consistency.js";
+import { DEFAULT_SHAPE } from "../dev/layout.js";
+import { LocalFleet } from "../dev/local-fleet.js";
 import { note, printText, seconds } from "../output.js";
 import { Loader, startJobs } from "../workload/loader.js";
 import { SAMPLE, sampleFleet } from "../workload/sample.js";

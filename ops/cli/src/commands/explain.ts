@@ -1,11 +1,11 @@
 /**
  * `patina explain APP`: shows on one screen what each tier knows about an app, how old that is, and which rows are quarantined.
  */
-import type { Command } from "commander";
 import { EXIT, printable } from "@patina/base";
+import { findRouter } from "@patina/fleet";
+import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { appSegment } from "../app-segment.js";
-import { findRouter } from "../fleet/find-agent.js";
 import { print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 

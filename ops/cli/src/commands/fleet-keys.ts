@@ -1,14 +1,22 @@
 /** `patina fleet renew|rotate|retire`: change the keys of many machines, and write a file for each, which `patina join` installs. */
 import { join } from "node:path";
 import { AppError } from "@patina/base";
+import { GLOBAL_CLUSTER } from "@patina/fleet";
+import {
+  beginRound,
+  FleetDir,
+  type Machine,
+  machineFileOf,
+  machinesBehind,
+  machinesIn,
+  nextRound,
+  type Round,
+  ROUNDS,
+} from "@patina/provisioning";
+import { writeSecret } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
-import { GLOBAL_CLUSTER } from "../fleet/fleet-file.js";
-import { FleetDir, type Machine } from "../machines/fleet-dir.js";
-import { machineFileOf } from "../machines/machine-file.js";
-import { beginRound, machinesBehind, machinesIn, nextRound, type Round, ROUNDS } from "../machines/rotation.js";
 import { counted, note } from "../output.js";
-import { writeSecret } from "../tls/durable-files.js";
 
 interface Flags {
   readonly dir: string;

@@ -2,13 +2,12 @@
 import { isIP } from "node:net";
 import { resolve } from "node:path";
 import { AppError } from "@patina/base";
+import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { apiOf, CLUSTER_NAME, FleetDir, type Machine, machineFileOf } from "@patina/provisioning";
+import { writeSecret } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
-import { GLOBAL_CLUSTER } from "../fleet/fleet-file.js";
-import { apiOf, CLUSTER_NAME, FleetDir, type Machine } from "../machines/fleet-dir.js";
-import { machineFileOf } from "../machines/machine-file.js";
 import { note, type OutputFormat, print, renderTable } from "../output.js";
-import { writeSecret } from "../tls/durable-files.js";
 import { addKeyCommands, withDir } from "./fleet-keys.js";
 import { outputOption } from "./output-option.js";
 

@@ -1,10 +1,9 @@
 /** `patina handoff` and `patina claim` change the owner of a row. `handoff list` shows disputed rows and rejected writes. */
-import { AppError, messageOf } from "@patina/base";
 import { PatinaClient } from "@patina/api/client";
+import { AppError, messageOf } from "@patina/base";
+import { agentsOf, findAgent, type Fleet, type FleetAgent } from "@patina/fleet";
 import type { Command } from "commander";
-import { askEach } from "../fleet/ask-each.js";
-import { agentsOf, type Fleet, type FleetAgent } from "../fleet/fleet-file.js";
-import { findAgent } from "../fleet/find-agent.js";
+import { askEach } from "./ask-each.js";
 import { note, print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 

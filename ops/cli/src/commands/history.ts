@@ -1,10 +1,10 @@
 /** `patina history` and `patina apps resolve --at`: how an app's machines have changed, and where they ran at a time. */
 import { EXIT } from "@patina/base";
 import type { HistoryChange, HistoryEnd, PastMachines } from "@patina/endpoints";
+import { findRegionAgent, findRouter } from "@patina/fleet";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { appSegment } from "../app-segment.js";
-import { findRegionAgent, findRouter } from "../fleet/find-agent.js";
 import { note, print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 

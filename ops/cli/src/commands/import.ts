@@ -1,20 +1,25 @@
 /** `patina import`: loads a file of any size into a table. An interrupted import can be continued with `--skip`. */
 import { createReadStream, statSync } from "node:fs";
 import type { Readable } from "node:stream";
-import { type Command, InvalidArgumentError, Option } from "commander";
-import { AppError, asAppError, messageOf, EXIT } from "@patina/base";
 import type { PatinaClient } from "@patina/api/client";
-import { systemNow } from "@patina/system";
+import { AppError, asAppError, messageOf, EXIT } from "@patina/base";
+import { agentsOf, findRegionAgent, findRouter, type Fleet } from "@patina/fleet";
+import {
+  copyCorrosion,
+  IMPORT_FORMATS,
+  type ImportFormat,
+  type LoadState,
+  loadTable,
+  type ReadFlags,
+  RejectsFile,
+  sourceLines,
+  withFile,
+} from "@patina/importer";
 import { parseSchema, type TableSchema } from "@patina/store";
-import { agentsOf, type Fleet } from "../fleet/fleet-file.js";
-import { findRegionAgent, findRouter } from "../fleet/find-agent.js";
-import { copyCorrosion } from "../import/corrosion-database.js";
-import { loadTable, type LoadState } from "../import/load-table.js";
-import { IMPORT_FORMATS, type ImportFormat, type ReadFlags, withFile } from "../import/source.js";
-import { sourceLines } from "../import/source-lines.js";
-import { importProgress } from "../import/progress.js";
-import { Rejections } from "../import/rejections.js";
-import { RejectsFile } from "../import/rejects-file.js";
+import { systemNow } from "@patina/system";
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { importProgress } from "./import-progress.js";
+import { Rejections } from "./import-rejections.js";
 import { counted, note, print, renderTable, seconds } from "../output.js";
 import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
 

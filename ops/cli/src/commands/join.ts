@@ -1,12 +1,10 @@
 /** `patina join FILE`: makes this machine a member: writes its files, checks them, and starts the agent. */
 import { resolve } from "node:path";
 import { asAppError } from "@patina/base";
-import { DataDir } from "@patina/daemon";
+import { DataDir } from "@patina/data-dir";
+import { hasSystemd, installMachine, readMachineFile, startService, USUAL } from "@patina/provisioning";
 import type { Command } from "commander";
-import { checkAgent } from "../check/check-agent.js";
-import { installMachine } from "../machines/install.js";
-import { readMachineFile } from "../machines/machine-file.js";
-import { hasSystemd, startService, USUAL } from "../machines/systemd.js";
+import { checkAgent } from "../check-agent.js";
 import { note } from "../output.js";
 import { runAgent } from "./agent.js";
 import { EXIT_CONFIG, findingsText } from "./check.js";

@@ -1,9 +1,8 @@
 /** `patina members` lists the members of a cluster as one of its agents sees them; `patina members evict` removes one. */
 import { AppError, messageOf, EXIT } from "@patina/base";
+import { findRegionAgent, findRouter, type Fleet, isUnreachable } from "@patina/fleet";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
-import type { Fleet } from "../fleet/fleet-file.js";
-import { findRegionAgent, findRouter, isUnreachable } from "../fleet/find-agent.js";
 import { note, print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 

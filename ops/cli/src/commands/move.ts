@@ -1,8 +1,8 @@
 /** `patina move` gives a machine to another worker, also in another region. */
 import { AppError } from "@patina/base";
+import { moveMachine } from "@patina/fleet";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
-import { moveMachine } from "../fleet/move-machine.js";
 import { note, print } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 

@@ -1,9 +1,8 @@
 /** Options that several commands share. */
+import { type Fleet, hasLocalFleet, readFleet, useCaller } from "@patina/fleet";
 import { type Command, Option } from "commander";
-import { contextUrl } from "../fleet/contexts.js";
-import { discoverFleet } from "../fleet/discover.js";
-import { useCaller } from "../fleet/caller.js";
-import { type Fleet, hasLocalFleet, readFleet } from "../fleet/fleet-file.js";
+import { contextUrl } from "../contexts/contexts.js";
+import { discoverFleet } from "../contexts/discover.js";
 import type { OutputFormat } from "../output.js";
 import { outputOption } from "./output-option.js";
 
@@ -28,8 +27,8 @@ export function withCommon(command: Command): Command {
 export async function fleetOf({ fleet, addr }: CommonOptions): Promise<Fleet> {
   const named = fleet === undefined ? (addr ?? contextUrl(hasLocalFleet())) : undefined;
   const found = named === undefined ? readFleet(fleet) : await discoverFleet(named);
-  useCaller(found);
-  return found;
+  useCaller(found, process.env);
+  return { ...found, checkpoint_key_file: process.env["PATINA_CHECKPOINT_KEY_FILE"] ?? found.checkpoint_key_file };
 }
 
 /** For a flag that may be repeated. */

@@ -2,12 +2,12 @@
  * `patina quarantine list|retry|discard`: changes that an agent could not apply, and index rows that a router keeps out of its
  * map, with the reason. Each agent has its own quarantine, since agents may differ in their schema.
  */
-import type { Command } from "commander";
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, EXIT } from "@patina/base";
+import { agentsOf, type Fleet, type FleetAgent } from "@patina/fleet";
+import type { Command } from "commander";
 import { pc } from "../colours.js";
-import { askEach } from "../fleet/ask-each.js";
-import { agentsOf, type Fleet, type FleetAgent } from "../fleet/fleet-file.js";
+import { askEach } from "./ask-each.js";
 import { note, print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 

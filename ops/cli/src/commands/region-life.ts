@@ -1,11 +1,9 @@
 /** `patina region split|retire`: gives a region's machines to a new region, and removes a region from the global tier. */
 import { AppError } from "@patina/base";
+import { findRegionAgent, findRouter, type Fleet, moveMachine } from "@patina/fleet";
 import { quoteName } from "@patina/store";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
-import { findRegionAgent, findRouter } from "../fleet/find-agent.js";
-import type { Fleet } from "../fleet/fleet-file.js";
-import { moveMachine } from "../fleet/move-machine.js";
 import { counted, note, print } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 

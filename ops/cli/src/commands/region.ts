@@ -2,13 +2,21 @@
  * `patina region restore|rollback` and `patina global restore|rollback|rebuild`: start a new generation of a cluster from a
  * checkpoint, or from nothing.
  */
-import { type Command, Option } from "commander";
+import { GLOBAL_CLUSTER } from "@patina/fleet";
+import {
+  checkpointStoreOf,
+  planRestore,
+  planRollback,
+  readmitRegion,
+  restoreCluster,
+  type RestoredCluster,
+  rollBack,
+  type RollbackPlan,
+  type RolledBack,
+} from "@patina/recovery";
 import { systemNow } from "@patina/system";
+import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
-import { checkpointStoreOf } from "../fleet/checkpoint-store.js";
-import { GLOBAL_CLUSTER } from "../fleet/fleet-file.js";
-import { planRestore, restoreCluster, type RestoredCluster } from "../fleet/restore-cluster.js";
-import { planRollback, readmitRegion, rollBack, type RollbackPlan, type RolledBack } from "../fleet/rollback.js";
 import { note, print, renderTable, seconds } from "../output.js";
 import { restoreProgress } from "../restore-progress.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";

@@ -4,17 +4,21 @@ import { join } from "node:path";
 import { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { parseAddress } from "@patina/endpoints";
+import { hasLocalFleet, learnApi, readFleet, useCaller } from "@patina/fleet";
+import { USUAL } from "@patina/provisioning";
+import {
+  ConsulAgent,
+  Docker,
+  OwnRows,
+  Registrar,
+  ServiceFiles,
+  type Source,
+  type SourceName,
+  SOURCES,
+} from "@patina/registrar";
 import { type Command, Option } from "commander";
-import { learnApi, useCaller } from "../fleet/caller.js";
-import { configDir } from "../fleet/contexts.js";
-import { hasLocalFleet, readFleet } from "../fleet/fleet-file.js";
-import { USUAL } from "../machines/systemd.js";
+import { configDir } from "../contexts/contexts.js";
 import { note } from "../output.js";
-import { ConsulAgent } from "../register/consul-agent.js";
-import { Docker } from "../register/docker.js";
-import { OwnRows, type SourceName, SOURCES } from "../register/own-rows.js";
-import { Registrar, type Source } from "../register/registrar.js";
-import { ServiceFiles } from "../register/service-files.js";
 
 interface RegisterFlags {
   readonly agent?: string;
@@ -104,7 +108,7 @@ async function identify(
   client: PatinaClient,
   address: string | undefined,
 ): Promise<{ region: string; worker: string; host: string }> {
-  useCaller({ regions: {}, global: [] });
+  useCaller({ regions: {}, global: [] }, process.env);
   const { cluster: region = "" } = await client.request<{ cluster?: string }>("/livez");
   learnApi(client.url, region);
   const { self: worker } = await client.request<{ self?: string }>("/v1/workers", { accept: [404] });

@@ -3,11 +3,9 @@
  * changes.
  */
 import { PatinaClient } from "@patina/api/client";
+import { findRegionAgent, findRouter, type Fleet, waitUntilConsistent } from "@patina/fleet";
 import { systemNow } from "@patina/system";
 import { pc } from "../colours.js";
-import type { Fleet } from "../fleet/fleet-file.js";
-import { findRegionAgent, findRouter } from "../fleet/find-agent.js";
-import { waitUntilConsistent } from "../fleet/consistency.js";
 import { note } from "../output.js";
 import { replay } from "../workload/replay.js";
 import type { TraceEvent } from "../workload/trace.js";

@@ -3,18 +3,16 @@
  * `replay` writes the good ones again, as new writes of the present generation.
  */
 import { createReadStream } from "node:fs";
-import { type Command, InvalidArgumentError } from "commander";
-import { AppError, messageOf } from "@patina/base";
-import { openText } from "@patina/system";
 import { linesOf as splitLines } from "@patina/api";
 import type { PatinaClient } from "@patina/api/client";
-import type { SalvagedRow } from "@patina/store";
-import { agentsOfCluster } from "../fleet/fleet-file.js";
-import { findAgent } from "../fleet/find-agent.js";
-import { parseSchema } from "@patina/store";
+import { AppError, messageOf } from "@patina/base";
+import { agentsOfCluster, findAgent } from "@patina/fleet";
+import { LINE_BYTES_MAX } from "@patina/importer";
+import { parseSchema, type SalvagedRow } from "@patina/store";
+import { openText } from "@patina/system";
+import { type Command, InvalidArgumentError } from "commander";
 import { print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
-import { LINE_BYTES_MAX } from "../import/csv-records.js";
 
 interface SalvageFlags extends CommonOptions {
   readonly table?: readonly string[];

@@ -1,7 +1,7 @@
 /** `patina schema types`: prints a region's tables as a TypeScript type for `connect<Schema>()`. */
+import { findRegionAgent } from "@patina/fleet";
 import { type Column, parseSchema } from "@patina/store";
 import type { Command } from "commander";
-import { findRegionAgent } from "../fleet/find-agent.js";
 import { printText } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 

@@ -1,12 +1,10 @@
 /** `patina schema`: shows the tables of a cluster, plans changes from a schema file, and applies them to all agents. */
-import { AppError, printable } from "@patina/base";
-import { readSqlFiles } from "@patina/system";
 import { PatinaClient } from "@patina/api/client";
+import { AppError, printable } from "@patina/base";
+import { agentsOf, findAgent, type Fleet, type FleetAgent, waitUntil } from "@patina/fleet";
+import { readSqlFiles } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
-import { agentsOf, type Fleet, type FleetAgent } from "../fleet/fleet-file.js";
-import { findAgent } from "../fleet/find-agent.js";
-import { waitUntil } from "../fleet/consistency.js";
 import { note, print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { addSchemaTypes } from "./schema-types.js";

@@ -2,12 +2,11 @@
  * `patina query` and `patina exec`: SQL in regions. A query runs in several regions at once, and an unreachable region does not
  * affect the rows of the others.
  */
-import type { Command } from "commander";
-import { AppError, messageOf, EXIT } from "@patina/base";
 import type { PatinaClient } from "@patina/api/client";
+import { AppError, messageOf, EXIT } from "@patina/base";
+import { agentsOf, findAgent, findRegionAgent, findRouter, type Fleet, isUnreachable } from "@patina/fleet";
+import type { Command } from "commander";
 import { appSegment } from "../app-segment.js";
-import { agentsOf, type Fleet } from "../fleet/fleet-file.js";
-import { findRegionAgent, findAgent, findRouter, isUnreachable } from "../fleet/find-agent.js";
 import { counted, note, print, renderTable, seconds } from "../output.js";
 import { parametersOf } from "../sql-parameters.js";
 import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";

@@ -1,11 +1,10 @@
 /** `patina status`: the state of a whole fleet on one screen, and what needs attention. */
-import { EXIT } from "@patina/base";
 import { PatinaClient } from "@patina/api/client";
+import { EXIT } from "@patina/base";
+import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, mapLimited } from "@patina/fleet";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
-import { type Fleet, type FleetAgent, GLOBAL_CLUSTER } from "../fleet/fleet-file.js";
-import { mapLimited } from "../fleet/map-limited.js";
 import { print, renderTable, seconds } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 

@@ -6,11 +6,9 @@ import { writeFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, messageOf } from "@patina/base";
+import { agentsOfCluster, type FleetAgent, GLOBAL_CLUSTER, isUnreachable, mapLimited } from "@patina/fleet";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
-import { isUnreachable } from "../fleet/find-agent.js";
-import { agentsOfCluster, type FleetAgent, GLOBAL_CLUSTER } from "../fleet/fleet-file.js";
-import { mapLimited } from "../fleet/map-limited.js";
 import { counted, print } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 

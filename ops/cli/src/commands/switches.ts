@@ -3,7 +3,7 @@
  * calls each global agent directly, so that it needs neither gossip nor a restart.
  */
 import { type Command, Argument } from "commander";
-import { askEach } from "../fleet/ask-each.js";
+import { askEach } from "./ask-each.js";
 import { print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 

@@ -3,11 +3,20 @@
  * datagrams.
  */
 import { isIP } from "node:net";
-import { Argument, type Command, Option } from "commander";
-import { AppError, isNodeId, type NodeId } from "@patina/base";
 import { LEVELS } from "@patina/api";
-import { DataDir } from "@patina/daemon";
-import { newKey, systemNow } from "@patina/system";
+import { AppError, isNodeId, type NodeId } from "@patina/base";
+import { DataDir } from "@patina/data-dir";
+import {
+  AUTHORITY_DAYS,
+  createAuthorityDir,
+  issueClient,
+  issueMember,
+  MEMBER_DAYS,
+  memberPathsIn,
+  openAuthorityDir,
+  renewMember,
+  showFile,
+} from "@patina/provisioning";
 import {
   formatKeyring,
   installKey,
@@ -20,14 +29,10 @@ import {
   type Role,
   useNewestKey,
 } from "@patina/security";
+import { newKey, systemNow, writeSecret } from "@patina/system";
+import { Argument, type Command, Option } from "commander";
 import { pc } from "../colours.js";
-import { issueClient } from "../tls/client-dir.js";
 import { type OutputFormat, note, print, renderTable } from "../output.js";
-import { createAuthorityDir, openAuthorityDir } from "../tls/authority-dir.js";
-import { writeSecret } from "../tls/durable-files.js";
-import { issueMember, memberPathsIn, renewMember } from "../tls/member-dir.js";
-import { showFile } from "../tls/show-file.js";
-import { AUTHORITY_DAYS, MEMBER_DAYS } from "../tls/validity.js";
 import { outputOption } from "./output-option.js";
 
 const CLUSTER_NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;

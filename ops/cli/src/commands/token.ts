@@ -1,12 +1,11 @@
 /** `patina token create|list|revoke`: tokens for people and programs. `patina callers`: who still has none. */
-import { AppError } from "@patina/base";
 import { LEVELS } from "@patina/api";
 import type { PatinaClient } from "@patina/api/client";
+import { AppError } from "@patina/base";
+import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER } from "@patina/fleet";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
-import { askEach } from "../fleet/ask-each.js";
-import { findAgent } from "../fleet/find-agent.js";
-import { agentsOfCluster, type Fleet, GLOBAL_CLUSTER } from "../fleet/fleet-file.js";
+import { askEach } from "./ask-each.js";
 import { note, print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 

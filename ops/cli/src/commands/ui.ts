@@ -3,12 +3,12 @@ import { once } from "node:events";
 import { problemResponse, serveApi } from "@patina/api";
 import { authorizedFetch } from "@patina/api/client";
 import { AppError } from "@patina/base";
+import { findRouter } from "@patina/fleet";
 import { listenError, newKey } from "@patina/system";
 import type { Command } from "commander";
 import { Hono } from "hono";
 import { getCookie, setCookie } from "hono/cookie";
 import { timingSafeEqual } from "hono/utils/buffer";
-import { findRouter } from "../fleet/find-agent.js";
 import { note } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 

@@ -3,23 +3,28 @@
  * table and bucket of each difference. `--scrub` makes every agent recompute its digests from its rows; `--repair` also repairs
  * what differs.
  */
-import { type Command, InvalidArgumentError } from "commander";
 import type { RepairReport } from "@patina/api";
 import { PatinaClient } from "@patina/api/client";
 import { messageOf, EXIT, printable } from "@patina/base";
-import type { ScrubFinding } from "@patina/store";
-import { pc } from "../colours.js";
-import { type Differences, lastingDifferences, agentsUnlikeMost } from "../fleet/differences.js";
-import { agentsOf, type Fleet, type FleetAgent } from "../fleet/fleet-file.js";
-import { findRouter, isUnreachable } from "../fleet/find-agent.js";
 import {
   type AgentDigest,
+  agentsOf,
+  agentsUnlikeMost,
+  type Differences,
   digestsOf,
+  findRouter,
+  type Fleet,
+  type FleetAgent,
   type IndexCheck,
   isEqual,
   isIndexCorrect,
+  isUnreachable,
+  lastingDifferences,
   lastingIndexErrors,
-} from "../fleet/consistency.js";
+} from "@patina/fleet";
+import type { ScrubFinding } from "@patina/store";
+import { type Command, InvalidArgumentError } from "commander";
+import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 

@@ -2,10 +2,9 @@
 import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { home, PROGRAMS, unitOf } from "@patina/provisioning";
 import { afterAll, expect, test } from "vitest";
 import { type CommandResult, runPatina } from "../testing/fleet.js";
-import { home, PROGRAMS } from "../fleet/programs.js";
-import { unitOf } from "./systemd.js";
 
 const dir = mkdtempSync(join(tmpdir(), "patina-machines-"));
 afterAll(() => rmSync(dir, { recursive: true }));

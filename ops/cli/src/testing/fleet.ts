@@ -8,8 +8,8 @@ import { PatinaClient } from "@patina/api";
 import { must } from "@patina/base";
 import { freePorts } from "@patina/security/testing";
 import { systemNow } from "@patina/system";
-import type { FleetShape, PlacedAgent } from "../fleet/layout.js";
-import { LocalFleet } from "../fleet/local-fleet.js";
+import type { FleetShape, PlacedAgent } from "../dev/layout.js";
+import { LocalFleet } from "../dev/local-fleet.js";
 
 export interface TestFleet {
   readonly fleet: LocalFleet;

@@ -1,5 +1,5 @@
 /** For tests in other packages: runs the built command line, the commands of runbooks, local fleets and other tools. */
-export { learnApi, useCaller } from "../fleet/caller.js";
+export { learnApi, useCaller } from "@patina/fleet";
 export {
   BIN as PATINA,
   type CommandResult,

@@ -6,11 +6,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must, type RowWrite } from "@patina/base";
-import { freePorts } from "@patina/security/testing";
 import { Daemon, agentConfigSchema, readSchema } from "@patina/daemon";
-import { authorityDirOf } from "../fleet/fleet-security.js";
-import { openAuthorityDir } from "../tls/authority-dir.js";
-import { issueMember, memberPathsIn } from "../tls/member-dir.js";
+import { issueMember, memberPathsIn, openAuthorityDir } from "@patina/provisioning";
+import { freePorts } from "@patina/security/testing";
+import { authorityDirOf } from "../dev/fleet-security.js";
 import type { TestFleet } from "./fleet.js";
 
 export interface Rogue {

@@ -2,12 +2,11 @@
 import { existsSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { createAuthorityDir, memberPathsIn } from "@patina/provisioning";
 import { createAuthority } from "@patina/security";
 import { newNodeId, systemNow } from "@patina/system";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type CommandResult, runPatina } from "../testing/fleet.js";
-import { createAuthorityDir } from "./authority-dir.js";
-import { memberPathsIn } from "./member-dir.js";
 
 const DAY_MS = 86_400_000;
 let dir: string;

@@ -2,9 +2,9 @@
  * Writes a workload into a fleet as real workers would: each machine always through the same agent of its region, in order.
  * Agents work in parallel, with many statements per transaction.
  */
-import { hash32, must } from "@patina/base";
 import { PatinaClient } from "@patina/api/client";
-import type { Fleet } from "../fleet/fleet-file.js";
+import { hash32, must } from "@patina/base";
+import type { Fleet } from "@patina/fleet";
 import { type Instance, insertStatement, regionOfInstance } from "./instance.js";
 
 const STATEMENTS_PER_TRANSACTION = 200;

@@ -5,12 +5,17 @@
  */
 import { createReadStream } from "node:fs";
 import { AppError, isDecimal, messageOf, must, quoted } from "@patina/base";
+import {
+  assertReadable,
+  atOffset,
+  csvNumber,
+  csvTable,
+  namedTwice,
+  plainName,
+  Totals,
+  withFile,
+} from "@patina/importer";
 import { openText } from "@patina/system";
-import { namedTwice, plainName } from "../import/column-names.js";
-import { csvNumber } from "../import/csv-number.js";
-import { assertReadable, atOffset, csvTable } from "../import/csv-table.js";
-import { withFile } from "../import/source.js";
-import { Totals } from "../import/totals.js";
 import { type Instance, regionOfInstance } from "./instance.js";
 
 export interface TraceEvent {

@@ -1,5 +1,5 @@
 /** `/v1/health`. An agent that has received no change lately is healthy, whereas Corrosion fails for lack of samples. */
-import { realText } from "@patina/subscriptions";
+import { realText } from "@patina/queries";
 import type { CorrosionAgent } from "../ports.js";
 import type { Exchange } from "./exchange.js";
 

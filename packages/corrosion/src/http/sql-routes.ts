@@ -1,7 +1,7 @@
 /** The routes that take SQL: transactions, queries, subscriptions and the counts of tables. */
 import { asAppError, type Statement } from "@patina/base";
+import { realText } from "@patina/queries";
 import { quoteName, tokenize } from "@patina/store/threads";
-import { realText } from "@patina/subscriptions";
 import { asUuid, shortId } from "../ids.js";
 import type { CorrosionAgent } from "../ports.js";
 import { isAboutQuotes, REQUOTE } from "../sql/double-quotes.js";

@@ -1,6 +1,6 @@
 /** `/v1/updates/:table`: the keys of a table's changed rows, from now on. There are no first rows, and no resuming. */
 import type { ChangedRow } from "@patina/base";
-import { typedCellsText } from "@patina/subscriptions";
+import { typedCellsText } from "@patina/queries";
 import { asUuid, shortId } from "../ids.js";
 import type { CorrosionAgent } from "../ports.js";
 import { type Exchange, jsonRefusal, overloaded, type Response } from "./exchange.js";

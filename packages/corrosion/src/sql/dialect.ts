@@ -1,8 +1,8 @@
 /** Queries as Corrosion answers them. This runs in a reader process. */
 import { Ranges, type SqlValue, type Statement } from "@patina/base";
-import { assertReadStatement, bindable, isWord, tokenize } from "@patina/store/threads";
-import { addJsonContains, typedCellsText } from "@patina/subscriptions";
+import { addJsonContains, typedCellsText } from "@patina/queries";
 import { Database } from "@patina/sqlite";
+import { assertReadStatement, bindable, isWord, tokenize } from "@patina/store/threads";
 import { shortId } from "../ids.js";
 import { REQUOTE, withSingleQuotes } from "./double-quotes.js";
 

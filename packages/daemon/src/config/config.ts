@@ -1,9 +1,8 @@
 /** The configuration schema of both tiers, with the default and purpose of each key. */
 import { ACCESS_MODES, LEVELS } from "@patina/api";
-import { RETENTION_POLICIES, type RetentionName } from "@patina/checkpoint";
 import { defaultEndpointRules } from "@patina/endpoints";
 import { isAddress } from "@patina/membership";
-import { validate } from "node-cron";
+import { checkpointConfigSchema } from "@patina/recovery";
 import { z } from "zod";
 
 const address = z.string().regex(/^(\[[^\]]+\]|[^:]+):\d{1,5}$/, "must be host:port");
@@ -87,22 +86,6 @@ const api = openApi.superRefine(({ address: listening, advertise, anonymous }, c
   }
 });
 
-const checkpoint = z.strictObject({
-  /** `file:///directory` or `s3://bucket/prefix?…`. */
-  store: z.string(),
-  /** The keys of a signed or encrypted store, made by `patina checkpoint keygen`; the same on every agent. */
-  key_file: file.optional(),
-  /** When an agent checks for due checkpoints, in cron's syntax with seconds first; `off` takes them only on request. */
-  schedule: z
-    .string()
-    .refine((text) => text === "off" || validate(text), "must be a cron expression, or `off`")
-    .default("* * * * * *"),
-  /** Which checkpoints are deleted; `none` keeps all. Only where agents may delete objects. */
-  retention: z.enum(["none", ...Object.keys(RETENTION_POLICIES)] as ["none", ...RetentionName[]]).default("none"),
-  /** Whether a node without data starts from the newest checkpoint instead of an empty database. */
-  bootstrap: z.boolean().default(true),
-});
-
 /** Listeners for clients of Corrosion and of PostgreSQL. Each is off without its address. */
 const corrosion = z
   .strictObject({
@@ -149,7 +132,7 @@ export const agentConfigSchema = z.strictObject({
   corrosion: corrosion.optional(),
   /** The cluster's tables, as files and directories of files. Defaults to the tier's own schema. */
   schema: z.strictObject({ paths: z.array(z.string()).min(1) }).optional(),
-  checkpoint: checkpoint.optional(),
+  checkpoint: checkpointConfigSchema.optional(),
   query: z
     .strictObject({ deadline_ms: milliseconds.default(10_000), readers: z.number().int().min(1).max(64).default(2) })
     .prefault({}),

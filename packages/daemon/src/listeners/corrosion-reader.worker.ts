@@ -1,5 +1,5 @@
 /** The reader process for Corrosion's clients. */
 import { corrosionDialect } from "@patina/corrosion";
-import { serveQueries } from "../readers/serve-queries.js";
+import { serveQueries } from "@patina/queries";
 
 serveQueries(corrosionDialect);

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { resultOf } from "@patina/subscriptions/testing";
+import { resultOf } from "@patina/queries/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { CorrosionClient } from "../testing/corrosion-client.js";
 import { eventually, WholeAgent } from "../testing/whole-agent.js";

@@ -8,8 +8,7 @@ import {
   TableUpdates,
 } from "@patina/corrosion";
 import { parseSchema, SCHEMAS_TABLE_NAME } from "@patina/store";
-import { systemNow } from "@patina/system";
-import type { Closing } from "../closing.js";
+import { type Closing, systemNow } from "@patina/system";
 import { readSchema } from "../program.js";
 import { ApplyLag } from "./apply-lag.js";
 import { Door } from "./door.js";

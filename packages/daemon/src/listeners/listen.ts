@@ -3,10 +3,9 @@ import { once } from "node:events";
 import { chmodSync, lstatSync, mkdirSync, rmSync } from "node:fs";
 import { createServer, type Socket } from "node:net";
 import { dirname } from "node:path";
-import { listenError, parseAddress } from "@patina/system";
+import { type Closing, listenError, parseAddress } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import { isAnswered } from "../access/access.js";
-import type { Closing } from "../closing.js";
 
 export interface Listening {
   /** The configuration's key, for errors. */

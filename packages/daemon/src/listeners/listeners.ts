@@ -1,5 +1,5 @@
 /** Starts the listeners of the `[corrosion]` section. The code of each is loaded only if it is configured. */
-import type { Closing } from "../closing.js";
+import type { Closing } from "@patina/system";
 import { Door } from "./door.js";
 import type { ListenerParts } from "./parts.js";
 

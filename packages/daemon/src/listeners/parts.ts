@@ -1,12 +1,11 @@
 /** What the listeners for clients of other systems use of their agent. */
 import type { AgentPort, Guard } from "@patina/api";
+import type { DataDir } from "@patina/data-dir";
+import { defaultReaderPoolConfig, type LiveQueriesHost, ReaderPool } from "@patina/queries";
+import type { Closing } from "@patina/system";
 import type { AgentMetrics, Logger } from "@patina/telemetry";
 import type { AgentDriver } from "../agent-driver.js";
-import type { Closing } from "../closing.js";
 import type { DaemonConfig } from "../config/config.js";
-import type { DataDir } from "../data-dir.js";
-import type { LiveQueriesHost } from "../live-queries/host.js";
-import { defaultReaderPoolConfig, ReaderPool } from "../readers/pool.js";
 import type { SetupFaults } from "../setup-faults/setup-faults.js";
 
 export interface ListenerParts {

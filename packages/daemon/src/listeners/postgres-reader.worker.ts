@@ -1,5 +1,5 @@
 /** The reader process for PostgreSQL's clients. */
 import { postgresDialect } from "@patina/postgres";
-import { serveQueries } from "../readers/serve-queries.js";
+import { serveQueries } from "@patina/queries";
 
 serveQueries(postgresDialect);

@@ -1,7 +1,6 @@
 /** Connects the listener for PostgreSQL's clients to the agent. */
 import { defaultPostgresLimits as limits, type PostgresAgent, postgresConnections } from "@patina/postgres";
-import { newBytes } from "@patina/system";
-import type { Closing } from "../closing.js";
+import { type Closing, newBytes } from "@patina/system";
 import { Door } from "./door.js";
 import { listen } from "./listen.js";
 import { type ListenerParts, readersOf } from "./parts.js";

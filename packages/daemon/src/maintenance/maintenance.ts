@@ -1,6 +1,6 @@
 /** The maintenance thread: keeps the write-ahead log short without blocking writers, and checks the stored data. */
 import type { Bucket, ScrubFinding } from "@patina/store";
-import { RpcWorker } from "../workers/rpc-worker.js";
+import { RpcWorker } from "@patina/system";
 import type { MaintenanceRequest, WrittenBack } from "./protocol.js";
 
 const CHECKPOINT_WAL_EVERY_MS = 500;

@@ -1,9 +1,9 @@
 /** Does slow work on the database file one request at a time: WAL checkpoints and integrity checks. */
 import { statSync } from "node:fs";
 import { workerData } from "node:worker_threads";
-import { Database } from "@patina/sqlite";
 import { must } from "@patina/base";
-import { answer } from "../workers/rpc-server.js";
+import { Database } from "@patina/sqlite";
+import { answer } from "@patina/system";
 import type { MaintenanceRequest, WrittenBack } from "./protocol.js";
 
 const { path, walLongBytes } = workerData as { path: string; walLongBytes: number };

@@ -17,8 +17,9 @@ afterAll(() => rmSync(dir, { recursive: true }));
 const AGENT = `
 import { mkdirSync } from "node:fs";
 import { createInterface } from "node:readline";
-const [, , daemon, system, store, agent, path, address, seed] = process.argv;
-const { AgentDriver, BlackBox, DataDir, defaultWatchdogConfig } = await import(daemon);
+const [, , daemon, system, store, agent, dirs, path, address, seed] = process.argv;
+const { AgentDriver, BlackBox, defaultWatchdogConfig } = await import(daemon);
+const { DataDir } = await import(dirs);
 const { newDbId } = await import(system);
 const { SqliteStore } = await import(store);
 const { defaultAgentConfig } = await import(agent);
@@ -75,7 +76,7 @@ async function start(name: string, address: string, seed?: string): Promise<Runn
   const built = (of: string): string => pathToFileURL(join(import.meta.dirname, `../../../${of}/dist/index.js`)).href;
   const path = join(dir, name);
   const args = [
-    ...["daemon", "system", "store", "agent"].map(built),
+    ...["daemon", "system", "store", "agent", "data-dir"].map(built),
     path,
     address,
     ...(seed === undefined ? [] : [seed]),

@@ -2,7 +2,7 @@
 import { AppError, must } from "@patina/base";
 import { listCheckpoints, type ObjectStore, readChain, readProofs } from "@patina/checkpoint";
 import type { RestorePoints, RestorePreview } from "@patina/page";
-import { openCheckpoints } from "../checkpoints/open.js";
+import { openCheckpoints } from "@patina/recovery";
 import type { DaemonConfig } from "../config/config.js";
 
 /** Two days have 17,000 deltas. Of those within 2 % of each other's age only one is listed, which leaves a few hundred. */

@@ -5,13 +5,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type AgentConfig, type AgentEvent, defaultAgentConfig } from "@patina/agent";
 import { must } from "@patina/base";
+import { DataDir } from "@patina/data-dir";
 import { newKeyring } from "@patina/security";
 import { freePorts, HOUR_MS, Issuer } from "@patina/security/testing";
 import { SqliteStore } from "@patina/store";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { systemNow, newDbId } from "@patina/system";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type * as Built from "../agent-driver.js";
-import { DataDir } from "../data-dir.js";
 
 /** The built file, since membership starts a thread from a built file. */
 const built = new URL("../../dist/agent-driver.js", import.meta.url).href;

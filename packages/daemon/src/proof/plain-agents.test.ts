@@ -4,12 +4,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { defaultAgentConfig, type RefusedInput } from "@patina/agent";
-import { SqliteStore } from "@patina/store";
-import { expect, test, vi } from "vitest";
-import { systemNow, newDbId } from "@patina/system";
+import { DataDir } from "@patina/data-dir";
 import { freePorts } from "@patina/security/testing";
+import { SqliteStore } from "@patina/store";
+import { systemNow, newDbId } from "@patina/system";
+import { expect, test, vi } from "vitest";
 import type * as Built from "../agent-driver.js";
-import { DataDir } from "../data-dir.js";
 
 /** The built file, since membership starts a thread from a built file. */
 const built = new URL("../../dist/agent-driver.js", import.meta.url).href;

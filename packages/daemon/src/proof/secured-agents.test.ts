@@ -7,6 +7,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type AgentConfig, type AgentEvent, defaultAgentConfig, type Input } from "@patina/agent";
+import { DataDir } from "@patina/data-dir";
 import { encodeFrame, PROTOCOL } from "@patina/gossip";
 import {
   installKey,
@@ -21,10 +22,9 @@ import {
 } from "@patina/security";
 import { freePorts, HOUR_MS, Issuer } from "@patina/security/testing";
 import { SqliteStore } from "@patina/store";
-import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { systemNow, newDbId } from "@patina/system";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type * as Built from "../agent-driver.js";
-import { DataDir } from "../data-dir.js";
 import { Streams } from "../io/streams.js";
 
 /** The built file, since membership starts a thread from a built file. */

@@ -4,10 +4,10 @@
  */
 import { usableApi } from "@patina/base";
 import type { Member } from "@patina/membership";
+import type { CheckpointService } from "@patina/recovery";
 import { systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import type { AgentDriver } from "../agent-driver.js";
-import type { CheckpointService } from "../checkpoints/service.js";
 import type { DaemonConfig } from "../config/config.js";
 import { SharedAddress } from "./shared-address.js";
 

@@ -4,7 +4,7 @@ import { type ClientHttp2Session, type ClientHttp2Stream, connect, type Incoming
 import { connect as connectTo } from "node:net";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
-import { Follower } from "@patina/subscriptions/testing";
+import { Follower } from "@patina/queries/testing";
 import type { WholeAgent } from "./whole-agent.js";
 
 export interface Asked {

@@ -3,8 +3,8 @@
  * next change, without a reset, and end with the rows of its query.
  */
 import { setTimeout as delay } from "node:timers/promises";
+import { Follower } from "@patina/queries/testing";
 import { waitUntil } from "@patina/scenarios";
-import { Follower } from "@patina/subscriptions/testing";
 import { expect, test } from "vitest";
 import { withScratch } from "../../scratch.js";
 import type { SqlClient, SqlStatement } from "../../subjects/sql-client.js";

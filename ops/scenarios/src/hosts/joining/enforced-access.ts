@@ -1,7 +1,7 @@
 /** Checks that every reader works in a fleet whose agents refuse callers without a credential. */
 import { lookup, Resolver } from "node:dns/promises";
 import { PatinaClient } from "@patina/api";
-import { useCaller } from "@patina/cli/testing";
+import { useCaller } from "@patina/fleet";
 import { expectThat } from "../../real/cluster/wait-until.js";
 import { type BareFleet, say, WITHIN_MS } from "./bare-fleet.js";
 

@@ -2,7 +2,7 @@
 import { cpSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
-import { learnApi } from "@patina/cli/testing";
+import { learnApi } from "@patina/fleet";
 import { expectThat, waitUntil } from "../../real/cluster/wait-until.js";
 import { type Agent, install } from "../agent.js";
 import { machinesOf, nodeOf, startMachine, waitUntilEqual } from "../data.js";

@@ -1,0 +1,210 @@
+/**
+ * The routes through which regions write the index. Each request is checked first: its signature, the region of its rows, their
+ * number, and their stamps. A refused request changes nothing and is counted by its code.
+ *
+ *   POST /v1/placements            a border's rows        GET /v1/placements?region=R   the index rows of a region, in pages
+ *                                                          with after=APP. withdrawn=true adds the stamps of removed rows to
+ *                                                          the first page
+ *   POST /v1/regions/:region       a border's heartbeat   GET /v1/index                 how much was written here
+ */
+import { setImmediate } from "node:timers/promises";
+import { jsonBody } from "@patina/api";
+import { APP_CHARS_MAX, AppError, appNameProblem, asAppError, type RowWrite, usableApi } from "@patina/base";
+import type { Daemon } from "@patina/daemon";
+import {
+  Admission,
+  heartbeatWrite,
+  lastHeartbeat,
+  placementWrites,
+  type Publication,
+  type Refusal,
+  REGION_NAME,
+  type Rib,
+} from "@patina/router";
+import { systemNow } from "@patina/system";
+import type { RouterMetrics } from "@patina/telemetry";
+import type { Context, Hono } from "hono";
+import { z } from "zod";
+import type { Borders } from "./borders.js";
+import { StoreRows } from "./store-rows.js";
+import { INDEX } from "../tier.js";
+
+/** Agents of a region that routers ask. */
+const APIS_MAX = 64;
+const regionName = z.string().regex(REGION_NAME);
+const stamp = z.string().regex(/^\d{1,18}$/);
+const generation = z.number().int().positive();
+
+const publication = z.strictObject({
+  region: regionName,
+  generation,
+  rows: z.array(z.unknown()).max(INDEX.rowsPerPublishMax),
+});
+
+/** Each row is judged on its own, so that one bad name holds up no other app. */
+const placement = z.strictObject({
+  app: z.string().refine((name) => appNameProblem(name) === undefined, {
+    error: ({ input }) => appNameProblem(String(input)) ?? "",
+  }),
+  class: z.enum(["serving", "standby"]).nullable(),
+  high_water: stamp,
+});
+
+const heartbeat = z.strictObject({
+  generation,
+  high_water: stamp,
+  apis: z.array(z.unknown()).max(APIS_MAX),
+  agents: z.number().int().nonnegative(),
+  apps: z.number().int().nonnegative(),
+  location: z.strictObject({ lat: z.number().min(-90).max(90), lon: z.number().min(-180).max(180) }).nullable(),
+});
+
+export interface IndexParts {
+  readonly daemon: Daemon;
+  readonly rib: Rib;
+  readonly borders: Borders;
+  readonly metrics: RouterMetrics;
+}
+
+export function addIndexRoutes(app: Hono, parts: IndexParts): void {
+  const { daemon, metrics } = parts;
+  const door = new Admission();
+  /** Index rows changed by borders through this agent since its start, for transitions and repairs. */
+  let rowsWritten = 0;
+  const counted = async (work: () => Promise<Response>): Promise<Response> => {
+    try {
+      return await work();
+    } catch (thrown) {
+      metrics.onRefused(asAppError(thrown).code);
+      throw thrown;
+    }
+  };
+  app.get("/v1/index", (c) => c.json({ rows_written: rowsWritten }));
+
+  app.post("/v1/placements", (c) =>
+    counted(async () => {
+      const holder = await parts.borders.holderOf(c);
+      const { region, generation: epoch, rows: sent } = await checkedBody(c, publication);
+      const { rows, refused } = sortedOut(sent);
+      const stamps = rows.map(({ high_water }) => BigInt(high_water));
+      judge(parts, door, holder?.region, { region, generation: epoch, stamps });
+      const written = await writeRows(
+        daemon,
+        placementWrites(
+          region,
+          epoch,
+          rows.map(({ app: name, class: cls, high_water }) => {
+            return { app: name, class: cls ?? undefined, highWater: BigInt(high_water) };
+          }),
+        ),
+      );
+      rowsWritten += written;
+      for (const _ of refused) metrics.onRefused("bad-request");
+      return c.json({ written, ...(refused.length === 0 ? {} : { refused }) });
+    }),
+  );
+
+  app.post("/v1/regions/:region", (c) =>
+    counted(async () => {
+      const holder = await parts.borders.holderOf(c);
+      const region = regionIn(c);
+      const beat = await checkedBody(c, heartbeat);
+      const stamps = [BigInt(beat.high_water)];
+      const sentMs = holder?.sentMs;
+      judge(parts, door, holder?.region, { region, generation: beat.generation, stamps, sentMs });
+      const { high_water: highWater, location, ...rest } = beat;
+      const apis = rest.apis.flatMap((api) => (typeof api === "string" ? (usableApi(api) ?? []) : []));
+      const told = { ...rest, apis, highWater: BigInt(highWater), location: location ?? undefined };
+      const write = heartbeatWrite(region, told, sentMs, systemNow().wallMs);
+      return c.json({ written: await writeRows(daemon, [write]) });
+    }),
+  );
+
+  app.get("/v1/placements", async (c) => {
+    const region = c.req.query("region") ?? "";
+    const after = c.req.query("after");
+    const index = new StoreRows(daemon.store);
+    const isWithdrawnAsked = c.req.query("withdrawn") === "true" && after === undefined;
+    // Removed rows are read first: an app that returns meanwhile is then among the other rows.
+    const withdrawn = isWithdrawnAsked ? await withdrawnOf(index, region) : undefined;
+    const rows = index
+      .placementsOf(region, after, INDEX.rowsPerPageMax)
+      .map(({ app: name, class: cls, epoch, hlc }) => {
+        return { app: name, class: cls, generation: Number(epoch), high_water: String(hlc) };
+      });
+    const next = rows.length < INDEX.rowsPerPageMax ? null : (rows.at(-1)?.app ?? null);
+    return c.json({ rows, withdrawn, next });
+  });
+}
+
+/** In steps, because there may be a day's worth of rows, and resolutions must not wait. */
+async function withdrawnOf(index: StoreRows, region: string): Promise<unknown[]> {
+  const withdrawn: unknown[] = [];
+  for (const some of index.withdrawn(region, INDEX.rowsPerPageMax)) {
+    for (const { app, epoch, hlc } of some) {
+      withdrawn.push({ app, generation: Number(epoch), high_water: String(hlc) });
+    }
+    await setImmediate();
+  }
+  return withdrawn;
+}
+
+const HINTS: Partial<Record<Refusal["code"], string>> = {
+  "request-late": "Is the clock of this agent behind those of the region's other agents?",
+  "region-replaced":
+    "Restart the agents of the old generation: they begin from the new one's checkpoint. If the region started over without its checkpoints, run `patina region readmit`.",
+};
+
+/** Throws the refusal. */
+function judge({ daemon, rib }: IndexParts, door: Admission, holder: string | undefined, what: Publication): void {
+  const { region, sentMs } = what;
+  // Only a heartbeat is compared with the previous one, since rows have their own stamps.
+  const [row] = sentMs === undefined ? [] : new StoreRows(daemon.store).regions(region);
+  const heartbeat = row && lastHeartbeat(row);
+  const known = { generation: rib.regions.get(region)?.generation ?? 0, rows: rib.fib.appsIn(region), heartbeat };
+  const refusal = door.judge(holder, what, known, systemNow());
+  if (refusal === undefined) return;
+  const hint = HINTS[refusal.code];
+  throw new AppError(refusal.code, refusal.reason, hint === undefined ? {} : { hint });
+}
+
+interface RefusedRow {
+  readonly app: string;
+  readonly reason: string;
+}
+
+function sortedOut(sent: readonly unknown[]): { rows: z.infer<typeof placement>[]; refused: RefusedRow[] } {
+  const rows: z.infer<typeof placement>[] = [];
+  const refused: RefusedRow[] = [];
+  for (const row of sent) {
+    const parsed = placement.safeParse(row);
+    if (parsed.success) rows.push(parsed.data);
+    else {
+      const { app } = (row ?? {}) as { readonly app?: unknown };
+      refused.push({ app: String(app).slice(0, APP_CHARS_MAX), reason: parsed.error.issues[0]?.message ?? "" });
+    }
+  }
+  return { rows, refused };
+}
+
+export async function writeRows(daemon: Daemon, rows: readonly RowWrite[]): Promise<number> {
+  const outcome = await daemon.write({ kind: "rows", rows });
+  if (!outcome.ok) throw outcome.error;
+  return outcome.rows.length;
+}
+
+function regionIn(c: Context): string {
+  const parsed = regionName.safeParse(c.req.param("region"));
+  if (parsed.success) return parsed.data;
+  throw new AppError("bad-request", `${c.req.param("region")} is not a region's name`, {
+    hint: "Use lower-case letters, digits and hyphens, up to 63.",
+  });
+}
+
+async function checkedBody<T>(c: Context, schema: z.ZodType<T>): Promise<T> {
+  const parsed = schema.safeParse(await jsonBody(c));
+  if (parsed.success) return parsed.data;
+  throw new AppError("bad-request", `the body does not match this route: ${z.prettifyError(parsed.error)}`, {
+    hint: "Regional agents send this request: do they run the same release as this router?",
+  });
+}

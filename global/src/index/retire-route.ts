@@ -1,0 +1,47 @@
+/** `DELETE /v1/regions/:region` removes a retired region from the index. Until then, routers cannot tell it from a region that is down. */
+import { setImmediate } from "node:timers/promises";
+import { AppError, type RowWrite, type SqlValue } from "@patina/base";
+import { defaultRouterConfig, gradeOf } from "@patina/router";
+import { systemNow } from "@patina/system";
+import type { Hono } from "hono";
+import { StoreRows } from "./store-rows.js";
+import { INDEX } from "../tier.js";
+import { type IndexParts, writeRows } from "./index-routes.js";
+
+export function addRetireRoute(app: Hono, { daemon, rib, borders }: Omit<IndexParts, "metrics">): void {
+  app.delete("/v1/regions/:region", async (c) => {
+    const region = c.req.param("region");
+    const index = new StoreRows(daemon.store);
+    const [heartbeat] = index.regions(region);
+    if (heartbeat === undefined) throw new AppError("region-unknown", `there is no region ${region}`);
+    // Plaintext fleets have no authorities, so only silence shows there that a region has stopped.
+    const isHeard = gradeOf(rib.regions.get(region), systemNow(), defaultRouterConfig).grade === "fresh";
+    if (borders.regions.includes(region) || (borders.mayPublish(region) && isHeard)) {
+      throw new AppError("bad-request", `region ${region} may still publish`, {
+        hint: "Stop its agents, and remove its authority from the global agents first: ops/guide/retire-a-region.md.",
+      });
+    }
+    let apps = 0;
+    for (let after: string | undefined; ; await setImmediate()) {
+      const rows = index.placementsOf(region, after, INDEX.rowsPerPublishMax);
+      if (rows.length === 0) break;
+      apps += await writeRows(
+        daemon,
+        rows.map((row) => removal("placements", { app: row.app, region }, row)),
+      );
+      after = String(rows.at(-1)?.app);
+    }
+    // The heartbeat goes last, so that an interrupted request can be repeated.
+    await writeRows(daemon, [removal("regions", { region }, heartbeat)]);
+    return c.json({ region, apps });
+  });
+}
+
+/** Rows of the index are ordered by their region's clock, so a removal needs the next stamp of that clock. */
+function removal(
+  table: string,
+  values: RowWrite["values"],
+  row: { readonly epoch: SqlValue; readonly hlc: SqlValue },
+): RowWrite {
+  return { table, values, deleted: true, stamp: { epoch: Number(row.epoch), hlc: BigInt(String(row.hlc)) + 1n } };
+}

@@ -1,0 +1,25 @@
+/**
+ * Watches apps across all regions:
+ *
+ *   GET /v1/apps/:app/watch?from=TOKEN   one app, as NDJSON
+ *   GET /v1/watch                        many apps on one WebSocket: {"watch": APP, "from": TOKEN} and {"unwatch": APP}
+ *
+ * Both start with a snapshot, or after `from` with the missed changes, and continue with every change. `watch-socket.ts` has
+ * the second.
+ */
+import type { Hono } from "hono";
+import { stream } from "hono/streaming";
+import type { Watches } from "./watches.js";
+
+export function addWatchRoutes(app: Hono, watches: Watches): void {
+  app.get("/v1/apps/:app/watch", async (c) => {
+    const watcher = await watches.open(c.req.param("app"), c.req.query("from"));
+    c.header("content-type", "application/x-ndjson");
+    return stream(c, async (out) => {
+      out.onAbort(() => watcher.close());
+      for (let events = await watcher.next(); events.length > 0; events = await watcher.next()) {
+        await out.write(events.map((event) => `${JSON.stringify(event)}\n`).join(""));
+      }
+    });
+  });
+}

@@ -1,0 +1,59 @@
+/** Named fleets of a person, in a file of the home directory. One of them is the present one. */
+import { existsSync, mkdirSync } from "node:fs";
+import { homedir } from "node:os";
+import { dirname, join } from "node:path";
+import { AppError, messageOf } from "@patina/base";
+import { readJsonFile, writePublic } from "@patina/system";
+import { z } from "zod";
+
+const contextsSchema = z.object({
+  current: z.string().optional(),
+  /** By name, the URL of any agent. */
+  contexts: z.record(z.string(), z.url({ protocol: /^https?$/ })),
+});
+
+export type Contexts = z.infer<typeof contextsSchema>;
+
+export function configDir(): string {
+  return join(process.env["XDG_CONFIG_HOME"] ?? join(homedir(), ".config"), "patina");
+}
+
+function fileOf(): string {
+  return join(configDir(), "contexts.json");
+}
+
+/** Throws `config-invalid` for a damaged file. */
+export function readContexts(): Contexts {
+  const file = fileOf();
+  if (!existsSync(file)) return { contexts: {} };
+  const document = readJsonFile(file, { code: "config-invalid" });
+  try {
+    return contextsSchema.parse(document);
+  } catch (cause) {
+    throw new AppError("config-invalid", `${file}: ${messageOf(cause)}`, {
+      cause,
+      hint: "Correct or delete the file.",
+    });
+  }
+}
+
+export function writeContexts(contexts: Contexts): void {
+  const file = fileOf();
+  mkdirSync(dirname(file), { recursive: true });
+  writePublic(file, `${JSON.stringify(contexts, undefined, 2)}\n`);
+}
+
+/**
+ * The URL of PATINA_CONTEXT, or else of the chosen context, unless only the environment counts. Throws `fleet-unknown` for a name that does
+ * not exist.
+ */
+export function contextUrl(isFromEnvironment: boolean): string | undefined {
+  const { current, contexts } = readContexts();
+  const name = process.env["PATINA_CONTEXT"] ?? (isFromEnvironment ? undefined : current);
+  if (name === undefined) return undefined;
+  const url = Object.hasOwn(contexts, name) ? contexts[name] : undefined;
+  if (url !== undefined) return url;
+  throw new AppError("fleet-unknown", `there is no context ${name}`, {
+    hint: `The contexts are: ${Object.keys(contexts).join(", ") || "(none)"}. \`patina context add\` adds one.`,
+  });
+}

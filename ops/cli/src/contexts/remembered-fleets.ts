@@ -1,0 +1,26 @@
+/** Keeps the last fleet that each address led to, so that commands work while that agent, or the whole global tier, is down. */
+import { createHash } from "node:crypto";
+import { join } from "node:path";
+import { type Fleet, readFleet } from "@patina/fleet";
+import { writePublic } from "@patina/system";
+import { configDir } from "./contexts.js";
+
+export function rememberedFleet(api: string): Fleet | undefined {
+  try {
+    return readFleet(fileOf(api));
+  } catch {
+    return undefined; // The next discovery replaces a missing or damaged file.
+  }
+}
+
+export function rememberFleet(api: string, fleet: Fleet): void {
+  try {
+    writePublic(fileOf(api), `${JSON.stringify(fleet)}\n`);
+  } catch {
+    // Commands also have to work for a user without a home directory.
+  }
+}
+
+function fileOf(api: string): string {
+  return join(configDir(), "fleets", `${createHash("sha256").update(api).digest("hex").slice(0, 16)}.json`);
+}

@@ -1,0 +1,162 @@
+/** Plans the directories, ports and configuration files of a local fleet. Nothing here starts a process. */
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { pathToFileURL } from "node:url";
+import { must } from "@patina/base";
+import type { Fleet, FleetAgent } from "@patina/fleet";
+import { memberPathsIn } from "@patina/provisioning";
+import { stringify } from "smol-toml";
+
+export interface FleetShape {
+  readonly dir: string;
+  readonly regions: readonly string[];
+  readonly agentsPerRegion: number;
+  readonly globalAgents: number;
+  /** The first port. Each agent takes two, then the control API one, and each global agent one more for DNS and one for Consul. */
+  readonly basePort: number;
+  readonly holdDownMs: number | undefined;
+  /** How often agents check whether a checkpoint is due. Default: the agents' own. */
+  readonly checkpointSchedule?: string;
+  /** The URL of the object store. Default: a directory beside those of the agents. */
+  readonly checkpoints?: string | undefined;
+  /** For a signed or encrypted store. */
+  readonly checkpointKeyFile?: string | undefined;
+  /** Turns on the web page, history, and discovery for Prometheus and Consul's clients, and gives the sample regions their places. */
+  readonly hasIntegrations?: boolean;
+}
+
+export const DEFAULT_SHAPE = {
+  regions: ["iad", "fra", "syd"],
+  agentsPerRegion: 3,
+  globalAgents: 3,
+  basePort: 7100,
+} as const;
+
+export interface PlacedAgent extends FleetAgent {
+  readonly role: "regional" | "global";
+  readonly cluster: string;
+  readonly gossip: string;
+  readonly node_dir: string;
+  readonly tls_dir: string;
+  readonly config: string;
+  readonly log: string;
+  /** The address at which a global agent answers DNS. */
+  readonly dns?: string;
+  /** The address at which a global agent can answer Consul's clients. */
+  readonly consul?: string;
+}
+
+export interface Layout {
+  readonly dir: string;
+  /** The directory in which the global agents find the certificates of the regions' authorities. */
+  readonly bordersDir: string;
+  /** The directory in which the regional agents find the certificate of the global tier's authority. */
+  readonly routersDir: string;
+  readonly agents: readonly PlacedAgent[];
+  readonly controlPort: number;
+  readonly fleet: Fleet;
+}
+
+const HOST = "127.0.0.1";
+const DNS_DOMAIN = "patina.internal";
+const LOCATIONS: Readonly<Record<string, object>> = {
+  iad: { lat: 38.9, lon: -77.5 },
+  fra: { lat: 50, lon: 8.6 },
+  syd: { lat: -33.9, lon: 151.2 },
+};
+
+export function layoutOf(shape: FleetShape): Layout {
+  const dir = resolve(shape.dir);
+  let port = shape.basePort;
+  const place = (role: PlacedAgent["role"], cluster: string, count: number): PlacedAgent[] =>
+    Array.from({ length: count }, (_, i) => {
+      const home = join(dir, cluster, String(i + 1));
+      const gossip = `${HOST}:${port++}`;
+      return {
+        role,
+        cluster,
+        name: `${cluster}-${i + 1}`,
+        gossip,
+        api: `http://${HOST}:${port++}`,
+        node_dir: join(home, "node"),
+        tls_dir: join(home, "tls"),
+        config: join(home, "agent.toml"),
+        log: join(home, "agent.log"),
+      };
+    });
+  const global = place("global", "global", shape.globalAgents);
+  const regions = shape.regions.map((region) => [region, place("regional", region, shape.agentsPerRegion)] as const);
+  const controlPort = port++;
+  const fleet: Fleet = {
+    control: `http://${HOST}:${controlPort}`,
+    checkpoints: shape.checkpoints ?? pathToFileURL(join(dir, "checkpoints")).href,
+    ...(shape.checkpointKeyFile === undefined ? {} : { checkpoint_key_file: resolve(shape.checkpointKeyFile) }),
+    regions: Object.fromEntries(regions),
+    global,
+  };
+  const routers = global
+    .map((agent) => ({ ...agent, dns: `${HOST}:${port++}` }))
+    .map((agent) => ({ ...agent, consul: `${HOST}:${port++}` }));
+  const agents = [...routers, ...regions.flatMap(([, placed]) => placed)];
+  return {
+    dir,
+    bordersDir: join(dir, "global", "regions"),
+    routersDir: join(dir, "routers"),
+    agents,
+    controlPort,
+    fleet,
+  };
+}
+
+/** A data directory of the first release keeps its schema, so that programs written for it go on working. */
+function hasOwners({ config, node_dir: nodeDir }: PlacedAgent): boolean {
+  return !existsSync(nodeDir) || (existsSync(config) && readFileSync(config, "utf8").includes("machine_owners"));
+}
+
+function integrationsOf({ role, cluster, consul }: PlacedAgent): object {
+  if (role === "global") return { ui: { enabled: true }, prometheus: { discovery: true }, consul: { address: consul } };
+  return { history: { enabled: true }, location: LOCATIONS[cluster] };
+}
+
+/** Writes `fleet.json` last: once it exists, all other files do. */
+export function writeLayout(
+  layout: Layout,
+  { holdDownMs, checkpointSchedule: schedule, hasIntegrations }: FleetShape,
+): void {
+  const globalApis = layout.fleet.global.map(({ api }) => api);
+  for (const agent of layout.agents) {
+    mkdirSync(join(agent.node_dir, ".."), { recursive: true });
+    const peers = layout.agents.filter(({ cluster }) => cluster === agent.cluster);
+    const { keyring, ...tls } = memberPathsIn(agent.tls_dir);
+    const config = {
+      node_dir: agent.node_dir,
+      worker: agent.name,
+      cluster: { name: agent.cluster },
+      gossip: { address: agent.gossip, seeds: peers.map(({ gossip }) => gossip), keyring, tls },
+      api: {
+        address: agent.api.replace("http://", ""),
+        access: "enforce",
+        anonymous: "operate", // Only this machine reaches the agents.
+        ...(agent.role === "regional" ? { authorities: layout.routersDir } : {}),
+      },
+      checkpoint: {
+        store: must(layout.fleet.checkpoints, "a checkpoint store"),
+        ...(schedule === undefined ? {} : { schedule }),
+        ...(layout.fleet.checkpoint_key_file === undefined ? {} : { key_file: layout.fleet.checkpoint_key_file }),
+      },
+      query: { readers: 1 },
+      ...(hasIntegrations === true ? integrationsOf(agent) : {}),
+      ...(agent.role === "regional"
+        ? { global: { apis: globalApis }, ...(hasOwners(agent) ? { machine_owners: true } : {}) }
+        : {
+            borders: { authorities: layout.bordersDir },
+            dns: { address: must(agent.dns, "an address"), domain: DNS_DOMAIN },
+          }),
+      ...(agent.role === "regional" && holdDownMs !== undefined ? { summary: { hold_down_ms: holdDownMs } } : {}),
+    };
+    writeFileSync(agent.config, stringify(config));
+  }
+  const file = join(layout.dir, "fleet.json");
+  writeFileSync(`${file}.new`, `${JSON.stringify(layout.fleet, undefined, 2)}\n`);
+  renameSync(`${file}.new`, file);
+}

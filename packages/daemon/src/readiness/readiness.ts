@@ -1,0 +1,32 @@
+/** Computes the answer of `/readyz`: whether this agent may be queried, and why not. */
+import type { Readiness } from "@patina/api";
+import type { SqliteStore } from "@patina/store";
+import type { AgentDriver } from "../agent-driver.js";
+import type { Lag } from "./lag.js";
+import type { SetupFaults } from "../setup-faults/setup-faults.js";
+
+export function readinessOf(
+  driver: Pick<AgentDriver, "agent" | "doubled">,
+  store: { readonly schemas: Pick<SqliteStore["schemas"], "unadopted"> },
+  lag: Pick<Lag, "reasons">,
+  setup: Pick<SetupFaults, "found">,
+): Readiness {
+  const { doubled } = driver;
+  // This agent hears from no one, so all other reasons follow from this one.
+  if (doubled !== undefined) {
+    const { code, message, hint = "" } = doubled;
+    return { ready: false, reasons: [message], code, hint };
+  }
+  const unsynced = driver.agent.hasSynced ? [] : ["not caught up with any peer since the start"];
+  const { unadopted } = store.schemas;
+  const behind = unadopted === undefined ? [] : [`this agent cannot apply the cluster's schema: ${unadopted.message}`];
+  const reasons = [...unsynced, ...behind, ...lag.reasons()];
+  const isUnconfirmed = driver.agent.isUnconfirmed;
+  const warnings = [...setup.found.values()];
+  return {
+    ready: reasons.length === 0,
+    reasons,
+    ...(isUnconfirmed ? { unconfirmed: true } : {}),
+    ...(warnings.length === 0 ? {} : { warnings }),
+  };
+}

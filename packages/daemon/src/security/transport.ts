@@ -1,0 +1,57 @@
+/** Chooses between sealed and plaintext communication. */
+import { AppError, must } from "@patina/base";
+import { readSecurity, type Role, type Security, type SecurityPaths } from "@patina/security";
+import { isLoopback, parseAddress, systemNow } from "@patina/system";
+import type { Logger } from "@patina/telemetry";
+import { type AgentDriver } from "../agent-driver.js";
+import type { DaemonConfig } from "../config/config.js";
+import { SecurityWatch } from "./security-watch.js";
+
+/** The paths of the security files; undefined for plaintext. */
+function securityPathsOf({ gossip }: DaemonConfig): SecurityPaths | undefined {
+  const { tls, keyring } = gossip;
+  return tls === undefined || keyring === undefined ? undefined : { ...tls, keyring };
+}
+
+/** Throws `config-invalid` for files of another cluster, and for plaintext that the configuration does not allow. */
+export async function openTransport(config: DaemonConfig, role: Role): Promise<Security | undefined> {
+  const paths = securityPathsOf(config);
+  if (paths !== undefined) return readSecurity(paths, config.cluster.name, role);
+  checkPlaintext(config);
+  return undefined;
+}
+
+/** Applies changes of the security files to a running agent, until closed. */
+export function watchSecurity(parts: {
+  readonly config: DaemonConfig;
+  readonly role: Role;
+  readonly driver: AgentDriver;
+  readonly security: Security;
+  readonly log: Logger;
+}): SecurityWatch {
+  const { config, role, driver, security, log } = parts;
+  return new SecurityWatch({
+    paths: must(securityPathsOf(config), "what was read has paths"),
+    cluster: config.cluster.name,
+    role,
+    node: security.credentials.self.node,
+    security,
+    log,
+    now: systemNow,
+    onReplaced: (replaced) => driver.replaceSecurity(replaced),
+  });
+}
+
+/** Plaintext needs one setting on loopback, and a second one beyond it. */
+function checkPlaintext({ gossip }: DaemonConfig): void {
+  if (!gossip.insecure) {
+    throw new AppError("config-invalid", "gossip.tls: the traffic between members is not encrypted", {
+      hint: "Set [gossip.tls] and gossip.keyring to what `patina tls issue` wrote; on loopback, insecure = true is allowed.",
+    });
+  }
+  const { host } = parseAddress(gossip.address);
+  if (isLoopback(host) || gossip.insecure_force) return;
+  throw new AppError("config-invalid", `gossip.address: plaintext on ${host} would be open to the network`, {
+    hint: "Set [gossip.tls] and gossip.keyring; if the network is protected otherwise, set insecure_force = true.",
+  });
+}

@@ -1,0 +1,2 @@
+/** The directory in which an agent keeps its identity and its database. Agents and restores share its lock. */
+export { DataDir } from "./data-dir.js";

@@ -1,0 +1,81 @@
+/**
+ * The credentials of a command, from the environment, because they belong to a person and not to a fleet:
+ *
+ *   PATINA_TOKEN, PATINA_TOKEN_<CLUSTER>   a token for every cluster, and one for a region or GLOBAL, which takes precedence
+ *   PATINA_IDENTITY                        a directory with certificates of `patina tls client`, one per cluster
+ *   PATINA_CA                              further authorities of HTTPS servers
+ */
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { type Identity, useIdentity } from "@patina/api/client";
+import { AppError, messageOf } from "@patina/base";
+import { signIdentity } from "@patina/security";
+import { decodePem, systemNow } from "@patina/system";
+import type { Fleet } from "./fleet-file.js";
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+/** The cluster of each agent, by its URL. */
+const clusters = new Map<string, string>();
+
+/** Lets clients of this process prove who runs the command. */
+export function useCaller({ regions, global }: Fleet, env: Environment): void {
+  for (const [region, agents] of Object.entries(regions)) for (const { api } of agents) learnApi(api, region);
+  for (const { api } of global) learnApi(api, "global");
+  useIdentity(callerIn(env));
+}
+
+/** Names the cluster of an agent that is not in the fleet file. */
+export function learnApi(api: string, cluster: string): void {
+  clusters.set(api.replace(/\/$/, ""), cluster);
+}
+
+function callerIn(env: Environment): Identity | undefined {
+  const { PATINA_IDENTITY: dir, PATINA_CA: ca } = env;
+  const hasToken = Object.keys(env).some((name) => name.startsWith("PATINA_TOKEN"));
+  if (dir === undefined && ca === undefined && !hasToken) return undefined;
+  let texts: string | undefined;
+  return {
+    authorities: () => (texts ??= authoritiesIn(dir) + (ca === undefined ? "" : textOf(ca, "PATINA_CA"))),
+    authorize: async (url) => {
+      const cluster = clusters.get(url) ?? "";
+      const token = env[`PATINA_TOKEN_${cluster.toUpperCase().replaceAll("-", "_")}`] ?? env["PATINA_TOKEN"];
+      if (token !== undefined && token !== "") return `Bearer ${token}`;
+      const [certificate, key] = [`${cluster}.crt`, `${cluster}.key`].map((name) => join(dir ?? "", name));
+      if (dir === undefined || certificate === undefined || !existsSync(certificate)) return undefined;
+      const pair = { certificate: textOf(certificate, "PATINA_IDENTITY"), key: textOf(key ?? "", "PATINA_IDENTITY") };
+      return signIdentity(pair, new URL(url).hostname, systemNow().wallMs);
+    },
+  };
+}
+
+const CA_SUFFIX = ".ca.crt";
+
+function authoritiesIn(dir: string | undefined): string {
+  if (dir === undefined) return "";
+  const names = namesIn(dir).filter((name) => name.endsWith(CA_SUFFIX));
+  return names.map((name) => textOf(join(dir, name), "PATINA_IDENTITY")).join("");
+}
+
+function namesIn(dir: string): string[] {
+  try {
+    return readdirSync(dir);
+  } catch (cause) {
+    throw unreadable("PATINA_IDENTITY", cause);
+  }
+}
+
+function textOf(path: string, variable: string): string {
+  try {
+    return decodePem(readFileSync(path), path);
+  } catch (cause) {
+    throw cause instanceof AppError ? cause : unreadable(variable, cause);
+  }
+}
+
+function unreadable(variable: string, cause: unknown): AppError {
+  return new AppError("config-invalid", `${variable}: ${messageOf(cause)}`, {
+    cause,
+    hint: "`patina tls client` writes such a directory.",
+  });
+}

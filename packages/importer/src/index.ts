@@ -1,0 +1,11 @@
+/** Reads rows from CSV, JSON, the output of other tools and Corrosion's databases, and loads them into a table. */
+export { namedTwice, plainName } from "./column-names.js";
+export { copyCorrosion } from "./corrosion-database.js";
+export { csvNumber } from "./csv-number.js";
+export { LINE_BYTES_MAX } from "./csv-records.js";
+export { assertReadable, atOffset, csvTable } from "./csv-table.js";
+export { type LoadState, loadTable } from "./load-table.js";
+export { RejectsFile } from "./rejects-file.js";
+export { sourceLines } from "./source-lines.js";
+export { IMPORT_FORMATS, type ImportFormat, type ReadFlags, withFile } from "./source.js";
+export { Totals } from "./totals.js";

@@ -1,0 +1,106 @@
+/** Checks the files that a configuration names: schema, certificates, authorities and the data directory. */
+import { X509Certificate } from "node:crypto";
+import { accessSync, constants, existsSync } from "node:fs";
+import { isIP } from "node:net";
+import { dirname } from "node:path";
+import { messageOf } from "@patina/base";
+import { type DaemonConfig, withoutDroppedIndexes } from "@patina/daemon";
+import { DataDir } from "@patina/data-dir";
+import { GLOBAL_CLUSTER } from "@patina/fleet";
+import {
+  authorityClusterOf,
+  type Credentials,
+  readAuthorities,
+  readSecurity,
+  type Role,
+  validityProblem,
+} from "@patina/security";
+import { parseSchema } from "@patina/store";
+import { readSqlFiles, systemNow } from "@patina/system";
+import { type Finding, note, problem } from "./finding.js";
+
+export function checkSchema({ schema }: Pick<DaemonConfig, "schema">): readonly Finding[] {
+  if (schema === undefined) return [];
+  const { sql, locate } = readSqlFiles(schema.paths, { code: "schema-invalid", hint: "Check schema.paths." });
+  try {
+    parseSchema(withoutDroppedIndexes(sql));
+  } catch (thrown) {
+    throw locate(thrown);
+  }
+  return [];
+}
+
+/** Reads the certificates like the agent does. Throws `config-invalid`. */
+export async function readCredentials(
+  { gossip, cluster }: Pick<DaemonConfig, "gossip" | "cluster">,
+  role: Role,
+): Promise<Credentials | undefined> {
+  const { tls, keyring } = gossip;
+  if (tls === undefined || keyring === undefined) return undefined;
+  return (await readSecurity({ ...tls, keyring }, cluster.name, role)).credentials;
+}
+
+export function checkCertificate(credentials: Credentials, { api }: Pick<DaemonConfig, "api">): readonly Finding[] {
+  const found: Finding[] = [];
+  const invalid = validityProblem(credentials, systemNow().wallMs);
+  if (invalid !== undefined) {
+    found.push(problem("certificate", invalid, "Renew it: patina tls issue --ca DIR --out DIR --renew"));
+  }
+  const { advertise = "" } = api;
+  if (!advertise.startsWith("https:")) return found;
+  const host = new URL(advertise).hostname.replace(/^\[|\]$/g, "");
+  const leaf = new X509Certificate(credentials.certificate);
+  const isNamed = (isIP(host) === 0 ? leaf.checkHost(host) : leaf.checkIP(host)) !== undefined;
+  if (isNamed) return found;
+  return [
+    ...found,
+    problem(
+      "certificate",
+      `it does not name ${host}, which api.advertise does, so HTTPS clients refuse it`,
+      `Add the name: patina tls issue --ca DIR --out DIR --renew --host ${host}`,
+    ),
+  ];
+}
+
+/** `dir` has the authorities of other clusters. */
+export async function checkAuthorities(
+  dir: string | undefined,
+  key: string,
+  isRegional: boolean,
+): Promise<readonly Finding[]> {
+  if (dir === undefined)
+    return [note("access", `${key} is not set, so members of other clusters cannot call this agent`)];
+  const { authorities, problems } = await readAuthorities(dir);
+  const found = [...problems.values()].map((text) => problem("access", text));
+  const named = [...authorities.values()].flat().map(authorityClusterOf);
+  if (!isRegional || named.includes(GLOBAL_CLUSTER)) return found;
+  const hint = `Copy the global tier's ca.crt to ${dir}/${GLOBAL_CLUSTER}.crt.`;
+  return [...found, problem("access", `${dir} lacks the global tier's authority, so routers are refused`, hint)];
+}
+
+/** The directory may be missing, but it can be created then. */
+export function checkDataDir(path: string, credentials: Credentials | undefined): readonly Finding[] {
+  let there = path;
+  while (!existsSync(there) && there !== dirname(there)) there = dirname(there);
+  try {
+    accessSync(there, constants.W_OK);
+  } catch (cause) {
+    return [
+      problem(
+        "data directory",
+        `node_dir: ${messageOf(cause)}`,
+        "Run the check as the agent's user, or change the owner.",
+      ),
+    ];
+  }
+  const node = DataDir.nodeIdIn(path);
+  const named = credentials?.self.node;
+  if (node === undefined || named === undefined || node === named) return [];
+  return [
+    problem(
+      "data directory",
+      `${path} belongs to node ${node}, and the certificate names node ${named}`,
+      "Issue a certificate for this node: patina tls issue --node-dir, or name another directory.",
+    ),
+  ];
+}

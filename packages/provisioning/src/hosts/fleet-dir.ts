@@ -1,0 +1,141 @@
+/**
+ * The operator's directory of a fleet, which `patina fleet` keeps. It has the authorities' keys, so it belongs on no machine with an agent.
+ *
+ *   fleet.json               the clusters, the checkpoint store and the machines
+ *   authorities/<cluster>/   see authority-dir.ts
+ *   operator/                the operator's own certificates, for PATINA_IDENTITY
+ *   members/<cluster>/<name>/  the certificate of each machine, kept so that it stays the same node
+ */
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { AppError, messageOf } from "@patina/base";
+import { formatAddress } from "@patina/endpoints";
+import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { readJsonFile, writePublic } from "@patina/system";
+import { z } from "zod";
+import { type AuthorityDir, createAuthorityDir, isAuthorityDir, openAuthorityDir } from "../tls/authority-dir.js";
+import { issueClient } from "../tls/client-dir.js";
+import { AUTHORITY_DAYS, MEMBER_DAYS } from "../tls/validity.js";
+
+export const CLUSTER_NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;
+
+const machine = z.object({
+  cluster: z.string(),
+  /** Unique in its cluster. The worker's name in a region. */
+  name: z.string(),
+  /** A DNS name or an IP address, as all other machines reach it. */
+  address: z.string(),
+});
+
+const planSchema = z.object({
+  regions: z.array(z.string()),
+  /** Regions whose authorities the global machines have to delete. */
+  retired: z.array(z.string()).default([]),
+  locations: z.record(z.string(), z.object({ lat: z.number(), lon: z.number() })).default({}),
+  checkpoints: z.string().optional(),
+  machines: z.array(machine),
+});
+
+export type Machine = z.infer<typeof machine>;
+export type FleetPlan = z.infer<typeof planSchema>;
+
+export const GOSSIP_PORT = 7946;
+export const API_PORT = 8080;
+
+export function apiOf(address: string): string {
+  return `https://${formatAddress(address, API_PORT)}`;
+}
+
+export class FleetDir {
+  readonly dir: string;
+
+  constructor(dir: string) {
+    this.dir = dir;
+  }
+
+  get operator(): string {
+    return join(this.dir, "operator");
+  }
+
+  /** Throws `fleet-unknown` before `patina fleet init`, `config-invalid` for a damaged file, and `region-unknown` without this cluster. */
+  read(cluster: string = GLOBAL_CLUSTER): FleetPlan {
+    const plan = this.#readFile();
+    if (cluster === GLOBAL_CLUSTER || plan.regions.includes(cluster)) return plan;
+    throw new AppError("region-unknown", `the fleet in ${this.dir} has no region ${cluster}`, {
+      hint: `It has ${plan.regions.join(", ")}. \`patina fleet init ${cluster}\` adds it.`,
+    });
+  }
+
+  #readFile(): FleetPlan {
+    const file = join(this.dir, "fleet.json");
+    if (!existsSync(file)) {
+      throw new AppError("fleet-unknown", `there is no fleet in ${this.dir}`, {
+        hint: "Run `patina fleet init` first, or name its directory with --dir.",
+      });
+    }
+    const document = readJsonFile(file, { code: "config-invalid" });
+    try {
+      return planSchema.parse(document);
+    } catch (cause) {
+      throw new AppError("config-invalid", `${file}: ${messageOf(cause)}`, { cause });
+    }
+  }
+
+  write(plan: FleetPlan): void {
+    writePublic(join(this.dir, "fleet.json"), `${JSON.stringify(plan, undefined, 2)}\n`);
+  }
+
+  /** Adds the regions that are missing. The others, and all keys, stay as they are. */
+  async init(
+    regions: readonly string[],
+    checkpoints: string | undefined,
+    locations: FleetPlan["locations"],
+  ): Promise<FleetPlan> {
+    const isNew = !existsSync(join(this.dir, "fleet.json"));
+    const before: FleetPlan = isNew ? { regions: [], retired: [], locations: {}, machines: [] } : this.read();
+    const all = [...new Set([...before.regions, ...regions])];
+    for (const cluster of [GLOBAL_CLUSTER, ...all]) await this.#ensureAuthority(cluster);
+    const store = checkpoints ?? before.checkpoints;
+    const plan = {
+      ...before,
+      regions: all,
+      retired: before.retired.filter((region) => !all.includes(region)),
+      locations: { ...before.locations, ...locations },
+      ...(store === undefined ? {} : { checkpoints: store }),
+    };
+    this.write(plan);
+    return plan;
+  }
+
+  async authority(cluster: string): Promise<AuthorityDir> {
+    return openAuthorityDir(this.authorityDir(cluster));
+  }
+
+  /** The certificates of a cluster's authorities, as PEM. */
+  trusted(cluster: string): string {
+    return readFileSync(join(this.authorityDir(cluster), "ca.crt"), "utf8");
+  }
+
+  async renewOperator(cluster: string): Promise<void> {
+    await issueClient(this.operator, await this.authority(cluster), {
+      name: "operator",
+      right: "operate",
+      days: MEMBER_DAYS,
+    });
+  }
+
+  memberDir({ cluster, name }: Machine): string {
+    return join(this.dir, "members", cluster, name);
+  }
+
+  authorityDir(cluster: string): string {
+    return join(this.dir, "authorities", cluster);
+  }
+
+  async #ensureAuthority(cluster: string): Promise<void> {
+    const dir = this.authorityDir(cluster);
+    if (isAuthorityDir(dir)) return;
+    await createAuthorityDir(dir, { cluster, days: AUTHORITY_DAYS, replace: false });
+    await this.renewOperator(cluster);
+  }
+}

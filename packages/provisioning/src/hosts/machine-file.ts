@@ -1,0 +1,116 @@
+/** The file that makes a machine a member: its configuration, certificate and keys. `patina fleet add` writes it, and `patina join` reads it. */
+import { existsSync, readFileSync } from "node:fs";
+import { text as textOf } from "node:stream/consumers";
+import { AppError, messageOf } from "@patina/base";
+import { formatAddress } from "@patina/endpoints";
+import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { readSecret } from "@patina/security";
+import { stringify } from "smol-toml";
+import { z } from "zod";
+import { ensureMember, memberPathsIn, renewMember } from "../tls/member-dir.js";
+import { MEMBER_DAYS } from "../tls/validity.js";
+import {
+  API_PORT,
+  apiOf,
+  CLUSTER_NAME,
+  type FleetDir,
+  type FleetPlan,
+  GOSSIP_PORT,
+  type Machine,
+} from "./fleet-dir.js";
+import { nextRound } from "./rotation.js";
+
+/** Members through which a new one joins. Agents remember the others. */
+const SEEDS = 3;
+
+/** Where the files of a machine are. The text stands for the directories that `join` chooses. */
+export const PLACES = { etc: "{etc}", data: "{data}" } as const;
+
+/** `join` runs as root, so no path may lead out of its directory. */
+const filePath = z.string().regex(/^tls\/[\w-]+\/[\w-]+\.\w+$/);
+
+const machineFile = z.strictObject({
+  patina: z.literal("machine 1"),
+  cluster: z.string().regex(CLUSTER_NAME),
+  name: z.string(),
+  config: z.string(),
+  /** Below the directory for configurations. Secrets are readable for the agent's user only. */
+  files: z.array(z.strictObject({ path: filePath, text: z.string(), secret: z.boolean() })),
+  removed: z.array(filePath),
+});
+
+export type MachineFile = z.infer<typeof machineFile>;
+
+/** The certificate is renewed if `isRenewed`, if it expires soon, and if the address or the authority has changed. */
+export async function machineFileOf(
+  fleet: FleetDir,
+  plan: FleetPlan,
+  machine: Machine,
+  isRenewed = false,
+): Promise<MachineFile> {
+  const { cluster, name, address } = machine;
+  const isGlobal = cluster === GLOBAL_CLUSTER;
+  const dir = fleet.memberDir(machine);
+  const { cert, key } = memberPathsIn(dir);
+  const authority = await fleet.authority(cluster);
+  const member = { role: isGlobal ? "global" : "regional", days: MEMBER_DAYS, hosts: [address] } as const;
+  if (!existsSync(cert)) await ensureMember(dir, authority, member);
+  // After the first round of a rotation, some machines may not trust the new authority yet.
+  else if (nextRound(fleet, cluster) !== "use") await (isRenewed ? renewMember : ensureMember)(dir, authority, member);
+  // Each tier recognizes the members of the other one by their authority.
+  const pathOf = (other: string): string => `tls/${isGlobal ? "regions" : "routers"}/${other}.crt`;
+  const others = isGlobal ? plan.regions : [GLOBAL_CLUSTER];
+  const files = [
+    { path: `tls/${cluster}/ca.crt`, text: authority.trusted, secret: false },
+    { path: `tls/${cluster}/member.crt`, text: readFileSync(cert, "utf8"), secret: false },
+    { path: `tls/${cluster}/member.key`, text: readFileSync(key, "utf8"), secret: true },
+    { path: `tls/${cluster}/keyring.json`, text: authority.keyring, secret: true },
+    ...others.map((other) => ({ path: pathOf(other), text: fleet.trusted(other), secret: false })),
+  ];
+  const removed = isGlobal ? plan.retired.map(pathOf) : [];
+  return { patina: "machine 1", cluster, name, config: stringify(configOf(plan, machine)), files, removed };
+}
+
+function configOf({ machines, checkpoints, locations }: FleetPlan, { cluster, name, address }: Machine): object {
+  const { etc, data } = PLACES;
+  const isGlobal = cluster === GLOBAL_CLUSTER;
+  const everywhere = address.includes(":") ? "::" : "0.0.0.0";
+  const tls = `${etc}/tls/${cluster}`;
+  const seeds = machines.filter((each) => each.cluster === cluster).slice(0, SEEDS);
+  const routers = machines.filter((each) => each.cluster === GLOBAL_CLUSTER);
+  const authorities = `${etc}/tls/${isGlobal ? "regions" : "routers"}`;
+  return {
+    node_dir: `${data}/${cluster}/node`,
+    ...(isGlobal ? {} : { worker: name, machine_owners: true }),
+    ...(Object.hasOwn(locations, cluster) ? { location: locations[cluster] } : {}),
+    cluster: { name: cluster },
+    gossip: {
+      address: formatAddress(everywhere, GOSSIP_PORT),
+      advertise: formatAddress(address, GOSSIP_PORT),
+      seeds: seeds.map((seed) => formatAddress(seed.address, GOSSIP_PORT)),
+      keyring: `${tls}/keyring.json`,
+      tls: { ca: `${tls}/ca.crt`, cert: `${tls}/member.crt`, key: `${tls}/member.key` },
+    },
+    api: {
+      address: formatAddress(everywhere, API_PORT),
+      advertise: apiOf(address),
+      access: "enforce",
+      ...(isGlobal ? {} : { authorities, local: { address: `unix:${data}/${cluster}/api.sock`, right: "write" } }),
+    },
+    ...(isGlobal ? { borders: { authorities } } : { global: { apis: routers.map((router) => apiOf(router.address)) } }),
+    [isGlobal ? "ui" : "history"]: { enabled: true },
+    ...(checkpoints === undefined ? {} : { checkpoint: { store: checkpoints, retention: "standard" } }),
+  };
+}
+
+/** Throws `config-invalid`. */
+export async function readMachineFile(path: string): Promise<MachineFile> {
+  const hint = "Name a file that `patina fleet add` has written.";
+  if (path !== "-" && !existsSync(path)) throw new AppError("config-invalid", `there is no file ${path}`, { hint });
+  const text = path === "-" ? await textOf(process.stdin) : await readSecret(path, "the machine's file");
+  try {
+    return machineFile.parse(JSON.parse(text));
+  } catch (cause) {
+    throw new AppError("config-invalid", `${path} is no machine's file: ${messageOf(cause)}`, { cause, hint });
+  }
+}

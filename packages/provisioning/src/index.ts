@@ -1,0 +1,21 @@
+/**
+ * Sets up the hosts of a fleet.
+ *
+ *   tls/      authorities, and certificates for members and people
+ *   hosts/    the fleet's directory, the file for each host, and its installation
+ *   check/    whether an agent could start on this host
+ */
+export { checkAuthorities, checkCertificate, checkDataDir, checkSchema, readCredentials } from "./check/files.js";
+export { attempt, type Finding } from "./check/finding.js";
+export { checkAddress, checkSeeds, checkStore } from "./check/surroundings.js";
+export { apiOf, CLUSTER_NAME, FleetDir, type Machine } from "./hosts/fleet-dir.js";
+export { installMachine } from "./hosts/install.js";
+export { machineFileOf, readMachineFile } from "./hosts/machine-file.js";
+export { beginRound, machinesBehind, machinesIn, nextRound, type Round, ROUNDS } from "./hosts/rotation.js";
+export { hasSystemd, startService, unitOf, USUAL } from "./hosts/systemd.js";
+export { home, PROGRAMS } from "./programs.js";
+export { type AuthorityDir, createAuthorityDir, isAuthorityDir, openAuthorityDir } from "./tls/authority-dir.js";
+export { issueClient } from "./tls/client-dir.js";
+export { ensureMember, issueMember, memberPathsIn, renewMember } from "./tls/member-dir.js";
+export { showFile, type ShownCertificate } from "./tls/show-file.js";
+export { AUTHORITY_DAYS, MEMBER_DAYS } from "./tls/validity.js";

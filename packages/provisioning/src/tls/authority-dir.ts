@@ -1,0 +1,110 @@
+/**
+ * The directory of a cluster's certificate authority. Anyone who has it can create members, so keep it off their machines.
+ *
+ *   ca.crt         the authorities that members trust: the present one first, then the one it replaced
+ *   ca.key         signs certificates
+ *   keyring.json   the keys that encrypt datagrams, the same for every member
+ */
+import { X509Certificate } from "node:crypto";
+import { existsSync, readFileSync, renameSync } from "node:fs";
+import { join } from "node:path";
+import { AppError } from "@patina/base";
+import {
+  type Authority,
+  authorityClusterOf,
+  createAuthority,
+  formatKeyring,
+  newKeyring,
+  openAuthority,
+  readSecret,
+} from "@patina/security";
+import { decodePem, newKey, newNodeId, systemNow, writePublic, writeSecret } from "@patina/system";
+import { readCertificate } from "./read-certificate.js";
+import { validFor } from "./validity.js";
+
+export interface AuthorityDir {
+  readonly authority: Authority;
+  /** The trusted certificates and the keyring, which every member needs. */
+  readonly trusted: string;
+  readonly keyring: string;
+}
+
+export interface NewAuthority {
+  readonly cluster: string;
+  readonly days: number;
+  /** Replaces an existing authority. Its certificate stays trusted, so that members can switch one by one. */
+  readonly replace: boolean;
+}
+
+const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----\n?/;
+
+/**
+ * Throws `data-dir-not-empty` if an authority exists and `replace` is false. A replacement needs only the certificate of the
+ * old authority, since a lost key is a reason to replace it.
+ */
+export async function createAuthorityDir(
+  dir: string,
+  { cluster, days, replace }: NewAuthority,
+): Promise<AuthorityDir & { readonly takesOver: boolean }> {
+  const { crt, key, keyring } = pathsIn(dir);
+  const isThere = existsSync(crt) || existsSync(key);
+  if (isThere && !replace) {
+    throw new AppError("data-dir-not-empty", `${dir} already has an authority`, {
+      hint: "Add --replace for a new authority. Members trust both until the next replacement.",
+    });
+  }
+  const made = await createAuthority(cluster, validFor(days, systemNow().wallMs), newNodeId());
+  const before = certificateIn(crt);
+  const named = before && authorityClusterOf(new X509Certificate(before));
+  if (before !== undefined && named !== cluster) {
+    throw new AppError("bad-request", `${dir} is the authority of ${named ?? "no cluster"}, not of ${cluster}`);
+  }
+  for (const path of [crt, key]) if (existsSync(path)) renameSync(path, `${path}.replaced`);
+  if (!existsSync(keyring)) writeSecret(keyring, formatKeyring(newKeyring(newKey())));
+  writeSecret(key, made.key);
+  writePublic(crt, made.certificate + (before ?? ""));
+  return { ...(await openAuthorityDir(dir)), takesOver: before !== undefined };
+}
+
+export function isAuthorityDir(dir: string): boolean {
+  return existsSync(pathsIn(dir).crt);
+}
+
+/** Throws `config-invalid`. */
+export async function openAuthorityDir(dir: string): Promise<AuthorityDir> {
+  const { crt, key, keyring } = pathsIn(dir);
+  if (!existsSync(crt)) {
+    throw new AppError("config-invalid", `there is no authority in ${dir}`, {
+      hint: "Make one: patina tls ca DIR --cluster NAME",
+    });
+  }
+  if (!existsSync(key)) {
+    throw new AppError("config-invalid", `${key} is missing, so no certificate can be issued`, {
+      hint: `Copy it from its backup, or make a new authority: patina tls ca ${dir} --cluster NAME --replace`,
+    });
+  }
+  if (!existsSync(keyring)) {
+    throw new AppError("config-invalid", `${keyring} is missing`, {
+      hint: "Copy it from any member: all members have the same file.",
+    });
+  }
+  const trusted = decodePem(readFileSync(crt), crt);
+  const certificate = certificateIn(crt) ?? "";
+  return {
+    authority: openAuthority({ certificate, key: await readSecret(key, "the authority's key") }, dir),
+    trusted,
+    keyring: await readSecret(keyring, "the keyring"),
+  };
+}
+
+/** Returns the first certificate of the file as PEM, or undefined without a file. Throws `config-invalid` if it is damaged. */
+function certificateIn(path: string): string | undefined {
+  if (!existsSync(path)) return undefined;
+  const [pem = ""] = CERTIFICATE.exec(decodePem(readFileSync(path), path)) ?? [];
+  readCertificate(pem, path);
+  return pem;
+}
+
+function pathsIn(dir: string): { readonly crt: string; readonly key: string; readonly keyring: string } {
+  return { crt: join(dir, "ca.crt"), key: join(dir, "ca.key"), keyring: join(dir, "keyring.json") };
+}

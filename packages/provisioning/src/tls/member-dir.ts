@@ -1,0 +1,123 @@
+/**
+ * The directory with all that a member needs on its machine:
+ *
+ *   member.crt · member.key      its certificate, which names its node, and its key
+ *   ca.crt · keyring.json        copies of the authority's files
+ */
+import { X509Certificate } from "node:crypto";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { AppError, type NodeId } from "@patina/base";
+import { expiryOf, hostNamesOf, issueCertificate, type MemberName, memberNameOf, type Role } from "@patina/security";
+import { newNodeId, systemNow, writePublic, writeSecret } from "@patina/system";
+import type { AuthorityDir } from "./authority-dir.js";
+import { readCertificate } from "./read-certificate.js";
+import { DAY_MS, validFor } from "./validity.js";
+
+export interface NewMember {
+  readonly role: Role;
+  /** Default: a new id. An agent with an empty data directory takes its id from its certificate. */
+  readonly node?: NodeId | undefined;
+  readonly days: number;
+  /** Names and addresses of its machine, for HTTPS. */
+  readonly hosts?: readonly string[];
+}
+
+export interface MemberPaths {
+  readonly ca: string;
+  readonly cert: string;
+  readonly key: string;
+  readonly keyring: string;
+}
+
+/** Certificates are renewed before agents start to warn about their end. */
+const RENEW_BEFORE_MS = 45 * DAY_MS;
+
+export function memberPathsIn(dir: string): MemberPaths {
+  const [ca, cert, key, keyring] = ["ca.crt", "member.crt", "member.key", "keyring.json"].map((name) =>
+    join(dir, name),
+  );
+  return { ca, cert, key, keyring } as MemberPaths;
+}
+
+export interface IssuedMember extends MemberName {
+  /** When the certificate expires, in Unix ms. */
+  readonly untilMs: number;
+  /** True if the certificate expires earlier than requested, together with its authority. */
+  readonly isCutShort: boolean;
+}
+
+/** Throws `data-dir-not-empty` if the directory has a certificate, and `config-invalid` if the authority has expired. */
+export async function issueMember(dir: string, from: AuthorityDir, member: NewMember): Promise<IssuedMember> {
+  if (existsSync(memberPathsIn(dir).cert)) {
+    throw new AppError("data-dir-not-empty", `${dir} already has a certificate`, {
+      hint: "Add --renew for a new certificate and key for the same member, or name another directory.",
+    });
+  }
+  return issueInto(dir, from, member);
+}
+
+/**
+ * Issues a new certificate and key for the same member. Throws `config-invalid` if there is none, or if it belongs to another
+ * cluster.
+ */
+export async function renewMember(
+  dir: string,
+  from: AuthorityDir,
+  { days, hosts }: { readonly days: number; readonly hosts: readonly string[] | undefined },
+): Promise<IssuedMember> {
+  const { name, certificate } = readMember(dir);
+  const { role, node, cluster } = name;
+  if (cluster !== from.authority.cluster) {
+    throw new AppError("config-invalid", `${dir} is a member of ${cluster}, not of ${from.authority.cluster}`);
+  }
+  return issueInto(dir, from, { role, node, days, hosts: hosts ?? hostNamesOf(certificate) });
+}
+
+/**
+ * Copies the trusted certificates and the keyring. Issues a new certificate if there is none for this member, or if it expires
+ * soon.
+ */
+export async function ensureMember(dir: string, from: AuthorityDir, member: NewMember): Promise<void> {
+  const { cert, ca, keyring } = memberPathsIn(dir);
+  const there = existsSync(cert) ? readMember(dir) : undefined;
+  const node = member.node ?? there?.name.node;
+  const isSigned = there?.certificate.verify(new X509Certificate(from.authority.certificate).publicKey) === true;
+  const isLasting = there !== undefined && expiryOf(there.certificate) > systemNow().wallMs + RENEW_BEFORE_MS;
+  const named = there === undefined ? [] : hostNamesOf(there.certificate);
+  const isNamed = (member.hosts ?? []).every((host) => named.includes(host));
+  if (!isSigned || !isLasting || !isNamed || there.name.node !== node) await issueInto(dir, from, { ...member, node });
+  writePublic(ca, from.trusted);
+  writeSecret(keyring, from.keyring);
+}
+
+async function issueInto(dir: string, from: AuthorityDir, member: NewMember): Promise<IssuedMember> {
+  const { role, node = newNodeId(), days, hosts = [] } = member;
+  const { wallMs } = systemNow();
+  const endMs = expiryOf(new X509Certificate(from.authority.certificate));
+  if (endMs <= wallMs) {
+    throw new AppError("config-invalid", `the authority expired at ${new Date(endMs).toISOString()}`, {
+      hint: "Make a new authority, and copy its ca.crt to every member first: patina tls ca DIR --cluster NAME --replace",
+    });
+  }
+  const wanted = validFor(days, wallMs);
+  const untilMs = Math.min(wanted.untilMs, endMs);
+  const issued = await issueCertificate(from.authority, { role, node, hosts }, { ...wanted, untilMs }, newNodeId());
+  const paths = memberPathsIn(dir);
+  writePublic(paths.ca, from.trusted);
+  writeSecret(paths.keyring, from.keyring);
+  // An agent that reads the files now finds that key and certificate do not match, and reads them again later.
+  writeSecret(paths.key, issued.key);
+  writePublic(paths.cert, issued.certificate);
+  return { cluster: from.authority.cluster, role, node, untilMs, isCutShort: untilMs < wanted.untilMs };
+}
+
+function readMember(dir: string): { readonly certificate: X509Certificate; readonly name: MemberName } {
+  const { cert } = memberPathsIn(dir);
+  if (existsSync(cert)) {
+    const certificate = readCertificate(readFileSync(cert), cert);
+    const name = memberNameOf(certificate);
+    if (name !== undefined) return { certificate, name };
+  }
+  throw new AppError("config-invalid", `${cert} is not a member's certificate`, { hint: "Issue one without --renew." });
+}

@@ -1,0 +1,13 @@
+/**
+ * Runs users' SELECTs away from the thread that gossips.
+ *
+ *   readers/   child processes for single queries, with deadlines and memory limits
+ *   engine/    live queries: changed keys come in, row changes for clients go out. It has no clock, thread or process
+ *   live/      the thread and the processes in which that engine runs, and its clients
+ */
+export { addJsonContains } from "./engine/sql-functions.js";
+export { realText, typedCellsText } from "./engine/value-text.js";
+export { defaultLiveQueriesConfig } from "./live/config.js";
+export { LiveQueriesHost } from "./live/host.js";
+export { defaultReaderPoolConfig, ReaderPool } from "./readers/pool.js";
+export { serveQueries } from "./readers/serve-queries.js";

@@ -1,0 +1,124 @@
+/**
+ * The clients as the live-query thread knows them: where each begins, and which queries have none. Rows are sent in chunks on request, so
+ * that a slow client delays no other.
+ */
+import { asAppError, messageOf, must } from "@patina/base";
+import { systemNow } from "@patina/system";
+import { type LiveQueries, type LiveView, unknownQuery } from "../engine/live-queries.js";
+import { type LiveRow, liveRowLine } from "../engine/live-rows.js";
+import type { LiveQueriesConfig } from "./config.js";
+import type { LiveJoin, LiveReply } from "./protocol.js";
+
+/** Rows that a client has not fetched yet, as of the time it joined. */
+interface Cursor {
+  readonly rows: readonly LiveRow[];
+  at: number;
+  readonly lastLine: string;
+}
+
+/** A chunk ends at this many characters, however few rows it has. */
+const CHUNK_CHARS = 1 << 20;
+
+export class Followers {
+  readonly #live: LiveQueries;
+  readonly #config: LiveQueriesConfig;
+  readonly #queryOf = new Map<number, string>();
+  readonly #cursors = new Map<number, Cursor>();
+  readonly #uses = new Map<string, { clients: number; idle: NodeJS.Timeout | undefined }>();
+
+  constructor(live: LiveQueries, config: LiveQueriesConfig) {
+    this.#live = live;
+    this.#config = config;
+    for (const { id } of live.list()) this.#uses.set(id, { clients: 0, idle: this.#closeLater(id) });
+  }
+
+  /** Calls `reply` between two changes of the query, unless it throws. */
+  async join(request: LiveJoin, reply: (reply: LiveReply) => void, isRetry = false): Promise<void> {
+    const { from = 0, mayReset = false, skipRows } = request.options;
+    const beganMs = systemNow().monotonicMs;
+    const mayOpen = (from === 0 || mayReset) && typeof request.query !== "string";
+    const id = this.#enter(request, mayOpen);
+    try {
+      const reset = from === 0 ? "" : await this.#live.join(id, false, (view) => resume(view, from, mayReset, reply));
+      if (reset === undefined) return;
+      await this.#live.join(id, !skipRows, (view) => reply(this.#begin(view, request, reset, beganMs)));
+    } catch (thrown) {
+      this.leave(request.client);
+      // The query that this client found was of an older schema, and has ended. A new one takes its place.
+      if (mayOpen && !isRetry && asAppError(thrown).code === "subscription-unknown")
+        return this.join(request, reply, true);
+      throw thrown;
+    }
+  }
+
+  nextRows(client: number): LiveReply {
+    const cursor = must(this.#cursors.get(client), "rows to fetch");
+    let lines = "";
+    for (const row of cursor.rows.slice(cursor.at, cursor.at + this.#config.rowsPerChunk)) {
+      lines += liveRowLine(row);
+      cursor.at++;
+      if (lines.length > CHUNK_CHARS) break;
+    }
+    if (cursor.at < cursor.rows.length) return { kind: "rows", lines, isLast: false };
+    this.#cursors.delete(client);
+    return { kind: "rows", lines: lines + cursor.lastLine, isLast: true };
+  }
+
+  leave(client: number): void {
+    const id = this.#queryOf.get(client) ?? "";
+    const use = this.#uses.get(id);
+    this.#queryOf.delete(client);
+    this.#cursors.delete(client);
+    if (use !== undefined && --use.clients === 0) use.idle = this.#closeLater(id);
+  }
+
+  onEnded(id: string): void {
+    clearTimeout(this.#uses.get(id)?.idle);
+    this.#uses.delete(id);
+  }
+
+  /** Counts the client, so that its query is kept, and returns the query's id. */
+  #enter({ query, client }: LiveJoin, mayOpen: boolean): string {
+    if (typeof query === "string" && !this.#uses.has(query)) throw unknownQuery(query);
+    const id = typeof query === "string" ? query : this.#live[mayOpen ? "open" : "find"](query);
+    if (id === undefined) throw unknownQuery("with this text and these parameters");
+    const use = this.#uses.get(id);
+    clearTimeout(use?.idle);
+    this.#uses.set(id, { clients: (use?.clients ?? 0) + 1, idle: undefined });
+    this.#queryOf.set(client, id);
+    return id;
+  }
+
+  /** Sends columns, rows and the end of the query. */
+  #begin(view: LiveView, { options, client }: LiveJoin, reset: string, beganMs: number): LiveReply {
+    const { id, hash, columns, changeId } = view;
+    const time = (systemNow().monotonicMs - beganMs) / 1000;
+    const head = `${reset}${JSON.stringify({ columns })}\n`;
+    const lastLine = `${JSON.stringify({ eoq: { time, change_id: changeId } })}\n`;
+    if (options.skipRows) {
+      return { kind: "joined", id, hash, lines: options.isCorrosion === true ? "" : head + lastLine, hasRows: false };
+    }
+    this.#cursors.set(client, { rows: view.rows(), at: 0, lastLine });
+    return { kind: "joined", id, hash, lines: head, hasRows: true };
+  }
+
+  #closeLater(id: string): NodeJS.Timeout {
+    return setTimeout(() => this.#live.close(id), this.#config.idleMs);
+  }
+}
+
+/** Sends only the changes that the client missed. If they are gone, returns the `reset` line or throws. */
+function resume(
+  view: LiveView,
+  from: number,
+  mayReset: boolean,
+  reply: (reply: LiveReply) => void,
+): string | undefined {
+  try {
+    reply({ kind: "joined", id: view.id, hash: view.hash, lines: view.changesAfter(from), hasRows: false });
+    return undefined;
+  } catch (thrown) {
+    if (!mayReset) throw thrown;
+    return `${JSON.stringify({ reset: { reason: messageOf(thrown) } })}\n`;
+  }
+}

@@ -1,0 +1,189 @@
+/**
+ * Live queries as the main thread sees them. It receives the changed rows and feeds every client's stream. The queries live in a
+ * thread of their own; clients, queued lines and queued keys are here, all of them with limits.
+ *
+ *   onChanged ──► ChangedKeys ──► thread: what did that change? ──► journal ──► lines ──► each client of the query
+ *                                    └─► processes, for runs of whole queries
+ */
+import { AppError, type ChangedRow } from "@patina/base";
+import { SCHEMAS_TABLE_NAME } from "@patina/store";
+import { ChangedKeys } from "../engine/changed-keys.js";
+import { type LiveParams } from "../engine/live-parameters.js";
+import { LiveClient, type RowsChunk } from "./client.js";
+import { defaultLiveQueriesConfig, type LiveQueriesConfig } from "./config.js";
+import {
+  errorOf,
+  type LiveJoin,
+  type LiveNews,
+  type LiveQueryCost,
+  type LiveReply,
+  type LiveStreamOptions,
+} from "./protocol.js";
+import { LiveThread } from "./thread.js";
+
+/** One client's subscription. */
+export interface LiveStream {
+  readonly id: string;
+  readonly hash: string;
+  /** NDJSON, one or more lines at a time, until the client leaves or the query ends. An error is the last line. */
+  readonly lines: AsyncGenerator<string, void, void>;
+}
+
+export interface HostOptions {
+  readonly config?: LiveQueriesConfig;
+  /** Where the change ids of new queries begin. Only random ones, the default, keep a client from resuming in another query's changes. */
+  readonly firstChangeId?: number;
+  readonly onWarning?: (text: string) => void;
+}
+
+const stopping = (): AppError =>
+  new AppError("not-ready", "the agent is stopping", { hint: "Subscribe at another agent." });
+
+export class LiveQueriesHost {
+  readonly #config: LiveQueriesConfig;
+  readonly #onWarning: HostOptions["onWarning"];
+  readonly #thread: LiveThread;
+  readonly #clientsByQuery = new Map<string, Set<LiveClient>>();
+  readonly #changed: ChangedKeys;
+  #hasNewSchema = false;
+  /** False while the thread is known to have no query. */
+  #wantsChanges = false;
+  #lastClient = 0;
+  /** Including those that are joining. */
+  #clients = 0;
+  #isDispatching = false;
+  #isClosed = false;
+
+  /** `path` is an existing database file. The journal is kept beside it. */
+  constructor(path: string, { config = defaultLiveQueriesConfig, firstChangeId, onWarning }: HostOptions = {}) {
+    this.#config = config;
+    this.#onWarning = onWarning;
+    this.#changed = new ChangedKeys(config.keysPendingMax);
+    this.#thread = new LiveThread(
+      { path, config, firstChangeId },
+      { onNews: (news) => this.#onNews(news), onLost: (error) => this.#endAll(error) },
+    );
+  }
+
+  /** Reports committed rows. */
+  onChanged(rows: readonly ChangedRow[]): void {
+    if (!this.#wantsChanges) return;
+    for (const { table, key } of rows) {
+      this.#changed.add(table, key);
+      this.#hasNewSchema ||= table === SCHEMAS_TABLE_NAME;
+    }
+    if (this.#isDispatching) return;
+    this.#isDispatching = true;
+    setImmediate(() => this.#dispatch()); // All changes of one event-loop turn go together.
+  }
+
+  /**
+   * Opens a live query, or joins a query with the same text and parameters. Throws `subscription-unsupported`, `sql-error`,
+   * `sql-deadline`, `too-many`, or, with `from`, `subscription-unknown`.
+   */
+  async open(sql: string, params: LiveParams, options: LiveStreamOptions): Promise<LiveStream> {
+    const own = options.isRanked === true ? "ranked" : "plain";
+    return this.#join({ sql, params, form: options.isCorrosion === true ? "typed" : own }, options);
+  }
+
+  /** Joins a live query by its id. Throws `subscription-unknown` when the query, or its changes since `from`, no longer exist. */
+  async attach(id: string, options: LiveStreamOptions): Promise<LiveStream> {
+    return this.#join(id, options);
+  }
+
+  async list(): Promise<readonly LiveQueryCost[]> {
+    if (this.#isClosed) throw stopping();
+    const reply = await new Promise<LiveReply>((resolve) => this.#thread.ask({ kind: "list" }, resolve));
+    if (reply.kind === "failed") throw errorOf(reply.failure);
+    return reply.kind === "listed" ? reply.queries : [];
+  }
+
+  /** Ends the thread and every stream, each with an error line. The queries stay in the journal. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#wantsChanges = false;
+    await this.#thread.close(stopping());
+  }
+
+  async #join(query: LiveJoin["query"], options: LiveStreamOptions): Promise<LiveStream> {
+    if (this.#isClosed) throw stopping();
+    if (this.#clients >= this.#config.clientsMax) {
+      throw new AppError("too-many", `${this.#clients} clients already follow live queries`, {
+        hint: "Use another agent.",
+      });
+    }
+    this.#clients++;
+    this.#wantsChanges = true;
+    const request: LiveJoin = { kind: "join", query, options, client: ++this.#lastClient };
+    return new Promise((resolve, reject) => {
+      this.#thread.ask(request, (reply) => {
+        if (reply.kind === "joined") resolve(this.#admit(request, reply));
+        else if (reply.kind === "failed") {
+          this.#clients--;
+          reject(errorOf(reply.failure));
+        }
+      });
+    });
+  }
+
+  #admit({ client: number, options }: LiveJoin, joined: Extract<LiveReply, { kind: "joined" }>): LiveStream {
+    const { id, hash, lines: head, hasRows } = joined;
+    const siblings = this.#clientsByQuery.get(id) ?? new Set();
+    const client: LiveClient = new LiveClient(this.#config, {
+      head,
+      hasBareErrors: options.isCorrosion === true,
+      fetchRows: hasRows ? async () => this.#fetchRows(client, number) : undefined,
+      onGone: () => {
+        this.#clients--;
+        siblings.delete(client);
+        if (siblings.size === 0) this.#clientsByQuery.delete(id);
+        if (this.#thread.isRunning) this.#thread.ask({ kind: "leave", client: number }, () => undefined);
+      },
+    });
+    this.#clientsByQuery.set(id, siblings.add(client));
+    return { id, hash, lines: client };
+  }
+
+  async #fetchRows(client: LiveClient, number: number): Promise<RowsChunk | undefined> {
+    const reply = await new Promise<LiveReply>((resolve) =>
+      this.#thread.ask({ kind: "rows", client: number }, resolve),
+    );
+    if (reply.kind === "failed") client.fail(reply.failure);
+    return reply.kind === "rows" ? reply : undefined;
+  }
+
+  /** Sends one request's worth of keys. More of them gather while the thread is busy. */
+  #dispatch(): void {
+    if (!this.#wantsChanges) this.#changed.clear();
+    this.#isDispatching = !this.#changed.isEmpty;
+    if (!this.#isDispatching) return;
+    const { keysPerRequestMax, threadSilentMs } = this.#config;
+    const hasNewSchema = this.#hasNewSchema;
+    this.#hasNewSchema = false;
+    const batch = {
+      hasNewSchema,
+      overflown: this.#changed.takeOverflown(),
+      changes: this.#changed.take(keysPerRequestMax),
+    };
+    this.#thread.askWithin(threadSilentMs, { kind: "changes", ...batch }, (reply) => {
+      // The keys are lost, so no query may go on without a whole run.
+      if (reply.kind === "failed") this.#thread.fail(reply.failure.message);
+      if (reply.kind === "done" && !reply.hasQueries && this.#clients === 0) this.#wantsChanges = false;
+      this.#dispatch();
+    });
+  }
+
+  #onNews(news: LiveNews): void {
+    if (news.kind === "warning") return this.#onWarning?.(news.text);
+    if (news.kind === "ended") return this.#clientsByQuery.get(news.id)?.forEach((client) => client.fail(news.failure));
+    for (const { id, lines, count, run } of news.queries) {
+      const bytes = Buffer.byteLength(lines);
+      for (const client of this.#clientsByQuery.get(id) ?? []) client.push(lines, count, bytes, run);
+    }
+  }
+
+  #endAll(error: AppError): void {
+    this.#wantsChanges = false;
+    for (const clients of this.#clientsByQuery.values()) for (const client of clients) client.fail(error);
+  }
+}

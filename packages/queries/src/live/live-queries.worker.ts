@@ -1,0 +1,75 @@
+/** The thread that holds all live queries, updates them by key on one read-only connection, and writes their journal. */
+import { dirname, join } from "node:path";
+import { parentPort, workerData } from "node:worker_threads";
+import { must } from "@patina/base";
+import { Database } from "@patina/sqlite";
+import { newCounter, systemNow } from "@patina/system";
+import { Journal } from "../engine/journal.js";
+import { LiveQueries } from "../engine/live-queries.js";
+import { Followers } from "./followers.js";
+import { JournalFile } from "./journal-file.js";
+import { failureOf, type FromThread, type LiveReply, type LiveRequest, type LiveThreadData } from "./protocol.js";
+import { newLiveQueryId } from "./query-id.js";
+import { RunPool } from "./runs/run-pool.js";
+
+const port = must(parentPort, "a parent thread");
+const { path, config, firstChangeId } = workerData as LiveThreadData;
+const send = (message: FromThread): void => port.postMessage(message);
+const db = new Database(path, { readonly: true, fileMustExist: true });
+const file = new JournalFile(join(dirname(path), "live.db"), (text) => send({ kind: "warning", text }));
+const runs = new RunPool(path, config);
+const live = new LiveQueries({
+  db,
+  journal: new Journal(file.open(), config, (thrown) => file.replace(thrown)),
+  limits: config,
+  newId: newLiveQueryId,
+  newFirstChangeId: () => firstChangeId ?? newCounter(),
+  nowMs: () => systemNow().monotonicMs,
+  pause: async () => new Promise((resolve) => setImmediate(resolve)),
+  run: async (id, begin) => runs.run(id, begin),
+  onChanges: (all) => {
+    send({
+      kind: "changed",
+      queries: all.map(({ id, run, lines }) => ({ id, run, lines: lines.join(""), count: lines.length })),
+    });
+  },
+  onEnded: (id, error) => {
+    runs.forget(id, error);
+    followers.onEnded(id);
+    send({ kind: "ended", id, failure: failureOf(error) });
+  },
+});
+const followers: Followers = new Followers(live, config);
+setInterval(() => live.poll(), config.pollMs);
+process.on("exit", () => void runs.close()); // A thread that fails must leave no busy process behind.
+
+async function perform(request: LiveRequest, reply: (reply: LiveReply) => void): Promise<void> {
+  switch (request.kind) {
+    case "join":
+      return followers.join(request, reply);
+    case "rows":
+      return reply(followers.nextRows(request.client));
+    case "list": {
+      const queries = live.list().map(({ keyedMs, ...it }) => ({ ...it, msPerSecond: runs.costOf(it.id, keyedMs) }));
+      return reply({ kind: "listed", queries });
+    }
+    case "leave":
+      followers.leave(request.client);
+      break;
+    case "changes":
+      if (request.hasNewSchema) live.onNewSchema();
+      for (const table of request.overflown) live.onUnknownChanges(table);
+      live.onChanges(request.changes);
+      break;
+    case "stop":
+      await runs.close();
+      file.close();
+      process.exit(0); // Ends only this thread, and before anything could touch the closed journal.
+  }
+  reply({ kind: "done", hasQueries: !live.isEmpty });
+}
+
+port.on("message", ([to, request]: [number, LiveRequest]) => {
+  const reply = (reply: LiveReply): void => send({ kind: "reply", to, reply });
+  perform(request, reply).catch((thrown: unknown) => reply({ kind: "failed", failure: failureOf(thrown) }));
+});

@@ -1,0 +1,182 @@
+/**
+ * Decides when and where whole live queries run. New, quick and slow queries wait in separate lanes, so that a quick one never waits for
+ * a slow one. Each query has one run at a time, and rests between two runs.
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { type AppError, asAppError } from "@patina/base";
+import { systemNow } from "@patina/system";
+import type { Run, RunOrder } from "../../engine/whole-runs.js";
+import type { LiveQueriesConfig } from "../config.js";
+import { RunProcess } from "./run-process.js";
+import { WalPause } from "./wal-pause.js";
+
+/** A number of places, and the runs that wait for one. */
+class Lane {
+  readonly #waiting: (() => void)[] = [];
+  #free: number;
+
+  constructor(places: number) {
+    this.#free = places;
+  }
+
+  get isAwaited(): boolean {
+    return this.#waiting.length > 0;
+  }
+
+  tryEnter(): boolean {
+    if (this.#free === 0) return false;
+    this.#free--;
+    return true;
+  }
+
+  async enter(): Promise<void> {
+    if (!this.tryEnter()) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+  }
+
+  leave(): void {
+    const next = this.#waiting.shift();
+    if (next === undefined) this.#free++;
+    else next();
+  }
+}
+
+interface History {
+  readonly sinceMs: number;
+  lane: Lane;
+  restsUntilMs: number;
+  cpuMs: number;
+  /** The next change to its rows needs a run. */
+  needsProcess: boolean;
+  process: RunProcess | undefined;
+}
+
+/** A run may be killed once to make room, and once from outside. */
+const ATTEMPTS_MAX = 3;
+const REST_PER_CPU = 2;
+
+export class RunPool {
+  readonly #path: string;
+  readonly #config: LiveQueriesConfig;
+  readonly #lanes: Readonly<Record<keyof LiveQueriesConfig["runsMax"], Lane>>;
+  readonly #histories = new Map<string, History>();
+  readonly #processes = new Set<RunProcess>();
+  readonly #idle = new Map<RunProcess, NodeJS.Timeout>();
+  readonly #walPause: WalPause;
+  #isClosed = false;
+
+  constructor(path: string, config: LiveQueriesConfig) {
+    this.#path = path;
+    this.#config = config;
+    this.#walPause = new WalPause(path, config);
+    const { first, quick, slow } = config.runsMax;
+    this.#lanes = { first: new Lane(first), quick: new Lane(quick), slow: new Lane(slow) };
+  }
+
+  /** After `close` this never settles: a failure would end the query, which the next start must find. */
+  async run(id: string, begin: () => RunOrder): Promise<Run> {
+    const nowMs = systemNow().monotonicMs;
+    const fresh = {
+      sinceMs: nowMs,
+      lane: this.#lanes.first,
+      restsUntilMs: 0,
+      cpuMs: 0,
+      needsProcess: false,
+      process: undefined,
+    };
+    const history = this.#histories.get(id) ?? fresh;
+    this.#histories.set(id, history);
+    if (history.restsUntilMs > nowMs) await delay(history.restsUntilMs - nowMs);
+    for (let attempts = 1; ; attempts++) {
+      await history.lane.enter();
+      await this.#walPause.over();
+      if (this.#isClosed) return new Promise(() => undefined);
+      try {
+        return await this.#attempt(history, begin);
+      } catch (thrown) {
+        const mayRetry = asAppError(thrown).code === "internal" && attempts < ATTEMPTS_MAX;
+        if (!mayRetry && !this.#isClosed) throw thrown;
+      }
+    }
+  }
+
+  /** Milliseconds of work per second, with `otherMs` that the query has used elsewhere. */
+  costOf(id: string, otherMs: number): number {
+    const history = this.#histories.get(id);
+    return history === undefined ? 0 : ((history.cpuMs + otherMs) * 1000) / (systemNow().monotonicMs - history.sinceMs);
+  }
+
+  forget(id: string, reason: AppError): void {
+    this.#histories.get(id)?.process?.kill(reason);
+    this.#histories.delete(id);
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const process of this.#processes) process.kill();
+    await Promise.all([...this.#processes].map(async ({ gone }) => gone));
+  }
+
+  /** Holds a place in `history.lane`, and frees it. */
+  async #attempt(history: History, begin: () => RunOrder): Promise<Run> {
+    const { quick, slow } = this.#lanes;
+    const { makeRoomMs, quickMs, runGapMs } = this.#config;
+    let held = history.lane;
+    let timer: NodeJS.Timeout | undefined;
+    const makeRoom = (): void => {
+      if (held === slow) return;
+      history.lane = slow;
+      if (slow.tryEnter()) {
+        held.leave();
+        held = slow;
+      } else if (held.isAwaited) history.process?.kill();
+    };
+    try {
+      history.process = this.#take();
+      await history.process.ready();
+      timer = setInterval(makeRoom, makeRoomMs);
+      const run = await history.process.run(begin());
+      // A first run also plans the query, perhaps in a process that has just started.
+      history.lane = run.cpuMs > (held === this.#lanes.first ? makeRoomMs : quickMs) ? slow : quick;
+      history.cpuMs += run.cpuMs;
+      history.restsUntilMs = systemNow().monotonicMs + Math.max(runGapMs, run.cpuMs * REST_PER_CPU);
+      history.needsProcess = !run.isKeyed || run.planned.plan.keyed?.unit === "query";
+      return run;
+    } finally {
+      clearInterval(timer);
+      if (history.process?.isAlive === true) this.#giveBack(history.process);
+      history.process = undefined;
+      held.leave();
+    }
+  }
+
+  /** The process that was used last, so that the others can end. */
+  #take(): RunProcess {
+    const warm = [...this.#idle.keys()].findLast(({ isAlive }) => isAlive);
+    if (warm !== undefined) {
+      this.#wake(warm);
+      return warm;
+    }
+    const process = new RunProcess(this.#path, this.#config);
+    this.#processes.add(process);
+    void process.gone.then(() => {
+      this.#wake(process);
+      this.#processes.delete(process);
+    });
+    return process;
+  }
+
+  #wake(process: RunProcess): void {
+    clearInterval(this.#idle.get(process));
+    this.#idle.delete(process);
+  }
+
+  /** The last process stays while a query needs one for every change, since a start takes a tenth of a second. */
+  #giveBack(process: RunProcess): void {
+    const endIfSpare = (): void => {
+      if (this.#idle.size === 1 && [...this.#histories.values()].some(({ needsProcess }) => needsProcess)) return;
+      this.#wake(process);
+      process.kill();
+    };
+    this.#idle.set(process, setInterval(endIfSpare, this.#config.processIdleMs));
+  }
+}

@@ -1,0 +1,125 @@
+/** One process that runs whole live queries, as the live-query thread sees it. */
+import { type ChildProcess, fork } from "node:child_process";
+import { AppError } from "@patina/base";
+import type { Run, RunOrder } from "../../engine/whole-runs.js";
+import { watchMemory } from "../../readers/memory.js";
+import type { LiveQueriesConfig } from "../config.js";
+import { errorOf, type LiveFailure } from "../protocol.js";
+
+export type ToRun =
+  | { readonly kind: "open"; readonly path: string }
+  | { readonly kind: "run"; readonly order: RunOrder; readonly rowsPerChunk: number };
+
+export type FromRun =
+  | { readonly kind: "ready" }
+  | ({ readonly kind: "chunk" } & Pick<Run, "rows" | "matches">)
+  | ({ readonly kind: "done"; readonly cpuMs: number } & Omit<Run, "rows" | "matches">)
+  | { readonly kind: "failed"; readonly failure: LiveFailure };
+
+/** A process that is not ready by then is killed. */
+const START_WITHIN_MS = 30_000;
+
+export class RunProcess {
+  /** Resolves when the process has ended. */
+  readonly gone: Promise<void>;
+  readonly #child: ChildProcess;
+  readonly #config: LiveQueriesConfig;
+  readonly #inbox: FromRun[] = [];
+  #wake: (() => void) | undefined;
+  #isReady = false;
+  #ended: AppError | undefined;
+
+  constructor(path: string, config: LiveQueriesConfig) {
+    this.#config = config;
+    this.#child = fork(new URL("./run.worker.js", import.meta.url), {
+      serialization: "advanced",
+      stdio: ["ignore", "ignore", "pipe", "ipc"],
+    });
+    this.#child.stderr?.on("data", (text: Buffer) => process.stderr.write(text));
+    this.#child.on("message", (message) => {
+      this.#inbox.push(message as FromRun);
+      this.#wake?.();
+    });
+    this.gone = new Promise<string>((resolve) => {
+      this.#child.on("exit", (status, signal) => resolve(signal ?? `status ${status}`));
+      this.#child.on("error", (thrown) => resolve(thrown.message)); // The process never started, so no `exit` follows.
+    }).then((why) => this.kill(lost(why)));
+    this.#send({ kind: "open", path });
+  }
+
+  get isAlive(): boolean {
+    return this.#ended === undefined;
+  }
+
+  async ready(): Promise<void> {
+    if (!this.#isReady) await this.#nextWithin(START_WITHIN_MS, () => lost("it did not start in time"));
+    this.#isReady = true;
+  }
+
+  /** Throws the query's error, `sql-deadline`, `sql-memory`, or the reason for which the process was killed. */
+  async run(order: RunOrder): Promise<Run & { readonly cpuMs: number }> {
+    const { rowsPerChunk, runBytesMax } = this.#config;
+    const stopWatching = watchMemory(this.#child.pid, runBytesMax, () => this.kill(tooLarge(runBytesMax)));
+    this.#send({ kind: "run", order, rowsPerChunk });
+    return this.#receive().finally(stopWatching);
+  }
+
+  async #receive(): ReturnType<RunProcess["run"]> {
+    const { deadlineMs } = this.#config;
+    const chunks: Pick<Run, "rows" | "matches">[] = [];
+    for (;;) {
+      const message = await this.#nextWithin(deadlineMs, () => tooSlow(deadlineMs));
+      if (message.kind === "failed") throw errorOf(message.failure);
+      if (message.kind === "chunk") chunks.push(message);
+      if (message.kind !== "done") continue;
+      return {
+        ...message,
+        rows: chunks.flatMap(({ rows }) => rows),
+        matches: chunks.flatMap(({ matches }) => matches),
+      };
+    }
+  }
+
+  /** A run in progress fails with the first reason. */
+  kill(reason: AppError = lost("it was no longer needed")): void {
+    this.#ended ??= reason;
+    this.#child.kill("SIGKILL");
+    this.#wake?.();
+  }
+
+  async #nextWithin(withinMs: number, late: () => AppError): Promise<FromRun> {
+    if (this.#inbox.length === 0 && this.isAlive) {
+      await new Promise<void>((resolve) => {
+        // Node runs timers before it reads messages, so after a stall the answer may already have arrived.
+        const timer = setTimeout(() => setImmediate(resolve), withinMs);
+        this.#wake = () => resolve(clearTimeout(timer));
+      });
+    }
+    if (this.#ended !== undefined) throw this.#ended;
+    const message = this.#inbox.shift();
+    if (message !== undefined) return message;
+    this.kill();
+    throw late();
+  }
+
+  /** A message fails only while the process ends, and `exit` follows. */
+  #send(message: ToRun): void {
+    if (this.#child.connected) this.#child.send(message, () => undefined);
+  }
+}
+
+function lost(why: string): AppError {
+  return new AppError("internal", `the process of a live query ended (${why})`, { hint: "Subscribe again." });
+}
+
+function tooLarge(bytesMax: number): AppError {
+  return new AppError("sql-memory", `the live query needs more than ${bytesMax / 2 ** 20} MiB of memory`, {
+    hint: "Narrow it, or select rows instead of joining them into large values.",
+  });
+}
+
+function tooSlow(deadlineMs: number): AppError {
+  return new AppError("sql-deadline", `the live query ran longer than ${deadlineMs} ms`, {
+    hint: "Narrow it, or add an index.",
+  });
+}

@@ -1,0 +1,39 @@
+/** Runs test restores ("drills") one at a time. */
+import { readdir, rm } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import type { Proof } from "@patina/checkpoint";
+import { OneShotWorker } from "@patina/system";
+import type { Drill } from "./drill.js";
+
+export interface DrillRequest extends Omit<Drill, "objects" | "monotonicMs"> {
+  /** The store's URL from the configuration, since each thread opens the object store itself. */
+  readonly store: string;
+  readonly keyFile: string | undefined;
+}
+
+export class DrillRunner {
+  readonly #about: Omit<DrillRequest, "which">;
+  readonly #worker = new OneShotWorker<DrillRequest>(new URL("./drill.worker.js", import.meta.url), "drilling");
+
+  constructor(about: Omit<DrillRequest, "which">) {
+    this.#about = about;
+  }
+
+  /** Throws `too-many` when the queue is full, and the error of a failed restore. */
+  async run(which: string): Promise<Proof> {
+    return (await this.#worker.run({ ...this.#about, which })) as Proof;
+  }
+
+  async close(): Promise<void> {
+    await this.#worker.close();
+    await removeLeftovers(this.#about.nodeDir);
+  }
+}
+
+/** Deletes what interrupted drills left beside the data directory, possibly whole copies. No drill may be running. */
+export async function removeLeftovers(nodeDir: string): Promise<void> {
+  const start = `${basename(nodeDir)}.drill-`;
+  for (const name of await readdir(dirname(nodeDir))) {
+    if (name.startsWith(start)) await rm(join(dirname(nodeDir), name), { recursive: true, force: true });
+  }
+}

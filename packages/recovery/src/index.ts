@@ -1,0 +1,23 @@
+/**
+ * Checkpoints of a running agent, and restores. The formats and the object stores are in packages/checkpoint.
+ *
+ *   service.ts     the checkpoint work of one agent
+ *   taking/        bases and deltas
+ *   schedule/      when they are taken, tested and pruned
+ *   drill/         test restores
+ *   restoring/     how an agent starts from a checkpoint
+ *   procedures/    an operator's restore and rollback of a whole cluster
+ */
+export { Checkpoints } from "./checkpoints.js";
+export { checkpointConfigSchema } from "./config.js";
+export { removeLeftovers } from "./drill/drill-runner.js";
+export { openCheckpoints, restoreIfNecessary, startCheckpoints } from "./open.js";
+export { checkpointStoreOf, testRestorePrefix } from "./procedures/checkpoint-store.js";
+export { planRestore, restoreCluster, type RestoredCluster } from "./procedures/restore-cluster.js";
+export { planRollback, readmitRegion, rollBack, type RollbackPlan, type RolledBack } from "./procedures/rollback.js";
+export { BadStart } from "./restoring/bad-start.js";
+export { GenerationWatch } from "./restoring/generation-watch.js";
+export { beginFrom } from "./restoring/prepare-data-dir.js";
+export { restoreAside, verifyByRestore } from "./restoring/restore-aside.js";
+export { CheckpointService } from "./service.js";
+export { removeUntaken } from "./taking/taking.js";

@@ -1,0 +1,71 @@
+/** Connects an agent with the object store of its checkpoints: before its data directory is opened, and once it runs. */
+import type { AppError } from "@patina/base";
+import { DEFAULT_S3_LIMITS, type ObjectStore, openCheckpointStore, type S3Limits } from "@patina/checkpoint";
+import type { DataDir } from "@patina/data-dir";
+import type { SqliteStore } from "@patina/store";
+import { newBytes, systemNow } from "@patina/system";
+import type { Logger } from "@patina/telemetry";
+import type { RunningAgent } from "./running-agent.js";
+import type { CheckpointConfig, RecoveryConfig } from "./config.js";
+import { prepareDataDir } from "./restoring/prepare-data-dir.js";
+import { CheckpointService } from "./service.js";
+
+/**
+ * By default, requests do not wait for a store that is down: callers of the API want an answer, and the next delta is seconds away.
+ * Bases and restores have much to lose, and open the store with its own limits.
+ */
+export async function openCheckpoints(
+  { store, key_file: keyFile }: CheckpointConfig,
+  s3Limits: Partial<S3Limits> = { outageMs: 0 },
+): Promise<ObjectStore> {
+  return openCheckpointStore(store, { wallMs: () => systemNow().wallMs, keyFile, entropy: newBytes, s3Limits });
+}
+
+/** Restores the data directory if necessary. `isDamaged`: a checkpoint could not be used. */
+export async function restoreIfNecessary(
+  config: RecoveryConfig,
+  objects: ObjectStore | undefined,
+  log: Logger,
+): Promise<{ generation: number; isDamaged: boolean }> {
+  let isDamaged = false;
+  const generation = await prepareDataDir({
+    objects: objects && config.checkpoint && (await openCheckpoints(config.checkpoint, DEFAULT_S3_LIMITS)),
+    cluster: config.cluster.name,
+    nodeDir: config.node_dir,
+    bootstrap: config.checkpoint?.bootstrap ?? true,
+    say: (message, details) => log.warn(details, message),
+    onDamaged: (checkpoint, reason) => {
+      isDamaged = true;
+      log.error({ checkpoint, reason }, "a checkpoint is damaged and cannot be used");
+    },
+  });
+  return { generation, isDamaged };
+}
+
+export function startCheckpoints(parts: {
+  readonly config: RecoveryConfig;
+  readonly objects: ObjectStore | undefined;
+  readonly isDamaged: boolean;
+  readonly store: SqliteStore;
+  readonly driver: RunningAgent;
+  readonly dataDir: DataDir;
+  readonly version: string;
+  readonly log: Logger;
+  readonly onFatal: (error: AppError) => void;
+}): CheckpointService | undefined {
+  const { config, objects, dataDir, ...rest } = parts;
+  if (objects === undefined || config.checkpoint === undefined) return undefined;
+  const { schedule, retention, store, key_file: keyFile } = config.checkpoint;
+  const { path: nodeDir, databasePath, identity } = dataDir;
+  const { nodeId } = identity;
+  return new CheckpointService({
+    ...rest,
+    objects,
+    location: { store, keyFile },
+    retention: retention === "none" ? undefined : retention,
+    schedule: schedule === "off" ? undefined : schedule,
+    nodeDir,
+    databasePath,
+    nodeId,
+  });
+}

@@ -1,0 +1,207 @@
+/** Puts together an agent's checkpoint work: taking, test restores, pruning, the answers of its API, and the watch for a restore. */
+import type { AppError } from "@patina/base";
+import {
+  DEFAULT_SCHEDULE,
+  isFutureDated,
+  type Manifest,
+  type ObjectStore,
+  partsOfId,
+  type Proof,
+  type RetentionName,
+  readManifest,
+} from "@patina/checkpoint";
+import type { CheckpointNote, SqliteStore } from "@patina/store";
+import { OneShotWorker, systemNow } from "@patina/system";
+import type { Logger } from "@patina/telemetry";
+import type { RunningAgent } from "./running-agent.js";
+import { DeltaThread } from "./taking/delta-thread.js";
+import { CheckpointScheduler } from "./schedule/scheduler.js";
+import { watchDivergence } from "./taking/divergence.js";
+import { DueCheckpoints } from "./taking/due-checkpoints.js";
+import type { BaseRequest } from "./taking/base.js";
+import { Checkpoints } from "./checkpoints.js";
+import { CheckpointMaintenance } from "./schedule/maintenance.js";
+import { DrillRunner } from "./drill/drill-runner.js";
+import { GenerationWatch } from "./restoring/generation-watch.js";
+import { SeparateStore } from "./separate-store.js";
+import { CheckpointStatus } from "./status.js";
+import { StoreClock } from "./store-clock.js";
+import { Taking } from "./taking/taking.js";
+
+export interface CheckpointServiceOptions {
+  readonly objects: ObjectStore;
+  /** How threads open the object store again: bases and test restores run in threads of their own. */
+  readonly location: { readonly store: string; readonly keyFile: string | undefined };
+  /** This agent met a damaged checkpoint when it started. */
+  readonly isDamaged: boolean;
+  /** Undefined to delete no checkpoint. */
+  readonly retention: RetentionName | undefined;
+  /** When to check for due checkpoints, in cron's syntax; undefined to take checkpoints only on request. */
+  readonly schedule: string | undefined;
+  readonly store: SqliteStore;
+  readonly driver: RunningAgent;
+  readonly databasePath: string;
+  readonly nodeDir: string;
+  readonly nodeId: string;
+  readonly version: string;
+  readonly log: Logger;
+  readonly onFatal: (error: AppError) => void;
+}
+
+const FAILED = {
+  take: "cannot take a new full checkpoint in place of a damaged one",
+  drill: "cannot verify the newest checkpoint by a test restore",
+  prune: "cannot prune checkpoints",
+} as const;
+
+export class CheckpointService {
+  readonly checkpoints: Checkpoints;
+  readonly generations: GenerationWatch;
+  readonly status: CheckpointStatus;
+  readonly separateStore: SeparateStore;
+  readonly #drills: DrillRunner;
+  readonly #deltas: DeltaThread;
+  readonly #bases = new OneShotWorker<BaseRequest>(
+    new URL("./taking/base.worker.js", import.meta.url),
+    "taking a base",
+  );
+  readonly #due: DueCheckpoints;
+  readonly #scheduler: CheckpointScheduler | undefined;
+
+  constructor(options: CheckpointServiceOptions) {
+    const { objects, schedule, store, driver, nodeId, log, location, nodeDir, databasePath: livePath } = options;
+    this.#deltas = new DeltaThread(options.databasePath);
+    const deltas = this.#deltas;
+    const clock = new StoreClock(objects, () => systemNow().wallMs);
+    const divergence = watchDivergence(driver, clock);
+    const taking = new Taking({
+      ...options,
+      deltas,
+      divergence,
+      takeBase: async (request) =>
+        (await this.#bases.run({ ...request, ...location, databasePath: livePath })) as string,
+      heartbeatMs: DEFAULT_SCHEDULE.heartbeatMs,
+      onVanished: (checkpoint) =>
+        log.error(
+          { checkpoint },
+          "a checkpoint is missing from the object store, so a new full one is taken. Look for others that are lost: ops/runbooks/lost-bucket.md",
+        ),
+    });
+    const onTaken = async (manifest: Manifest): Promise<void> => {
+      await note(driver, store, manifest);
+      log.info({ checkpoint: manifest.id, bytes: manifest.content.bytes }, "checkpoint taken");
+    };
+    const others = (): string[] => aliveIn(driver.members());
+    const cluster = store.cluster.name;
+    this.status = new CheckpointStatus({
+      store,
+      clock,
+      digestIn: async (id) => (await readManifest(objects, cluster, id)).digest,
+      onUnread: (err) => log.warn({ err }, "cannot read the newest checkpoint: its age is unknown"),
+    });
+    this.#drills = new DrillRunner({ ...location, cluster, nodeDir, nodeId, livePath });
+    const drill = async (id: string): Promise<Proof> => this.#drill(id, options);
+    const notes = (): readonly CheckpointNote[] => store.checkpoints.list();
+    this.separateStore = new SeparateStore({ objects, cluster: store.cluster, notes, nowMs: () => clock.estimateMs() });
+    this.checkpoints = new Checkpoints({ objects, cluster, taking, deltas, onTaken, drill, notes });
+    const maintenance = new CheckpointMaintenance({
+      objects,
+      cluster: store.cluster,
+      self: nodeId,
+      others,
+      notes,
+      retention: options.retention,
+      isDamaged: options.isDamaged,
+      drill,
+      takeBase: async () => this.checkpoints.create(),
+      takerOf: rememberLast(async (id) => (await readManifest(objects, cluster, id)).by.node),
+      onPruned: ({ marked, swept }) => log.info({ marked, swept }, "checkpoints pruned"),
+      onFailed: (work, err) => {
+        this.status.onFailed(work);
+        log.error({ err }, FAILED[work]);
+      },
+    });
+    this.generations = new GenerationWatch({
+      objects,
+      cluster: store.cluster,
+      isAlone: () => others().length === 0,
+      onSuperseded: options.onFatal,
+      onFailed: (err) => log.warn({ err }, "cannot check the object store for a newer generation"),
+    });
+    this.#due = new DueCheckpoints({ objects, store, taking, self: nodeId, others, clock, onTaken });
+    const maintain = async (): Promise<void> => maintenance.doWhatIsDue(clock);
+    this.#scheduler = schedule === undefined ? undefined : this.#start(schedule, options, maintain);
+  }
+
+  async #drill(id: string, { driver, store, log }: CheckpointServiceOptions): Promise<Proof> {
+    const proof = await this.#drills.run(id);
+    this.status.onDrilled(proof);
+    await noteVerified(driver, store, proof);
+    log.info(
+      { checkpoint: proof.checkpoint, tookMs: proof.tookMs, bytes: proof.bytes },
+      "checkpoint verified by a test restore",
+    );
+    return proof;
+  }
+
+  #start(
+    schedule: string,
+    { driver, store, log }: CheckpointServiceOptions,
+    maintain: () => Promise<void>,
+  ): CheckpointScheduler {
+    return new CheckpointScheduler(schedule, {
+      isReady: () => driver.agent.hasSynced && store.isComplete,
+      onTick: () => {
+        this.status.look();
+        this.separateStore.look().catch((err: unknown) => log.debug({ err }, "cannot look for the newest checkpoint"));
+      },
+      takeDelta: async () => this.#due.takeDelta(),
+      longWork: [async () => this.#due.takeBase(), maintain],
+      onFailed: (err) => {
+        this.status.onFailed("take");
+        log.error({ err }, "cannot take a checkpoint");
+      },
+    });
+  }
+
+  async close(): Promise<void> {
+    this.generations.close();
+    this.#due.close();
+    await this.#scheduler?.close();
+    await this.#drills.close();
+    await this.#bases.close();
+    await this.#deltas.close();
+  }
+}
+
+function aliveIn(members: ReturnType<RunningAgent["members"]>): string[] {
+  return members.flatMap(({ nodeId: node, state }) => (state === "alive" ? [node] : []));
+}
+
+/** Tells all members of a new checkpoint. */
+async function note(driver: RunningAgent, store: SqliteStore, manifest: Manifest): Promise<void> {
+  const { id, level, takenAtMs: atMs } = manifest;
+  await write(driver, store, { level, manifest: id, atMs });
+}
+
+/** Tells all members that a base was restored, unless they know of a newer one. `atMs` is the object store's time. */
+async function noteVerified(driver: RunningAgent, store: SqliteStore, { base, atMs }: Proof): Promise<void> {
+  const before = store.checkpoints.list().find(({ level }) => level === "verified")?.manifest ?? "";
+  const isNews = base >= before || isFutureDated(partsOfId(before)?.takenAtMs ?? 0, atMs);
+  if (isNews) await write(driver, store, { level: "verified", manifest: base, atMs });
+}
+
+async function write(driver: RunningAgent, store: SqliteStore, noted: CheckpointNote): Promise<void> {
+  const row = store.checkpoints.note(noted);
+  const outcome = await driver.write({ kind: "rows", rows: [row] });
+  if (!outcome.ok) throw outcome.error;
+}
+
+/** Remembers the last answer, since a manifest never changes. */
+function rememberLast(look: (id: string) => Promise<string>): (id: string) => Promise<string> {
+  let last: { readonly id: string; readonly found: string } | undefined;
+  return async (id) => {
+    if (last?.id !== id) last = { id, found: await look(id) };
+    return last.found;
+  };
+}

@@ -1,0 +1,62 @@
+/** Takes a base: copies the whole database and uploads it, slowly enough that concurrent writes stay fast. */
+import { closeSync, fdatasyncSync, openSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
+import { AppError } from "@patina/base";
+import { type ObjectStore, packInCallingThread, takeCheckpoint } from "@patina/checkpoint";
+import { type ImageFacts, takeImage } from "@patina/store";
+import { factsOfCheckpoint, type Taker } from "./facts.js";
+import { Pace } from "./pace.js";
+
+export interface BaseRequest {
+  /** The store's URL from the configuration, since each thread opens the object store itself. */
+  readonly store: string;
+  readonly keyFile: string | undefined;
+  readonly databasePath: string;
+  /** Where to put the temporary image. The file must not exist. */
+  readonly imagePath: string;
+  readonly taker: Taker;
+}
+
+/** Returns the checkpoint's id. Throws `not-ready` while the database is incomplete. */
+export async function takeBase(objects: ObjectStore, request: BaseRequest): Promise<string> {
+  const { databasePath, imagePath, taker } = request;
+  // A store that is down now costs no image, and one that has answered is waited for if it goes down later.
+  await objects.now();
+  const pace = new Pace(databasePath);
+  const image = await pacedImage(databasePath, imagePath, pace);
+  if (!image.isWhole) {
+    throw new AppError("not-ready", "this agent is still catching up: its data is incomplete", {
+      hint: "Take the checkpoint on another agent, or again in a moment.",
+    });
+  }
+  const { id } = await takeCheckpoint({
+    objects,
+    cluster: image.cluster,
+    path: imagePath,
+    facts: factsOfCheckpoint(image, taker, { level: "base", atMs: await objects.now() }),
+    pack: async (plain) => {
+      const packed = await packInCallingThread(plain);
+      await delay(pace.restMs(plain.length));
+      return packed;
+    },
+  });
+  return id;
+}
+
+/**
+ * Flushes and rests after each slice. Otherwise the kernel would write everything to disk at once, and the agent's own writes
+ * would wait behind it.
+ */
+async function pacedImage(databasePath: string, imagePath: string, pace: Pace): Promise<ImageFacts> {
+  const resting = new Int32Array(new SharedArrayBuffer(4));
+  let image: number | undefined;
+  try {
+    return await takeImage(databasePath, imagePath, (bytes) => {
+      image ??= openSync(imagePath, "r");
+      fdatasyncSync(image);
+      Atomics.wait(resting, 0, 0, pace.restMs(bytes));
+    });
+  } finally {
+    if (image !== undefined) closeSync(image);
+  }
+}

@@ -1,0 +1,192 @@
+/** Takes checkpoints of this agent's copy: a base with everything, or a delta with the changes since an earlier checkpoint. */
+import { statSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import {
+  assertDiskSpace,
+  isFutureDated,
+  type Level,
+  LEVELS,
+  listCheckpoints,
+  type Manifest,
+  manifestKey,
+  type ObjectStore,
+  parseManifest,
+  partsOfId,
+  readManifest,
+  takeCheckpoint,
+} from "@patina/checkpoint";
+import type { ImageFacts, SqliteStore } from "@patina/store";
+import type { DeltaThread } from "./delta-thread.js";
+import type { BaseRequest } from "./base.js";
+import type { Divergence } from "./divergence.js";
+import { factsOfCheckpoint, type Taker } from "./facts.js";
+import { removeGently } from "../remove-gently.js";
+import { SharedRuns } from "../shared-runs.js";
+
+const IMAGE_FILE = "checkpoint-image.db";
+const DELTA_FILE = "checkpoint-delta";
+
+export interface TakingOptions {
+  readonly objects: ObjectStore;
+  readonly store: SqliteStore;
+  readonly deltas: DeltaThread;
+  /** Returns the checkpoint's id. */
+  readonly takeBase: (request: Pick<BaseRequest, "imagePath" | "taker">) => Promise<string>;
+  readonly nodeDir: string;
+  readonly databasePath: string;
+  readonly nodeId: string;
+  readonly version: string;
+  /** How often a delta is taken while nothing changes. */
+  readonly heartbeatMs: number;
+  /** Whether copies differ, or did since a base was taken. */
+  readonly divergence: Pick<Divergence, "refuse" | "isSound">;
+  /** Members know this checkpoint, but the object store lacks it. */
+  readonly onVanished: (id: string) => void;
+}
+
+/**
+ * `unchanged`: the newest checkpoint has all changes. `behind`: it has changes that this copy lacks. `base`: no delta can
+ * follow it, so a base is needed.
+ */
+export type Untaken = "unchanged" | "behind" | "base";
+
+export class Taking {
+  readonly #options: TakingOptions;
+  readonly #bases = new SharedRuns(async () => this.#takeBase());
+  /** Caches the last parent's manifest for the next delta. */
+  #parent: Manifest | undefined;
+
+  constructor(options: TakingOptions) {
+    this.#options = options;
+  }
+
+  get isTakingBase(): boolean {
+    return this.#bases.isRunning;
+  }
+
+  /**
+   * A call during a running base gets the next one. Throws `disk-full`, `not-ready` while this copy is incomplete, and `divergence` while
+   * copies differ.
+   */
+  async base(): Promise<Manifest> {
+    this.#options.divergence.refuse();
+    return this.#bases.run();
+  }
+
+  async #takeBase(): Promise<Manifest> {
+    const { nodeDir, takeBase, objects, store } = this.#options;
+    return withoutTrace(join(nodeDir, IMAGE_FILE), async (imagePath) => {
+      await assertDiskSpace(nodeDir, this.#liveBytes());
+      const id = await takeBase({ imagePath, taker: this.#taker });
+      return readManifest(objects, store.cluster.name, id);
+    });
+  }
+
+  /** The image needs about as much room as the database. */
+  #liveBytes(): number {
+    const { databasePath } = this.#options;
+    const sizes = [databasePath, `${databasePath}-wal`].map(
+      (path) => statSync(path, { throwIfNoEntry: false })?.size ?? 0,
+    );
+    return sizes.reduce((sum, size) => sum + size, 0);
+  }
+
+  /**
+   * A delta since the newest checkpoint of this level or a longer one. Call it once at a time, since deltas share a file; a base may be
+   * taken meanwhile. Throws `disk-full`, and `divergence` while copies differ.
+   */
+  async delta(level: Level): Promise<Manifest | Untaken> {
+    this.#options.divergence.refuse();
+    return withoutTrace(join(this.#options.nodeDir, DELTA_FILE), async (path) => {
+      const { deltas, objects, heartbeatMs, nodeDir } = this.#options;
+      await assertDiskSpace(nodeDir, 0);
+      const nowMs = await objects.now();
+      const parent = await this.#parentOf(level, nowMs);
+      if (parent === undefined) return "base";
+      const delta = await deltas.takeDelta(parent.holdings, path);
+      if (delta.kind === "behind") return "behind";
+      // Members have forgotten deletions since the parent. A five-minute delta then follows the newest checkpoint instead. An
+      // hourly one needs a base, or chains of short deltas would grow to thousands.
+      if (delta.kind !== "delta") return level === "d1" ? this.#shorter(path, nowMs) : "base";
+      const isEqual = delta.facts.digest === parent.digest;
+      if (isEqual && level === "d0" && nowMs - parent.takenAtMs < heartbeatMs) return "unchanged";
+      return (await this.#isThere(parent)) ? this.#take(path, delta.facts, level, parent) : "base";
+    });
+  }
+
+  /** If an operator emptied the bucket, deltas would follow a missing checkpoint. Then a new base is needed. */
+  async #isThere({ id }: Manifest): Promise<boolean> {
+    const { objects, store, onVanished } = this.#options;
+    if ((await objects.head(manifestKey(store.cluster.name, id))) !== undefined) return true;
+    this.#parent = undefined;
+    onVanished(id);
+    return false;
+  }
+
+  async #shorter(path: string, nowMs: number): Promise<Manifest | Untaken> {
+    await rm(path, { force: true });
+    const parent = await this.#parentOf("d0", nowMs);
+    if (parent === undefined) return "base";
+    const delta = await this.#options.deltas.takeDelta(parent.holdings, path);
+    const isFit = delta.kind === "delta" && (await this.#isThere(parent));
+    return isFit ? this.#take(path, delta.facts, "d0", parent) : "base";
+  }
+
+  /**
+   * The newest checkpoint of this generation with this level or a longer one. Nothing can follow a checkpoint dated in the
+   * future.
+   */
+  async #parentOf(level: Level, nowMs: number): Promise<Manifest | undefined> {
+    const { objects, store, divergence, onVanished } = this.#options;
+    const { name, generation } = store.cluster;
+    const levels = LEVELS.slice(0, LEVELS.indexOf(level) + 1);
+    const isFit = (id: string): boolean => {
+      const parts = partsOfId(id);
+      if (parts === undefined || isFutureDated(parts.takenAtMs, nowMs)) return false;
+      return parts.generation === generation && levels.includes(parts.level);
+    };
+    const noted = store.checkpoints.list().filter((note) => note.level !== "verified" && isFit(note.manifest));
+    noted.sort((a, b) => a.atMs - b.atMs);
+    if (!divergence.isSound(noted.findLast((note) => note.level === "base")?.atMs ?? 0)) return undefined;
+    const id = noted.at(-1)?.manifest ?? (await listCheckpoints(objects, name)).findLast((it) => isFit(it.id))?.id;
+    if (id === undefined) return undefined;
+    if (this.#parent?.id === id) return this.#parent;
+    const bytes = await objects.get(manifestKey(name, id));
+    if (bytes === undefined) onVanished(id);
+    this.#parent = bytes && parseManifest(name, id, bytes);
+    return this.#parent;
+  }
+
+  get #taker(): Taker {
+    const { store, nodeId: node, version } = this.#options;
+    return { node, origin: store.origin, version };
+  }
+
+  async #take(path: string, delta: ImageFacts, level: Level, parent: Manifest): Promise<Manifest> {
+    const { objects, store } = this.#options;
+    const facts = factsOfCheckpoint(delta, this.#taker, { level, atMs: await objects.now(), parent });
+    return takeCheckpoint({ objects, cluster: store.cluster.name, path, facts });
+  }
+}
+
+/** Deletes the temporary files of a killed process, which may be as large as the database. No checkpoint may be in progress. */
+export async function removeUntaken(nodeDir: string): Promise<void> {
+  for (const name of [IMAGE_FILE, DELTA_FILE]) await removeTaken(join(nodeDir, name));
+}
+
+/** Deletes the file before and after the work, since a killed process may have left one. */
+async function withoutTrace<T>(path: string, work: (path: string) => Promise<T>): Promise<T> {
+  await removeTaken(path);
+  try {
+    return await work(path);
+  } finally {
+    await removeTaken(path);
+  }
+}
+
+/** SQLite would otherwise take an old journal for a part of the next image. */
+async function removeTaken(path: string): Promise<void> {
+  await removeGently(path);
+  for (const ending of ["-journal", "-wal", "-shm"]) await rm(path + ending, { force: true });
+}

@@ -1,0 +1,53 @@
+/**
+ * Writes certificates and secrets durably, since a key must survive a power failure if the data encrypted with it does. A
+ * replaced file keeps its owner, its mode and its links, so that the agent's user can still read it.
+ */
+import { existsSync, lstatSync, mkdirSync, readlinkSync, realpathSync, type Stats, statSync } from "node:fs";
+import { dirname, resolve } from "node:path";
+import { printable } from "@patina/base";
+import { writeDurably } from "./durable-write.js";
+
+const SECRET_MODE = 0o600;
+const PUBLIC_MODE = 0o644;
+/** Permissions that a secret must not have: write for its group, and any for other users. Agents check the same. */
+const TOO_OPEN = 0o027;
+
+/**
+ * Only the owner can read the file, from the first byte on. A replaced secret that its group could read stays readable to the
+ * group.
+ */
+export function writeSecret(path: string, text: string): void {
+  write(path, text, (before) => ((before & TOO_OPEN) === 0 ? before : SECRET_MODE), SECRET_MODE);
+}
+
+export function writePublic(path: string, text: string): void {
+  write(path, text, (before) => before, PUBLIC_MODE);
+}
+
+function write(path: string, text: string, kept: (mode: number) => number, fresh: number): void {
+  const target = targetOf(path);
+  const before = statSync(target, { throwIfNoEntry: false });
+  mkdirSync(dirname(target), { recursive: true });
+  if (before === undefined) return writeDurably(target, text, fresh);
+  replace(target, text, kept(before.mode & 0o777), before);
+}
+
+/** Keeps the owner of the replaced file. If this user may not do that, a note tells the operator. */
+function replace(path: string, text: string, mode: number, { uid, gid }: Stats): void {
+  try {
+    writeDurably(path, text, mode, { uid, gid });
+  } catch (thrown) {
+    // A user namespace that does not know the owner reports EINVAL.
+    if (!["EPERM", "EINVAL"].includes(String((thrown as NodeJS.ErrnoException).code))) throw thrown;
+    writeDurably(path, text, mode);
+    const warning = `${path} was of user ${uid} and group ${gid}, and now is yours: give it back, or its agent cannot read it`;
+    process.stderr.write(`${printable(warning)}\n`);
+  }
+}
+
+/** The target of a symbolic link, even if the target does not exist yet. */
+function targetOf(path: string): string {
+  if (existsSync(path)) return realpathSync(path);
+  const isLink = lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() === true;
+  return isLink ? resolve(dirname(path), readlinkSync(path)) : path;
+}

@@ -1,0 +1,108 @@
+/** The border's driver with a real store and a global agent that refuses requests. */
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { createServer, type Server } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import type { AgentEvent } from "@patina/agent";
+import type { Daemon } from "@patina/daemon";
+import { SqliteStore } from "@patina/store";
+import { newDbId, newNodeId } from "@patina/system";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { BorderDriver } from "./border-driver.js";
+import { SCHEMA_FILES } from "../tier.js";
+
+let dir: string;
+let store: SqliteStore;
+let global: Server;
+let api: string;
+/** The requests of the border, and its log lines. */
+let posts: string[];
+let bodies: string[];
+let isReplaced: boolean;
+let logged: string[];
+
+beforeEach(async () => {
+  dir = mkdtempSync(join(tmpdir(), "patina-driver-"));
+  const schemaSql = SCHEMA_FILES.map((file) => readFileSync(file, "utf8")).join("\n");
+  const cluster = { name: "iad", generation: 1 };
+  store = new SqliteStore({ path: join(dir, "state.db"), cluster, node: newNodeId(), newDbId, schemaSql });
+  store.commit([{ kind: "rows", rows: [{ table: "machines", values: { id: "m", app: "app", state: "started" } }] }], 1);
+  [posts, bodies, logged, isReplaced] = [[], [], [], true];
+  global = createServer((request, response) => {
+    const { method, url = "" } = request;
+    if (method === "GET") return void response.end('{"rows": [], "next": null}');
+    posts.push(url);
+    if (!isReplaced) return void text(request).then((body) => response.end(`{"written": ${bodies.push(body)}}`));
+    response.writeHead(409, { "content-type": "application/problem+json" });
+    response.end('{"code": "region-replaced", "detail": "generation 2 publishes, this is 1"}');
+  });
+  await new Promise<void>((resolve) => global.listen(0, "127.0.0.1", resolve));
+  const address = global.address();
+  api = typeof address === "object" && address !== null ? `http://127.0.0.1:${address.port}` : "";
+});
+afterEach(() => {
+  global.closeAllConnections();
+  global.close();
+  store.close();
+  rmSync(dir, { recursive: true });
+});
+
+const note = (level: string) => (_fields: unknown, what: string) => logged.push(`${level} ${what}`);
+const processOf = (onEvent: Daemon["onEvent"]): Daemon => {
+  return {
+    nodeId: "a",
+    apiUrl: "http://a",
+    store,
+    hasSynced: true,
+    members: () => [],
+    onEvent,
+    watchFault: () => undefined,
+    log: { info: note("info"), warn: note("warn"), error: note("error") },
+    credentials: undefined,
+  } as unknown as Daemon;
+};
+
+test("held removals are sent once an operator confirms them", { timeout: 30_000 }, async () => {
+  isReplaced = false;
+  let tell: (event: AgentEvent) => void = () => undefined;
+  const daemon = processOf((listener) => (tell = listener));
+  const driver = new BorderDriver({ daemon, globalApis: [api], holdDownMs: 0, location: undefined });
+  const write = (deleted: boolean): void => {
+    const rows = Array.from({ length: 20 }, (_, i) => ({
+      table: "machines",
+      values: { id: `m${i}`, app: `app-${i}` },
+      deleted,
+    }));
+    const [outcome] = store.commit([{ kind: "rows", rows }], 2);
+    if (outcome?.ok === true) tell({ kind: "changed", source: "local", rows: outcome.rows });
+  };
+  driver.start();
+  try {
+    write(false);
+    await vi.waitFor(() => expect(driver.counts.published).toBe(21), { timeout: 20_000 });
+    write(true);
+    await vi.waitFor(() => expect(driver.counts.held).toBe(20), { timeout: 5000 });
+    expect(driver.confirmWithdrawals()).toBe(20);
+    await vi.waitFor(() => expect(driver.counts.published).toBe(41), { timeout: 5000 });
+    expect(bodies.at(-1)).toContain('"app":"app-19","class":null');
+    expect(driver.counts.held).toBe(0);
+  } finally {
+    driver.stop();
+  }
+});
+
+test("a replaced region logs one error, and stops sending", { timeout: 30_000 }, async () => {
+  const daemon = processOf(() => undefined);
+  const driver = new BorderDriver({ daemon, globalApis: [api], holdDownMs: 0, location: undefined });
+  driver.start();
+  try {
+    await vi.waitFor(() => expect(driver.counts.unanswered).toBeGreaterThanOrEqual(4), { timeout: 20_000 });
+    expect(posts.length).toBeLessThanOrEqual(2); // The heartbeat and the row were sent at the same time.
+    expect(logged.filter((line) => /newer generation|published|arrive/.test(line))).toEqual([
+      "error a newer generation of this region publishes, and this agent no longer does: restart it to join, or stop it",
+    ]);
+  } finally {
+    driver.stop();
+  }
+});

@@ -1,0 +1,224 @@
+/** Runs the border: passes the region's changes to it, manages its timers, and performs its effects. */
+import type { Sign } from "@patina/api";
+import { rendezvous, unreachable } from "@patina/base";
+import type { Daemon } from "@patina/daemon";
+import { signRequest, SigningClock } from "@patina/security";
+import { Border, type BorderCounts, type BorderEffect, type BorderInput, defaultBorderConfig } from "@patina/summary";
+import { systemNow } from "@patina/system";
+import type { PlacementClass } from "../machines/detail.js";
+import { GlobalClient } from "./global-client.js";
+import { Replaced } from "./replacement-backoff.js";
+import { StoreView } from "./store-view.js";
+import { BORDER, PLACEMENT_VIEW } from "../tier.js";
+
+export interface BorderDriverOptions {
+  readonly daemon: Daemon;
+  readonly globalApis: readonly string[];
+  readonly holdDownMs: number;
+  /** The region's location, for callers that prefer near regions. */
+  readonly location: { readonly lat: number; readonly lon: number } | undefined;
+}
+
+export class BorderDriver {
+  readonly #daemon: Daemon;
+  readonly #border: Border;
+  readonly #view: StoreView;
+  readonly #globals: GlobalClient;
+  readonly #replaced = new Replaced();
+  readonly #timers = new Set<NodeJS.Timeout>();
+  #isStopped = false;
+  #doubts = 0;
+
+  constructor({ daemon, globalApis, holdDownMs, location }: BorderDriverOptions) {
+    const { name: region, generation } = daemon.store.cluster;
+    this.#daemon = daemon;
+    // Each region has its own order of global agents, which spreads the load. All its borders use the same order.
+    const apis = rendezvous(region, globalApis);
+    this.#globals = new GlobalClient({ apis, region, generation, location, sign: signer(daemon) });
+    const summary = { ...defaultBorderConfig.summary, holdDownMs };
+    const config = { ...defaultBorderConfig, summary };
+    this.#view = new StoreView(daemon);
+    this.#border = new Border({ view: this.#view, generation, globals: apis.length, config });
+  }
+
+  /** Counts since the start. `doubts`: rows that routers reported as wrong. `examined`: how often the class of an app was read. */
+  get counts(): BorderCounts & { readonly doubts: number; readonly examined: number; readonly isPublishing: boolean } {
+    const { isPublishing, counts } = this.#border;
+    return { ...counts, doubts: this.#doubts, examined: this.#view.examined, isPublishing };
+  }
+
+  /** This border's summary of the app, published or not; undefined for an unknown app. */
+  advertised(app: string): PlacementClass | undefined {
+    return this.#border.advertised(app);
+  }
+
+  /** Reports from a router about wrong rows. Returns true if this border is the one that repairs them. */
+  onDoubts(rows: readonly { readonly app: string | null; readonly reason: string }[]): boolean {
+    this.#doubts += rows.length;
+    const [first] = rows;
+    if (first === undefined || !this.#border.isPublishing) return false;
+    this.#daemon.log.warn({ rows: rows.length, first }, "a router found invalid rows of this region");
+    this.#step({ kind: "doubts", apps: rows.map(({ app }) => app) });
+    return true;
+  }
+
+  /** An operator confirms the held removals. Returns the number of apps. */
+  confirmWithdrawals(): number {
+    const { held } = this.#border.counts;
+    this.#daemon.log.warn({ apps: held }, "an operator confirmed the held withdrawals");
+    this.#step({ kind: "confirm-withdrawals" });
+    return held;
+  }
+
+  /** Why an app is not published although it exists; undefined for any other app. */
+  problemOf(app: string): string | undefined {
+    return this.#border.unpublishable.get(app);
+  }
+
+  start(): void {
+    this.#daemon.watchFault("unpublishable-apps", () => unpublishableText(this.#border.unpublishable));
+    this.#daemon.onEvent((event) => {
+      if (event.kind !== "changed" || this.#isStopped) return;
+      const apps = event.rows.flatMap(({ app, appBefore }) => [app ?? [], appBefore ?? []].flat());
+      if (apps.length > 0) this.#step({ kind: "touched", apps });
+    });
+    this.#step({ kind: "start" });
+    this.#lookOn();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    for (const timer of this.#timers) clearTimeout(timer);
+  }
+
+  #step(input: BorderInput): void {
+    if (this.#isStopped) return;
+    for (const effect of this.#border.handle(input, systemNow())) this.#perform(effect);
+  }
+
+  /** Examines as many apps as fit into a short slice of time. */
+  #lookOn(): void {
+    const until = systemNow().monotonicMs + BORDER.lookMs;
+    while (this.#border.touchedCount > 0 && systemNow().monotonicMs < until) this.#step({ kind: "look" });
+  }
+
+  #perform(effect: BorderEffect): void {
+    const { log } = this.#daemon;
+    switch (effect.kind) {
+      case "send":
+        return this.#answered(
+          () => this.#globals.publish(effect.to, effect.rows),
+          () => ({ kind: "sent" }),
+          { kind: "send-failed" },
+          "summary rows could not be published yet",
+        );
+      case "heartbeat":
+        return this.#answered(
+          () => this.#globals.heartbeat(effect.to, effect.beat),
+          () => undefined,
+          { kind: "heartbeat-failed", to: effect.to },
+          "the heartbeat did not arrive",
+        );
+      case "read-index":
+        return this.#answered(
+          () => this.#globals.readIndex(effect.to),
+          (rows) => ({ kind: "index", rows }),
+          { kind: "index-failed" },
+          "the index could not be audited",
+        );
+      case "read-standing":
+        return this.#answered(
+          () => this.#globals.readStanding(effect.to),
+          (standing) => ({ kind: "standing", standing }),
+          { kind: "standing-failed", to: effect.to },
+          "cannot read this region's entries from the global tier",
+        );
+      case "wake":
+        return this.#after(effect.afterMs, () => {
+          this.#step({ kind: "wake", timer: effect.timer });
+          if (effect.timer.kind === "look") this.#lookOn();
+        });
+      case "role":
+        log.info(effect, effect.publishing ? "this agent publishes for its region" : "another agent publishes");
+        return;
+      case "unreadable":
+        log.error({ app: effect.app }, `${PLACEMENT_VIEW} failed for this app; its published placement is unchanged`);
+        return;
+      case "held":
+        if (effect.apps === 0) log.info(effect, "no withdrawals are held back any more");
+        else
+          log.error(
+            effect,
+            "too many apps would be withdrawn at once, so the index keeps them. If they are really gone, run `patina apps withdraw`",
+          );
+        return;
+      case "repair":
+        log.warn({ missing: effect.missing, ghosts: effect.ghosts }, "the index was repaired");
+        return;
+      case "refused":
+        log.error(
+          { app: effect.app },
+          "this app is not in the index, because the region has reached its limit of apps",
+        );
+        return;
+      default:
+        return unreachable(effect);
+    }
+  }
+
+  /** Passes the result of a request back to the border. Requests of a replaced region are not sent. */
+  #answered<T>(
+    request: () => Promise<T>,
+    onAnswer: (answer: T) => BorderInput | undefined,
+    onFailure: BorderInput,
+    complaint: string,
+  ): void {
+    const failed = (thrown: unknown): BorderInput => {
+      if (!this.#isStopped) this.#complain(thrown, complaint);
+      return onFailure;
+    };
+    const isHeld = this.#replaced.isHeld(systemNow().monotonicMs);
+    void (isHeld ? Promise.resolve(onFailure) : request().then(onAnswer, failed)).then((input) => {
+      if (input !== undefined) this.#step(input);
+    });
+  }
+
+  #complain(thrown: unknown, complaint: string): void {
+    const { log } = this.#daemon;
+    const verdict = this.#replaced.onFailed(thrown, systemNow().monotonicMs);
+    if (verdict === "other") log.warn({ err: thrown }, complaint);
+    if (verdict === "replaced")
+      log.error(
+        { err: thrown },
+        "a newer generation of this region publishes, and this agent no longer does: restart it to join, or stop it",
+      );
+  }
+
+  #after(delayMs: number, work: () => void): void {
+    const timer = setTimeout(() => {
+      this.#timers.delete(timer);
+      work();
+    }, delayMs);
+    this.#timers.add(timer);
+  }
+}
+
+const NAMED_MAX = 5;
+
+function unpublishableText(apps: ReadonlyMap<string, string>): string | undefined {
+  if (apps.size === 0) return undefined;
+  const named = [...apps]
+    .slice(0, NAMED_MAX)
+    .map(([app, problem]) => `${JSON.stringify(app.slice(0, 40))} (${problem})`);
+  const more = apps.size > NAMED_MAX ? ` and ${apps.size - NAMED_MAX} more` : "";
+  return `these apps cannot be published, so routers do not find them: ${named.join(", ")}${more}`;
+}
+
+/** Signs requests with the member's current certificate, which proves the region. */
+function signer(daemon: Daemon): Sign {
+  const clock = new SigningClock();
+  return async (request) => {
+    const { credentials } = daemon;
+    return credentials === undefined ? undefined : signRequest(credentials, request, clock.tick(systemNow().wallMs));
+  };
+}

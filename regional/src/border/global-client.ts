@@ -1,0 +1,101 @@
+/**
+ * Talks to the global agents for the border: sends rows and heartbeats, and reads the region's part of the index. Each method
+ * throws the global agent's error, and `agent-unreachable` after a timeout.
+ */
+import { PatinaClient, type Sign } from "@patina/api";
+import { must } from "@patina/base";
+import type { Heartbeat, IndexedRow, PublishedHeartbeat, SummaryRow } from "@patina/summary";
+import type { PlacementClass } from "../machines/detail.js";
+import { BORDER } from "../tier.js";
+
+export interface GlobalClientOptions {
+  /** In the region's order of preference. `to` in the methods below is an index into this list. */
+  readonly apis: readonly string[];
+  readonly region: string;
+  readonly generation: number;
+  /** The region's location, for callers that prefer near regions. */
+  readonly location: { readonly lat: number; readonly lon: number } | undefined;
+  readonly sign: Sign;
+}
+
+interface IndexPage {
+  readonly rows: readonly WireRow[];
+  readonly withdrawn?: readonly WireRow[];
+  readonly next: string | null;
+}
+
+interface WireRow {
+  readonly app: string;
+  /** Undefined for a removed row. */
+  readonly class?: PlacementClass;
+  readonly generation: number;
+  readonly high_water: string;
+}
+
+interface WireRegion {
+  readonly region: string;
+  readonly generation: number;
+  readonly ageMs: number;
+  readonly apis: readonly string[];
+}
+
+export class GlobalClient {
+  readonly #options: GlobalClientOptions;
+  readonly #clients: readonly PatinaClient[];
+
+  constructor(options: GlobalClientOptions) {
+    this.#options = options;
+    this.#clients = options.apis.map(
+      (api) => new PatinaClient(api, { timeoutMs: BORDER.answerMs, sign: options.sign }),
+    );
+  }
+
+  get count(): number {
+    return this.#clients.length;
+  }
+
+  async publish(to: number, rows: readonly SummaryRow[]): Promise<void> {
+    const { region, generation } = this.#options;
+    const body = {
+      region,
+      generation,
+      rows: rows.map(({ app, class: cls, highWater }) => ({ app, class: cls ?? null, high_water: String(highWater) })),
+    };
+    await this.#client(to).request("/v1/placements", { method: "POST", body });
+  }
+
+  async heartbeat(to: number, { highWater, ...beat }: Heartbeat): Promise<void> {
+    const { region, generation, location = null } = this.#options;
+    const body = { generation, high_water: String(highWater), ...beat, location };
+    await this.#client(to).request(`/v1/regions/${region}`, { method: "POST", body });
+  }
+
+  /** The region's last heartbeat at the global tier, if it is of this generation or a newer one. */
+  async readStanding(to: number): Promise<PublishedHeartbeat | undefined> {
+    const { region, generation } = this.#options;
+    const { regions } = await this.#client(to).request<{ regions: readonly WireRegion[] }>("/v1/regions");
+    const known = regions.find((each) => each.region === region);
+    if (known === undefined || known.generation < generation) return undefined;
+    return { ageMs: known.ageMs, by: known.apis[0] ?? "" };
+  }
+
+  /** Reads page by page. Rows that change meanwhile may appear in their old or new state. */
+  async readIndex(to: number): Promise<IndexedRow[]> {
+    const client = this.#client(to);
+    const read: WireRow[] = [];
+    for (let after: string | null | undefined = undefined; after !== null;) {
+      const from: string = after === undefined ? "&withdrawn=true" : `&after=${encodeURIComponent(after)}`;
+      const path = `/v1/placements?region=${this.#options.region}${from}`;
+      const { rows, withdrawn = [], next }: IndexPage = await client.request<IndexPage>(path);
+      read.push(...withdrawn, ...rows);
+      after = next;
+    }
+    return read.map(({ app, class: cls, generation, high_water: highWater }) => {
+      return { app, class: cls, generation, highWater: BigInt(highWater) };
+    });
+  }
+
+  #client(to: number): PatinaClient {
+    return must(this.#clients[to], "a global agent");
+  }
+}

@@ -1,0 +1,65 @@
+/**
+ * Detects schema changes that can change the class of an app. The border then examines every app of the region, which takes seconds in
+ * a large one. So a column that the view does not use must not count.
+ */
+import type { SqlValue } from "@patina/base";
+import { quoteName, type SqliteStore } from "@patina/store";
+import { PLACEMENT_VIEW } from "../tier.js";
+
+/** The engine shows each table as a view of this kind. */
+const SHOWS_TABLE = /_patina_rows_/;
+const WORDS = /[\p{L}_][\p{L}\p{N}_$]*/gu;
+/** An asterisk that stands for columns, unlike the one in `count(*)`. */
+const ALL_COLUMNS = /(?<!\(\s*)\*/;
+
+export class ViewDefinition {
+  readonly #store: Pick<SqliteStore, "read">;
+  #schemaVersion: SqlValue | undefined;
+  #text: string | undefined;
+  #version = 0;
+
+  constructor(store: Pick<SqliteStore, "read">) {
+    this.#store = store;
+  }
+
+  /** Changes with the view, the views and tables that it names, and the columns of those tables that it names. Undefined without it. */
+  get version(): number | undefined {
+    const [[schemaVersion] = []] = this.#store.read("PRAGMA schema_version");
+    if (schemaVersion !== this.#schemaVersion) {
+      this.#schemaVersion = schemaVersion;
+      const text = this.#read();
+      if (text !== this.#text) this.#version++;
+      this.#text = text;
+    }
+    return this.#text === undefined ? undefined : this.#version;
+  }
+
+  #read(): string | undefined {
+    const views = new Map(
+      this.#store
+        .read("SELECT lower(name), sql FROM sqlite_schema WHERE type = 'view'")
+        .map(([name, sql]) => [String(name), String(sql)]),
+    );
+    if (!views.has(PLACEMENT_VIEW)) return undefined;
+    const tables = new Set<string>();
+    const texts: string[] = [];
+    const words = new Set([PLACEMENT_VIEW]);
+    for (const word of words) {
+      const sql = views.get(word);
+      if (sql === undefined) continue;
+      if (SHOWS_TABLE.test(sql)) {
+        tables.add(word);
+        continue;
+      }
+      texts.push(sql);
+      for (const [found] of sql.matchAll(WORDS)) words.add(found.toLowerCase());
+    }
+    const usesAll = texts.some((sql) => ALL_COLUMNS.test(sql));
+    const columns = [...tables].sort().flatMap((table) => {
+      const all = this.#store.read(`PRAGMA table_xinfo(${quoteName(table)})`);
+      const used = all.filter(([, name]) => usesAll || words.has(String(name).toLowerCase()));
+      return used.map(([, ...facts]) => `${table}.${facts.map(String).join(" ")}`);
+    });
+    return [...texts, ...columns].join("\n");
+  }
+}

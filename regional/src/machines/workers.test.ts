@@ -1,0 +1,74 @@
+/** Which workers run, and what an app's readers hear of it. */
+import type { AgentEvent } from "@patina/agent";
+import { must, type RowWrite } from "@patina/base";
+import type { Member } from "@patina/membership";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { appsOn, machinesOf } from "./machines.js";
+import { openRegionStore, type RegionStore } from "../testing/region-store.js";
+import { Workers } from "./workers.js";
+
+const log = { debug: () => undefined, info: () => undefined };
+const member = (nodeId: string, state: Member["state"]): Member => {
+  return { nodeId, state, address: "", boot: 1, incarnation: 0, meta: { api: "" } };
+};
+
+let region: RegionStore;
+let members: Member[];
+let onEvent: (event: AgentEvent) => void;
+let workers: Workers;
+
+beforeEach(() => {
+  region = openRegionStore();
+  members = [];
+  const { store } = region;
+  const [nodeId = ""] = store.origin.match(/^.{32}/) ?? [];
+  workers = new Workers({
+    nodeId,
+    store,
+    log,
+    members: () => members,
+    onEvent: (listener) => void (onEvent = listener),
+    write: async (write) => must(store.commit([write], 1)[0], "an outcome"),
+  });
+});
+
+afterEach(() => {
+  workers.stop();
+  region.close();
+});
+
+test("an agent names its own worker once", async () => {
+  const { store } = region;
+  workers.start();
+  await vi.waitFor(() => expect([...store.workers.all().values()]).toEqual([store.owners.self.worker]));
+  const { head } = store.holdings().get(store.origin) ?? { head: 0 };
+  for (let second = 0; second < 3; second++) workers.look();
+  expect(store.holdings().get(store.origin)?.head).toBe(head);
+});
+
+test("machines of a worker that goes down are named until it returns, and only readers of their apps are told", () => {
+  const { store, write } = region;
+  const machine = (id: string, app: string, worker: string): RowWrite => {
+    return { table: "machines", values: { id, app, worker, state: "started" } };
+  };
+  write(machine("m1", "web", "w-1"), machine("m2", "web", "w-2"), machine("m3", "db", "w-2"));
+  for (const [node, worker] of [
+    ["a", "w-1"],
+    ["b", "w-2"],
+  ] as const) {
+    const naming = store.workers.naming(node, worker);
+    if (naming !== undefined) write(naming);
+  }
+  const told: (readonly string[])[] = [];
+  workers.onChanged((changed) => told.push(changed));
+  const hosts = (): unknown => machinesOf(store, workers.down, "web", { limit: 10 }).hosts;
+  members = [member("a", "alive"), member("b", "alive")];
+  workers.start();
+  expect([hosts(), told]).toEqual([{ worker: {} }, []]);
+  members = [member("a", "dead"), member("b", "alive")];
+  onEvent({ kind: "member", member: member("a", "dead"), previous: "alive" });
+  expect([hosts(), told, appsOn(store, ["w-1"])]).toEqual([{ worker: { "w-1": "dead" } }, [["w-1"]], ["web"]]);
+  members = [member("a", "alive"), member("b", "alive")];
+  workers.look();
+  expect([hosts(), told]).toEqual([{ worker: {} }, [["w-1"], ["w-1"]]]);
+});

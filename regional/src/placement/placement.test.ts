@@ -1,0 +1,75 @@
+/** Placements from a regional agent when some routers do not answer. */
+import { createServer, type Server } from "node:http";
+import type { AddressInfo } from "node:net";
+import { must } from "@patina/base";
+import type { Daemon } from "@patina/daemon";
+import { defaultEndpointRules } from "@patina/endpoints";
+import { afterAll, afterEach, expect, test } from "vitest";
+import { Detail } from "../machines/detail.js";
+import { PlacementFinder } from "./placement.js";
+import { openRegionStore } from "../testing/region-store.js";
+
+const servers: Server[] = [];
+afterEach(() => {
+  for (const server of servers.splice(0)) server.close().closeAllConnections();
+});
+
+async function router(status: number, document: unknown): Promise<string> {
+  const server = createServer((_request, response) => {
+    response.writeHead(status, { "content-type": "application/json" }).end(JSON.stringify(document));
+  });
+  servers.push(server);
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+const { store, write, close } = openRegionStore();
+afterAll(close);
+write({ table: "machines", values: { id: "m1", app: "here", state: "started", address: "10.0.0.1:80" } });
+const daemon = { nodeId: "a", store, hasSynced: true };
+const finder = (globalApis: readonly string[], nodeId = "a"): PlacementFinder =>
+  new PlacementFinder({
+    daemon: Object.assign(Object.create(daemon), { nodeId }) as Daemon,
+    detail: new Detail(store),
+    workers: { down: new Map() },
+    endpointRules: defaultEndpointRules,
+    globalApis,
+  });
+const query = new URLSearchParams();
+const found = { app: "there", result: "found", complete: true, regions: [], missing: [] };
+const [busy, stopping] = [
+  { code: "too-many", detail: "4096 are under way" },
+  { code: "not-ready", detail: "it stops" },
+];
+
+test("skips routers that are busy or stopping", async () => {
+  const apis = [await router(429, busy), await router(503, stopping), await router(200, found)];
+  // Covers every order of preference.
+  for (const nodeId of ["a", "b", "c", "d", "e"]) {
+    const here = finder(apis, nodeId);
+    expect(await here.find({ app: "there", isEverywhere: false, query })).toEqual(found);
+  }
+});
+
+test("without any router, returns the region's own machines with the reason why others are missing", async () => {
+  const here = finder([await router(429, busy), await router(503, stopping)]);
+  const placement = await here.find({ app: "here", isEverywhere: true, query });
+  expect(placement).toMatchObject({ result: "found", regions: [{ region: "iad", instances: [{ id: "m1" }] }] });
+  expect(placement.endpoints).toEqual([{ id: "m1", region: "iad", host: "10.0.0.1", port: 80, health: "passing" }]);
+  expect(placement.missing[0]?.reason).toMatch(/4096 are under way.*it stops|it stops.*4096 are under way/);
+});
+
+test("an invalid request is not tried at other routers", async () => {
+  const here = finder([await router(400, { code: "bad-request", detail: "max_age=x" })]);
+  await expect(here.find({ app: "there", isEverywhere: false, query })).rejects.toThrow("max_age=x");
+});
+
+test("an agent that was away reports the age of its data until it has caught up", async () => {
+  const here = finder([]);
+  const placed = async () => (await here.find({ app: "here", isEverywhere: false, query })).regions[0];
+  daemon.hasSynced = false;
+  const { grade, ageMs, note } = must(await placed(), "its region");
+  expect([grade, ageMs > 0, note]).toEqual(["stale", true, "this agent has not caught up with its region"]);
+  daemon.hasSynced = true;
+  expect(await placed()).toMatchObject({ grade: "live", ageMs: 0 });
+});

@@ -6,6 +6,13 @@ const SEEDS = "packages/sim/src/run/few-seeds.test.ts";
 
 export const PLANTED_IN_OLD_COPIES = [
   {
+    name: "agent: a newcomer that has never reached its seeds forgets deletions",
+    file: `${AGENT}/replica/tombstone-gc.ts`,
+    from: "if (!this.#hasJoined) return;",
+    to: "",
+    test: "packages/daemon/src/proof/lone-newcomer.test.ts",
+  },
+  {
     name: "agent: a node with an old copy of its disk reuses version numbers",
     file: `${AGENT}/replica/stale-disk-check.ts`,
     from: "if (version <= this.#issued || version === VERSION_MAX) return [];",

@@ -79,7 +79,7 @@ export class Agent {
     this.#delivery = new Delivery(node, this.#streams, config, rng.fork());
     this.#rotatingSync = new RotatingSync(node, this.#streams, config);
     const downAtLastStopMs = new Map(remembered.map(({ nodeId, goneForMs = 0 }) => [nodeId, goneForMs]));
-    this.#replica = new Replica(store, config, rng, { downAtLastStopMs, hasSeeds: seeds.length > 0 });
+    this.#replica = new Replica(store, config, rng, { downAtLastStopMs, seeds });
     this.#hasSynced = seeds.length === 0;
   }
 
@@ -134,6 +134,7 @@ export class Agent {
       case "member":
       case "forgotten":
       case "fitness":
+      case "own-seed":
         return this.#onMember(input);
       case "stream-opened":
         return this.#streams.onOpened(input.stream, input.direction, input.node);
@@ -183,6 +184,9 @@ export class Agent {
         if (input.isFit) this.#unfit.delete(input.node);
         else this.#unfit.add(input.node);
         return [...this.#updateStreamsSoon(), { kind: "event", event: input }];
+      case "own-seed":
+        this.#replica.noteOwnSeed(input.seed);
+        return [];
       default:
         return unreachable(input);
     }

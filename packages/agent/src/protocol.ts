@@ -61,6 +61,8 @@ export type Input =
   | { readonly kind: "write"; readonly writes: readonly Ticketed[] };
 
 export type MemberInput =
+  /** A lookup has shown that this seed is the node itself. */
+  | { readonly kind: "own-seed"; readonly seed: string }
   | { readonly kind: "member"; readonly member: Member; readonly previous: MemberState | undefined }
   | { readonly kind: "forgotten"; readonly node: NodeId }
   | { readonly kind: "fitness"; readonly node: NodeId; readonly isFit: boolean };

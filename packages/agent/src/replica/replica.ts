@@ -47,6 +47,14 @@ import { WantAnswerer } from "./want-answerer.js";
 
 export type ReplicaTimer = Extract<AgentTimer, { kind: "flush" | "heads" | "pull" | "apply" | "due" | "sync" }>;
 
+/** What is known about the other members at the start. */
+interface KnownPeers {
+  /** How long members had been down when this node last ran. */
+  readonly downAtLastStopMs?: ReadonlyMap<NodeId, number>;
+  /** The members that the configuration names. */
+  readonly seeds?: readonly string[];
+}
+
 export class Replica {
   readonly #store: StorePort;
   readonly #config: AgentConfig;
@@ -67,24 +75,20 @@ export class Replica {
   #syncedMs = -Infinity;
   #silentUntilMs = -Infinity;
 
-  /**
-   * `downAtLastStopMs`: how long members had been down when this node last ran. `hasSeeds`: the
-   * configuration names members, which can tell whether this database is the latest of its node.
-   */
   constructor(
     store: StorePort,
     config: AgentConfig,
     rng: Rng,
-    { downAtLastStopMs = new Map<NodeId, number>(), hasSeeds = false } = {},
+    { downAtLastStopMs = new Map<NodeId, number>(), seeds = [] }: KnownPeers = {},
   ) {
     this.#store = store;
     this.#baseline = new Baseline(store);
-    this.#diskCheck = new StaleDiskCheck(store, config, hasSeeds || downAtLastStopMs.size > 0);
+    this.#diskCheck = new StaleDiskCheck(store, config, seeds.length > 0 || downAtLastStopMs.size > 0);
     this.#config = config;
     this.#inbox = new Inbox(config.gossip);
     this.#spread = new Spread(store, config);
     this.#writes = new LocalWrites(store, this.#diskCheck, this.#spread);
-    this.#tombstoneGc = new TombstoneGc(store, config, this.#baseline);
+    this.#tombstoneGc = new TombstoneGc(store, config, this.#baseline, seeds);
     this.#wantAnswerer = new WantAnswerer(store, config, this.#tombstoneGc);
     this.#eviction = new Eviction(store, config, downAtLastStopMs);
     this.#memberWrites = new MemberWrites(store, this.#writes, this.#diskCheck, this.#eviction);
@@ -131,6 +135,10 @@ export class Replica {
   /** On in a cluster that sends changes through relays. These may lose some, so the newest versions are announced as well. */
   set announcesHeads(isOn: boolean) {
     this.#spread.announcesHeads = isOn;
+  }
+
+  noteOwnSeed(seed: string): void {
+    this.#tombstoneGc.noteOwnSeed(seed);
   }
 
   /** Enlists this member if necessary, and schedules the first round. */

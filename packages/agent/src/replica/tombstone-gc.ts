@@ -35,7 +35,11 @@ export class TombstoneGc {
   #stable: { readonly heads: Heads; readonly copies: readonly OriginId[] } = { heads: new Map(), copies: [] };
   /** Number of rounds since the start that found stable versions. */
   rounds = 0;
-  constructor(store: StorePort, config: AgentConfig, baseline: Baseline) {
+  /** The seeds that may be other members. */
+  #seeds: readonly string[];
+
+  constructor(store: StorePort, config: AgentConfig, baseline: Baseline, seeds: readonly string[] = []) {
+    this.#seeds = seeds;
     this.#baseline = baseline;
     this.#stability = new Stability(SYNCS_PER_ROUND_MAX * config.syncEveryMs);
     this.#store = store;
@@ -61,6 +65,25 @@ export class TombstoneGc {
     return this.#durableHoldings;
   }
 
+  /** This seed is another name of this node. */
+  noteOwnSeed(own: string): void {
+    this.#seeds = this.#seeds.filter((seed) => seed !== own);
+  }
+
+  /**
+   * False while this copy has seeds, but its list has never had another member. If it forgot a deletion then, every member
+   * that it meets later would lack that version, take itself for outdated, and start empty. The list survives restarts.
+   */
+  get #hasJoined(): boolean {
+    if (this.#seeds.length === 0) return true;
+    const { members, origin } = this.#store;
+    const isOther = (node: NodeId): boolean => node !== originNode(origin);
+    if (members.roster().some(isOther)) return true;
+    return [...this.#store.holdings().keys()]
+      .map(originNode)
+      .some((node) => isOther(node) && members.isNodeEvicted(node));
+  }
+
   /** Tells the store which tombstones may be forgotten. */
   run(now: Now): void {
     if (this.#durableHoldings === undefined) return;
@@ -68,9 +91,10 @@ export class TombstoneGc {
     const copies = this.#store.members.copies();
     const heads = this.#stability.advance(copies, now);
     if (heads === undefined) return;
+    this.#store.deletions.noteCaughtUp();
+    if (!this.#hasJoined) return;
     this.rounds++;
     this.#stable = { heads, copies };
-    this.#store.deletions.noteCaughtUp();
     const before = (ms: number): Hlc => hlcFromMs(Math.max(0, now.wallMs - ms));
     const { tombstoneTtlMs, tombstoneTtlMinMs } = this.#config;
     this.#store.deletions.noteStable(heads, before(tombstoneTtlMs), before(tombstoneTtlMinMs));

@@ -31,6 +31,7 @@ const silentSeeds = new SilentSeeds({
   seeds,
   self: self.address,
   resolve: (seed, use) => datagrams?.resolve(seed, use),
+  onOwn: (seed) => tell({ kind: "inputs", inputs: [{ kind: "own-seed", seed }] }),
 });
 let received = 0;
 let receivedBytes = 0;

@@ -8,6 +8,8 @@ export interface SilentSeedsOptions {
   readonly self: string;
   /** Calls `use` with the `address:port` of a seed, now or after a lookup. */
   readonly resolve: (seed: string, use: (address: string) => void) => void;
+  /** Called for each seed that turns out to be this agent. */
+  readonly onOwn: (seed: string) => void;
 }
 
 export class SilentSeeds {
@@ -27,11 +29,15 @@ export class SilentSeeds {
 
   /** Call it regularly, since a name can get another address. */
   look(): void {
-    const { self, resolve } = this.#options;
+    const { self, resolve, onOwn } = this.#options;
     for (const seed of this.#silent) {
       resolve(seed, (address) => {
         this.#addresses.set(seed, address);
-        resolve(self, (own) => own === address && this.#silent.delete(seed));
+        resolve(self, (own) => {
+          if (own !== address) return;
+          this.#silent.delete(seed);
+          onOwn(seed);
+        });
       });
     }
   }

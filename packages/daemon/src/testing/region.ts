@@ -47,7 +47,11 @@ export class Region {
     return [...this.#running.values()];
   }
 
-  async start(node: number, config = this.#config): Promise<Member> {
+  addressOf(node: number): string {
+    return must(this.#addresses[node], "an address");
+  }
+
+  async start(node: number, config = this.#config, seeds = this.#addresses): Promise<Member> {
     const dataDir = new DataDir(this.#dirOf(node), systemNow().wallMs);
     const { nodeId } = dataDir.identity;
     const store = new SqliteStore({
@@ -57,8 +61,8 @@ export class Region {
       newDbId,
       schemaSql: SCHEMA,
     });
-    const address = must(this.#addresses[node], "an address");
-    const gossip = { address, advertise: address, seeds: this.#addresses };
+    const address = this.addressOf(node);
+    const gossip = { address, advertise: address, seeds };
     const driver = await AgentDriver.start({ dataDir, store, gossip, api: "", config });
     const events: AgentEvent[] = [];
     driver.onEvent((event) => events.push(event));

@@ -8,6 +8,11 @@ type History = readonly [what: string, history: string, limits: Readonly<Record<
 
 const HISTORIES: readonly History[] = [
   [
+    "a lone newcomer forgets a deletion, and the members start empty",
+    "3 | write 0 a · settle · lose 0 · cut 0 1 · cut 0 2 · write 0 c · delete 0 c · quiet · sync 0 1",
+    {},
+  ],
+  [
     "a new member gets a row back that was deleted with its deletion forgotten",
     "2 | pair 0 · settle · delete 0 a · quiet · lose 1",
     {},

@@ -1,0 +1,81 @@
+/** Real agents that are alone: a region of one forgets deletions, and a newcomer that has not reached its region does not. */
+import { type AgentConfig, defaultAgentConfig } from "@patina/agent";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { expectEverywhere, type Member, Region, write } from "../testing/region.js";
+
+const FORGETFUL: AgentConfig = {
+  ...defaultAgentConfig,
+  gossip: { ...defaultAgentConfig.gossip, syncIntervalMinMs: 50, syncIntervalMaxMs: 100 },
+  aloneAfterMs: 300,
+  syncEveryMs: 1,
+  tombstoneTtlMs: 1,
+  tombstoneTtlMinMs: 1,
+};
+/** Twice as many as a member needs to find that all copies hold a version. */
+const ROUNDS = 6;
+
+async function regionOf(members: number): Promise<Region> {
+  const region = await Region.of(members, FORGETFUL);
+  onTestFinished(async () => region.close());
+  return region;
+}
+
+async function writeAndDelete(member: Member): Promise<void> {
+  await write(member, ["gone"]);
+  await write(member, ["gone"], true);
+}
+
+async function giveChanceToForget({ driver, store }: Member): Promise<void> {
+  let rounds = 0;
+  driver.observe((input) => (rounds += Number(input.kind === "wake" && input.timer.kind === "sync")));
+  await vi.waitUntil(() => rounds >= ROUNDS, 30_000);
+  await vi.waitUntil(() => !store.maintain(1000), 30_000);
+}
+
+async function untilForgotten({ store }: Member): Promise<void> {
+  await vi.waitUntil(() => store.deletions.forgotten().size > 0, 30_000);
+}
+
+test("a newcomer with a wrong seed keeps its deletions over a restart, and no member starts empty when it joins", async () => {
+  const region = await regionOf(4);
+  const seeds = [region.addressOf(0)];
+  const first = await region.start(0, FORGETFUL, seeds);
+  await region.start(1, FORGETFUL, seeds);
+  await write(first, ["kept"]);
+  await expectEverywhere(region, ["kept"]);
+  for (let run = 0; run < 2; run++) {
+    const alone = await region.start(2, FORGETFUL, [region.addressOf(3)]);
+    await writeAndDelete(alone);
+    await giveChanceToForget(alone);
+    expect(alone.store.deletions.forgotten().size).toBe(0);
+    await region.stop(2);
+  }
+  const joined = await region.start(2, FORGETFUL, seeds);
+  await expectEverywhere(region, ["kept"]);
+  await untilForgotten(joined);
+  expect(region.members.flatMap(({ events }) => events.filter(({ kind }) => kind === "evicted"))).toEqual([]);
+});
+
+test.each(["127.0.0.1", "localhost"])(
+  "a region of one whose seed is itself, as %s, forgets deletions",
+  async (host) => {
+    const region = await regionOf(1);
+    const only = await region.start(0, FORGETFUL, [region.addressOf(0).replace("127.0.0.1", host)]);
+    await writeAndDelete(only);
+    await expect(untilForgotten(only)).resolves.toBeUndefined();
+  },
+);
+
+test("the last member of a region forgets deletions, though its seeds are gone", async () => {
+  const region = await regionOf(2);
+  const [first, second] = [await region.start(0), await region.start(1)];
+  await write(second, ["kept"]);
+  await expectEverywhere(region, ["kept"]);
+  await region.stop(1);
+  const rows = first.driver.members().flatMap(({ nodeId }) => first.store.members.eviction(nodeId) ?? []);
+  expect(await first.driver.write({ kind: "rows", rows })).toMatchObject({ ok: true });
+  await region.stop(0);
+  const last = await region.start(0);
+  await writeAndDelete(last);
+  await untilForgotten(last);
+});

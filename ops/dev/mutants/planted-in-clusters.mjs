@@ -6,7 +6,7 @@ const SEEDS = "packages/sim/src/run/few-seeds.test.ts";
 export const PLANTED_IN_CLUSTERS = [
   {
     name: "a repair of lost data waits until an unstable member is stable",
-    file: "packages/agent/src/agent.ts",
+    file: "packages/agent/src/peer-selection.ts",
     from: "const fit = this.#store.isComplete ? reachable",
     to: "const fit = this.#store !== undefined ? reachable",
     test: "packages/agent/src/agent.test.ts",
@@ -69,7 +69,7 @@ export const PLANTED_IN_CLUSTERS = [
   },
   {
     name: "agent: changes of other origins wait behind one origin's backlog",
-    file: `${AGENT}/replica/replica.ts`,
+    file: `${AGENT}/replica/remote-changes.ts`,
     from: 'this.#isApplyScheduled ? "fresh" : "all"',
     to: '"all"',
     test: `${AGENT}/replica/replica.test.ts`,
@@ -161,7 +161,7 @@ export const PLANTED_IN_CLUSTERS = [
   {
     name: "agent: a member without streams reports itself as synced",
     file: `${AGENT}/agent.ts`,
-    from: "&& !this.#isAnyUp && !this.#selfConflict",
+    from: "&& !this.#peers.isAnyUp && !this.#selfConflict",
     to: "&& !this.#selfConflict",
     test: `${AGENT}/agent.test.ts`,
   },

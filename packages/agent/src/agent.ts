@@ -20,6 +20,7 @@ import { PeerStreams, type Self } from "./streams/peer-streams.js";
 import { NameConflicts } from "./streams/name-conflict.js";
 import { Namesakes } from "./streams/namesakes.js";
 import { SelfConflict } from "./streams/self-conflict.js";
+import { isUp, PeerSelection } from "./peer-selection.js";
 import type { StorePort } from "./ports.js";
 import type { Effect, Input, MemberInput, StreamFault, StreamId } from "./protocol.js";
 import { Reachability } from "./streams/reachability.js";
@@ -48,11 +49,7 @@ export interface AgentOptions {
 export class Agent {
   readonly #node: NodeId;
   readonly #config: AgentConfig;
-  readonly #members = new Map<NodeId, Member>();
-  readonly #unfit = new Set<NodeId>();
-  readonly #store: Pick<StorePort, "isComplete">;
-  /** When membership was last told that a member is alive because one of its frames arrived. */
-  readonly #heardMs = new Map<NodeId, number>();
+  readonly #peers: PeerSelection;
   readonly #streams: PeerStreams;
   readonly #delivery: Delivery;
   readonly #rotatingSync: RotatingSync;
@@ -68,7 +65,6 @@ export class Agent {
   constructor({ cluster, self, seeds, remembered = [], store, config, rng }: AgentOptions) {
     const node = self.nodeId;
     this.#node = node;
-    this.#store = store;
     this.#config = config;
     this.#streams = new PeerStreams(self, cluster, config);
     this.#seedDialer = new SeedDialer([...seeds, ...remembered.map(({ address }) => address)], this.#streams, config);
@@ -77,6 +73,7 @@ export class Agent {
     this.#namesakes = new Namesakes(self, this.#streams, this.#selfConflict, config);
     this.#reachability = new Reachability(this.#streams);
     this.#delivery = new Delivery(node, this.#streams, config, rng.fork());
+    this.#peers = new PeerSelection(node, store, this.#streams, this.#delivery, config);
     this.#rotatingSync = new RotatingSync(node, this.#streams, config);
     const downAtLastStopMs = new Map(remembered.map(({ nodeId, goneForMs = 0 }) => [nodeId, goneForMs]));
     this.#replica = new Replica(store, config, rng, { downAtLastStopMs, seeds });
@@ -85,7 +82,7 @@ export class Agent {
 
   /** All other members that are known, dead ones included, by node id. */
   members(): readonly Member[] {
-    return [...this.#members.values()].sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
+    return this.#peers.members();
   }
 
   /** What the next start of this node needs to know about the other members. */
@@ -158,15 +155,11 @@ export class Agent {
     }
   }
 
-  get #isAnyUp(): boolean {
-    return [...this.#members.values()].some(isUp);
-  }
-
   #onMember(input: MemberInput): Effect[] {
     switch (input.kind) {
       case "member": {
         const { member, previous } = input;
-        this.#members.set(member.nodeId, member);
+        this.#peers.onMember(member);
         const closed = isUp(member) ? [] : this.#streams.disconnect(member.nodeId);
         const isHealed = previous === "dead" && isUp(member);
         return [
@@ -177,12 +170,10 @@ export class Agent {
         ];
       }
       case "forgotten":
-        this.#members.delete(input.node);
-        this.#unfit.delete(input.node);
+        this.#peers.onForgotten(input.node);
         return [];
       case "fitness":
-        if (input.isFit) this.#unfit.delete(input.node);
-        else this.#unfit.add(input.node);
+        this.#peers.onFitness(input.node, input.isFit);
         return [...this.#updateStreamsSoon(), { kind: "event", event: input }];
       case "own-seed":
         this.#replica.noteOwnSeed(input.seed);
@@ -196,7 +187,7 @@ export class Agent {
     switch (timer.kind) {
       case "alone":
         // If members are up but unreachable, they may hold versions that are missing here.
-        if (this.#streams.reachable().length === 0 && !this.#isAnyUp && !this.#selfConflict.isContested)
+        if (this.#streams.reachable().length === 0 && !this.#peers.isAnyUp && !this.#selfConflict.isContested)
           this.#hasSynced = true;
         return this.#awaitPeers();
       case "greeting":
@@ -209,9 +200,9 @@ export class Agent {
         return [
           ...this.#rotate(now),
           ...this.#namesakes.onRound(now),
-          ...this.#seedDialer.next(this.members(), !this.#isAnyUp && this.#streams.reachable().length === 0, now),
+          ...this.#seedDialer.next(this.members(), !this.#peers.isAnyUp && this.#streams.reachable().length === 0, now),
           ...this.#evictGone(now),
-          ...this.#replicate(this.#replica.onWake(timer, this.#syncPeers(), now)),
+          ...this.#replicate(this.#replica.onWake(timer, this.#peers.syncPeers(), now)),
         ];
       default:
         return this.#replicate(this.#replica.onWake(timer, [], now));
@@ -220,7 +211,7 @@ export class Agent {
 
   /** In a large cluster many members join at once. One update of the streams serves them all. */
   #updateStreamsSoon(): Effect[] {
-    if (this.#members.size <= this.#config.gossip.directMembersMax) return this.#updateStreams();
+    if (this.#peers.count <= this.#config.gossip.directMembersMax) return this.#updateStreams();
     if (this.#isStreamUpdateDue) return [];
     this.#isStreamUpdateDue = true;
     return [{ kind: "wake", afterMs: this.#config.updateStreamsAfterMs, timer: { kind: "update-streams" } }];
@@ -228,7 +219,7 @@ export class Agent {
 
   #updateStreams(): Effect[] {
     this.#isStreamUpdateDue = false;
-    const effects = this.#delivery.updateStreams(this.#up(), (node) => !this.#unfit.has(node));
+    const effects = this.#delivery.updateStreams(this.#peers.up(), (node) => this.#peers.isFit(node));
     this.#replica.announcesHeads = this.#delivery.isRelayed;
     return effects;
   }
@@ -237,33 +228,13 @@ export class Agent {
   #rotate(now: Now): Effect[] {
     const keepsStreamTo = (node: NodeId): boolean => this.#delivery.keepsStreamTo(node);
     if (!this.#delivery.isRelayed || !this.#hasSynced) return this.#rotatingSync.end(keepsStreamTo);
-    return this.#rotatingSync.next(this.#up(), keepsStreamTo, now);
-  }
-
-  #up(): Map<NodeId, Member> {
-    return new Map([...this.#members].filter(([, member]) => isUp(member)));
-  }
-
-  /**
-   * Members that may hold versions of this node which its own disk has lost: all enlisted or live ones. In a large
-   * cluster, those that this member keeps a stream to are enough.
-   */
-  #confirmingMembers(): NodeId[] {
-    if (this.#delivery.isRelayed) return [...this.#up().keys()].filter((node) => this.#delivery.keepsStreamTo(node));
-    return [...new Set([...this.#replica.enlisted(), ...this.#up().keys()])].filter((node) => node !== this.#node);
+    return this.#rotatingSync.next(this.#peers.up(), keepsStreamTo, now);
   }
 
   /** After a restart, writes wait until the other members have confirmed that this node's database is the latest. */
   #releaseWrites(now: Now): Effect[] {
     if (!this.#replica.isDeferringWrites) return [];
-    return this.#replicate(this.#replica.releaseWrites(this.#confirmingMembers(), now));
-  }
-
-  /** Peers for anti-entropy: fit ones if there are any. A repair of lost data needs the rows of all members, fit or not. */
-  #syncPeers(): NodeId[] {
-    const reachable = this.#streams.reachable();
-    const fit = this.#store.isComplete ? reachable.filter((node) => !this.#unfit.has(node)) : [];
-    return fit.length > 0 ? fit : reachable;
+    return this.#replicate(this.#replica.releaseWrites(this.#peers.confirmingMembers(this.#replica.enlisted()), now));
   }
 
   #awaitPeers(): Effect[] {
@@ -275,8 +246,8 @@ export class Agent {
    * members agree. Large clusters cannot tell, since no member has streams to all others.
    */
   #evictGone(now: Now): Effect[] {
-    const up = this.#delivery.isRelayed ? [] : [...this.#up().keys()];
-    const heardOf = this.#lastHeardOfLive(now);
+    const up = this.#delivery.isRelayed ? [] : [...this.#peers.up().keys()];
+    const heardOf = this.#peers.lastHeardOfLive(now);
     for (const node of this.#reachability.unreached(up)) heardOf.delete(node);
     const isGone = (node: NodeId): boolean => !up.includes(node) || this.#reachability.isUnreachedByAll(node);
     const isFirst = this.#streams.reachable().every((node) => node > this.#node);
@@ -284,20 +255,6 @@ export class Agent {
       ...(isFirst ? this.#reachability.ask(up) : []),
       ...this.#replicate(this.#replica.evictGone(heardOf, this.#node, isGone, now)),
     ];
-  }
-
-  /**
-   * When each live member was last heard of. Without a stream to a member, we rely on membership's word that it is up.
-   */
-  #lastHeardOfLive({ monotonicMs }: Now): Map<NodeId, number> {
-    const up = [...this.#members.values()].filter(isUp).map(({ nodeId }) => nodeId);
-    return new Map(
-      up.map((node) => [node, this.#delivery.keepsStreamTo(node) ? this.#lastHeardMs(node) : monotonicMs]),
-    );
-  }
-
-  #lastHeardMs(node: NodeId): number {
-    return this.#heardMs.get(node) ?? -Infinity;
   }
 
   #onFrame(stream: StreamId, bytes: Uint8Array, now: Now): Effect[] {
@@ -331,7 +288,7 @@ export class Agent {
   }
 
   #onFrameOf(from: NodeId, stream: StreamId, frame: Exclude<ReadFrame, { kind: "hello" }>, now: Now): Effect[] {
-    const member = this.#members.get(from);
+    const member = this.#peers.member(from);
     switch (frame.kind) {
       case "start":
         return this.#nameConflicts.onStart(stream, from, frame, member);
@@ -343,7 +300,7 @@ export class Agent {
         this.#reachability.onAnswer(from, frame);
         return [];
       default: {
-        const heard = this.#nameConflicts.isSignOfLife(stream, member) ? this.#heard(from, now) : [];
+        const heard = this.#nameConflicts.isSignOfLife(stream, member) ? this.#peers.heard(from, now) : [];
         return [...heard, ...this.#replicate(this.#replica.onFrame(from, frame, now)), ...this.#releaseWrites(now)];
       }
     }
@@ -362,17 +319,10 @@ export class Agent {
     if (node === undefined) return effects;
     this.#nameConflicts.onClosed(stream, node);
     if (this.#streams.isReachable(node)) return effects;
-    this.#heardMs.delete(node);
+    this.#peers.onUnreachable(node);
     this.#reachability.forgetPeer(node);
     this.#replica.forgetPeer(node);
     return effects;
-  }
-
-  /** A frame proves that its sender is alive, like an ack. Membership is told so at most once per `heardEveryMs`. */
-  #heard(node: NodeId, now: Now): Effect[] {
-    if (now.monotonicMs - this.#lastHeardMs(node) < this.#config.heardEveryMs) return [];
-    this.#heardMs.set(node, now.monotonicMs);
-    return [{ kind: "heard", node }];
   }
 
   #replicate(effects: readonly ReplicaEffect[]): Effect[] {
@@ -392,10 +342,6 @@ export class Agent {
       }
     });
   }
-}
-
-function isUp({ state }: Member): boolean {
-  return state === "alive" || state === "suspect";
 }
 
 function refused(from: string, why: { readonly code?: StreamFault; readonly reason: string }): Effect {

@@ -1,6 +1,6 @@
 /**
  * Connects the pure agent to the world: streams, the membership thread, timers and the clock. Everything that happens becomes
- * an input, every effect is performed in order. The only decision made here is how many waiting writes share one step.
+ * an input, every effect is performed in order.
  */
 import {
   Agent,
@@ -10,7 +10,6 @@ import {
   type Effect,
   type Input,
   memberOf,
-  type Ticketed,
 } from "@patina/agent";
 import { AppError, asAppError, must, Rng, type Write, type WriteOutcome } from "@patina/base";
 import type { DataDir } from "@patina/data-dir";
@@ -19,6 +18,7 @@ import type { Credentials, Security, SealerOptions } from "@patina/security";
 import type { BucketRow, QuarantineCursor, Repaired, SqliteStore } from "@patina/store";
 import { systemNow, syncAhead, newCounter, newSeed } from "@patina/system";
 import { supersededError } from "./replaced-errors.js";
+import { GroupCommit } from "./io/group-commit.js";
 import { PausableQueue } from "./io/pausable-queue.js";
 import { BlackBox } from "./membership/black-box.js";
 import type { MembershipStatus } from "./membership/protocol.js";
@@ -41,10 +41,6 @@ export interface AgentDriverOptions {
   readonly watchdog?: WatchdogConfig;
 }
 
-/** Further writes are refused: the disk is slower than the callers. */
-const WRITES_QUEUED_MAX = 4096;
-/** Writes per transaction: enough to share one disk sync, and few enough not to block the thread. */
-const WRITES_PER_GROUP = 256;
 /** Twice the largest cluster. If a sender were forgotten, its old datagrams could be replayed. */
 const SENDERS_REMEMBERED = 10_000;
 const REMEMBER_PEERS_EVERY_MS = 30_000;
@@ -62,8 +58,7 @@ export class AgentDriver {
   readonly #listeners = new Set<AgentListener>();
   readonly #observers = new Set<StepObserver>();
   readonly #timers = new Set<NodeJS.Timeout>();
-  readonly #queued: Ticketed[] = [];
-  readonly #waiting = new Map<number, (outcome: WriteOutcome) => void>();
+  readonly #writes = new GroupCommit((writes) => this.#step({ kind: "write", writes }));
   readonly #blackBox: BlackBox;
   readonly #inlet = new PausableQueue<Input>(
     (input) => this.#handle(input),
@@ -71,8 +66,6 @@ export class AgentDriver {
   );
   #membership: MembershipThread | undefined;
   #streams: Streams | undefined;
-  #tickets = 0;
-  #isCommitScheduled = false;
   #isStopped = false;
 
   private constructor({ dataDir, store, gossip, config, blackBox = new BlackBox() }: AgentDriverOptions) {
@@ -154,17 +147,10 @@ export class AgentDriver {
    * queue is full, `not-ready` after the stop, and `member-doubled` when other members would ignore the write.
    */
   async write(write: Write): Promise<WriteOutcome> {
-    if (this.#isStopped) throw new AppError("not-ready", "the agent is stopping", { hint: "Write to another agent." });
+    if (this.#isStopped) throw stoppingError();
     const { doubled } = this;
     if (doubled !== undefined) throw doubled;
-    if (this.#waiting.size >= WRITES_QUEUED_MAX) {
-      throw new AppError("too-many", `${WRITES_QUEUED_MAX} writes are already waiting`, { hint: "Retry more slowly." });
-    }
-    const ticket = ++this.#tickets;
-    const outcome = new Promise<WriteOutcome>((resolve) => this.#waiting.set(ticket, resolve));
-    this.#queued.push({ ticket, write });
-    this.#scheduleCommit();
-    return outcome;
+    return this.#writes.add(write);
   }
 
   /**
@@ -212,11 +198,7 @@ export class AgentDriver {
   async stop(): Promise<void> {
     if (this.#isStopped) return;
     this.#inlet.empty();
-    while (this.#queued.length > 0) this.#commitQueued();
-    // These writes wait for a peer to confirm this database, and were never applied.
-    const error = new AppError("not-ready", "the agent is stopping", { hint: "Write to another agent." });
-    for (const resolve of this.#waiting.values()) resolve({ ok: false, error });
-    this.#waiting.clear();
+    this.#writes.close(stoppingError());
     try {
       this.#dataDir.rememberPeers(this.#agent.remember(systemNow()));
     } finally {
@@ -238,21 +220,6 @@ export class AgentDriver {
       onRefused: (from, reason) => this.#step({ kind: "refused", transport: "stream", from, reason, times: 1 }),
     };
     return Streams.open(address, events, credentials);
-  }
-
-  #scheduleCommit(): void {
-    if (this.#isCommitScheduled) return;
-    this.#isCommitScheduled = true;
-    setImmediate(() => {
-      this.#isCommitScheduled = false;
-      this.#commitQueued();
-      if (this.#queued.length > 0) this.#scheduleCommit();
-    });
-  }
-
-  #commitQueued(): void {
-    const writes = this.#queued.splice(0, WRITES_PER_GROUP);
-    if (writes.length > 0 && !this.#isStopped) this.#step({ kind: "write", writes });
   }
 
   #step(input: Input): void {
@@ -281,9 +248,7 @@ export class AgentDriver {
       case "wake":
         return this.#after(effect.afterMs, () => this.#wake(effect.timer));
       case "outcome":
-        this.#waiting.get(effect.ticket)?.(effect.outcome);
-        this.#waiting.delete(effect.ticket);
-        return;
+        return this.#writes.settle(effect.ticket, effect.outcome);
       case "event":
         return this.#emit(effect.event);
     }
@@ -393,4 +358,8 @@ function sealOf({ dataDir, store, config, security }: AgentDriverOptions): Seale
 
 function seedsOf({ seeds, advertise }: AgentDriverOptions["gossip"]): string[] {
   return seeds.filter((seed) => seed !== advertise);
+}
+
+function stoppingError(): AppError {
+  return new AppError("not-ready", "the agent is stopping", { hint: "Write to another agent." });
 }

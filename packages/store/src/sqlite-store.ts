@@ -28,7 +28,7 @@ import {
   type Write,
   type WriteOutcome,
 } from "@patina/base";
-import type { Database, PreparedStatement } from "@patina/sqlite";
+import type { Database } from "@patina/sqlite";
 import { Apps } from "./rows/apps.js";
 import { UnknownRows } from "./rows/unknown-rows.js";
 import { GenerationFence } from "./log/generation-fence.js";
@@ -47,6 +47,7 @@ import { Members, MEMBERS_TABLE } from "./tables/members.js";
 import { MoveNotes, MOVES_TABLE } from "./tables/moves.js";
 import { Workers } from "./tables/workers.js";
 import { Chains } from "./log/kept-links.js";
+import { ActiveSchema } from "./active-schema.js";
 import { Adoption } from "./migration/adoption.js";
 import { readObject, type StoredObject, tableNamed, tableUnknown } from "./write/object.js";
 import { cannotOpen, openBoth } from "./sqlite/open-database.js";
@@ -55,16 +56,13 @@ import { Owners, ownershipIn } from "./owners/ownership.js";
 import { Quarantine, type QuarantineCursor, type QuarantinedChange } from "./log/quarantine.js";
 import { RecentChanges } from "./log/recent-changes.js";
 import { Repairs } from "./repair.js";
-import { parseSchema, type Schema } from "./tables/schema.js";
-import { readDrops, schemaHistory, SCHEMAS_TABLE } from "./tables/schema-history.js";
+import { parseSchema } from "./tables/schema.js";
+import { readDrops, SCHEMAS_TABLE } from "./tables/schema-history.js";
 import { Schemas } from "./migration/schemas.js";
 import type { SnapshotPiece } from "./log/snapshot.js";
 import { quoteName } from "./sql/tokens.js";
 import type { StoreOptions } from "./store-options.js";
 import { WriteGuard } from "./sqlite/write-guard.js";
-
-/** Quarantined changes per retry transaction. Each may be as large as a transaction may be. */
-const RETRY_CHANGES = 4;
 
 export class SqliteStore {
   readonly cluster: ClusterId;
@@ -89,8 +87,7 @@ export class SqliteStore {
   readonly workers: Workers;
   /** Machines that moved to or from another region. */
   readonly moves: MoveNotes;
-  readonly #reads = new Map<string, PreparedStatement>();
-  readonly #adoption: Adoption;
+  readonly #active: ActiveSchema;
   /** Calls of `maintain` so far. */
   #turn = 0;
 
@@ -111,8 +108,8 @@ export class SqliteStore {
       this.cluster = { name: options.cluster.name, generation: checkCluster(sql, options.cluster, options.path) };
       const unknownData = { columns: new UnknownColumns(sql), rows: new UnknownRows(sql) };
       const before = readMeta(sql, "schema");
-      this.#adoption = new Adoption(sql, unknownData);
-      const schema = this.#adoption.open(shipped);
+      const adoption = new Adoption(sql, unknownData);
+      const schema = adoption.open(shipped);
       const db = adoptDbId(sql, options.node, options.newDbId);
       this.#newDbId = options.newDbId;
       const self = originId(options.node, db);
@@ -133,13 +130,14 @@ export class SqliteStore {
       const parts = { sql, plain, ...data, clock, sync, owners: this.owners, moves: this.moves, limits, onRow, self };
       const context = { ...parts, guard: this.#guard, engine: new Engine(schema, readDrops(sql), parts) };
       this.#context = context;
-      this.schemas = new Schemas({ db: plain, author: options.node, adoption: this.#adoption, context });
+      this.#active = new ActiveSchema(context, adoption);
+      this.schemas = new Schemas({ db: plain, author: options.node, adoption, context });
       this.apps = new Apps(context, (text, params) => this.read(text, params));
       this.repairs = new Repairs(context);
       this.deletions = new Deletions(context);
       this.chains = new Chains(context);
       this.unresolvable = new UnresolvableOrigins(context, this.members);
-      if (before !== schema.sql) this.#retryAll();
+      if (before !== schema.sql) this.#active.retryAll();
     } catch (thrown) {
       this.close();
       throw cannotOpen(options.path, thrown);
@@ -161,7 +159,7 @@ export class SqliteStore {
     this.#guard.write(() => this.#engine.transactions.run("FULL", (db) => nameDatabase(db, node, id)));
     this.#context.self = originId(node, id);
     this.members.rename(id);
-    this.#rebuild(this.#engine.schema);
+    this.#active.rebuild();
   }
 
   /**
@@ -274,12 +272,7 @@ export class SqliteStore {
 
   /** Runs the engine's own queries and returns rows as arrays. Never pass users' SQL: it would block this thread. */
   read(sql: string, params: readonly SqlValue[] = []): SqlValue[][] {
-    let statement = this.#reads.get(sql);
-    if (statement === undefined) {
-      statement = this.#plain.prepare(sql).raw().safeIntegers(true);
-      this.#reads.set(sql, statement);
-    }
-    return statement.all(...params) as SqlValue[][];
+    return this.#active.statement(sql).all(...params) as SqlValue[][];
   }
 
   /**
@@ -287,7 +280,7 @@ export class SqliteStore {
    * regularly: the sizes of the log, the tombstones and the quarantine depend on it. Throws like `commit`.
    */
   maintain(keysMax: number): boolean {
-    if (this.#adoption.problem?.code === "store-busy") this.#adoptSchema();
+    this.#active.adoptIfPostponed();
     const { eraser, quarantineSweep, log, transactions } = this.#engine;
     // The collector looks at tombstones that must stay again and again, so the log takes turns with it.
     const due = eraser.isDue ? [eraser] : [this.deletions.collector, log].filter(({ isDue }) => isDue);
@@ -296,7 +289,7 @@ export class SqliteStore {
     const sweepers = [sweeper, quarantineSweep.isDue ? quarantineSweep : undefined].filter((it) => it !== undefined);
     if (sweepers.length === 0) return false;
     this.#guard.write(() => transactions.run("NORMAL", () => sweepers.forEach((it) => it.sweep(keysMax))));
-    if (eraser.hasErasedTable) this.#rebuild(this.#engine.schema);
+    if (eraser.hasErasedTable) this.#active.rebuild();
     return true;
   }
 
@@ -304,34 +297,7 @@ export class SqliteStore {
   #onSystemRows(rows: readonly ChangedRow[]): readonly ChangedRow[] {
     if (rows.some(({ table }) => table === MEMBERS_TABLE.name)) this.unresolvable.onMembersChanged();
     if (rows.some(({ table }) => table === MOVES_TABLE.name)) this.moves.reload();
-    return rows.some(({ table }) => table === SCHEMAS_TABLE.name) ? this.#adoptSchema() : [];
-  }
-
-  /** Adopts the latest schema and returns rows that it made visible. A write is kept even if its schema fails here. */
-  #adoptSchema(): readonly ChangedRow[] {
-    const [latest] = schemaHistory(this.#plain);
-    if (latest === undefined) return [];
-    this.#rebuild(this.#guard.read(() => this.#adoption.adopt(latest.sql, this.#engine.schema)));
-    return this.#adoption.problem === undefined ? this.#retryAll() : [];
-  }
-
-  #rebuild(schema: Schema): void {
-    this.#reads.clear();
-    this.#context.engine = new Engine(schema, readDrops(this.#plain), this.#context);
-  }
-
-  #retryAll(): ChangedRow[] {
-    const rows: ChangedRow[] = [];
-    let at: QuarantineCursor | undefined;
-    if (this.quarantinedCount() === 0) return rows;
-    do {
-      const changes = this.#context.quarantine.next(at, RETRY_CHANGES);
-      const outcome = this.#guard.write(() => this.#engine.applier.retryQuarantined(changes));
-      rows.push(...outcome.rows);
-      this.owners.unreported.push(...outcome.conflicts);
-      at = changes.at(-1);
-    } while (at !== undefined);
-    return rows;
+    return rows.some(({ table }) => table === SCHEMAS_TABLE.name) ? this.#active.adoptLatest() : [];
   }
 
   /** The object of `table` with this key, given by column name. Throws `table-unknown` and `bad-request`. */
@@ -367,9 +333,8 @@ export class SqliteStore {
 
   /** Retries a few quarantined changes in one transaction. `next` is undefined at the end. Throws like `apply`. */
   retryQuarantined(after: QuarantineCursor | undefined): { outcome: ApplyOutcome; next: QuarantineCursor | undefined } {
-    const changes = this.#context.quarantine.next(after, RETRY_CHANGES);
-    const outcome = this.#guard.write(() => this.#engine.applier.retryQuarantined(changes));
-    return { outcome: this.#complete(outcome), next: changes.at(-1) };
+    const { outcome, next } = this.#active.retrySome(after);
+    return { outcome: this.#complete(outcome), next };
   }
 
   /**

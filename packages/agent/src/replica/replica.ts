@@ -3,30 +3,11 @@
  * `gossip` to the store. The agent knows which members are reachable and how frames travel.
  *
  *   write ──► store ──► spread (to the others, at once)
- *   frames ─► inbox (in order) ──► store
+ *   frames ─► remote changes (in order) ──► store
  *   rounds ─► reconciliation (what differs, and which peer has it)
  */
-import {
-  asAppError,
-  type Change,
-  changeBytes,
-  type EmptyVersions,
-  holds,
-  type NodeId,
-  type Now,
-  originNode,
-  Ranges,
-  type Rng,
-} from "@patina/base";
-import {
-  type Frame,
-  Inbox,
-  LINKS_MAX,
-  type OriginRanges,
-  type SliceScope,
-  type SnapshotPiece,
-  type UnknownFrame,
-} from "@patina/gossip";
+import { asAppError, type NodeId, type Now, originNode, Ranges, type Rng } from "@patina/base";
+import { type Frame, Inbox, LINKS_MAX, type OriginRanges, type UnknownFrame } from "@patina/gossip";
 import { Baseline } from "./baseline.js";
 import { Bootstrap } from "./bootstrap.js";
 import { TombstoneGc } from "./tombstone-gc.js";
@@ -41,7 +22,8 @@ import { StaleDiskCheck } from "./stale-disk-check.js";
 import { MemberWrites } from "./member-writes.js";
 import { Reconciliation } from "./reconciliation.js";
 import { LostWriterRepair } from "./lost-writer-repair.js";
-import { event, orStoreEvents, type ReplicaEffect, storeEvents } from "./replica-effect.js";
+import { orStoreEvents, type ReplicaEffect, storeEvents } from "./replica-effect.js";
+import { RemoteChanges } from "./remote-changes.js";
 import { Spread } from "./spread.js";
 import { WantAnswerer } from "./want-answerer.js";
 
@@ -64,14 +46,12 @@ export class Replica {
   readonly #wantAnswerer: WantAnswerer;
   readonly #tombstoneGc: TombstoneGc;
   readonly #eviction: Eviction;
-  readonly #early: EarlyChanges;
   readonly #bootstrap: Bootstrap;
-  readonly #lostWriterRepair: LostWriterRepair;
   readonly #baseline: Baseline;
   readonly #diskCheck: StaleDiskCheck;
   readonly #writes: LocalWrites;
   readonly #memberWrites: MemberWrites;
-  #isApplyScheduled = false;
+  readonly #remote: RemoteChanges;
   #syncedMs = -Infinity;
   #silentUntilMs = -Infinity;
 
@@ -92,22 +72,22 @@ export class Replica {
     this.#wantAnswerer = new WantAnswerer(store, config, this.#tombstoneGc);
     this.#eviction = new Eviction(store, config, downAtLastStopMs);
     this.#memberWrites = new MemberWrites(store, this.#writes, this.#diskCheck, this.#eviction);
-    this.#early = new EarlyChanges(config);
-    this.#bootstrap = new Bootstrap(store, config, this.#early, rng.fork());
-    this.#lostWriterRepair = new LostWriterRepair(store, config, this.#early);
-    this.#reconciliation = new Reconciliation({
+    const early = new EarlyChanges(config);
+    this.#bootstrap = new Bootstrap(store, config, early, rng.fork());
+    const lostWriterRepair = new LostWriterRepair(store, config, early);
+    const parts = {
       store,
       config,
       inbox: this.#inbox,
-      tombstoneGc: this.#tombstoneGc,
       eviction: this.#eviction,
-      early: this.#early,
+      early,
       diskCheck: this.#diskCheck,
       baseline: this.#baseline,
       bootstrap: this.#bootstrap,
-      lostWriterRepair: this.#lostWriterRepair,
-      rng,
-    });
+      lostWriterRepair,
+    };
+    this.#reconciliation = new Reconciliation({ ...parts, tombstoneGc: this.#tombstoneGc, rng });
+    this.#remote = new RemoteChanges({ ...parts, spread: this.#spread, reconciliation: this.#reconciliation });
   }
 
   get parkedBytes(): number {
@@ -176,11 +156,9 @@ export class Replica {
       case "pull":
         return this.#onPullDue(now);
       case "apply":
-        this.#isApplyScheduled = false;
-        return this.#applyReady(now);
+        return this.#remote.onSliceDue(now);
       case "due":
-        this.#early.onDue();
-        return this.#applyReady(now);
+        return this.#remote.onEarlyDue(now);
       case "sync":
         return [
           ...this.#syncToDisk(now),
@@ -224,13 +202,13 @@ export class Replica {
   ): ReplicaEffect[] {
     switch (frame.kind) {
       case "changes":
-        return this.#onChanges(from, frame.changes, now);
+        return this.#remote.onChanges(from, frame.changes, now);
       case "relay":
-        return [...this.#spread.relay(frame), ...this.#onChanges(from, frame.changes, now)];
+        return [...this.#spread.relay(frame), ...this.#remote.onChanges(from, frame.changes, now)];
       case "heads":
         return this.#spread.onHeads(from, frame.heads, now);
       case "empty":
-        return this.#onEmpty(from, frame.empties, now);
+        return this.#remote.onEmpty(from, frame.empties, now);
       case "sum":
         return this.#reconciliation.onSum(from, frame, now);
       case "holdings":
@@ -242,8 +220,9 @@ export class Replica {
         return this.#wantAnswerer.answer(from, this.#answerable(frame.wants, now));
       case "repairing": {
         const effects = this.#reconciliation.onRepairing(from, frame.dependencies, now);
-        // Without changes, this only records the dependencies that the peer reported.
-        return this.#reconciliation.hasLost(frame.dependencies) ? [...effects, ...this.#apply([], [], now)] : effects;
+        return this.#reconciliation.hasLost(frame.dependencies)
+          ? [...effects, ...this.#remote.recordDependencies(now)]
+          : effects;
       }
       case "repaired":
         return this.#reconciliation.onRepaired(from, frame, now);
@@ -256,45 +235,17 @@ export class Replica {
         if (this.#store.members.isNodeEvicted(from)) return [];
         if (this.#baseline.isFilling && !this.#tombstoneGc.reportsHorizon(from)) this.#bootstrap.distrust(from);
         return orStoreEvents(() => {
-          return this.#tombstoneGc.isTooOldFor(from, frame, now) ? [this.#abandon(END_REASONS.forgotten)] : [];
+          return this.#tombstoneGc.isTooOldFor(from, frame, now) ? [this.#remote.abandon(END_REASONS.forgotten)] : [];
         });
       case "snapshot-want":
         this.#reconciliation.dropEnded(now);
         if (this.#isSilent(now)) return [];
         return orStoreEvents(() => [...this.#tombstoneGc.horizonFrames(from), ...this.#bootstrap.answer(from, frame)]);
       case "snapshot":
-        return this.#onSnapshot(from, frame, now);
+        return this.#remote.onSnapshot(from, frame, now);
       case "unknown":
         return [];
     }
-  }
-
-  /** A copy that is still being filled ignores changes of a peer that has not reported its versions yet, and fetches them later. */
-  #onChanges(from: NodeId, changes: readonly Change[], now: Now): ReplicaEffect[] {
-    return orStoreEvents(() => (this.#baseline.tryInclude(from) ? this.#takeChanges(from, changes, now) : []));
-  }
-
-  #takeChanges(from: NodeId, changes: readonly Change[], now: Now): ReplicaEffect[] {
-    const holdings = this.#store.holdings();
-    for (const change of changes) {
-      if (change.origin === this.#store.origin) continue; // They were written here. `links` detect a database that lacks some.
-      if (this.#eviction.isRefused(from, change.origin)) continue;
-      if (!this.#reconciliation.isAccepted(change, now) || !this.#bootstrap.isTrusted(from, change)) continue;
-      if (!holds(holdings.get(change.origin), change.version)) this.#inbox.offer(change, holdings);
-    }
-    // Origins that wait for nothing yet are served at once, even if others have a backlog.
-    const applied = this.#applyReady(now, this.#isApplyScheduled ? "fresh" : "all");
-    return [...applied, ...this.#reconciliation.want(from, this.#inbox.knownGaps(this.#store.holdings()), now)];
-  }
-
-  /** The rows just applied can contain this database's eviction, or a newer database of this node. */
-  #checkEvicted(): ReplicaEffect[] {
-    return this.#store.members.isSelfEvicted ? [this.#abandon(END_REASONS.evicted)] : this.#diskCheck.checkReplaced();
-  }
-
-  /** Ends this database. The event's name also covers the other reasons. */
-  #abandon(reason: string): ReplicaEffect {
-    return event({ kind: "evicted", reason, known: this.#diskCheck.heldElsewhere });
   }
 
   /**
@@ -309,81 +260,11 @@ export class Replica {
     return this.#isSilent(now) ? wants.filter(({ origin }) => origin === this.#store.origin) : wants;
   }
 
-  #onSnapshot(from: NodeId, piece: SnapshotPiece, now: Now): ReplicaEffect[] {
-    const found = this.#diskCheck.onOwnVersion(piece.dependencies.get(this.#store.origin) ?? 0, now);
-    if (found.length > 0) return found; // The piece is requested again.
-    this.#diskCheck.onAnswered(from, now);
-    return orStoreEvents(() => (this.#baseline.tryInclude(from) ? this.#takePiece(from, piece, now) : []));
-  }
-
-  /** After the last piece, applies the changes that arrived meanwhile, and compares with the peer. */
-  #takePiece(from: NodeId, piece: SnapshotPiece, now: Now): ReplicaEffect[] {
-    // This database wrote its own versions, so it need not wait for them.
-    const dependencies = new Map([...piece.dependencies].filter(([origin]) => origin !== this.#store.origin));
-    const others = { ...piece, dependencies };
-    const pieces = [
-      ...this.#bootstrap.onPiece(from, others, now),
-      ...this.#lostWriterRepair.onPiece(from, others, now),
-    ];
-    const effects = [...pieces, ...this.#checkEvicted()];
-    if (!effects.some((it) => it.kind === "event" && it.event.kind === "bootstrap")) return effects;
-    return [...effects, ...this.#applyReady(now), ...this.compareWith(from, now)];
-  }
-
   #onPullDue(now: Now): ReplicaEffect[] {
     const { asks, effects } = this.#spread.onPullDue(now);
     const [, timeoutMs] = this.#config.gossip.pullAfterMs;
     const wants = asks.flatMap(({ from, gaps }) => this.#reconciliation.want(from, gaps, now, timeoutMs));
     return [...wants, ...effects];
-  }
-
-  #onEmpty(from: NodeId, empties: readonly OriginRanges[], now: Now): ReplicaEffect[] {
-    const holdings = this.#store.holdings();
-    for (const empty of empties) {
-      const isOwn = empty.origin === this.#store.origin; // Only this node writes these versions.
-      if (isOwn || this.#eviction.isRefused(from, empty.origin)) continue;
-      const versions = this.#reconciliation.acceptedVersions(empty.origin, empty.versions, now);
-      if (!versions.isEmpty) this.#inbox.offerEmpty({ origin: empty.origin, versions }, holdings);
-    }
-    return this.#applyReady(now);
-  }
-
-  /** Applies the next changes, one slice at a time, so that a backlog never blocks the thread for long. */
-  #applyReady(now: Now, served: SliceScope = "all"): ReplicaEffect[] {
-    const maxHlc = this.#early.latestAccepted(now, this.#store.highWater());
-    const { applyBytesMax } = this.#config;
-    const { arrivals, more, early } = this.#inbox.takeReady(this.#store.holdings(), applyBytesMax, maxHlc, served);
-    const effects: ReplicaEffect[] = [];
-    const changes = arrivals.flatMap((it) => (it.kind === "change" ? [it.change] : []));
-    const empties = arrivals.flatMap((it) => (it.kind === "empty" ? [it.empty] : []));
-    if (arrivals.length > 0) effects.push(...this.#apply(changes, empties, now));
-    // After a full slice, other work gets a turn of the event loop before the next one.
-    const isFull = changes.reduce((sum, change) => sum + changeBytes(change), 0) >= applyBytesMax;
-    if ((more || isFull) && !this.#isApplyScheduled) {
-      this.#isApplyScheduled = true;
-      effects.push({ kind: "wake", afterMs: 0, timer: { kind: "apply" } });
-    }
-    // A slice of fresh origins says nothing about the others that wait for the clock.
-    return served === "fresh" ? effects : [...effects, ...this.#early.await(early, now)];
-  }
-
-  #apply(changes: readonly Change[], empties: readonly EmptyVersions[], now: Now): ReplicaEffect[] {
-    try {
-      const { newDependencies } = this.#reconciliation;
-      const { rows, quarantined, forked, conflicts } = this.#store.apply(changes, empties, newDependencies);
-      this.#lostWriterRepair.onRepaired(newDependencies, now);
-      this.#reconciliation.clearNewDependencies();
-      return [
-        ...quarantined.map(({ change, reason }) => event({ kind: "quarantined", change, reason })),
-        ...forked.map(({ origin, version }) => event({ kind: "forked", origin, version })),
-        ...conflicts.map(event),
-        ...this.#spread.applied(changes),
-        ...(rows.length > 0 ? [event({ kind: "changed", source: "remote", rows })] : []),
-        ...this.#checkEvicted(),
-      ];
-    } catch (thrown) {
-      return storeEvents(asAppError(thrown, "store-failed")); // The changes were not applied, so a later round fetches them again.
-    }
   }
 
   /**

@@ -71,6 +71,7 @@ const LEFT_OUT = new Set([
   "config",
   "rng",
   "store",
+  "shared",
   "rateLimit",
   "requestCount",
   "request",

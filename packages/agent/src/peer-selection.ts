@@ -1,0 +1,113 @@
+/** What the agent knows about the other members, and which of them it turns to: to sync, to confirm its disk, to evict. */
+import type { NodeId, Now } from "@patina/base";
+import type { Member } from "@patina/membership";
+import type { AgentConfig } from "./config.js";
+import type { StorePort } from "./ports.js";
+import type { Effect } from "./protocol.js";
+import type { Delivery } from "./streams/delivery.js";
+import type { PeerStreams } from "./streams/peer-streams.js";
+
+export class PeerSelection {
+  readonly #node: NodeId;
+  readonly #config: AgentConfig;
+  readonly #streams: PeerStreams;
+  readonly #delivery: Delivery;
+  readonly #members = new Map<NodeId, Member>();
+  readonly #unfit = new Set<NodeId>();
+  readonly #store: Pick<StorePort, "isComplete">;
+  /** When membership was last told that a member is alive because one of its frames arrived. */
+  readonly #heardMs = new Map<NodeId, number>();
+
+  constructor(node: NodeId, store: StorePort, streams: PeerStreams, delivery: Delivery, config: AgentConfig) {
+    this.#node = node;
+    this.#store = store;
+    this.#streams = streams;
+    this.#delivery = delivery;
+    this.#config = config;
+  }
+
+  onMember(member: Member): void {
+    this.#members.set(member.nodeId, member);
+  }
+
+  onForgotten(node: NodeId): void {
+    this.#members.delete(node);
+    this.#unfit.delete(node);
+  }
+
+  onFitness(node: NodeId, isFit: boolean): void {
+    if (isFit) this.#unfit.delete(node);
+    else this.#unfit.add(node);
+  }
+
+  /** The last stream to this member has closed. */
+  onUnreachable(node: NodeId): void {
+    this.#heardMs.delete(node);
+  }
+
+  get count(): number {
+    return this.#members.size;
+  }
+
+  member(node: NodeId): Member | undefined {
+    return this.#members.get(node);
+  }
+
+  isFit(node: NodeId): boolean {
+    return !this.#unfit.has(node);
+  }
+
+  /** Dead ones included, by node id. */
+  members(): readonly Member[] {
+    return [...this.#members.values()].sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
+  }
+
+  get isAnyUp(): boolean {
+    return [...this.#members.values()].some(isUp);
+  }
+
+  up(): Map<NodeId, Member> {
+    return new Map([...this.#members].filter(([, member]) => isUp(member)));
+  }
+
+  /**
+   * Members that may hold versions of this node which its own disk has lost: all enlisted or live ones. In a large
+   * cluster, those that this member keeps a stream to are enough.
+   */
+  confirmingMembers(enlisted: readonly NodeId[]): NodeId[] {
+    if (this.#delivery.isRelayed) return [...this.up().keys()].filter((node) => this.#delivery.keepsStreamTo(node));
+    return [...new Set([...enlisted, ...this.up().keys()])].filter((node) => node !== this.#node);
+  }
+
+  /** Peers for anti-entropy: fit ones if there are any. A repair of lost data needs the rows of all members, fit or not. */
+  syncPeers(): NodeId[] {
+    const reachable = this.#streams.reachable();
+    const fit = this.#store.isComplete ? reachable.filter((node) => !this.#unfit.has(node)) : [];
+    return fit.length > 0 ? fit : reachable;
+  }
+
+  /**
+   * When each live member was last heard of. Without a stream to a member, we rely on membership's word that it is up.
+   */
+  lastHeardOfLive({ monotonicMs }: Now): Map<NodeId, number> {
+    const up = [...this.#members.values()].filter(isUp).map(({ nodeId }) => nodeId);
+    return new Map(
+      up.map((node) => [node, this.#delivery.keepsStreamTo(node) ? this.#lastHeardMs(node) : monotonicMs]),
+    );
+  }
+
+  #lastHeardMs(node: NodeId): number {
+    return this.#heardMs.get(node) ?? -Infinity;
+  }
+
+  /** A frame proves that its sender is alive, like an ack. Membership is told so at most once per `heardEveryMs`. */
+  heard(node: NodeId, now: Now): Effect[] {
+    if (now.monotonicMs - this.#lastHeardMs(node) < this.#config.heardEveryMs) return [];
+    this.#heardMs.set(node, now.monotonicMs);
+    return [{ kind: "heard", node }];
+  }
+}
+
+export function isUp({ state }: Member): boolean {
+  return state === "alive" || state === "suspect";
+}

@@ -23,7 +23,12 @@ import { PLANTED } from "./planted.mjs";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 /** The packages that the tests need. */
-const PACKAGES = [...readdirSync(join(root, "packages")).map((name) => `packages/${name}`), "regional", "global"];
+const PACKAGES = [
+  ...readdirSync(join(root, "packages")).map((name) => `packages/${name}`),
+  "regional",
+  "global",
+  "ops/sim",
+];
 const OPERATIONS = ["ops/scenarios", "ops/cli"];
 const DEADLINE_MS = 300_000;
 

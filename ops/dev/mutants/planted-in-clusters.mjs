@@ -1,7 +1,7 @@
 /** Planted bugs in gossip and the agent that show only in a cluster: the simulator or a test of several members must catch them. */
 const AGENT = "packages/agent/src";
 const GOSSIP = "packages/gossip/src";
-const SEEDS = "packages/sim/src/run/few-seeds.test.ts";
+const SEEDS = "ops/sim/src/run/few-seeds.test.ts";
 
 export const PLANTED_IN_CLUSTERS = [
   {
@@ -30,7 +30,7 @@ export const PLANTED_IN_CLUSTERS = [
     file: `${AGENT}/streams/rotating-sync.ts`,
     from: "if (target === undefined) return ended;",
     to: "if (target !== undefined) return ended;",
-    test: "packages/sim/src/spread/large-cluster.test.ts",
+    test: "ops/sim/src/spread/large-cluster.test.ts",
   },
   {
     name: "gossip: a full inbox drops the next version to apply",

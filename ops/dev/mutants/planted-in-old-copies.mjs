@@ -1,8 +1,8 @@
 /** Planted bugs that bring deleted rows back, or that let a node write from an old copy of its disk. */
 
 const AGENT = "packages/agent/src";
-const EXPLORED = "packages/sim/src/explore/explore.test.ts";
-const SEEDS = "packages/sim/src/run/few-seeds.test.ts";
+const EXPLORED = "ops/sim/src/explore/explore.test.ts";
+const SEEDS = "ops/sim/src/run/few-seeds.test.ts";
 
 export const PLANTED_IN_OLD_COPIES = [
   {

@@ -1,6 +1,6 @@
 /** Planted bugs in membership. */
 const MEMBERSHIP = "packages/membership/src";
-const SEEDS = "packages/sim/src/run/few-seeds.test.ts";
+const SEEDS = "ops/sim/src/run/few-seeds.test.ts";
 const SCENARIOS = "ops/scenarios/src/scenarios.test.ts";
 
 export const PLANTED_MEMBERSHIP = [

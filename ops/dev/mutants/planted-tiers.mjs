@@ -2,8 +2,8 @@
 const SUMMARY = "packages/summary/src";
 const ROUTER = "packages/router/src";
 const STORE = "packages/store/src";
-const FLEETS = "packages/sim/src/tiers/run/few-tier-seeds.test.ts";
-const HISTORIES = "packages/sim/src/explore/tiers/histories.test.ts";
+const FLEETS = "ops/sim/src/tiers/run/few-tier-seeds.test.ts";
+const HISTORIES = "ops/sim/src/explore/tiers/histories.test.ts";
 const AUDIT = `${SUMMARY}/border/index-audit.test.ts`;
 
 export const PLANTED_TIERS = [
@@ -12,7 +12,7 @@ export const PLANTED_TIERS = [
     file: `${STORE}/write/object-writes.ts`,
     from: "if (update.length === 0 && !isRaised) return undefined;",
     to: "if (update.length === 0) return undefined;",
-    test: "packages/sim/src/machine/store-suite.test.ts",
+    test: "ops/sim/src/machine/store-suite.test.ts",
   },
   {
     name: "an app forgets its latest stamp with a row that a local write renames",

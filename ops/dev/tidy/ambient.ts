@@ -7,9 +7,9 @@ import { findInTree, type Rule, type Source } from "./source.js";
 
 const CLOCK = "packages/system/src/clock.ts";
 const ENTROPY = "packages/system/src/entropy.ts";
-const PROGRAMS = new Set(["regional/src/main.ts", "global/src/main.ts", "packages/sim/src/main.ts"]);
+const PROGRAMS = new Set(["regional/src/main.ts", "global/src/main.ts", "ops/sim/src/main.ts"]);
 
-/** Units that may import the clock and real randomness, beside everything in `ops/`. */
+/** Units that may import the clock and real randomness, beside the tools in `ops/`. */
 const DRIVERS = new Set([
   "system",
   "data-dir",
@@ -50,7 +50,7 @@ export const chanceComesFromEntropy: Rule = (source) => {
 };
 
 export const inputsComeThroughPrograms: Rule = (source) => {
-  if (PROGRAMS.has(source.path) || source.unit.startsWith("ops/") || source.isTest) return [];
+  if (PROGRAMS.has(source.path) || isTool(source.unit) || source.isTest) return [];
   return findInTree(source, (node) => {
     const name = dotted(node);
     if (name !== "process.env" && name !== "process.argv") return undefined;
@@ -58,9 +58,14 @@ export const inputsComeThroughPrograms: Rule = (source) => {
   });
 };
 
+/** The simulator keeps the rules of a library, or a seed would not give the same run again. */
+function isTool(unit: string): boolean {
+  return unit.startsWith("ops/") && unit !== "ops/sim";
+}
+
 function isImportedByLibrary({ unit, path }: Source, node: ts.Node, name: RegExp): boolean {
   const isDriver = DRIVERS.has(unit) && !path.startsWith(LIVE_QUERY_ENGINE);
-  if (isDriver || unit.startsWith("ops/") || !ts.isImportSpecifier(node)) return false;
+  if (isDriver || isTool(unit) || !ts.isImportSpecifier(node)) return false;
   const { moduleSpecifier } = node.parent.parent.parent;
   return name.test(node.name.text) && ts.isStringLiteral(moduleSpecifier) && moduleSpecifier.text === "@patina/system";
 }
@@ -80,7 +85,7 @@ function dotted(node: ts.Node): string | undefined {
 }
 
 /** Reads the clock to stop after a number of seconds. */
-const EXPLORER = "packages/sim/src/explore/main.ts";
+const EXPLORER = "ops/sim/src/explore/main.ts";
 
 /** Tests, benchmarks and development tools measure the real world. */
 function isFree(source: Source): boolean {

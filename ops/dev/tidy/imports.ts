@@ -11,7 +11,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ["system", "endpoints"],
   ["membership", "gossip", "summary", "router", "store", "security", "catalog", "page"],
   ["agent", "queries", "consul"],
-  ["sim", "api", "checkpoint", "telemetry", "corrosion", "postgres", "data-dir"],
+  ["api", "checkpoint", "telemetry", "corrosion", "postgres", "data-dir"],
   ["fleet", "importer"],
   ["recovery", "registrar"],
   ["daemon"],
@@ -24,6 +24,7 @@ const LAYERS: readonly (readonly string[])[] = [
 const SIDEWAYS: ReadonlyMap<string, string> = new Map([
   ["ops/bench → ops/scenarios", "both start clusters of real agents, and what is measured is what is put to the test"],
   ["ops/bench → ops/cli", "other tools are measured with the configurations that the tests give them"],
+  ["ops/scenarios → ops/sim", "accidents of membership are played in virtual time"],
   ["ops/scenarios → ops/cli", "runbooks are followed with the command line that their readers use"],
 ]);
 
@@ -67,7 +68,7 @@ const PARTS = new Set(["@patina/api/client", "@patina/security/sealer", "@patina
 
 export const packagesAreImportedByName: Rule = (source) =>
   check(source, ({ module }) => {
-    const isForTests = source.isTest || ["sim", "ops/bench", "ops/scenarios"].includes(source.unit);
+    const isForTests = source.isTest || ["ops/sim", "ops/bench", "ops/scenarios"].includes(source.unit);
     if (isForTests && /^@patina\/[^/]+\/testing$/.test(module)) return undefined; // The testing helpers of a package.
     if (/^@patina\/[^/]+\//.test(module) && !PARTS.has(module)) return `import the package by its name, not ${module}`;
     const target = unitNamed(module);
@@ -94,7 +95,7 @@ function check(source: Source, complain: (imported: Import) => string | undefine
 
 function unitNamed(module: string): string | undefined {
   const name = /^@patina\/([^/]+)/.exec(module)?.[1];
-  return ["cli", "bench", "dashboard", "scenarios"].includes(name ?? "") ? `ops/${name}` : name;
+  return ["sim", "cli", "bench", "dashboard", "scenarios"].includes(name ?? "") ? `ops/${name}` : name;
 }
 
 function layerOf(unit: string): number {

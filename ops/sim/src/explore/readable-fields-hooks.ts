@@ -1,7 +1,8 @@
 /** Makes the private fields of the pure packages readable while they are loaded, without changing the packages. */
 import type { LoadHook } from "node:module";
 
-const PURE = /\/packages\/((agent|gossip|base|summary|router)\/dist\/|sim\/dist\/tiers\/global\/index-table).*\.js$/;
+const PURE =
+  /\/(packages\/(agent|gossip|base|summary|router)\/dist\/|ops\/sim\/dist\/tiers\/global\/index-table).*\.js$/;
 
 export const load: LoadHook = async (url, context, next) => {
   const loaded = await next(url, context);

@@ -90,5 +90,5 @@ const EXPLORER = "ops/sim/src/explore/main.ts";
 /** Tests, benchmarks and development tools measure the real world. */
 function isFree(source: Source): boolean {
   if (["client", "page"].includes(source.unit)) return true; // They run in programs of others, and in no simulation.
-  return source.path === EXPLORER || source.isTest || source.unit === "ops/bench" || source.unit === "ops/dev";
+  return source.path === EXPLORER || source.isTest || ["ops/bench", "ops/dev", "ops/testkit"].includes(source.unit);
 }

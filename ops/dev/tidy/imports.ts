@@ -17,6 +17,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ["daemon"],
   ["provisioning"],
   ["regional", "global"],
+  ["ops/testkit"],
   ["ops"],
 ];
 
@@ -68,7 +69,7 @@ const PARTS = new Set(["@patina/api/client", "@patina/security/sealer", "@patina
 
 export const packagesAreImportedByName: Rule = (source) =>
   check(source, ({ module }) => {
-    const isForTests = source.isTest || ["ops/sim", "ops/bench", "ops/scenarios"].includes(source.unit);
+    const isForTests = source.isTest || ["ops/sim", "ops/testkit", "ops/bench", "ops/scenarios"].includes(source.unit);
     if (isForTests && /^@patina\/[^/]+\/testing$/.test(module)) return undefined; // The testing helpers of a package.
     if (/^@patina\/[^/]+\//.test(module) && !PARTS.has(module)) return `import the package by its name, not ${module}`;
     const target = unitNamed(module);
@@ -95,9 +96,9 @@ function check(source: Source, complain: (imported: Import) => string | undefine
 
 function unitNamed(module: string): string | undefined {
   const name = /^@patina\/([^/]+)/.exec(module)?.[1];
-  return ["sim", "cli", "bench", "dashboard", "scenarios"].includes(name ?? "") ? `ops/${name}` : name;
+  return ["sim", "cli", "bench", "dashboard", "scenarios", "testkit"].includes(name ?? "") ? `ops/${name}` : name;
 }
 
 function layerOf(unit: string): number {
-  return LAYERS.findIndex((units) => units.includes(unit.split("/", 1)[0] ?? ""));
+  return LAYERS.findIndex((units) => units.includes(unit) || units.includes(unit.split("/", 1)[0] ?? ""));
 }

@@ -1,0 +1,109 @@
+/**
+ * The machines that really run in a fleet, and since when. This is the truth that the observer compares answers with, so nothing here is
+ * ever read back from an agent.
+ */
+import { assert, must } from "@patina/base";
+import { hostNameOf } from "../loopback/names.js";
+import type { Host } from "./host.js";
+
+const PORT = 8000;
+/** One machine in so many is registered by a host name. */
+const NAMED_EVERY = 10;
+const ROWS_PER_WRITE = 1000;
+/** Machines have the addresses from 127.1.0.1 to 127.254.255.255. */
+const MACHINES_MAX = 254 * 65_536 - 1;
+
+export interface NewMachine {
+  readonly app: string;
+  readonly worker: Host;
+  /** Default: the app's name and a number. */
+  readonly id?: string;
+}
+
+export interface Machine extends Required<NewMachine> {
+  /** No other machine of the fleet has it. */
+  readonly ip: string;
+  /** `HOST:PORT`, as in its row. */
+  readonly address: string;
+}
+
+/** By `performance.now`. A time that has not come is infinite. */
+export interface Life {
+  readonly machine: Machine;
+  /** When the write of its row was acknowledged. */
+  registeredMs: number;
+  endedMs: number;
+}
+
+export class Machines {
+  readonly #lives = new Map<Machine, Life>();
+
+  /** All machines that have ever run. */
+  lives(app?: string): Readonly<Life>[] {
+    return [...this.#lives.values()].filter(({ machine }) => app === undefined || machine.app === app);
+  }
+
+  running(app?: string): Machine[] {
+    return this.lives(app).flatMap(({ machine, endedMs }) => (endedMs === Infinity ? [machine] : []));
+  }
+
+  /** Starts machines of an app on these workers in turn. */
+  async spread(app: string, count: number, workers: readonly Host[]): Promise<Machine[]> {
+    return this.start(
+      Array.from({ length: count }, (_, n) => ({ app, worker: must(workers[n % workers.length], "a worker") })),
+    );
+  }
+
+  /** Each worker writes the rows of its machines at its own agent. */
+  async start(wanted: readonly NewMachine[]): Promise<Machine[]> {
+    const machines = wanted.map((machine) => this.#create(machine));
+    await inBatches(machines, async (worker, batch) => {
+      const body = batch.map(({ id, app, address }) => ({ id, app, address, worker: worker.name, state: "started" }));
+      await worker.client.request("/v1/tables/machines/rows", { method: "PUT", body });
+      for (const machine of batch) this.#lifeOf(machine).registeredMs = performance.now();
+    });
+    return machines;
+  }
+
+  /** Ends machines, and lets their workers delete the rows. */
+  async stop(machines: readonly Machine[]): Promise<void> {
+    await inBatches(machines, async (worker, batch) => {
+      this.die(batch);
+      await worker.client.request("/v1/tables/machines/rows", {
+        method: "DELETE",
+        body: batch.map(({ id }) => ({ id })),
+      });
+    });
+  }
+
+  /** Ends machines without a word to any agent. */
+  die(machines: readonly Machine[]): void {
+    for (const life of machines.map((machine) => this.#lifeOf(machine)))
+      life.endedMs = Math.min(life.endedMs, performance.now());
+  }
+
+  #create({ app, worker, id }: NewMachine): Machine {
+    const n = this.#lives.size + 1;
+    assert(n <= MACHINES_MAX, "every machine has an address of its own");
+    const ip = `127.${1 + (n >> 16)}.${(n >> 8) & 255}.${n & 255}`;
+    const address = `${n % NAMED_EVERY === 0 ? hostNameOf("machine", ip) : ip}:${PORT}`;
+    const machine = { id: id ?? `${app}-${n}`, app, worker, ip, address };
+    this.#lives.set(machine, { machine, registeredMs: Infinity, endedMs: Infinity });
+    return machine;
+  }
+
+  #lifeOf(machine: Machine): Life {
+    return must(this.#lives.get(machine), "a machine of this fleet");
+  }
+}
+
+async function inBatches(
+  machines: readonly Machine[],
+  write: (worker: Host, batch: readonly Machine[]) => Promise<void>,
+): Promise<void> {
+  const writing = [...new Set(machines.map(({ worker }) => worker))].map(async (worker) => {
+    const own = machines.filter((machine) => machine.worker === worker);
+    for (let at = 0; at < own.length; at += ROWS_PER_WRITE) await write(worker, own.slice(at, at + ROWS_PER_WRITE));
+  });
+  await Promise.all(writing);
+}

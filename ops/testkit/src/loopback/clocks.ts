@@ -1,0 +1,25 @@
+/** Makes the clocks of this thread jump with the fleet's. Timers keep their real length, and so does the watchdog's clock. */
+import type { Stats } from "node:fs";
+import files from "node:fs/promises";
+import { syncBuiltinESMExports } from "node:module";
+import { aheadMs, type Conditions } from "./conditions.js";
+
+export function followSkips(conditions: () => Conditions): void {
+  const [realWallMs, realMonotonicMs] = [Date.now, performance.now.bind(performance)];
+  const fleetMs = (realMs: number): number => realMs + aheadMs(conditions(), realMs);
+  const aheadAtStartMs = aheadMs(conditions(), realWallMs());
+  Date.now = () => fleetMs(realWallMs());
+  performance.now = () => realMonotonicMs() + aheadMs(conditions(), realWallMs()) - aheadAtStartMs;
+  globalThis.Date = new Proxy(Date, {
+    construct: (real, args, target) => Reflect.construct(real, args.length === 0 ? [Date.now()] : args, target),
+  });
+  // A checkpoint store in a directory takes its time, and the age of its objects, from the times of files.
+  files.stat = new Proxy(files.stat, {
+    apply: async (stat, self, args) => {
+      const stats = (await Reflect.apply(stat, self, args)) as Stats;
+      if (typeof stats.mtimeMs === "number") stats.mtimeMs = fleetMs(stats.mtimeMs);
+      return stats;
+    },
+  });
+  syncBuiltinESMExports();
+}

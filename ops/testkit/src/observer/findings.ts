@@ -1,0 +1,105 @@
+/** Keeps what was wrong with the answers to each question, and adds it up. */
+import type { Interface } from "./interfaces.js";
+
+/** What one interface at one host got wrong about one app. */
+export interface Finding {
+  readonly interface: Interface;
+  readonly host: string;
+  readonly app: string;
+  /** Machines that it listed while they did not run: their ids, or the endpoint where no machine ever was. */
+  readonly dead: readonly string[];
+  /** Machines that it left out while they ran. */
+  readonly missing: readonly string[];
+  readonly wrongSeconds: number;
+  readonly silentSeconds: number;
+  /** Why it last gave no answer. */
+  readonly error: string | undefined;
+}
+
+export interface Report {
+  /** The number of different endpoints that any answer listed while they were dead. */
+  readonly dead: number;
+  /** The number of different endpoints that any answer left out. */
+  readonly missing: number;
+  /** The time during which at least one question had no answer. */
+  readonly silentSeconds: number;
+  readonly findings: readonly Finding[];
+}
+
+export const FLAWLESS: Report = { dead: 0, missing: 0, silentSeconds: 0, findings: [] };
+
+export interface Verdict {
+  readonly dead: readonly string[];
+  readonly missing: readonly string[];
+  /** Why there was no answer. */
+  readonly error?: string;
+}
+
+export interface Span {
+  readonly fromMs: number;
+  toMs: number;
+}
+
+type Subject = Pick<Finding, "interface" | "host" | "app">;
+
+interface Tally {
+  readonly dead: Set<string>;
+  readonly missing: Set<string>;
+  readonly silences: Span[];
+  wrongMs: number;
+  error?: string;
+}
+
+export function isRight({ dead, missing, error }: Verdict): boolean {
+  return dead.length + missing.length === 0 && error === undefined;
+}
+
+export class Findings {
+  readonly #tallies = new Map<Subject, Tally>();
+
+  /** The verdict counts for the whole span. `subject` is the same object for all verdicts on a question. */
+  add(subject: Subject, verdict: Verdict, span: Span): void {
+    if (isRight(verdict)) return;
+    const tally: Tally = this.#tallies.get(subject) ?? {
+      dead: new Set(),
+      missing: new Set(),
+      silences: [],
+      wrongMs: 0,
+    };
+    this.#tallies.set(subject, tally);
+    for (const id of verdict.dead) tally.dead.add(id);
+    for (const id of verdict.missing) tally.missing.add(id);
+    if (verdict.error === undefined) {
+      tally.wrongMs += span.toMs - span.fromMs;
+    } else {
+      tally.error = verdict.error;
+      append(tally.silences, span);
+    }
+  }
+
+  report(): Report {
+    const findings = [...this.#tallies].map(([subject, { dead, missing, silences, wrongMs, error }]): Finding => {
+      const times = { wrongSeconds: wrongMs / 1000, silentSeconds: secondsOf(silences) };
+      return { ...subject, dead: [...dead], missing: [...missing], ...times, error };
+    });
+    return {
+      dead: new Set(findings.flatMap(({ dead }) => dead)).size,
+      missing: new Set(findings.flatMap(({ missing }) => missing)).size,
+      silentSeconds: secondsOf([...this.#tallies.values()].flatMap(({ silences }) => silences)),
+      findings,
+    };
+  }
+}
+
+/** Time that several spans cover counts once. */
+function secondsOf(spans: readonly Span[]): number {
+  const merged: Span[] = [];
+  for (const span of spans.toSorted((a, b) => a.fromMs - b.fromMs)) append(merged, span);
+  return merged.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0) / 1000;
+}
+
+function append(spans: Span[], span: Span): void {
+  const last = spans.at(-1);
+  if (last !== undefined && span.fromMs <= last.toMs) last.toMs = Math.max(last.toMs, span.toMs);
+  else spans.push({ ...span });
+}

@@ -1,0 +1,170 @@
+/**
+ * A client with a token that asks every interface at every host all the time. It counts dead endpoints, missing endpoints and seconds
+ * without an answer.
+ */
+import { setMaxListeners } from "node:events";
+import { setTimeout as delay } from "node:timers/promises";
+import { messageOf, must } from "@patina/base";
+import { DEFAULT_APP, type Fleet } from "../fleet/fleet.js";
+import type { Host } from "../fleet/host.js";
+import type { Life } from "../fleet/machines.js";
+import { until } from "../until.js";
+import { Findings, isRight, type Report, type Verdict } from "./findings.js";
+import { type Interface, INTERFACES, PROBES } from "./interfaces.js";
+import { judge } from "./judge.js";
+import type { Ask, Probe } from "./probe.js";
+
+export interface ObserverOptions {
+  readonly apps: readonly string[];
+  readonly interfaces: readonly Interface[];
+  /** Which hosts are asked. A host that is added later is asked once it is ready, and a removed one no longer. */
+  readonly at: (host: Host) => boolean;
+  /** For how long an answer may lag behind the start or the end of a machine. The DNS also gets the lifetime of its records. */
+  readonly lagMs: number;
+  readonly answerWithinMs: number;
+  /** The pause between two questions to one interface. */
+  readonly everyMs: number;
+}
+
+const DEFAULTS: ObserverOptions = {
+  apps: [DEFAULT_APP],
+  interfaces: INTERFACES,
+  at: () => true,
+  lagMs: 2000,
+  answerWithinMs: 5000,
+  everyMs: 500,
+};
+const RIGHT_WITHIN_MS = 40_000;
+
+/** The last answer to a question, judged without any lag. */
+interface Latest {
+  readonly askedMs: number;
+  readonly verdict: Verdict;
+}
+
+export class Observer {
+  readonly #fleet: Fleet;
+  readonly #options: ObserverOptions;
+  /** By cluster. */
+  readonly #tokens: ReadonlyMap<string, string>;
+  readonly #over = new AbortController();
+  readonly #asking = new Map<Host, Promise<unknown>>();
+  readonly #latest = new Map<string, Latest | undefined>();
+  readonly #findingHosts: NodeJS.Timeout;
+  #findings = new Findings();
+  #isStopping = false;
+
+  private constructor(fleet: Fleet, options: ObserverOptions, tokens: ReadonlyMap<string, string>) {
+    this.#fleet = fleet;
+    this.#options = options;
+    this.#tokens = tokens;
+    setMaxListeners(0, this.#over.signal); // One for each watch.
+    this.#findingHosts = setInterval(() => this.#findHosts(), options.everyMs);
+    fleet.stopped.addEventListener("abort", () => void this.stop(), { signal: this.#over.signal });
+  }
+
+  /** Counts from the moment at which all answers are right. Throws if they never are. */
+  static async start(fleet: Fleet, options: Partial<ObserverOptions> = {}): Promise<Observer> {
+    const chosen = { ...DEFAULTS, ...options };
+    const clusters = fleet.clusters.filter((cluster) => fleet.hosts(cluster).some(chosen.at));
+    const tokens = await Promise.all(
+      clusters.map(async (cluster) => [cluster, await fleet.token(cluster, "read")] as const),
+    );
+    const observer = new Observer(fleet, chosen, new Map(tokens));
+    try {
+      await observer.untilRight();
+    } catch (thrown) {
+      await observer.stop();
+      throw thrown;
+    }
+    observer.#findings = new Findings();
+    return observer;
+  }
+
+  /** Everything that was wrong so far. */
+  report(): Report {
+    return this.#findings.report();
+  }
+
+  /** Waits until every question has a new answer with exactly the running machines. Returns how long that took, in ms. */
+  async untilRight(withinMs = RIGHT_WITHIN_MS): Promise<number> {
+    const sinceMs = performance.now();
+    this.#findHosts();
+    const wrong = (): string[] =>
+      [...this.#latest].flatMap(([question, latest]) => {
+        if (latest === undefined || latest.askedMs < sinceMs) return [`${question}: no answer yet`];
+        return isRight(latest.verdict) ? [] : [`${question}: ${JSON.stringify(latest.verdict)}`];
+      });
+    const areRight = (): boolean => this.#latest.size > 0 && wrong().length === 0;
+    return until(() => ["all answers are right", ...wrong()].join("\n  "), areRight, withinMs);
+  }
+
+  /** Waits for the open questions, so that one that hangs still counts. */
+  async stop(): Promise<Report> {
+    this.#isStopping = true;
+    clearInterval(this.#findingHosts);
+    await Promise.all(this.#asking.values());
+    this.#over.abort();
+    return this.report();
+  }
+
+  #findHosts(): void {
+    const { at, apps, interfaces } = this.#options;
+    for (const host of this.#fleet.hosts().filter((each) => at(each) && !this.#asking.has(each))) {
+      const served = interfaces.filter((name) => host.role === "global" || PROBES[name].atWorkers !== "not served");
+      const ready = until(
+        `${host.name} is ready`,
+        async () => !this.#asks(host) || (await host.readiness()).ready,
+        Infinity,
+      );
+      this.#asking.set(
+        host,
+        Promise.all(served.flatMap((name) => apps.map(async (app) => this.#keepAsking(host, name, app, ready)))),
+      );
+    }
+  }
+
+  #asks(host: Host): boolean {
+    return !this.#isStopping && this.#fleet.hosts().includes(host);
+  }
+
+  async #keepAsking(host: Host, name: Interface, app: string, ready: Promise<unknown>): Promise<void> {
+    const { answerWithinMs, everyMs } = this.#options;
+    const probe: Probe = PROBES[name];
+    const [subject, question] = [{ interface: name, host: host.name, app }, `${name} of ${app} at ${host.name}`];
+    const token = must(this.#tokens.get(host.cluster), `a token for ${host.cluster}`);
+    const ask = probe.open({ host, app, token, answerWithinMs, over: this.#over.signal });
+    const isWhole = host.role === "global" || probe.atWorkers === "fleet";
+    const lives = (): Life[] =>
+      this.#fleet.machines.lives(app).filter(({ machine }) => isWhole || machine.worker.cluster === host.cluster);
+    this.#latest.set(question, undefined);
+    await ready;
+    for (let fromMs = performance.now(); this.#asks(host); await delay(everyMs)) {
+      const askedMs = performance.now();
+      const { exact, withLag } = await this.#askOnce(ask, probe, lives);
+      if (!this.#fleet.hosts().includes(host)) break;
+      const toMs = performance.now();
+      this.#latest.set(question, { askedMs, verdict: exact });
+      this.#findings.add(subject, withLag, { fromMs, toMs });
+      fromMs = toMs;
+    }
+    this.#latest.delete(question);
+  }
+
+  async #askOnce(
+    ask: Ask,
+    { lists }: Probe,
+    lives: () => readonly Life[],
+  ): Promise<Record<"exact" | "withLag", Verdict>> {
+    const askedMs = performance.now();
+    try {
+      const running = lives().filter(({ endedMs }) => endedMs === Infinity);
+      const { endpoints, cachedMs = 0 } = await ask(running.map(({ machine }) => machine[lists]));
+      const since = (fromMs: number): Verdict => judge(endpoints, lives(), lists, { fromMs, toMs: performance.now() });
+      return { exact: since(askedMs), withLag: since(askedMs - this.#options.lagMs - cachedMs) };
+    } catch (thrown) {
+      const silent = { dead: [], missing: [], error: messageOf(thrown) };
+      return { exact: silent, withLag: silent };
+    }
+  }
+}

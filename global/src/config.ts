@@ -1,6 +1,7 @@
-/** The configuration of a global agent: that of every agent, the regions that may publish, and the DNS. */
-import { agentConfigSchema, discoveryConfigShape, endpointsConfigSchema } from "@patina/daemon";
+/** The configuration of a global agent: that of every agent, the regions that may publish, and its features. */
+import { agentConfigSchema, endpointsConfigSchema, sectionsOf } from "@patina/daemon";
 import { z } from "zod";
+import * as features from "./features.js";
 
 /** The tables are fixed, because regions publish to them. */
 export const globalConfigSchema = agentConfigSchema.omit({ schema: true }).extend({
@@ -17,26 +18,7 @@ export const globalConfigSchema = agentConfigSchema.omit({ schema: true }).exten
       keep: z.number().int().min(0).max(86_400).default(600),
     })
     .prefault({}),
-  ...discoveryConfigShape,
-  /** Serves the web page at /ui/. */
-  ui: z.strictObject({ enabled: z.boolean().default(false) }).prefault({}),
-  /** Answers DNS queries for apps, if present. */
-  dns: z
-    .strictObject({
-      /** UDP and TCP. */
-      address: z.string().regex(/^(\[[^\]]+\]|[^:]+):\d{1,5}$/, "must be host:port"),
-      /** The server answers `<app>.<domain>` and `<app>.<region>.<domain>`. */
-      domain: z
-        .string()
-        .regex(/^[a-z0-9-]+(\.[a-z0-9-]+)*$/, "must be lower-case labels without a dot at the end")
-        .max(190),
-      /** How long resolvers may cache an answer. Short, since apps move. */
-      ttl_seconds: z.number().int().min(0).max(3600).default(5),
-      /** For the DNS alone, instead of those of `endpoints`. */
-      address_column: z.string().min(1).optional(),
-      only: z.record(z.string(), z.string()).optional(),
-    })
-    .optional(),
+  ...sectionsOf(Object.values(features)),
 });
 
 export type GlobalConfig = z.infer<typeof globalConfigSchema>;

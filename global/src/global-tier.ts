@@ -1,14 +1,13 @@
 /** Assembles a global agent: the map built from the tables, the router that uses it, and the checks on publications. */
-import { messageOf } from "@patina/base";
 import { type Daemon } from "@patina/daemon";
 import { defaultRouterConfig, gradesOf, Rib } from "@patina/router";
 import { Closing, systemNow } from "@patina/system";
-import { type Logger, RouterMetrics } from "@patina/telemetry";
+import { RouterMetrics } from "@patina/telemetry";
 import { Hono } from "hono";
 import type { GlobalConfig } from "./config.js";
-import { DnsServer } from "./dns/dns-server.js";
 import { Borders } from "./index/borders.js";
-import { addIntegrations } from "./integrations.js";
+import { featureContext } from "./feature-context.js";
+import * as features from "./features.js";
 import { Doubts } from "./regions/doubts.js";
 import { directPlacement } from "./placement/placement-route.js";
 import { Resolver } from "./placement/resolver.js";
@@ -23,17 +22,6 @@ import { addRouterRoutes } from "./placement/router-routes.js";
 import { addWatchRoutes } from "./watch/watch-routes.js";
 import { watchSocket } from "./watch/watch-socket.js";
 import { Watches } from "./watch/watches.js";
-
-/** More addresses would not fit into a datagram, and clients try only a few. */
-const DNS_RECORDS_MAX = 16;
-
-interface DnsParts {
-  readonly rib: Rib;
-  readonly resolver: Resolver;
-  readonly files: RibFiles;
-  readonly metrics: Pick<RouterMetrics, "onDnsLeftOut">;
-  readonly log: Logger;
-}
 
 export class GlobalTier {
   readonly #closing = new Closing();
@@ -108,31 +96,11 @@ export class GlobalTier {
     addMapRoutes(routes, { rib, reloads, files });
     addQueryRoutes(routes, { rib, resolver, isOff: () => files.switches.features.includes("query") });
     addWatchRoutes(routes, watches);
-    const discovery = await addIntegrations(routes, { daemon, config, rib, reloads, borders, resolver });
+    const context = featureContext({ daemon, routes, rib, files, reloads, borders, resolver });
     const sockets = new Map([["/v1/watch", watchSocket(watches)]]);
-    await daemon.serve(routes, { sockets, direct: directPlacement(resolver) });
+    await daemon.serve(context, Object.values(features), { sockets, direct: directPlacement(resolver) });
     this.#closing.add(() => daemon.stop());
     this.#closing.add(() => reloads.close());
-    this.#closing.add(async () => discovery?.close());
-    await discovery?.start();
-    if (config.dns !== undefined) await this.#startDns(config.dns, { rib, resolver, files, metrics, log });
-  }
-
-  async #startDns(dns: NonNullable<GlobalConfig["dns"]>, parts: DnsParts): Promise<void> {
-    const { rib, resolver, files, metrics, log } = parts;
-    const { endpointRules } = resolver.config;
-    const { address, domain, ttl_seconds: ttlSeconds } = dns;
-    const { address_column: addressColumn = endpointRules.addressColumn, only = endpointRules.only } = dns;
-    const server = await DnsServer.start({
-      address,
-      config: { domain, ttlSeconds, rules: { addressColumn, only }, recordsMax: DNS_RECORDS_MAX },
-      resolve: (app, options) => resolver.resolve(app, options),
-      names: { hasRegion: (region) => rib.regions.has(region), spellingOf: (lower) => rib.fib.spellingOf(lower) },
-      isOff: () => files.switches.features.includes("dns"),
-      onLeftOut: (machines) => metrics.onDnsLeftOut(machines),
-      onFault: (thrown) => log.error({ reason: messageOf(thrown) }, "a DNS query was not answered"),
-    });
-    this.#closing.add(() => server.close());
   }
 }
 

@@ -1,12 +1,10 @@
 /** Describes the routes of a global agent. */
 import { type Operations, placementDocument } from "@patina/api";
-import { integrationOperations } from "./integrations.js";
 import { switchesSchema } from "./index/rib-files.js";
 
 const NDJSON = "application/x-ndjson";
 
 export const globalOperations: Operations = {
-  ...integrationOperations,
   "GET /v1/apps": {
     right: "read",
     summary: "Lists the indexed apps and their regions, in pages.",

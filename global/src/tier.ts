@@ -5,9 +5,6 @@ export const SCHEMA_FILES: readonly URL[] = ["010-placements.sql", "020-regions.
   (name) => new URL(`../schema/${name}`, import.meta.url),
 );
 
-/** The built files of the web page. */
-export const PAGE_DIR = new URL("../bundle/page/", import.meta.url);
-
 /** Only publications of borders write these tables. */
 export const DERIVED_TABLES = ["placements", "regions"] as const;
 

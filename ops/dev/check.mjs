@@ -1,5 +1,5 @@
 /**
- * `npm run check`: checks the code without running it. The four tools run in parallel; each gets one line with its time, and
+ * `npm run check`: checks the code without running it. The tools run in parallel; each gets one line with its time, and
  * only failures print more.
  */
 import { spawn } from "node:child_process";
@@ -28,6 +28,11 @@ const CHECKS = [
     name: "test types",
     fix: "npx tsc -p ops/dev/tsconfig.tests.json",
     command: ["typescript/bin/tsc", "-p", "ops/dev/tsconfig.tests.json", "--pretty", "false"],
+  },
+  {
+    name: "page types",
+    fix: "npx tsc -p packages/features/src/page/browser",
+    command: ["typescript/bin/tsc", "-p", "packages/features/src/page/browser", "--pretty", "false"],
   },
 ];
 

@@ -5,8 +5,8 @@ import { defaultApiLimits, defaultServerLimits, JSON_DEPTH_MAX } from "@patina/a
 import { APP_CHARS_MAX } from "@patina/base";
 import { defaultCatalogLimits } from "@patina/catalog";
 import { DEFAULT_S3_LIMITS } from "@patina/checkpoint";
-import { defaultConsulLimits } from "@patina/consul";
 import { agentConfigSchema } from "@patina/daemon";
+import { defaultConsulLimits } from "@patina/features/consul";
 import { defaultMembershipConfig } from "@patina/membership";
 import { defaultLiveQueriesConfig, defaultReaderPoolConfig } from "@patina/queries";
 import { defaultStoreLimits, schemaLimits } from "@patina/store";

@@ -7,6 +7,7 @@ import { chanceComesFromEntropy, inputsComeThroughPrograms, timeComesFromTheCloc
 import { twoWayFolders } from "./tidy/folders.js";
 import {
   importsPointDown,
+  onlyListsNameFeatures,
   packagesAreImportedByName,
   pureImportsPure,
   sqliteIsLoadedInOnePlace,
@@ -82,6 +83,19 @@ const HOUSE_RULES: readonly Held[] = [
       [STORE, `import { a } from "@patina/base";\nimport { b } from "./schema/parse.js";`],
       ["packages/store/src/commit.test.ts", `import { a } from "@patina/base/testing";`],
       ["ops/cli/src/commands/members.ts", `import { a } from "@patina/api/client";`],
+    ],
+  },
+  {
+    sentence: "only a tier's list names a feature",
+    rule: onlyListsNameFeatures,
+    bad: [
+      ["global/src/config.ts", `import { dns } from "@patina/features/dns";`],
+      ["packages/features/src/dns/feature.ts", `import { a } from "../consul/answers.js";`],
+      ["packages/features/src/index.ts", `export { a } from "./consul/answers.js";`],
+    ],
+    good: [
+      ["global/src/features.ts", `export { dns } from "@patina/features/dns";`],
+      ["packages/features/src/dns/feature.ts", `import { a } from "../context.js";\nimport { b } from "./b.js";`],
     ],
   },
   {

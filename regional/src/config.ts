@@ -1,7 +1,8 @@
 /** The configuration of a regional agent: that of every agent, and where its border publishes. */
-import { agentConfigSchema, discoveryConfigShape, endpointsConfigSchema } from "@patina/daemon";
+import { agentConfigSchema, endpointsConfigSchema, sectionsOf } from "@patina/daemon";
 import { defaultSummaryConfig } from "@patina/summary";
 import { z } from "zod";
+import * as features from "./features.js";
 
 export const regionalConfigSchema = agentConfigSchema.extend({
   /** The region's location in degrees. Callers that prefer near regions are sent by it. */
@@ -14,15 +15,7 @@ export const regionalConfigSchema = agentConfigSchema.extend({
   /** The global tier. Without it the region publishes nothing. */
   global: z.strictObject({ apis: z.array(z.url({ protocol: /^https?$/ })).default([]) }).prefault({}),
   endpoints: endpointsConfigSchema.prefault({}),
-  ...discoveryConfigShape,
-  /** Records each change of a machine's state, worker or address in a local file. The oldest changes are deleted first. */
-  history: z
-    .strictObject({
-      enabled: z.boolean().default(false),
-      days: z.number().positive().max(3650).default(7),
-      changes_max: z.number().int().positive().default(500_000),
-    })
-    .prefault({}),
+  ...sectionsOf(Object.values(features)),
   summary: z
     .strictObject({
       /** How long an app must be gone before it is removed from the index. */

@@ -1,8 +1,11 @@
 /** The program of a regional agent: `node regional/bundle/main.js --config FILE.toml`. */
 import { Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
+import { catalogOnDemand, type RegionalContext } from "@patina/features";
 import { BorderDriver } from "./border/border-driver.js";
 import { regionalConfigSchema } from "./config.js";
-import { addIntegrations, type Integrations } from "./integrations.js";
+import * as features from "./features.js";
+import { CatalogFeed } from "./machines/catalog-feed.js";
+import { Detail } from "./machines/detail.js";
 import { regionalOperations } from "./operations.js";
 import { regionalRoutes } from "./routes.js";
 import { SCHEMA_FILES, asFirstReleased } from "./tier.js";
@@ -25,16 +28,20 @@ await runProgram({
       location: config.location,
     });
     const workers = new Workers(daemon);
-    let integrations: Integrations | undefined;
     try {
       const { address_column: addressColumn, only } = config.endpoints;
       const endpointRules = { addressColumn, only };
-      const routes = regionalRoutes({ daemon, border, workers, endpointRules, globalApis });
-      integrations = await addIntegrations(routes, { daemon, config, workers, rules: endpointRules });
-      await daemon.serve(routes);
-      await integrations.start();
+      const feed = new CatalogFeed(daemon, new Detail(daemon.store), workers);
+      const routes = regionalRoutes({ daemon, border, workers, feed, endpointRules, globalApis });
+      const followCatalog = catalogOnDemand(daemon, {
+        rules: endpointRules,
+        keepMs: Infinity,
+        regions: () => [config.cluster.name],
+        mayHave: () => true,
+        open: (_region, _attempt, signal) => feed.open(signal),
+      });
+      await daemon.serve<RegionalContext>({ daemon, routes, endpointRules, followCatalog }, Object.values(features));
     } catch (thrown) {
-      await integrations?.close();
       await daemon.stop();
       throw thrown;
     }
@@ -44,7 +51,6 @@ await runProgram({
       stop: async () => {
         workers.stop();
         border.stop();
-        await integrations.close();
         await daemon.stop();
       },
     };

@@ -1,11 +1,9 @@
 /** Describes the routes of a regional agent. */
 import { type Operations, placementDocument } from "@patina/api";
-import { integrationOperations } from "./integrations.js";
 
 const PLACE = { 404: "It is not here, or nowhere.", 503: "No region could answer for the app. Retry later." };
 
 export const regionalOperations: Operations = {
-  ...integrationOperations,
   "GET /v1/apps": { right: "read", summary: "Lists the apps of this region." },
   "GET /v1/apps/:app/placement": {
     right: "read",
@@ -33,6 +31,11 @@ export const regionalOperations: Operations = {
       wait_ms: "How long to wait for it.",
     },
     answers: PLACE,
+  },
+  "GET /v1/catalog": {
+    right: "read",
+    summary: "Streams the machines of all apps, with every change.",
+    gives: "application/x-ndjson",
   },
   "GET /v1/workers": { right: "read", summary: "Lists the region's workers and the state of their agents." },
   "GET /v1/moves/:id": {

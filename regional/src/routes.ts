@@ -5,6 +5,7 @@
  *   GET  /v1/apps/:app/placement        where an app runs, from this region or a router
  *   GET  /v1/apps/:app/instances        an app's machines in this region, in pages with `after=`; `wait=` waits for a write first
  *   GET  /v1/apps/:app/watch            an app's machines, and every change
+ *   GET  /v1/catalog                    the machines of all apps, and every change
  *   GET  /v1/workers, /v1/moves/:id     workers, and machines that move: see moves.ts
  *   POST /v1/moves                      one step of a move
  *   GET  /v1/explain/:app               what this agent knows about an app
@@ -24,6 +25,7 @@ import type { BorderDriver } from "./border/border-driver.js";
 import { addMoveRoutes } from "./moves/moves.js";
 import { machinesOf } from "./machines/machines.js";
 import { ageMsOf } from "./machines/staleness.js";
+import type { CatalogFeed } from "./machines/catalog-feed.js";
 import { Detail } from "./machines/detail.js";
 import { explainApp } from "./border/explain.js";
 import { PlacementFinder } from "./placement/placement.js";
@@ -44,11 +46,12 @@ export interface RegionalParts {
   readonly daemon: Daemon;
   readonly border: BorderDriver;
   readonly workers: Workers;
+  readonly feed: CatalogFeed;
   readonly endpointRules: EndpointRules;
   readonly globalApis: readonly string[];
 }
 
-export function regionalRoutes({ daemon, border, workers, endpointRules, globalApis }: RegionalParts): Hono {
+export function regionalRoutes({ daemon, border, workers, feed, endpointRules, globalApis }: RegionalParts): Hono {
   const { name: region, generation } = daemon.store.cluster;
   const detail = new Detail(daemon.store, (name) => border.advertised(name));
   const here = new PlacementFinder({ daemon, detail, workers, endpointRules, globalApis });
@@ -105,8 +108,19 @@ export function regionalRoutes({ daemon, border, workers, endpointRules, globalA
     const more = leftOut === 0 ? {} : { left_out: leftOut, next };
     return c.json({ region, generation, ...placement, age_ms: ageMsOf(daemon), ...waited, ...more, ...found });
   });
+  app.get("/v1/catalog", (c) => streamCatalog(c, feed));
   addMoveRoutes(app, daemon, workers);
   return app;
+}
+
+function streamCatalog(c: Context, feed: CatalogFeed): Response {
+  const gone = new AbortController();
+  const lines = feed.open(gone.signal);
+  c.header("content-type", "application/x-ndjson");
+  return stream(c, async (out) => {
+    out.onAbort(() => gone.abort());
+    for await (const line of lines) await out.write(`${JSON.stringify(line)}\n`);
+  });
 }
 
 function limitOf(c: Context): number {

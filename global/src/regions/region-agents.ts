@@ -1,12 +1,13 @@
 /** Sends a request to some agent of a region: first to the agent that answered last. */
 import { PatinaClient } from "@patina/api";
 import { AppError } from "@patina/base";
+import type { RegionRequests } from "@patina/features";
 import type { RegionState } from "@patina/router";
 
 const TRIES_MAX = 3;
 const TIMEOUT_MS = 2000;
 
-export class RegionAgents {
+export class RegionAgents implements RegionRequests {
   readonly #regions: ReadonlyMap<string, RegionState>;
   readonly #answered = new Map<string, string>();
 
@@ -14,7 +15,6 @@ export class RegionAgents {
     this.#regions = regions;
   }
 
-  /** Tries further agents after an error, or after an answer that is not `isWhole`. Throws the last error if none answers. */
   async ask<T>(
     region: string,
     request: (client: PatinaClient) => Promise<T>,

@@ -1,6 +1,6 @@
 /** `/v1/watch` over real sockets, with messages in any order and a client that does not read. */
 import { once } from "node:events";
-import { serveApi, type HttpServer } from "@patina/api";
+import { serveApi, type Port } from "@patina/api";
 import { defaultRouterConfig } from "@patina/router";
 import { Hono } from "hono";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
@@ -11,7 +11,7 @@ import { watchSocket } from "./watch-socket.js";
 
 let region: WatchedRegion;
 let watches: Watches;
-let server: HttpServer;
+let server: Port;
 let socket: WebSocket;
 let received: unknown[];
 let isOff: boolean;

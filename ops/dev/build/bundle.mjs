@@ -2,7 +2,7 @@
  * Combines each program's source with everything it loads into a few files in `bundle/`. An agent has 500 modules, and loading
  * them one by one takes half of its start. No types are checked, and nothing is minified, so stack traces stay readable.
  */
-import { existsSync, readdirSync, realpathSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, realpathSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { root } from "./step.mjs";
@@ -29,19 +29,22 @@ async function bundle() {
   const began = new Date();
   rmSync(STAMP, { force: true });
   const shared = { tsconfig: false, logLevel: "warn", resolve: { alias: ALIAS }, treeshake: TREESHAKE };
+  const built = new Map();
+  // Each worker is bundled alone. In a shared build, one worker's code may import another's entry, and so run both programs.
+  const filesOf = async (name, source) => {
+    if (built.has(source)) return built.get(source);
+    const workers = new Map();
+    const plugins = [fromSource(), findWorkers(workers)];
+    const { output } = await build({ ...shared, input: { [name]: source }, platform: "node", plugins, write: false });
+    const ofWorkers = await Promise.all([...workers].map(async (worker) => filesOf(...worker)));
+    built.set(source, [...output, ...ofWorkers.flat()]);
+    return built.get(source);
+  };
   for (const [workspace, name] of Object.entries(ENTRIES)) {
-    const dir = join(root, workspace, "bundle");
-    rmSync(dir, { recursive: true, force: true });
-    await build({
-      ...shared,
-      input: { [name]: join(root, workspace, `src/${name}.ts`) },
-      platform: "node",
-      plugins: [fromSource(), withWorkers()],
-      output: { dir, format: "esm" },
-    });
+    replaceFiles(join(root, workspace, "bundle"), await filesOf(name, join(root, workspace, `src/${name}.ts`)));
   }
   // A folder with further files to build, such as the web page, brings its own script.
-  for (const script of [join(root, "packages/page/bundle.mjs")]) {
+  for (const script of sourcePaths().filter((path) => path.endsWith("/bundle.mjs"))) {
     const { bundleFiles } = await import(pathToFileURL(script).href);
     await bundleFiles(root, async (options) => build({ ...shared, plugins: [fromSource()], ...options }));
   }
@@ -59,18 +62,32 @@ function fromSource() {
 }
 
 /** Threads and child processes are started by `new URL("./NAME.worker.js", import.meta.url)`, so the bundle has each at that name. */
-function withWorkers() {
-  const sources = new Map();
-  function handler(code, starter) {
+function findWorkers(sources) {
+  function transform(code, starter) {
     for (const [, name] of code.matchAll(/new URL\(\s*"\.\/([^"]+\.worker)\.js",\s*import\.meta\.url/g)) {
-      const id = join(dirname(starter), `${name}.ts`);
-      if (sources.get(name) === id) continue;
-      if (sources.has(name)) this.error(`${id} and ${sources.get(name)} have the same name: rename one`);
-      sources.set(name, id);
-      this.emitFile({ type: "chunk", id, fileName: `${name}.js` });
+      const source = join(dirname(starter), `${name}.ts`);
+      if ((sources.get(name) ?? source) !== source) this.error(`${source} and ${sources.get(name)} have the same name`);
+      sources.set(name, source);
     }
   }
-  return { name: "with-workers", transform: { filter: { id: /\.ts$/, code: ".worker.js" }, handler } };
+  function generateBundle(_options, files) {
+    // A program may import a package without the part that starts a worker.
+    const isStarted = (name) => Object.values(files).some(({ code }) => code.includes(`"./${name}.js"`));
+    for (const name of sources.keys()) if (!isStarted(name)) sources.delete(name);
+  }
+  return {
+    name: "find-workers",
+    transform: { filter: { id: /\.ts$/, code: ".worker.js" }, handler: transform },
+    generateBundle,
+  };
+}
+
+function replaceFiles(dir, files) {
+  rmSync(dir, { recursive: true, force: true });
+  for (const { fileName, code } of files) {
+    mkdirSync(dirname(join(dir, fileName)), { recursive: true });
+    writeFileSync(join(dir, fileName), code);
+  }
 }
 
 /** Files and directories that may end up in a bundle. */

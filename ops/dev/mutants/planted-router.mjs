@@ -21,10 +21,10 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "the DNS looks up names of its own domain, and waits for itself",
-    file: "global/src/dns/host-names.ts",
+    file: "packages/features/src/dns/host-names.ts",
     from: "if (name === this.#domain || name.endsWith(",
     to: "if (name === this.#domain || name.startsWith(",
-    test: "global/src/dns/host-names.test.ts",
+    test: "packages/features/src/dns/host-names.test.ts",
   },
   {
     name: "the machines of a dead worker stay in the list",
@@ -91,10 +91,10 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "DNS answers always have the same machines",
-    file: "global/src/dns/selection.ts",
+    file: "packages/features/src/dns/selection.ts",
     from: "(priority) => order(",
     to: "(priority) => (",
-    test: "global/src/dns/answer.test.ts",
+    test: "packages/features/src/dns/answer.test.ts",
   },
   {
     name: "a certificate for tomorrow takes the place of today's",

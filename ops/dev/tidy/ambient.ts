@@ -19,6 +19,7 @@ const DRIVERS = new Set([
   "recovery",
   "registrar",
   "daemon",
+  "features",
   "provisioning",
   "regional",
   "global",
@@ -89,6 +90,6 @@ const EXPLORER = "ops/sim/src/explore/main.ts";
 
 /** Tests, benchmarks and development tools measure the real world. */
 function isFree(source: Source): boolean {
-  if (["client", "page"].includes(source.unit)) return true; // They run in programs of others, and in no simulation.
+  if (source.unit === "client" || source.path.includes("/browser/")) return true; // They run in programs of others, and in no simulation.
   return source.path === EXPLORER || source.isTest || ["ops/bench", "ops/dev", "ops/testkit"].includes(source.unit);
 }

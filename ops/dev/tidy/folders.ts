@@ -23,7 +23,7 @@ export function twoWayFolders(sources: readonly Source[]): string[] {
   });
 }
 
-/** The first folder below `src/`; undefined for a file directly in it. */
+/** The first folder below `src/` or below a feature; undefined for a file directly in it. */
 function folderOf(path: string): string | undefined {
-  return /^.*?\/src\/[^/]+(?=\/)/.exec(path)?.[0];
+  return /^(packages\/features\/src\/[^/]+|(?!packages\/features).*?\/src)\/[^/]+(?=\/)/.exec(path)?.[0];
 }

@@ -9,14 +9,15 @@ import { type Finding, type Import, importsOf, type Rule, type Source } from "./
 const LAYERS: readonly (readonly string[])[] = [
   ["base", "client", "sqlite"],
   ["system", "endpoints"],
-  ["membership", "gossip", "summary", "router", "store", "security", "catalog", "page"],
-  ["agent", "queries", "consul"],
-  ["api", "checkpoint", "telemetry", "corrosion", "postgres", "data-dir"],
+  ["membership", "gossip", "summary", "router", "store", "security", "catalog", "consul-protocol"],
+  ["agent", "queries"],
+  ["api", "checkpoint", "telemetry", "data-dir"],
   ["fleet", "importer"],
   ["recovery", "registrar"],
   ["daemon"],
-  ["provisioning"],
+  ["features"],
   ["regional", "global"],
+  ["provisioning"],
   ["ops/testkit"],
   ["ops"],
 ];
@@ -71,6 +72,7 @@ export const packagesAreImportedByName: Rule = (source) =>
   check(source, ({ module }) => {
     const isForTests = source.isTest || ["ops/sim", "ops/testkit", "ops/bench", "ops/scenarios"].includes(source.unit);
     if (isForTests && /^@patina\/[^/]+\/testing$/.test(module)) return undefined; // The testing helpers of a package.
+    if (module.startsWith(FEATURE_PREFIX)) return undefined; // The next rule judges these.
     if (/^@patina\/[^/]+\//.test(module) && !PARTS.has(module)) return `import the package by its name, not ${module}`;
     const target = unitNamed(module);
     if (target !== undefined && target === source.unit) return `import the file, not ${module}, inside the package`;
@@ -80,6 +82,24 @@ export const packagesAreImportedByName: Rule = (source) =>
     if (/(^|\/)index\.js$/.test(module)) return `import the file that defines it, not ${module}`;
     return undefined;
   });
+
+const FEATURE_PREFIX = "@patina/features/";
+const FEATURE_LISTS = new Set(["regional/src/features.ts", "global/src/features.ts"]);
+
+export const onlyListsNameFeatures: Rule = (source) =>
+  check(source, ({ module }) => {
+    const remedy = "a feature must be removable, so move what both need to a package";
+    if (module.startsWith(FEATURE_PREFIX)) {
+      const mayName = FEATURE_LISTS.has(source.path) || (source.isTest && source.unit.startsWith("ops/"));
+      return mayName ? undefined : `only a tier's features.ts imports ${module}: ${remedy}`;
+    }
+    const target = module.startsWith(".") ? featureOf(join(dirname(source.path), module)) : undefined;
+    return target === undefined || target === featureOf(source.path) ? undefined : `do not import ${module}: ${remedy}`;
+  });
+
+function featureOf(path: string): string | undefined {
+  return /^packages\/features\/src\/([^/]+)\//.exec(path)?.[1];
+}
 
 export const sqliteIsLoadedInOnePlace: Rule = (source) =>
   check(source, ({ module }) => {

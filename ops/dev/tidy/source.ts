@@ -28,7 +28,7 @@ export function parse(path: string, text: string): Source {
   const file = ts.createSourceFile(path, text, ts.ScriptTarget.ES2023, true);
   const [house = "", name = ""] = path.split("/");
   const unit = house === "packages" ? name : house === "ops" ? `ops/${name}` : house;
-  return { path, unit, isTest: path.endsWith(".test.ts") || path.includes("/src/testing/"), text, file };
+  return { path, unit, isTest: path.endsWith(".test.ts") || path.includes("/testing/"), text, file };
 }
 
 /** All TypeScript source files below `root`, in a fixed order. */

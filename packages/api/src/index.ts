@@ -6,7 +6,6 @@ export { foreignProblem, isSafeName, nameIn } from "./access/origin.js";
 export { isLevel, type Level, LEVELS, type Right, RIGHTS, type RouteRight } from "./rights.js";
 export type { AccessPort, TokensPort } from "./routes/access-routes.js";
 export { agentRoutes, type AgentRoutes, type ApiLimits, defaultApiLimits } from "./routes/agent-routes.js";
-export { addHistoryRoutes, historyOperations, type HistoryPort, type HistoryRange } from "./routes/history-routes.js";
 export type { Operation, Operations } from "./openapi/document.js";
 export { placementDocument } from "./openapi/placement-document.js";
 export { JSON_DEPTH_MAX, parseExactly, stringifyExactly } from "./bodies/exact-json.js";
@@ -36,6 +35,7 @@ export type {
 } from "./ports.js";
 export { errorOf, type Problem, problemOf, problemResponse } from "./problem.js";
 export type { DirectAnswer, DirectRoute } from "./server/direct-route.js";
-export { type Certificate, type ExtraHandlers, type HttpServer, type ListenAt, serveApi } from "./server/server.js";
+export { type Certificate, openPort, type Port, type PortOptions, type Protocol } from "./server/port.js";
+export { type ExtraHandlers, httpProtocol, serveApi } from "./server/server.js";
 export type { ApiSocket, SocketHandler } from "./server/sockets.js";
 export { defaultServerLimits } from "./server/server-limits.js";

@@ -58,3 +58,4 @@ export type {
   Write,
   WriteOutcome,
 } from "./write.js";
+export { durationMs } from "./duration.js";

@@ -2,7 +2,6 @@
 import { defaultEndpointRules } from "@patina/endpoints";
 import { beforeEach, expect, test } from "vitest";
 import { Catalog } from "./catalog.js";
-import { prometheusTargets } from "./prometheus.js";
 
 let nowMs: number;
 let catalog: Catalog;
@@ -12,10 +11,6 @@ function send(region: string, apps: readonly string[], isWhole = true): void {
   for (const app of apps) catalog.take(region, { app, instances: [{ id: app, address: "[::1]:80" }] });
   if (isWhole) catalog.take(region, { synced: true });
 }
-
-const targets = (...regions: string[]): unknown[] => [
-  ...prometheusTargets(catalog, { apps: [], regions, port: undefined, isAll: false, mayHave: () => true }),
-];
 
 beforeEach(() => {
   nowMs = 5000;
@@ -37,16 +32,15 @@ test("a new stream removes apps only once it is whole", () => {
   expect(catalog.apps()).toEqual(["b"]);
 });
 
-test("a silent region keeps its machines for a while, and then holds up no other", () => {
-  expect(targets).toThrow("fra are not known");
+test("a silent region keeps its machines for a while, and then counts as lost", () => {
   send("fra", ["c"]);
   nowMs += 1000;
   catalog.fail("fra", "cut");
-  expect([targets().length, catalog.ageMs("c"), catalog.ageMs("a")]).toEqual([3, 1000, 0]);
+  expect([catalog.apps().length, catalog.ageMs("c"), catalog.ageMs("a")]).toEqual([3, 1000, 0]);
   nowMs += 1;
   catalog.fail("fra", "cut");
-  expect([targets().length, catalog.gaps()]).toEqual([2, ["region fra (cut)"]]);
-  expect(() => targets("fra")).toThrow("not known");
+  expect([catalog.apps().length, catalog.gaps()]).toEqual([2, ["region fra (cut)"]]);
+  expect(catalog.regions("lost")).toEqual(["fra"]);
 });
 
 test("a region beyond the limit is refused, and gives its room back", () => {

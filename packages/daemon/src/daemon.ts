@@ -1,69 +1,24 @@
-/**
- * Runs one agent: data directory, store, gossip, readers, live queries, checkpoints, metrics and HTTP. Everything opens in one
- * order, and closes in reverse when a step fails. Each tier adds its own tables and routes.
- */
-import { defaultAgentConfig } from "@patina/agent";
-import { type AgentPort, type ExtraHandlers, type FleetPort, type Operations, agentRoutes } from "@patina/api";
-import type { AppError, Write, WriteOutcome } from "@patina/base";
-import { DataDir } from "@patina/data-dir";
-import { defaultReaderPoolConfig, LiveQueriesHost, ReaderPool } from "@patina/queries";
-import {
-  BadStart,
-  Checkpoints,
-  type GenerationWatch,
-  openCheckpoints,
-  removeLeftovers,
-  removeUntaken,
-  restoreIfNecessary,
-  startCheckpoints,
-} from "@patina/recovery";
-import type { Credentials, Security } from "@patina/security";
-import { SqliteStore } from "@patina/store";
-import { Closing, newDbId, systemNow } from "@patina/system";
-import { AgentMetrics, createLogger, logEvent, type Logger } from "@patina/telemetry";
+/** One running agent, as its tier and its features use it. Each tier adds its own tables and routes. */
+import { type AgentPort, agentRoutes, type ExtraHandlers, httpProtocol } from "@patina/api";
+import type { Write, WriteOutcome } from "@patina/base";
+import { type DataDir } from "@patina/data-dir";
+import { type LiveQueriesHost, type ReaderPool } from "@patina/queries";
+import type { Credentials } from "@patina/security";
+import { type SqliteStore } from "@patina/store";
+import { Closing, systemNow } from "@patina/system";
+import { type AgentMetrics, type Logger } from "@patina/telemetry";
 import type { Hono } from "hono";
-import { Access, certificateOf } from "./access/access.js";
-import { AgentDriver, type AgentListener } from "./agent-driver.js";
-import { BlackBox } from "./membership/black-box.js";
-import { defaultWatchdogConfig } from "./membership/watchdog.js";
-import { Maintenance } from "./maintenance/maintenance.js";
+import type { Feature } from "./feature.js";
+import type { Listener } from "./listeners/listeners.js";
+import { assemble, type DaemonOptions, type DaemonParts, openReaders } from "./assemble.js";
+import { type Access } from "./access/access.js";
+import { type AgentDriver, type AgentListener } from "./agent-driver.js";
 import type { DaemonConfig } from "./config/config.js";
 import { refuseDerived } from "./schema/derived-tables.js";
 import { withoutDroppedIndexes } from "./schema/dropped-indexes.js";
-import { Integrity } from "./maintenance/integrity.js";
-import { type Lag, watchLag } from "./readiness/lag.js";
 import { readinessOf } from "./readiness/readiness.js";
-import { abandonDatabase, badCheckpoint, startAbove } from "./replaced-errors.js";
-import { SchemaWatch } from "./schema/schema-watch.js";
-import {
-  type FaultText,
-  SETUP_FAULTS,
-  type SetupFault,
-  type SetupFaults,
-  watchSetup,
-} from "./setup-faults/setup-faults.js";
+import type { FaultText, SetupFault } from "./setup-faults/setup-faults.js";
 import { digestReport, ownersPort } from "./store-ports.js";
-import { openTransport, watchSecurity } from "./security/transport.js";
-
-export interface Tier {
-  readonly role: "regional" | "global";
-  /** The tier's tables, unless the configuration names others. */
-  readonly schemaSql: string;
-  /** The global agents that a regional one publishes to. */
-  readonly globalApis?: readonly string[];
-  /** Tables that only the tier's own routes may write, because their rows are computed. */
-  readonly derivedTables?: readonly string[];
-  /** OpenAPI descriptions of the tier's own routes. */
-  readonly operations?: Operations;
-}
-
-export interface DaemonOptions {
-  readonly config: DaemonConfig;
-  readonly tier: Tier;
-  readonly version: string;
-  /** The process must end, for example because the disk no longer takes writes. */
-  readonly onFatal: (error: AppError) => void;
-}
 
 export class Daemon {
   readonly config: DaemonConfig;
@@ -72,6 +27,9 @@ export class Daemon {
   readonly metrics: AgentMetrics;
   readonly apiUrl: string;
   readonly access: Access;
+  /** Writes and reads as the API makes them, with its checks. */
+  readonly agent: AgentPort;
+  readonly liveQueries: LiveQueriesHost;
   readonly #driver: AgentDriver;
   readonly #dataDir: DataDir;
   readonly #parts: DaemonParts;
@@ -88,6 +46,8 @@ export class Daemon {
     this.access = parts.access;
     this.#driver = parts.driver;
     this.#dataDir = parts.dataDir;
+    this.liveQueries = parts.liveQueries;
+    this.agent = this.#agentPort();
   }
 
   /** Opens everything except HTTP, which starts with `serve`. Closes what it opened when a step throws. */
@@ -118,6 +78,10 @@ export class Daemon {
     return this.#driver.agent.reachable();
   }
 
+  roundTripsMs(): ReturnType<AgentDriver["roundTripsMs"]> {
+    return this.#driver.roundTripsMs();
+  }
+
   onEvent(listener: AgentListener): void {
     this.#driver.onEvent(listener);
   }
@@ -142,22 +106,64 @@ export class Daemon {
     return this.#parts.security?.credentials;
   }
 
-  /** Serves the tier's routes and those of every agent. Throws `port-in-use` or `config-invalid`. */
-  async serve(tierRoutes: Hono, handlers?: ExtraHandlers): Promise<void> {
-    const { liveQueries, checkpoints, generations, integrity, access, security } = this.#parts;
+  /** Reader processes that run `program`, so that a listener's clients cannot keep the API from answering. They start with the first query. */
+  openReaders(program: URL): ReaderPool {
+    return openReaders(this.#parts, program);
+  }
+
+  /** Opens a listener until the agent stops. Throws `port-in-use` or `config-invalid`. */
+  async listen(listener: Listener): Promise<void> {
+    await this.#parts.listeners.listen(listener);
+  }
+
+  /** Steps run in reverse order, while the store is still open. */
+  onStop(close: () => Promise<void> | void): void {
+    this.#closing.add(close);
+  }
+
+  /** Starts the features, and then the API, so that a ready agent has all its listeners. Throws like `listen`. */
+  async serve<Context extends { readonly routes: Hono }>(
+    context: Context,
+    features: readonly Feature<Context>[],
+    handlers?: ExtraHandlers,
+  ): Promise<void> {
+    const { config, liveQueries, checkpoints, generations, integrity, access } = this.#parts;
+    access.identifyRequests();
+    let tierOperations = this.#parts.operations;
+    for (const feature of features) {
+      await feature.start(context, config);
+      tierOperations = { ...feature.operations, ...tierOperations };
+    }
     const monotonicMs = (): number => systemNow().monotonicMs;
-    const agent = this.#agentPort();
-    const ports = { agent, liveQueries, checkpoints, generations, integrity, owners: ownersPort(this.store) };
+    const ports = {
+      agent: this.agent,
+      liveQueries,
+      checkpoints,
+      generations,
+      integrity,
+      owners: ownersPort(this.store),
+    };
     const { guard } = access;
-    const tierOperations = this.#parts.operations;
     const { onAnswered } = this.metrics;
-    const app = agentRoutes({ ...ports, monotonicMs, onAnswered, tierRoutes, tierOperations, access, guard });
-    const servers = await access.serve(app, handlers);
-    for (const server of servers) this.#closing.add(() => server.close());
-    security?.follow((credentials) => servers.forEach((server) => server.renew(certificateOf(credentials))));
-    if (this.config.corrosion === undefined) return;
-    const { startListeners } = await import("./listeners/listeners.js");
-    await startListeners({ ...this.#parts, agent, guard }, this.#closing);
+    const app = agentRoutes({
+      ...ports,
+      monotonicMs,
+      onAnswered,
+      tierRoutes: context.routes,
+      tierOperations,
+      access,
+      guard,
+    });
+    const protocol: Listener["protocol"] = ({ anonymous }) => httpProtocol(app, { ...handlers, guard, anonymous });
+    const { address, local } = config.api;
+    await this.listen({ name: "the API", address, protocol });
+    if (local === undefined) return;
+    await this.listen({
+      name: "api.local",
+      address: local.address.replace(/^unix:/, ""),
+      anonymous: local.right,
+      protocol,
+    });
   }
 
   /** Stops serving requests, leaves the cluster, and closes everything, then throws the first error. */
@@ -196,190 +202,4 @@ export class Daemon {
       metrics: () => metrics.text(),
     };
   }
-}
-
-interface DaemonParts {
-  readonly config: DaemonConfig;
-  readonly log: Logger;
-  readonly dataDir: DataDir;
-  readonly store: SqliteStore;
-  readonly driver: AgentDriver;
-  readonly readers: ReaderPool;
-  readonly liveQueries: LiveQueriesHost;
-  readonly checkpoints: Checkpoints;
-  readonly generations: GenerationWatch | undefined;
-  readonly integrity: Integrity;
-  readonly metrics: AgentMetrics;
-  readonly apiUrl: string;
-  readonly security: ReturnType<typeof watchSecurity> | undefined;
-  readonly access: Access;
-  readonly fleet: FleetPort;
-  readonly derivedTables: readonly string[];
-  readonly operations: Operations;
-  readonly lag: Lag;
-  readonly setupFaults: SetupFaults;
-  readonly closing: Closing;
-}
-
-async function assemble(options: DaemonOptions, closing: Closing): Promise<DaemonParts> {
-  const { config, tier, version, onFatal } = options;
-  const { name } = config.cluster;
-  const log = createLogger(config.log.level, `${tier.role}/${name}`);
-  const security = await openTransport(config, tier.role);
-  const objects = config.checkpoint === undefined ? undefined : await openCheckpoints(config.checkpoint);
-
-  const { generation, isDamaged } = await restoreIfNecessary(config, objects, log);
-  const dataDir = openDataDir(config.node_dir, security?.credentials.self.node, log);
-  closing.add(() => dataDir.close());
-  await Promise.all([removeLeftovers(dataDir.path), removeUntaken(dataDir.path)]);
-  const blackBox = new BlackBox();
-  const store = openStore({ config, tier, dataDir, blackBox, generation });
-  closing.add(() => store.close());
-  const badStart = new BadStart(store.deletions.isFromCheckpoint);
-  const { deadline_ms: deadlineMs, readers: workers } = config.query;
-  const readers = new ReaderPool(dataDir.databasePath, { ...defaultReaderPoolConfig, workers, deadlineMs });
-  closing.add(() => readers.close());
-  const liveQueries = new LiveQueriesHost(dataDir.databasePath, { onWarning: (text) => log.warn(text) });
-  closing.add(() => liveQueries.close());
-
-  const apiUrl = config.api.advertise ?? `http://${config.api.address}`;
-  const driver = await startRuntime({ config, dataDir, store, apiUrl, blackBox, security });
-  closing.add(() => driver.stop());
-  const maintenance = new Maintenance(dataDir.databasePath, { holdWrites: () => driver.holdWrites() });
-  closing.add(() => maintenance.close());
-  const watch = security === undefined ? undefined : watchSecurity({ config, role: tier.role, driver, security, log });
-  closing.add(() => watch?.close());
-  const metrics = openMetrics({ store, driver, role: tier.role, version, watch });
-  metrics.watchDisk(dataDir.databasePath);
-  const schemas = new SchemaWatch(store, log, config.schema?.paths);
-  actOnEvents({ driver, log, liveQueries, schemas, badStart, dataDir, onFatal });
-  const lag = watchLag(store, driver, { boot: dataDir.identity.boot, hasSeeds: config.gossip.seeds.length > 0 });
-  closing.add(() => lag.close());
-  const service = startCheckpoints({ config, objects, isDamaged, store, driver, dataDir, version, log, onFatal });
-  closing.add(() => service?.close());
-  if (service !== undefined) metrics.watchCheckpoints(() => service.status.look());
-  const access = await Access.open({ config, driver, security: watch, metrics, log });
-  closing.add(() => access.close());
-  const setupFaults = watchSetup(config, driver, service, log);
-  setupFaults.watch("open-api", () => access.fault);
-  setupFaults.watch("schema-file", () => schemas.fileFault());
-  closing.add(() => setupFaults.close());
-  metrics.watchSetup(SETUP_FAULTS, () => setupFaults.found);
-  return {
-    config,
-    log,
-    dataDir,
-    store,
-    driver,
-    readers,
-    liveQueries,
-    checkpoints: service?.checkpoints ?? new Checkpoints(undefined),
-    generations: service?.generations,
-    integrity: new Integrity(driver, maintenance),
-    metrics,
-    apiUrl,
-    security: watch,
-    access,
-    fleet: { role: tier.role, globalApis: tier.globalApis ?? [], checkpoints: config.checkpoint?.store },
-    derivedTables: tier.derivedTables ?? [],
-    operations: tier.operations ?? {},
-    lag,
-    setupFaults,
-    closing,
-  };
-}
-
-function actOnEvents(parts: {
-  readonly driver: AgentDriver;
-  readonly log: Logger;
-  readonly liveQueries: LiveQueriesHost;
-  readonly schemas: SchemaWatch;
-  readonly badStart: BadStart;
-  readonly dataDir: DataDir;
-  readonly onFatal: DaemonOptions["onFatal"];
-}): void {
-  const { driver, log, liveQueries, schemas, badStart, dataDir, onFatal } = parts;
-  driver.onEvent((event) => {
-    logEvent(log, event);
-    if (event.kind === "changed") {
-      liveQueries.onChanged(event.rows);
-      schemas.onChanged(event.rows);
-    }
-    if (event.kind === "store-failed") onFatal(event.error);
-    if (event.kind === "evicted") onFatal(abandonDatabase(dataDir, event));
-    if (badStart.isProvedBy(event, driver.members())) onFatal(abandonDatabase(dataDir, badCheckpoint(driver.store)));
-    if (event.kind === "outlived") onFatal(startAbove(dataDir, event.boot));
-  });
-}
-
-function openDataDir(path: string, node: string | undefined, log: Logger): DataDir {
-  const dataDir = new DataDir(path, systemNow().wallMs, node);
-  const { putAside } = dataDir;
-  if (putAside !== undefined)
-    log.warn(putAside, "the old database was moved aside: this node starts empty and copies the other members' data");
-  return dataDir;
-}
-
-function openMetrics(parts: {
-  readonly store: SqliteStore;
-  readonly driver: AgentDriver;
-  readonly role: Tier["role"];
-  readonly version: string;
-  readonly watch: ReturnType<typeof watchSecurity> | undefined;
-}): AgentMetrics {
-  const { store, driver, role, version, watch } = parts;
-  const metrics = new AgentMetrics({
-    cluster: store.cluster,
-    role,
-    version,
-    agent: driver.agent,
-    membership: () => driver.membership,
-    store,
-    ...(watch === undefined ? {} : { security: watch }),
-  });
-  driver.observe((input, effects) => metrics.observe(input, effects));
-  return metrics;
-}
-
-function openStore(parts: {
-  readonly config: DaemonConfig;
-  readonly tier: Tier;
-  readonly dataDir: DataDir;
-  readonly blackBox: BlackBox;
-  /** For a new database. */
-  readonly generation: number;
-}): SqliteStore {
-  const { config, tier, dataDir, blackBox, generation } = parts;
-  return new SqliteStore({
-    path: dataDir.databasePath,
-    cluster: { name: config.cluster.name, generation },
-    node: dataDir.identity.nodeId,
-    worker: config.worker ?? dataDir.identity.nodeId,
-    newDbId,
-    schemaSql: withoutDroppedIndexes(tier.schemaSql),
-    walAutocheckpointPages: 0,
-    onRow: (table, key) => blackBox.noteRow(table, key),
-  });
-}
-
-async function startRuntime(parts: {
-  readonly config: DaemonConfig;
-  readonly dataDir: DataDir;
-  readonly store: SqliteStore;
-  readonly apiUrl: string;
-  readonly blackBox: BlackBox;
-  readonly security: Security | undefined;
-}): Promise<AgentDriver> {
-  const { config, dataDir, store, apiUrl, blackBox, security } = parts;
-  const { address, advertise = address, seeds } = config.gossip;
-  return AgentDriver.start({
-    dataDir,
-    store,
-    gossip: { address, advertise, seeds },
-    api: apiUrl,
-    config: defaultAgentConfig,
-    blackBox,
-    watchdog: { ...defaultWatchdogConfig, abortAfterMs: config.watchdog.abort_after_ms },
-    ...(security === undefined ? {} : { security }),
-  });
 }

@@ -1,13 +1,19 @@
 /** One agent on one machine, for both tiers: configuration in, everything wired, a clean stop out. */
 export { AgentDriver } from "./agent-driver.js";
 export { loadConfig } from "./config/config-file.js";
-export { agentConfigSchema, type DaemonConfig, endpointsConfigSchema } from "./config/config.js";
-export { Daemon, type Tier } from "./daemon.js";
+export {
+  addressSchema,
+  agentConfigSchema,
+  listenerTokenSchema,
+  type DaemonConfig,
+  endpointsConfigSchema,
+} from "./config/config.js";
+export { Daemon } from "./daemon.js";
 export { SWEEP_ENTRIES, sweepPauseMs } from "./log-sweeping.js";
 export { Maintenance } from "./maintenance/maintenance.js";
 export { BlackBox } from "./membership/black-box.js";
 export { defaultWatchdogConfig } from "./membership/watchdog.js";
 export { readSchema, releaseVersion, runProgram } from "./program.js";
-export { addDiscovery, discoveryConfigShape, discoveryOperations, notConfigured } from "./discovery/discovery.js";
-export { lazy, type Overview, overviewOf } from "./overview/lazy.js";
+export { type Feature, sectionsOf } from "./feature.js";
+export type { ListenerAccess, ListenerAuth } from "./listeners/listener-auth.js";
 export { withoutDroppedIndexes } from "./schema/dropped-indexes.js";

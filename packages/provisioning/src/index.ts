@@ -5,9 +5,7 @@
  *   hosts/    the fleet's directory, the file for each host, and its installation
  *   check/    whether an agent could start on this host
  */
-export { checkAuthorities, checkCertificate, checkDataDir, checkSchema, readCredentials } from "./check/files.js";
-export { attempt, type Finding } from "./check/finding.js";
-export { checkAddress, checkSeeds, checkStore } from "./check/surroundings.js";
+export { type Finding } from "./check/finding.js";
 export { apiOf, CLUSTER_NAME, FleetDir, type Machine } from "./hosts/fleet-dir.js";
 export { installMachine } from "./hosts/install.js";
 export { machineFileOf, readMachineFile } from "./hosts/machine-file.js";
@@ -19,3 +17,5 @@ export { issueClient } from "./tls/client-dir.js";
 export { ensureMember, issueMember, memberPathsIn, renewMember } from "./tls/member-dir.js";
 export { showFile, type ShownCertificate } from "./tls/show-file.js";
 export { AUTHORITY_DAYS, MEMBER_DAYS } from "./tls/validity.js";
+export { checkAgent } from "./check/check-agent.js";
+export { featureSections } from "./feature-sections.js";

@@ -1,10 +1,11 @@
 /** Stands in for Consul's local agent: services register themselves here. A file keeps them, because they register only once. */
 import { existsSync, readFileSync } from "node:fs";
-import { foreignProblem, type HttpServer, isSafeName, serveApi } from "@patina/api";
+import { foreignProblem, type Port, isSafeName, serveApi } from "@patina/api";
 import { trustingFetch } from "@patina/api/client";
 import { AppError, messageOf } from "@patina/base";
-import { type CheckStatus, type Registrations, registrationRoutes, type Service } from "@patina/consul";
+import { type CheckStatus, type Service } from "@patina/consul-protocol";
 import { isLoopback, listenError, parseAddress, writeSecret } from "@patina/system";
+import { type Registrations, registrationRoutes } from "./registration-routes.js";
 import type { Listing, Registrar, Source } from "./registrar.js";
 
 /** Further registrations get status 429. */
@@ -58,7 +59,7 @@ export class ConsulAgent implements Source {
     }
   }
 
-  async serve(registrar: Registrar): Promise<HttpServer> {
+  async serve(registrar: Registrar): Promise<Port> {
     const { address, catalog, self } = this.#options;
     // Checks start at once, since a service may report its health in its very next request.
     this.#onChanged = () => (registrar.follow(this.#services), registrar.wake());

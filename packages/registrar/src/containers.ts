@@ -1,5 +1,5 @@
 /** Decides which containers are services, and at which address. It also reads Registrator's `SERVICE_*` labels and variables. */
-import { parseService } from "@patina/consul";
+import { parseService } from "@patina/consul-protocol";
 import type { Found } from "./registrar.js";
 
 /** The used part of `GET /containers/ID/json`. */

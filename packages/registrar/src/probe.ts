@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { type IncomingMessage, request as plainRequest } from "node:http";
 import { request as secureRequest } from "node:https";
 import { connect } from "node:net";
-import type { Check, CheckStatus } from "@patina/consul";
+import type { Check, CheckStatus } from "@patina/consul-protocol";
 import { type Address, formatAddress, parseAddress } from "@patina/endpoints";
 
 /** `own` is the service's address. A redirect passes and is not followed, so that a check reaches only the host that it names. */

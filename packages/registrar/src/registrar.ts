@@ -2,7 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "@patina/base";
-import type { Service } from "@patina/consul";
+import type { Service } from "@patina/consul-protocol";
 import { formatAddress } from "@patina/endpoints";
 import type { OwnRows, Row } from "./own-rows.js";
 import { RunningCheck } from "./running-check.js";

@@ -1,5 +1,5 @@
 /** Repeats one health check. Three failures in a row take a service down, and one success brings it up. */
-import type { Check, CheckStatus } from "@patina/consul";
+import type { Check, CheckStatus } from "@patina/consul-protocol";
 import type { Address } from "@patina/endpoints";
 import { probe } from "./probe.js";
 

@@ -3,7 +3,7 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
-import { parseService, type Service } from "@patina/consul";
+import { parseService, type Service } from "@patina/consul-protocol";
 import { readTextFile } from "@patina/system";
 import { parse as parseToml } from "smol-toml";
 import type { Listing, Source } from "./registrar.js";

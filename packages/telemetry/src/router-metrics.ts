@@ -17,7 +17,6 @@ export class RouterMetrics {
   readonly #askSeconds: Histogram;
   readonly #corrections: Counter;
   readonly #refusals: Counter<"reason">;
-  readonly #dnsLeftOut: Counter;
 
   constructor(registry: Registry, { apps, quarantined, watchers }: RouterSources) {
     this.#registry = registry;
@@ -38,8 +37,6 @@ export class RouterMetrics {
       help: "Refused requests of publishing regions, by error code.",
     };
     this.#refusals = new Counter({ ...refusals, labelNames: ["reason"], registers });
-    const leftOut = { name: "patina_dns_left_out_total", help: "Machines for which DNS answers had no room." };
-    this.#dnsLeftOut = new Counter({ ...leftOut, registers });
     const read = (name: string, help: string, value: () => number): void => {
       new Gauge({
         name,
@@ -80,10 +77,6 @@ export class RouterMetrics {
   onAsk(outcome: string, seconds: number): void {
     this.#askSeconds.observe(seconds);
     this.#asks.inc({ outcome });
-  }
-
-  onDnsLeftOut(machines: number): void {
-    this.#dnsLeftOut.inc(machines);
   }
 
   onRefused(code: string): void {

@@ -1,5 +1,5 @@
 /** Serves a global agent's placement route over HTTP with regions that answer from memory, beside an empty route. */
-import { type ExtraHandlers, Guard, hashOf, serveApi } from "@patina/api";
+import { type ExtraHandlers, type PortOptions, Guard, hashOf, serveApi } from "@patina/api";
 import { addPlacementRoute, directPlacement, Resolver } from "@patina/global";
 import { type InstanceRow, NOTHING_OFF, type RouterView } from "@patina/router";
 import { Issuer } from "@patina/security/testing";
@@ -11,7 +11,7 @@ import type { HttpRate } from "../load/http-load.js";
 import { type Figure, figure } from "../report.js";
 
 /** What a server needs to accept a token over HTTPS, and the token. */
-export async function accessOf(): Promise<{ readonly token: string; readonly extra: ExtraHandlers }> {
+export async function accessOf(): Promise<{ readonly token: string; readonly extra: ExtraHandlers & PortOptions }> {
   const issuer = new Issuer(systemNow().wallMs);
   const credentials = await issuer.credentials(await issuer.authority("global"), { node: "0".repeat(32) });
   const { certificate: cert, key, ca } = credentials;
@@ -36,7 +36,7 @@ export async function accessOf(): Promise<{ readonly token: string; readonly ext
 export async function startRouter(
   view: RouterView,
   machines: readonly InstanceRow[],
-  extra: ExtraHandlers = {},
+  extra: ExtraHandlers & PortOptions = {},
 ): ReturnType<typeof serveApi> {
   const none = (): number => 0;
   const resolver = new Resolver({

@@ -1,8 +1,7 @@
 /** `patina check FILE`: finds what would keep an agent from starting or working, without starting it. */
-import type { Finding } from "@patina/provisioning";
+import { checkAgent, type Finding } from "@patina/provisioning";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
-import { checkAgent } from "../check-agent.js";
 import { type OutputFormat, print } from "../output.js";
 import { outputOption } from "./output-option.js";
 

@@ -2,9 +2,8 @@
 import { resolve } from "node:path";
 import { asAppError } from "@patina/base";
 import { DataDir } from "@patina/data-dir";
-import { hasSystemd, installMachine, readMachineFile, startService, USUAL } from "@patina/provisioning";
+import { checkAgent, hasSystemd, installMachine, readMachineFile, startService, USUAL } from "@patina/provisioning";
 import type { Command } from "commander";
-import { checkAgent } from "../check-agent.js";
 import { note } from "../output.js";
 import { runAgent } from "./agent.js";
 import { EXIT_CONFIG, findingsText } from "./check.js";

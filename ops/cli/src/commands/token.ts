@@ -1,7 +1,7 @@
 /** `patina token create|list|revoke`: tokens for people and programs. `patina callers`: who still has none. */
 import { LEVELS } from "@patina/api";
 import type { PatinaClient } from "@patina/api/client";
-import { AppError } from "@patina/base";
+import { durationMs, AppError } from "@patina/base";
 import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER } from "@patina/fleet";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
@@ -21,8 +21,6 @@ interface TokenDocument {
   readonly expires: string;
   readonly token?: string;
 }
-
-const UNITS: Readonly<Record<string, number>> = { m: 60, h: 3600, d: 86_400 };
 
 export function addToken(program: Command): void {
   const token = program.command("token").description("create and revoke tokens for the HTTP API");
@@ -105,8 +103,7 @@ async function callers(options: ClusterOptions): Promise<void> {
 }
 
 function secondsIn(text: string): number {
-  const [, count, unit] = /^(\d{1,6})([mhd])$/.exec(text) ?? [];
-  const seconds = Number(count) * (UNITS[unit ?? ""] ?? Number.NaN);
+  const seconds = Math.floor((durationMs(text) ?? 0) / 1000);
   if (seconds > 0) return seconds;
-  throw new AppError("bad-request", `--expires ${text}: write a number with m, h or d, as in 90d`);
+  throw new AppError("bad-request", `--expires ${text}: write a number with m, h or d, as in 90d or 1h30m`);
 }

@@ -1,10 +1,10 @@
 /** The supervisor's HTTP API on loopback, with which other commands stop and start the agents of a local fleet. */
-import { type HttpServer, problemResponse, serveApi } from "@patina/api";
+import { type Port, problemResponse, serveApi } from "@patina/api";
 import { agentsOfCluster, type Fleet } from "@patina/fleet";
 import { Hono } from "hono";
 import type { Supervisor } from "./supervisor.js";
 
-export async function serveControl(supervisor: Supervisor, fleet: Fleet, port: number): Promise<HttpServer> {
+export async function serveControl(supervisor: Supervisor, fleet: Fleet, port: number): Promise<Port> {
   const app = new Hono();
   app.onError((thrown) => problemResponse(thrown));
   app.get("/agents", (c) => c.json({ agents: supervisor.states() }));

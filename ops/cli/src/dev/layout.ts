@@ -4,7 +4,7 @@ import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { must } from "@patina/base";
 import type { Fleet, FleetAgent } from "@patina/fleet";
-import { memberPathsIn } from "@patina/provisioning";
+import { featureSections, memberPathsIn } from "@patina/provisioning";
 import { stringify } from "smol-toml";
 
 export interface FleetShape {
@@ -145,12 +145,12 @@ export function writeLayout(
         ...(layout.fleet.checkpoint_key_file === undefined ? {} : { key_file: layout.fleet.checkpoint_key_file }),
       },
       query: { readers: 1 },
-      ...(hasIntegrations === true ? integrationsOf(agent) : {}),
+      ...(hasIntegrations === true ? featureSections(agent.role, integrationsOf(agent)) : {}),
       ...(agent.role === "regional"
         ? { global: { apis: globalApis }, ...(hasOwners(agent) ? { machine_owners: true } : {}) }
         : {
             borders: { authorities: layout.bordersDir },
-            dns: { address: must(agent.dns, "an address"), domain: DNS_DOMAIN },
+            ...featureSections("global", { dns: { address: must(agent.dns, "an address"), domain: DNS_DOMAIN } }),
           }),
       ...(agent.role === "regional" && holdDownMs !== undefined ? { summary: { hold_down_ms: holdDownMs } } : {}),
     };

@@ -1,6 +1,6 @@
 /** Starts and stops a whole fleet on this machine, for `patina dev` and the tour. */
 import { AppError } from "@patina/base";
-import type { HttpServer } from "@patina/api";
+import type { Port } from "@patina/api";
 import { listenError } from "@patina/system";
 import { serveControl } from "./control-api.js";
 import { secureFleet } from "./fleet-security.js";
@@ -10,9 +10,9 @@ import { Supervisor } from "./supervisor.js";
 export class LocalFleet {
   readonly layout: Layout;
   readonly supervisor: Supervisor;
-  readonly #control: HttpServer;
+  readonly #control: Port;
 
-  private constructor(layout: Layout, supervisor: Supervisor, control: HttpServer) {
+  private constructor(layout: Layout, supervisor: Supervisor, control: Port) {
     this.layout = layout;
     this.supervisor = supervisor;
     this.#control = control;
@@ -42,7 +42,7 @@ export class LocalFleet {
   }
 }
 
-async function openControl(supervisor: Supervisor, layout: Layout): Promise<HttpServer> {
+async function openControl(supervisor: Supervisor, layout: Layout): Promise<Port> {
   try {
     return await serveControl(supervisor, layout.fleet, layout.controlPort);
   } catch (thrown) {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { must, Rng } from "@patina/base";
 import { needs } from "@patina/base/testing";
-import type { FleetOverview, RegionOverview, WorkerState } from "@patina/page";
+import type { FleetOverview, RegionOverview, WorkerState } from "@patina/features/page";
 import { home } from "@patina/provisioning";
 import axe from "axe-core";
 import type { Browser, Page } from "playwright-core";

@@ -6,7 +6,8 @@ import { setImmediate } from "node:timers/promises";
 import { Hono } from "hono";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { WebSocket } from "ws";
-import { type HttpServer, serveApi } from "./server.js";
+import type { Port } from "./port.js";
+import { serveApi } from "./server.js";
 import type { SocketHandler } from "./sockets.js";
 
 const app = new Hono();
@@ -14,7 +15,7 @@ app.get("/livez", (c) => c.text("alive"));
 app.post("/livez", async (c) => c.text(await c.req.text()));
 app.get("/later", async (c) => c.text(await setImmediate("later")));
 app.get("/never", async () => new Promise<Response>(() => undefined));
-let server: HttpServer;
+let server: Port;
 
 beforeEach(async () => {
   const echo: SocketHandler = (socket) => socket.onMessage((message) => socket.send(message));

@@ -1,6 +1,5 @@
 /** WebSockets on the API's port: one handler per path, with limits on incoming messages. */
 import { type IncomingMessage, type Server, ServerResponse } from "node:http";
-import type { Server as HttpsServer } from "node:https";
 import type { Socket } from "node:net";
 import { AppError } from "@patina/base";
 import { type RawData, WebSocket, WebSocketServer } from "ws";
@@ -29,7 +28,7 @@ const LOOK_EVERY_MS = 10;
 
 /** The returned function closes every socket. `admit` rejects with the reason if the caller may not open one. */
 export function serveSockets(
-  servers: readonly (Server | HttpsServer)[],
+  server: Server,
   handlers: ReadonlyMap<string, SocketHandler>,
   admit: (request: IncomingMessage) => Promise<void>,
   { socketsMax, upgradeWaitMs }: ServerLimits,
@@ -37,23 +36,21 @@ export function serveSockets(
   // Without a listener Node ignores upgrade offers, and answers such requests normally.
   if (handlers.size === 0) return () => undefined;
   const sockets = new WebSocketServer({ noServer: true, maxPayload: MESSAGE_BYTES_MAX });
-  const closers = servers.map((server) =>
-    takeUpgrades(server, upgradeWaitMs, async (request, stream, head) => {
-      const [path = "/"] = (request.url ?? "/").split("?");
-      const handler = handlers.get(path);
-      if (handler === undefined || !isOfWebSocket(request)) return answerWithoutUpgrade(server, request, stream);
-      try {
-        await admit(request);
-        if (sockets.clients.size >= socketsMax) throw tooMany(socketsMax);
-        sockets.handleUpgrade(request, stream, head, (socket) => handler(apiSocketOf(socket)));
-      } catch (thrown) {
-        await refuse(thrown, stream);
-      }
-    }),
-  );
+  const closeWaiting = takeUpgrades(server, upgradeWaitMs, async (request, stream, head) => {
+    const [path = "/"] = (request.url ?? "/").split("?");
+    const handler = handlers.get(path);
+    if (handler === undefined || !isOfWebSocket(request)) return answerWithoutUpgrade(server, request, stream);
+    try {
+      await admit(request);
+      if (sockets.clients.size >= socketsMax) throw tooMany(socketsMax);
+      sockets.handleUpgrade(request, stream, head, (socket) => handler(apiSocketOf(socket)));
+    } catch (thrown) {
+      await refuse(thrown, stream);
+    }
+  });
   return () => {
     for (const socket of sockets.clients) socket.terminate();
-    for (const close of closers) close();
+    closeWaiting();
     sockets.close();
   };
 }
@@ -72,7 +69,7 @@ function isOfWebSocket({ headers }: IncomingMessage): boolean {
  * Ignores the offered upgrade, as a server may (RFC 9110, 7.8), because some clients offer `h2c` with every request. Node reads
  * no body after such an offer.
  */
-function answerWithoutUpgrade(server: Server | HttpsServer, request: IncomingMessage, stream: Socket): void {
+function answerWithoutUpgrade(server: Server, request: IncomingMessage, stream: Socket): void {
   const hasBody =
     request.headers["transfer-encoding"] !== undefined || Number(request.headers["content-length"] ?? 0) > 0;
   if (hasBody || isOfWebSocket(request)) {

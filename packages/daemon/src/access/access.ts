@@ -1,23 +1,10 @@
-/** Who may call this agent's HTTP API: the guard with its sources, and the listeners. */
-import { rmSync } from "node:fs";
-import { chmod } from "node:fs/promises";
-import { connect } from "node:net";
+/** Who may call this agent's HTTP API: the guard with its sources, and how this agent calls others. */
 import { hostname } from "node:os";
-import {
-  type AccessPort,
-  type Certificate,
-  type ExtraHandlers,
-  Guard,
-  type HttpServer,
-  nameIn,
-  serveApi,
-  useIdentity,
-} from "@patina/api";
+import { type AccessPort, Guard, nameIn, useIdentity } from "@patina/api";
 import { AppError } from "@patina/base";
 import { authoritiesIn, type Credentials } from "@patina/security";
-import { isLoopback, listenError, parseAddress, systemNow } from "@patina/system";
+import { isLoopback, parseAddress, systemNow } from "@patina/system";
 import type { AgentMetrics, Logger } from "@patina/telemetry";
-import type { Hono } from "hono";
 import type { AgentDriver } from "../agent-driver.js";
 import type { DaemonConfig } from "../config/config.js";
 import { AuthoritiesWatch } from "./authorities-watch.js";
@@ -34,8 +21,6 @@ export interface AccessParts {
   readonly metrics: AgentMetrics;
   readonly log: Logger;
 }
-
-const UNIX = "unix:";
 
 export class Access implements AccessPort {
   readonly tokens: Tokens;
@@ -92,37 +77,12 @@ export class Access implements AccessPort {
     return `every host that reaches ${address} can change data and settings${place}: set api.access, see ops/guide/security.md`;
   }
 
-  /** Serves the app at `api.address` and `api.local`. Throws `port-in-use` and `config-invalid`. */
-  async serve(app: Hono, handlers: ExtraHandlers = {}): Promise<HttpServer[]> {
-    const { config, security } = this.#parts;
-    const { address, anonymous, local } = config.api;
-    if (security !== undefined) {
-      const others = (): string => this.#authorities.texts;
-      this.#release = useIdentity(new MemberIdentity(() => security.credentials, others));
-    }
-    const credentials = this.#parts.security?.credentials;
-    const certificate = credentials === undefined ? undefined : certificateOf(credentials);
-    const level = anonymous === "none" ? undefined : anonymous;
-    const common = { ...handlers, guard: this.guard };
-    const main = await listen(address, () =>
-      serveApi(app, parseAddress(address), { ...common, certificate, anonymous: level }),
-    );
-    if (local === undefined) return [main];
-    try {
-      return [main, await serveLocally(app, local.address, { ...common, anonymous: local.right })];
-    } catch (thrown) {
-      await main.close();
-      throw thrown;
-    }
-  }
-
-  /** Serves another API at its own address, with this member's certificate. The app has to ask the guard itself. */
-  async serveBeside(app: Hono, address: string): Promise<HttpServer> {
+  /** From now on, requests of this process carry the member's certificate. */
+  identifyRequests(): void {
     const { security } = this.#parts;
-    const certificate = security && certificateOf(security.credentials);
-    const server = await listen(address, () => serveApi(app, parseAddress(address), { certificate }));
-    security?.follow((credentials) => server.renew(certificateOf(credentials)));
-    return server;
+    if (security === undefined) return;
+    const others = (): string => this.#authorities.texts;
+    this.#release = useIdentity(new MemberIdentity(() => security.credentials, others));
   }
 
   close(): void {
@@ -142,37 +102,4 @@ function namesOf({ api, gossip }: DaemonConfig): ReadonlySet<string> {
   const advertised = api.advertise === undefined ? [] : [new URL(api.advertise).host];
   const hosts = [...advertised, api.address, gossip.advertise, hostname(), ...api.hosts];
   return new Set(hosts.flatMap((host) => nameIn(host) ?? []));
-}
-
-/** The certificate with which HTTPS is served. */
-export function certificateOf({ certificate, key, ca }: Credentials): Certificate {
-  return { cert: certificate, key, ca };
-}
-
-async function serveLocally(app: Hono, address: string, extra: ExtraHandlers): Promise<HttpServer> {
-  if (!address.startsWith(UNIX)) return listen(address, () => serveApi(app, parseAddress(address), extra));
-  const path = address.slice(UNIX.length);
-  if (!(await isAnswered(path))) rmSync(path, { force: true }); // A killed agent leaves its socket behind.
-  const server = await listen(address, () => serveApi(app, { path }, extra));
-  await chmod(path, 0o660);
-  return server;
-}
-
-export async function isAnswered(path: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(path);
-    const end = (isThere: boolean): void => {
-      socket.destroy();
-      resolve(isThere);
-    };
-    socket.once("connect", () => end(true)).once("error", () => end(false));
-  });
-}
-
-async function listen(address: string, serve: () => Promise<HttpServer>): Promise<HttpServer> {
-  try {
-    return await serve();
-  } catch (thrown) {
-    throw listenError(thrown as NodeJS.ErrnoException, "the API", address);
-  }
 }

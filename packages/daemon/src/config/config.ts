@@ -5,11 +5,11 @@ import { isAddress } from "@patina/membership";
 import { checkpointConfigSchema } from "@patina/recovery";
 import { z } from "zod";
 
-const address = z.string().regex(/^(\[[^\]]+\]|[^:]+):\d{1,5}$/, "must be host:port");
+export const addressSchema = z.string().regex(/^(\[[^\]]+\]|[^:]+):\d{1,5}$/, "must be host:port");
 /** Addresses that mean "all interfaces": other machines cannot dial them. */
 const WILDCARD = /^(0\.0\.0\.0|\[::\]|\*):/;
 /** An address that other members can dial. */
-const reachable = address.refine(isAddress, {
+const reachable = addressSchema.refine(isAddress, {
   error:
     "must be host:port as others can reach it: a name, an IPv4 address or an IPv6 address in brackets, and a port from 1 to 65535",
 });
@@ -23,7 +23,7 @@ const file = z.string().min(1);
 
 const openGossip = z.strictObject({
   /** UDP and TCP use the same port. */
-  address,
+  address: addressSchema,
   /** The address that other members dial. Defaults to the listening address, unless that is a wildcard. */
   advertise: reachable.optional(),
   seeds: z.array(reachable).default([]),
@@ -52,7 +52,7 @@ const gossip = openGossip.superRefine(({ address: listening, advertise, tls, key
 const LOOPBACK = /^(127\.[\d.]+|\[::1\]|localhost):\d{1,5}$/;
 
 const openApi = z.strictObject({
-  address,
+  address: addressSchema,
   /** The URL that others use. Defaults to `http://` and the listening address, unless that is a wildcard. */
   advertise: url.optional(),
   /** Who may call it. Missing in configurations of the first release, which means `open`. */
@@ -86,27 +86,10 @@ const api = openApi.superRefine(({ address: listening, advertise, anonymous }, c
   }
 });
 
-/** Listeners for clients of Corrosion and of PostgreSQL. Each is off without its address. */
-const corrosion = z
-  .strictObject({
-    /** Corrosion's HTTP API, without TLS. */
-    address: address.optional(),
-    /** PostgreSQL's protocol, read-only and without TLS. */
-    postgres_address: address.optional(),
-    /** Corrosion's admin socket, for the agent's user and group. */
-    admin_socket: z
-      .string()
-      .regex(/^\/.{1,100}$/, "must be an absolute path of at most 100 characters")
-      .optional(),
-    /** A bearer token with the right `write` at these listeners. Once it is set, they admit nobody without a token. */
-    token: z
-      .string()
-      .regex(/^[\x21-\x7e]{1,1024}$/, "must be 1 to 1,024 ASCII characters without spaces")
-      .optional(),
-  })
-  .refine((it) => (it.address ?? it.postgres_address ?? it.admin_socket) !== undefined, {
-    error: "must have address, postgres_address or admin_socket",
-  });
+/** A listener's own token; see `ListenerAccess`. */
+export const listenerTokenSchema = z
+  .string()
+  .regex(/^[\x21-\x7e]{1,1024}$/, "must be 1 to 1,024 ASCII characters without spaces");
 
 /** Which machines are endpoints, where other columns than the usual ones say so. Both tiers have this section. */
 export const endpointsConfigSchema = z.strictObject({
@@ -129,7 +112,6 @@ export const agentConfigSchema = z.strictObject({
   }),
   gossip,
   api,
-  corrosion: corrosion.optional(),
   /** The cluster's tables, as files and directories of files. Defaults to the tier's own schema. */
   schema: z.strictObject({ paths: z.array(z.string()).min(1) }).optional(),
   checkpoint: checkpointConfigSchema.optional(),

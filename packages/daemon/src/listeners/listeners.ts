@@ -1,14 +1,56 @@
-/** Starts the listeners of the `[corrosion]` section. The code of each is loaded only if it is configured. */
-import type { Closing } from "@patina/system";
-import { Door } from "./door.js";
-import type { ListenerParts } from "./parts.js";
+/** Opens the listeners of an agent, each with the member's certificate and the API's access rules. */
+import { type Certificate, type Guard, openPort, type Protocol } from "@patina/api";
+import type { Credentials } from "@patina/security";
+import { type Closing, listenError, parseAddress } from "@patina/system";
+import type { AccessParts } from "../access/access.js";
+import { type ListenerAccess, ListenerAuth } from "./listener-auth.js";
 
-/** Throws `port-in-use` or `config-invalid`. */
-export async function startListeners(parts: ListenerParts, closing: Closing): Promise<void> {
-  const { address, admin_socket: adminSocket, postgres_address: postgres } = parts.config.corrosion ?? {};
-  if ((address ?? adminSocket) !== undefined) await (await import("./corrosion.js")).startCorrosion(parts, closing);
-  if (postgres !== undefined) await (await import("./postgres.js")).startPostgres(parts, postgres, closing);
-  const open = [address, postgres].filter((it) => it !== undefined && new Door(parts, it).isOpenToOthers);
-  const fault = `every host that reaches ${open.join(" or ")} is let in: set corrosion.token or api.access, see ops/guide/security.md`;
-  if (open.length > 0) parts.setupFaults.watch("open-listener", () => fault);
+export interface Listener extends ListenerAccess {
+  /** For errors and the log; usually the key in the configuration. */
+  readonly name: string;
+  /** The protocol asks `auth` before it answers a request. */
+  readonly protocol: (auth: ListenerAuth) => Protocol;
+}
+
+interface ListenersParts extends Omit<AccessParts, "driver"> {
+  readonly guard: Guard;
+  readonly closing: Closing;
+}
+
+export class Listeners {
+  readonly #parts: ListenersParts;
+  readonly #faults: string[] = [];
+
+  constructor(parts: ListenersParts) {
+    this.#parts = parts;
+  }
+
+  get fault(): string | undefined {
+    return this.#faults.length === 0 ? undefined : this.#faults.join("; ");
+  }
+
+  /** Throws `port-in-use` and `config-invalid`. */
+  async listen(listener: Listener): Promise<void> {
+    const { config, guard, metrics, security, log, closing } = this.#parts;
+    const { name, address } = listener;
+    const at = address.startsWith("/") ? { path: address } : parseAddress(address);
+    const auth = new ListenerAuth(
+      { api: config.api, guard, onRefused: (code) => metrics.onApiRefused(code) },
+      listener,
+    );
+    const port = await openPort(at, listener.protocol(auth), {
+      certificate: security && certificateOf(security.credentials),
+      onError: ({ message }) => log.warn({ key: name, error: message }, "a listener could not accept a connection"),
+    }).catch((thrown: unknown) => {
+      throw listenError(thrown as NodeJS.ErrnoException, name, address);
+    });
+    closing.add(async () => port.close());
+    security?.follow((credentials) => port.renew(certificateOf(credentials)));
+    if (auth.fault !== undefined) this.#faults.push(auth.fault);
+    log.info({ key: name, address }, "listening");
+  }
+}
+
+function certificateOf({ certificate, key, ca }: Credentials): Certificate {
+  return { cert: certificate, key, ca };
 }

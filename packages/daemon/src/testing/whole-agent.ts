@@ -1,4 +1,4 @@
-/** A whole agent in the test's process, with all listeners on free ports. */
+/** A whole agent in the test's process, with one feature and its listener on a free port. */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,6 +10,7 @@ import { Hono } from "hono";
 import { expect, vi } from "vitest";
 import { agentConfigSchema, type DaemonConfig } from "../config/config.js";
 import type * as Built from "../daemon.js";
+import { type Feature, sectionsOf } from "../feature.js";
 import { readSchema } from "../program.js";
 
 /** The built file, since it starts threads and processes from built files. */
@@ -17,8 +18,11 @@ const { Daemon } = (await import(new URL("../../dist/daemon.js", import.meta.url
 
 export interface Wanted {
   readonly seed?: WholeAgent;
-  readonly token?: string;
+  /** Also gives the agent a certificate, whose authority is `ca.crt` in its directory. */
   readonly isEnforced?: boolean;
+  readonly feature?: Feature<{ readonly daemon: Built.Daemon; readonly routes: Hono }>;
+  /** The feature's configuration. */
+  readonly sections?: (address: string, dir: string) => object;
 }
 
 export async function eventually(check: () => unknown): Promise<void> {
@@ -27,36 +31,43 @@ export async function eventually(check: () => unknown): Promise<void> {
 
 export class WholeAgent {
   readonly dir: string;
-  readonly corrosionUrl: string;
-  readonly postgresPort: number;
+  /** Of the feature's listener. */
+  readonly port: number;
   daemon: Built.Daemon;
+  readonly #feature: Wanted["feature"];
 
-  private constructor(dir: string, port: number, daemon: Built.Daemon) {
+  private constructor(dir: string, port: number, daemon: Built.Daemon, feature: Wanted["feature"]) {
     this.dir = dir;
-    this.corrosionUrl = `http://127.0.0.1:${port + 2}`;
-    this.postgresPort = port + 3;
+    this.port = port;
     this.daemon = daemon;
+    this.#feature = feature;
   }
 
   /** The schema is the file `schema/1.sql` of the agent's directory. */
-  static async start(schemaSql: string, { seed, token, isEnforced = false }: Wanted = {}): Promise<WholeAgent> {
+  static async start(
+    schemaSql: string,
+    { seed, isEnforced = false, feature, sections }: Wanted = {},
+  ): Promise<WholeAgent> {
     const dir = mkdtempSync(join(tmpdir(), "patina-whole-"));
     mkdirSync(join(dir, "schema"));
     writeFileSync(join(dir, "schema/1.sql"), schemaSql);
-    const port = await freePorts(4);
+    const port = await freePorts(3);
     const at = (n: number): string => `127.0.0.1:${port + n}`;
     const seeds = seed === undefined ? [] : [seed.daemon.config.gossip.address];
-    const config = agentConfigSchema.parse({
-      node_dir: join(dir, "node"),
-      cluster: { name: "iad" },
-      gossip: { address: at(0), seeds, ...(isEnforced ? await secured(dir) : { insecure: true }) },
-      api: { address: at(1), access: isEnforced ? "enforce" : "open" },
-      corrosion: { address: at(2), postgres_address: at(3), admin_socket: join(dir, "admin.sock"), token },
-      schema: { paths: [join(dir, "schema")] },
-      query: { deadline_ms: 600_000 },
-      log: { level: "silent" },
-    });
-    return new WholeAgent(dir, port, await run(config));
+    const config = agentConfigSchema
+      .extend(sectionsOf(feature ? [feature] : []))
+      .loose()
+      .parse({
+        node_dir: join(dir, "node"),
+        cluster: { name: "iad" },
+        gossip: { address: at(0), seeds, ...(isEnforced ? await secured(dir) : { insecure: true }) },
+        api: { address: at(1), access: isEnforced ? "enforce" : "open" },
+        ...sections?.(at(2), dir),
+        schema: { paths: [join(dir, "schema")] },
+        query: { deadline_ms: 600_000 },
+        log: { level: "silent" },
+      });
+    return new WholeAgent(dir, port + 2, await run(config, feature), feature);
   }
 
   async write(sql: string, params: readonly SqlValue[] = []): Promise<void> {
@@ -66,7 +77,7 @@ export class WholeAgent {
 
   async restart(): Promise<void> {
     await this.daemon.stop();
-    this.daemon = await run(this.daemon.config);
+    this.daemon = await run(this.daemon.config, this.#feature);
   }
 
   async stop(): Promise<void> {
@@ -75,17 +86,20 @@ export class WholeAgent {
   }
 }
 
-async function run(config: DaemonConfig): Promise<Built.Daemon> {
+async function run(config: DaemonConfig, feature: Wanted["feature"]): Promise<Built.Daemon> {
   const tier = { role: "regional", schemaSql: readSchema(config.schema?.paths ?? []) } as const;
   const daemon = await Daemon.start({ config, tier, version: "test", onFatal: ({ message }) => expect.fail(message) });
-  await daemon.serve(new Hono());
+  await daemon.serve({ daemon, routes: new Hono() }, feature ? [feature] : []);
   await eventually(() => expect(daemon.hasSynced).toBe(true));
   return daemon;
 }
 
 async function secured(dir: string): Promise<object> {
   const issuer = new Issuer(Date.now());
-  const { ca, certificate, key } = await issuer.credentials(await issuer.authority("iad"), { node: newNodeId() });
+  const { ca, certificate, key } = await issuer.credentials(await issuer.authority("iad"), {
+    node: newNodeId(),
+    hosts: ["127.0.0.1"],
+  });
   const file = (name: string, text: string): string => {
     writeFileSync(join(dir, name), text, { mode: 0o600 });
     return join(dir, name);

@@ -7,6 +7,7 @@ import { GLOBAL_CLUSTER } from "@patina/fleet";
 import { readSecret } from "@patina/security";
 import { stringify } from "smol-toml";
 import { z } from "zod";
+import { featureSections } from "../feature-sections.js";
 import { ensureMember, memberPathsIn, renewMember } from "../tls/member-dir.js";
 import { MEMBER_DAYS } from "../tls/validity.js";
 import {
@@ -98,7 +99,7 @@ function configOf({ machines, checkpoints, locations }: FleetPlan, { cluster, na
       ...(isGlobal ? {} : { authorities, local: { address: `unix:${data}/${cluster}/api.sock`, right: "write" } }),
     },
     ...(isGlobal ? { borders: { authorities } } : { global: { apis: routers.map((router) => apiOf(router.address)) } }),
-    [isGlobal ? "ui" : "history"]: { enabled: true },
+    ...featureSections(isGlobal ? "global" : "regional", { ui: { enabled: true }, history: { enabled: true } }),
     ...(checkpoints === undefined ? {} : { checkpoint: { store: checkpoints, retention: "standard" } }),
   };
 }

@@ -8,6 +8,8 @@ export const HOUR_MS = 3_600_000;
 export interface Wanted {
   readonly node: string;
   readonly role?: Role;
+  /** The names and addresses under which the member serves HTTPS. */
+  readonly hosts?: readonly string[];
   /** When the certificate expires, counted from `nowMs`: an hour if left out, and already expired if negative. */
   readonly forMs?: number;
   /** When it becomes valid, counted from `nowMs`; two days ago if left out. */
@@ -28,8 +30,11 @@ export class Issuer {
     return createAuthority(cluster, this.#validity(forMs), this.#nextSerial());
   }
 
-  async pair(authority: Authority, { node, role = "regional", forMs = HOUR_MS, inMs }: Wanted): Promise<KeyPair> {
-    return issueCertificate(authority, { role, node }, this.#validity(forMs, inMs), this.#nextSerial());
+  async pair(
+    authority: Authority,
+    { node, role = "regional", hosts = [], forMs = HOUR_MS, inMs }: Wanted,
+  ): Promise<KeyPair> {
+    return issueCertificate(authority, { role, node, hosts }, this.#validity(forMs, inMs), this.#nextSerial());
   }
 
   async credentials(authority: Authority, wanted: Wanted): Promise<Credentials> {

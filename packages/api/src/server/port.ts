@@ -1,0 +1,152 @@
+/**
+ * Opens a TCP port or a Unix socket for any protocol. With a certificate it takes plaintext and TLS at the same address, so
+ * that clients can change from one to the other in their own time.
+ */
+import { once } from "node:events";
+import { chmodSync, lstatSync, mkdirSync, rmSync } from "node:fs";
+import { connect, createServer, type Server, type Socket } from "node:net";
+import { dirname } from "node:path";
+import { createServer as createTlsServer, type SecureContextOptions, type Server as TlsServer } from "node:tls";
+
+export type ListenAt = { readonly host: string; readonly port: number } | { readonly path: string };
+
+/** PEM texts. `ca` are the authorities whose client certificates are asked for. */
+export type Certificate = Pick<SecureContextOptions, "cert" | "key" | "ca">;
+
+export interface Protocol {
+  /** `startTls` is given where a plaintext connection can change to TLS. It then arrives here again. */
+  readonly onConnection: (socket: Socket, startTls?: () => void) => void;
+  /** Without this, the port has no TLS. */
+  readonly tls?: ProtocolTls;
+  /** Further connections are closed at once. */
+  readonly connectionsMax?: number;
+  /** How long connections may continue after the stop. Then they are cut. */
+  readonly lastAnswersMs: number;
+  /** Called at the stop, and if the port cannot be opened. */
+  readonly close?: () => void;
+}
+
+interface ProtocolTls {
+  /** The protocol's names in the handshake (ALPN). */
+  readonly names: readonly string[];
+  readonly asksForCertificate?: boolean;
+  /** A client is disconnected if it needs longer for its first byte, or for the handshake. */
+  readonly silentMs: number;
+}
+
+export interface PortOptions {
+  readonly certificate?: Certificate | undefined;
+  /** A connection could not be accepted. The port stays open. */
+  readonly onError?: (error: Error) => void;
+}
+
+export interface Port {
+  /** 0 for a Unix socket. */
+  readonly port: number;
+  /** Uses another certificate for new connections. */
+  renew(certificate: Certificate): void;
+  /** Stops accepting connections, and resolves when all are closed. */
+  close(): Promise<void>;
+}
+
+/** The probes detect clients that vanished without closing a silent stream, such as a watch. */
+const TCP = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000 } as const;
+/** The first byte of a TLS connection. No plaintext protocol of Patina begins with it. */
+const HANDSHAKE = 22;
+/** The agent's user and group. */
+const SOCKET_MODE = 0o660;
+
+/** Rejects with Node's error when the address cannot be used. */
+export async function openPort(
+  at: ListenAt,
+  protocol: Protocol,
+  { certificate, onError }: PortOptions = {},
+): Promise<Port> {
+  const tls = certificate && protocol.tls && new OptionalTls(certificate, protocol.tls, protocol.onConnection);
+  const sockets = new Set<Socket>();
+  const server = createServer(TCP, (socket) => {
+    sockets.add(socket);
+    socket.on("error", () => socket.destroy()).once("close", () => sockets.delete(socket));
+    if (tls === undefined) protocol.onConnection(socket);
+    else tls.take(socket);
+  });
+  server.maxConnections = protocol.connectionsMax ?? Infinity;
+  const close = async (): Promise<void> => {
+    const closed = new Promise((resolve) => server.close(resolve));
+    const late = setTimeout(() => sockets.forEach((socket) => socket.destroy()), protocol.lastAnswersMs);
+    protocol.close?.();
+    await closed;
+    clearTimeout(late);
+  };
+  try {
+    await bind(server, at);
+  } catch (thrown) {
+    await close();
+    throw thrown;
+  }
+  server.on("error", (error) => onError?.(error));
+  const address = server.address();
+  const port = address !== null && typeof address === "object" ? address.port : 0;
+  return { port, renew: (renewed) => tls?.renew(renewed), close };
+}
+
+/** Tells TLS from plaintext by a connection's first byte, and passes both on as plain streams. */
+class OptionalTls {
+  readonly #server: TlsServer;
+  readonly #silentMs: number;
+  readonly #onConnection: Protocol["onConnection"];
+
+  constructor(certificate: Certificate, tls: ProtocolTls, onConnection: Protocol["onConnection"]) {
+    this.#silentMs = tls.silentMs;
+    this.#onConnection = onConnection;
+    this.#server = createTlsServer({
+      ...certificate,
+      ALPNProtocols: [...tls.names],
+      handshakeTimeout: tls.silentMs,
+      requestCert: tls.asksForCertificate === true,
+      rejectUnauthorized: false, // The guard judges certificates, and explains its refusals.
+    });
+    this.#server.on("secureConnection", (socket) => onConnection(socket.on("error", () => socket.destroy())));
+    this.#server.on("tlsClientError", (_error, socket) => socket.destroy());
+  }
+
+  renew(certificate: Certificate): void {
+    this.#server.setSecureContext(certificate);
+  }
+
+  take(socket: Socket): void {
+    const drop = (): void => void socket.destroy();
+    const startTls = (): void => void this.#server.emit("connection", socket);
+    socket.setTimeout(this.#silentMs, drop).once("data", (first: Buffer) => {
+      socket.pause();
+      socket.setTimeout(0).removeListener("timeout", drop);
+      socket.unshift(first);
+      if (first[0] === HANDSHAKE) startTls();
+      else this.#onConnection(socket, startTls);
+      process.nextTick(() => socket.resume());
+    });
+  }
+}
+
+async function bind(server: Server, at: ListenAt): Promise<void> {
+  if ("path" in at) await clearPath(at.path);
+  await once(server.listen({ ...at }), "listening");
+  if ("path" in at) chmodSync(at.path, SOCKET_MODE);
+}
+
+/** A killed agent leaves its socket behind. Anything else at that path stays. */
+async function clearPath(path: string): Promise<void> {
+  mkdirSync(dirname(path), { recursive: true });
+  if (lstatSync(path, { throwIfNoEntry: false })?.isSocket() === true && !(await isAnswered(path))) rmSync(path);
+}
+
+async function isAnswered(path: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect(path);
+    const end = (isThere: boolean): void => {
+      socket.destroy();
+      resolve(isThere);
+    };
+    socket.once("connect", () => end(true)).once("error", () => end(false));
+  });
+}

@@ -1,0 +1,252 @@
+/** Opens the parts of an agent in one order: data directory, store, readers, gossip, checkpoints, metrics and access. */
+import { defaultAgentConfig } from "@patina/agent";
+import type { FleetPort, Operations } from "@patina/api";
+import type { AppError } from "@patina/base";
+import { DataDir } from "@patina/data-dir";
+import { defaultReaderPoolConfig, LiveQueriesHost, ReaderPool } from "@patina/queries";
+import {
+  BadStart,
+  Checkpoints,
+  type GenerationWatch,
+  openCheckpoints,
+  removeLeftovers,
+  removeUntaken,
+  restoreIfNecessary,
+  startCheckpoints,
+} from "@patina/recovery";
+import type { Security } from "@patina/security";
+import { SqliteStore } from "@patina/store";
+import { type Closing, newDbId, systemNow } from "@patina/system";
+import { AgentMetrics, createLogger, logEvent, type Logger } from "@patina/telemetry";
+import { Listeners } from "./listeners/listeners.js";
+import { Access } from "./access/access.js";
+import { AgentDriver } from "./agent-driver.js";
+import { BlackBox } from "./membership/black-box.js";
+import { defaultWatchdogConfig } from "./membership/watchdog.js";
+import { Maintenance } from "./maintenance/maintenance.js";
+import type { DaemonConfig } from "./config/config.js";
+import { withoutDroppedIndexes } from "./schema/dropped-indexes.js";
+import { Integrity } from "./maintenance/integrity.js";
+import { type Lag, watchLag } from "./readiness/lag.js";
+import { abandonDatabase, badCheckpoint, startAbove } from "./replaced-errors.js";
+import { SchemaWatch } from "./schema/schema-watch.js";
+import { SETUP_FAULTS, type SetupFaults, watchSetup } from "./setup-faults/setup-faults.js";
+import { openTransport, watchSecurity } from "./security/transport.js";
+
+export interface Tier {
+  readonly role: "regional" | "global";
+  /** The tier's tables, unless the configuration names others. */
+  readonly schemaSql: string;
+  /** The global agents that a regional one publishes to. */
+  readonly globalApis?: readonly string[];
+  /** Tables that only the tier's own routes may write, because their rows are computed. */
+  readonly derivedTables?: readonly string[];
+  /** OpenAPI descriptions of the tier's own routes. */
+  readonly operations?: Operations;
+}
+
+export interface DaemonOptions {
+  readonly config: DaemonConfig;
+  readonly tier: Tier;
+  readonly version: string;
+  /** The process must end, for example because the disk no longer takes writes. */
+  readonly onFatal: (error: AppError) => void;
+}
+
+export interface DaemonParts {
+  readonly config: DaemonConfig;
+  readonly log: Logger;
+  readonly dataDir: DataDir;
+  readonly store: SqliteStore;
+  readonly driver: AgentDriver;
+  readonly readers: ReaderPool;
+  readonly liveQueries: LiveQueriesHost;
+  readonly checkpoints: Checkpoints;
+  readonly generations: GenerationWatch | undefined;
+  readonly integrity: Integrity;
+  readonly metrics: AgentMetrics;
+  readonly apiUrl: string;
+  readonly security: ReturnType<typeof watchSecurity> | undefined;
+  readonly access: Access;
+  readonly listeners: Listeners;
+  readonly fleet: FleetPort;
+  readonly derivedTables: readonly string[];
+  readonly operations: Operations;
+  readonly lag: Lag;
+  readonly setupFaults: SetupFaults;
+  readonly closing: Closing;
+}
+
+export async function assemble(options: DaemonOptions, closing: Closing): Promise<DaemonParts> {
+  const { config, tier, version, onFatal } = options;
+  const { name } = config.cluster;
+  const log = createLogger(config.log.level, `${tier.role}/${name}`);
+  const security = await openTransport(config, tier.role);
+  const objects = config.checkpoint === undefined ? undefined : await openCheckpoints(config.checkpoint);
+
+  const { generation, isDamaged } = await restoreIfNecessary(config, objects, log);
+  const dataDir = openDataDir(config.node_dir, security?.credentials.self.node, log);
+  closing.add(() => dataDir.close());
+  await Promise.all([removeLeftovers(dataDir.path), removeUntaken(dataDir.path)]);
+  const blackBox = new BlackBox();
+  const store = openStore({ config, tier, dataDir, blackBox, generation });
+  closing.add(() => store.close());
+  const badStart = new BadStart(store.deletions.isFromCheckpoint);
+  const readers = openReaders({ config, dataDir, closing });
+  const liveQueries = new LiveQueriesHost(dataDir.databasePath, { onWarning: (text) => log.warn(text) });
+  closing.add(() => liveQueries.close());
+
+  const apiUrl = config.api.advertise ?? `http://${config.api.address}`;
+  const driver = await startRuntime({ config, dataDir, store, apiUrl, blackBox, security });
+  closing.add(() => driver.stop());
+  const maintenance = new Maintenance(dataDir.databasePath, { holdWrites: () => driver.holdWrites() });
+  closing.add(() => maintenance.close());
+  const watch = security === undefined ? undefined : watchSecurity({ config, role: tier.role, driver, security, log });
+  closing.add(() => watch?.close());
+  const metrics = openMetrics({ store, driver, role: tier.role, version, watch });
+  metrics.watchDisk(dataDir.databasePath);
+  const schemas = new SchemaWatch(store, log, config.schema?.paths);
+  actOnEvents({ driver, log, liveQueries, schemas, badStart, dataDir, onFatal });
+  const lag = watchLag(store, driver, { boot: dataDir.identity.boot, hasSeeds: config.gossip.seeds.length > 0 });
+  closing.add(() => lag.close());
+  const service = startCheckpoints({ config, objects, isDamaged, store, driver, dataDir, version, log, onFatal });
+  closing.add(() => service?.close());
+  if (service !== undefined) metrics.watchCheckpoints(() => service.status.look());
+  const access = await Access.open({ config, driver, security: watch, metrics, log });
+  closing.add(() => access.close());
+  const setupFaults = watchSetup(config, driver, service, log);
+  setupFaults.watch("open-api", () => access.fault);
+  const listeners = new Listeners({ config, guard: access.guard, security: watch, metrics, log, closing });
+  setupFaults.watch("open-listener", () => listeners.fault);
+  setupFaults.watch("schema-file", () => schemas.fileFault());
+  closing.add(() => setupFaults.close());
+  metrics.watchSetup(SETUP_FAULTS, () => setupFaults.found);
+  return {
+    config,
+    log,
+    dataDir,
+    store,
+    driver,
+    readers,
+    liveQueries,
+    checkpoints: service?.checkpoints ?? new Checkpoints(undefined),
+    generations: service?.generations,
+    integrity: new Integrity(driver, maintenance),
+    metrics,
+    apiUrl,
+    security: watch,
+    access,
+    listeners,
+    fleet: { role: tier.role, globalApis: tier.globalApis ?? [], checkpoints: config.checkpoint?.store },
+    derivedTables: tier.derivedTables ?? [],
+    operations: tier.operations ?? {},
+    lag,
+    setupFaults,
+    closing,
+  };
+}
+
+export function openReaders(
+  { config, dataDir, closing }: Pick<DaemonParts, "config" | "dataDir" | "closing">,
+  program?: URL,
+): ReaderPool {
+  const { deadline_ms: deadlineMs, readers: workers } = config.query;
+  const readers = new ReaderPool(dataDir.databasePath, { ...defaultReaderPoolConfig, workers, deadlineMs }, program);
+  closing.add(() => readers.close());
+  return readers;
+}
+
+function actOnEvents(parts: {
+  readonly driver: AgentDriver;
+  readonly log: Logger;
+  readonly liveQueries: LiveQueriesHost;
+  readonly schemas: SchemaWatch;
+  readonly badStart: BadStart;
+  readonly dataDir: DataDir;
+  readonly onFatal: DaemonOptions["onFatal"];
+}): void {
+  const { driver, log, liveQueries, schemas, badStart, dataDir, onFatal } = parts;
+  driver.onEvent((event) => {
+    logEvent(log, event);
+    if (event.kind === "changed") {
+      liveQueries.onChanged(event.rows);
+      schemas.onChanged(event.rows);
+    }
+    if (event.kind === "store-failed") onFatal(event.error);
+    if (event.kind === "evicted") onFatal(abandonDatabase(dataDir, event));
+    if (badStart.isProvedBy(event, driver.members())) onFatal(abandonDatabase(dataDir, badCheckpoint(driver.store)));
+    if (event.kind === "outlived") onFatal(startAbove(dataDir, event.boot));
+  });
+}
+
+function openDataDir(path: string, node: string | undefined, log: Logger): DataDir {
+  const dataDir = new DataDir(path, systemNow().wallMs, node);
+  const { putAside } = dataDir;
+  if (putAside !== undefined)
+    log.warn(putAside, "the old database was moved aside: this node starts empty and copies the other members' data");
+  return dataDir;
+}
+
+function openMetrics(parts: {
+  readonly store: SqliteStore;
+  readonly driver: AgentDriver;
+  readonly role: Tier["role"];
+  readonly version: string;
+  readonly watch: ReturnType<typeof watchSecurity> | undefined;
+}): AgentMetrics {
+  const { store, driver, role, version, watch } = parts;
+  const metrics = new AgentMetrics({
+    cluster: store.cluster,
+    role,
+    version,
+    agent: driver.agent,
+    membership: () => driver.membership,
+    store,
+    ...(watch === undefined ? {} : { security: watch }),
+  });
+  driver.observe((input, effects) => metrics.observe(input, effects));
+  return metrics;
+}
+
+function openStore(parts: {
+  readonly config: DaemonConfig;
+  readonly tier: Tier;
+  readonly dataDir: DataDir;
+  readonly blackBox: BlackBox;
+  /** For a new database. */
+  readonly generation: number;
+}): SqliteStore {
+  const { config, tier, dataDir, blackBox, generation } = parts;
+  return new SqliteStore({
+    path: dataDir.databasePath,
+    cluster: { name: config.cluster.name, generation },
+    node: dataDir.identity.nodeId,
+    worker: config.worker ?? dataDir.identity.nodeId,
+    newDbId,
+    schemaSql: withoutDroppedIndexes(tier.schemaSql),
+    walAutocheckpointPages: 0,
+    onRow: (table, key) => blackBox.noteRow(table, key),
+  });
+}
+
+async function startRuntime(parts: {
+  readonly config: DaemonConfig;
+  readonly dataDir: DataDir;
+  readonly store: SqliteStore;
+  readonly apiUrl: string;
+  readonly blackBox: BlackBox;
+  readonly security: Security | undefined;
+}): Promise<AgentDriver> {
+  const { config, dataDir, store, apiUrl, blackBox, security } = parts;
+  const { address, advertise = address, seeds } = config.gossip;
+  return AgentDriver.start({
+    dataDir,
+    store,
+    gossip: { address, advertise, seeds },
+    api: apiUrl,
+    config: defaultAgentConfig,
+    blackBox,
+    watchdog: { ...defaultWatchdogConfig, abortAfterMs: config.watchdog.abort_after_ms },
+    ...(security === undefined ? {} : { security }),
+  });
+}

@@ -1,0 +1,80 @@
+/** Machines in Consul's shapes: an app is a service, a worker a node, a region a datacenter. Clients crash on a missing field, so all are there. */
+import { metaOf, tagsOf } from "@patina/catalog";
+import { checkOf, INDEXES, nodeId, registered, type Service, tagged } from "@patina/consul-protocol";
+import type { ListedMachine } from "@patina/endpoints";
+
+export interface Instance extends ListedMachine {
+  readonly app: string;
+}
+
+export function nodeName({ worker, host }: Instance): string {
+  return worker ?? host;
+}
+
+export function nodeOf(instance: Instance) {
+  const { region, host } = instance;
+  const name = nodeName(instance);
+  const TaggedAddresses = { lan: host, wan: host, ...tagged(host, host) };
+  return {
+    ID: nodeId(region, name),
+    Node: name,
+    Address: host,
+    Datacenter: region,
+    TaggedAddresses,
+    Meta: { region },
+    ...INDEXES,
+  };
+}
+
+export function registrationOf(instance: Instance): Omit<Service, "checks"> {
+  const { app, row, region, host, port } = instance;
+  return { id: serviceId(instance), app, tags: tagsOf(row), meta: { region, ...metaOf(row) }, host, port };
+}
+
+export function serviceOf(instance: Instance) {
+  return {
+    ...registered(registrationOf(instance)),
+    Proxy: { Mode: "", MeshGateway: {}, Expose: {} },
+    Connect: {},
+    PeerName: "",
+    ...INDEXES,
+  };
+}
+
+/** An element of `/v1/catalog/service/:name`: node and service in one object. */
+export function flatOf(instance: Instance): object {
+  const { Meta: NodeMeta, ...node } = nodeOf(instance);
+  const {
+    Service: Name,
+    PeerName: _peer,
+    CreateIndex: _created,
+    ModifyIndex: _modified,
+    ...service
+  } = serviceOf(instance);
+  const fields = Object.entries({ Kind: "", Name, SocketPath: "", ...service });
+  return { ...node, NodeMeta, ...Object.fromEntries(fields.map(([name, value]) => [`Service${name}`, value])) };
+}
+
+/** An element of `/v1/health/service/:name`. A machine that is used although its worker is down has a warning, which proxies accept. */
+export function entryOf(instance: Instance): object {
+  const worker = workerCheck(instance);
+  const isLastResort = instance.isUsed && instance.health === "critical";
+  const first = isLastResort ? { ...worker, Status: "warning", Output: "All workers of this app are down" } : worker;
+  return { Node: nodeOf(instance), Service: serviceOf(instance), Checks: [first, stateCheck(instance)] };
+}
+
+export function workerCheck(instance: Instance) {
+  const Output = instance.health === "passing" ? "Agent alive and reachable" : "Agent not live or unreachable";
+  return { ...checkOf(nodeName(instance), "serfHealth", instance.health), Name: "Serf Health Status", Output };
+}
+
+export function stateCheck(instance: Instance) {
+  const service = { id: serviceId(instance), app: instance.app, tags: tagsOf(instance.row) };
+  return checkOf(nodeName(instance), `service:${service.id}`, instance.isStarted ? "passing" : "critical", service);
+}
+
+/** A service that registered itself finds its own id again: `patina register` has put a prefix before it. */
+function serviceId({ id, worker }: Instance): string {
+  const prefix = `${worker}/consul/`;
+  return id.startsWith(prefix) ? id.slice(prefix.length) : id;
+}

@@ -1,0 +1,103 @@
+/** Consul's filter expressions, such as `Service.Meta.env == "prod" and "v2" in Service.Tags`. */
+import { ConsulError } from "@patina/consul-protocol";
+
+export type Filter = (item: object) => boolean;
+
+/** Also bounds the depth of the parser. */
+const TOKENS_MAX = 500;
+const TOKEN = /\s*("(?:[^"\\]|\\.)*"|`[^`]*`|[=!]=|[()]|(?:[\w./:-]|\["[^"]*"\])+)/gy;
+
+/** Throws status 500 for an invalid expression, as Consul does. An empty one accepts everything. */
+export function parseFilter(text: string): Filter {
+  const matches = [...text.trim().matchAll(TOKEN)];
+  const rest = text.trim().slice(matches.reduce((length, [whole]) => length + whole.length, 0));
+  if (rest !== "") throw invalid(`cannot read ${rest}`);
+  if (matches.length > TOKENS_MAX) throw invalid(`more than ${TOKENS_MAX} words`);
+  const tokens = matches.map(([, token = ""]) => token);
+  if (tokens.length === 0) return () => true;
+  const filter = either(tokens);
+  if (tokens.length > 0) throw invalid(`unexpected ${tokens[0]}`);
+  return filter;
+}
+
+function either(tokens: string[]): Filter {
+  const parts = [both(tokens)];
+  while (take(tokens, "or")) parts.push(both(tokens));
+  return (item) => parts.some((part) => part(item));
+}
+
+function both(tokens: string[]): Filter {
+  const parts = [single(tokens)];
+  while (take(tokens, "and")) parts.push(single(tokens));
+  return (item) => parts.every((part) => part(item));
+}
+
+function single(tokens: string[]): Filter {
+  if (take(tokens, "not")) {
+    const inner = single(tokens);
+    return (item) => !inner(item);
+  }
+  if (!take(tokens, "(")) return comparison(tokens);
+  const inner = either(tokens);
+  if (!take(tokens, ")")) throw invalid("a parenthesis is not closed");
+  return inner;
+}
+
+function comparison(tokens: string[]): Filter {
+  const left = next(tokens);
+  const isState = take(tokens, "is");
+  const isNegated = take(tokens, "not");
+  const operator = next(tokens);
+  // Of several values, such as the statuses of all checks, one has to match.
+  const some = (selector: string, holds: (value: unknown) => boolean, isInverse = isNegated): Filter => {
+    const path = [...selector.matchAll(/\["([^"]*)"\]|([^.[]+)/g)].map(([, quoted = "", name]) => name ?? quoted);
+    return (item) => select(item, path, false).some((value) => holds(value) !== isInverse);
+  };
+  if (isState && operator === "empty") return some(left, (found) => Object.keys(found ?? "").length === 0);
+  // `matches` is left out: a caller's regular expression could block the agent for minutes.
+  if (isState || !["in", "contains", ...(isNegated ? [] : ["==", "!="])].includes(operator)) {
+    throw invalid(`${operator} is not supported: use ==, !=, in, contains or is empty`);
+  }
+  const [selector, value] = operator === "in" ? [next(tokens), literal(left)] : [left, literal(next(tokens))];
+  if (operator === "in" || operator === "contains") return some(selector, (found) => contains(found, value));
+  return some(
+    selector,
+    (found) => (typeof found === "string" ? found : JSON.stringify(found)) === value,
+    operator === "!=",
+  );
+}
+
+function contains(whole: unknown, part: string): boolean {
+  if (typeof whole === "string" || Array.isArray(whole)) return whole.includes(part);
+  return typeof whole === "object" && whole !== null && Object.hasOwn(whole, part);
+}
+
+/** Only maps may lack a key. A misspelt field is an error, since an empty answer would take all servers from a proxy. */
+function select(at: unknown, path: readonly string[], isInMap: boolean): unknown[] {
+  const [name, ...rest] = path;
+  if (name === undefined) return [at];
+  if (Array.isArray(at)) return at.flatMap((each) => select(each, path, false));
+  const isThere = typeof at === "object" && at !== null && Object.hasOwn(at, name);
+  if (isThere) return select((at as Record<string, unknown>)[name], rest, /(Meta|TaggedAddresses)$/.test(name));
+  if (isInMap) return [undefined];
+  throw invalid(`there is no field ${name}`);
+}
+
+function literal(token: string): string {
+  if (token.startsWith("`")) return token.slice(1, -1);
+  return token.startsWith('"') ? token.slice(1, -1).replaceAll(/\\(.)/g, "$1") : token;
+}
+
+function take(tokens: string[], word: string): boolean {
+  return tokens[0] === word && tokens.shift() !== undefined;
+}
+
+function next(tokens: string[]): string {
+  const token = tokens.shift();
+  if (token === undefined) throw invalid("the expression ends too early");
+  return token;
+}
+
+function invalid(why: string): ConsulError {
+  return new ConsulError(500, `Failed to create boolean expression evaluator: ${why}`);
+}

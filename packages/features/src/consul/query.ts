@@ -1,0 +1,55 @@
+/** Reads the parameters that Consul's catalog and health routes share. */
+import { durationMs } from "@patina/base";
+import { ConsulError } from "@patina/consul-protocol";
+import { type Filter, parseFilter } from "./filter.js";
+
+const WAIT_DEFAULT_MS = 300_000;
+const WAIT_MAX_MS = 600_000;
+/** The parameters that change an answer. */
+const SELECTING = ["dc", "passing", "tag", "node-meta", "filter"];
+
+export interface Query {
+  readonly key: string;
+  readonly index: number;
+  readonly waitMs: number;
+  /** All regions, if undefined. */
+  readonly dc: string | undefined;
+  readonly isPassing: boolean;
+  /** In lower case. */
+  readonly tags: readonly string[];
+  readonly nodeMeta: readonly string[];
+  readonly filter: Filter | undefined;
+  /** Patina has one kind of read. Clients get the word that they asked for, and the age in another header. */
+  readonly consistency: string;
+  readonly isCached: boolean;
+}
+
+export function parseQuery({ pathname, searchParams: params }: URL): Query {
+  for (const weak of ["stale", "cached"]) {
+    if (params.has(weak) && params.has("consistent"))
+      throw new ConsulError(400, `Cannot specify ?${weak} with ?consistent, conflicting semantics.`);
+  }
+  const waitMs = durationMs(params.get("wait") || "0");
+  if (waitMs === undefined) throw new ConsulError(400, "Invalid wait time");
+  const index = params.get("index") ?? "";
+  if (!/^\d{0,20}$/.test(index)) throw new ConsulError(400, "Invalid index");
+  const passing = params.get("passing") ?? "false";
+  const isPassing = /^(|1|t|true)$/i.test(passing);
+  if (!isPassing && !/^(0|f|false)$/i.test(passing)) throw new ConsulError(400, "Invalid value for ?passing");
+  const filter = params.get("filter");
+  return {
+    key: JSON.stringify([pathname, ...SELECTING.map((name) => params.getAll(name))]),
+    index: Number(index),
+    waitMs: Math.min(waitMs || WAIT_DEFAULT_MS, WAIT_MAX_MS),
+    dc: params.get("dc") || undefined,
+    isPassing,
+    tags: params
+      .getAll("tag")
+      .filter((tag) => tag !== "")
+      .map((tag) => tag.toLowerCase()),
+    nodeMeta: params.getAll("node-meta"),
+    filter: filter === null ? undefined : parseFilter(filter),
+    consistency: ["stale", "consistent"].find((mode) => params.has(mode)) ?? "leader",
+    isCached: params.has("cached"),
+  };
+}

@@ -1,0 +1,101 @@
+/** Connects Corrosion's HTTP API and admin socket to the agent. */
+import type { Protocol } from "@patina/api";
+import { AppError } from "@patina/base";
+import { type Daemon, type ListenerAuth, readSchema } from "@patina/daemon";
+import type { ReaderPool } from "@patina/queries";
+import { parseSchema, SCHEMAS_TABLE_NAME } from "@patina/store";
+import { systemNow } from "@patina/system";
+import { adminConnections } from "./admin/admin-socket.js";
+import { type CorrosionAgent, defaultCorrosionLimits as limits } from "./ports.js";
+import { httpConnections } from "./http/connections.js";
+import { TableUpdates } from "./http/table-updates.js";
+import { ApplyLag } from "./apply-lag.js";
+
+const ADMIN_CONNECTIONS_MAX = 64;
+/** Streams are then cut without a last line: Corrosion's Rust client resumes only after a broken connection. */
+const LAST_ANSWERS_MS = 200;
+
+interface Wanted {
+  readonly address: string | undefined;
+  readonly adminSocket: string | undefined;
+  readonly token: string | undefined;
+}
+
+export async function startListeners(daemon: Daemon, { address, adminSocket, token }: Wanted): Promise<void> {
+  const lag = new ApplyLag(daemon.store);
+  const readers = daemon.openReaders(new URL("./corrosion-reader.worker.js", import.meta.url));
+  if (adminSocket !== undefined) {
+    await daemon.listen({
+      name: "corrosion.admin_socket",
+      address: adminSocket,
+      protocol: (auth) => ({
+        onConnection: adminConnections(agentOf(daemon, auth, readers, lag)),
+        connectionsMax: ADMIN_CONNECTIONS_MAX,
+        lastAnswersMs: LAST_ANSWERS_MS,
+      }),
+    });
+  }
+  if (address === undefined) return;
+  await daemon.listen({
+    name: "corrosion.address",
+    address,
+    token: { key: "corrosion.token", text: token },
+    inheritsAnywhere: true,
+    protocol: (auth) => httpApi(daemon, agentOf(daemon, auth, readers, lag), lag),
+  });
+}
+
+function httpApi(daemon: Daemon, agent: CorrosionAgent, lag: ApplyLag): Protocol {
+  const updates = new TableUpdates(agent);
+  daemon.onEvent((event) => {
+    if (event.kind !== "changed") return;
+    updates.onChanged(event.rows);
+    if (event.rows.some(({ table }) => table === SCHEMAS_TABLE_NAME)) updates.onNewSchema();
+    if (event.source === "remote") lag.onApplied();
+  });
+  return {
+    ...httpConnections(agent, updates),
+    tls: { names: ["h2", "http/1.1"], silentMs: limits.silentMs },
+    connectionsMax: limits.connectionsMax,
+    lastAnswersMs: LAST_ANSWERS_MS,
+  };
+}
+
+function agentOf(daemon: Daemon, auth: ListenerAuth, readers: ReaderPool, lag: ApplyLag): CorrosionAgent {
+  const { agent, store, liveQueries } = daemon;
+  return {
+    limits,
+    now: systemNow,
+    origin: () => store.origin,
+    admit: async (caller, right, route) => auth.admit({ ...caller, certificate: undefined }, right, route),
+    write: async (statements) => agent.write({ kind: "statements", statements }),
+    query: async ({ sql, params }, deadlineMs, signal) => readers.query(sql, params, deadlineMs, signal),
+    subscribe: async (query, given) => {
+      const options = { ...given, isCorrosion: true };
+      return typeof query === "string"
+        ? liveQueries.attach(query, options)
+        : liveQueries.open(query.sql, query.params, options);
+    },
+    subscriptions: async () => liveQueries.list(),
+    tables: () => parseSchema(agent.schema().sql).tables.map(({ name }) => name),
+    holdings: () => store.holdings(),
+    health: () => ({ problems: agent.readiness().reasons, lagP99: lag.p99(), unapplied: store.quarantinedCount() }),
+    peers: () => daemon.members(),
+    roundTripsMs: async () => daemon.roundTripsMs(),
+    reloadSchema: async () => reloadSchema(daemon),
+  };
+}
+
+async function reloadSchema({ config, agent, log }: Daemon): Promise<readonly string[]> {
+  if (config.schema === undefined) {
+    throw new AppError("config-invalid", "this agent has no schema files", {
+      hint: "Set schema.paths, or use `patina schema apply`.",
+    });
+  }
+  const { plan, write, version } = await agent.planSchema(readSchema(config.schema.paths), []);
+  if (write === undefined) return [];
+  const outcome = await agent.write({ kind: "rows", rows: [write] });
+  if (!outcome.ok) throw outcome.error;
+  log.info({ audit: { who: "the admin socket", version } }, "the schema files were applied");
+  return plan.adds;
+}

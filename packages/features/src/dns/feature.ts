@@ -1,0 +1,53 @@
+/** Answers DNS queries for apps. Manual: ops/guide/placement.md. */
+import { messageOf } from "@patina/base";
+import { addressSchema, type Feature } from "@patina/daemon";
+import { Counter } from "prom-client";
+import { z } from "zod";
+import type { GlobalContext } from "../context.js";
+
+/** More addresses would not fit into a datagram, and clients try only a few. */
+const RECORDS_MAX = 16;
+
+const sections = {
+  dns: z
+    .strictObject({
+      /** UDP and TCP. */
+      address: addressSchema,
+      /** The server answers `<app>.<domain>` and `<app>.<region>.<domain>`. */
+      domain: z
+        .string()
+        .regex(/^[a-z0-9-]+(\.[a-z0-9-]+)*$/, "must be lower-case labels without a dot at the end")
+        .max(190),
+      /** How long resolvers may cache an answer. Short, since apps move. */
+      ttl_seconds: z.number().int().min(0).max(3600).default(5),
+      /** For the DNS alone, instead of those of `endpoints`. */
+      address_column: z.string().min(1).optional(),
+      only: z.record(z.string(), z.string()).optional(),
+    })
+    .optional(),
+};
+
+export const dns: Feature<GlobalContext, typeof sections> = {
+  sections,
+  async start({ daemon, rib, resolve, endpointRules, isSwitchedOff }, config) {
+    const leftOut = new Counter({
+      name: "patina_dns_left_out_total",
+      help: "Machines for which DNS answers had no room.",
+      registers: [daemon.metrics.registry],
+    });
+    if (config.dns === undefined) return;
+    const { address, domain, ttl_seconds: ttlSeconds } = config.dns;
+    const { address_column: addressColumn = endpointRules.addressColumn, only = endpointRules.only } = config.dns;
+    const { DnsServer } = await import("./dns-server.js");
+    const server = await DnsServer.start({
+      address,
+      config: { domain, ttlSeconds, rules: { addressColumn, only }, recordsMax: RECORDS_MAX },
+      resolve,
+      names: { hasRegion: (region) => rib.regions.has(region), spellingOf: (lower) => rib.fib.spellingOf(lower) },
+      isOff: () => isSwitchedOff("dns"),
+      onLeftOut: (machines) => leftOut.inc(machines),
+      onFault: (thrown) => daemon.log.error({ reason: messageOf(thrown) }, "a DNS query was not answered"),
+    });
+    daemon.onStop(async () => server.close());
+  },
+};

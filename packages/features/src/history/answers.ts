@@ -1,0 +1,71 @@
+/** Answers questions about an app's past from one agent's journal. */
+import { setImmediate } from "node:timers/promises";
+import { changeBetween, type History, type HistoryCoverage, type PastMachines } from "@patina/endpoints";
+import type { HistoryRange } from "./routes.js";
+import type { HistoryJournal } from "./journal.js";
+
+/** An answer with more machines is cut off, and says so. */
+const MACHINES_MAX = 10_000;
+const UNDONE_PER_STEP = 2000;
+
+const iso = (ms: number): string => new Date(ms).toISOString();
+
+export function changesIn(
+  journal: HistoryJournal,
+  region: string,
+  app: string,
+  { sinceMs, untilMs, limit }: HistoryRange,
+): History {
+  const entries = journal.changes(app, sinceMs, { at: untilMs, seq: Infinity }, limit + 1);
+  const changes = entries
+    .slice(0, limit)
+    .map(({ at, id, from, to }) => ({ at: iso(at), region, id, change: changeBetween(from, to), from, to }));
+  return {
+    changes,
+    regions: [coverageOf(journal, region, sinceMs, untilMs)],
+    missing: [],
+    more: entries.length > limit,
+  };
+}
+
+/** Takes the present machines, and undoes every later change. */
+export async function machinesAt(
+  journal: HistoryJournal,
+  region: string,
+  app: string,
+  atMs: number,
+): Promise<PastMachines> {
+  const present = journal.present(app, MACHINES_MAX + 1);
+  const states = new Map(present.map(({ table, id, to }) => [`${table} ${id}`, { id, state: to }]));
+  for (let end = { at: Infinity, seq: Infinity }; ; await setImmediate()) {
+    const entries = journal.changes(app, atMs + 1, end, UNDONE_PER_STEP);
+    for (const { table, id, from } of entries) states.set(`${table} ${id}`, { id, state: from });
+    if (entries.length < UNDONE_PER_STEP) break;
+    end = entries.at(-1) ?? end;
+  }
+  const coverage = coverageOf(journal, region, atMs, atMs);
+  if (atMs < journal.completeSinceMs) {
+    const missing = [{ region, reason: `its history begins at ${coverage.complete_since}` }];
+    return { at: iso(atMs), complete: false, machines: [], regions: [], missing, more: false };
+  }
+  const all = [...states.values()].flatMap(({ id, state }) => (state === null ? [] : [{ region, id, ...state }]));
+  const more = Math.max(present.length, all.length) > MACHINES_MAX;
+  const machines = all.sort((a, b) => (a.id < b.id ? -1 : 1)).slice(0, MACHINES_MAX);
+  return {
+    at: iso(atMs),
+    complete: !more && coverage.gaps.length === 0,
+    machines,
+    regions: [coverage],
+    missing: [],
+    more,
+  };
+}
+
+function coverageOf(journal: HistoryJournal, region: string, sinceMs: number, untilMs: number): HistoryCoverage {
+  const gaps = journal.gaps().filter(({ from, to }) => to >= sinceMs && from <= untilMs);
+  return {
+    region,
+    complete_since: iso(journal.completeSinceMs),
+    gaps: gaps.map(({ from, to }) => ({ from: iso(from), to: iso(to) })),
+  };
+}

@@ -1,0 +1,51 @@
+/** Records what ran where: each worker keeps a journal, and routers merge those of all regions. Manual: ops/guide/history.md. */
+import type { Feature } from "@patina/daemon";
+import { systemNow } from "@patina/system";
+import { z } from "zod";
+import type { GlobalContext, RegionalContext } from "../context.js";
+import { notConfigured } from "../on-demand.js";
+import { changesIn, machinesAt } from "./answers.js";
+import { fleetHistory } from "./fleet-history.js";
+import type { HistoryJournal } from "./journal.js";
+import { addHistoryRoutes, historyOperations, type HistoryPort } from "./routes.js";
+
+const DAY_MS = 86_400_000;
+const wallMs = (): number => systemNow().wallMs;
+
+const sections = {
+  /** Records each change of a machine's state, worker or address in a local file. The oldest changes are deleted first. */
+  history: z
+    .strictObject({
+      enabled: z.boolean().default(false),
+      days: z.number().positive().max(3650).default(7),
+      changes_max: z.number().int().positive().default(500_000),
+    })
+    .prefault({}),
+};
+
+export const regionalHistory: Feature<RegionalContext, typeof sections> = {
+  sections,
+  operations: historyOperations,
+  async start({ daemon, routes, endpointRules }, config) {
+    const { enabled, days, changes_max: changesMax } = config.history;
+    const options = { keepMs: days * DAY_MS, changesMax, addressColumn: endpointRules.addressColumn };
+    const recorder = enabled ? new (await import("./recorder.js")).Recorder(daemon, options) : undefined;
+    daemon.onStop(() => recorder?.close());
+    const journal = (): HistoryJournal => {
+      if (recorder === undefined) throw notConfigured("history", "history.enabled");
+      return recorder.journal;
+    };
+    const { name: region } = daemon.store.cluster;
+    const history: HistoryPort = {
+      changes: async (app, range) => changesIn(journal(), region, app, range),
+      machinesAt: async (app, atMs) => machinesAt(journal(), region, app, atMs),
+    };
+    addHistoryRoutes(routes, history, wallMs);
+  },
+};
+
+export const globalHistory: Feature<GlobalContext> = {
+  sections: {},
+  operations: historyOperations,
+  start: ({ routes, agents, regions }) => addHistoryRoutes(routes, fleetHistory(agents, regions), wallMs),
+};

@@ -1,0 +1,44 @@
+/** Merges an app's history from all regions, because the index does not know where an app used to run. */
+import type { PatinaClient } from "@patina/api";
+import { messageOf } from "@patina/base";
+import type { HistoryEnd, PastMachines } from "@patina/endpoints";
+import type { RegionRequests } from "../context.js";
+import type { HistoryPort } from "./routes.js";
+
+export function fleetHistory(agents: RegionRequests, regions: () => readonly string[]): HistoryPort {
+  /** An agent that was down has a gap, which another agent of its region may not have. */
+  async function gather<T extends HistoryEnd>(
+    request: (client: PatinaClient) => Promise<T>,
+  ): Promise<{ parts: T[]; end: HistoryEnd }> {
+    const isWhole = (part: T): boolean =>
+      part.missing.length === 0 && part.regions.every(({ gaps }) => gaps.length === 0);
+    const names = regions().toSorted();
+    const outcomes = await Promise.allSettled(names.map(async (region) => agents.ask(region, request, isWhole)));
+    const parts = outcomes.flatMap((outcome) => (outcome.status === "fulfilled" ? [outcome.value] : []));
+    const missing = outcomes.flatMap((outcome, at) =>
+      outcome.status === "fulfilled"
+        ? outcome.value.missing
+        : [{ region: names[at] ?? "", reason: messageOf(outcome.reason) }],
+    );
+    return {
+      parts,
+      end: { regions: parts.flatMap((part) => part.regions), missing, more: parts.some(({ more }) => more) },
+    };
+  }
+  return {
+    async changes(app, { sinceMs, untilMs, limit }) {
+      const until = untilMs === Infinity ? {} : { until: new Date(untilMs).toISOString() };
+      const query = { since: new Date(sinceMs).toISOString(), ...until, limit: String(limit) };
+      const { parts, end } = await gather(async (client) => client.history(app, query));
+      const changes = parts.flatMap((part) => part.changes).sort((a, b) => (a.at > b.at ? -1 : Number(a.at < b.at)));
+      return { changes: changes.slice(0, limit), ...end, more: end.more || changes.length > limit };
+    },
+    async machinesAt(app, atMs) {
+      const at = new Date(atMs).toISOString();
+      const path = `/v1/apps/${encodeURIComponent(app)}/history/machines?at=${at}`;
+      const { parts, end } = await gather(async (client) => client.request<PastMachines>(path));
+      const complete = parts.length > 0 && end.missing.length === 0 && parts.every((part) => part.complete);
+      return { at, complete, machines: parts.flatMap((part) => part.machines), ...end };
+    },
+  };
+}

@@ -1,0 +1,36 @@
+/** The journal gives back every past moment, and admits what it has forgotten. */
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { machinesAt } from "./answers.js";
+import { HistoryJournal } from "./journal.js";
+
+const row = fc.record({
+  app: fc.constantFrom("a", "b"),
+  state: fc.constantFrom("started", "stopped"),
+  worker: fc.constantFrom("1", "2"),
+  address: fc.constant(""),
+});
+const writes = fc.array(fc.tuple(fc.constantFrom("x", "y", "z"), fc.option(row, { nil: undefined })), {
+  maxLength: 30,
+});
+
+test("each moment is right, or reported as missing", async () => {
+  await fc.assert(
+    fc.asyncProperty(writes, fc.integer({ min: 1, max: 60 }), async (steps, changesMax) => {
+      const journal = new HistoryJournal(":memory:", 0);
+      steps.forEach(([id, written], atMs) =>
+        journal.record([{ table: "machines", key: Buffer.from(id), id, atMs, row: written }]),
+      );
+      journal.prune(100, 1000, changesMax);
+      for (const atMs of steps.keys()) {
+        const then = [...new Map(steps.slice(0, atMs + 1))].flatMap(([id, it]) =>
+          it?.app === "a" ? [`${id} ${it.state} ${it.worker}`] : [],
+        );
+        const { machines, complete } = await machinesAt(journal, "iad", "a", atMs);
+        if (complete) expect(machines.map((it) => `${it.id} ${it.state} ${it.worker}`)).toEqual(then.sort());
+        else expect((steps.length - atMs) * 2).toBeGreaterThan(changesMax); // A write is at most two changes.
+      }
+      journal.close();
+    }),
+  );
+});

@@ -1,0 +1,151 @@
+/**
+ * The file `history.db`: the last seen state of every machine, and each change of it. The file belongs to one agent and is not replicated,
+ * since every agent sees every change anyway.
+ */
+import type { MachineState } from "@patina/endpoints";
+import { Database, type PreparedStatement } from "@patina/sqlite";
+
+const SCHEMA = `
+  CREATE TABLE IF NOT EXISTS present (tbl TEXT, key BLOB, app TEXT, id TEXT, at INTEGER, value TEXT, PRIMARY KEY (tbl, key)) WITHOUT ROWID;
+  CREATE INDEX IF NOT EXISTS present_by_app ON present (app);
+  CREATE TABLE IF NOT EXISTS changes (seq INTEGER PRIMARY KEY, at INTEGER, app TEXT, tbl TEXT, id TEXT, before TEXT, after TEXT);
+  CREATE INDEX IF NOT EXISTS changes_by_app ON changes (app, at);
+  CREATE TABLE IF NOT EXISTS runs (began INTEGER, ended INTEGER);
+  CREATE TABLE IF NOT EXISTS complete (since INTEGER);`;
+
+/** Changes deleted in one step. */
+const PRUNED_MAX = 2000;
+const RUNS_MAX = 100;
+
+export interface RowName {
+  readonly table: string;
+  readonly key: Uint8Array;
+}
+
+export interface Sighting extends RowName {
+  readonly id: string;
+  readonly atMs: number;
+  /** Undefined for a deleted row. */
+  readonly row: (MachineState & { readonly app: string }) | undefined;
+}
+
+export interface Entry {
+  readonly seq: number;
+  readonly at: number;
+  readonly table: string;
+  readonly id: string;
+  readonly from: MachineState | null;
+  readonly to: MachineState | null;
+}
+
+export class HistoryJournal {
+  readonly #db: Database;
+  readonly #statements = new Map<string, PreparedStatement>();
+
+  constructor(path: string, nowMs: number) {
+    this.#db = new Database(path);
+    try {
+      // No write waits for the disk. A power failure may damage the file, and then a new one begins.
+      this.#db.exec(`PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF; PRAGMA cache_size = -2048; ${SCHEMA}`);
+      this.#sql("INSERT INTO complete SELECT ? WHERE NOT EXISTS (SELECT 1 FROM complete)").run(nowMs);
+      this.#sql("INSERT INTO runs VALUES (?, ?)").run(nowMs, nowMs);
+    } catch (thrown) {
+      this.#db.close();
+      throw thrown;
+    }
+  }
+
+  close(): void {
+    this.#db.close();
+  }
+
+  get completeSinceMs(): number {
+    return this.#sql("SELECT since FROM complete").pluck().get() as number;
+  }
+
+  /** The times between two runs of the agent. */
+  gaps(): { from: number; to: number }[] {
+    const sql = `SELECT * FROM (SELECT lag(ended) OVER (ORDER BY rowid) AS "from", began AS "to" FROM runs) WHERE "from" NOT NULL`;
+    return this.#sql(sql).all() as { from: number; to: number }[];
+  }
+
+  record(sightings: readonly Sighting[]): void {
+    const sinceMs = this.completeSinceMs;
+    this.#db.transaction(() => sightings.forEach((sighting) => this.#recordOne(sighting, sinceMs)))();
+  }
+
+  /** Notes that the agent still runs, and deletes some of the changes that are too old or too many. Returns true if more of them are left. */
+  prune(nowMs: number, keepMs: number, changesMax: number): boolean {
+    return this.#db.transaction(() => {
+      this.#sql("UPDATE runs SET ended = ? WHERE rowid = (SELECT max(rowid) FROM runs)").run(nowMs);
+      const oldest = `seq < (SELECT min(seq) FROM changes) + ${PRUNED_MAX}`;
+      const sql = `DELETE FROM changes WHERE ${oldest} AND (at < ? OR seq <= (SELECT max(seq) FROM changes) - ?) RETURNING at`;
+      const times = this.#sql(sql)
+        .pluck()
+        .all(nowMs - keepMs, changesMax) as number[];
+      const hasForgotten =
+        this.#sql("DELETE FROM runs WHERE rowid <= (SELECT max(rowid) FROM runs) - ?").run(RUNS_MAX).changes > 0;
+      if (times.length > 0 || hasForgotten) {
+        this.#sql("UPDATE complete SET since = max(since, ?, (SELECT min(began) FROM runs))").run(
+          Math.max(0, ...times) + 1,
+        );
+      }
+      return times.length === PRUNED_MAX;
+    })();
+  }
+
+  /** An app's changes from `sinceMs` on that come before `end`, the newest first. */
+  changes(app: string, sinceMs: number, end: Pick<Entry, "at" | "seq">, limit: number): Entry[] {
+    const sql =
+      "SELECT seq, at, tbl, id, before, after FROM changes WHERE app = ? AND at >= ? AND (at, seq) < (?, ?) ORDER BY at DESC, seq DESC LIMIT ?";
+    const rows = this.#sql(sql).raw().all(app, sinceMs, end.at, end.seq, limit) as [
+      number,
+      number,
+      string,
+      string,
+      string | null,
+      string | null,
+    ][];
+    return rows.map(([seq, at, table, id, from, to]) => ({ seq, at, table, id, from: stateIn(from), to: stateIn(to) }));
+  }
+
+  present(app: string, limit: number): Pick<Entry, "table" | "id" | "to">[] {
+    const rows = this.#sql("SELECT tbl, id, value FROM present WHERE app = ? LIMIT ?").raw().all(app, limit) as [
+      string,
+      string,
+      string,
+    ][];
+    return rows.map(([table, id, value]) => ({ table, id, to: stateIn(value) }));
+  }
+
+  /** The known rows, in pages. */
+  rowsAfter(after: RowName | undefined, limit: number): RowName[] {
+    const sql = `SELECT tbl AS "table", key FROM present WHERE (tbl, key) > (?, ?) ORDER BY tbl, key LIMIT ?`;
+    return this.#sql(sql).all(after?.table ?? "", after?.key ?? "", limit) as RowName[];
+  }
+
+  #recordOne({ table, key, id, atMs, row }: Sighting, sinceMs: number): void {
+    type Present = { app: string; at: number; value: string } | undefined;
+    const before = this.#sql("SELECT app, at, value FROM present WHERE tbl = ? AND key = ?").get(table, key) as Present;
+    const value = row && JSON.stringify([row.state, row.worker, row.address]);
+    if (before?.app === row?.app && before?.value === value) return;
+    const at = Math.max(atMs, before?.at ?? 0); // A new owner's write wins even if its clock is behind.
+    const add = this.#sql("INSERT INTO changes VALUES (NULL, ?, ?, ?, ?, ?, ?)");
+    if (before !== undefined && before.app !== row?.app) add.run(at, before.app, table, id, before.value, null);
+    if (row === undefined) return void this.#sql("DELETE FROM present WHERE tbl = ? AND key = ?").run(table, key);
+    if (at >= sinceMs) add.run(at, row.app, table, id, before?.app === row.app ? before.value : null, value);
+    this.#sql("INSERT OR REPLACE INTO present VALUES (?, ?, ?, ?, ?, ?)").run(table, key, row.app, id, at, value);
+  }
+
+  #sql(sql: string): PreparedStatement {
+    const statement = this.#statements.get(sql) ?? this.#db.prepare(sql);
+    this.#statements.set(sql, statement);
+    return statement;
+  }
+}
+
+function stateIn(text: string | null): MachineState | null {
+  if (text === null) return null;
+  const [state, worker, address] = JSON.parse(text) as [string, string, string];
+  return { state, worker, address };
+}

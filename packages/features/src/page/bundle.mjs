@@ -1,0 +1,40 @@
+/** Builds the files that routers serve at /ui/. The land of the map is drawn here, so that the browser needs no atlas. */
+import { cpSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { geoEquirectangular, geoPath } from "d3-geo";
+import { feature } from "topojson-client";
+
+const here = fileURLToPath(new URL(".", import.meta.url));
+/** As in world-map.tsx. */
+const [NORTH, SOUTH] = [76, -56];
+const UNITS_PER_DEGREE = 4;
+
+export async function bundleFiles(root, build) {
+  const dir = join(root, "global/bundle/page");
+  await build({
+    input: { main: join(here, "browser/main.tsx") },
+    platform: "browser",
+    transform: { jsx: { runtime: "automatic", importSource: "preact" } },
+    output: { dir, format: "esm", minify: true },
+  });
+  cpSync(join(here, "static"), dir, { recursive: true });
+  writeFileSync(join(dir, "land.svg"), land());
+}
+
+/** The outlines are Natural Earth's, which are in the public domain. */
+function land() {
+  const require = createRequire(import.meta.url);
+  const atlas = require("world-atlas/land-110m.json");
+  const [width, height] = [360 * UNITS_PER_DEGREE, (NORTH - SOUTH) * UNITS_PER_DEGREE];
+  const projection = geoEquirectangular()
+    .scale(width / (2 * Math.PI))
+    .translate([width / 2, NORTH * UNITS_PER_DEGREE])
+    .clipExtent([
+      [0, 0],
+      [width, height],
+    ]);
+  const path = geoPath(projection).digits(0)(feature(atlas, atlas.objects.land));
+  return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" preserveAspectRatio="none"><path d="${path}"/></svg>`;
+}

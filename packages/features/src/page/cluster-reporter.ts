@@ -1,0 +1,102 @@
+/** Sums up all members of this cluster in one document, since a browser cannot ask 5,000 agents. It works only while somebody asks. */
+import { PatinaClient, type Readiness } from "@patina/api";
+import type { Daemon } from "@patina/daemon";
+import { systemNow } from "@patina/system";
+import type { ClusterReport, WorkerState } from "./documents.js";
+
+/** Members are asked for their readiness in turn: all of 5,000 within about three minutes. */
+const ASKED_PER_ROUND = 50;
+const ROUND_EVERY_MS = 2000;
+const TIMEOUT_MS = 1500;
+const NOTICES_MAX = 10;
+const SECONDS_KEPT = 120;
+const STATES: Readonly<Record<string, WorkerState>> = { suspect: "suspect", left: "stopped", dead: "dead" };
+
+export class ClusterReporter {
+  readonly #daemon: Daemon;
+  readonly #differing: ReadonlySet<string>;
+  /** By node. A member that refuses this agent's certificate gives no reasons. */
+  readonly #readiness = new Map<string, Partial<Readiness>>();
+  /** Changed rows by second. */
+  readonly #changes = new Map<number, number>();
+  readonly #firstSecond = second();
+  #roundMs = -Infinity;
+  #turn = 0;
+
+  constructor(daemon: Daemon, differing: ReadonlySet<string>) {
+    this.#daemon = daemon;
+    this.#differing = differing;
+    daemon.onEvent((event) => {
+      if (event.kind !== "changed") return;
+      const now = second();
+      if (!this.#changes.has(now))
+        for (const old of this.#changes.keys()) if (old < now - SECONDS_KEPT) this.#changes.delete(old);
+      this.#changes.set(
+        now,
+        (this.#changes.get(now) ?? 0) + event.rows.filter(({ table }) => !table.startsWith("_patina")).length,
+      );
+    });
+  }
+
+  report(isDetailed: boolean): ClusterReport {
+    const { store, nodeId, apiUrl } = this.#daemon;
+    const members = new Map(
+      this.#daemon.members().map(({ nodeId: node, state, meta }) => [node, { state, api: meta.api }]),
+    );
+    members.set(nodeId, { state: "alive", api: apiUrl });
+    this.#askSome(new Map([...members].flatMap(([node, { state, api }]) => (state === "alive" ? [[node, api]] : []))));
+    const names = store.workers.all();
+    const nameOf = (node: string): string =>
+      names.get(node) ?? members.get(node)?.api.replace(/^\w+:\/\//, "") ?? node.slice(0, 8);
+    const tiles = [...new Set([nodeId, ...store.members.roster()])].map((node) => {
+      return [nameOf(node), STATES[members.get(node)?.state ?? "dead"] ?? this.#stateOfRunning(node)] as const;
+    });
+    const workers: Partial<Record<WorkerState, number>> = {};
+    for (const [, state] of tiles) workers[state] = (workers[state] ?? 0) + 1;
+    const said = [...this.#readiness].flatMap(([node, { reasons = [], warnings = [] }]) =>
+      [...reasons, ...warnings].map((text) => [text, node] as const),
+    );
+    const notices = [...new Map(said)].slice(0, NOTICES_MAX).map(([text, node]) => ({ worker: nameOf(node), text }));
+    const summary = { by: nameOf(nodeId), workers, notices, checkpoints: this.#checkpoints() };
+    if (!isDetailed) return summary;
+    const length = Math.min(SECONDS_KEPT, second() - this.#firstSecond);
+    return {
+      ...summary,
+      tiles,
+      changes: Array.from({ length }, (_, at) => this.#changes.get(second() - length + at) ?? 0),
+    };
+  }
+
+  #stateOfRunning(node: string): WorkerState {
+    if (this.#differing.has(node)) return "differs";
+    return this.#readiness.get(node)?.ready === false ? "behind" : "alive";
+  }
+
+  #checkpoints(): ClusterReport["checkpoints"] {
+    if (this.#daemon.config.checkpoint === undefined) return null;
+    const notes = this.#daemon.store.checkpoints.list();
+    const ageOf = (isProved: boolean): number | null => {
+      const times = notes.filter(({ level }) => (level === "verified") === isProved).map(({ atMs }) => atMs);
+      return times.length === 0 ? null : Math.max(0, Math.round(systemNow().wallMs - Math.max(...times)));
+    };
+    return { ageMs: ageOf(false), provedAgeMs: ageOf(true) };
+  }
+
+  #askSome(running: ReadonlyMap<string, string>): void {
+    for (const node of this.#readiness.keys()) if (!running.has(node)) this.#readiness.delete(node);
+    const { monotonicMs } = systemNow();
+    if (monotonicMs - this.#roundMs < ROUND_EVERY_MS) return;
+    this.#roundMs = monotonicMs;
+    if (this.#turn >= running.size) this.#turn = 0;
+    for (const [node, api] of [...running].slice(this.#turn, (this.#turn += ASKED_PER_ROUND))) {
+      new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).request<Readiness | null>("/readyz", { accept: [503] }).then(
+        (readiness) => readiness && this.#readiness.set(node, readiness),
+        () => this.#readiness.delete(node), // Membership decides whether the agent is dead.
+      );
+    }
+  }
+}
+
+function second(): number {
+  return Math.floor(systemNow().monotonicMs / 1000);
+}

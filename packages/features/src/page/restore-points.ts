@@ -1,0 +1,59 @@
+/** Reads from this agent's object store to which times a cluster can be restored, and what a restore would fetch. */
+import { AppError, must } from "@patina/base";
+import { listCheckpoints, type ObjectStore, readChain, readProofs } from "@patina/checkpoint";
+import type { DaemonConfig } from "@patina/daemon";
+import { openCheckpoints } from "@patina/recovery";
+import type { RestorePoints, RestorePreview } from "./documents.js";
+
+/** Two days have 17,000 deltas. Of those within 2 % of each other's age only one is listed, which leaves a few hundred. */
+const AGE_STEP = 1.02;
+
+export class RestorePointReader {
+  readonly #config: DaemonConfig["checkpoint"];
+  #objects: ObjectStore | undefined;
+
+  constructor(config: DaemonConfig["checkpoint"]) {
+    this.#config = config;
+  }
+
+  async list(cluster: string): Promise<RestorePoints> {
+    const objects = await this.#open();
+    const [entries, proofs, nowMs] = await Promise.all([
+      listCheckpoints(objects, cluster),
+      readProofs(objects, cluster),
+      objects.now(),
+    ]);
+    let nextAgeMs = -Infinity;
+    const points = entries.toReversed().flatMap(({ id, takenAtMs: atMs, generation, level }) => {
+      if (level !== "base" && nowMs - atMs < nextAgeMs) return [];
+      nextAgeMs = (nowMs - atMs) * AGE_STEP;
+      return [{ id, atMs, generation, isBase: level === "base", isProved: proofs.has(id) }];
+    });
+    const drill = [...proofs.values()].at(-1);
+    return {
+      nowMs,
+      total: entries.length,
+      points: points.reverse(),
+      lastDrill: drill === undefined ? null : { tookMs: drill.tookMs, bytes: drill.bytes },
+    };
+  }
+
+  async preview(cluster: string, id: string): Promise<Omit<RestorePreview, "beyond">> {
+    const chain = await readChain(await this.#open(), cluster, id);
+    const sum = (field: "bytes" | "stored"): number =>
+      chain.flatMap(({ content }) => content.chunks).reduce((all, chunk) => all + chunk[field], 0);
+    return {
+      checkpoint: must(chain.at(-1), "a checkpoint").id,
+      checkpoints: chain.length,
+      bytes: sum("bytes"),
+      storedBytes: sum("stored"),
+    };
+  }
+
+  async #open(): Promise<ObjectStore> {
+    if (this.#config !== undefined) return (this.#objects ??= await openCheckpoints(this.#config));
+    throw new AppError("checkpoint-unknown", "no object store for checkpoints is configured", {
+      hint: "Set checkpoint.store at the agents.",
+    });
+  }
+}

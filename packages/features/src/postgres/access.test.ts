@@ -1,0 +1,62 @@
+/** Who is let in at the listener for PostgreSQL's clients, and its TLS. */
+import { execFile } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { needs } from "@patina/base/testing";
+import type { Wanted, WholeAgent } from "@patina/daemon/testing";
+import pg from "pg";
+import { expect, onTestFinished, test } from "vitest";
+import { startAgent } from "./testing/postgres-agent.js";
+
+const withToken = (address: string): object => ({ postgres: { address, token: "fixed" } });
+const withOlderKeys = (address: string): object => ({ corrosion: { postgres_address: address, token: "fixed" } });
+
+async function start(wanted: Wanted): Promise<WholeAgent> {
+  const agent = await startAgent("CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY);", wanted);
+  onTestFinished(async () => agent.stop());
+  return agent;
+}
+
+async function logIn({ port }: WholeAgent, options: pg.ClientConfig): Promise<pg.Client> {
+  const client = new pg.Client({ host: "127.0.0.1", port, user: "u", ...options });
+  await client.connect();
+  onTestFinished(async () => client.end());
+  return client;
+}
+
+test.each<[string, Wanted]>([
+  ["its own token", { sections: withToken }],
+  ["the keys of released configurations", { sections: withOlderKeys }],
+  ["enforced access", { isEnforced: true }],
+  ["both", { isEnforced: true, sections: withToken }],
+])("with %s, only tokens log in, and only until they are revoked", async (_name, wanted) => {
+  const agent = await start(wanted);
+  const { tokens } = agent.daemon.access;
+  const reader = await tokens.create({ name: "", right: "read", expires_in_seconds: 3600 });
+  await expect(logIn(agent, { password: "wrong" })).rejects.toMatchObject({ code: "28P01" });
+  const client = await logIn(agent, { password: reader.token });
+  expect((await client.query("SELECT id FROM notes")).rowCount).toBe(0);
+  await tokens.revoke(reader.stored.id);
+  await expect(client.query("SELECT id FROM notes")).rejects.toMatchObject({ code: "28P01" });
+});
+
+test("an agent with a certificate offers TLS, and a failed handshake ends only its connection", async () => {
+  const agent = await start({ isEnforced: true, sections: withToken });
+  await expect(logIn(agent, { password: "fixed", ssl: true })).rejects.toThrow("certificate");
+  const ssl = { ca: readFileSync(join(agent.dir, "ca.crt")), host: "127.0.0.1" };
+  await expect(logIn(agent, { password: "wrong", ssl })).rejects.toMatchObject({ code: "28P01" });
+  const client = await logIn(agent, { password: "fixed", ssl });
+  expect((await client.query("SELECT 'secret' AS word")).rows).toEqual([{ word: "secret" }]);
+});
+
+test("an agent without a certificate declines TLS", async () => {
+  await expect(logIn(await start({}), { ssl: true })).rejects.toThrow("does not support SSL");
+});
+
+test("psql verifies the agent's certificate", needs("psql"), async () => {
+  const { port, dir } = await start({ isEnforced: true, sections: withToken });
+  const target = `host=127.0.0.1 port=${port} password=fixed sslmode=verify-full sslrootcert=${dir}/ca.crt`;
+  const { stdout } = await promisify(execFile)("psql", ["-XAtw", target, "-c", "SELECT 6 * 7"]);
+  expect(stdout).toBe("42\n");
+});

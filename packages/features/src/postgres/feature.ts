@@ -1,0 +1,38 @@
+/**
+ * Read-only queries for PostgreSQL's clients. Manual: ops/guide/postgres.md.
+ *
+ *   wire/     the protocol: logging in, simple and extended queries, cancelling
+ *   sql/      for the processes that run queries: PostgreSQL's syntax, functions and catalogs, as far as clients need them
+ */
+import { addressSchema, type Feature, listenerTokenSchema } from "@patina/daemon";
+import { z } from "zod";
+import type { AgentContext } from "../context.js";
+import type { Wanted } from "./listener.js";
+
+const sections = {
+  postgres: z.strictObject({ address: addressSchema, token: listenerTokenSchema.optional() }).optional(),
+};
+
+/** Released configurations have this listener in another section. */
+const olderKeys = z.object({ corrosion: z.object({ postgres_address: z.string(), token: z.string().optional() }) });
+
+export const postgres: Feature<AgentContext, typeof sections> = {
+  sections,
+  async start({ daemon }, config) {
+    const listen = async (wanted: Wanted): Promise<void> =>
+      (await import("./listener.js")).startListener(daemon, wanted);
+    if (config.postgres !== undefined) {
+      const { address, token } = config.postgres;
+      await listen({ name: "postgres.address", address, token: { key: "postgres.token", text: token } });
+    }
+    const older = olderKeys.safeParse(config).data?.corrosion;
+    if (older === undefined) return;
+    const token = { key: "corrosion.token", text: older.token };
+    await listen({
+      name: "corrosion.postgres_address",
+      address: older.postgres_address,
+      token,
+      inheritsAnywhere: true,
+    });
+  },
+};

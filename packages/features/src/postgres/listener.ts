@@ -1,0 +1,37 @@
+/** Connects the listener for PostgreSQL's clients to the agent. */
+import type { Daemon, ListenerAccess, ListenerAuth } from "@patina/daemon";
+import { newBytes } from "@patina/system";
+import { defaultPostgresLimits as limits, type PostgresAgent } from "./ports.js";
+import { postgresConnections } from "./wire/connections.js";
+
+export type Wanted = ListenerAccess & { readonly name: string };
+
+const NOT_HTTP = { method: "", url: "", host: undefined, origin: undefined, userAgent: undefined };
+const LAST_ANSWERS_MS = 200;
+
+export async function startListener(daemon: Daemon, wanted: Wanted): Promise<void> {
+  const readers = daemon.openReaders(new URL("./postgres-reader.worker.js", import.meta.url));
+  const agentOf = (auth: ListenerAuth): PostgresAgent => ({
+    limits,
+    needsPassword: auth.needsCredential,
+    admit: async ({ password, from, to }) => {
+      const authorization = password === undefined ? undefined : `Bearer ${password}`;
+      await auth.admit(
+        { ...NOT_HTTP, authorization, certificate: undefined, from, to },
+        "read",
+        "PostgreSQL's protocol",
+      );
+    },
+    query: async ({ sql, params }, signal) => readers.query(sql, params, undefined, signal),
+    newSecret: newBytes,
+  });
+  await daemon.listen({
+    ...wanted,
+    protocol: (auth) => ({
+      onConnection: postgresConnections(agentOf(auth)),
+      tls: { names: ["postgresql"], silentMs: limits.loginMs },
+      connectionsMax: limits.connectionsMax,
+      lastAnswersMs: LAST_ANSWERS_MS,
+    }),
+  });
+}

@@ -1,0 +1,54 @@
+/** Lists machines as targets for Prometheus' `http_sd`. Manual: ops/guide/prometheus.md. */
+import { setImmediate } from "node:timers/promises";
+import { AppError } from "@patina/base";
+import type { Feature } from "@patina/daemon";
+import { z } from "zod";
+import type { RegionalContext } from "../context.js";
+import type { FollowedCatalog } from "../followed-catalog.js";
+import { notConfigured } from "../on-demand.js";
+import { prometheusTargets } from "./targets.js";
+
+const TARGETS_PER_STEP = 200;
+
+const sections = { prometheus: z.strictObject({ discovery: z.boolean().default(false) }).prefault({}) };
+
+export const prometheus: Feature<RegionalContext, typeof sections> = {
+  sections,
+  operations: {
+    "GET /v1/discovery/prometheus": {
+      right: "read",
+      summary: "Lists machines as targets for Prometheus' http_sd.",
+      query: {
+        app: "Only this app; may be repeated.",
+        region: "Only this region; may be repeated.",
+        port: "Replaces the machines' ports.",
+        all: "true: also stopped machines, and those whose worker is down.",
+      },
+    },
+  },
+  async start({ routes, followCatalog }, config) {
+    const followed = config.prometheus.discovery ? await followCatalog() : undefined;
+    routes.get("/v1/discovery/prometheus", async (c) => {
+      if (followed === undefined) throw notConfigured("discovery for Prometheus", "prometheus.discovery");
+      const json = await targetsJson(followed, new URL(c.req.url).searchParams);
+      return c.body(json, 200, { "content-type": "application/json" });
+    });
+  },
+};
+
+/** Works in steps, so that placements need not wait for 50,000 targets. */
+async function targetsJson({ catalog, source }: FollowedCatalog, query: URLSearchParams): Promise<string> {
+  const port = query.has("port") ? Number(query.get("port")) : undefined;
+  if (port !== undefined && !(Number.isInteger(port) && port >= 1 && port <= 65_535)) {
+    throw new AppError("bad-request", `port=${query.get("port")} is not a number from 1 to 65535`);
+  }
+  if (catalog.regions().length === 0) {
+    throw new AppError("not-ready", "this agent knows no region yet", { hint: "Try again." });
+  }
+  const [apps, regions, isAll] = [query.getAll("app"), query.getAll("region"), query.get("all") === "true"];
+  const texts: string[] = [];
+  for (const target of prometheusTargets(catalog, { apps, regions, port, isAll, mayHave: source.mayHave })) {
+    if (texts.push(JSON.stringify(target)) % TARGETS_PER_STEP === 0) await setImmediate();
+  }
+  return `[${texts.join()}]`;
+}

@@ -1,0 +1,64 @@
+/** The answer to Prometheus' `http_sd`. Prometheus keeps its last list after an error, so an error is safer than a short list. */
+import { AppError } from "@patina/base";
+import { type Catalog, defaultCatalogLimits, metaOf, scalarsOf, tagsOf } from "@patina/catalog";
+import { formatAddress, type ListedMachine } from "@patina/endpoints";
+
+export interface TargetQuery {
+  /** All, if empty. */
+  readonly apps: readonly string[];
+  readonly regions: readonly string[];
+  /** Replaces the machines' own ports. */
+  readonly port: number | undefined;
+  /** Also machines that are stopped, or whose worker is down. */
+  readonly isAll: boolean;
+  /** Whether the index lists the app in this region. */
+  readonly mayHave: (region: string, app: string) => boolean;
+}
+
+export interface TargetGroup {
+  readonly targets: readonly string[];
+  readonly labels: Readonly<Record<string, string>>;
+}
+
+/** The targets are of one moment, however slowly they are read. Throws `region-unknown`, `not-ready` and `too-many`. */
+export function* prometheusTargets(catalog: Catalog, query: TargetQuery): Generator<TargetGroup, void, void> {
+  const { apps, regions, port, isAll, mayHave } = query;
+  const stranger = regions.find((region) => !catalog.regions().includes(region));
+  if (stranger !== undefined) {
+    throw new AppError("region-unknown", `this agent does not list region ${stranger}`, {
+      hint: `It lists ${catalog.regions().join(", ")}.`,
+    });
+  }
+  const isAsked = (region: string): boolean => regions.length === 0 || regions.includes(region);
+  const machines = (apps.length === 0 ? catalog.apps() : [...new Set(apps)]).flatMap((app) =>
+    catalog
+      .machines(app)
+      .flatMap((machine) => (isAsked(machine.region) && (isAll || machine.isUsed) ? [{ app, machine }] : [])),
+  );
+  // A region that has been lost for long must not keep new machines of the others from being scraped.
+  const unknown = [...catalog.regions("loading", "unknown"), ...(machines.length === 0 ? catalog.regions("lost") : [])];
+  const missing = unknown.filter(
+    (region) => isAsked(region) && (apps.length === 0 || apps.some((app) => mayHave(region, app))),
+  );
+  if (missing.length > 0) {
+    throw new AppError("not-ready", `the machines of ${missing.join(", ")} are not known`, {
+      hint: "Try again, or name the other regions with ?region=.",
+    });
+  }
+  if (machines.length > defaultCatalogLimits.targetsMax) {
+    throw new AppError("too-many", `${machines.length} targets are more than ${defaultCatalogLimits.targetsMax}`, {
+      hint: "Name apps with ?app=, or regions with ?region=.",
+    });
+  }
+  for (const { app, machine } of machines)
+    yield { targets: [formatAddress(machine.host, port ?? machine.port)], labels: labelsOf(app, machine) };
+}
+
+function labelsOf(app: string, { id, region, worker = "", health, row }: ListedMachine): Record<string, string> {
+  const { id: _id, app: _app, worker: _worker, tags: _tags, meta: _meta, state = "", ...columns } = scalarsOf(row);
+  // Commas at both ends let a pattern match a whole tag, as in Prometheus' own discovery of Consul.
+  const own = { app, region, id, worker, state, health, tags: `,${tagsOf(row).join(",")},` };
+  const named = (prefix: string, values: Record<string, string>): [string, string][] =>
+    Object.entries(values).map(([name, value]) => [`__meta_patina_${prefix}${name.replaceAll(/\W/g, "_")}`, value]);
+  return Object.fromEntries([...named("", own), ...named("column_", columns), ...named("meta_", metaOf(row))]);
+}

@@ -1,0 +1,74 @@
+/**
+ * Checks everything that an agent needs to start and to work, without starting it. Each part of the configuration is read on its own, so
+ * that a mistake in one hides no other.
+ */
+import { useIdentity } from "@patina/api/client";
+import { AppError } from "@patina/base";
+import { agentConfigSchema, loadConfig } from "@patina/daemon";
+import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { globalConfigSchema } from "@patina/global";
+import { regionalConfigSchema } from "@patina/regional";
+import { type Credentials, signIdentity } from "@patina/security";
+import { systemNow } from "@patina/system";
+import { z } from "zod";
+import { attempt, type Finding } from "./finding.js";
+import { checkAddress, checkSeeds, checkStore } from "./surroundings.js";
+import { checkAuthorities, checkCertificate, checkDataDir, checkSchema, readCredentials } from "./files.js";
+
+const { shape } = agentConfigSchema;
+
+export async function checkAgent(file: string, env: NodeJS.ProcessEnv): Promise<readonly Finding[]> {
+  /** Undefined if these parts have mistakes, which the check of the whole file reports. */
+  const parts = <T>(schema: z.ZodType<T>): T | undefined => {
+    try {
+      return loadConfig(file, env, schema);
+    } catch (thrown) {
+      if (thrown instanceof AppError) return undefined;
+      throw thrown;
+    }
+  };
+  const isGlobal = parts(z.looseObject({ cluster: shape.cluster }))?.cluster.name === GLOBAL_CLUSTER;
+  const whole = isGlobal ? globalConfigSchema : regionalConfigSchema;
+  const findings = [...(await attempt("configuration", async () => (loadConfig<unknown>(file, env, whole), [])))];
+  const add = async (what: string, check: () => Promise<readonly Finding[]>): Promise<void> => {
+    findings.push(...(await attempt(what, check)));
+  };
+
+  const schema = parts(z.looseObject({ schema: shape.schema }));
+  if (schema !== undefined) await add("schema", async () => checkSchema(schema));
+  const members = parts(z.looseObject({ cluster: shape.cluster, gossip: shape.gossip, api: shape.api }));
+  let credentials: Credentials | undefined;
+  if (members !== undefined) {
+    const { gossip, api } = members;
+    await add("certificate", async () => {
+      credentials = await readCredentials(members, isGlobal ? "global" : "regional");
+      return credentials === undefined ? [] : checkCertificate(credentials, members);
+    });
+    await add("addresses", async () => checkAddress("gossip.address", gossip.address));
+    await add("peers", async () => checkSeeds(members));
+    const borders = parts(z.looseObject({ borders: globalConfigSchema.shape.borders }))?.borders.authorities;
+    const dir = api.authorities ?? (isGlobal ? borders : undefined);
+    const key = isGlobal ? "borders.authorities" : "api.authorities";
+    if (api.access === "enforce") await add("access", async () => checkAuthorities(dir, key, !isGlobal));
+  }
+  const listening = parts(z.looseObject({ api: shape.api }));
+  if (listening !== undefined) await add("addresses", async () => checkAddress("api.address", listening.api.address));
+  const data = parts(z.looseObject({ node_dir: shape.node_dir }));
+  if (data !== undefined) await add("data directory", async () => checkDataDir(data.node_dir, credentials));
+  const store = parts(z.looseObject({ cluster: shape.cluster, checkpoint: shape.checkpoint }));
+  if (store !== undefined) {
+    const release = actAs(credentials);
+    await add("checkpoint store", async () => checkStore(store, members));
+    release();
+  }
+  return findings;
+}
+
+/** Other agents answer this check as they would answer the agent. */
+function actAs(credentials: Credentials | undefined): () => void {
+  if (credentials === undefined) return () => undefined;
+  return useIdentity({
+    authorize: async (url) => signIdentity(credentials, new URL(url).hostname, systemNow().wallMs),
+    authorities: () => credentials.ca,
+  });
+}

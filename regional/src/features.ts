@@ -1,0 +1,7 @@
+/** The features of a regional agent. No other file of this tier names them. */
+export { consul } from "@patina/features/consul";
+export { corrosion } from "@patina/features/corrosion";
+export { regionalHistory } from "@patina/features/history";
+export { regionalPage } from "@patina/features/page";
+export { postgres } from "@patina/features/postgres";
+export { prometheus } from "@patina/features/prometheus";

@@ -3,50 +3,15 @@
  * survives. `npm run mutants -- tombstone` selects the bugs with that word in their name or test.
  */
 import { spawn } from "node:child_process";
-import {
-  cpSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
-import { basename, join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import ts from "typescript";
+import { copyCheckout } from "../build/copy.mjs";
+import { root } from "../build/step.mjs";
 import { patch } from "./patch.mjs";
 import { PLANTED } from "./planted.mjs";
 
-const root = fileURLToPath(new URL("../../..", import.meta.url));
-/** The packages that the tests need. */
-const PACKAGES = [
-  ...readdirSync(join(root, "packages")).map((name) => `packages/${name}`),
-  "regional",
-  "global",
-  "ops/sim",
-];
-const OPERATIONS = ["ops/scenarios", "ops/cli"];
 const DEADLINE_MS = 300_000;
-
-/** Copies the packages, and links everything else to the original. */
-function copyHouse() {
-  const home = mkdtempSync(join(tmpdir(), "patina-mutants-"));
-  for (const path of ["package.json", "ops/dev/vitest.config.ts"]) cpSync(join(root, path), join(home, path));
-  writeFileSync(join(home, "tsconfig.json"), JSON.stringify({ files: [], compilerOptions: readCompilerOptions() }));
-  for (const path of [...PACKAGES, ...OPERATIONS]) cpSync(join(root, path), join(home, path), { recursive: true });
-  mkdirSync(join(home, "node_modules/@patina"), { recursive: true });
-  for (const name of readdirSync(join(root, "node_modules"))) {
-    if (name !== "@patina" && name !== ".cache")
-      symlinkSync(join(root, "node_modules", name), join(home, "node_modules", name));
-  }
-  for (const path of PACKAGES) symlinkSync(join(home, path), join(home, "node_modules/@patina", basename(path)));
-  if (existsSync(join(root, "native"))) symlinkSync(join(root, "native"), join(home, "native"));
-  return home;
-}
 
 /** Writes a source file and its compiled file, because child processes and other packages run the compiled one. */
 function write(home, file, source) {
@@ -63,10 +28,10 @@ function readCompilerOptions() {
   return ts.readConfigFile(join(root, "tsconfig.json"), (path) => readFileSync(path, "utf8")).config.compilerOptions;
 }
 
-/** Runs a test and returns its error; undefined if it passes. A test that hangs has caught the bug as well. */
-async function complaintOf(home, test) {
+/** Runs tests and returns the first error; undefined if they pass. A test that hangs has caught the bug as well. */
+async function complaintOf(home, ...tests) {
   const config = ["--config", "ops/dev/vitest.config.ts", "--reporter", "default", "--bail", "1"];
-  const args = ["node_modules/vitest/vitest.mjs", "run", ...config, test];
+  const args = ["node_modules/vitest/vitest.mjs", "run", ...config, ...tests];
   const child = spawn(process.execPath, args, {
     cwd: home,
     env: { ...process.env, NO_COLOR: "1", PATINA_SHRINK: "0" },
@@ -75,7 +40,7 @@ async function complaintOf(home, test) {
   let output = "";
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (text) => (output += text));
   let isLate = false;
-  const deadline = setTimeout(() => (isLate = child.kill("SIGKILL")), DEADLINE_MS);
+  const deadline = setTimeout(() => (isLate = child.kill("SIGKILL")), DEADLINE_MS * tests.length);
   const code = await new Promise((done) => child.once("close", done));
   clearTimeout(deadline);
   if (isLate) return `it was not done after ${DEADLINE_MS} ms`;
@@ -86,15 +51,13 @@ async function complaintOf(home, test) {
 }
 
 async function run(mutants) {
-  const home = copyHouse();
+  const home = copyCheckout();
   let survived = 0;
   try {
     // In a broken copy every test would fail, so all of them must pass first.
     for (const { file } of mutants) write(home, file, readFileSync(join(root, file), "utf8"));
-    for (const test of new Set(mutants.map((mutant) => mutant.test))) {
-      const complaint = await complaintOf(home, test);
-      if (complaint !== undefined) throw new Error(`${test} fails without any bug planted: ${complaint}`);
-    }
+    const broken = await complaintOf(home, ...new Set(mutants.map(({ test }) => test)));
+    if (broken !== undefined) throw new Error(`a test fails without any bug planted; \`npm test\` shows it: ${broken}`);
     for (const mutant of mutants) {
       const original = readFileSync(join(root, mutant.file), "utf8");
       const startedAt = performance.now();

@@ -7,7 +7,7 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
  * Starts long simulations first, since they would otherwise run last on one core. Scenarios with real agents have deadlines in
  * seconds, so they run beside a simulation, and not beside tests that start a dozen agents.
  */
-const FIRST = ["/seeds.", "/real.int.", "/faults.int.", "/hosts.int.", "/tier-seeds."];
+const FIRST = ["/seeds.", "/real.proof.", "/faults.proof.", "/hosts.proof.", "/tier-seeds."];
 
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {

@@ -24,10 +24,7 @@ const LAYERS: readonly (readonly string[])[] = [
 
 /** Permitted imports within a layer, as `from → to`, with the reason. */
 const SIDEWAYS: ReadonlyMap<string, string> = new Map([
-  ["ops/bench → ops/scenarios", "both start clusters of real agents, and what is measured is what is put to the test"],
-  ["ops/bench → ops/cli", "other tools are measured with the configurations that the tests give them"],
   ["ops/scenarios → ops/sim", "accidents of membership are played in virtual time"],
-  ["ops/scenarios → ops/cli", "runbooks are followed with the command line that their readers use"],
 ]);
 
 const PURE: ReadonlySet<string> = new Set([

@@ -7,10 +7,10 @@
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { messageOf } from "@patina/base";
+import { runInSandbox, whyNoSandbox } from "@patina/testkit";
 import { faultsCommand } from "./faults/command.js";
 import { RUNBOOKS } from "./hosts/list.js";
 import { SCENARIOS } from "./list.js";
-import { runInSandbox, whyNoSandbox } from "./real/sandbox/sandbox.js";
 import { REAL_SCENARIOS } from "./real/list.js";
 import type { Scenario } from "./scenario.js";
 import { buildFirstRelease } from "./upgrade/first-release.js";

@@ -1,9 +1,13 @@
 /** Real agents for tests, scenarios and benchmarks: ops/guide/test-kit.md. */
+export { Cluster } from "./cluster/cluster.js";
+export type { Member } from "./cluster/member.js";
+export { placesOnLoopback } from "./cluster/places.js";
+export { DevFleet } from "./fleet/dev-fleet.js";
 export { DEFAULT_APP, Fleet, type FleetOptions } from "./fleet/fleet.js";
-export type { Host } from "./fleet/host.js";
+export { type Host, withoutTls } from "./fleet/host.js";
 export { actAsOperator } from "./fleet/identity.js";
 export type { Machine, NewMachine } from "./fleet/machines.js";
-export { type Settings, withSettings } from "./fleet/settings.js";
+export { NO_CREDENTIALS, type Settings, withSettings } from "./fleet/settings.js";
 export { type Finding, FLAWLESS, type Report } from "./observer/findings.js";
 export { Observer } from "./observer/observer.js";
 export { Agent, type Digest, type Readiness } from "./processes/agent.js";
@@ -12,11 +16,22 @@ export {
   type CommandResult,
   type Environment,
   outputOf,
+  runAgent,
   runCommand,
   runPatina,
   type Started,
   startProgram,
 } from "./processes/commands.js";
 export { agentCommand, CHECKOUT, type CommandLine, PATINA, patinaIn } from "./processes/programs.js";
-export { type Logged, RESTART_AFTER_MS } from "./processes/service.js";
+export { type Logged, RESTART_AFTER_MS, Service } from "./processes/service.js";
+export { run } from "./sandbox/command.js";
+export { Network, type Port, type Undo } from "./sandbox/network.js";
+export { playInSandbox } from "./sandbox/play-in-sandbox.js";
+export { runInSandbox, whyNoSandbox } from "./sandbox/sandbox.js";
+export { SmallDisk } from "./sandbox/small-disk.js";
+export { isFakeTimeInstalled, WrongClock } from "./sandbox/wrong-clock.js";
+export { startBrowser } from "./tools/browser.js";
+export { needsPodman, startPodman } from "./tools/podman.js";
+export { guideBlock, type RunningTool, startTool, TOOLS } from "./tools/proxies.js";
+export { Runbook } from "./tools/runbook.js";
 export { ExpectationFailed, expectThat, seconds, succeeds, until } from "./until.js";

@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as delay } from "node:timers/promises";
-import { waitUntil } from "@patina/scenarios";
 import { freePorts } from "@patina/security/testing";
+import { until } from "@patina/testkit";
 
 export class PoorLink {
   bitsPerSecond = Infinity;
@@ -33,7 +33,7 @@ export class PoorLink {
   /** After so many bytes, cuts all connections and refuses new ones for a time. Resolves when the link is back. */
   async failAfter(bytes: number, downMs: number): Promise<void> {
     this.#bytesUntilDown = bytes;
-    await waitUntil("the link is used", 120_000, () => !this.#server.listening);
+    await until("the link is used", () => !this.#server.listening, 120_000);
     await delay(downMs);
     await this.#listen();
   }

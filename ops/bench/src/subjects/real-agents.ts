@@ -2,10 +2,9 @@
  * Regional agents as separate, secured processes on loopback, used like a client uses them: a row is written at one agent over
  * HTTP, and a subscription at another one receives it.
  */
-import { join } from "node:path";
 import { mkdirSync } from "node:fs";
-import { Cluster } from "@patina/scenarios";
-import { placesOnLoopback } from "./loopback.js";
+import { join } from "node:path";
+import { Cluster, placesOnLoopback } from "@patina/testkit";
 import { MachinePuts, PUT_ROWS } from "../machine-puts.js";
 import { Arrivals } from "../meters/arrivals.js";
 import { subscribe } from "../meters/subscription.js";

@@ -1,20 +1,16 @@
 /** Agents of Patina or of Corrosion on loopback: with the same tables, plaintext among themselves, and default settings. */
-import type { ChildProcess } from "node:child_process";
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { must } from "@patina/base";
-import { waitUntil } from "@patina/scenarios";
 import { freePorts } from "@patina/security/testing";
+import { agentCommand, Service, until } from "@patina/testkit";
 import { stringify } from "smol-toml";
-import { kill, Servers } from "../peers/servers.js";
 import { SqlClient, type SqlStatement } from "./sql-client.js";
 
 export const CORROSION = "corrosion";
 export type System = "Patina" | "Corrosion";
 
-const PATINA = fileURLToPath(new URL("bundle/main.js", import.meta.resolve("@patina/regional/package.json")));
 const SCHEMA = `
 CREATE TABLE workers (id TEXT NOT NULL PRIMARY KEY, n INTEGER NOT NULL DEFAULT 0);
 CREATE TABLE machines (id TEXT NOT NULL PRIMARY KEY, app TEXT NOT NULL DEFAULT '', worker TEXT NOT NULL DEFAULT '',
@@ -40,8 +36,8 @@ export class SqlCluster {
   readonly #system: System;
   readonly #dir: string;
   readonly #port: number;
-  readonly #servers = new Servers();
-  readonly #processes: ChildProcess[] = [];
+
+  readonly #processes: Service[] = [];
   readonly #clients: SqlClient[];
 
   private constructor(system: System, dir: string, port: number, size: number) {
@@ -63,12 +59,12 @@ export class SqlCluster {
       for (let i = 0; i < size; i++) cluster.start(i);
       for (let i = 0; i < size; i++) {
         const hasJoined = async (): Promise<boolean> => (await cluster.aliveAt(i).catch(() => -1)) === size - 1;
-        await waitUntil(`agent ${i} of ${system} sees the others`, JOIN_WITHIN_MS, hasJoined);
+        await until(`agent ${i} of ${system} sees the others`, hasJoined, JOIN_WITHIN_MS);
       }
       return await work(cluster);
     } finally {
       for (const client of cluster.#clients) client.close();
-      await cluster.#servers.stop();
+      await Promise.all(cluster.#processes.map(async (service) => service.kill()));
     }
   }
 
@@ -104,12 +100,17 @@ export class SqlCluster {
     mkdirSync(schema, { recursive: true });
     writeFileSync(join(schema, "tables.sql"), SCHEMA);
     writeFileSync(config, stringify(configs[this.#system]));
-    const [program, first] = this.#system === "Patina" ? [process.execPath, PATINA] : [CORROSION, "agent"];
-    this.#processes[index] = this.#servers.spawn(program, [first, "--config", config], home);
+    const command =
+      this.#system === "Patina"
+        ? agentCommand("regional", config)
+        : ([CORROSION, "agent", "--config", config] as const);
+    const service = new Service({ name: `agent ${index}`, command, log: join(home, "agent.log"), restarts: false });
+    this.#processes[index] = service;
+    service.launch();
   }
 
   async kill(index: number): Promise<void> {
-    await kill(must(this.#processes[index], "an agent"));
+    await must(this.#processes[index], "an agent").kill();
   }
 
   /** How many others an agent takes for alive, by its admin socket. */
@@ -136,6 +137,6 @@ export class SqlCluster {
       (await this.client(i).rows(["SELECT count(*) FROM machines", []]))[0]?.[0];
     const wanted = await countAt(0);
     const hasAll = async (): Promise<boolean> => (await countAt(index).catch(() => -1)) === wanted;
-    return waitUntil(`agent ${index} of ${this.#system} has all rows`, COPY_WITHIN_MS, hasAll);
+    return until(`agent ${index} of ${this.#system} has all rows`, hasAll, COPY_WITHIN_MS);
   }
 }

@@ -4,7 +4,7 @@
  */
 import { PatinaClient } from "@patina/api";
 import { systemNow } from "@patina/system";
-import { DevFleet } from "../subjects/dev-fleet.js";
+import { DevFleet } from "@patina/testkit";
 import { type Figure, figureAlone } from "../report.js";
 import type { SuiteOptions } from "./suite.js";
 

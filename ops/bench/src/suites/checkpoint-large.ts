@@ -4,26 +4,26 @@
  */
 import { statSync } from "node:fs";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import { setTimeout as delay } from "node:timers/promises";
+import { pathToFileURL } from "node:url";
 import { must, type NodeId, type Rng, type RowWrite } from "@patina/base";
 import { listCheckpoints, type Manifest, openObjectStore, type Progress, readChain } from "@patina/checkpoint";
 import { DataDir } from "@patina/data-dir";
 import { beginFrom } from "@patina/recovery";
-import { Cluster, type Member } from "@patina/scenarios";
 import { Database } from "@patina/sqlite";
 import { SqliteStore } from "@patina/store";
 import { newDbId, systemNow } from "@patina/system";
-import { placesOnLoopback } from "../subjects/loopback.js";
-import { configText } from "../subjects/machines.js";
+import { Cluster, type Member, placesOnLoopback, until } from "@patina/testkit";
+import { latenciesWhile } from "../load/steady-writes.js";
 import { type Figure, figure, figureAlone } from "../report.js";
 import { percentile, secondsOf } from "../rounds.js";
-import { latenciesWhile } from "../load/steady-writes.js";
+import { configText } from "../subjects/machines.js";
 import type { SuiteOptions } from "./suite.js";
 
 const FULL = { rows: 1_700_000, writesMs: 20_000 };
 const QUICK = { rows: 50_000, writesMs: 4000 };
 const ROWS_PER_COMMIT = 500;
+const TAKEN_WITHIN_MS = 1_800_000;
 const WRITES_PER_SECOND = 200;
 const MIB = 2 ** 20;
 const WHAT = {
@@ -115,7 +115,11 @@ function machine(n: number, rng: Rng): RowWrite {
 /** The agent takes the first base on its own. */
 async function firstBase(dir: string): Promise<void> {
   const objects = openObjectStore(storeUrl(dir), { wallMs: () => systemNow().wallMs });
-  while ((await listCheckpoints(objects, "iad")).length === 0) await delay(500);
+  await until(
+    "the first base is taken",
+    async () => (await listCheckpoints(objects, "iad")).length > 0,
+    TAKEN_WITHIN_MS,
+  );
 }
 
 /** Changes a hundredth of the rows, and returns the delta that the agent then takes on its own. */
@@ -132,11 +136,13 @@ async function deltaOf(member: Member, dir: string, rows: number, rng: Rng): Pro
     await member.client.transact(updates);
   }
   const digest = async (): Promise<string> => (await member.digest()).digest;
-  for (;;) {
-    const newest = must((await readChain(objects, "iad", "latest")).at(-1), "a checkpoint");
-    if (newest.level !== "base" && newest.digest === (await digest())) return newest;
-    await delay(200);
-  }
+  let newest: Manifest | undefined;
+  const hasAll = async (): Promise<boolean> => {
+    newest = (await readChain(objects, "iad", "latest")).at(-1);
+    return newest?.level !== "base" && newest?.digest === (await digest());
+  };
+  await until("a delta has all changes", hasAll, TAKEN_WITHIN_MS);
+  return must(newest, "a checkpoint");
 }
 
 /** Restores the checkpoint to a new data directory, and measures each phase. */

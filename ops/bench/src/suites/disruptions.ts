@@ -4,11 +4,10 @@ import { join } from "node:path";
 import { asAppError, assert } from "@patina/base";
 import { missingPrograms } from "@patina/base/testing";
 import { CEPH_PROGRAMS, type CephServer, startCephServer } from "@patina/checkpoint/testing";
-import { Cluster, isFakeTimeInstalled, type Member, waitUntil, WrongClock } from "@patina/scenarios";
+import { Cluster, isFakeTimeInstalled, type Member, placesOnLoopback, until, WrongClock } from "@patina/testkit";
 import { slowestAnswerMs } from "../meters/slowest-answer.js";
 import { type Figure, figure, figureAlone, unmeasured } from "../report.js";
 import { secondsOf } from "../rounds.js";
-import { placesOnLoopback } from "../subjects/loopback.js";
 import { PoorLink } from "../subjects/poor-link.js";
 import type { Suite, SuiteOptions } from "./suite.js";
 
@@ -53,8 +52,7 @@ function atMost(name: string, value: number, unit: string, most: number): Figure
 }
 
 async function greedyQuery(agent: Member): Promise<Figure[]> {
-  agent.start();
-  await agent.ready();
+  await agent.start();
   await Promise.all([agent.client.query("SELECT 1"), agent.client.query("SELECT 2")]);
   const before = agent.rssBytes();
   const parts = Array.from({ length: 8 }, (_, i) => `length(group_concat(hex(zeroblob(${70_000 + i}))))`);
@@ -73,17 +71,20 @@ async function greedyQuery(agent: Member): Promise<Figure[]> {
 async function clockJumps(agent: Member, store: string): Promise<Figure[]> {
   if (!isFakeTimeInstalled()) return [unmeasured("libfaketime: absent")];
   const clock = new WrongClock(agent.dir);
-  agent.setEnvironment(clock.env);
-  agent.start();
-  await agent.ready();
+  agent.env = clock.env;
+  await agent.start();
   let offset = 0;
   // The time of the log line shows that the checkpoint was taken under the new clock.
   const nextCheckpoint = async (): Promise<number> =>
-    waitUntil("a checkpoint is taken", 120_000, async () => {
-      await agent.client.transact([["REPLACE INTO machines (id, updated_ms) VALUES ('m', ?)", [Date.now()]]]);
-      const isNow = (time: number): boolean => Math.abs(time - Date.now() - offset * HOUR_MS) < HOUR_MS / 2;
-      return agent.logged().some(({ msg, time }) => msg === "checkpoint taken" && isNow(time));
-    });
+    until(
+      "a checkpoint is taken",
+      async () => {
+        await agent.client.transact([["REPLACE INTO machines (id, updated_ms) VALUES ('m', ?)", [Date.now()]]]);
+        const isNow = (time: number): boolean => Math.abs(time - Date.now() - offset * HOUR_MS) < HOUR_MS / 2;
+        return agent.logged().some(({ msg, time }) => msg === "checkpoint taken" && isNow(time));
+      },
+      120_000,
+    );
   await nextCheckpoint();
   const figures: Figure[] = [];
   for (const hours of ["+8", "+24", "-2"]) {
@@ -109,15 +110,14 @@ async function poorStore(ceph: CephServer, { dir, isQuick }: SuiteOptions): Prom
   return withAgent(dir, { checkpoint }, async (agent) => {
     const base = async (): Promise<unknown> =>
       agent.client.request("/v1/checkpoints", { method: "POST", timeoutMs: 0 });
-    agent.start();
-    await agent.ready();
+    await agent.start();
     await fillAtRandom(agent, mebibytes);
     const taken = await timed(`base, the store down for ${downS} s`, async () => Promise.all([outage(), base()]));
     const { digest } = await agent.digest();
     await agent.kill();
     await agent.loseDisk();
     const restored = await timed(`restore, the store down for ${downS} s`, async () => {
-      agent.start();
+      agent.launch();
       await outage();
       await agent.ready();
     });

@@ -5,10 +5,10 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { PatinaClient } from "@patina/api";
+import { DevFleet, PATINA } from "@patina/testkit";
 import { slowestAnswerMs } from "../meters/slowest-answer.js";
 import { type Figure, figure, figureAlone, type Measured } from "../report.js";
 import { median, secondsOf } from "../rounds.js";
-import { DevFleet, PATINA } from "../subjects/dev-fleet.js";
 import type { Suite } from "./suite.js";
 
 const GROWTH_MAX = 12;

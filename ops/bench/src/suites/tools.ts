@@ -1,24 +1,24 @@
 /** How soon other tools follow Patina, beside its own placement answer, and what many waiting clients and open pages cost a router. */
-import { readFileSync } from "node:fs";
 import { createServer, get } from "node:http";
 import { text } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
 import { must } from "@patina/base";
 import { isInstalled } from "@patina/base/testing";
+import { freePorts } from "@patina/security/testing";
+import { Closing } from "@patina/system";
 import {
+  Fleet,
   needsPodman,
+  NO_CREDENTIALS,
   PATINA,
   startBrowser,
   startPodman,
   startProgram,
-  startTestFleet,
   startTool,
-  type TestFleet,
   TOOLS,
   until,
-} from "@patina/cli/testing";
-import { freePorts } from "@patina/security/testing";
-import { Closing } from "@patina/system";
+  withoutTls,
+} from "@patina/testkit";
 import { type Figure, figure, unmeasured } from "../report.js";
 import type { Suite } from "./suite.js";
 
@@ -28,26 +28,23 @@ const WITHIN_MS = 60_000;
 const INSERT = "INSERT INTO machines (id, app, state, address) VALUES (?, ?, 'started', ?)";
 
 export const toolsSuite: Suite = async () => {
-  const running = await startTestFleet(["iad"], 300, { hasIntegrations: true });
+  const fleet = await Fleet.start({ hosts: { global: 2, iad: 3 }, machines: 0, settings: () => NO_CREDENTIALS });
   const closing = new Closing();
-  closing.add(running.stop);
+  closing.add(async () => fleet.stop());
   try {
-    return [...(await firstPaint(running)), ...(await crowd(running)), ...(await following(running, closing))];
+    return [...(await firstPaint(fleet)), ...(await crowd(fleet)), ...(await following(fleet, closing))];
   } finally {
     await closing.closeAll();
   }
 };
 
-const pidOf = ({ fleet }: TestFleet, agent: string): number =>
-  must(fleet.supervisor.states().find(({ name }) => name === agent)?.pid ?? undefined, agent);
-
-async function firstPaint(running: TestFleet): Promise<Figure[]> {
+async function firstPaint(fleet: Fleet): Promise<Figure[]> {
   if (!isInstalled("chromium")) return [unmeasured("first paint: chromium is not installed")];
   const browser = await startBrowser();
   const values: number[] = [];
   while (values.length < ROUNDS) {
     const page = await browser.newPage();
-    await page.goto(`${running.agent("global-1").api}/ui/`);
+    await page.goto(`${withoutTls(fleet.host("global-1").api)}/ui/`);
     const painted = await page.waitForFunction('performance.getEntriesByName("first-contentful-paint")[0]?.startTime');
     values.push(Number(await painted.jsonValue()));
     await page.close();
@@ -57,14 +54,12 @@ async function firstPaint(running: TestFleet): Promise<Figure[]> {
 }
 
 /** A page is its two requests a second, without a browser. */
-async function crowd(running: TestFleet): Promise<Figure[]> {
-  const { api, consul } = running.agent("global-1");
-  const memory = (name: string): Figure => {
-    const kib = Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pidOf(running, "global-1")}/status`, "utf8"))?.[1]);
-    return figure({ name, unit: "MiB", values: [kib / 1024] });
-  };
+async function crowd(fleet: Fleet): Promise<Figure[]> {
+  const router = fleet.host("global-1");
+  const [api, consul] = [withoutTls(router.api), withoutTls(router.consul)];
+  const memory = (name: string): Figure => figure({ name, unit: "MiB", values: [router.rssBytes() / 2 ** 20] });
   const idle = memory("memory of an idle router");
-  const url = `http://${consul}/v1/health/service/crowd`;
+  const url = `${consul}/v1/health/service/crowd`;
   const read = async (address: string): Promise<string> =>
     new Promise((resolve, reject) => get(address, (answer) => resolve(text(answer))).on("error", reject));
   const [queriesMs, pagesMs]: [number[], number[]] = [[], []];
@@ -85,7 +80,7 @@ async function crowd(running: TestFleet): Promise<Figure[]> {
     const time = async (all: Promise<unknown>[], into: number[]): Promise<number> =>
       Promise.all(all).then(() => into.push(performance.now() - beganMs));
     await Promise.all([
-      running.client("iad-1").transact([[INSERT, [id, "crowd", `${STEADY}:1`]]]),
+      fleet.client("iad-1").transact([[INSERT, [id, "crowd", `${STEADY}:1`]]]),
       time(queries, queriesMs),
       time(pages, pagesMs),
     ]);
@@ -99,19 +94,19 @@ async function crowd(running: TestFleet): Promise<Figure[]> {
 }
 
 /** The worker's agent freezes while its container answers on, so a tool's own health checks cannot help it. */
-async function following(running: TestFleet, closing: Closing): Promise<Figure[]> {
+async function following(fleet: Fleet, closing: Closing): Promise<Figure[]> {
   const { skipReason } = needsPodman().meta;
   if (skipReason !== undefined) return [unmeasured(`containers: ${skipReason}`)];
   const [podman, port] = [await startPodman(), await freePorts(1)];
   closing.add(podman.stop);
   const steady = createServer((_request, response) => response.end(STEADY)).listen(port, STEADY);
   closing.add(() => steady.close().closeAllConnections());
-  await running.client("iad-1").transact([[INSERT, ["steady", "hello", `${STEADY}:${port}`]]]);
+  await fleet.client("iad-1").transact([[INSERT, ["steady", "hello", `${STEADY}:${port}`]]]);
   const registrar = startProgram(process.execPath, [
     PATINA,
     "register",
     "--agent",
-    running.agent("iad-3").api,
+    withoutTls(fleet.host("iad-3").api),
     "--address",
     CONTAINER,
     "--docker",
@@ -119,7 +114,7 @@ async function following(running: TestFleet, closing: Closing): Promise<Figure[]
   ]);
   closing.add(async () => registrar.stop());
   const own = async (): Promise<string> => {
-    const { endpoints = [] } = await running
+    const { endpoints = [] } = await fleet
       .client("global-1")
       .request<{ endpoints?: { host: string }[] }>("/v1/apps/hello/placement", { accept: [404, 503] });
     return endpoints
@@ -129,7 +124,7 @@ async function following(running: TestFleet, closing: Closing): Promise<Figure[]
   };
   const readers = new Map([["placement", own]]);
   for (const tool of TOOLS.filter(isInstalled)) {
-    const { hosts, stop } = await startTool(running, tool, port);
+    const { hosts, stop } = await startTool(fleet, tool, port);
     closing.add(async () => stop());
     readers.set(tool, hosts);
   }
@@ -146,7 +141,6 @@ async function following(running: TestFleet, closing: Closing): Promise<Figure[]
   await measure("the tools start", STEADY);
   await podman.serve("hello", CONTAINER, port);
   const started = await measure("a container has started", `${STEADY},${CONTAINER}`);
-  process.kill(pidOf(running, "iad-3"), "SIGSTOP");
-  closing.add(async () => running.fleet.supervisor.kill("iad-3"));
+  fleet.host("iad-3").freeze();
   return [...started, ...(await measure("its worker dies", STEADY))];
 }

@@ -38,7 +38,7 @@ export async function secureFleet({ dir, bordersDir, routersDir, agents }: Layou
 }
 
 /** The directory of a cluster's authority in a local fleet. */
-export function authorityDirOf(dir: string, cluster: string): string {
+function authorityDirOf(dir: string, cluster: string): string {
   return join(dir, cluster, "authority");
 }
 

@@ -5,7 +5,7 @@ import { hash32, must, rendezvous } from "@patina/base";
 import { skipBecause } from "@patina/base/testing";
 import { CHECKOUT, type Fleet, type NewMachine } from "@patina/testkit";
 
-const TRACE = join(CHECKOUT, "../shared/data/alibaba-dlrm-2025.csv");
+export const TRACE = join(CHECKOUT, "../shared/data/alibaba-dlrm-2025.csv");
 export const NEEDS_TRACE = skipBecause(existsSync(TRACE) ? undefined : "the trace is not beside the checkout");
 
 /** A smaller app runs in one region, and a larger one in all. */

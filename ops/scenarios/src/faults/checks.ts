@@ -1,5 +1,5 @@
 /** Checks the region and the histories of all clients, once the faults are over and no client writes any more. */
-import { seconds, waitUntil } from "../real/cluster/wait-until.js";
+import { seconds, until } from "@patina/testkit";
 import { type Rows, rowsAt } from "./clients/client.js";
 import type { Clients } from "./clients/clients.js";
 import type { Follower } from "./clients/follower.js";
@@ -70,25 +70,33 @@ export async function checkHistories({ region, history, clients, report }: Parts
 async function lateWritesOf({ region, clients }: Parts): Promise<string[]> {
   const expected = await clients.registers.writeAll();
   let problems: string[] = [];
-  await waitUntil("the last writes are everywhere", WRITE_WINS_WITHIN_MS, async () => {
-    const tables = await Promise.all(region.agents.map(async (agent) => ({ agent, rows: await rowsAt(agent) })));
-    problems = tables.flatMap(({ agent, rows }) =>
-      [...expected].flatMap(([key, id]) => {
-        const seen = rows.get(key)?.role ?? "nothing";
-        return seen === id ? [] : [`${agent.name} has ${seen} for ${key}, not ${id}`];
-      }),
-    );
-    return problems.length === 0;
-  }).catch(() => undefined);
+  await until(
+    "the last writes are everywhere",
+    async () => {
+      const tables = await Promise.all(region.agents.map(async (agent) => ({ agent, rows: await rowsAt(agent) })));
+      problems = tables.flatMap(({ agent, rows }) =>
+        [...expected].flatMap(([key, id]) => {
+          const seen = rows.get(key)?.role ?? "nothing";
+          return seen === id ? [] : [`${agent.name} has ${seen} for ${key}, not ${id}`];
+        }),
+      );
+      return problems.length === 0;
+    },
+    WRITE_WINS_WITHIN_MS,
+  ).catch(() => undefined);
   return problems;
 }
 
 async function checkWatchers(watchers: readonly Watcher[], rows: Rows, report: Report): Promise<void> {
   let problems: string[] = [];
-  await waitUntil("watchers know the machines of their apps", FOLLOWED_WITHIN_MS, () => {
-    problems = watchers.flatMap((watcher) => watcher.differenceFrom(rows) ?? []);
-    return problems.length === 0;
-  }).catch(() => undefined);
+  await until(
+    "watchers know the machines of their apps",
+    () => {
+      problems = watchers.flatMap((watcher) => watcher.differenceFrom(rows) ?? []);
+      return problems.length === 0;
+    },
+    FOLLOWED_WITHIN_MS,
+  ).catch(() => undefined);
   report.check("watchers", problems);
 }
 
@@ -99,9 +107,7 @@ async function checkFollowers(followers: readonly Follower[], rows: Rows, report
       const difference = follower.differenceFrom(rows);
       return difference === undefined ? [] : [`${follower.agent.name}: ${difference}`];
     });
-  await waitUntil("followers know all rows", FOLLOWED_WITHIN_MS, () => differences().length === 0).catch(
-    () => undefined,
-  );
+  await until("followers know all rows", () => differences().length === 0, FOLLOWED_WITHIN_MS).catch(() => undefined);
   const sum = (of: (follower: Follower) => number): number => followers.reduce((total, it) => total + of(it), 0);
   const facts = `${sum(({ counts }) => counts.resumed)} times resumed, ${sum(({ counts }) => counts.startedOver)} times told to start over`;
   report.check("live queries", [...followers.flatMap(({ problems }) => problems), ...differences()], facts);

@@ -5,7 +5,7 @@
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { messageOf } from "@patina/base";
-import { runInSandbox, whyNoSandbox } from "../real/sandbox/sandbox.js";
+import { runInSandbox, whyNoSandbox } from "@patina/testkit";
 import { KINDS } from "./plan.js";
 
 const SANDBOXED = fileURLToPath(new URL("./sandboxed.js", import.meta.url));

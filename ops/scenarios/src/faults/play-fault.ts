@@ -1,11 +1,10 @@
 /** Causes one planned fault, and ends it after its time. */
 import { setTimeout as delay } from "node:timers/promises";
-import { waitUntil } from "../real/cluster/wait-until.js";
-import type { Undo } from "../real/sandbox/network.js";
+import { type Undo, until } from "@patina/testkit";
+import type { PlannedFault } from "./plan.js";
 import type { Agent } from "./region/agent.js";
 import type { Losses } from "./region/losses.js";
 import type { Region } from "./region/region.js";
-import type { PlannedFault } from "./plan.js";
 
 const CLOCK_OFF_MAX_SECONDS = 8;
 const LOSS_PERCENT = { from: 5, to: 30 };
@@ -42,9 +41,9 @@ export async function playFault(fault: PlannedFault, { region, losses, say }: St
       return restartInTurn(agents, tell);
     case "pause":
       tell(`${agent.name} ${during}`);
-      agent.member.pause();
+      agent.member.freeze();
       await delay(lastsMs);
-      return agent.member.resume();
+      return agent.member.thaw();
     case "empty-disk":
       return emptyDisk(fault, { region, losses, say: tell });
     case "old-disk":
@@ -124,7 +123,7 @@ async function restartInTurn(agents: readonly Agent[], say: (what: string) => vo
   say(namesOf(agents));
   for (const agent of agents) {
     await agent.member.stop();
-    await waitUntil("ready", READY_WITHIN_MS, async () => (await agent.readiness()).ready).catch(() => undefined);
+    await until("ready", async () => (await agent.readiness()).ready, READY_WITHIN_MS).catch(() => undefined);
   }
 }
 

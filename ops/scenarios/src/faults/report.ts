@@ -1,6 +1,6 @@
 /** Prints the progress and the results of a fault test. */
 import { systemNow } from "@patina/system";
-import { seconds } from "../real/cluster/wait-until.js";
+import { seconds } from "@patina/testkit";
 
 const PROBLEMS_SHOWN = 8;
 

@@ -2,16 +2,16 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf, Rng } from "@patina/base";
 import { systemNow } from "@patina/system";
-import { ExpectationFailed, seconds } from "../real/cluster/wait-until.js";
+import { ExpectationFailed, seconds } from "@patina/testkit";
 import { checkAfterFaults, checkHistories } from "./checks.js";
 import { Clients } from "./clients/clients.js";
 import { History } from "./history.js";
-import { chosenFaults, type PlannedFault, planFaults } from "./plan.js";
+import { chosenFaults, planFaults, type PlannedFault } from "./plan.js";
 import { playFault } from "./play-fault.js";
 import { CHECKPOINT_WINDOW_MS } from "./region/checkpoints.js";
 import { Losses } from "./region/losses.js";
-import { Region } from "./region/region.js";
 import { restoreRegion, verifyFleet } from "./region/patina.js";
+import { Region } from "./region/region.js";
 import { Report } from "./report.js";
 
 const START_WITHIN_MS = 60_000;

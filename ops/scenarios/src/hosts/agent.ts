@@ -1,10 +1,11 @@
 /** An agent on its machine, installed from an example configuration and a unit. */
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { PatinaClient } from "@patina/api";
+import { must } from "@patina/base";
+import { CHECKOUT, type CommandLine, Service } from "@patina/testkit";
 import { configureExample } from "./example-config.js";
 import type { Host } from "./host.js";
 import { hostNames } from "./plan.js";
-import { Service } from "./service.js";
 
 export interface Agent {
   /** Its name in the fleet file. */
@@ -31,10 +32,24 @@ export function install(host: Host, cluster: string): Agent {
   return {
     name: host.name.replace(".internal", ""),
     host,
-    service: new Service(host, isGlobal ? "patina-global" : "patina-regional@", cluster),
+    service: new Service({ name: host.name, command: commandOf(host, cluster), log: host.path("journal") }),
     client: new PatinaClient(apiOf(host.name)),
     nodeDir: `/var/lib/patina/${cluster}/node`,
   };
+}
+
+/** The command of the cluster's unit in `infra/systemd`, on this host. */
+function commandOf(host: Host, cluster: string): CommandLine {
+  const unit = readFileSync(
+    `${CHECKOUT}/infra/systemd/patina-${cluster === "global" ? "global" : "regional@"}.service`,
+    "utf8",
+  );
+  const words = must(/^ExecStart=(.*)$/m.exec(unit)?.[1], "a command in the unit").split(" ");
+  return host.command(
+    ...words.map((word) =>
+      word.replace("%i", cluster).replace("/usr/bin/node", process.execPath).replace("/opt/patina", CHECKOUT),
+    ),
+  );
 }
 
 function regionalChanges(host: Host, region: string): Record<string, unknown> {

@@ -1,5 +1,5 @@
 /** Writes machines of apps, and checks where they are found. */
-import { waitUntil, expectThat } from "../real/cluster/wait-until.js";
+import { expectThat, until } from "@patina/testkit";
 import type { Agent } from "./agent.js";
 import type { Deployment } from "./deployment.js";
 
@@ -29,32 +29,44 @@ export async function digestOf({ client }: Agent): Promise<string> {
 }
 
 export async function waitUntilEqual(agents: readonly Agent[]): Promise<void> {
-  await waitUntil("all copies are equal", EQUAL_WITHIN_MS, async () => {
-    const digests = await Promise.all(agents.map(async (agent) => digestOf(agent).catch(() => agent.name)));
-    return new Set(digests).size === 1;
-  });
+  await until(
+    "all copies are equal",
+    async () => {
+      const digests = await Promise.all(agents.map(async (agent) => digestOf(agent).catch(() => agent.name)));
+      return new Set(digests).size === 1;
+    },
+    EQUAL_WITHIN_MS,
+  );
 }
 
 /** Waits until the newest checkpoint, which agents take on their own, has all present rows. Returns its id. */
 export async function waitUntilCovered(deployment: Deployment, cluster: string): Promise<string> {
   let newest = { id: "", digest: "" };
-  await waitUntil("a checkpoint has every row", COVERED_WITHIN_MS, async () => {
-    const of = cluster === "global" ? ["--global"] : ["--region", cluster];
-    const { status, stdout } = await deployment.patina("checkpoint", "show", "latest", ...of, "-o", "json");
-    if (status !== 0) return false; // The first checkpoint is taken some time after the first write.
-    newest = JSON.parse(stdout) as typeof newest;
-    return newest.digest === (await digestOf(deployment.agent(cluster, 0)));
-  });
+  await until(
+    "a checkpoint has every row",
+    async () => {
+      const of = cluster === "global" ? ["--global"] : ["--region", cluster];
+      const { status, stdout } = await deployment.patina("checkpoint", "show", "latest", ...of, "-o", "json");
+      if (status !== 0) return false; // The first checkpoint is taken some time after the first write.
+      newest = JSON.parse(stdout) as typeof newest;
+      return newest.digest === (await digestOf(deployment.agent(cluster, 0)));
+    },
+    COVERED_WITHIN_MS,
+  );
   return newest.id;
 }
 
 /** Waits until an app is found, asked from a place near another region. */
 export async function waitUntilResolved(deployment: Deployment, app: string, near: string): Promise<void> {
   let said = "";
-  await waitUntil(`${app} is found near ${near}`, RESOLVED_WITHIN_MS, async () => {
-    const { status, stdout } = await deployment.patina("apps", "resolve", app, "--near", near, "-o", "json");
-    said = stdout;
-    return status === 0;
-  });
+  await until(
+    `${app} is found near ${near}`,
+    async () => {
+      const { status, stdout } = await deployment.patina("apps", "resolve", app, "--near", near, "-o", "json");
+      said = stdout;
+      return status === 0;
+    },
+    RESOLVED_WITHIN_MS,
+  );
   expectThat(said.includes('"found"'), `${app} is found: ${said}`);
 }

@@ -8,11 +8,8 @@ import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { must } from "@patina/base";
-import { type CommandResult, runPatina } from "@patina/cli/testing";
 import { useCaller } from "@patina/fleet";
-import { waitUntil } from "../real/cluster/wait-until.js";
-import { run } from "../real/sandbox/command.js";
-import { Network } from "../real/sandbox/network.js";
+import { type CommandResult, Network, run, runPatina, until } from "@patina/testkit";
 import { type Agent, install } from "./agent.js";
 import { Host } from "./host.js";
 import { hostNames, REGIONS, SPARE } from "./plan.js";
@@ -135,17 +132,21 @@ export class Deployment {
   /** Starts the agents that are not running, and waits until all are ready. */
   async start(...clusters: readonly string[]): Promise<void> {
     const agents = clusters.flatMap((cluster) => this.agents(cluster));
-    for (const { service } of agents) service.start();
+    for (const { service } of agents) service.launch();
     await Promise.all(agents.map(async (agent) => waitUntilReady(agent)));
   }
 
   /** Waits until no agent reports a fault of its setup, which would be a fault of the examples or the documentation. */
   async waitUntilFaultless(): Promise<void> {
     for (const { name, client } of [...this.#clusters.values()].flat()) {
-      await waitUntil(`${name} has no warnings in /readyz`, READY_WITHIN_MS, async () => {
-        const readiness = await client.request<{ warnings?: string[] }>("/readyz", { accept: [503] });
-        return readiness.warnings === undefined;
-      });
+      await until(
+        `${name} has no warnings in /readyz`,
+        async () => {
+          const readiness = await client.request<{ warnings?: string[] }>("/readyz", { accept: [503] });
+          return readiness.warnings === undefined;
+        },
+        READY_WITHIN_MS,
+      );
     }
   }
 
@@ -179,10 +180,14 @@ export class Deployment {
 }
 
 export async function waitUntilReady({ name, client }: Agent): Promise<void> {
-  await waitUntil(`${name} is ready`, READY_WITHIN_MS, async () => {
-    const readiness = await client.request<{ ready: boolean }>("/readyz", { accept: [503] }).catch(() => undefined);
-    return readiness?.ready === true;
-  });
+  await until(
+    `${name} is ready`,
+    async () => {
+      const readiness = await client.request<{ ready: boolean }>("/readyz", { accept: [503] }).catch(() => undefined);
+      return readiness?.ready === true;
+    },
+    READY_WITHIN_MS,
+  );
 }
 
 async function expectDone(...args: readonly string[]): Promise<void> {

@@ -1,5 +1,5 @@
 /** A runbook that is followed on separate machines. */
-import type { Runbook } from "@patina/cli/testing";
+import type { Runbook } from "@patina/testkit";
 import type { Deployment } from "./deployment.js";
 
 export interface Followed {

@@ -4,7 +4,7 @@
  */
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Network, Port } from "../real/sandbox/network.js";
+import type { Network, Port } from "@patina/testkit";
 
 /** Where every machine mounts the shared volume. */
 const VOLUME = "/var/lib/patina-checkpoints";

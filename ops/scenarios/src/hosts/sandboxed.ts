@@ -4,9 +4,8 @@
  * that works.
  */
 import { messageOf, must } from "@patina/base";
-import { Runbook } from "@patina/cli/testing";
 import { systemNow } from "@patina/system";
-import { ExpectationFailed, seconds } from "../real/cluster/wait-until.js";
+import { ExpectationFailed, Runbook, seconds } from "@patina/testkit";
 import { Deployment } from "./deployment.js";
 import { RUNBOOKS } from "./list.js";
 

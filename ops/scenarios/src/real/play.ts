@@ -1,11 +1,9 @@
 /** Plays one scenario in a sandbox: starts its members, causes its faults, and checks the cluster at the end. */
 import { messageOf } from "@patina/base";
 import { systemNow } from "@patina/system";
-import { Cluster } from "./cluster/cluster.js";
+import { Cluster, ExpectationFailed, Network, seconds } from "@patina/testkit";
 import { expectHealthy } from "./cluster/final-checks.js";
-import { seconds, ExpectationFailed } from "./cluster/wait-until.js";
 import { Writer } from "./cluster/writer.js";
-import { Network } from "./sandbox/network.js";
 import type { Scenario, Stage } from "./scenario.js";
 
 const WHOLE_WITHIN_MS = 60_000;

@@ -1,7 +1,6 @@
 /** A fault of real machines, played on real agents in a sandbox. */
-import type { Cluster } from "./cluster/cluster.js";
+import type { Cluster, Network } from "@patina/testkit";
 import type { Writer } from "./cluster/writer.js";
-import type { Network } from "./sandbox/network.js";
 
 export interface Scenario {
   readonly name: string;

@@ -6,11 +6,8 @@ import { cpSync, rmSync } from "node:fs";
 import { resolve } from "node:path";
 import { PatinaClient } from "@patina/api";
 import { must } from "@patina/base";
-import { expectThat, waitUntil } from "../real/cluster/wait-until.js";
-import { run } from "../real/sandbox/command.js";
-import { playInSandbox } from "../real/sandbox/play-in-sandbox.js";
-import { type Agent, patinaOf, setUp } from "./agents.js";
-import { THIS_RELEASE } from "./first-release.js";
+import { CHECKOUT, expectThat, playInSandbox, run, until } from "@patina/testkit";
+import { type BalancedAgent, patinaOf, setUp } from "./agents.js";
 import { Traffic } from "./traffic.js";
 
 const WITHIN_MS = 60_000;
@@ -20,7 +17,7 @@ await playInSandbox("upgrade: from the first release to enforced access, and bac
   run("ip", ["link", "set", "lo", "up"]);
   const { routers, region } = await setUp(first);
   const agents = region.flatMap((agent, at) => [agent, must(routers[at], "a router")]);
-  await Promise.all(agents.map(async (agent) => agent.start(first)));
+  await Promise.all(agents.map(async (agent) => agent.serve(first)));
   await patinaOf(
     first,
     "exec",
@@ -35,7 +32,7 @@ await playInSandbox("upgrade: from the first release to enforced access, and bac
     for (const agent of agents) {
       const authorities = resolve(agent.cluster === "global" ? "regions" : "routers");
       await agent.stop();
-      await agent.start(
+      await agent.serve(
         release,
         access === undefined ? {} : { PATINA__API__ACCESS: access, PATINA__API__AUTHORITIES: authorities },
       );
@@ -47,11 +44,11 @@ await playInSandbox("upgrade: from the first release to enforced access, and bac
     );
     process.stdout.write(`  ${title}: ${sent} requests so far, none failed\n`);
   };
-  await roll("this release", THIS_RELEASE);
+  await roll("this release", CHECKOUT);
   await patinaOf(first, "apps", "resolve", "hello");
   for (const { cluster, name, host } of agents) {
     await patinaOf(
-      THIS_RELEASE,
+      CHECKOUT,
       "tls",
       "issue",
       "--ca",
@@ -64,16 +61,16 @@ await playInSandbox("upgrade: from the first release to enforced access, and bac
     );
   }
   cpSync("ca/global/ca.crt", "routers/global.crt");
-  await roll("report", THIS_RELEASE, "report");
-  traffic.tokens.set("iad", await patinaOf(THIS_RELEASE, "token", "create", "--region", "iad", "--right", "write"));
-  traffic.tokens.set("global", await patinaOf(THIS_RELEASE, "token", "create", "--global", "--right", "read"));
-  await roll("enforce", THIS_RELEASE, "enforce");
+  await roll("report", CHECKOUT, "report");
+  traffic.tokens.set("iad", await patinaOf(CHECKOUT, "token", "create", "--region", "iad", "--right", "write"));
+  traffic.tokens.set("global", await patinaOf(CHECKOUT, "token", "create", "--global", "--right", "read"));
+  await roll("enforce", CHECKOUT, "enforce");
   for (const { api } of agents)
     expectThat((await fetch(`${api}/v1/members`)).status === 401, `${api} needs a credential`);
-  await roll("open again", THIS_RELEASE);
+  await roll("open again", CHECKOUT);
   await roll("the first release again", first);
   traffic.stop();
-  await waitUntil("all requests are answered", WITHIN_MS, () => agents.every(({ pending }) => pending === 0));
+  await until("all requests are answered", () => agents.every(({ pending }) => pending === 0), WITHIN_MS);
   await expectRows(region, traffic.written + 1);
   await patinaOf(first, "verify", "--all", "--within", "30");
 
@@ -84,18 +81,22 @@ await playInSandbox("upgrade: from the first release to enforced access, and bac
   );
 });
 
-async function expectRows(region: readonly Agent[], count: number): Promise<void> {
+async function expectRows(region: readonly BalancedAgent[], count: number): Promise<void> {
   for (const { name, api } of region) {
-    await waitUntil(`${name} has ${count} rows`, WITHIN_MS, async () => {
-      return (await new PatinaClient(api).query("SELECT count(*) FROM machines")).rows[0]?.[0] === count;
-    });
+    await until(
+      `${name} has ${count} rows`,
+      async () => {
+        return (await new PatinaClient(api).query("SELECT count(*) FROM machines")).rows[0]?.[0] === count;
+      },
+      WITHIN_MS,
+    );
   }
 }
 
-async function loseAndRestore(region: readonly Agent[], first: string): Promise<void> {
+async function loseAndRestore(region: readonly BalancedAgent[], first: string): Promise<void> {
   await patinaOf(first, "checkpoint", "create", "--region", "iad");
   await Promise.all(region.map(async (agent) => agent.stop()));
   for (const { name } of region) rmSync(`data/${name}`, { recursive: true });
-  await patinaOf(THIS_RELEASE, "region", "restore", "iad", "--from", "latest");
-  await Promise.all(region.map(async (agent) => agent.start(THIS_RELEASE)));
+  await patinaOf(CHECKOUT, "region", "restore", "iad", "--from", "latest");
+  await Promise.all(region.map(async (agent) => agent.serve(CHECKOUT)));
 }

@@ -1,7 +1,7 @@
 /** Sends 100 requests a second to the agents that serve: resolutions, queries and writes. No request is tried twice. */
 import { messageOf, must } from "@patina/base";
 import { systemNow } from "@patina/system";
-import type { Agent } from "./agents.js";
+import type { BalancedAgent } from "./agents.js";
 
 const EVERY_MS = 10;
 const TIMEOUT_MS = 20_000;
@@ -16,7 +16,7 @@ export class Traffic {
   readonly #timer: NodeJS.Timeout;
 
   /** The app `hello` has the machine `m-1`. */
-  constructor(agents: readonly Agent[]) {
+  constructor(agents: readonly BalancedAgent[]) {
     const beganMs = systemNow().monotonicMs;
     this.#timer = setInterval(() => {
       const serving = agents.filter(({ isServing }) => isServing);
@@ -30,7 +30,7 @@ export class Traffic {
     clearInterval(this.#timer);
   }
 
-  async #send(agent: Agent, number: number): Promise<void> {
+  async #send(agent: BalancedAgent, number: number): Promise<void> {
     agent.pending++;
     try {
       if (agent.cluster === "global") await this.#expect(agent, "/v1/apps/hello/placement", undefined, "m-1");
@@ -52,7 +52,7 @@ export class Traffic {
     }
   }
 
-  async #expect({ api, cluster }: Agent, path: string, body: unknown, part: string): Promise<void> {
+  async #expect({ api, cluster }: BalancedAgent, path: string, body: unknown, part: string): Promise<void> {
     const token = this.tokens.get(cluster);
     const response = await fetch(api + path, {
       headers: token === undefined ? {} : { authorization: `Bearer ${token}` },

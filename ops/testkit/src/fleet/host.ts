@@ -12,6 +12,11 @@ import { type Settings, withSettings } from "./settings.js";
 export const GLOBAL = "global";
 export const DNS_DOMAIN = "patina.internal";
 
+/** Agents serve HTTP on the port of HTTPS. */
+export function withoutTls(url: string): string {
+  return url.replace(/^https:/, "http:");
+}
+
 export interface HostPlace {
   readonly cluster: string;
   readonly name: string;

@@ -2,8 +2,9 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { constants } from "node:os";
+import type { Role } from "@patina/security";
 import { expectThat } from "../until.js";
-import { PATINA } from "./programs.js";
+import { agentCommand, PATINA } from "./programs.js";
 
 /** Variables besides those of this process. `undefined` takes one away. */
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -64,6 +65,12 @@ export const NO_EXTRA_AUTHORITIES: Environment = { NODE_EXTRA_CA_CERTS: undefine
 
 export async function runPatina(args: readonly string[], env: Environment = {}): Promise<CommandResult> {
   return runCommand(process.execPath, [PATINA, ...args], { ...NO_EXTRA_AUTHORITIES, ...env });
+}
+
+/** For an agent that is expected to refuse its start. */
+export async function runAgent(role: Role, config: string): Promise<CommandResult> {
+  const [program, ...args] = agentCommand(role, config);
+  return runCommand(program, args, NO_EXTRA_AUTHORITIES);
 }
 
 /** The standard output of a command that must succeed. */

@@ -5,7 +5,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { must } from "@patina/base";
 import { isInstalled } from "@patina/base/testing";
-import { waitUntil } from "@patina/scenarios";
+import { until } from "@patina/testkit";
 import { cpuMsOf, memoryMibOf } from "../../meters/process-tree.js";
 import { closedLoopRate } from "../../pacing.js";
 import { type Figure, figure, unmeasured } from "../../report.js";
@@ -84,11 +84,8 @@ async function throughput(cluster: SqlCluster, seconds: number): Promise<Reading
 
 async function catchingUp(cluster: SqlCluster, rows: number): Promise<Reading[]> {
   const secondsUntilAlive = async (count: number): Promise<number> =>
-    (await waitUntil(
-      `${count} others are alive`,
-      NOTICED_WITHIN_MS,
-      async () => (await cluster.aliveAt(0)) === count,
-    )) / 1000;
+    (await until(`${count} others are alive`, async () => (await cluster.aliveAt(0)) === count, NOTICED_WITHIN_MS)) /
+    1000;
   await cluster.kill(2);
   const readings: Reading[] = [["a killed agent no longer counts as alive", "s", await secondsUntilAlive(1)]];
   const beganMs = performance.now();

@@ -5,10 +5,10 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { isInstalled } from "@patina/base/testing";
-import { waitUntil } from "@patina/scenarios";
+import { until } from "@patina/testkit";
 import { SERF, SerfCluster } from "../../peers/serf.js";
-import { RealAgents } from "../../subjects/real-agents.js";
 import { type Figure, figure, unmeasured } from "../../report.js";
+import { RealAgents } from "../../subjects/real-agents.js";
 import type { SuiteOptions } from "../suite.js";
 
 const DIES_WITHIN_MS = 60_000;
@@ -43,7 +43,7 @@ async function detectionMs(dir: string, size: number): Promise<number> {
       });
     };
     await victim.kill();
-    await waitUntil("a death is known", DIES_WITHIN_MS, () => deaths().every((time) => time !== undefined));
+    await until("a death is known", () => deaths().every((time) => time !== undefined), DIES_WITHIN_MS);
     return Math.max(...deaths().map((time) => must(time, "a death"))) - killedMs;
   } finally {
     await agents.stop();

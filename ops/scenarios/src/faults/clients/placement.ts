@@ -4,7 +4,7 @@
  */
 import type { Rng } from "@patina/base";
 import { systemNow } from "@patina/system";
-import { seconds } from "../../real/cluster/wait-until.js";
+import { seconds } from "@patina/testkit";
 import { type History, isKept, isOn, type Write } from "../history.js";
 import type { Region } from "../region/region.js";
 import type { Client, Rows } from "./client.js";

@@ -1,23 +1,12 @@
-/** One agent under a supervisor, which starts it again a second after it has ended, as `infra/systemd` does. */
+/** An agent under random faults. It starts again a second after it has ended, once its disk was inspected and no fault holds it down. */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api";
 import { messageOf } from "@patina/base";
-import type { Member } from "../../real/cluster/member.js";
-import { WrongClock } from "../../real/sandbox/wrong-clock.js";
+import { type Member, type Readiness, RESTART_AFTER_MS, until, WrongClock } from "@patina/testkit";
 import { Disk } from "./disk.js";
 
-const RESTART_AFTER_MS = 1000;
-const CHECK_EVERY_MS = 50;
 /** Longer than an agent keeps a write that waits for the other members, unless it hears none of them. */
 const ANSWER_WITHIN_MS = 5000;
-
-/** The answer of `/readyz`. */
-export interface Readiness {
-  readonly ready: boolean;
-  readonly reasons: readonly string[];
-  /** True if no other member has confirmed that the agent's database is the latest. */
-  readonly unconfirmed?: boolean;
-}
 
 export class Agent {
   readonly member: Member;
@@ -42,7 +31,7 @@ export class Agent {
     this.client = new PatinaClient(member.client.url, { timeoutMs: ANSWER_WITHIN_MS });
     this.disk = new Disk(member.dir);
     this.clock = new WrongClock(member.dir);
-    if (hasFakeTime) member.setEnvironment(this.clock.env);
+    if (hasFakeTime) member.env = this.clock.env;
   }
 
   get name(): string {
@@ -82,12 +71,12 @@ export class Agent {
 
   async #keepRunning(onEnded: (agent: Agent) => Promise<void>): Promise<void> {
     while (this.#isWanted) {
-      this.member.start();
+      this.member.launch();
       const status = await this.member.ended();
-      if (status !== null && status !== 0) this.failures.push(this.member.lastLogLine());
+      if (status !== null && status !== 0) this.failures.push(this.member.lastWords());
       if (this.#isWanted) await onEnded(this);
       await delay(RESTART_AFTER_MS);
-      while (this.#heldBy > 0) await delay(CHECK_EVERY_MS);
+      await until(`no fault keeps ${this.name} down`, () => this.#heldBy === 0, Infinity);
     }
   }
 }

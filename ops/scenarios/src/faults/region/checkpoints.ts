@@ -3,7 +3,7 @@ import { pathToFileURL } from "node:url";
 import { heldVersions, type Holdings, NO_HOLDING } from "@patina/base";
 import { type Manifest, manifestHoldings, openCheckpointStore, readManifest } from "@patina/checkpoint";
 import { newBytes, systemNow } from "@patina/system";
-import { seconds, waitUntil } from "../../real/cluster/wait-until.js";
+import { seconds, until } from "@patina/testkit";
 import { type History, isOn } from "../history.js";
 import type { Agent } from "./agent.js";
 import { REGION, type Region } from "./region.js";
@@ -40,7 +40,7 @@ export async function waitUntilCovered(region: Region, history: History): Promis
     }
     return false;
   };
-  const isInTime = await waitUntil("the newest checkpoint has all writes", WAITS_MAX_MS, isCovered).then(
+  const isInTime = await until("the newest checkpoint has all writes", isCovered, WAITS_MAX_MS).then(
     () => obstacles.length === 0,
     () => false,
   );

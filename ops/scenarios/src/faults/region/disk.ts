@@ -4,7 +4,7 @@ import { cp, mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { type Holdings, Ranges } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { SmallDisk } from "../../real/sandbox/small-disk.js";
+import { SmallDisk } from "@patina/testkit";
 
 const MEGABYTES = 128;
 

@@ -1,15 +1,11 @@
 /** Runs the commands that operators use, against the fleet of a fault test. */
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { text } from "node:stream/consumers";
-import { fileURLToPath, pathToFileURL } from "node:url";
-import { expectThat } from "../../real/cluster/wait-until.js";
+import { pathToFileURL } from "node:url";
+import { expectThat, runPatina } from "@patina/testkit";
 import type { Agent } from "./agent.js";
 import { REGION, type Region } from "./region.js";
 
-const PATINA = fileURLToPath(new URL("../../../../cli/bin/patina.js", import.meta.url));
 /**
  * The index may have an app that only a lost disk knew. Its region looks every 15 s, and waits for 30 s for changes that may yet arrive,
  * before it removes the app.
@@ -44,11 +40,6 @@ async function patina({ dir, checkpoints, agents, routers }: Region, args: reado
     of.map(({ name, member, client }) => ({ name, api: client.url, node_dir: join(member.dir, "disk", "node") }));
   const content = { regions: { [REGION]: listed(agents) }, global: listed(routers) };
   writeFileSync(fleet, JSON.stringify({ checkpoints: pathToFileURL(checkpoints).href, ...content }));
-  const child = spawn(process.execPath, [PATINA, ...args, "--fleet", fleet], { stdio: ["ignore", "pipe", "pipe"] });
-  const [[status], said, errors] = await Promise.all([
-    once(child, "close") as Promise<[number]>,
-    text(child.stdout),
-    text(child.stderr),
-  ]);
-  return { status, said: said.trim(), errors: errors.trim() };
+  const { status, stdout, stderr } = await runPatina([...args, "--fleet", fleet]);
+  return { status, said: stdout.trim(), errors: stderr.trim() };
 }

@@ -2,11 +2,7 @@
 import { copyFileSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf, must, type Rng } from "@patina/base";
-import { Cluster } from "../../real/cluster/cluster.js";
-import { waitUntilEqual } from "../../real/cluster/final-checks.js";
-import { ExpectationFailed, waitUntil } from "../../real/cluster/wait-until.js";
-import { Network } from "../../real/sandbox/network.js";
-import { isFakeTimeInstalled } from "../../real/sandbox/wrong-clock.js";
+import { Cluster, ExpectationFailed, isFakeTimeInstalled, Network, until, untilEqual } from "@patina/testkit";
 import { Agent } from "./agent.js";
 
 export const REGION = "iad";
@@ -77,24 +73,28 @@ export class Region {
     for (const { disk, clock, member } of this.all) {
       disk.freeSpace();
       clock.set("+0");
-      member.resume();
+      member.thaw();
     }
   }
 
   /** Waits until all agents are ready and equal. Returns how long that took, in ms. */
   async settle(withinMs: number): Promise<number> {
     let waiting = "";
-    const readyMs = await waitUntil("all agents are ready", withinMs, async () => {
-      const answers = await Promise.all(this.all.map(async (agent) => ({ agent, ...(await agent.readiness()) })));
-      waiting = answers
-        .flatMap(({ agent, ready, reasons }) => (ready ? [] : [`\n  ${agent.name}: ${reasons[0] ?? ""}`]))
-        .join("");
-      return waiting === "";
-    }).catch((thrown: unknown) => {
+    const readyMs = await until(
+      "all agents are ready",
+      async () => {
+        const answers = await Promise.all(this.all.map(async (agent) => ({ agent, ...(await agent.readiness()) })));
+        waiting = answers
+          .flatMap(({ agent, ready, reasons }) => (ready ? [] : [`\n  ${agent.name}: ${reasons[0] ?? ""}`]))
+          .join("");
+        return waiting === "";
+      },
+      withinMs,
+    ).catch((thrown: unknown) => {
       throw new ExpectationFailed(`${messageOf(thrown)}${waiting}`);
     });
     const equalMs = [this.agents, this.routers].map(async (agents) =>
-      waitUntilEqual(
+      untilEqual(
         agents.map(({ member }) => member),
         withinMs,
       ),

@@ -1,17 +1,23 @@
 /** Machines that have nothing but Patina's package, and the operator's machine, which is this process. */
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
-import { once } from "node:events";
-import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { must } from "@patina/base";
-import { type CommandResult, PATINA, runCommand } from "@patina/cli/testing";
-import { expectThat, seconds, waitUntil } from "../../real/cluster/wait-until.js";
-import { run } from "../../real/sandbox/command.js";
-import { Network } from "../../real/sandbox/network.js";
+import {
+  Agent,
+  CHECKOUT,
+  type CommandResult,
+  expectThat,
+  Network,
+  patinaIn,
+  run,
+  runCommand,
+  until,
+} from "@patina/testkit";
 import { Host } from "../host.js";
 
 export const WITHIN_MS = 90_000;
-export const CHECKOUT = resolve(PATINA, "../../../..");
+
 const DNS = { PATINA__DNS__ADDRESS: "0.0.0.0:5353", PATINA__DNS__DOMAIN: "patina.internal" };
 
 export const say = (text: string): void => void process.stdout.write(`  ${text}\n`);
@@ -21,7 +27,7 @@ export class BareFleet {
   readonly env: Record<string, string>;
   readonly #bin: string;
   readonly #hosts: ReadonlyMap<string, Host>;
-  readonly #agents = new Map<string, ChildProcess>();
+  readonly #agents = new Map<string, Agent>();
 
   /** Also changes into the operator's home directory. */
   constructor(dir: string, addresses: readonly string[]) {
@@ -58,10 +64,14 @@ export class BareFleet {
   /** Repeats a command until it succeeds with such an output, and returns that. */
   async eventually(args: readonly string[], output = /^/): Promise<string> {
     let last: CommandResult | undefined;
-    await waitUntil(`patina ${args.join(" ")}`, WITHIN_MS, async () => {
-      last = await this.attempt(...args);
-      return last.status === 0 && output.test(last.stdout);
-    }).catch((thrown: unknown) => {
+    await until(
+      `patina ${args.join(" ")}`,
+      async () => {
+        last = await this.attempt(...args);
+        return last.status === 0 && output.test(last.stdout);
+      },
+      WITHIN_MS,
+    ).catch((thrown: unknown) => {
       say(`${last?.stdout}${last?.stderr}`);
       throw thrown;
     });
@@ -79,30 +89,28 @@ export class BareFleet {
   async stop(address: string): Promise<void> {
     const agent = must(this.#agents.get(address), address);
     this.#agents.delete(address);
-    agent.kill("SIGTERM");
-    await once(agent, "exit");
+    await agent.stop();
   }
 
   /** Without systemd, the first `join` on a machine stays in the foreground as its agent. */
   async #join(address: string, file: string): Promise<void> {
     say(`${address}$ patina join - < ${file}`);
     const host = must(this.#hosts.get(address), address);
-    const journal = openSync(host.path("journal"), "a");
-    const [program, ...args] = host.command(process.execPath, this.#bin, "join", "-");
-    const env = { PATH: process.env["PATH"], ...(address.startsWith("global") ? DNS : {}) };
-    const child = spawn(program, args, { stdio: ["pipe", journal, journal], env });
-    closeSync(journal);
-    child.stdin?.end(readFileSync(file));
-    if (this.#agents.has(address)) {
-      const [status] = (await once(child, "exit")) as [number];
-      return expectThat(status === 0, `join failed on ${address}: ${host.journal.slice(-1000)}`);
-    }
-    this.#agents.set(address, child);
-    const tookMs = await waitUntil(`${address} is ready`, WITHIN_MS, async () => {
-      expectThat(child.exitCode === null, `join failed on ${address}: ${host.journal.slice(-1000)}`);
-      return (await fetch(`http://${address}:8080/readyz`).catch(() => undefined))?.status === 200;
+    const agent = new Agent({
+      name: address,
+      api: `http://${address}:8080`,
+      command: host.command(process.execPath, this.#bin, "join", "-"),
+      input: readFileSync(file, "utf8"),
+      env: address.startsWith("global") ? DNS : {},
+      log: host.path("journal"),
+      restarts: false,
     });
-    say(`${address} is ready after ${seconds(tookMs)}`);
+    agent.launch();
+    if (this.#agents.has(address))
+      return expectThat((await agent.ended()) === 0, `join failed on ${address}: ${agent.lastWords()}`);
+    this.#agents.set(address, agent);
+    await agent.ready();
+    say(`${address} is ready`);
   }
 }
 
@@ -112,5 +120,5 @@ function unpack(dir: string): string {
   const pack = ["pack", "--silent", "--offline", "--pack-destination", dir];
   const archive = execFileSync("npm", pack, { cwd: CHECKOUT, env, encoding: "utf8" }).trim();
   run("tar", ["--no-same-owner", "-xzf", join(dir, archive), "-C", dir]);
-  return join(dir, "package/ops/cli/bin/patina.js");
+  return patinaIn(join(dir, "package"));
 }

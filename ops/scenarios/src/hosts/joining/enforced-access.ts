@@ -2,7 +2,7 @@
 import { lookup, Resolver } from "node:dns/promises";
 import { PatinaClient } from "@patina/api";
 import { useCaller } from "@patina/fleet";
-import { expectThat } from "../../real/cluster/wait-until.js";
+import { expectThat } from "@patina/testkit";
 import { type BareFleet, say, WITHIN_MS } from "./bare-fleet.js";
 
 const ROUTER = "https://global-1.internal:8080";

@@ -1,8 +1,8 @@
 /** Follows the pages about a fleet's life on running machines: new keys, and a region that is added, split off and retired. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { expectThat } from "../../real/cluster/wait-until.js";
-import { type BareFleet, CHECKOUT, say } from "./bare-fleet.js";
+import { CHECKOUT, expectThat } from "@patina/testkit";
+import { type BareFleet, say } from "./bare-fleet.js";
 
 export async function followLife(fleet: BareFleet): Promise<void> {
   await follow(fleet, "add-a-region");

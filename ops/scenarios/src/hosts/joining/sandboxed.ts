@@ -3,7 +3,7 @@
  * besides. With the argument `life` it goes on with the pages about a fleet's life.
  */
 import { resolve } from "node:path";
-import { playInSandbox } from "../../real/sandbox/play-in-sandbox.js";
+import { playInSandbox } from "@patina/testkit";
 import { BareFleet, say } from "./bare-fleet.js";
 import { checkReaders } from "./enforced-access.js";
 import { followLife } from "./life.js";

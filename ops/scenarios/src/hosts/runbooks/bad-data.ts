@@ -1,6 +1,6 @@
 /** A program writes wrong rows, and the region is rolled back while one of its machines is off. */
 import { must } from "@patina/base";
-import { expectThat, waitUntil } from "../../real/cluster/wait-until.js";
+import { expectThat, until } from "@patina/testkit";
 import type { Agent } from "../agent.js";
 import { machinesOf, nodeOf, startMachine, waitUntilCovered, waitUntilEqual, waitUntilResolved } from "../data.js";
 import type { Followed } from "../followed.js";
@@ -46,10 +46,14 @@ export const badData: Followed = {
     const writer = await nodeOf(bad);
     expectThat((await page.next("salvage list", { SALVAGE: salvaged })).includes(writer), "the bad writer is listed");
     await page.next("salvage replay", { ...iad, SALVAGE: salvaged, WRITER: writer });
-    await waitUntil("the good row is back everywhere", 10_000, async () => {
-      const each = await Promise.all(members.map(async (member) => machinesOf(member, "bank")));
-      return each.every((machines) => machines === `${kept} b-2:${CPUS.good}`);
-    });
+    await until(
+      "the good row is back everywhere",
+      async () => {
+        const each = await Promise.all(members.map(async (member) => machinesOf(member, "bank")));
+        return each.every((machines) => machines === `${kept} b-2:${CPUS.good}`);
+      },
+      10_000,
+    );
     await page.next("verify");
     await waitUntilResolved(deployment, "bank", "fra");
   },

@@ -3,7 +3,7 @@ import { cpSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { learnApi } from "@patina/fleet";
-import { expectThat, waitUntil } from "../../real/cluster/wait-until.js";
+import { expectThat, until } from "@patina/testkit";
 import { type Agent, install } from "../agent.js";
 import { machinesOf, nodeOf, startMachine, waitUntilEqual } from "../data.js";
 import { type Deployment, waitUntilReady } from "../deployment.js";
@@ -24,10 +24,14 @@ export const copiedNode: Followed = {
     const copy = await copyMachine(deployment, original);
     say("two agents run as one node, and both have accepted writes");
 
-    await waitUntil("the original detects the copy", DETECTED_WITHIN_MS, async () => {
-      const { code, reasons } = await original.client.request<Readiness>("/readyz", { accept: [503] });
-      return code === "member-doubled" && reasons.join().includes(`${SPARE}:7946`);
-    });
+    await until(
+      "the original detects the copy",
+      async () => {
+        const { code, reasons } = await original.client.request<Readiness>("/readyz", { accept: [503] });
+        return code === "member-doubled" && reasons.join().includes(`${SPARE}:7946`);
+      },
+      DETECTED_WITHIN_MS,
+    );
     expectThat(
       original.host.journal.includes("another agent, started later, runs with this node's id"),
       "the log says so",
@@ -43,7 +47,7 @@ export const copiedNode: Followed = {
     await page.next("tls issue", { AUTHORITY: deployment.authority("iad"), HOST: SPARE, MEMBER: issued });
     rmSync(copy.host.path(CERTIFICATES), { recursive: true });
     cpSync(issued, copy.host.path(CERTIFICATES), { recursive: true });
-    copy.service.start();
+    copy.service.launch();
     await waitUntilReady(copy);
     expectThat((await nodeOf(copy)) !== (await nodeOf(original)), "the copy is another node now");
     deployment.add("iad", copy);
@@ -51,11 +55,7 @@ export const copiedNode: Followed = {
     await page.next("verify", { REGION: "iad" });
     say("the copy is another node");
 
-    await waitUntil(
-      "an agent has put its database aside",
-      SETTLED_WITHIN_MS,
-      () => abandonedOf(original) !== undefined,
-    );
+    await until("an agent has put its database aside", () => abandonedOf(original) !== undefined, SETTLED_WITHIN_MS);
     const file = deployment.fetch(original, must(abandonedOf(original), "a file"));
     expectThat((await page.next("salvage list", { FILE: file })).includes("machines"), "the page's command lists rows");
     await page.next("salvage replay", { FILE: file, REGION: "iad" });
@@ -78,13 +78,17 @@ async function copyMachine(deployment: Deployment, original: Agent): Promise<Age
   await waitUntilEqual(deployment.agents("iad"));
   await original.service.stop();
   for (const path of [CERTIFICATES, DATA]) cpSync(original.host.path(path), host.path(path), { recursive: true });
-  original.service.start();
+  original.service.launch();
   await waitUntilReady(original);
   // Until then, the original would write under a new id, and the two histories would not collide.
-  await waitUntil("all members know the original's versions", SETTLED_WITHIN_MS, async () => {
-    const metrics = await original.client.text("/metrics");
-    return /^patina_stable_rounds [1-9]/m.test(metrics);
-  });
+  await until(
+    "all members know the original's versions",
+    async () => {
+      const metrics = await original.client.text("/metrics");
+      return /^patina_stable_rounds [1-9]/m.test(metrics);
+    },
+    SETTLED_WITHIN_MS,
+  );
 
   const others = deployment
     .agents("iad")
@@ -96,7 +100,7 @@ async function copyMachine(deployment: Deployment, original: Agent): Promise<Age
   await startMachine(original, "c-2", "copied");
   const copy = install(host, "iad");
   learnApi(copy.client.url, "iad");
-  copy.service.start();
+  copy.service.launch();
   await waitUntilReady(copy);
   await startMachine(copy, "c-3", "copied");
   for (const { client } of [copy, original]) await client.request("/v1/checkpoints", { method: "POST" });

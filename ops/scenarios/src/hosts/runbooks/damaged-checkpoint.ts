@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
-import { expectThat } from "../../real/cluster/wait-until.js";
+import { expectThat } from "@patina/testkit";
 import { waitUntilEqual } from "../data.js";
 import type { Followed } from "../followed.js";
 

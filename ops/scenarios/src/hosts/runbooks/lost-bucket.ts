@@ -1,7 +1,7 @@
 /** The shared volume for checkpoints is empty, and cannot be brought back. */
 import { renameSync } from "node:fs";
 import { join } from "node:path";
-import { expectThat } from "../../real/cluster/wait-until.js";
+import { expectThat } from "@patina/testkit";
 import { startMachine, waitUntilCovered } from "../data.js";
 import type { Followed } from "../followed.js";
 

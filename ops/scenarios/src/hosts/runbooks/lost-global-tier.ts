@@ -1,6 +1,6 @@
 /** The index is emptied and fills again; then every global agent loses its disk. */
 import { rmSync } from "node:fs";
-import { expectThat } from "../../real/cluster/wait-until.js";
+import { expectThat } from "@patina/testkit";
 import { startMachine, waitUntilCovered, waitUntilResolved } from "../data.js";
 import type { Followed } from "../followed.js";
 

@@ -1,6 +1,6 @@
 /** A machine loses its disk, gets an empty one, and later the old one again. Another machine is gone for good. */
 import { renameSync, rmSync } from "node:fs";
-import { expectThat, waitUntil } from "../../real/cluster/wait-until.js";
+import { expectThat, until } from "@patina/testkit";
 import type { Agent } from "../agent.js";
 import { machinesOf, nodeOf, startMachine, waitUntilCovered, waitUntilEqual, waitUntilResolved } from "../data.js";
 import { type Deployment, waitUntilReady } from "../deployment.js";
@@ -25,7 +25,7 @@ export const lostNode: Followed = {
     await startMachine(first, "m-3", "hello");
     say("a node is dead, and its disk is gone");
 
-    lost.service.start();
+    lost.service.launch();
     await waitUntilReady(lost);
     await page.next("verify", { REGION: "iad" });
     expectThat((await machinesOf(lost, "hello")) === "m-1:1 m-2:1 m-3:1", "all rows are back");
@@ -37,8 +37,8 @@ export const lostNode: Followed = {
     await lost.service.stop();
     rmSync(lost.host.path(DATA), { recursive: true });
     renameSync(lost.host.path("/old-disk"), lost.host.path(DATA));
-    lost.service.start();
-    await waitUntil("the old database is replaced", DEAD_WITHIN_MS, () => lost.host.journal.includes("member-evicted"));
+    lost.service.launch();
+    await until("the old database is replaced", () => lost.host.journal.includes("member-evicted"), DEAD_WITHIN_MS);
     await waitUntilReady(lost);
     await waitUntilEqual(deployment.agents("iad"));
     say("the old disk has returned, and its database is replaced");
@@ -49,16 +49,20 @@ export const lostNode: Followed = {
 };
 
 async function waitUntilDead({ client }: Agent): Promise<void> {
-  await waitUntil("the other members notice the failure", DEAD_WITHIN_MS, async () => {
-    const { members } = await client.request<{ members: { state: string }[] }>("/v1/members");
-    return members.some(({ state }) => state === "dead");
-  });
+  await until(
+    "the other members notice the failure",
+    async () => {
+      const { members } = await client.request<{ members: { state: string }[] }>("/v1/members");
+      return members.some(({ state }) => state === "dead");
+    },
+    DEAD_WITHIN_MS,
+  );
 }
 
 /** A further machine joins and burns down. Returns its node. */
 async function loseForGood(deployment: Deployment, witness: Agent): Promise<string> {
   const gone = await deployment.installNew(SPARE, "iad");
-  gone.service.start();
+  gone.service.launch();
   await waitUntilReady(gone);
   await waitUntilEqual(deployment.agents("iad"));
   const node = await nodeOf(gone);

@@ -1,7 +1,7 @@
 /** Every machine of a region is lost, and so are its checkpoints. */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { expectThat } from "../../real/cluster/wait-until.js";
+import { expectThat } from "@patina/testkit";
 import { machinesOf, startMachine, waitUntilCovered, waitUntilEqual, waitUntilResolved } from "../data.js";
 import type { Followed } from "../followed.js";
 

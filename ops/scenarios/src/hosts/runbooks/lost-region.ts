@@ -1,6 +1,6 @@
 /** Every machine of a region is lost. One disk returns, with data that is older than the restored checkpoint's generation. */
 import { rmSync } from "node:fs";
-import { expectThat } from "../../real/cluster/wait-until.js";
+import { expectThat } from "@patina/testkit";
 import { digestOf, machinesOf, startMachine, waitUntilCovered, waitUntilEqual, waitUntilResolved } from "../data.js";
 import type { Followed } from "../followed.js";
 

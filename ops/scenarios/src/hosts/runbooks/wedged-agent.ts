@@ -2,7 +2,7 @@
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { must } from "@patina/base";
-import { waitUntil, expectThat } from "../../real/cluster/wait-until.js";
+import { expectThat, until } from "@patina/testkit";
 import type { Agent } from "../agent.js";
 import { machinesOf, startMachine, waitUntilEqual } from "../data.js";
 import { waitUntilReady } from "../deployment.js";
@@ -16,13 +16,13 @@ export const wedgedAgent: Followed = {
   title: "a blocked agent ends with a record, and its unit starts it again",
   async follow({ deployment, say }) {
     const [first, wedged] = [deployment.agent("iad", 0), deployment.agent("iad", 1)];
-    wedged.service.setEnvironment("PATINA__WATCHDOG__ABORT_AFTER_MS", String(ABORT_AFTER_MS));
+    wedged.service.env = { PATINA__WATCHDOG__ABORT_AFTER_MS: String(ABORT_AFTER_MS) };
     await wedged.service.stop();
-    wedged.service.start();
+    wedged.service.launch();
     await waitUntilReady(wedged);
     await startMachine(wedged, "w-1", "wedged");
     await block(wedged);
-    await waitUntil("standard error names the record", ENDED_WITHIN_MS, () => recordOf(wedged) !== undefined);
+    await until("standard error names the record", () => recordOf(wedged) !== undefined, ENDED_WITHIN_MS);
     say("the agent has ended");
 
     const record = readFileSync(wedged.host.path(must(recordOf(wedged), "a record")), "utf8");

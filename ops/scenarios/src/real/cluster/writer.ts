@@ -1,7 +1,7 @@
 /** Writes rows and remembers the acknowledged ones, which must all be there at the end. */
 import { setTimeout as delay } from "node:timers/promises";
 import { systemNow } from "@patina/system";
-import type { Member } from "./member.js";
+import type { Member } from "@patina/testkit";
 
 const IN_FLIGHT = 16;
 /** These writes share one sync to disk, which is the fastest way to create many versions. */

@@ -1,7 +1,6 @@
 /** A member that was down while very many versions were written. */
 import { systemNow } from "@patina/system";
-import { waitUntilEqual } from "../cluster/final-checks.js";
-import { expectThat, seconds } from "../cluster/wait-until.js";
+import { expectThat, seconds, untilEqual } from "@patina/testkit";
 import type { Scenario } from "../scenario.js";
 
 const CATCHES_UP_WITHIN_MS = 120_000;
@@ -21,15 +20,14 @@ export const absence: Scenario = {
     const versions = size({ full: 200_000, short: 60_000 });
     const { monotonicMs } = systemNow();
     await writer.overwrite(others, versions, versions / VERSIONS_PER_ROW);
-    await waitUntilEqual(others, CATCHES_UP_WITHIN_MS);
+    await untilEqual(others, CATCHES_UP_WITHIN_MS);
     say(
       `${away.name} is away while ${versions} versions are written in ${seconds(systemNow().monotonicMs - monotonicMs)}`,
     );
     const startMs = systemNow();
-    away.start();
-    await away.ready();
+    await away.start();
     const readyMs = systemNow().monotonicMs - startMs.monotonicMs;
-    await waitUntilEqual(cluster.members, CATCHES_UP_WITHIN_MS);
+    await untilEqual(cluster.members, CATCHES_UP_WITHIN_MS);
     say(
       `it is ready ${seconds(readyMs)} after its start, and equal after ${seconds(systemNow().monotonicMs - startMs.monotonicMs)}`,
     );

@@ -1,9 +1,7 @@
 /** Members that are killed during their work, or restarted in order. */
 import { must } from "@patina/base";
 import { systemNow } from "@patina/system";
-import type { Member } from "../cluster/member.js";
-import { waitUntilEqual } from "../cluster/final-checks.js";
-import { expectThat, seconds, waitUntil } from "../cluster/wait-until.js";
+import { expectThat, type Member, seconds, until, untilEqual } from "@patina/testkit";
 import type { Scenario } from "../scenario.js";
 import { deathMs, isDeadForAll } from "./deaths.js";
 
@@ -24,17 +22,20 @@ export const crash: Scenario = {
     await writer.keepWriting(load, async () => {
       const killedMs = systemNow().wallMs;
       await victim.kill();
-      await waitUntil(`all others know that ${victim.name} is dead`, size(DETECTED_WITHIN_MS), () => {
-        return isDeadForAll(others, victim, killedMs);
-      });
+      await until(
+        `all others know that ${victim.name} is dead`,
+        () => {
+          return isDeadForAll(others, victim, killedMs);
+        },
+        size(DETECTED_WITHIN_MS),
+      );
       const detectedMs = others.map((member) => must(deathMs(member, victim, killedMs), "a death") - killedMs);
       const [first, last] = [Math.min(...detectedMs), Math.max(...detectedMs)];
       say(`${victim.name} is killed: the first knows after ${seconds(first)}, the last after ${seconds(last)}`);
-      victim.start();
-      await victim.ready();
+      await victim.start();
     });
     say(
-      `it is back, and all are equal ${seconds(await waitUntilEqual(cluster.members, SETTLED_WITHIN_MS))} after the last write`,
+      `it is back, and all are equal ${seconds(await untilEqual(cluster.members, SETTLED_WITHIN_MS))} after the last write`,
     );
   },
 };
@@ -51,13 +52,12 @@ export const rollingRestart: Scenario = {
       for (const member of cluster.members) {
         next = member; // Sends it no more writes, as a load balancer would.
         await member.stop();
-        member.start();
-        await member.ready();
+        await member.start();
         next = undefined;
       }
     });
     say(`all ${cluster.members.length} restarted: ${latenciesMs.length} writes acknowledged, ${refused} refused`);
     expectThat(refused === 0, `${refused} writes were refused by members that were not restarting`);
-    say(`all are equal ${seconds(await waitUntilEqual(cluster.members, SETTLED_WITHIN_MS))} after the last write`);
+    say(`all are equal ${seconds(await untilEqual(cluster.members, SETTLED_WITHIN_MS))} after the last write`);
   },
 };

@@ -2,9 +2,7 @@
 import { availableParallelism } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import { systemNow } from "@patina/system";
-import type { Cluster } from "../cluster/cluster.js";
-import { waitUntilEqual } from "../cluster/final-checks.js";
-import { expectThat, seconds, waitUntil } from "../cluster/wait-until.js";
+import { type Cluster, expectThat, seconds, until, untilEqual } from "@patina/testkit";
 import type { Scenario } from "../scenario.js";
 import { expectNoDeaths, isDeadForAll } from "./deaths.js";
 
@@ -30,15 +28,19 @@ export const partition: Scenario = {
     const writes = size({ full: 10_000, short: 500 });
     await Promise.all([writer.write(left, writes), writer.write(right, writes)]);
     say(`parted, and ${writes} writes acknowledged a side in ${seconds(systemNow().monotonicMs - cutMs.monotonicMs)}`);
-    await waitUntil("each half takes the other for dead", PARTED_WITHIN_MS, () => {
-      const isDead = (side: typeof left, whom: typeof left): boolean =>
-        whom.every((it) => isDeadForAll(side, it, cutMs.wallMs));
-      return isDead(left, right) && isDead(right, left);
-    });
+    await until(
+      "each half takes the other for dead",
+      () => {
+        const isDead = (side: typeof left, whom: typeof left): boolean =>
+          whom.every((it) => isDeadForAll(side, it, cutMs.wallMs));
+        return isDead(left, right) && isDead(right, left);
+      },
+      PARTED_WITHIN_MS,
+    );
     await delay(Math.max(0, size({ full: 60_000, short: 0 }) - (systemNow().monotonicMs - cutMs.monotonicMs)));
     const spentMs = cpuMsOf(cluster);
     network.heal();
-    const tookMs = await waitUntilEqual(cluster.members, SETTLED_WITHIN_MS);
+    const tookMs = await untilEqual(cluster.members, SETTLED_WITHIN_MS);
     const workMs = (cpuMsOf(cluster) - spentMs) / availableParallelism();
     say(`healed, and all are equal after ${seconds(tookMs)}, with all cores at it for ${seconds(workMs)}`);
     // On separate machines, the members would do this work in parallel.
@@ -59,9 +61,13 @@ export const oneWayCut: Scenario = {
     network.cut([unheard.port], [deaf.port]);
     const load = { members: () => [unheard], perSecond: WRITES_PER_SECOND };
     await writer.keepWriting(load, () => delay(size({ full: 30_000, short: 8000 })));
-    const tookMs = await waitUntil(`${deaf.name} has what ${unheard.name} wrote`, PASSED_ON_WITHIN_MS, async () => {
-      return (await writer.missingAt(deaf)).length === 0;
-    });
+    const tookMs = await until(
+      `${deaf.name} has what ${unheard.name} wrote`,
+      async () => {
+        return (await writer.missingAt(deaf)).length === 0;
+      },
+      PASSED_ON_WITHIN_MS,
+    );
     say(`${deaf.name} has all that ${unheard.name} wrote ${seconds(tookMs)} after the last write, by way of others`);
     expectNoDeaths(cluster.members, wallMs);
     say("nobody was taken for dead");

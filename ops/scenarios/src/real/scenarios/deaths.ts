@@ -1,6 +1,5 @@
 /** Finds in the members' logs which members they declared dead. */
-import type { Member } from "../cluster/member.js";
-import { expectThat } from "../cluster/wait-until.js";
+import { expectThat, type Member } from "@patina/testkit";
 
 /** Throws `ExpectationFailed` if one of these members has declared another one dead since this time. */
 export function expectNoDeaths(members: readonly Member[], sinceMs: number): void {

@@ -1,10 +1,7 @@
 /** Faults of the machine below a member: a full disk, and a clock that is an hour ahead. */
 import { join } from "node:path";
 import { must } from "@patina/base";
-import { waitUntilEqual } from "../cluster/final-checks.js";
-import { expectThat, seconds, waitUntil } from "../cluster/wait-until.js";
-import { SmallDisk } from "../sandbox/small-disk.js";
-import { isFakeTimeInstalled, WrongClock } from "../sandbox/wrong-clock.js";
+import { expectThat, isFakeTimeInstalled, seconds, SmallDisk, until, untilEqual, WrongClock } from "@patina/testkit";
 import type { Scenario } from "../scenario.js";
 
 const DISK_MEGABYTES = 32;
@@ -26,20 +23,23 @@ export const fullDisk: Scenario = {
     await writer.write(cluster.members, writes);
     disk.fill();
     let more = 0; // The files may have free space inside, which is used up first.
-    await waitUntil(`${full.name} ends by itself`, ENDS_WITHIN_MS, async () => {
-      await writer.write(others, writes);
-      more += writes;
-      return !full.isRunning;
-    });
-    say(`${full.name} has ended: ${full.lastLogLine()}`);
+    await until(
+      `${full.name} ends by itself`,
+      async () => {
+        await writer.write(others, writes);
+        more += writes;
+        return !full.isRunning;
+      },
+      ENDS_WITHIN_MS,
+    );
+    say(`${full.name} has ended: ${full.lastWords()}`);
     say(
-      `the others took ${more} more writes and are equal after ${seconds(await waitUntilEqual(others, SETTLED_WITHIN_MS))}`,
+      `the others took ${more} more writes and are equal after ${seconds(await untilEqual(others, SETTLED_WITHIN_MS))}`,
     );
     disk.clear();
-    full.start();
-    await full.ready();
+    await full.start();
     say(
-      `with room again it starts, and all are equal after ${seconds(await waitUntilEqual(cluster.members, SETTLED_WITHIN_MS))}`,
+      `with room again it starts, and all are equal after ${seconds(await untilEqual(cluster.members, SETTLED_WITHIN_MS))}`,
     );
   },
 };
@@ -52,7 +52,7 @@ export const clockAhead: Scenario = {
   async play({ cluster, start, writer, size, say }) {
     const clocks = cluster.members.map((member) => {
       const clock = new WrongClock(member.dir);
-      member.setEnvironment(clock.env);
+      member.env = clock.env;
       return clock;
     });
     await start();
@@ -60,20 +60,24 @@ export const clockAhead: Scenario = {
     const others = cluster.others(ahead);
     const writes = size({ full: 2000, short: 200 });
     await writer.write(cluster.members, writes);
-    await waitUntilEqual(cluster.members, SETTLED_WITHIN_MS);
+    await untilEqual(cluster.members, SETTLED_WITHIN_MS);
     must(clocks[0], "a clock").set("+1h");
-    await waitUntil(`the clock of ${ahead.name} is seen to step`, ALARM_WITHIN_MS, async () => {
-      await writer.write([ahead], 1);
-      return others.every((member) => member.logged().some(({ msg }) => msg === CLOCK_AHEAD));
-    });
+    await until(
+      `the clock of ${ahead.name} is seen to step`,
+      async () => {
+        await writer.write([ahead], 1);
+        return others.every((member) => member.logged().some(({ msg }) => msg === CLOCK_AHEAD));
+      },
+      ALARM_WITHIN_MS,
+    );
     say(`${ahead.name} is an hour ahead and writes: every other raises the alarm`);
     await writer.write(others, writes);
     const [other] = others;
-    const equalMs = await waitUntilEqual(others, SETTLED_WITHIN_MS);
+    const equalMs = await untilEqual(others, SETTLED_WITHIN_MS);
     const waiting = (await writer.missingAt(must(other, "another member"))).length;
     expectThat(waiting > 0, "a change from an hour ahead was taken at once");
     say(`the others write on and are equal after ${seconds(equalMs)}; ${waiting} changes wait`);
     for (const clock of clocks) clock.set("+1h");
-    say(`an hour later all are equal after ${seconds(await waitUntilEqual(cluster.members, SETTLED_WITHIN_MS))}`);
+    say(`an hour later all are equal after ${seconds(await untilEqual(cluster.members, SETTLED_WITHIN_MS))}`);
   },
 };

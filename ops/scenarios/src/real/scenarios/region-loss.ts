@@ -4,8 +4,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { Rng } from "@patina/base";
 import { systemNow } from "@patina/system";
-import { waitUntilEqual } from "../cluster/final-checks.js";
-import { expectThat, seconds, waitUntil } from "../cluster/wait-until.js";
+import { expectThat, seconds, until, untilEqual } from "@patina/testkit";
 import type { Scenario } from "../scenario.js";
 
 const WRITES_PER_SECOND = 100;
@@ -32,18 +31,22 @@ export const regionLoss: Scenario = {
     for (let round = 0; round < size(ROUNDS); round++) {
       let killedMs = 0;
       await writer.keepWriting(load, async () => {
-        await waitUntil("there is a checkpoint", SETTLED_WITHIN_MS, async () => {
-          return (await readdir(store).catch(() => [])).length > 0;
-        });
+        await until(
+          "there is a checkpoint",
+          async () => {
+            return (await readdir(store).catch(() => [])).length > 0;
+          },
+          SETTLED_WITHIN_MS,
+        );
         await delay(LIVES_MS.from + rng.below(LIVES_MS.to - LIVES_MS.from));
         killedMs = systemNow().wallMs;
         await Promise.all(cluster.members.map((member) => member.kill()));
       });
       for (const member of cluster.members) await member.loseDisk();
       const { monotonicMs } = systemNow();
-      for (const member of cluster.members) member.start();
+      for (const member of cluster.members) member.launch();
       await Promise.all(cluster.members.map((member) => member.ready()));
-      await waitUntilEqual(cluster.members, SETTLED_WITHIN_MS);
+      await untilEqual(cluster.members, SETTLED_WITHIN_MS);
       const tookMs = systemNow().monotonicMs - monotonicMs;
       const missing = await writer.missingAt(cluster.member(0));
       const lostMs = missing.map((key) => killedMs - (writer.acknowledged.get(key) ?? 0));

@@ -1,9 +1,7 @@
 /** Members that run but do not keep up: one is stopped for a while, and one has a slow link. */
 import { setTimeout as delay } from "node:timers/promises";
 import { systemNow } from "@patina/system";
-import type { Cluster } from "../cluster/cluster.js";
-import { waitUntilEqual } from "../cluster/final-checks.js";
-import { expectThat, seconds } from "../cluster/wait-until.js";
+import { type Cluster, expectThat, seconds, untilEqual, untilJoined } from "@patina/testkit";
 import type { Load, Writer } from "../cluster/writer.js";
 import type { Scenario } from "../scenario.js";
 import { expectNoDeaths, isDeadForAll } from "./deaths.js";
@@ -27,19 +25,19 @@ export const pause: Scenario = {
     const others = cluster.others(paused);
     const { wallMs } = systemNow();
     await writer.keepWriting({ members: () => others, perSecond: WRITES_PER_SECOND }, async () => {
-      paused.pause();
+      paused.freeze();
       await delay(PAUSED_MS);
       expectThat(
         isDeadForAll(others, paused, wallMs),
         `${paused.name} stood still for 12 s and somebody did not notice`,
       );
-      paused.resume();
-      const backMs = await cluster.waitUntilJoined(BACK_WITHIN_MS);
+      paused.thaw();
+      const backMs = await untilJoined(cluster.members, BACK_WITHIN_MS);
       say(`${paused.name} stood still for 12 s, was taken for dead, and is alive for all ${seconds(backMs)} later`);
     });
     expectNoDeaths([paused], wallMs);
     say(
-      `it took nobody for dead; all are equal ${seconds(await waitUntilEqual(cluster.members, SETTLED_WITHIN_MS))} after the last write`,
+      `it took nobody for dead; all are equal ${seconds(await untilEqual(cluster.members, SETTLED_WITHIN_MS))} after the last write`,
     );
   },
 };
@@ -62,14 +60,14 @@ export const slowLink: Scenario = {
     network.limit(slow.port, "1mbit");
     const { latenciesMs } = await writer.keepWriting(load, () => delay(lastsMs));
     const p50 = median(latenciesMs);
-    const settledMs = await waitUntilEqual(others, BACK_WITHIN_MS);
+    const settledMs = await untilEqual(others, BACK_WITHIN_MS);
     say(
       `with ${slow.name} at 1 Mbit/s in ${p50.toFixed(1)} ms, and the others are equal ${seconds(settledMs)} after the last`,
     );
     expectThat(p50 <= SLOWER_AT_MOST * before.p50 + 1, `the others are slowed down: ${p50.toFixed(1)} ms a write`);
     expectNoDeaths(cluster.members, wallMs);
     network.heal();
-    const caughtUpMs = await waitUntilEqual(cluster.members, SETTLED_WITHIN_MS);
+    const caughtUpMs = await untilEqual(cluster.members, SETTLED_WITHIN_MS);
     say(`nobody was taken for dead; ${slow.name} has caught up ${seconds(caughtUpMs)} after its link is fast again`);
   },
 };
@@ -81,7 +79,7 @@ async function writeAndSettle(
   lastsMs: number,
 ): Promise<{ p50: number; settledMs: number }> {
   const { latenciesMs } = await writer.keepWriting(load, () => delay(lastsMs));
-  return { p50: median(latenciesMs), settledMs: await waitUntilEqual(cluster.members, SETTLED_WITHIN_MS) };
+  return { p50: median(latenciesMs), settledMs: await untilEqual(cluster.members, SETTLED_WITHIN_MS) };
 }
 
 function median(values: readonly number[]): number {

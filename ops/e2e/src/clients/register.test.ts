@@ -1,0 +1,161 @@
+/** `patina register` against a real agent: containers, files, and services that register themselves. */
+import { once } from "node:events";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { createServer, type ServerResponse } from "node:http";
+import { join } from "node:path";
+import { freePorts } from "@patina/security/testing";
+import {
+  type Fleet,
+  guideBlock,
+  needsPodman,
+  PATINA,
+  runPatina,
+  type Started,
+  startPodman,
+  startProgram,
+  withoutTls,
+} from "@patina/testkit";
+import Consul from "consul";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { NEEDS_EXAMPLES, replay } from "../testing/consul-replay.js";
+import { startQuietFleet } from "../testing/fleets.js";
+
+/** Shorter than the registrar's full pass, so that only events can meet it. */
+const SOON = { timeout: 25_000 };
+let fleet: Fleet;
+let command: string[];
+/** The worker's address, which its machines have by default. */
+let ip: string;
+
+beforeAll(async () => {
+  fleet = await startQuietFleet({ global: 1, iad: 1 }, { "consul.anonymous": "read" });
+  ({ ip } = fleet.host("iad-1"));
+  command = ["register", "--agent", `unix:${fleet.host("iad-1").socket}`, "--state", fleet.dir];
+  await fleet.client("iad-1").transact(["INSERT INTO machines (id, app, worker) VALUES ('by-hand', 'mine', 'iad-1')"]);
+}, 90_000);
+
+afterAll(async () => fleet.stop());
+
+async function register(...args: readonly string[]): Promise<Started> {
+  const started = startProgram(process.execPath, [PATINA, ...command, ...args]);
+  onTestFinished(async () => started.stop());
+  await expect.poll(started.output, SOON).toContain("registering for iad-1");
+  return started;
+}
+
+async function expectRows(app: string, text: string): Promise<void> {
+  const sql = "SELECT trim(state || ' ' || address || ' ' || tags) FROM machines WHERE app = ?";
+  await expect.poll(async () => (await fleet.client("iad-1").query([sql, [app]])).rows.join(), SOON).toBe(text);
+}
+
+test("Podman's containers come and go", { ...needsPodman(), timeout: 120_000 }, async () => {
+  const [podman, port] = [await startPodman(), await freePorts(1)];
+  onTestFinished(podman.stop, 60_000);
+  await register("--docker", podman.socket);
+  await podman.serve("shop", ip, port);
+  await expectRows("shop", `started ${ip}:${port}`);
+  await podman.run("stop", "--time=0", ip);
+  await expectRows("shop", `stopped ${ip}:${port}`);
+  await podman.run("rm", ip);
+  await expectRows("shop", "");
+});
+
+// Podman has no health checks without systemd, so a small server sends Docker's answers.
+test("Docker's health and stop signals count, a bad label stops no other container, and rows outlast Docker", async () => {
+  const web = {
+    Id: "web",
+    State: { Status: "running", Health: { Status: "starting" } },
+    Config: { Labels: { "traefik.enable": "true" }, Env: ["SERVICE_NAME=web"] },
+    NetworkSettings: { Ports: { "22/tcp": null, "80/tcp": [{ HostIp: "0.0.0.0", HostPort: "32768" }] } },
+  };
+  const all = [{ ...web, Id: "bad", Config: { Labels: { "patina.app": "web", "patina.check": "ping" } } }, web];
+  let events: ServerResponse | undefined;
+  const docker = createServer(({ url = "" }, response) => {
+    if (url.startsWith("/events")) (events = response).flushHeaders();
+    else response.end(JSON.stringify(all.find(({ Id }) => url.includes(Id)) ?? all));
+  });
+  await once(docker.listen(join(fleet.dir, "docker.sock")), "listening");
+  const send = (Action: string): unknown =>
+    events?.write(`${JSON.stringify({ Action, Actor: { ID: "web", Attributes: { signal: "15" } } })}\n`);
+  const { output } = await register("--docker", join(fleet.dir, "docker.sock"));
+  const rest = `${ip}:32768 ["traefik.enable=true"]`;
+  await expectRows("web", `created ${rest}`);
+  web.State.Health.Status = "healthy";
+  send("health_status: healthy");
+  await expectRows("web", `started ${rest}`);
+  send("kill");
+  await expectRows("web", `stopped ${rest}`);
+  docker.close().closeAllConnections();
+  await expect.poll(output, SOON).toMatch(/container bad is left out[^]*the rows stay/);
+  await expectRows("web", `stopped ${rest}`);
+});
+
+test("a service in a file follows its check, and outlasts a mistake in the file", async () => {
+  const [dir, port] = [join(fleet.dir, "services"), await freePorts(1)];
+  let status = 200;
+  const service = createServer((_request, response) => response.writeHead(status).end()).listen(port, ip);
+  onTestFinished(() => void service.close());
+  mkdirSync(dir);
+  writeFileSync(join(dir, "billing.toml"), guideBlock(fleet, "register", "toml").replace("9000", String(port)));
+  writeFileSync(
+    join(dir, "db.json"),
+    `\uFEFF{"service": {"name": "db", "port": ${port}, "checks": [{"tcp": "${ip}:${port}"}]}}`,
+  );
+  const first = await register("--services", dir);
+  await expectRows("billing", `started ${ip}:${port} ["v2"]`);
+  await expectRows("db", `started ${ip}:${port}`);
+  await first.stop("SIGTERM");
+  writeFileSync(join(dir, "db.json"), "{");
+  const { output } = await register("--services", dir);
+  await expect.poll(output, SOON).toContain("db.json is ignored");
+  expect(output()).not.toMatch(/stopped|removed/);
+  status = 500;
+  await expectRows("billing", `stopped ${ip}:${port} ["v2"]`);
+  rmSync(join(dir, "db.json"));
+  await expectRows("db", "");
+});
+
+test("Consul's client registers, finds itself, and stays registered over kill -9", async () => {
+  const port = await freePorts(1);
+  const args = ["--consul", `127.0.0.1:${port}`, "--consul-catalog", withoutTls(fleet.host("global-1").consul)];
+  const first = await register(...args);
+  const consul = new Consul({ host: "127.0.0.1", port });
+  await consul.agent.service.register({
+    id: "api-1",
+    name: "api",
+    port: 81,
+    check: { name: "alive", ttl: "5m", timeout: "1s" },
+  });
+  await expectRows("api", `stopped ${ip}:81`);
+  await consul.agent.check.pass("service:api-1");
+  await expect
+    .poll(async () => consul.health.service({ service: "api", passing: true }), SOON)
+    .toMatchObject([{ Service: { ID: "api-1" } }]);
+  await first.stop();
+  await register(...args);
+  expect(await consul.agent.check.list()).toMatchObject({ "service:api-1": { Status: "passing" } });
+  const fromPage = await fetch(`http://127.0.0.1:${port}/v1/agent/service/deregister/api-1`, {
+    method: "PUT",
+    headers: { origin: "https://example.org" },
+  });
+  expect(fromPage.status).toBe(403);
+  await consul.agent.service.register({
+    id: "api-1",
+    name: "api",
+    port: 81,
+    check: { name: "alive", ttl: "200ms", timeout: "1s", deregistercriticalserviceafter: "200ms" },
+  });
+  await expectRows("api", "");
+});
+
+test("registrations are answered like Consul's", NEEDS_EXAMPLES, async () => {
+  const address = `127.0.0.1:${await freePorts(1)}`;
+  await register("--consul", address);
+  expect(await replay(`http://${address}`, true)).toEqual({ replayed: 12, differences: [] });
+});
+
+test("--leave removes the registered rows and no others", async () => {
+  expect((await runPatina([...command, "--consul", "0.0.0.0:8500"])).status).toBe(2);
+  expect((await runPatina([...command, "--leave"])).status).toBe(0);
+  expect((await fleet.client("iad-1").query("SELECT id FROM machines")).rows).toEqual([["by-hand"]]);
+});

@@ -1,0 +1,73 @@
+/** Real agents record what ran where, also over a crash and a damaged file. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { History } from "@patina/endpoints";
+import { type Fleet } from "@patina/testkit";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { startQuietFleet } from "../testing/fleets.js";
+
+const SOON = { timeout: 40_000 };
+let fleet: Fleet;
+
+beforeAll(async () => {
+  fleet = await startQuietFleet({ global: 1, iad: 2, fra: 2 });
+}, 90_000);
+afterAll(async () => fleet.stop());
+
+const historyAt = async (agent: string): Promise<History> => fleet.client(agent).history("shop", {});
+
+async function change(sql: string, word: string, agents = ["iad-1", "iad-2"]): Promise<void> {
+  await fleet.client(agents[0] ?? "").transact([sql]);
+  for (const agent of agents)
+    await expect.poll(async () => (await historyAt(agent)).changes[0]?.change, SOON).toBe(word);
+}
+
+test("all agents give the same changes, and a router knows each moment", async () => {
+  await change("INSERT INTO machines (id, app, state, address) VALUES ('m', 'shop', 'started', 'a:1')", "started");
+  await fleet.client("iad-1").transact(["UPDATE machines SET cpus = 2"]);
+  await change("UPDATE machines SET address = 'b:1'", "moved");
+  await change("UPDATE machines SET app = 'renamed'", "removed");
+  await change("INSERT INTO machines (id, app) VALUES ('far', 'shop')", "created", ["fra-1", "fra-2"]);
+  expect((await historyAt("iad-2")).changes).toEqual((await historyAt("iad-1")).changes);
+  await expect
+    .poll(async () => (await historyAt("global-1")).changes.map((it) => it.change), SOON)
+    .toEqual(["created", "removed", "moved", "started"]);
+  const [, removed, moved, started] = (await historyAt("global-1")).changes.map(({ at }) => at);
+  const at = async (time = ""): Promise<unknown[]> => {
+    const { status, stdout } = await fleet.patina("apps", "resolve", "shop", "--at", time);
+    return [status, /[ab]:1/.exec(stdout)?.[0]];
+  };
+  expect(await Promise.all([started, moved, removed, "1d", "yesterday"].map(at))).toEqual([
+    [0, "a:1"],
+    [0, "b:1"],
+    [3, undefined],
+    [4, undefined],
+    [2, undefined],
+  ]);
+  const cut = await fleet.patina("history", "shop", "--limit", "3");
+  expect([cut.stdout, cut.stderr]).toEqual([expect.stringContaining("a:1 → b:1"), expect.stringContaining("cut off")]);
+});
+
+test("a killed agent names its gap, and the router asks another one", async () => {
+  await fleet.host("fra-2").kill();
+  await change("UPDATE machines SET state = 'started'", "started", ["fra-1"]);
+  await change("DELETE FROM machines", "removed", ["fra-1"]);
+  fleet.host("fra-2").launch();
+  await expect
+    .poll(async () => historyAt("fra-2"), SOON)
+    .toMatchObject({ changes: [{ change: "removed" }, { change: "created" }], regions: [{ gaps: [{}] }] });
+  await expect.poll(async () => (await historyAt("global-1")).changes, SOON).toHaveLength(6);
+});
+
+test("a damaged file is replaced, and the agent says since when it knows", async () => {
+  await fleet.host("iad-2").stop();
+  const stoppedAt = Date.now();
+  writeFileSync(join(fleet.host("iad-2").nodeDir, "history.db"), "no database".repeat(1000));
+  fleet.host("iad-2").launch();
+  await expect
+    .poll(async () => Date.parse((await historyAt("iad-2")).regions[0]?.complete_since ?? ""), SOON)
+    .toBeGreaterThan(stoppedAt);
+  expect(await fleet.client("iad-2").request("/v1/apps/renamed/history/machines")).toMatchObject({
+    machines: [{ id: "m" }],
+  });
+});

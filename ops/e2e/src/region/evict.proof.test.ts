@@ -1,0 +1,53 @@
+/** An evicted member that returns starts with an empty database, keeps the old one, and catches up. */
+import { readdirSync } from "node:fs";
+import { type Fleet, until } from "@patina/testkit";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { startQuietFleet } from "../testing/fleets.js";
+
+let fleet: Fleet;
+
+beforeAll(async () => {
+  fleet = await startQuietFleet({ iad: 3 });
+}, 90_000);
+
+afterAll(async () => fleet.stop());
+
+interface Members {
+  readonly self: { readonly nodeId: string };
+  readonly members: readonly { readonly nodeId: string; readonly state: string }[];
+}
+
+test("an evicted member returns with a new database and catches up", { timeout: 90_000 }, async () => {
+  const [first, third, victim] = [fleet.client("iad-1"), fleet.client("iad-3"), fleet.host("iad-3")];
+  await first.transact(["INSERT INTO machines (id, app, state) VALUES ('1', 'web', 'started')"]);
+  await fleet.untilEqual("iad");
+  const before = await third.request<{ holdings: object } & Members>("/v1/digest");
+  const { self } = await third.request<Members>("/v1/members");
+
+  const alive = await fleet.patina("members", "evict", self.nodeId.slice(0, 12), "--region", "iad");
+  expect([alive.status, alive.stderr]).toEqual([2, expect.stringContaining("is alive")]);
+  const which = await fleet.patina("members", "evict", "", "--region", "iad");
+  expect([which.status, which.stderr]).toEqual([2, expect.stringContaining("2 members of iad begin with")]);
+  await victim.kill();
+  await until("the member is dead", async () => {
+    const { members } = await first.request<Members>("/v1/members");
+    return members.find(({ nodeId }) => nodeId === self.nodeId)?.state === "dead";
+  });
+  const evicted = await fleet.patina("members", "evict", self.nodeId.slice(0, 12), "--region", "iad");
+  expect([evicted.status, evicted.stdout]).toEqual([0, `iad gave up ${self.nodeId}\n`]);
+  const again = await fleet.patina("members", "evict", self.nodeId, "--region", "iad");
+  expect([again.status, again.stderr]).toEqual([3, expect.stringContaining("member-unknown")]);
+
+  victim.launch();
+  await until("the member has moved its database aside", async () =>
+    Promise.resolve(readdirSync(victim.nodeDir).some((name) => name.startsWith("state.abandoned-"))),
+  );
+  await victim.ready(1);
+  await fleet.untilEqual("iad");
+  const after = await third.request<{ holdings: object }>("/v1/digest");
+  const ownOf = ({ holdings }: { holdings: object }) =>
+    Object.keys(holdings).filter((it) => it.startsWith(self.nodeId));
+  expect(ownOf(after).length).toBe(ownOf(before).length + 1); // The node has written with a second database.
+  const { rows } = await third.query("SELECT id FROM machines");
+  expect(rows).toEqual([["1"]]);
+});

@@ -1,0 +1,89 @@
+/** The operator's directory and the files of machines, without starting an agent. `npm run scenarios -- join` starts nine. */
+import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { home, PROGRAMS, unitOf } from "@patina/provisioning";
+import { type CommandResult, runPatina } from "@patina/testkit";
+import { afterAll, expect, test } from "vitest";
+
+const dir = mkdtempSync(join(tmpdir(), "patina-machines-"));
+afterAll(() => rmSync(dir, { recursive: true }));
+
+const fleet = join(dir, "patina-fleet");
+const patina = async (...args: readonly string[]): Promise<CommandResult> =>
+  runPatina(args, { PATINA_FLEET_DIR: fleet });
+const places = ["--etc", join(dir, "etc"), "--data", join(dir, "data"), "--no-start"];
+const file = join(dir, "a.machine");
+
+test(
+  "a machine gets its files, keeps its node, and its configuration is replaced until somebody changes it",
+  { timeout: 60_000 },
+  async () => {
+    expect((await patina("fleet", "init", "iad")).status).toBe(0);
+    expect(
+      (await patina("fleet", "add", "global", "g", "--address", "127.0.0.2", "--out", join(dir, "g"))).status,
+    ).toBe(0);
+    const add = async (): Promise<number> =>
+      (await patina("fleet", "add", "iad", "a", "--address", "127.0.0.1", "--out", file)).status;
+    expect(await add()).toBe(0);
+    expect(statSync(file).mode & 0o077).toBe(0);
+    const first = await patina("join", file, ...places);
+    expect([first.status, first.stderr]).toEqual([0, expect.stringContaining("is good")]);
+    const config = join(dir, "etc/iad.toml");
+    expect(readFileSync(config, "utf8")).toContain('apis = [ "https://127.0.0.2:8080" ]');
+    expect(existsSync(join(dir, "etc/tls/routers/global.crt"))).toBe(true);
+    const certificate = readFileSync(join(dir, "etc/tls/iad/member.crt"), "utf8");
+
+    expect(
+      (await patina("fleet", "add", "global", "h", "--address", "127.0.0.3", "--out", join(dir, "h"))).status,
+    ).toBe(0);
+    expect(await add()).toBe(0);
+    expect((await patina("join", file, ...places)).status).toBe(0);
+    expect(readFileSync(config, "utf8")).toContain("127.0.0.3");
+    expect(readFileSync(join(dir, "etc/tls/iad/member.crt"), "utf8")).toBe(certificate);
+
+    appendFileSync(config, '[log]\nlevel = "debug"\n');
+    expect((await patina("fleet", "remove", "global", "h")).status).toBe(0);
+    expect(await add()).toBe(0);
+    const last = await patina("join", file, ...places);
+    expect([last.status, last.stderr]).toEqual([0, expect.stringContaining("was changed by hand")]);
+    expect(readFileSync(config, "utf8")).toMatch(/127\.0\.0\.3[^]*level = "debug"/);
+  },
+);
+
+test("mistakes are named, and change nothing", { timeout: 60_000 }, async () => {
+  const before = readFileSync(join(fleet, "fleet.json"), "utf8");
+  const cases: readonly (readonly [readonly string[], number, string])[] = [
+    [["fleet", "init", "IAD"], 2, "lower-case"],
+    [["fleet", "init", "global"], 2, "cannot be a region's name"],
+    [["fleet", "add", "fra", "x", "--address", "127.0.0.9"], 3, "patina fleet init fra"],
+    [["fleet", "add", "iad", "x", "--address", "127.0.0.1"], 2, "has the address"],
+    [["fleet", "add", "iad", "x", "--address", "http://a:1"], 2, "without a port"],
+    [["fleet", "add", "iad", "a/b", "--address", "127.0.0.9"], 2, "letters, digits"],
+    [["fleet", "remove", "iad", "nobody"], 3, "no machine nobody"],
+    [["fleet", "list", "--dir", join(dir, "none")], 5, "patina fleet init"],
+    [["join", join(dir, "none")], 1, "patina fleet add"],
+    [["join", join(fleet, "authorities/iad/keyring.json")], 1, "is no machine's file"],
+  ];
+  for (const [args, status, text] of cases) {
+    const result = await patina(...args);
+    expect([args, result.status, result.stderr]).toEqual([args, status, expect.stringContaining(text)]);
+  }
+  expect(readFileSync(join(fleet, "fleet.json"), "utf8")).toBe(before);
+});
+
+test("the units run the programs of this installation", () => {
+  for (const [cluster, service] of [
+    ["iad", "patina-regional@iad"],
+    ["global", "patina-global"],
+  ] as const) {
+    const unit = unitOf(cluster);
+    const program = PROGRAMS[cluster === "global" ? "global" : "regional"];
+    expect([unit.service, unit.text]).toEqual([
+      service,
+      expect.stringContaining(`ExecStart=${process.execPath} ${program} --config`),
+    ]);
+    expect(unit.text).toContain(`WorkingDirectory=${home}\n`);
+    expect(unit.text).not.toContain("/opt/patina");
+  }
+});

@@ -1,0 +1,93 @@
+/** Runs real proxies and monitors against a test fleet, with the configurations of the guide, which need `NO_CREDENTIALS`. */
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { get, type IncomingMessage } from "node:http";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { must } from "@patina/base";
+import { freePorts } from "@patina/security/testing";
+import type { Fleet } from "../fleet/fleet.js";
+import { type Started, startProgram } from "../processes/commands.js";
+
+export interface RunningTool extends Started {
+  /** The machines of the app `hello` that it uses now, as sorted hosts. The machines must answer with their host. */
+  readonly hosts: () => Promise<string>;
+}
+
+export const TOOLS = ["haproxy", "caddy", "nginx", "traefik", "prometheus"] as const;
+type Tool = (typeof TOOLS)[number];
+
+/** Enough for a proxy that chooses among three machines by chance. */
+const REQUESTS = 20;
+
+/** The first block of a page in this language, with the addresses of this fleet. */
+export function guideBlock(fleet: Fleet, page: string, language = "\\w+"): string {
+  const guide = readFileSync(new URL(`../../../guide/${page}.md`, import.meta.url), "utf8");
+  const [router, second = router] = fleet.hosts("global");
+  const places: Record<string, string | undefined> = {
+    7101: router?.api,
+    7107: fleet.host("iad-1").api,
+    7125: router?.dns,
+    7126: second?.dns,
+    7128: router?.consul,
+  };
+  const block = must(new RegExp(`\`\`\`${language}\\n([^]*?)\`\`\``).exec(guide)?.[1], `a block in ${page}`);
+  return block.replaceAll(/127\.0\.0\.1:(71\d\d)/g, (_, port: string) =>
+    must(places[port], port).replace("https://", ""),
+  );
+}
+
+/** `appPort` is the port of the app's machines. */
+export async function startTool(
+  fleet: Fleet,
+  tool: Tool,
+  appPort: number,
+  config = guideBlock(fleet, tool),
+): Promise<RunningTool> {
+  const listen = `127.0.0.1:${await freePorts(1)}`;
+  const dir = mkdtempSync(join(fleet.dir, tool));
+  const file = join(dir, "config.yml");
+  const own = config.replace(/127\.0\.0\.1:800\d\b/, listen).replace(":8080;", `:${appPort};`);
+  const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
+    .map((name) => `${name}_temp_path ${dir};`)
+    .join(" ");
+  const framed: Partial<Record<Tool, string>> = {
+    nginx: `daemon off; master_process off; pid ${dir}/pid; events {} http { access_log off; ${paths} ${own} }`,
+    traefik: `${own}global: { checkNewVersion: false }\n`,
+    caddy: `{\n admin off\n}\n${own}`,
+  };
+  writeFileSync(file, framed[tool] ?? own);
+  const args = {
+    haproxy: ["-f", file],
+    caddy: ["run", "--adapter", "caddyfile", "--config", file],
+    nginx: ["-e", "stderr", "-c", file],
+    traefik: [`--configFile=${file}`],
+    prometheus: [`--config.file=${file}`, `--web.listen-address=${listen}`, `--storage.tsdb.path=${dir}/data`],
+  }[tool];
+  const started = startProgram(tool, args, { HOME: dir, XDG_DATA_HOME: dir, XDG_CONFIG_HOME: dir });
+  const look = async (): Promise<string[]> =>
+    tool === "prometheus" ? targetsOf(listen) : answersOf(listen, tool === "traefik" ? "hello.localhost" : listen);
+  return { ...started, hosts: async () => [...new Set(await look().catch(() => ["failed"]))].sort().join() };
+}
+
+async function targetsOf(listen: string): Promise<string[]> {
+  const answer = (await (await fetch(`http://${listen}/api/v1/targets`)).json()) as {
+    data: { activeTargets: { scrapeUrl: string; labels: { job: string } }[] };
+  };
+  return answer.data.activeTargets
+    .filter(({ labels }) => labels.job === "apps")
+    .map(({ scrapeUrl }) => new URL(scrapeUrl).hostname);
+}
+
+async function answersOf(listen: string, host: string): Promise<string[]> {
+  const answers: string[] = [];
+  while (answers.length < REQUESTS) {
+    const [response] = (await once(get(`http://${listen}/`, { headers: { host }, agent: false }), "response")) as [
+      IncomingMessage,
+    ];
+    const body = await text(response);
+    if (response.statusCode !== 200) return ["failed"];
+    answers.push(body.trim());
+  }
+  return answers;
+}

@@ -1,0 +1,59 @@
+/** Runs the commands of a runbook in their order, with values for its variables. */
+import { readFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import type { CommandResult } from "../processes/commands.js";
+
+const RUNBOOKS = new URL("../../../runbooks/", import.meta.url);
+const COMMAND = "npx patina ";
+
+/** By name, the value of each variable. */
+type Variables = Readonly<Record<string, string | readonly string[]>>;
+
+export class Runbook {
+  readonly #patina: (...args: string[]) => Promise<CommandResult>;
+  readonly #commands: string[];
+
+  /** Throws if the runbook does not exist. */
+  constructor(name: string, patina: (...args: string[]) => Promise<CommandResult>) {
+    const text = readFileSync(fileURLToPath(new URL(`${name}.md`, RUNBOOKS)), "utf8");
+    const blocks = [...text.matchAll(/^ *```sh\n([\s\S]*?)^ *```$/gm)].map(([, block = ""]) => block);
+    this.#commands = blocks
+      .flatMap((block) => block.split("\n").map((line) => line.trim()))
+      .filter((line) => line !== "");
+    this.#patina = patina;
+  }
+
+  /** Commands that were not run yet. */
+  get left(): readonly string[] {
+    return this.#commands;
+  }
+
+  /**
+   * Runs the next command, which must begin with `expected`, and returns its output. A variable may stand for several words.
+   */
+  async next(expected: string, variables: Variables = {}): Promise<string> {
+    const { command, status, stdout, stderr } = await this.#run(expected, variables);
+    if (status === 0) return stdout;
+    throw new Error(`${command}: exit ${status}\n${stdout}${stderr}`);
+  }
+
+  /** Runs the next command, which must find a problem, and returns everything that it prints. */
+  async nextFails(expected: string, variables: Variables = {}): Promise<string> {
+    const { command, status, stdout, stderr } = await this.#run(expected, variables);
+    if (status !== 0) return stdout + stderr;
+    throw new Error(`${command}: no problem found\n${stdout}`);
+  }
+
+  async #run(expected: string, variables: Variables): Promise<CommandResult & { readonly command: string }> {
+    const command = this.#commands.shift() ?? "nothing";
+    if (!command.startsWith(COMMAND + expected)) throw new Error(`the runbook says ${command}, not ${expected}`);
+    const words = command.slice(COMMAND.length).match(/"[^"]*"|\S+/g) ?? [];
+    const args = words.flatMap((word): string[] => {
+      const bare = word.replace(/^"|"$/g, "");
+      const value = bare.startsWith("$") ? variables[bare.slice(1)] : bare;
+      if (value === undefined) throw new Error(`nothing stands for ${bare}`);
+      return typeof value === "string" ? [value] : [...value];
+    });
+    return { command, ...(await this.#patina(...args)) };
+  }
+}

@@ -1,6 +1,7 @@
 /** The program of a regional agent: `node regional/bundle/main.js --config FILE.toml`. */
 import { Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
 import { catalogOnDemand, type RegionalContext } from "@patina/features";
+import { Routers } from "./routers/routers.js";
 import { BorderDriver } from "./border/border-driver.js";
 import { regionalConfigSchema } from "./config.js";
 import * as features from "./features.js";
@@ -18,12 +19,13 @@ await runProgram({
     const own = readSchema(SCHEMA_FILES);
     const usual = config.machine_owners ? own : asFirstReleased(own);
     const schemaSql = config.schema === undefined ? usual : readSchema(config.schema.paths);
-    const { apis: globalApis } = config.global;
+    const routers = new Routers(config.global.apis);
+    const globalApis = (): string[] => routers.inOrder(config.cluster.name);
     const tier = { role: "regional", schemaSql, operations: regionalOperations, globalApis } as const;
     const daemon = await Daemon.start({ config, tier, version: releaseVersion(), onFatal });
     const border = new BorderDriver({
-      daemon: daemon,
-      globalApis: config.global.apis,
+      daemon,
+      routers,
       holdDownMs: config.summary.hold_down_ms,
       location: config.location,
     });
@@ -32,7 +34,7 @@ await runProgram({
       const { address_column: addressColumn, only } = config.endpoints;
       const endpointRules = { addressColumn, only };
       const feed = new CatalogFeed(daemon, new Detail(daemon.store), workers);
-      const routes = regionalRoutes({ daemon, border, workers, feed, endpointRules, globalApis });
+      const routes = regionalRoutes({ daemon, border, workers, feed, endpointRules, routers });
       const followCatalog = catalogOnDemand(daemon, {
         rules: endpointRules,
         keepMs: Infinity,
@@ -45,6 +47,7 @@ await runProgram({
       await daemon.stop();
       throw thrown;
     }
+    routers.start(daemon);
     border.start();
     workers.start();
     return {

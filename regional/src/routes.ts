@@ -20,6 +20,7 @@ import type { EndpointRules } from "@patina/endpoints";
 import { type Context, Hono } from "hono";
 import { stream } from "hono/streaming";
 import { z } from "zod";
+import type { Routers } from "./routers/routers.js";
 import { appList } from "./machines/app-list.js";
 import type { BorderDriver } from "./border/border-driver.js";
 import { addMoveRoutes } from "./moves/moves.js";
@@ -48,13 +49,13 @@ export interface RegionalParts {
   readonly workers: Workers;
   readonly feed: CatalogFeed;
   readonly endpointRules: EndpointRules;
-  readonly globalApis: readonly string[];
+  readonly routers: Routers;
 }
 
-export function regionalRoutes({ daemon, border, workers, feed, endpointRules, globalApis }: RegionalParts): Hono {
+export function regionalRoutes({ daemon, border, workers, feed, endpointRules, routers }: RegionalParts): Hono {
   const { name: region, generation } = daemon.store.cluster;
   const detail = new Detail(daemon.store, (name) => border.advertised(name));
-  const here = new PlacementFinder({ daemon, detail, workers, endpointRules, globalApis });
+  const here = new PlacementFinder({ daemon, detail, workers, endpointRules, routers });
   const waiting = new Waiting(daemon);
   const watches = new Watches(daemon, detail, workers);
   const app = new Hono();

@@ -41,6 +41,13 @@ export const PLANTED_ROUTER = [
     test: "packages/endpoints/src/worker-health.test.ts",
   },
   {
+    name: "a worker forgets its learned routers during an outage of the global tier",
+    file: "packages/summary/src/router-list.ts",
+    from: "if (answers.size === 0) return { ...list, silent };",
+    to: "",
+    test: "packages/summary/src/router-list.test.ts",
+  },
+  {
     name: "a restart takes the machines of its worker away",
     file: "packages/endpoints/src/worker-health.ts",
     from: "leftForMs: 60_000, unheardForMs",

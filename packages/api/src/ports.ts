@@ -50,7 +50,7 @@ export interface AgentPort {
 export interface FleetPort {
   readonly role: "regional" | "global";
   /** The APIs of the global agents that this agent publishes to; empty at a global agent. */
-  readonly globalApis: readonly string[];
+  readonly globalApis: () => readonly string[];
   /** The URL of the checkpoint store. */
   readonly checkpoints: string | undefined;
 }

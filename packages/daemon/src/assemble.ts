@@ -38,7 +38,7 @@ export interface Tier {
   /** The tier's tables, unless the configuration names others. */
   readonly schemaSql: string;
   /** The global agents that a regional one publishes to. */
-  readonly globalApis?: readonly string[];
+  readonly globalApis?: () => readonly string[];
   /** Tables that only the tier's own routes may write, because their rows are computed. */
   readonly derivedTables?: readonly string[];
   /** OpenAPI descriptions of the tier's own routes. */
@@ -137,7 +137,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
     security: watch,
     access,
     listeners,
-    fleet: { role: tier.role, globalApis: tier.globalApis ?? [], checkpoints: config.checkpoint?.store },
+    fleet: { role: tier.role, globalApis: tier.globalApis ?? (() => []), checkpoints: config.checkpoint?.store },
     derivedTables: tier.derivedTables ?? [],
     operations: tier.operations ?? {},
     lag,

@@ -3,6 +3,7 @@
  *
  *   node.json    the node's id, and the number of its last start
  *   peers.json   the last known members, to find the cluster again when every seed is gone
+ *   routers.json the global agents that a worker has learned
  *   state.db     the database, with its -wal and -shm
  *   live.db      the live queries with their rows and last changes; without it their clients start over
  *   abandoned    marks the database as unusable, with the reason: the next start moves it aside, and saves the rows that no other

@@ -15,3 +15,4 @@ export { type BorderConfig, defaultBorderConfig, testBorderConfig } from "./bord
 export type { SummaryRow } from "./border/outbox.js";
 export type { RegionMember, RegionView } from "./border/region-view.js";
 export type { PublishedHeartbeat } from "./border/publisher-failover.js";
+export { afterAnswers, type RouterAnswers, type RouterList, routersInOrder, withRouters } from "./router-list.js";

@@ -1,10 +1,11 @@
 /** Runs the border: passes the region's changes to it, manages its timers, and performs its effects. */
 import type { Sign } from "@patina/api";
-import { rendezvous, unreachable } from "@patina/base";
+import { unreachable } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { signRequest, SigningClock } from "@patina/security";
 import { Border, type BorderCounts, type BorderEffect, type BorderInput, defaultBorderConfig } from "@patina/summary";
 import { systemNow } from "@patina/system";
+import type { Routers } from "../routers/routers.js";
 import type { PlacementClass } from "../machines/detail.js";
 import { GlobalClient } from "./global-client.js";
 import { Replaced } from "./replacement-backoff.js";
@@ -13,7 +14,7 @@ import { BORDER, PLACEMENT_VIEW } from "../tier.js";
 
 export interface BorderDriverOptions {
   readonly daemon: Daemon;
-  readonly globalApis: readonly string[];
+  readonly routers: Routers;
   readonly holdDownMs: number;
   /** The region's location, for callers that prefer near regions. */
   readonly location: { readonly lat: number; readonly lon: number } | undefined;
@@ -24,21 +25,24 @@ export class BorderDriver {
   readonly #border: Border;
   readonly #view: StoreView;
   readonly #globals: GlobalClient;
+  readonly #routers: Routers;
   readonly #replaced = new Replaced();
   readonly #timers = new Set<NodeJS.Timeout>();
   #isStopped = false;
   #doubts = 0;
 
-  constructor({ daemon, globalApis, holdDownMs, location }: BorderDriverOptions) {
+  constructor({ daemon, routers, holdDownMs, location }: BorderDriverOptions) {
     const { name: region, generation } = daemon.store.cluster;
     this.#daemon = daemon;
     // Each region has its own order of global agents, which spreads the load. All its borders use the same order.
-    const apis = rendezvous(region, globalApis);
+    const apis = (): string[] => routers.inOrder(region);
     this.#globals = new GlobalClient({ apis, region, generation, location, sign: signer(daemon) });
     const summary = { ...defaultBorderConfig.summary, holdDownMs };
     const config = { ...defaultBorderConfig, summary };
     this.#view = new StoreView(daemon);
-    this.#border = new Border({ view: this.#view, generation, globals: apis.length, config });
+    this.#border = new Border({ view: this.#view, generation, globals: apis().length, config });
+    this.#routers = routers;
+    routers.onChanged(() => this.#step({ kind: "globals", count: apis().length }));
   }
 
   /** Counts since the start. `doubts`: rows that routers reported as wrong. `examined`: how often the class of an app was read. */
@@ -175,6 +179,7 @@ export class BorderDriver {
   ): void {
     const failed = (thrown: unknown): BorderInput => {
       if (!this.#isStopped) this.#complain(thrown, complaint);
+      this.#routers.noteFailure();
       return onFailure;
     };
     const isHeld = this.#replaced.isHeld(systemNow().monotonicMs);

@@ -10,7 +10,7 @@ import { BORDER } from "../tier.js";
 
 export interface GlobalClientOptions {
   /** In the region's order of preference. `to` in the methods below is an index into this list. */
-  readonly apis: readonly string[];
+  readonly apis: () => readonly string[];
   readonly region: string;
   readonly generation: number;
   /** The region's location, for callers that prefer near regions. */
@@ -41,17 +41,9 @@ interface WireRegion {
 
 export class GlobalClient {
   readonly #options: GlobalClientOptions;
-  readonly #clients: readonly PatinaClient[];
 
   constructor(options: GlobalClientOptions) {
     this.#options = options;
-    this.#clients = options.apis.map(
-      (api) => new PatinaClient(api, { timeoutMs: BORDER.answerMs, sign: options.sign }),
-    );
-  }
-
-  get count(): number {
-    return this.#clients.length;
   }
 
   async publish(to: number, rows: readonly SummaryRow[]): Promise<void> {
@@ -96,6 +88,7 @@ export class GlobalClient {
   }
 
   #client(to: number): PatinaClient {
-    return must(this.#clients[to], "a global agent");
+    const { apis, sign } = this.#options;
+    return new PatinaClient(must(apis()[to], "a global agent"), { timeoutMs: BORDER.answerMs, sign });
   }
 }

@@ -5,6 +5,7 @@ import { must } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { defaultEndpointRules } from "@patina/endpoints";
 import { afterAll, afterEach, expect, test } from "vitest";
+import { Routers } from "../routers/routers.js";
 import { Detail } from "../machines/detail.js";
 import { PlacementFinder } from "./placement.js";
 import { openRegionStore } from "../testing/region-store.js";
@@ -33,7 +34,7 @@ const finder = (globalApis: readonly string[], nodeId = "a"): PlacementFinder =>
     detail: new Detail(store),
     workers: { down: new Map() },
     endpointRules: defaultEndpointRules,
-    globalApis,
+    routers: new Routers(globalApis),
   });
 const query = new URLSearchParams();
 const found = { app: "there", result: "found", complete: true, regions: [], missing: [] };

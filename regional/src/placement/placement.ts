@@ -3,10 +3,11 @@
  * programs on the same machine have one address, which answers for its region even if everything else is down.
  */
 import { errorOf, PatinaClient } from "@patina/api";
-import { asAppError, rendezvous } from "@patina/base";
+import { asAppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import { type PlacedRegion, type Placement, withEndpoints } from "@patina/router";
+import type { Routers } from "../routers/routers.js";
 import { ageMsOf } from "../machines/staleness.js";
 import type { Detail } from "../machines/detail.js";
 import { machinesOf } from "../machines/machines.js";
@@ -29,7 +30,7 @@ export interface PlacementFinderOptions {
   readonly detail: Detail;
   readonly workers: Pick<Workers, "down">;
   readonly endpointRules: EndpointRules;
-  readonly globalApis: readonly string[];
+  readonly routers: Routers;
 }
 
 export class PlacementFinder {
@@ -37,15 +38,14 @@ export class PlacementFinder {
   readonly #detail: Detail;
   readonly #workers: Pick<Workers, "down">;
   readonly #endpointRules: EndpointRules;
-  readonly #routers: readonly PatinaClient[];
+  readonly #routers: Routers;
 
-  constructor({ daemon, detail, workers, endpointRules, globalApis }: PlacementFinderOptions) {
+  constructor({ daemon, detail, workers, endpointRules, routers }: PlacementFinderOptions) {
     this.#daemon = daemon;
     this.#detail = detail;
     this.#workers = workers;
     this.#endpointRules = endpointRules;
-    const apis = rendezvous(daemon.nodeId, globalApis);
-    this.#routers = apis.map((api) => new PatinaClient(api, { timeoutMs: ROUTER_TIMEOUT_MS }));
+    this.#routers = routers;
   }
 
   async find({ app, isEverywhere, query }: PlacementRequest): Promise<Placement> {
@@ -84,7 +84,8 @@ export class PlacementFinder {
     if (!parameters.has("near")) parameters.set("near", this.#daemon.store.cluster.name);
     const path = `/v1/apps/${encodeURIComponent(app)}/placement?${parameters.toString()}`;
     const reasons: string[] = [];
-    for (const router of this.#routers) {
+    for (const api of this.#routers.inOrder(this.#daemon.nodeId)) {
+      const router = new PatinaClient(api, { timeoutMs: ROUTER_TIMEOUT_MS });
       try {
         const answer = await router.request<Placement | object>(path, { accept: [404, 503] });
         if ("result" in answer) return answer;
@@ -92,6 +93,7 @@ export class PlacementFinder {
       } catch (thrown) {
         const error = asAppError(thrown);
         if (error.code === "bad-request") throw error; // Another router would refuse an invalid request, too.
+        this.#routers.noteFailure();
         reasons.push(error.message);
       }
     }

@@ -11,7 +11,7 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
     const gone = agent.members().filter(({ state }) => state === "dead" || state === "left");
     // The cluster waits for these members until they are evicted.
     const down = gone.map(({ nodeId }) => nodeId).filter((node) => agent.eviction(node) !== undefined);
-    return c.json({ cluster: agent.cluster.name, role, global: globalApis, checkpoints, down });
+    return c.json({ cluster: agent.cluster.name, role, global: globalApis(), checkpoints, down });
   });
 
   // The cluster stops waiting for the member, for example to forget deletions. If it returns, it starts over on its own.

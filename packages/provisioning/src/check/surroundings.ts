@@ -29,12 +29,13 @@ export async function checkAddress(key: string, address: string): Promise<readon
   ];
 }
 
-/** The first agent of a cluster has no peers yet, so silence is only noted. A name without an address is a problem. */
+/** The first agent of a cluster has no peers yet, so silence is only noted. A name without an address is a problem, unless another seed answers: its host may have been retired. */
 export async function checkSeeds({ gossip }: Pick<DaemonConfig, "gossip">): Promise<readonly Finding[]> {
   const others = gossip.seeds.filter((seed) => seed !== (gossip.advertise ?? gossip.address));
   const tried = await Promise.all(others.map(async (seed) => [seed, await reasonAgainst(seed)] as const));
   const unknown = tried.filter(([, reason]) => reason?.startsWith("ENOTFOUND") === true);
-  const findings = unknown.map(([seed]) => problem("peers", `gossip.seeds: the name of ${seed} cannot be looked up`));
+  const report = tried.some(([, reason]) => reason === undefined) ? note : problem;
+  const findings = unknown.map(([seed]) => report("peers", `gossip.seeds: the name of ${seed} cannot be looked up`));
   const silent = tried.filter(([, reason]) => reason !== undefined);
   if (silent.length < tried.length || tried.length === 0 || findings.length > 0) return findings;
   const reasons = silent.map(([seed, reason]) => `${seed} (${reason})`).join(", ");

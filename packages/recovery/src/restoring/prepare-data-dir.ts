@@ -53,7 +53,7 @@ export interface Start {
 export const BEGINNING_AGE_MAX_MS = 3_600_000;
 
 /** Files of the node itself, which survive a restore. */
-const OWN_FILES = ["node.json", "peers.json"];
+const OWN_FILES = ["node.json", "peers.json", "routers.json"];
 
 const FIRST_GENERATION = 1;
 

@@ -115,6 +115,8 @@ export class Border {
       case "standing":
         this.#failover.onStanding(input.standing);
         return this.#reviewRole(now);
+      case "globals":
+        return this.#outbox.useGlobals(input.count);
       case "doubts":
         return this.#onDoubts(input.apps, now);
       case "confirm-withdrawals":

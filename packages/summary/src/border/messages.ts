@@ -42,6 +42,8 @@ export type BorderInput =
   /** The region's last heartbeat at the global tier, as requested; undefined without one. */
   | { readonly kind: "standing"; readonly standing: PublishedHeartbeat | undefined }
   | { readonly kind: "standing-failed"; readonly to: number }
+  /** The list of global agents has changed. It never becomes empty, and an empty one never changes. */
+  | { readonly kind: "globals"; readonly count: number }
   /** A router reports wrong or invalid rows of this region; null is the region's own row. */
   | { readonly kind: "doubts"; readonly apps: readonly (string | null)[] }
   /** An operator confirms that the apps whose removal is held are gone. */

@@ -23,7 +23,7 @@ export type OutboxEffect =
 
 export class Outbox {
   readonly #config: BorderConfig;
-  readonly #globals: number;
+  #globals: number;
   readonly #waiting = new Map<string, SummaryRow>();
   #underWay: { readonly to: number; readonly rows: readonly SummaryRow[] } | undefined;
   #isRetrying = false;
@@ -43,6 +43,12 @@ export class Outbox {
   /** Rows that have not arrived, at most one per app. */
   get size(): number {
     return this.#waiting.size;
+  }
+
+  /** The list of global agents has changed, and has the best one first. */
+  useGlobals(count: number): void {
+    this.#globals = count;
+    this.#preferred = 0;
   }
 
   /** The preferred global agent now. */

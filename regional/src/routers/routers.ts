@@ -1,0 +1,138 @@
+/**
+ * Follows the members of the global tier, so that all of them can be replaced without a change of `global.apis`. A worker asks
+ * the routers that it knows, or its peers while none of these answers, and keeps the list for its next start.
+ */
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
+import { PatinaClient } from "@patina/api";
+import { Rng } from "@patina/base";
+import type { Daemon } from "@patina/daemon";
+import { afterAnswers, type RouterAnswers, type RouterList, routersInOrder, withRouters } from "@patina/summary";
+import { newSeed, readJsonFile, systemNow, writeDurably } from "@patina/system";
+import { z } from "zod";
+
+/** The least pause between two rounds of questions. */
+const PAUSE_MIN_MS = 5000;
+/** While all is well, a router is asked by one worker of a region in this time, on average. */
+const PAUSE_PER_MEMBER_MS = 5000;
+const PAUSE_MAX_MS = 3_600_000;
+const TIMEOUT_MS = 2000;
+
+const member = z.object({ state: z.string(), meta: z.object({ api: z.string() }) });
+const membersDocument = z.object({ self: member, members: z.array(member) });
+const fleetDocument = z.object({ global: z.array(z.string()) });
+const keptList = z.object({
+  configured: z.array(z.string()),
+  learned: z.array(z.string()),
+  silent: z.array(z.string()),
+});
+
+type Agent = Pick<Daemon, "log" | "members" | "onStop"> & { readonly config: { readonly node_dir: string } };
+
+export class Routers {
+  readonly #listeners: (() => void)[] = [];
+  readonly #stopped = new AbortController();
+  readonly #rng = new Rng(newSeed());
+  #list: RouterList;
+  #nextRoundMs = -Infinity;
+
+  constructor(configured: readonly string[]) {
+    this.#list = { configured, learned: [], silent: [] };
+  }
+
+  /** The best one first. Callers with the same key get the same order. */
+  inOrder(key: string): string[] {
+    return routersInOrder(this.#list, key);
+  }
+
+  onChanged(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** A request to a router has failed, so the next round comes soon. */
+  noteFailure(): void {
+    this.#nextRoundMs = -Infinity;
+  }
+
+  /** Follows until the agent stops. A region without `global.apis` stays on its own. */
+  start(agent: Agent): void {
+    if (this.#list.configured.length === 0) return;
+    const path = join(agent.config.node_dir, "routers.json");
+    const kept = readKept(path);
+    // An operator who changes the configuration may mean another global tier.
+    if (kept !== undefined && isDeepStrictEqual(kept.configured, this.#list.configured)) {
+      this.#use(withRouters({ ...kept, learned: [] }, kept.learned));
+    }
+    this.onChanged(() => {
+      agent.log.info(this.#list, "the known global agents have changed");
+      try {
+        writeDurably(path, JSON.stringify(this.#list));
+      } catch (err) {
+        agent.log.warn({ err }, "cannot keep the addresses of the global agents for the next start");
+      }
+    });
+    agent.onStop(() => this.#stopped.abort());
+    void this.#follow(agent);
+  }
+
+  async #follow(agent: Agent): Promise<void> {
+    const { signal } = this.#stopped;
+    while (!signal.aborted) {
+      if (systemNow().monotonicMs >= this.#nextRoundMs) await this.#round(agent);
+      await delay(PAUSE_MIN_MS, undefined, { signal }).catch(() => undefined); // A cancelled wait ends the loop.
+    }
+  }
+
+  async #round(agent: Agent): Promise<void> {
+    const answers = await this.#askRouters();
+    this.#use(afterAnswers(this.#list, answers));
+    const peers = agent.members().filter(({ state }) => state === "alive");
+    if (answers.size > 0) {
+      // At random, so that the workers of a region do not ask together, and one of them always has a recent list.
+      const pauseMs = Math.min(PAUSE_MAX_MS, peers.length * PAUSE_PER_MEMBER_MS * 2);
+      this.#nextRoundMs = systemNow().monotonicMs + this.#rng.float() * pauseMs;
+      return;
+    }
+    const peer = this.#rng.pick(peers);
+    const heard = peer && (await this.#ask(peer.meta.api, "/v1/fleet", fleetDocument));
+    if (heard !== undefined) this.#use(withRouters(this.#list, heard.global));
+  }
+
+  async #askRouters(): Promise<RouterAnswers> {
+    const answers = new Map<string, string[]>();
+    const asking = [...this.#list.configured, ...this.#list.learned].map(async (api) => {
+      // An address may have passed to a worker, whose members are no routers.
+      if ((await this.#ask(api, "/v1/index", z.object({}))) === undefined) return;
+      const answer = await this.#ask(api, "/v1/members", membersDocument);
+      if (answer === undefined) return;
+      const running = [answer.self, ...answer.members].filter(({ state }) => state === "alive" || state === "suspect");
+      answers.set(
+        api,
+        running.map(({ meta }) => meta.api),
+      );
+    });
+    await Promise.all(asking);
+    return answers;
+  }
+
+  /** Undefined after any failure. The border and placements meet the same failures, and report them. */
+  async #ask<T>(api: string, path: string, schema: z.ZodType<T>): Promise<T | undefined> {
+    const answer = new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).request(path);
+    return schema.safeParse(await answer.catch(() => undefined)).data;
+  }
+
+  #use(list: RouterList): void {
+    if (this.#stopped.signal.aborted || isDeepStrictEqual(list, this.#list)) return;
+    this.#list = list;
+    for (const listener of this.#listeners) listener();
+  }
+}
+
+function readKept(path: string): RouterList | undefined {
+  try {
+    return keptList.parse(readJsonFile(path, { code: "config-invalid" }));
+  } catch {
+    return undefined; // Without the file, the configuration and the peers remain.
+  }
+}

@@ -6,6 +6,13 @@ const SEEDS = "ops/sim/src/run/few-seeds.test.ts";
 
 export const PLANTED_IN_OLD_COPIES = [
   {
+    name: "agent: a newcomer that reaches no seed speaks for its region",
+    file: `${AGENT}/agent.ts`,
+    from: "if (this.#isNewcomer) return this.#awaitPeers();",
+    to: "",
+    test: "packages/daemon/src/proof/lone-newcomer.test.ts",
+  },
+  {
     name: "agent: a newcomer that has never reached its seeds forgets deletions",
     file: `${AGENT}/replica/tombstone-gc.ts`,
     from: "if (!this.#hasJoined) return;",

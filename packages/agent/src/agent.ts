@@ -39,6 +39,8 @@ export interface AgentOptions {
    * peer.
    */
   readonly seeds: readonly string[];
+  /** The database began empty at a node that is none of its own seeds. Such a node joins a cluster, and founds none. */
+  readonly isNewcomer?: boolean;
   /** The members known when this node last ran. */
   readonly remembered?: readonly Remembered[];
   readonly store: StorePort;
@@ -61,8 +63,9 @@ export class Agent {
   readonly #replica: Replica;
   #isStreamUpdateDue = false;
   #hasSynced: boolean;
+  #isNewcomer: boolean;
 
-  constructor({ cluster, self, seeds, remembered = [], store, config, rng }: AgentOptions) {
+  constructor({ cluster, self, seeds, isNewcomer = false, remembered = [], store, config, rng }: AgentOptions) {
     const node = self.nodeId;
     this.#node = node;
     this.#config = config;
@@ -78,6 +81,7 @@ export class Agent {
     const downAtLastStopMs = new Map(remembered.map(({ nodeId, goneForMs = 0 }) => [nodeId, goneForMs]));
     this.#replica = new Replica(store, config, rng, { downAtLastStopMs, seeds });
     this.#hasSynced = seeds.length === 0;
+    this.#isNewcomer = isNewcomer;
   }
 
   /** All other members that are known, dead ones included, by node id. */
@@ -97,10 +101,15 @@ export class Agent {
 
   /**
    * Whether the data is current: the agent has caught up with a peer since its start, or found none (no seeds, or no
-   * answer for a while). A superseded process is never current.
+   * answer for a while). A newcomer needs a peer, and a superseded process is never current.
    */
   get hasSynced(): boolean {
     return this.#hasSynced && this.supersededBy === undefined;
+  }
+
+  /** Whether this is a newcomer that has not caught up with any member yet. */
+  get isJoining(): boolean {
+    return this.#isNewcomer && !this.#hasSynced;
   }
 
   /** The later process that runs with this node's id and has superseded this one, if any. */
@@ -176,6 +185,7 @@ export class Agent {
         this.#peers.onFitness(input.node, input.isFit);
         return [...this.#updateStreamsSoon(), { kind: "event", event: input }];
       case "own-seed":
+        this.#isNewcomer = false;
         this.#replica.noteOwnSeed(input.seed);
         return [];
       default:
@@ -186,6 +196,7 @@ export class Agent {
   #onWake(timer: Extract<Input, { kind: "wake" }>["timer"], now: Now): Effect[] {
     switch (timer.kind) {
       case "alone":
+        if (this.#isNewcomer) return this.#awaitPeers();
         // If members are up but unreachable, they may hold versions that are missing here.
         if (this.#streams.reachable().length === 0 && !this.#peers.isAnyUp && !this.#selfConflict.isContested)
           this.#hasSynced = true;

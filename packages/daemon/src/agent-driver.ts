@@ -72,7 +72,12 @@ export class AgentDriver {
     this.store = store;
     this.#dataDir = dataDir;
     this.#blackBox = blackBox;
+    const mayFound = gossip.seeds.length === 0 || gossip.seeds.includes(gossip.advertise);
+    const isNewcomer = !mayFound && (store.holdings().size === 0 || dataDir.isJoining);
+    dataDir.noteJoining(isNewcomer);
+    if (isNewcomer) this.#noteWhenJoined();
     this.#agent = new Agent({
+      isNewcomer,
       cluster: store.cluster,
       self: { ...dataDir.identity, address: gossip.advertise },
       seeds: seedsOf(gossip),
@@ -109,7 +114,14 @@ export class AgentDriver {
 
   get agent(): Pick<
     Agent,
-    "members" | "reachable" | "hasSynced" | "isUnconfirmed" | "supersededBy" | "parkedBytes" | "stableRounds"
+    | "members"
+    | "reachable"
+    | "hasSynced"
+    | "isJoining"
+    | "isUnconfirmed"
+    | "supersededBy"
+    | "parkedBytes"
+    | "stableRounds"
   > {
     return this.#agent;
   }
@@ -307,6 +319,15 @@ export class AgentDriver {
       const isIdle = !this.#inlet.isHeld && this.#orFail(() => this.store.maintain(SWEEP_ENTRIES)) === false;
       const pauseMs = sweepPauseMs(systemNow().monotonicMs - startMs);
       this.#maintainStore(isIdle ? SWEEP_AGAIN_MS : pauseMs);
+    });
+  }
+
+  #noteWhenJoined(): void {
+    let isNoted = false;
+    this.observe(() => {
+      if (isNoted || this.#agent.isJoining) return;
+      isNoted = true;
+      this.#orFail(() => this.#dataDir.noteJoining(false));
     });
   }
 

@@ -8,6 +8,7 @@
  *   live.db      the live queries with their rows and last changes; without it their clients start over
  *   abandoned    marks the database as unusable, with the reason: the next start moves it aside, and saves the rows that no other
  *                member is known to hold
+ *   joining      marks a database that began empty, until it has caught up with its cluster
  *   lock         held while a process uses the directory
  */
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
@@ -34,6 +35,7 @@ export interface PutAside {
   readonly problem: string | undefined;
 }
 
+const JOINING_FILE = "joining";
 const IDENTITY_FILE = "node.json";
 
 export class DataDir {
@@ -70,6 +72,16 @@ export class DataDir {
    */
   abandonDatabase(reason: string, known: Heads): void {
     writeText(this.#abandonedPath, `${reason}\n${JSON.stringify(Object.fromEntries(known))}\n`);
+  }
+
+  /** On disk, because rows that a newcomer takes meanwhile make its database look like any other at the next start. */
+  get isJoining(): boolean {
+    return existsSync(join(this.path, JOINING_FILE));
+  }
+
+  noteJoining(isJoining: boolean): void {
+    if (isJoining) writeText(join(this.path, JOINING_FILE), "");
+    else rmSync(join(this.path, JOINING_FILE), { force: true });
   }
 
   /** The next start uses a number above `boot`, which the cluster considers dead. */

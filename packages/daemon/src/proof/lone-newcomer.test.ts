@@ -32,6 +32,10 @@ async function giveChanceToForget({ driver, store }: Member): Promise<void> {
   await vi.waitUntil(() => !store.maintain(1000), 30_000);
 }
 
+async function untilCurrent({ driver }: Member): Promise<void> {
+  await vi.waitUntil(() => driver.agent.hasSynced, 30_000);
+}
+
 async function untilForgotten({ store }: Member): Promise<void> {
   await vi.waitUntil(() => store.deletions.forgotten().size > 0, 30_000);
 }
@@ -79,3 +83,32 @@ test("the last member of a region forgets deletions, though its seeds are gone",
   await writeAndDelete(last);
   await untilForgotten(last);
 });
+
+test("a newcomer is not current until it has reached its region, whatever it has written, and may be alone afterwards", async () => {
+  const region = await regionOf(2);
+  const seeds = [region.addressOf(0)];
+  for (const id of ["a", "b"]) {
+    const alone = await region.start(1, FORGETFUL, seeds);
+    let hasWaited = false;
+    alone.driver.observe((input) => (hasWaited ||= input.kind === "wake" && input.timer.kind === "alone"));
+    await write(alone, [id]);
+    await vi.waitUntil(() => hasWaited, 30_000);
+    expect(alone.driver.agent.hasSynced).toBe(false);
+    await region.stop(1);
+  }
+  await region.start(0, FORGETFUL, seeds);
+  await untilCurrent(await region.start(1, FORGETFUL, seeds));
+  await expectEverywhere(region, ["a", "b"]);
+  await region.stop(0);
+  await region.stop(1);
+  await untilCurrent(await region.start(1, FORGETFUL, seeds));
+});
+
+test.each(["127.0.0.1", "localhost"])(
+  "an agent that is among its seeds, as %s, founds a region alone",
+  async (host) => {
+    const region = await regionOf(2);
+    const seeds = [region.addressOf(0).replace("127.0.0.1", host), region.addressOf(1)];
+    await expect(untilCurrent(await region.start(0, FORGETFUL, seeds))).resolves.toBeUndefined();
+  },
+);

@@ -5,6 +5,9 @@ import type { AgentDriver } from "../agent-driver.js";
 import type { Lag } from "./lag.js";
 import type { SetupFaults } from "../setup-faults/setup-faults.js";
 
+const JOINING =
+  "this agent began empty, and waits for the data of its cluster. If that lasts, check gossip.seeds and their port. To found a new cluster, add this agent's own address to its seeds";
+
 export function readinessOf(
   driver: Pick<AgentDriver, "agent" | "doubled">,
   store: { readonly schemas: Pick<SqliteStore["schemas"], "unadopted"> },
@@ -18,9 +21,10 @@ export function readinessOf(
     return { ready: false, reasons: [message], code, hint };
   }
   const unsynced = driver.agent.hasSynced ? [] : ["not caught up with any peer since the start"];
+  const joining = driver.agent.isJoining ? [JOINING] : [];
   const { unadopted } = store.schemas;
   const behind = unadopted === undefined ? [] : [`this agent cannot apply the cluster's schema: ${unadopted.message}`];
-  const reasons = [...unsynced, ...behind, ...lag.reasons()];
+  const reasons = [...unsynced, ...joining, ...behind, ...lag.reasons()];
   const isUnconfirmed = driver.agent.isUnconfirmed;
   const warnings = [...setup.found.values()];
   return {

@@ -39,6 +39,8 @@ export interface AgentPort {
   planSchema(sql: string, ignored: readonly string[]): PlannedSchema | Promise<PlannedSchema>;
   /** The write that erases hidden tables and columns. Throws `bad-request` for names that are not hidden. */
   planDrop(names: readonly string[]): RowWrite;
+  /** The nodes that the cluster counts until they are evicted, each with its worker if it has named one. */
+  enlisted(): readonly { readonly nodeId: NodeId; readonly worker: string | null }[];
   /** The write that evicts a node; undefined for an unknown node. */
   eviction(node: NodeId): RowWrite | undefined;
   readiness(): Readiness;

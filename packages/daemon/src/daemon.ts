@@ -197,6 +197,10 @@ export class Daemon {
       schema: () => store.schemas.current(),
       planSchema: (sql, ignored) => readers.plan({ sql: withoutDroppedIndexes(sql), ignored, author: this.nodeId }),
       planDrop: (names) => store.schemas.drop(names),
+      enlisted: () => {
+        const workers = store.workers.all();
+        return store.members.roster().map((nodeId) => ({ nodeId, worker: workers.get(nodeId) ?? null }));
+      },
       eviction: (node) => store.members.eviction(node),
       readiness: () => readinessOf(driver, store, lag, setupFaults),
       metrics: () => metrics.text(),

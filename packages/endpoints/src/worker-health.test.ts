@@ -53,3 +53,12 @@ test("evicted agents do not count as part of the region, and their workers are d
   const evicted = seen("alive", "dead", "dead", "dead").map((agent, i) => ({ ...agent, isEnlisted: i === 0 }));
   expect(downAt(0, evicted)).toEqual(["B dead", "C dead", "D dead"]);
 });
+
+test("an evicted agent's worker is down at once, also for an agent that has just started", () => {
+  const evicted = seen("alive", "left", undefined).map((agent, i) => ({ ...agent, isEnlisted: i === 0 }));
+  expect(downAt(0, evicted)).toEqual(["B left", "C dead"]);
+});
+
+test("a death is noticed after most of the region has left in order", () => {
+  expect(downAt(0, seen("left", "left", "left", "alive", "alive", "dead"))).toEqual(["F dead"]);
+});

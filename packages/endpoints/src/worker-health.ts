@@ -49,14 +49,15 @@ export class WorkerHealth {
       else if (down.get(worker) !== "dead") down.set(worker, state === "left" ? "left" : "dead");
     }
     for (const worker of up) down.delete(worker);
-    // An agent that sees fewer than half of its region may be the isolated one.
-    const enlisted = agents.filter(({ isEnlisted }) => isEnlisted);
+    // An agent that sees fewer than half of its region may be the isolated one. Agents that have announced their departure say nothing about that.
+    const enlisted = agents.filter(({ isEnlisted, state }) => isEnlisted && state !== "left");
     return enlisted.filter(isVisible).length * 2 < enlisted.length ? NONE : down;
   }
 
   #isUp(agent: AgentSeen, nowMs: number): boolean {
-    const { node, state } = agent;
-    if (state !== "left" && state !== undefined) {
+    const { node, state, isEnlisted } = agent;
+    // Nobody expects an evicted agent back, so it gets no time.
+    if (!isEnlisted || (state !== "left" && state !== undefined)) {
       this.#awaySince.delete(node);
       return isVisible(agent);
     }

@@ -4,22 +4,8 @@ import { findRegionAgent, findRouter, type Fleet, isUnreachable } from "@patina/
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
+import type { MembersDocument } from "./members-document.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
-
-interface MemberDocument {
-  readonly nodeId: string;
-  readonly state: string;
-  readonly address: string;
-  readonly boot: number;
-  readonly incarnation: number;
-  readonly meta: { readonly api: string };
-}
-
-interface MembersDocument {
-  readonly cluster: { readonly name: string; readonly generation: number };
-  readonly self: MemberDocument;
-  readonly members: readonly MemberDocument[];
-}
 
 export function addMembers(program: Command): void {
   const command = withCommon(program.command("members").description("list the members of a cluster and their states"))
@@ -38,13 +24,13 @@ async function evict(prefix: string, options: CommonOptions & { region?: string;
   const clusters = clustersOf(fleet, options);
   for (const cluster of clusters) {
     const client = cluster === "global" ? await findRouter(fleet) : await findRegionAgent(fleet, cluster);
-    const { members: all } = await client.request<MembersDocument>("/v1/members");
+    const { members: known, unheard = [] } = await client.request<MembersDocument>("/v1/members");
     const { workers = [] } = await client.request<{ workers?: { worker: string; node: string }[] }>("/v1/workers", {
       accept: [404],
     });
     const named = workers.filter(({ worker }) => worker === prefix).map(({ node: id }) => id);
     const isMeant = (id: string): boolean => (named.length > 0 ? named.includes(id) : id.startsWith(prefix));
-    const [node, ...others] = all.map(({ nodeId }) => nodeId).filter(isMeant);
+    const [node, ...others] = [...known, ...unheard].map(({ nodeId }) => nodeId).filter(isMeant);
     if (node === undefined) continue;
     if (others.length > 0) {
       throw new AppError("bad-request", `${others.length + 1} members of ${cluster} begin with ${prefix}`, {
@@ -72,8 +58,8 @@ async function members(options: CommonOptions & { region?: string; global?: bool
       process.exitCode = EXIT.unreachable;
     }
   }
-  const rows = documents.flatMap(({ cluster, self, members: others }) =>
-    [self, ...others]
+  const rows = documents.flatMap(({ cluster, self, members: others, unheard = [] }) => [
+    ...[self, ...others]
       .toSorted((a, b) => (a.address < b.address ? -1 : 1))
       .map((member) => [
         cluster.name,
@@ -82,7 +68,8 @@ async function members(options: CommonOptions & { region?: string; global?: bool
         member.address,
         member.meta.api,
       ]),
-  );
+    ...unheard.map(({ nodeId }) => [cluster.name, nodeId.slice(0, 8), stateText("unheard"), null, null]),
+  ]);
   print(options.output, documents, () => renderTable(["cluster", "node", "state", "gossip", "api"], rows));
   for (const { cluster, self } of documents)
     note(pc.dim(`${cluster.name}: generation ${cluster.generation}, as seen by ${self.nodeId.slice(0, 8)}`));

@@ -6,6 +6,7 @@ import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { print, renderTable, seconds } from "../output.js";
+import type { MembersDocument } from "./members-document.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
 const TIMEOUT_MS = 3000;
@@ -40,7 +41,7 @@ export function addStatus(program: Command): void {
   ).action(status);
 }
 
-/** Exits with 7 if an agent is down or not ready. Warnings alone change nothing. */
+/** Exits with 7 if an agent is down or not ready, or a cluster waits for a member that nobody knows. Warnings alone change nothing. */
 async function status(options: CommonOptions): Promise<void> {
   const fleet = await fleetOf(options);
   const clusters = await Promise.all(clustersOf(fleet).map(async ([name, agents]) => stateOf(name, agents)));
@@ -81,7 +82,8 @@ async function stateOf(cluster: string, agents: readonly FleetAgent[]): Promise<
     (readiness?.warnings ?? []).map((text) => `${cluster} ${agent}: ${text}`),
   );
   const ready = states.filter(({ readiness }) => readiness?.ready === true).length;
-  const [apps, age] = await Promise.all([appsIn(cluster, up), checkpointAgeMs(up)]);
+  const [apps, age, unheard] = await Promise.all([appsIn(cluster, up), checkpointAgeMs(up), unheardIn(cluster, up)]);
+  problems.push(...unheard);
   return { cluster, agents: agents.length, ready, apps, checkpoint_age_ms: age, problems, warnings };
 }
 
@@ -105,6 +107,21 @@ async function appsIn(cluster: string, agents: readonly FleetAgent[]): Promise<n
     if (answer !== undefined) return answer.apps.length;
   }
   return null;
+}
+
+/** Such members have no address, so they are not among the fleet's agents. They still keep the cluster from forgetting deletions. */
+async function unheardIn(cluster: string, agents: readonly FleetAgent[]): Promise<string[]> {
+  const where = cluster === GLOBAL_CLUSTER ? "--global" : `--region ${cluster}`;
+  for (const { api } of agents) {
+    const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
+    const answer = await client.request<MembersDocument>("/v1/members").catch(() => undefined);
+    if (answer === undefined) continue;
+    return (answer.unheard ?? []).map(({ nodeId, worker }) => {
+      const node = nodeId.slice(0, 8);
+      return `${cluster} waits for ${worker ?? node}, which it has not heard from. If that host is gone: patina members evict ${node} ${where}`;
+    });
+  }
+  return [];
 }
 
 async function checkpointAgeMs(agents: readonly FleetAgent[]): Promise<number | null> {

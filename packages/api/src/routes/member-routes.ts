@@ -4,7 +4,13 @@ import type { Hono } from "hono";
 import type { AgentPort } from "../ports.js";
 
 export function addMemberRoutes(app: Hono, agent: AgentPort): void {
-  app.get("/v1/members", (c) => c.json({ cluster: agent.cluster, self: agent.self(), members: agent.members() }));
+  app.get("/v1/members", (c) => {
+    const members = agent.members();
+    const known = new Set([agent.nodeId, ...members.map(({ nodeId }) => nodeId)]);
+    // Gossip forgets a member after two days, and never hears of those from before a restore. The cluster still waits for them.
+    const unheard = agent.enlisted().filter(({ nodeId }) => !known.has(nodeId));
+    return c.json({ cluster: agent.cluster, self: agent.self(), members, unheard });
+  });
 
   app.get("/v1/fleet", (c) => {
     const { role, globalApis, checkpoints = null } = agent.fleet;

@@ -1,0 +1,32 @@
+/** A region that is restored onto a new host still lists its former members, which gossip has never heard of. */
+import { EXIT } from "@patina/base";
+import { Fleet, Observer, outputOf, until } from "@patina/testkit";
+import { expect, onTestFinished, test } from "vitest";
+
+test("members and status show them, evict takes their names, and their machines then get no traffic", async () => {
+  const fleet = await Fleet.start({ hosts: { global: 1, iad: 2 }, machines: 4 });
+  onTestFinished(async () => fleet.stop());
+  const former = fleet.hosts("iad");
+  await outputOf(fleet.patina("checkpoint", "create", "--region", "iad"));
+  for (const host of former) await fleet.remove(host, "kill");
+  await outputOf(fleet.patina("region", "restore", "iad", "--from", "latest"));
+  const host = await fleet.add("iad");
+  await fleet.machines.spread("web", 2, [host]);
+  await until("the router knows the new host", async () =>
+    (await fleet.client("global-1").text("/v1/regions")).includes(host.api),
+  );
+
+  expect((await outputOf(fleet.patina("members", "--region", "iad"))).match(/unheard/g)).toHaveLength(2);
+  const { status, stdout } = await fleet.patina("status");
+  expect(status).toBe(EXIT.findings);
+  for (const { name } of former) {
+    expect(stdout).toContain(`iad waits for ${name}`);
+    await outputOf(fleet.patina("members", "evict", name));
+  }
+  expect((await fleet.patina("status")).status).toBe(EXIT.ok);
+
+  const observer = await Observer.start(fleet, { interfaces: ["placement"] });
+  await host.restart();
+  await observer.untilRight();
+  expect(await observer.stop()).toMatchObject({ dead: 0, missing: 0 });
+}, 120_000);

@@ -123,3 +123,7 @@ test.each([0, 2000])("an evicted member rejoins with its clock %i ms behind", (b
 test("a node can return to a database whose versions the others never had, after it used another one", () => {
   expect(runSeed(1933).problems).toEqual([]);
 });
+
+test("a repair in a large cluster ends, though a change goes into quarantine after it began", () => {
+  expect(runSeed(700117).problems).toEqual([]);
+});

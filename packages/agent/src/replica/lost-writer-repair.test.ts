@@ -138,6 +138,17 @@ test("the versions of a complete member count alone, whatever incomplete ones ha
   expect(settled).toEqual(["settled "]);
 });
 
+test("a version that goes into quarantine during the repair does not make complete peers look incomplete", () => {
+  const { store, repair, held } = incompleteMember([1, 2, 3]);
+  const other = originOf(8);
+  expect(asked(repair.onRoundDue([idOf(1)], at(0)))).toEqual([idOf(1)]);
+  held.set(other, upTo(1));
+  store.quarantinedIn = (origin: OriginId) => (origin === other ? Ranges.of(1, 1) : Ranges.empty);
+  const answer = piece(upTo(5));
+  const dependencies = new Map([...answer.dependencies, [other, 1]]);
+  expect(isRepaired(repair.onPiece(idOf(1), { ...answer, dependencies }, at(1)))).toBe(true);
+});
+
 test("a version of another lost writer that no member can apply does not delay the repair", () => {
   const { store, repair, settled, held } = incompleteMember([1, 2]);
   const other = originOf(8);

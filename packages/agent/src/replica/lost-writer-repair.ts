@@ -177,7 +177,7 @@ export class LostWriterRepair {
     if (!isSame(progress.roster, this.#store.members.roster())) this.abandon(now);
     if (this.#progress === undefined) return [];
     if (reading.held === undefined) {
-      const isComplete = isCompleteCopy(progress, piece);
+      const isComplete = isCompleteCopy(progress, piece, this.#store);
       if (isComplete === false && reading.mustBeComplete) progress.incomplete.add(from);
       if (isComplete === undefined || (reading.mustBeComplete && !isComplete)) return this.#giveUp(now);
       Object.assign(reading, { held: piece.holdings, isComplete });

@@ -28,8 +28,6 @@ export interface RepairProgress {
   readonly roster: readonly NodeId[];
   /** The versions held and applied here when the repair began. */
   readonly held: Holdings;
-  /** Versions held here that could not be applied. Peers cannot apply them either, and report them as missing. */
-  readonly quarantined: ReadonlyMap<OriginId, Ranges>;
   /** Origins with rows that could not be merged. Dependencies on them remain. */
   readonly unmerged: Set<OriginId>;
   readonly merged: Set<NodeId>;
@@ -56,11 +54,8 @@ export function startRepair(unresolvable: readonly OriginId[], store: StorePort)
   }
   // Versions that could not be applied are missing from every peer's rows, too.
   const held = new Map<OriginId, Holding>();
-  const quarantined = new Map<OriginId, Ranges>();
   for (const [origin, { head, gaps }] of holdings) {
-    const versions = store.quarantinedIn(origin);
-    held.set(origin, { head, gaps: gaps.union(versions) });
-    quarantined.set(origin, versions);
+    held.set(origin, { head, gaps: gaps.union(store.quarantinedIn(origin)) });
   }
   const lostOrigins = new Set([
     ...unresolvable,
@@ -70,7 +65,6 @@ export function startRepair(unresolvable: readonly OriginId[], store: StorePort)
     lostOrigins,
     roster,
     held,
-    quarantined,
     unmerged: new Set(),
     merged: new Set(),
     incomplete: new Set(),
@@ -83,12 +77,14 @@ export function startRepair(unresolvable: readonly OriginId[], store: StorePort)
  * here, or still waits for the lost versions.
  */
 export function isCompleteCopy(
-  { held, quarantined, lostOrigins }: RepairProgress,
+  { held, lostOrigins }: RepairProgress,
   { holdings, dependencies }: SnapshotPiece,
+  store: StorePort,
 ): boolean | undefined {
   let isComplete = true;
   for (const [origin, head] of dependencies) {
-    const theirs = holdAlso(holdings.get(origin) ?? NO_HOLDING, quarantined.get(origin) ?? Ranges.empty);
+    // Peers report versions that no member can apply as missing. Some may have arrived since the repair began.
+    const theirs = holdAlso(holdings.get(origin) ?? NO_HOLDING, store.quarantinedIn(origin));
     if (holdsUpTo(theirs, head)) continue;
     if (lostOrigins.has(origin) && head !== VERSION_MAX) return undefined;
     isComplete = false;

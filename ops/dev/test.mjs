@@ -2,8 +2,8 @@
  * `npm test` runs the checks and all tests. `npm test -- packages/store`, or any arguments of vitest, runs only those tests
  * without the checks. The last line is the count, in which each check is one test.
  *
- * Long searches are in files named `*.proof.test.ts`. `npm run proof` runs these and no others; `npm test` runs one only if an
- * argument names it.
+ * `npm run proof` runs the long searches: files named `*.proof.test.ts`, and tests with two sizes at their full one. `npm test`
+ * runs such a file only if an argument names it.
  */
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";

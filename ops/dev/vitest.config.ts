@@ -2,6 +2,7 @@
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
+import { filesOf } from "./suites.js";
 
 /**
  * Starts long simulations first, since they would otherwise run last on one core. Scenarios with real agents have deadlines in
@@ -19,17 +20,13 @@ class LongFirst extends BaseSequencer {
   }
 }
 
-/** Set by test.mjs. Without it, any file can be run. */
-const SUITE = process.env["PATINA_SUITE"];
-const PROOFS = "*.proof.test.ts";
-const FILES = SUITE === "proof" ? PROOFS : "*.test.ts";
+const root = fileURLToPath(new URL("../..", import.meta.url));
 
 export default defineConfig({
-  root: fileURLToPath(new URL("../..", import.meta.url)),
+  root,
   cacheDir: "node_modules/.cache/vitest",
   test: {
-    include: [`{packages,regional,global,ops}/**/src/**/${FILES}`, `ops/dev/**/${FILES}`],
-    exclude: ["**/dist/**", "**/node_modules/**", ...(SUITE === "quick" ? [`**/${PROOFS}`] : [])],
+    ...filesOf(process.env["PATINA_SUITE"], root), // test.mjs sets it.
     pool: "forks",
     maxWorkers: 2,
     // Separate processes and modules for each file would take a tenth longer.

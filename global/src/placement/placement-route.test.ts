@@ -16,6 +16,7 @@ import { RouterMetrics } from "@patina/telemetry";
 import fc from "fast-check";
 import { Hono } from "hono";
 import { Registry } from "prom-client";
+import { sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
 import { addPlacementRoute, directPlacement } from "./placement-route.js";
 import { Resolver } from "./resolver.js";
@@ -152,8 +153,8 @@ test("after random events and requests, the direct route answers like the normal
       expect(world.asked).toBe(before);
     }
   });
-  await fc.assert(property, { numRuns: 300 });
-  expect(answered).toBeGreaterThan(500); // Usually about twice as many, so the direct route does answer.
+  await fc.assert(property, { numRuns: sized(50, 300) });
+  expect(answered).toBeGreaterThan(sized(20, 500)); // Usually at least twice as many, so the direct route does answer.
 }, 60_000);
 
 /** An error of the direct route leaves the request to the normal one. */

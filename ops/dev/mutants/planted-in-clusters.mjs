@@ -30,7 +30,7 @@ export const PLANTED_IN_CLUSTERS = [
     file: `${AGENT}/streams/rotating-sync.ts`,
     from: "if (target === undefined) return ended;",
     to: "if (target !== undefined) return ended;",
-    test: "ops/sim/src/spread/large-cluster.test.ts",
+    test: "ops/sim/src/spread/large-cluster.proof.test.ts",
   },
   {
     name: "gossip: a full inbox drops the next version to apply",

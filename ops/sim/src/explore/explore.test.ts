@@ -1,6 +1,7 @@
 /** Replays histories that once failed on the production store, and explores small scopes completely. */
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
+import { sized } from "@patina/base/testing";
 import { describe, expect, test } from "vitest";
 import { replay } from "./replay.js";
 
@@ -98,8 +99,8 @@ test("an invalid history is refused", () => {
   expect(() => replay("2 | dance 0")).toThrow('unknown step "dance 0"');
 });
 
-/** These scopes are small enough for every test run. The others take minutes: `npm run explore`. */
-test.each(["pairs", "putback", "latecomer"])(
+/** These scopes take seconds. The others take minutes: `npm run explore`. */
+test.each(sized(["pairs"], ["pairs", "putback", "latecomer"]))(
   "scope %s is explored completely without findings",
   { timeout: 300_000 },
   async (scope) => {

@@ -1,7 +1,10 @@
 /** The limits of the failure detector: its speed and its errors. `npm run sim -- --detection` measures them with more seeds. */
+import { sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
 import { MembershipCluster } from "./membership-cluster.js";
 import { countFalseDeaths, measureDetection, measureMassRestart, ROUGH_CONDITIONS } from "./detection.js";
+
+const MANY = sized(30, 100);
 
 test("all of ten nodes notice within eight seconds that a process has ended", { timeout: 60_000 }, () => {
   expect(measureDetection(10, 40, "kill").p99Ms).toBeLessThan(8000);
@@ -12,10 +15,10 @@ test("all of ten nodes notice within eight seconds that a machine has ended", { 
 });
 
 test.each(["kill", "power"] as const)(
-  "all of a hundred nodes notice an end by %s within twelve seconds",
+  `all of ${MANY} nodes notice an end by %s within twelve seconds`,
   { timeout: 120_000 },
   (failure) => {
-    expect(measureDetection(100, 2, failure).p99Ms).toBeLessThan(12_000);
+    expect(measureDetection(MANY, 2, failure).p99Ms).toBeLessThan(12_000);
   },
 );
 
@@ -23,16 +26,16 @@ test(
   "no running node is declared dead, though datagrams are lost and one node in twelve stalls again and again",
   { timeout: 120_000 },
   () => {
-    const cluster = new MembershipCluster({ size: 100, seed: 7, conditions: ROUGH_CONDITIONS });
+    const cluster = new MembershipCluster({ size: MANY, seed: 7, conditions: ROUGH_CONDITIONS });
     expect(countFalseDeaths(cluster, { share: 0.08, forMs: 4000, everyMs: 12_000 }, 60_000)).toBe(0);
   },
 );
 
 test(
-  "a hundred nodes that restart within five seconds see each other again ten seconds later",
+  `${MANY} nodes that restart within five seconds see each other again ten seconds later`,
   { timeout: 120_000 },
   () => {
-    expect(measureMassRestart(100, 1, 5000)).toBeLessThan(10_000);
+    expect(measureMassRestart(MANY, 1, 5000)).toBeLessThan(10_000);
   },
 );
 

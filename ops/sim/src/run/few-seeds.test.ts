@@ -1,22 +1,27 @@
 /** A few seeds and plans that run with every change. They must catch the bugs that `npm run mutants` plants. */
+import { sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
 import type { Direction } from "../plan/fault.js";
 import { PERFECT_NETWORK, type Plan } from "../plan/plan.js";
 import { runSeed } from "./run-seed.js";
 
-const SEEDS = 30;
+const SEEDS = sized(4, 30);
 
 test("the first seeds pass", { timeout: 120_000 }, () => {
   for (let seed = 1; seed <= SEEDS; seed++) expect(runSeed(seed).problems).toEqual([]);
 });
 
-test("members drop dependencies on a lost node's versions, even if all members have such dependencies", () => {
-  const results = [33, 1028, 1807, 2234, 7715, 12143, 12724, 13521, 16691].map((seed) => runSeed(seed));
-  expect(results.flatMap(({ problems }) => problems)).toEqual([]);
-  const paths = results.flatMap((result) => result.paths);
-  expect(paths).toContain("what a lost node left owing was made up for");
-  expect(paths).toContain("more of a lost node's versions counted as held once it was made up for");
-});
+test(
+  "members drop dependencies on a lost node's versions, even if all members have such dependencies",
+  { timeout: 120_000 },
+  () => {
+    const results = [33, 1028, 1807, 2234, 7715, 12143, 12724, 13521, 16691].map((seed) => runSeed(seed));
+    expect(results.flatMap(({ problems }) => problems)).toEqual([]);
+    const paths = results.flatMap((result) => result.paths);
+    expect(paths).toContain("what a lost node left owing was made up for");
+    expect(paths).toContain("more of a lost node's versions counted as held once it was made up for");
+  },
+);
 
 const isLeft = (node: number): boolean => node < 2;
 

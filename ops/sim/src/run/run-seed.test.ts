@@ -6,19 +6,22 @@ import {
   holdAlso,
   type Holding,
   type Holdings,
+  must,
   NO_HOLDING,
   Ranges,
   type Rng,
 } from "@patina/base";
 import type { StorePort } from "@patina/agent";
+import { sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
+import { planOf } from "../plan/plan.js";
 import { parsePlan } from "../plan/plan-text.js";
 import { shrinkFailure } from "./failure.js";
 import { runSeed } from "./run-seed.js";
 import type { WrapStore } from "../machine/process.js";
 
 test("the same seed gives the same trace", { timeout: 120_000 }, () => {
-  for (const seed of [1, 7, 42, 99]) expect(runSeed(seed).traceHash).toBe(runSeed(seed).traceHash);
+  for (const seed of sized([1], [1, 7, 42, 99])) expect(runSeed(seed).traceHash).toBe(runSeed(seed).traceHash);
   expect(runSeed(1).traceHash).not.toBe(runSeed(2).traceHash);
 });
 
@@ -126,6 +129,7 @@ const forgetsTooSoon: WrapStore = (store) => {
   });
 };
 
+const SEEDS = [1, 2, 3, 4, 5, 6, 7, 8];
 const BUGS: [string, WrapStore][] = [
   ["holdings advanced before the commit", holdingsBeforeCommit],
   ["a version called empty that is not", emptyTooSoon],
@@ -134,17 +138,14 @@ const BUGS: [string, WrapStore][] = [
 ];
 
 test.each(BUGS)("the checkers find a planted bug: %s", { timeout: 120_000 }, (_name, wrapStore) => {
-  const caught = [1, 2, 3, 4, 5, 6, 7, 8].filter((seed) => runSeed(seed, { wrapStore }).problems.length > 0);
-  expect(caught.length).toBeGreaterThan(0);
+  expect(SEEDS.some((seed) => runSeed(seed, { wrapStore }).problems.length > 0)).toBe(true);
 });
 
 test("a failing plan is reduced to the faults that it needs", { timeout: 120_000 }, () => {
   const wrapStore = tornApply;
-  const failed = [1, 2, 3, 4, 5, 6, 7, 8]
-    .map((seed) => runSeed(seed, { wrapStore }))
-    .find(({ problems, plan }) => problems.length > 0 && plan.faults.length > 3);
-  expect(failed).toBeDefined();
-  if (failed === undefined) return;
+  const isFailing = (seed: number): boolean =>
+    planOf(seed).faults.length > 3 && runSeed(seed, { wrapStore }).problems.length > 0;
+  const failed = runSeed(must(SEEDS.find(isFailing), "a failing seed"), { wrapStore });
   const { plan } = shrinkFailure(failed, wrapStore);
   expect(plan.faults.length).toBeLessThan(failed.plan.faults.length / 2);
   expect(plan.writes).toBeLessThan(failed.plan.writes);

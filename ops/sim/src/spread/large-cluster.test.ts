@@ -1,8 +1,4 @@
-/**
- * How fast changes spread in large clusters, where relays pass them on, and at what cost. `npm run sim -- --spread` measures
- * clusters of up to a thousand members.
- */
-import { type AgentConfig, defaultAgentConfig } from "@patina/agent";
+/** How changes spread with and without relays. `large-cluster.proof.test.ts` has the figures of larger clusters. */
 import { expect, test } from "vitest";
 import { LargeCluster } from "./large-cluster.js";
 import { ROUGH_SPREAD } from "./report.js";
@@ -12,27 +8,6 @@ test("in clusters of up to 64 members, each change is sent to every member direc
   expect(figures).toMatchObject({ missing: 0, copies: 1, streamsPerNode: 2 * 39 });
 });
 
-test("300 members have a change within 70 ms and 2.3 copies, with one in ten dead undetected and one frame in a hundred held up", () => {
-  // With fewer changes, a single missed group would decide the p99.
-  const figures = new LargeCluster({ ...ROUGH_SPREAD, nodes: 300 }).run(60);
-  expect(figures.missing).toBe(0);
-  expect(figures.copies).toBeLessThanOrEqual(2.3);
-  expect(figures.p99Ms).toBeLessThanOrEqual(70);
-}, 120_000);
-
-test("without reports of new versions, a change that both relays of a group lose waits for anti-entropy", () => {
-  const { gossip } = defaultAgentConfig;
-  const config = { ...defaultAgentConfig, gossip: { ...gossip, headsFanout: 0 } };
-  const figures = new LargeCluster({ nodes: 120, deadShare: 0.3, stallProbability: 0, seed: 3 }, config).run(40);
-  const told = new LargeCluster({ nodes: 120, deadShare: 0.3, stallProbability: 0, seed: 3 }).run(40);
-  expect(figures.p999Ms).toBeGreaterThan(250);
-  expect(told.p999Ms * 1.5).toBeLessThan(figures.p999Ms);
-  expect(told.missing).toBe(0);
-}, 180_000);
-
-test("each member of a large cluster learns what all members hold, though most have no stream to each other", () => {
-  const options = { nodes: 80, deadShare: 0, stallProbability: 0, seed: 4 };
-  const withoutRotatingSync: AgentConfig = { ...defaultAgentConfig, rotatingSyncEveryMs: Infinity };
-  expect(new LargeCluster(options, withoutRotatingSync).stableAfter(300_000)).toBe(0);
-  expect(new LargeCluster(options).stableAfter(300_000)).toBe(options.nodes);
-}, 300_000);
+test("relays bring every change to 80 members, though some are dead undetected", () => {
+  expect(new LargeCluster({ ...ROUGH_SPREAD, nodes: 80 }).run(10).missing).toBe(0);
+});

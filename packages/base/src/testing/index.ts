@@ -1,3 +1,4 @@
-/** For the tests of all packages: malformed input for decoders, and skipping tests that cannot run on this machine. */
+/** For the tests of all packages: malformed input for decoders, sizes of searches, and skipping tests that cannot run on this machine. */
 export { mutateBytes, randomBytes, weightMax, weightOf } from "./mutate-bytes.js";
 export { isInstalled, missingPrograms, needs, skipBecause, type SkipOptions } from "./needs.js";
+export { sized } from "./sized.js";

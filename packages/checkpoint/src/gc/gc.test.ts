@@ -6,6 +6,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { AppError } from "@patina/base";
+import { sized } from "@patina/base/testing";
 import { afterAll, describe, expect, test, vi } from "vitest";
 import { listCheckpoints, readChain } from "../manifest/catalog.js";
 import {
@@ -189,6 +190,9 @@ test("expired claims, pins and trash lists are deleted", async () => {
   expect(lists.map(({ modifiedAtMs }) => modifiedAtMs)).toEqual([world.nowMs]); // Marked again, because no sweep ran in time.
 });
 
+/** Requests from one disturbance to the next. */
+const STRIDE = sized(5, 1);
+
 describe("an upload that reuses objects being deleted", () => {
   /** Takes an image that is equal to the old base's, so that all its chunks already exist. */
   test("publishes an intact checkpoint, whenever a mark and a sweep run between its requests", async () => {
@@ -199,8 +203,8 @@ describe("an upload that reuses objects being deleted", () => {
       first.world.seenBy((_, request) => void requests.push(request)),
     );
     expect(requests.length).toBeGreaterThan(6);
-    for (let markAt = 0; markAt <= requests.length + 1; markAt++) {
-      for (let sweepAt = markAt; sweepAt <= requests.length + 1; sweepAt++) {
+    for (let markAt = 0; markAt <= requests.length + 1; markAt += STRIDE) {
+      for (let sweepAt = markAt; sweepAt <= requests.length + 1; sweepAt += STRIDE) {
         const { world } = await World.withOld();
         if (markAt === 0) await world.prune();
         const at = async (n: number): Promise<void> => {
@@ -224,7 +228,7 @@ describe("an upload that reuses objects being deleted", () => {
     first.world.nowMs += GRACE_MS;
     await first.world.prune(first.world.seenBy((_, request) => void requests.push(request)));
     for (const phase of ["mark", "sweep"]) {
-      for (let at = 1; at <= requests.length; at++) {
+      for (let at = 1; at <= requests.length; at += STRIDE) {
         const { world } = await World.withOld();
         let taken = 0;
         const take = async (n: number): Promise<void> => {
@@ -263,7 +267,7 @@ describe("an upload that reuses objects being deleted", () => {
 
 test("a run killed at any request leaves intact checkpoints, and no garbage for long", async () => {
   for (const phase of ["mark", "sweep"]) {
-    for (let at = 1; ; at++) {
+    for (let at = 1; ; at += STRIDE) {
       const { world } = await World.withOld();
       let isReached = false;
       const kill = (n: number): void => {

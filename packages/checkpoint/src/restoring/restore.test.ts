@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { brotliCompressSync, constants } from "node:zlib";
+import { sized } from "@patina/base/testing";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { AppError } from "@patina/base";
 import { readManifest } from "../manifest/catalog.js";
@@ -163,7 +164,8 @@ describe("an interrupted restore", () => {
 describe("a restore killed at any step", () => {
   test("leaves the old state or the new one, and finishes when run again", { timeout: 120_000 }, async () => {
     const states: string[] = [];
-    for (let step = 1; ; step++) {
+    const skipped = sized(7, 0); // The quick run begins at the last step before the switch.
+    for (let step = 1 + skipped; ; step++) {
       await rm(dataDir, { recursive: true, force: true });
       await rm(`${dataDir}.before`, { recursive: true, force: true });
       await writeOld();
@@ -178,7 +180,7 @@ describe("a restore killed at any step", () => {
       await rm(`${dataDir}.again`, { recursive: true, force: true });
     }
     // 4 chunks, check, prepare, sync and quarantine leave the old state; publish, done and a complete run the new one.
-    expect(states).toEqual([...Array<string>(8).fill("old"), "new", "new", "new"]);
+    expect(states).toEqual([...Array<string>(8 - skipped).fill("old"), "new", "new", "new"]);
   });
 
   test("is completed by the next restore, also if there was no data before", async () => {

@@ -1,5 +1,5 @@
 /**
- * Kills a process with SIGKILL while it takes a checkpoint, at fifty points: before, during and after each request to the
+ * Kills a process with SIGKILL while it takes a checkpoint, at up to fifty points: before, during and after each request to the
  * store. Every published checkpoint is intact, and the next upload needs no repair.
  */
 import { execFile } from "node:child_process";
@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Rng } from "@patina/base";
+import { sized } from "@patina/base/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { listCheckpoints, readManifest } from "../manifest/catalog.js";
 import { FileObjectStore } from "../file/file-object-store.js";
@@ -17,7 +18,9 @@ import { verifyCheckpoint } from "../restoring/verify.js";
 
 const IMAGE_BYTES = 600_000;
 const CHUNK_BYTES = 64 * 1024;
-const KILLS = 50;
+const KILLS = sized(6, 50);
+/** Requests from one kill to the next. */
+const STRIDE = sized(3, 1);
 const AT_ONCE = 2;
 const built = (file: string): string => pathToFileURL(join(import.meta.dirname, "../../dist", file)).href;
 
@@ -69,7 +72,7 @@ test("every published checkpoint is intact, whenever its process was killed", { 
   const images = [1, 2, 3];
   for (const seed of images) await writeSampleImage(join(home, `image-${seed}`), IMAGE_BYTES, seed);
   const kills = Array.from({ length: KILLS }, (_, i): Kill => {
-    return { at: i % 25, moment: (["before", "during", "after"] as const)[rng.below(3)] ?? "before" };
+    return { at: (i * STRIDE) % 25, moment: (["before", "during", "after"] as const)[rng.below(3)] ?? "before" };
   });
   let ended = 0;
   const startMs = sampleFacts().takenAtMs;

@@ -19,7 +19,6 @@ const port = must(parentPort, "a parent thread");
 const data = workerData as MembershipThreadData;
 /** How many turns of the loop a timer waits for the socket to be empty. One turn reads up to 32 datagrams. */
 const DRAIN_TURNS_MAX = 64;
-const STATUS_EVERY_MS = 1000;
 
 const { cluster, self, seeds, remembered, config } = data;
 const membership = new Membership({ cluster, self, seeds, remembered, config, rng: new Rng(data.randomSeed) });
@@ -134,7 +133,7 @@ try {
   step({ kind: "start" });
   tellStatus();
   watching = setInterval(watch, data.watchdog.everyMs);
-  setInterval(tellStatus, STATUS_EVERY_MS).unref();
+  setInterval(tellStatus, config.probeIntervalMs).unref();
 } catch (thrown) {
   const { code, message, hint } = asAppError(thrown);
   tell({ kind: "cannot-listen", code, message, hint });

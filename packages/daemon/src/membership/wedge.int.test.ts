@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
 import { must } from "@patina/base";
+import { sized } from "@patina/base/testing";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
 import { freePorts } from "@patina/security/testing";
 
@@ -125,7 +126,7 @@ describe("a main thread that is blocked", { timeout: 60_000 }, () => {
     const b = await start("b", await freeAddress(), address);
     await a.said("member alive");
     // Shorter than the watchdog's limit, and longer than the limit for a healthy member.
-    for (let turn = 1; turn <= 3; turn++) {
+    for (let turn = 1; turn <= sized(1, 3); turn++) {
       b.tell("spin 2400");
       b.tell(`write ${turn}`);
       await a.said("changed", turn);

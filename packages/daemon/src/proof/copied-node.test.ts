@@ -12,6 +12,7 @@ import { SqliteStore } from "@patina/store";
 import { systemNow, newDbId } from "@patina/system";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type * as Built from "../agent-driver.js";
+import { QUICK_ROUNDS } from "../testing/region.js";
 
 /** The built file, since membership starts a thread from a built file. */
 const built = new URL("../../dist/agent-driver.js", import.meta.url).href;
@@ -19,7 +20,13 @@ const { AgentDriver } = (await import(built)) as typeof Built;
 
 const CLUSTER = { name: "iad", generation: 1 };
 const SCHEMA = "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY);";
-const CONFIG: AgentConfig = { ...defaultAgentConfig, dialSeedEveryMs: 300, supersededAfterMs: 2000, redialMaxMs: 500 };
+const CONFIG: AgentConfig = {
+  ...defaultAgentConfig,
+  dialSeedEveryMs: 300,
+  supersededAfterMs: 2000,
+  redialMaxMs: 500,
+  gossip: QUICK_ROUNDS,
+};
 const idOf = (n: number): string => n.toString(16).padStart(32, "0");
 const issuer = new Issuer(systemNow().wallMs);
 const iad = await issuer.authority("iad");

@@ -1,11 +1,11 @@
 /** Real agents that are alone: a region of one forgets deletions, and a newcomer that has not reached its region does not. */
 import { type AgentConfig, defaultAgentConfig } from "@patina/agent";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { expectEverywhere, type Member, Region, write } from "../testing/region.js";
+import { expectEverywhere, type Member, QUICK_ROUNDS, Region, write } from "../testing/region.js";
 
 const FORGETFUL: AgentConfig = {
   ...defaultAgentConfig,
-  gossip: { ...defaultAgentConfig.gossip, syncIntervalMinMs: 50, syncIntervalMaxMs: 100 },
+  gossip: QUICK_ROUNDS,
   aloneAfterMs: 300,
   syncEveryMs: 1,
   tombstoneTtlMs: 1,

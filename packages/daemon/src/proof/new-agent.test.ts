@@ -1,19 +1,26 @@
 /** A new agent joins a region that has already forgotten deletions. */
 import { defaultAgentConfig } from "@patina/agent";
 import { must } from "@patina/base";
+import { sized } from "@patina/base/testing";
 import { afterEach, expect, test, vi } from "vitest";
-import { expectEverywhere, Region, write } from "../testing/region.js";
+import { expectEverywhere, QUICK_ROUNDS, Region, write } from "../testing/region.js";
 
-const ROWS = 12_000;
+const ROWS = sized(1200, 12_000);
 const AT_ONCE = 100;
 const KEPT_EACH = 100;
 /** Deletions may be forgotten at once, which saves minutes. */
-const CONFIG = { ...defaultAgentConfig, tombstoneTtlMs: 0, tombstoneTtlMinMs: 0, syncEveryMs: 100 };
+const CONFIG = {
+  ...defaultAgentConfig,
+  tombstoneTtlMs: 0,
+  tombstoneTtlMinMs: 0,
+  syncEveryMs: 100,
+  gossip: QUICK_ROUNDS,
+};
 
 let region: Region;
 afterEach(async () => region.close());
 
-test("a new agent gets the 120 remaining rows of 12,000 written in bulk, and no deleted row", async () => {
+test(`a new agent gets the remaining rows of ${ROWS} written in bulk, and no deleted row`, async () => {
   region = await Region.of(3, CONFIG);
   const [writer] = await Promise.all([region.start(0), region.start(1)]);
   const ids = Array.from({ length: ROWS }, (_, n) => String(n).padStart(5, "0"));

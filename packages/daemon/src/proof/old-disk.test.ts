@@ -2,7 +2,7 @@
 import { defaultAgentConfig } from "@patina/agent";
 import { must } from "@patina/base";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { expectEverywhere, Region, write } from "../testing/region.js";
+import { expectEverywhere, QUICK_ROUNDS, Region, write } from "../testing/region.js";
 
 const VICTIM = 2;
 const twenty = Array.from({ length: 20 }, (_, n) => `at once ${n}`);
@@ -39,7 +39,7 @@ test.each(["run on", "restart, and come later"])(
 
 test("an agent on an old disk without peers accepts writes after a while, reports it, and loses none of them", async () => {
   await Promise.all([region.stop(0), region.stop(1)]);
-  const victim = await region.start(VICTIM, { ...defaultAgentConfig, aloneAfterMs: 500 });
+  const victim = await region.start(VICTIM, { ...defaultAgentConfig, aloneAfterMs: 500, gossip: QUICK_ROUNDS });
   await Promise.all(twenty.map(async (id) => write(victim, [id])));
   expect(victim.driver.agent.isUnconfirmed).toBe(true);
   await Promise.all([region.start(0), region.start(1)]);

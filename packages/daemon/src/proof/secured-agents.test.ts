@@ -26,6 +26,7 @@ import { systemNow, newDbId } from "@patina/system";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import type * as Built from "../agent-driver.js";
 import { Streams } from "../io/streams.js";
+import { QUICK_ROUNDS } from "../testing/region.js";
 
 /** The built file, since membership starts a thread from a built file. */
 const built = new URL("../../dist/agent-driver.js", import.meta.url).href;
@@ -51,6 +52,7 @@ const CONFIG: AgentConfig = {
     joinBackoffMinMs: 100,
     reconnectIntervalMs: 500,
   },
+  gossip: QUICK_ROUNDS,
 };
 
 class Member {

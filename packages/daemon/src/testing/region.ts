@@ -18,6 +18,9 @@ const { AgentDriver } = (await import(built)) as typeof Built;
 const CLUSTER = { name: "iad", generation: 1 };
 const SCHEMA = "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY);";
 
+/** Much of what an agent does waits for its next round, which takes a second in production. */
+export const QUICK_ROUNDS = { ...defaultAgentConfig.gossip, syncIntervalMinMs: 50, syncIntervalMaxMs: 100 };
+
 export interface Member {
   readonly driver: Built.AgentDriver;
   readonly store: SqliteStore;

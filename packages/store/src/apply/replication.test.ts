@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { type Change, heldVersions, holds, must, Ranges, type SqlValue, type Write } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import fc from "fast-check";
+import { sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
 import { tableOf } from "../tables/layout.js";
 import { decodeBody, decodeKey, decodeState } from "../rows/row-codec.js";
@@ -137,7 +138,7 @@ test("every store always shows the rows with the greatest stamps it holds, and s
         for (const store of [...stores, late]) store.close();
       }
     }),
-    { numRuns: 40 },
+    { numRuns: sized(10, 40) },
   );
   rmSync(dir, { recursive: true, force: true });
 });

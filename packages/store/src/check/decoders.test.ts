@@ -18,7 +18,7 @@ import {
   writeRanges,
   writeValue,
 } from "@patina/base";
-import { mutateBytes, randomBytes, weightMax, weightOf } from "@patina/base/testing";
+import { mutateBytes, randomBytes, weightMax, weightOf, sized } from "@patina/base/testing";
 import { afterAll, describe, expect, test } from "vitest";
 import { tableOf } from "../tables/layout.js";
 import { decodeBody, decodeKey, decodeState, encodeKey, encodeState } from "../rows/row-codec.js";
@@ -33,7 +33,7 @@ CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, n INTEGER NOT NULL DEFAULT 7 CHECK
 CREATE TABLE u (a INTEGER NOT NULL, b TEXT NOT NULL, c NUMERIC, PRIMARY KEY (a, b)) WITHOUT ROWID;`;
 const T = tableOf(must(parseSchema(SCHEMA).tables[0], "a table"));
 const WALL_MS = 1_790_000_000_000;
-const CASES = 15_000 * Number(process.env["PATINA_PROOF"] ?? 1);
+const CASES = sized(5000, 15_000) * Number(process.env["PATINA_PROOF"] ?? 1);
 
 const scratch = new Scratch("decoders");
 afterAll(() => scratch.remove());

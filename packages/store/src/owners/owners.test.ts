@@ -1,12 +1,13 @@
 /** Rows change owners while messages are lost, duplicated and late, and processes die. Each epoch has one owner. */
 import { must, type Write } from "@patina/base";
 import fc from "fast-check";
+import { sized } from "@patina/base/testing";
 import { afterAll, expect, test } from "vitest";
 import { OwnersWorld, type Wish, type Worker } from "../testing/owners-world.js";
 import { Scratch } from "../testing/scratch-store.js";
 
-/** `PATINA_PROOF=20 npm test -- owners` runs twenty times as many histories. */
-const RUNS = 150 * Number(process.env["PATINA_PROOF"] ?? 1);
+/** `PATINA_PROOF=20 npm run proof -- owners` runs twenty times as many histories. */
+const RUNS = sized(60, 150) * Number(process.env["PATINA_PROOF"] ?? 1);
 const WORKERS = ["a", "b", "c"];
 const HOUR_MS = 3_600_000;
 
@@ -139,7 +140,7 @@ test(
       }),
       { numRuns: RUNS, endOnFailure: process.env["PATINA_SHRINK"] === "0" },
     );
-    for (const count of Object.values(counts)) expect(count).toBeGreaterThan(RUNS / 5); // Each kind of event occurs.
+    for (const count of Object.values(counts)) expect(count).toBeGreaterThan(RUNS / sized(20, 5)); // Each kind of event occurs.
     process.stdout.write(`owners: ${JSON.stringify(counts)}\n`);
   },
 );

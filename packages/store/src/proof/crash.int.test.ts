@@ -8,13 +8,14 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { holds, Rng } from "@patina/base";
+import { sized } from "@patina/base/testing";
 import { afterAll, expect, test } from "vitest";
 import { takeImage } from "../files/image.js";
 import { CRASH_WALL_MS, groupWrite, heldText, openCrashStore, tornGroups } from "../testing/crash-workload.js";
 import { Scratch, scrubbed } from "../testing/scratch-store.js";
 
-/** `PATINA_PROOF=20 npm test -- crash` kills twenty times as often. */
-const KILLS = 48 * Number(process.env["PATINA_PROOF"] ?? 1);
+/** `PATINA_PROOF=20 npm run proof -- crash` kills twenty times as often. */
+const KILLS = sized(8, 48) * Number(process.env["PATINA_PROOF"] ?? 1);
 const LINES_MAX = 60;
 /** The built program, since a child process cannot run TypeScript. */
 const WRITER = join(import.meta.dirname, "../../dist/testing/crash-writer.worker.js");

@@ -2,6 +2,7 @@
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { type Holdings, holdingsHash, must, Ranges, Rng, type Write } from "@patina/base";
 import fc from "fast-check";
+import { sized } from "@patina/base/testing";
 import { afterAll, describe, expect, test } from "vitest";
 import { adoptImage } from "../adopt-image.js";
 import { takeDelta } from "../files/delta.js";
@@ -94,7 +95,7 @@ describe("deltas", () => {
         for (const store of [...stores, restored]) store.close();
         expect(scrubbed(image)).toBe("");
       }),
-      { numRuns: 60 },
+      { numRuns: sized(15, 60) },
     );
   });
 

@@ -3,13 +3,14 @@
  * holds.
  */
 import fc from "fast-check";
+import { sized } from "@patina/base/testing";
 import { afterAll, expect, test } from "vitest";
 import { FLEET_SCHEMA, fleetStep, perform, WALL_MS } from "../testing/fleet-steps.js";
 import { Fleet } from "../testing/fleet.js";
 import { Scratch } from "../testing/scratch-store.js";
 
-/** `PATINA_PROOF=20 npm test -- fleet` runs twenty times as many histories. */
-const RUNS = 60 * Number(process.env["PATINA_PROOF"] ?? 1);
+/** `PATINA_PROOF=20 npm run proof -- fleet` runs twenty times as many histories. */
+const RUNS = sized(15, 60) * Number(process.env["PATINA_PROOF"] ?? 1);
 const STEPS_MAX = 60;
 const NODES = 3;
 
@@ -38,7 +39,7 @@ test(
       }),
       { numRuns: RUNS, endOnFailure: process.env["PATINA_SHRINK"] === "0" }, // Planted bugs only need a failure, not a minimal one.
     );
-    expect(steps).toBeGreaterThan(RUNS * 20);
+    expect(steps).toBeGreaterThan(RUNS * sized(10, 20));
     process.stdout.write(`fleet: ${steps} steps checked in ${RUNS} histories\n`);
   },
 );

@@ -2,6 +2,7 @@
 import { copyFileSync, existsSync, rmSync, statSync, truncateSync } from "node:fs";
 import type { Change } from "@patina/base";
 import { must } from "@patina/base";
+import { sized } from "@patina/base/testing";
 import { afterAll, expect, test } from "vitest";
 import type { SqliteStore } from "../sqlite-store.js";
 import { Oracle } from "../testing/oracle.js";
@@ -23,6 +24,9 @@ import {
 const scratch = new Scratch("small");
 afterAll(() => scratch.remove());
 const REPLICAS = [0, 1, 2];
+/** The quick run takes one in this many histories and orders. */
+const STRIDE = sized(24, 1);
+const sample = <T>(all: Iterable<T>): T[] => [...all].filter((_, i) => i % STRIDE === 0);
 
 /** Runs `work` with three stores, and scrubs them at the end. */
 function inWorld(work: (world: SmallWorld) => void): number {
@@ -44,9 +48,9 @@ function inWorld(work: (world: SmallWorld) => void): number {
 
 test("every interleaving of four writes by three replicas and their eight deliveries", { timeout: 0 }, () => {
   const cases = inWorld((world) => {
-    for (const scenario of FOUR) for (const history of histories(scenario)) world.run(scenario, history);
+    for (const scenario of FOUR) for (const history of sample(histories(scenario))) world.run(scenario, history);
   });
-  expect(cases).toBeGreaterThan(2000);
+  expect(cases).toBeGreaterThan(2000 / STRIDE);
   process.stdout.write(`small scope: ${cases} histories of four writes\n`);
 });
 
@@ -56,7 +60,7 @@ test(
   () => {
     const cases = inWorld((world) => {
       for (const scenario of THREE) {
-        for (const history of histories(scenario)) {
+        for (const history of sample(histories(scenario))) {
           for (const duplicated of duplicates(history)) world.run(scenario, duplicated);
           history.forEach((sequence, replica) => {
             sequence.forEach((_, place) => world.run(scenario, history, { replica, place }));
@@ -64,7 +68,7 @@ test(
         }
       }
     });
-    expect(cases).toBeGreaterThan(2000);
+    expect(cases).toBeGreaterThan(2000 / STRIDE);
     process.stdout.write(`small scope: ${cases} histories of three writes with a duplicate or a restart\n`);
   },
 );
@@ -79,7 +83,7 @@ test(
     for (const [i, scenario] of ARRIVALS.entries()) {
       const changes = makeArrivals(scenario);
       const whole = arrive(template, changes, undefined);
-      for (const order of permutations(changes)) {
+      for (const order of sample(permutations(changes))) {
         for (const arrivals of i === 0 ? [order, ...withDuplicate(order)] : [order]) {
           for (let after = -1; after < arrivals.length; after++) {
             for (const kept of after === -1 ? [1] : [0, 1]) {
@@ -90,7 +94,7 @@ test(
         }
       }
     }
-    expect(cases).toBe(24 * 9 + 24 * 10 * 11 + 24 * 9);
+    expect(cases).toBe((24 * 9 + 24 * 10 * 11 + 24 * 9) / STRIDE);
     process.stdout.write(`small scope: ${cases} orders of four arrivals with duplicates and a crash\n`);
   },
 );

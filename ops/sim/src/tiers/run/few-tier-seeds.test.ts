@@ -1,10 +1,11 @@
 /** A few fleets that run with every change. They must catch the bugs that `npm run mutants` plants in the tiers. */
+import { sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
 import { shrinkPlan } from "../../shrink/shrink.js";
 import { parseTierPlan } from "../plan/tier-plan-text.js";
 import { runTierSeed } from "./run-tier-seed.js";
 
-const SEEDS = 60;
+const SEEDS = sized(10, 60);
 
 test("the first seeds pass", { timeout: 120_000 }, () => {
   for (let seed = 1; seed <= SEEDS; seed++) expect(runTierSeed(seed).problems).toEqual([]);

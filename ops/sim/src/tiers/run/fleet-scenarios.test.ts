@@ -4,8 +4,9 @@
  */
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
-import { must } from "@patina/base";
+import { hash32, must } from "@patina/base";
 import type { Placement } from "@patina/router";
 import { checkTiersQuiet, TierChecks } from "../checkers/check-tiers.js";
 import { GhostWatch } from "../checkers/ghost-watch.js";
@@ -32,15 +33,17 @@ const CALM: TierPlan = {
   clockOffsetsMs: [0, 0, 0, 0, 0, 0],
 };
 /** The month of the trace takes this much virtual time, with this many quiet points. */
-const TRACE_MS = 600_000;
-const QUIET_POINTS = 10;
+const TRACE_MS = sized(60_000, 600_000);
+const QUIET_POINTS = sized(2, 10);
 const QUIET_MS = 10_000;
+/** One in this many apps of the trace takes part. */
+const APPS_EVERY = sized(10, 1);
 
 test.skipIf(!isHere)(
   "after a month of a production trace on six regions, the index is correct at every quiet point",
   { timeout: 300_000 },
   () => {
-    const events = readTrace(TRACE, CALM.regions);
+    const events = readTrace(TRACE, CALM.regions).filter(({ app }) => hash32(app) % APPS_EVERY === 0);
     const lastSeconds = events.at(-1)?.atSeconds ?? 1;
     const world = new TierWorld(1, CALM, { isEmpty: true });
     const [ghosts, checks] = [new GhostWatch(world), new TierChecks(world)];

@@ -79,6 +79,17 @@ test("neither datagrams nor rows pass a cut in any direction, until it is healed
   expect(await countAt(far, "cut")).toBe(2);
 });
 
+test("a cut between two hosts leaves the others connected", async () => {
+  await fleet.cutOff([fleet.host("iad-1")], fleet.hosts("global"));
+  const missingAt = async (name: string): Promise<unknown> =>
+    (await fleet.client(name).request<{ missing: unknown }>("/v1/apps/web/placement?everywhere=true")).missing;
+  await fleet.machines.spread("beside", 1, [fleet.host("iad-1")]);
+  await fleet.untilEqual("iad");
+  expect(await missingAt("iad-1")).toMatchObject([{ region: "(all others)" }]);
+  await expect.poll(async () => missingAt("iad-3"), { timeout: 20_000 }).toEqual([]);
+  await fleet.heal();
+});
+
 test("a host that has lost its disk stays the same node, and gets the rows again", async () => {
   const host = fleet.host("iad-3");
   const node = await nodeOf(host);

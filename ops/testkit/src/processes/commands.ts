@@ -2,9 +2,10 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { constants } from "node:os";
+import { join } from "node:path";
 import type { Role } from "@patina/security";
 import { expectThat } from "../until.js";
-import { agentCommand, PATINA } from "./programs.js";
+import { agentCommand, CHECKOUT, PATINA } from "./programs.js";
 
 /** Variables besides those of this process. `undefined` takes one away. */
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -60,17 +61,23 @@ export async function runCommand(
   return startProgram(program, args, env).ended;
 }
 
-/** Fleets of tests have their own authorities, and loading further ones would take a third of a short command's time. */
-export const NO_EXTRA_AUTHORITIES: Environment = { NODE_EXTRA_CA_CERTS: undefined };
+/**
+ * Tests start Patina's programs hundreds of times. Their fleets need no further authorities, which take a third of a short
+ * command's time to load, and Node 22 and later can keep compiled code.
+ */
+export const QUICK_START: Environment = {
+  NODE_EXTRA_CA_CERTS: undefined,
+  NODE_COMPILE_CACHE: join(CHECKOUT, "node_modules/.cache/compiled"),
+};
 
 export async function runPatina(args: readonly string[], env: Environment = {}): Promise<CommandResult> {
-  return runCommand(process.execPath, [PATINA, ...args], { ...NO_EXTRA_AUTHORITIES, ...env });
+  return runCommand(process.execPath, [PATINA, ...args], { ...QUICK_START, ...env });
 }
 
 /** For an agent that is expected to refuse its start. */
 export async function runAgent(role: Role, config: string): Promise<CommandResult> {
   const [program, ...args] = agentCommand(role, config);
-  return runCommand(program, args, NO_EXTRA_AUTHORITIES);
+  return runCommand(program, args, QUICK_START);
 }
 
 /** The standard output of a command that must succeed. */

@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
 import { must } from "@patina/base";
-import { type Environment, NO_EXTRA_AUTHORITIES } from "./commands.js";
+import { type Environment, QUICK_START } from "./commands.js";
 import type { CommandLine } from "./programs.js";
 
 /** `RestartSec` of the units. */
@@ -77,7 +77,7 @@ export class Service {
     if (this.#child !== undefined) return;
     const log = openSync(this.#options.log, "a");
     const [program, ...args] = this.command;
-    const env = { ...process.env, ...NO_EXTRA_AUTHORITIES, NODE_ENV: "production", ...this.env };
+    const env = { ...process.env, ...QUICK_START, NODE_ENV: "production", ...this.env };
     // In a session of its own, as in a unit, its background threads yield only to its own threads, and not to every busy program.
     const child = spawn(program, args, { stdio: ["pipe", log, log], env, detached: true });
     closeSync(log);

@@ -1,6 +1,7 @@
 /** Rows with owners on real agents: they are handed over and claimed while processes are killed. */
-import { type PatinaClient } from "@patina/api";
+import type { PatinaClient } from "@patina/api";
 import { type AppError, must } from "@patina/base";
+import { sized } from "@patina/base/testing";
 import { type Fleet, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
@@ -13,6 +14,8 @@ CREATE TABLE volumes (host TEXT NOT NULL, slot INTEGER NOT NULL, worker TEXT, PR
 CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY);
 `;
 const NAMES = ["iad-1", "iad-2", "iad-3"];
+/** The number of a round decides who is killed, and when. */
+const ROUNDS = sized([0, 7], [0, 1, 2, 3, 4, 5, 6, 7]);
 let fleet: Fleet;
 
 beforeAll(async () => {
@@ -105,7 +108,7 @@ describe("killing an agent with SIGKILL during a hand-over", { timeout: 300_000 
     await fleet.untilEqual("iad");
     const counts = { handed: 0, kept: 0 };
     let owner = 0;
-    for (let round = 0; round < 8; round++) {
+    for (const round of ROUNDS) {
       const target = (owner + 1 + (round % 2)) % 3;
       const victim = round % 4 < 2 ? owner : target;
       const { acknowledged, isHanded } = await handOverAndKill(owner, target, victim, round);
@@ -123,7 +126,7 @@ describe("killing an agent with SIGKILL during a hand-over", { timeout: 300_000 
       expect(codes).toEqual(NAMES.map((name) => (name === worker ? "ok" : "not-owner")));
       await fleet.untilEqual("iad");
     }
-    process.stdout.write(`owners: ${JSON.stringify(counts)} of 8 hand-overs with a kill\n`);
+    process.stdout.write(`owners: ${JSON.stringify(counts)} of ${ROUNDS.length} hand-overs with a kill\n`);
     expect(counts.handed).toBeGreaterThan(0);
   });
 });

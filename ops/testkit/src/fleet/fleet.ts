@@ -7,7 +7,8 @@ import { PatinaClient } from "@patina/api/client";
 import { must } from "@patina/base";
 import { Loopback } from "../loopback/loopback.js";
 import { untilEqual, untilJoined } from "../processes/agreement.js";
-import { type CommandResult, type Environment, runPatina } from "../processes/commands.js";
+import { type CommandResult, type Environment, QUICK_START, runCommand } from "../processes/commands.js";
+import { PATINA } from "../processes/programs.js";
 import { succeeds, until } from "../until.js";
 import { GLOBAL, Host } from "./host.js";
 import { actAsOperator, forgetAgent } from "./identity.js";
@@ -23,6 +24,9 @@ const HOUR_MS = 3_600_000;
 const TOKEN_SECONDS = 365 * 86_400;
 /** The readers of a killed agent may still close their files. */
 const REMOVE_RETRIES_MAX = 5;
+
+/** Optimizing the WebAssembly of Node's HTTP parser takes a fifth of a command's time, and ends too late to help it. */
+const SHORT_LIVED = "--liftoff-only";
 
 export interface FleetOptions {
   /** The number of hosts in `global` and in each region. */
@@ -140,7 +144,8 @@ export class Fleet {
   }
 
   /** Runs `patina` as the operator. */
-  readonly patina = async (...args: readonly string[]): Promise<CommandResult> => runPatina(args, this.env);
+  readonly patina = async (...args: readonly string[]): Promise<CommandResult> =>
+    runCommand(process.execPath, [SHORT_LIVED, PATINA, ...args], { ...QUICK_START, ...this.env });
 
   /** Creates a token, and waits until the running agents of its cluster accept it. */
   async token(cluster: string, right: "read" | "write" | "operate"): Promise<string> {

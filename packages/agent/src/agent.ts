@@ -39,7 +39,7 @@ export interface AgentOptions {
    * peer.
    */
   readonly seeds: readonly string[];
-  /** The database began empty at a node that is none of its own seeds. Such a node joins a cluster, and founds none. */
+  /** The database is new, at a node that is none of its own seeds. Such a node joins a cluster, and founds none. */
   readonly isNewcomer?: boolean;
   /** The members known when this node last ran. */
   readonly remembered?: readonly Remembered[];

@@ -73,7 +73,10 @@ export class AgentDriver {
     this.#dataDir = dataDir;
     this.#blackBox = blackBox;
     const mayFound = gossip.seeds.length === 0 || gossip.seeds.includes(gossip.advertise);
-    const isNewcomer = !mayFound && (store.holdings().size === 0 || dataDir.isJoining);
+    const remembered = dataDir.rememberedPeers();
+    // A checkpoint is no proof of having joined. Alone, its copy grows old, and its own checkpoints would hide the region's.
+    const isNew = store.holdings().size === 0 || (store.deletions.isFromCheckpoint && remembered.length === 0);
+    const isNewcomer = !mayFound && (isNew || dataDir.isJoining);
     dataDir.noteJoining(isNewcomer);
     if (isNewcomer) this.#noteWhenJoined();
     this.#agent = new Agent({
@@ -81,7 +84,7 @@ export class AgentDriver {
       cluster: store.cluster,
       self: { ...dataDir.identity, address: gossip.advertise },
       seeds: seedsOf(gossip),
-      remembered: dataDir.rememberedPeers(),
+      remembered,
       store,
       config,
       rng: new Rng(newSeed()),

@@ -8,7 +8,7 @@
  *   live.db      the live queries with their rows and last changes; without it their clients start over
  *   abandoned    marks the database as unusable, with the reason: the next start moves it aside, and saves the rows that no other
  *                member is known to hold
- *   joining      marks a database that began empty, until it has caught up with its cluster
+ *   joining      marks a new database, until it has caught up with its cluster
  *   lock         held while a process uses the directory
  */
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";

@@ -6,7 +6,7 @@ import type { Lag } from "./lag.js";
 import type { SetupFaults } from "../setup-faults/setup-faults.js";
 
 const JOINING =
-  "this agent began empty, and waits for the data of its cluster. If that lasts, check gossip.seeds and their port. To found a new cluster, add this agent's own address to its seeds";
+  "this agent is new, and waits for a member of its cluster. If that lasts, check gossip.seeds and their port. To found a new cluster, add this agent's own address to its seeds";
 
 export function readinessOf(
   driver: Pick<AgentDriver, "agent" | "doubled">,

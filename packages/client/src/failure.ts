@@ -3,8 +3,10 @@ import { PatinaError } from "./patina-error.js";
 
 /** An agent gives these errors before it runs anything. */
 const REFUSALS = ["not-ready", "too-many"];
-/** Node's codes for a connection that timed out or failed in its TLS handshake. */
-const NOT_CONNECTED = /^UND_ERR_CONNECT_TIMEOUT$|CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$/;
+/** Node's codes for a wrong URL, and for a connection that timed out or failed in its TLS handshake. */
+const NOT_CONNECTED = /^UND_ERR_CONNECT_TIMEOUT$|CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$|^ERR_INVALID_URL$/;
+/** Failures before the first byte of a request that have no code of their own. */
+const UNSENT = /^bad port$|^unknown scheme$|before secure TLS connection was established/;
 
 export interface Failure {
   readonly error: PatinaError;
@@ -37,5 +39,5 @@ function isUnsent(cause: unknown): boolean {
   if (cause instanceof AggregateError) return cause.errors.every(isUnsent); // One for each address of the host.
   if (!(cause instanceof Error)) return false;
   const { syscall, code = "", message } = cause as Error & { syscall?: string; code?: string };
-  return syscall === "connect" || syscall === "getaddrinfo" || NOT_CONNECTED.test(code) || message === "bad port";
+  return syscall === "connect" || syscall === "getaddrinfo" || NOT_CONNECTED.test(code) || UNSENT.test(message);
 }

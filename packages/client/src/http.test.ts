@@ -1,7 +1,7 @@
 /** Failover between servers that are down, silent, or break off. */
 import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, createServer as createTcpServer } from "node:net";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, onTestFinished, test } from "vitest";
@@ -73,4 +73,30 @@ test("a wrong statement goes to no other agent", async () => {
   await expect(connect([a.url, b.url]).execute`DELETE`).rejects.toMatchObject({ code: "sql-error" });
   await expect(connect(b.url).execute`DELETE FROM c WHERE n = ${1n}`).rejects.toMatchObject({ code: "bad-request" });
   expect(b.requests).toBe(0);
+});
+
+test("a write goes on to the next agent after a wrong URL, or a connection that ends before TLS", async () => {
+  const closing = createTcpServer((socket) => socket.resume().end());
+  await once(closing.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void closing.close());
+  const { port } = closing.address() as AddressInfo;
+  const last = await serve(healthy);
+  await connect([`127.0.0.1:${port}`, `localhost:${port}`, `https://127.0.0.1:${port}`, last.url])
+    .execute`DELETE FROM c`;
+  expect(last.requests).toBe(1);
+});
+
+test("a watch leaves an agent that never begins its answer", { timeout: 30_000 }, async () => {
+  const silent = await serve(() => undefined);
+  const router = await serve(
+    (_, response) => void response.write('{"snapshot":{"app":"a","regions":[]},"token":"1"}\n'),
+  );
+  const watch = connect([silent.url, router.url], { timeoutMs: 200 }).watch("a");
+  expect((await watch.next()).value).toMatchObject({ result: "absent" });
+  await watch.return();
+});
+
+test("a watch at a worker fails with the remedy", async () => {
+  const worker = await serve((_, response) => void response.write('{"region":"iad","machines":[]}\n'));
+  await expect(connect(worker.url).watch("a").next()).rejects.toMatchObject({ code: "bad-request", retryable: false });
 });

@@ -95,10 +95,14 @@ export class Http {
     for (let failures = 0; ; failures++) {
       const [url = ""] = this.#urls;
       const over = new AbortController();
-      let silence = setTimeout(() => over.abort(), SILENT_MAX_MS);
+      // Each failure doubles the time, so that a live query with a slow first run still opens.
+      const openMs = Math.min(SILENT_MAX_MS, this.#options.timeoutMs * 2 ** failures);
+      let silence = setTimeout(() => over.abort(), openMs);
       try {
         const response = await this.#fetch(url, next(), anyOf(signal, over.signal));
         if (response.status >= 300) throw errorOf(response.status, await response.text());
+        clearTimeout(silence);
+        silence = setTimeout(() => over.abort(), SILENT_MAX_MS);
         onOpen?.(response.headers);
         for await (const lines of linesOf(response)) {
           clearTimeout(silence);

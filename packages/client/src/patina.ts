@@ -99,6 +99,12 @@ async function* watch(http: Http, app: string, signal: AbortSignal | undefined):
   for await (const events of http.lines<WatchEvent>({ next }, signal)) {
     for (const event of events) {
       if (Object.keys(event).length === 0) continue; // Keeps the connection open.
+      if ("region" in event && typeof event.region === "string") {
+        throw new PatinaError("bad-request", "this agent is a worker, and only routers watch placements", {
+          status: 400,
+          hint: "Connect to the global agents for `watch`.",
+        });
+      }
       state = placementAfter(state, event);
       token = "token" in event ? event.token : undefined;
       if (state !== undefined) yield state;

@@ -196,3 +196,17 @@ test("an app with capitals in its name is found", async () => {
   await ask(port, "shop.apps.internal");
   expect(asked).toEqual(["Shop"]);
 });
+
+test("an SRV target that is a host name comes with its address", async () => {
+  const instances = [{ address: "localhost:80" }];
+  const port = await start(async (app) => ({
+    ...placed(app),
+    regions: placed(app).regions.map((it) => ({ ...it, instances })),
+  }));
+  const name = "_http._tcp.web.apps.internal";
+  await vi.waitFor(async () => {
+    const { answers, additionals } = await ask(port, name, question(name, "SRV"));
+    expect(answers).toMatchObject([{ data: { target: "localhost" } }]);
+    expect(additionals).toContainEqual(expect.objectContaining({ name: "localhost", data: "127.0.0.1" }));
+  }, 10_000);
+});

@@ -20,7 +20,7 @@ import {
   optionsFor,
   parseName,
 } from "./answer.js";
-import { ofType, type Order, select, stableOrder } from "./selection.js";
+import { addressType, ofType, type Order, select, stableOrder } from "./selection.js";
 import { Turns } from "./turns.js";
 import { HostNames, type Lookup } from "./host-names.js";
 import {
@@ -215,13 +215,25 @@ export class DnsServer {
     if (question.type === "SRV") {
       const share = this.#select(question, endpoints, stableOrder(arrival.client));
       const reorder = (answers: readonly dns.Answer[]): dns.Answer[] => turns.shuffle(answers).sort(byPriority);
-      return { ...services(question, share, config), reorder };
+      const { additionals = [], ...reply } = services(question, share, config);
+      return { ...reply, additionals: [...additionals, ...(await this.#addressesOfNames(share))], reorder };
     }
     const addressed = await this.#hosts.addressed(endpoints);
     // The names have no address at the moment. An empty answer would say that they never have.
     if (addressed.length === 0 && endpoints.length > 0) return { code: "SERVFAIL", answers: [] };
     const selected = this.#select(question, addressed, (listed) => turns.shuffle(listed));
     return { code: "NOERROR", answers: addresses(question, selected, config) };
+  }
+
+  /** A proxy whose only resolver is this server cannot look up the targets that are host names. */
+  async #addressesOfNames(endpoints: readonly Endpoint[]): Promise<dns.Answer[]> {
+    const { ttlSeconds: ttl } = this.#options.config;
+    const byName = new Map(endpoints.filter(({ family }) => family === "name").map((it) => [it.host, it]));
+    const records = [...byName].map(async ([name, endpoint]) => {
+      const addressed = await this.#hosts.addressed([endpoint]);
+      return addressed.map(({ host, family }): dns.Answer => ({ type: addressType(family), name, ttl, data: host }));
+    });
+    return (await Promise.all(records)).flat();
   }
 
   #select({ type }: dns.Question, endpoints: readonly Endpoint[], order: Order): Endpoint[] {

@@ -65,7 +65,7 @@ export function services(
       return { type: "SRV", name, ttl, data: { priority, weight: 1, port, target } };
     }),
     additionals: endpoints.flatMap(({ host, family }) => {
-      if (family === "name") return []; // The client looks it up.
+      if (family === "name") return []; // The server adds these after a lookup.
       return [{ type: addressType(family), name: nameOfAddress({ host, family }, domain), ttl, data: host }];
     }),
   };

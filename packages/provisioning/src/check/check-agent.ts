@@ -53,6 +53,8 @@ export async function checkAgent(file: string, env: NodeJS.ProcessEnv): Promise<
   }
   const listening = parts(z.looseObject({ api: shape.api }));
   if (listening !== undefined) await add("addresses", async () => checkAddress("api.address", listening.api.address));
+  for (const [key, address] of featureAddresses(parts<object>(whole) ?? {}))
+    await add("addresses", async () => checkAddress(key, address));
   const data = parts(z.looseObject({ node_dir: shape.node_dir }));
   if (data !== undefined) await add("data directory", async () => checkDataDir(data.node_dir, credentials));
   const store = parts(z.looseObject({ cluster: shape.cluster, checkpoint: shape.checkpoint }));
@@ -62,6 +64,16 @@ export async function checkAgent(file: string, env: NodeJS.ProcessEnv): Promise<
     release();
   }
   return findings;
+}
+
+/** The key of a feature's listener ends in `address`. */
+function featureAddresses(config: object): (readonly [key: string, address: string])[] {
+  const sections = Object.entries(config).filter(([name]) => !(name in shape));
+  return sections.flatMap(([name, section]) =>
+    Object.entries(Object(section) as object).flatMap(([key, value]) =>
+      key.endsWith("address") && typeof value === "string" ? [[`${name}.${key}`, value] as const] : [],
+    ),
+  );
 }
 
 /** Other agents answer this check as they would answer the agent. */

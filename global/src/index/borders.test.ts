@@ -20,7 +20,11 @@ interface Opened {
 
 async function open(): Promise<Opened> {
   const errors: unknown[] = [];
-  const log = { error: (fields: unknown) => errors.push(fields), warn: () => undefined } as unknown as Logger;
+  const log = {
+    error: (fields: unknown) => errors.push(fields),
+    warn: () => undefined,
+    info: () => undefined,
+  } as unknown as Logger;
   const borders = await Borders.open({ authorities: dir, isInsecure: false, log });
   borders.close();
   expect(borders.regions.every((region) => borders.mayPublish(region)) && !borders.mayPublish("syd")).toBe(true);

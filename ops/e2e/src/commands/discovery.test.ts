@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { type CommandResult, type Fleet, runPatina, until } from "@patina/testkit";
+import { type CommandResult, type Fleet, PATINA, runCommand, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 
@@ -19,8 +19,14 @@ afterAll(async () => {
   await fleet.stop();
 }, 60_000);
 
+/** Runs outside the checkout, where commands would find the fleet of an earlier `npm start`. */
 const patina = async (args: readonly string[], env: Readonly<Record<string, string>> = {}): Promise<CommandResult> =>
-  runPatina(args, { ...fleet.env, PATINA_ADDR: undefined, XDG_CONFIG_HOME: config, ...env });
+  runCommand("env", ["-C", config, process.execPath, PATINA, ...args], {
+    ...fleet.env,
+    PATINA_ADDR: undefined,
+    XDG_CONFIG_HOME: config,
+    ...env,
+  });
 
 async function agentsAt(name: string): Promise<string[]> {
   const { stdout } = await patina(["verify", "--all", "-o", "json"], { PATINA_ADDR: fleet.host(name).api });

@@ -201,6 +201,9 @@ describe("in a running fleet", { timeout: 120_000 }, () => {
     const before = await Promise.all(agents.map(async (each) => metric(each, expires)));
     await tls("ca", authority, "--cluster", "iad", "--replace");
     spread();
+    await until("the routers trust both authorities", () =>
+      routers.every((it) => it.log().includes("authorities were replaced")),
+    );
     for (const each of agents) await tls("issue", "--ca", authority, "--out", each.tlsDir, "--renew", "--days", "300");
     for (const [i, each] of agents.entries()) {
       await until(`${each.name} uses its new certificate`, async () => (await metric(each, expires)) !== before[i]);

@@ -120,7 +120,7 @@ export class Borders {
         log.warn({ region, problem }, "cannot read a region's authority: the agent keeps using the loaded one");
       else log.error({ region, problem }, "a region cannot publish: its authority file is invalid");
     }
-    for (const [region, before] of this.#authorities ?? []) {
+    for (const [region, before] of this.#authorities) {
       const after = authorities.get(region) ?? [];
       // Operators wait for this line before they renew the region's certificates.
       if (String(after) !== String(before))

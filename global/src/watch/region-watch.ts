@@ -38,8 +38,8 @@ export interface RegionWatchOptions {
   readonly onState: (state: PlacedRegion | undefined) => void;
 }
 
-/** An agent sends a keep-alive line every five seconds, so three are missing. */
-const SILENT_MAX_MS = 15_000;
+/** An agent sends a line every five seconds. A frozen one must be left soon, or the watch keeps listing its machines. */
+const SILENT_MAX_MS = 8000;
 const RETRY_MIN_MS = 100;
 const RETRY_MAX_MS = 5000;
 

@@ -57,7 +57,10 @@ test(
     >;
     let watched = "";
     const following = (async () => {
-      for await (const event of watch) watched = hostsIn(event.snapshot ?? event);
+      for await (const event of watch) {
+        const isKeepAlive = Object.keys(event).length === 0;
+        if (!isKeepAlive) watched = hostsIn(event.snapshot ?? event);
+      }
     })().catch(() => undefined);
     await until("the watch has them", async () => watched === all);
 

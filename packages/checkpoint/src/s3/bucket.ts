@@ -26,7 +26,8 @@ export interface Page {
 const ARCHIVES = new Set(["GLACIER", "DEEP_ARCHIVE"]);
 
 /** Throws the SDK's errors, and those of `s3-error.ts` for invalid replies that the SDK accepts. */
-export class Bucket {
+// Not `Bucket`: TypeScript 7.1 would compile the key `Bucket` of the requests to an alias of the class.
+export class S3Bucket {
   readonly #sdk = s3Sdk();
   readonly #client: S3Client;
   readonly #place: S3Place;

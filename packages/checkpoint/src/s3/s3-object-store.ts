@@ -13,7 +13,7 @@ import {
   type ObjectStore,
   type StoredObject,
 } from "../object-store.js";
-import { Bucket } from "./bucket.js";
+import { S3Bucket } from "./bucket.js";
 import { ConcurrencyLimit } from "./concurrency-limit.js";
 import { type Attempt, Retries } from "./retries.js";
 import { createS3Client } from "./s3-client.js";
@@ -44,8 +44,8 @@ export class S3ObjectStore implements ObjectStore {
   readonly client: S3Client;
   readonly place: S3Place;
   readonly #limits: S3Limits;
-  readonly #bucket: Bucket;
-  #largeUploads: Bucket | undefined;
+  readonly #bucket: S3Bucket;
+  #largeUploads: S3Bucket | undefined;
   readonly #retries: Retries;
   readonly #concurrency: ConcurrencyLimit;
   readonly #wallMs: (() => number) | undefined;
@@ -62,7 +62,7 @@ export class S3ObjectStore implements ObjectStore {
     this.#retries = new Retries(this.#limits);
     this.#wallMs = wallMs;
     this.client = createS3Client(place, this.#limits, ({ dateMs }) => this.#onReply(dateMs));
-    this.#bucket = new Bucket(this.client, place, this.#limits);
+    this.#bucket = new S3Bucket(this.client, place, this.#limits);
   }
 
   async putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists"> {
@@ -115,9 +115,9 @@ export class S3ObjectStore implements ObjectStore {
     return sha256;
   }
 
-  #withoutIdleLimit(): Bucket {
+  #withoutIdleLimit(): S3Bucket {
     const client = createS3Client(this.place, { ...this.#limits, idleMs: 0 }, ({ dateMs }) => this.#onReply(dateMs));
-    return new Bucket(client, this.place, this.#limits);
+    return new S3Bucket(client, this.place, this.#limits);
   }
 
   /** Runs `work` within the limits on concurrency and time, and converts its errors to `AppError`. */

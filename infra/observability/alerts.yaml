@@ -177,7 +177,7 @@ groups:
 
       # Such an agent is ready, and the fault would be noticed only when a restart, a restore, a lost machine or a client depends on it.
       - alert: PatinaSetupFault
-        expr: patina_setup_faults{fault!="open-api"} == 1
+        expr: patina_setup_faults{fault!~"open-api|salvaged-rows|rolled-back-rows"} == 1
         for: 5m
         labels:
           severity: page
@@ -192,6 +192,16 @@ groups:
             unusable-authorities: a region's file in borders.authorities is invalid. unusable-switches: the file of switches is.
             partial-catalog: answers for Prometheus and Consul lack a region. schema-file: the files in schema.paths differ from
             the cluster's schema.
+
+      # Rows that an operator's own rollback took back have the label rolled-back-rows, and alert nobody.
+      - alert: PatinaSalvagedRows
+        expr: patina_setup_faults{fault="salvaged-rows"} == 1
+        for: 1m
+        labels:
+          severity: page
+        annotations:
+          summary: An agent has put rows aside, so acknowledged writes may be missing.
+          description: Run `patina salvage list --region REGION`, then `replay` or `dismiss`. ops/guide/undo.md has the steps.
 
       # Configurations of the first release have no api.access.
       - alert: PatinaOpenApi

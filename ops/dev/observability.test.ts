@@ -35,6 +35,7 @@ const FAULTS: Readonly<Record<string, readonly [string, string, string]>> = {
   PatinaSecurityFilesBad: ["patina_security_files_good{}", "1+0", "0+0"],
   PatinaCutOff: ["patina_peers_reachable{}", "2+0", "0+0"],
   PatinaSetupFault: ['patina_setup_faults{fault="silent-seeds"}', "0+0", "1+0"],
+  PatinaSalvagedRows: ['patina_setup_faults{fault="salvaged-rows"}', "0+0", "1+0"],
   PatinaOpenApi: ['patina_setup_faults{fault="open-api"}', "0+0", "1+0"],
   PatinaMemberDoubled: ["patina_doubled{}", "0+0", "1+0"],
   PatinaNothingForgotten: ["patina_stable_rounds{}", "0+1", "7+0"],

@@ -19,6 +19,7 @@ import { storeLargeSuite } from "./suites/store/large.js";
 import { storeSuite } from "./suites/store/suite.js";
 import type { Suite } from "./suites/suite.js";
 import { toolsSuite } from "./suites/tools.js";
+import { undoSuite } from "./suites/undo.js";
 
 const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["store", storeSuite],
@@ -29,12 +30,13 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["security", securitySuite],
   ["store-large", storeLargeSuite],
   ["checkpoint-large", checkpointLargeSuite],
+  ["undo", undoSuite],
   ["tools", toolsSuite],
   ["growth", growthSuite],
   ["disruptions", disruptionsSuite],
 ]);
 /** These take minutes, so they run only when named. */
-const ONLY_WHEN_NAMED = ["store-large", "checkpoint-large", "tools", "growth", "disruptions"];
+const ONLY_WHEN_NAMED = ["store-large", "checkpoint-large", "undo", "tools", "growth", "disruptions"];
 
 const USAGE = `usage: npm run bench -- [SUITE...] [--quick] [-o table|json]
 

@@ -11,7 +11,10 @@ const FOLDERS = ["./", "ops/guide/", "ops/runbooks/", "infra/", "infra/terraform
 /** Returns the arguments after `npx patina` in a line, without quotes and without a trailing comment. */
 function typed(line: string): string[] | undefined {
   const command = /(?:\bnpx |^ *)patina (.*)$/.exec(line)?.[1]?.replace(/[ ](#|\| deliver).*$/, "");
-  return command?.match(/"[^"]*"|'[^']*'|[^\s"']+/g)?.map((word) => word.replace(/^["']|["']$/g, ""));
+  return command
+    ?.replace("$GENERATION", "2")
+    .match(/"[^"]*"|'[^']*'|[^\s"']+/g)
+    ?.map((word) => word.replace(/^["']|["']$/g, ""));
 }
 
 /** Returns every command in a page's fenced blocks, with its location. */

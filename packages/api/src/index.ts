@@ -10,6 +10,8 @@ export type { Operation, Operations } from "./openapi/document.js";
 export { placementDocument } from "./openapi/placement-document.js";
 export { JSON_DEPTH_MAX, parseExactly, stringifyExactly } from "./bodies/exact-json.js";
 export { jsonBody } from "./bodies/json-body.js";
+export { REWRITE_ROWS_MAX, type RewriteAnswer, type RewriteBatch } from "./bodies/rewrite-batch.js";
+export type { SalvageFile, SalvagePort } from "./routes/rewrite-routes.js";
 export { toValues } from "./bodies/object-line.js";
 export { type Line, linesOf } from "./bodies/ndjson-lines.js";
 export type { RejectedLine } from "./bodies/rejected-lines.js";

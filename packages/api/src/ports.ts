@@ -156,6 +156,8 @@ export interface Readiness {
   readonly unconfirmed?: true;
   /** Faults of the setup that do not make the data stale, and that an operator has to correct. */
   readonly warnings?: readonly string[];
+  /** Those of the warnings that make `patina status` fail. */
+  readonly problems?: readonly string[];
   /** Set if an operator has to act: a stable error code and the remedy. */
   readonly code?: ErrorCode;
   readonly hint?: string;

@@ -37,6 +37,7 @@ export const ERRORS = {
   "subscription-unknown": { http: 404, exit: EXIT.failed },
   "too-many": { http: 429, exit: EXIT.failed },
   "not-owner": { http: 409, exit: EXIT.conflict },
+  "file-exists": { http: 409, exit: EXIT.conflict },
   "load-cut-off": { http: 408, exit: EXIT.failed },
   // The sender was refused, or its clock disagrees.
   "credential-missing": { http: 401, exit: EXIT.failed },
@@ -52,6 +53,8 @@ export const ERRORS = {
   // The thing asked for is absent or cannot be reached.
   "table-unknown": { http: 404, exit: EXIT.absent },
   "row-absent": { http: 404, exit: EXIT.absent },
+  "owner-absent": { http: 502, exit: EXIT.unreachable },
+  "salvage-unknown": { http: 404, exit: EXIT.absent },
   "app-absent": { http: 404, exit: EXIT.absent },
   "app-unknown": { http: 503, exit: EXIT.unreachable },
   "region-unknown": { http: 404, exit: EXIT.absent },

@@ -31,8 +31,10 @@ export interface RowWrite {
   /** As for a statement. Names of columns may then be in any case. */
   readonly typed?: true;
   readonly deleted?: boolean;
-  /** This member's worker takes the row over, whoever owns it. */
+  /** This member's worker takes the row over, whoever owns it. If the values name another worker, it passes on to that one. */
   readonly claim?: true;
+  /** The row is left alone, without an error, if it was written or deleted after this stamp. */
+  readonly unlessAfter?: Hlc;
   /** Checked inside the transaction. If it does not hold, the transaction fails with `version-mismatch`. */
   readonly condition?: RowCondition;
   /**

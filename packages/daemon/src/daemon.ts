@@ -3,6 +3,7 @@ import { type AgentPort, agentRoutes, type ExtraHandlers, httpProtocol } from "@
 import type { Write, WriteOutcome } from "@patina/base";
 import { type DataDir } from "@patina/data-dir";
 import { type LiveQueriesHost, type ReaderPool } from "@patina/queries";
+import { rewriteAt, SalvageFiles } from "@patina/recovery";
 import type { Credentials } from "@patina/security";
 import { type SqliteStore } from "@patina/store";
 import { Closing, systemNow } from "@patina/system";
@@ -147,6 +148,8 @@ export class Daemon {
     const { onAnswered } = this.metrics;
     const app = agentRoutes({
       ...ports,
+      rewrite: async (batch) => rewriteAt(this.agent, this.hasSynced, batch),
+      salvage: this.#watchSalvage(),
       monotonicMs,
       onAnswered,
       tierRoutes: context.routes,
@@ -169,6 +172,16 @@ export class Daemon {
   /** Stops serving requests, leaves the cluster, and closes everything, then throws the first error. */
   async stop(): Promise<void> {
     await this.#closing.closeAll();
+  }
+
+  #watchSalvage(): SalvageFiles {
+    const { setupFaults } = this.#parts;
+    const files = new SalvageFiles(this.#dataDir.path, this.store.cluster.name, () => setupFaults.look());
+    setupFaults.watch("salvaged-rows", () => files.fault);
+    // Regions publish the rows of the global tier again, so none of them is worth a reminder.
+    if (this.#parts.fleet.role === "regional") setupFaults.watch("rolled-back-rows", () => files.reminder);
+    if (files.fault !== undefined) setupFaults.look(); // Not even the first answer may say that all is well.
+    return files;
   }
 
   #agentPort(): AgentPort {

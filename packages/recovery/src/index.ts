@@ -7,6 +7,9 @@
  *   drill/         test restores
  *   restoring/     how an agent starts from a checkpoint
  *   procedures/    an operator's restore and rollback of a whole cluster
+ *   rewrite/       gives rows of a running cluster an earlier state, through their owners
+ *   undo/          reads a checkpoint for that, or exports it
+ *   salvage/       reads salvage files for that, and reports them at their agent
  */
 export { Checkpoints } from "./checkpoints.js";
 export { checkpointConfigSchema } from "./config.js";
@@ -21,3 +24,13 @@ export { beginFrom } from "./restoring/prepare-data-dir.js";
 export { restoreAside, verifyByRestore } from "./restoring/restore-aside.js";
 export { CheckpointService } from "./service.js";
 export { removeUntaken } from "./taking/taking.js";
+export { rewriteAt } from "./rewrite/at-agent.js";
+export type { Action } from "./rewrite/decide.js";
+export type { Difference, Outcome, ShownRow } from "./rewrite/plan.js";
+export { ABSENT_OWNERS, type RewriteOptions } from "./rewrite/rewrite.js";
+export { RowFilter, type SalvageFilters } from "./salvage/filter.js";
+export { countSalvage, replaySalvage } from "./salvage/replay.js";
+export { SalvageFiles, salvageId } from "./salvage/salvage-files.js";
+export { dismissFile, type HeldFile, heldFiles, type Source } from "./salvage/sources.js";
+export { exportCheckpoint } from "./undo/export.js";
+export { undoRegion } from "./undo/undo.js";

@@ -30,6 +30,7 @@ import {
 } from "./checkpoint-clusters.js";
 import { addCheckpointDoctor } from "./checkpoint-doctor.js";
 import { addCheckpointDrill } from "./checkpoint-drill.js";
+import { addCheckpointExport } from "./checkpoint-export.js";
 import { addCheckpointKeys } from "./checkpoint-keys.js";
 import { addCheckpointPrune } from "./checkpoint-prune.js";
 import { fleetOf } from "./options.js";
@@ -50,6 +51,7 @@ export function addCheckpoint(program: Command): void {
     .option("--quick", "check that every object exists and matches the members' records, without reading it")
     .action(verify);
   addCheckpointDrill(checkpoint);
+  addCheckpointExport(checkpoint);
   addCheckpointPrune(checkpoint);
   addCheckpointDoctor(checkpoint);
   addCheckpointKeys(checkpoint);

@@ -21,6 +21,7 @@ import { note, print, renderTable, seconds } from "../output.js";
 import { restoreProgress } from "../restore-progress.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { addRegionLife } from "./region-life.js";
+import { addRegionUndo } from "./region-undo.js";
 
 interface RestoreFlags extends CommonOptions {
   readonly from: string;
@@ -46,6 +47,7 @@ export function addRegion(program: Command): void {
       .description("let a region publish again that lost its disks and its checkpoints, and started over")
       .argument("<region>"),
   ).action(readmit);
+  addRegionUndo(region);
   addRegionLife(region);
   const global = program.command("global").description("restore, roll back or rebuild the global tier");
   restoring(global.command("restore")).action((options: RestoreFlags) => restore(GLOBAL_CLUSTER, options));

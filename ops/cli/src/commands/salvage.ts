@@ -1,58 +1,70 @@
-/**
- * `patina salvage list|replay FILE…`: after a rollback, each member has a file with the rows that it had beyond the checkpoint.
- * `replay` writes the good ones again, as new writes of the present generation.
- */
-import { createReadStream } from "node:fs";
-import { linesOf as splitLines } from "@patina/api";
-import type { PatinaClient } from "@patina/api/client";
-import { AppError, messageOf } from "@patina/base";
-import { agentsOfCluster, findAgent } from "@patina/fleet";
-import { LINE_BYTES_MAX } from "@patina/importer";
-import { parseSchema, type SalvagedRow } from "@patina/store";
-import { openText } from "@patina/system";
+/** `patina salvage list|replay|dismiss`: the rows that agents have put aside, after a rollback or with a database that they gave up. */
+import { statSync } from "node:fs";
+import { AppError, EXIT, messageOf } from "@patina/base";
+import { agentsOfCluster, findAgent, type Fleet } from "@patina/fleet";
+import {
+  countSalvage,
+  dismissFile,
+  type HeldFile,
+  heldFiles,
+  replaySalvage,
+  RowFilter,
+  type SalvageFilters,
+  salvageId,
+  type Source,
+} from "@patina/recovery";
 import { type Command, InvalidArgumentError } from "commander";
-import { print, renderTable } from "../output.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { counted, note, print, renderTable } from "../output.js";
+import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { differenceText, failIfUnwritten, type RewriteFlags, rewriteOptions, withRewriting } from "./rewriting.js";
 
-interface SalvageFlags extends CommonOptions {
-  readonly table?: readonly string[];
-  readonly origin?: readonly string[];
-  readonly exceptOrigin?: readonly string[];
-  /** Milliseconds since 1970. */
-  readonly since?: number;
-  readonly until?: number;
+interface SalvageFlags extends CommonOptions, SalvageFilters {
+  readonly region?: string;
+  readonly agent?: string;
+  readonly rollback?: number;
 }
 
-interface ReplayFlags extends SalvageFlags {
+interface RegionFlags extends SalvageFlags {
   readonly region: string;
 }
 
-/** Rows per transaction of a replay. */
-const ROWS_AT_ONCE = 100;
+const REGION = ["--region <region>", "the cluster; `global` for the global tier"] as const;
 
 const HELP = `
-Several files, of several members, may be given at once: of a row that is in more than one, the latest state counts.
-An origin is a node's id, or the first digits of it.
+Without files, the agents of --region are asked for theirs. Of a row that is in several files, the latest state counts.
+A writer is a worker's name, a node's id, or the first digits of one.
 
-  patina salvage list iad/*/node.replaced-by-generation-2/salvage.ndjson
-  patina salvage replay iad/*/node.replaced-by-generation-2/salvage.ndjson --region iad --except-origin 3f2a`;
+  patina salvage list --region iad
+  patina salvage replay --region iad --rollback 2 --except-origin iad-3`;
 
 export function addSalvage(program: Command): void {
   const salvage = program
     .command("salvage")
-    .description("recover rows that a rollback removed, from the members' salvage files");
-  filtered(salvage.command("list").description("count the salvaged rows by table and origin")).action(list);
-  filtered(salvage.command("replay").description("write salvaged rows to the cluster again"))
-    .requiredOption("--region <region>", "where to write them; `global` for the global tier")
+    .description("recover rows that a rollback removed, or that an agent put aside");
+  filtered(salvage.command("list").description("count the salvaged rows by table and writer"))
+    .option(...REGION)
+    .action(list);
+  withRewriting(filtered(salvage.command("replay")))
+    .description("write salvaged rows again, unless they have a newer write")
+    .requiredOption(...REGION)
+    .option("--dry-run", "show the difference without changing anything")
     .action(replay);
+  atAgents(salvage.command("dismiss").description("stop reporting the salvaged rows; their files stay on the hosts"))
+    .requiredOption(...REGION)
+    .action(dismiss);
+}
+
+function atAgents(command: Command): Command {
+  return withCommon(command)
+    .option("--rollback <generation>", "the rows that were taken back when this generation began", generationOf)
+    .option("--agent <name>", "only the files of this agent");
 }
 
 function filtered(command: Command): Command {
-  const many = (value: string, before: readonly string[] = []): string[] => [...before, value];
-  return withCommon(command.argument("<file...>"))
-    .option("--table <table>", "only rows of this table (repeatable)", many)
-    .option("--origin <node>", "only rows written by this node (repeatable)", many)
-    .option("--except-origin <node>", "skip rows written by this node (repeatable)", many)
+  return atAgents(command.argument("[file...]"))
+    .option("--table <table>", "only rows of this table (repeatable)", collect)
+    .option("--origin <writer>", "only rows of this writer (repeatable)", collect)
+    .option("--except-origin <writer>", "skip rows of this writer (repeatable)", collect)
     .option("--since <time>", "only rows written at this time or later", timeOf)
     .option("--until <time>", "only rows written before this time", timeOf)
     .addHelpText("after", HELP);
@@ -64,112 +76,111 @@ function timeOf(text: string): number {
   return ms;
 }
 
-async function list(files: readonly string[], options: SalvageFlags): Promise<void> {
-  const counts = new Map<string, { table: string; node: string; rows: number; deleted: number }>();
-  for (const { table, origin, deleted } of await salvagedRows(files, options)) {
-    const node = origin.slice(0, 32);
-    const count = counts.get(`${table} ${node}`) ?? { table, node, rows: 0, deleted: 0 };
-    counts.set(`${table} ${node}`, count);
-    count.rows++;
-    if (deleted) count.deleted++;
-  }
-  const all = [...counts.values()];
-  print(options.output, all, () =>
+function generationOf(text: string): number {
+  if (!/^\d+$/.test(text)) throw new InvalidArgumentError("It is the number of a generation, such as 2.");
+  return Number(text);
+}
+
+async function list(files: readonly string[], flags: SalvageFlags): Promise<void> {
+  const { region } = flags;
+  if (region === undefined && files.length === 0)
+    throw new AppError("bad-request", "no salvage files are named", {
+      hint: "Give --region, or files on this machine.",
+    });
+  const { sources, workers } =
+    region === undefined
+      ? { sources: files, workers: new Map<string, string>() }
+      : await sourcesOf(await fleetOf(flags), files, { ...flags, region });
+  const filter = new RowFilter(flags, workers);
+  const counts = (await countSalvage(sources, filter)).map((it) => ({ ...it, worker: workers.get(it.node) }));
+  for (const writer of filter.unknownWriters)
+    note(`${writer} wrote none of these rows. Names of workers need --region.`);
+  print(flags.output, counts, () =>
     renderTable(
-      ["table", "written by", "rows", "of which deletions"],
-      all.map((it) => [it.table, it.node, it.rows, it.deleted]),
+      ["table", "written by", "rows", "of which deletions", "worker"],
+      counts.map((it) => [it.table, it.node, it.rows, it.deleted, it.worker]),
     ),
   );
 }
 
-async function replay(files: readonly string[], options: ReplayFlags): Promise<void> {
-  const rows = await salvagedRows(files, options);
-  const fleet = await fleetOf(options);
-  const client = await findAgent(agentsOfCluster(fleet, options.region), options.region);
-  const keys = await keysOf(client);
-  let changed = 0;
-  for (const { table, deleted, batch } of batches(rows)) {
-    const key = keys.get(table);
-    if (key === undefined) throw new AppError("table-unknown", `${options.region} has no table ${table}`);
-    const body = batch.map(({ values }) =>
-      deleted ? Object.fromEntries(key.map((name) => [name, values[name]])) : values,
-    );
-    const path = `/v1/tables/${encodeURIComponent(table)}/rows?types=sqlite`; // The rows were stored like this.
-    const answer = await client.request<{ rows_changed: number }>(path, { method: deleted ? "DELETE" : "PUT", body });
-    changed += answer.rows_changed;
-  }
-  print(
-    options.output,
-    { rows: rows.length, changed },
-    () => `${rows.length} rows written again, ${changed} of them changed\n`,
-  );
-}
-
-async function keysOf(client: PatinaClient): Promise<Map<string, readonly string[]>> {
-  const { sql } = await client.request<{ sql: string }>("/v1/schema");
-  return new Map(parseSchema(sql).tables.map(({ name, key }) => [name, key]));
-}
-
-/** Splits the rows into batches of one table and kind, in the order in which they were written. */
-function* batches(rows: readonly SalvagedRow[]): Generator<{ table: string; deleted: boolean; batch: SalvagedRow[] }> {
-  for (let at = 0; at < rows.length;) {
-    const first = rows[at];
-    if (first === undefined) return;
-    const { table, deleted } = first;
-    let end = at + 1;
-    while (end < rows.length && end - at < ROWS_AT_ONCE && rows[end]?.table === table && rows[end]?.deleted === deleted)
-      end++;
-    yield { table, deleted, batch: rows.slice(at, end) };
-    at = end;
-  }
-}
-
-/** Returns each row that passes the filters once, in its latest state, in the order in which they were written. */
-async function salvagedRows(files: readonly string[], filters: SalvageFlags): Promise<SalvagedRow[]> {
-  const latest = new Map<string, SalvagedRow>();
-  for (const file of files) {
-    let line = 0;
-    for await (const text of linesOf(file)) {
-      line++;
-      if (text.trim() === "") continue;
-      const row = parseLine(text, `${file}:${line}`);
-      const id = `${row.origin}/${row.version}/${row.table}/${JSON.stringify(row.values)}`;
-      if (passes(row, filters)) latest.set(id, row);
-    }
-  }
-  return [...latest.values()].sort((a, b) => (a.at < b.at ? -1 : a.at > b.at ? 1 : a.version - b.version));
-}
-
-async function* linesOf(file: string): AsyncGenerator<string, void, void> {
+async function replay(
+  files: readonly string[],
+  flags: RegionFlags & RewriteFlags & { dryRun?: boolean },
+): Promise<void> {
+  const { region, dryRun = false } = flags;
+  const fleet = await fleetOf(flags);
+  const { sources, workers } = await sourcesOf(fleet, files, flags);
+  const filter = new RowFilter(flags, workers);
+  const { finished, ...result } = await replaySalvage({
+    fleet,
+    cluster: region,
+    sources,
+    filter,
+    ...rewriteOptions(flags, !dryRun),
+  });
+  const changed = dryRun ? 0 : result.changes;
+  print(flags.output, { ...result, changed }, () => {
+    return `${differenceText(result)}${counted(result.rows, "salvaged row")}, ${changed} of them changed\n`;
+  });
+  if (dryRun) return;
+  failIfUnwritten(result);
   try {
-    const utf8 = new TextDecoder("utf-8", { fatal: true });
-    const { chunks } = await openText(createReadStream(file));
-    for await (const lines of splitLines(chunks, LINE_BYTES_MAX)) yield* lines.map(({ bytes }) => utf8.decode(bytes));
-  } catch (cause) {
-    throw new AppError("bad-request", `cannot read ${file}: ${messageOf(cause)}`, {
-      cause,
-      hint: "Give files named salvage.ndjson. Members write them when a newer generation replaces their data.",
-    });
-  }
-}
-
-function passes({ table, origin, at }: SalvagedRow, filters: SalvageFlags): boolean {
-  const { table: tables, origin: origins, exceptOrigin = [], since, until } = filters;
-  if (tables !== undefined && !tables.includes(table)) return false;
-  if (origins !== undefined && !origins.some((start) => origin.startsWith(start))) return false;
-  if (exceptOrigin.some((start) => origin.startsWith(start))) return false;
-  return (since === undefined || Date.parse(at) >= since) && (until === undefined || Date.parse(at) < until);
-}
-
-function parseLine(text: string, where: string): SalvagedRow {
-  try {
-    const row = JSON.parse(text) as Partial<SalvagedRow>;
-    if (typeof row.table === "string" && typeof row.origin === "string" && row.values !== undefined)
-      return row as SalvagedRow;
-    throw new Error("not a salvaged row");
+    for (const file of await originalsOf(fleet, region, finished)) await dismissFile(file);
   } catch (thrown) {
-    throw new AppError("bad-request", `${where}: ${messageOf(thrown)}`, {
-      hint: "Give files named salvage.ndjson. Members write them when a newer generation replaces their data.",
-    });
+    // The rows are written, which is all that a caller with the right `write` can do.
+    note(`The agents go on reporting these files until \`patina salvage dismiss\`: ${messageOf(thrown)}`);
   }
+  if (finished.length < sources.length)
+    note("Files with rows that were left out are reported until `patina salvage dismiss`.");
+}
+
+async function dismiss(flags: RegionFlags): Promise<void> {
+  const files = await selectedFiles(await fleetOf(flags), flags);
+  for (const file of files) await dismissFile(file);
+  const dismissed = files.map(({ agent, path, bytes }) => ({ agent: agent.name, path, bytes }));
+  print(flags.output, dismissed, () => renderTable(["agent", "dismissed file", "bytes"], dismissed.map(Object.values)));
+}
+
+/** The files to read, and the worker of each node. */
+async function sourcesOf(
+  fleet: Fleet,
+  files: readonly string[],
+  flags: RegionFlags,
+): Promise<{ sources: readonly Source[]; workers: Map<string, string> }> {
+  if (files.length > 0 && (flags.rollback ?? flags.agent) !== undefined)
+    throw new AppError("bad-request", "--rollback and --agent select the agents' files", {
+      hint: "Leave out them, or the files.",
+    });
+  const client = await findAgent(agentsOfCluster(fleet, flags.region), flags.region);
+  const { workers = [] } = await client.request<{ workers?: { node: string; worker: string }[] }>("/v1/workers", {
+    accept: [404],
+  });
+  const sources = files.length > 0 ? files : await selectedFiles(fleet, flags);
+  return { sources, workers: new Map(workers.map(({ node, worker }) => [node, worker])) };
+}
+
+/** A rollback's files hold the bad rows that it removed, so they are never selected without being named. */
+async function selectedFiles(fleet: Fleet, { region, agent, rollback }: RegionFlags): Promise<HeldFile[]> {
+  const all = agentsOfCluster(fleet, region);
+  const agents = all.filter(({ name }) => name === (agent ?? name));
+  if (agent !== undefined && agents.length === 0) {
+    const hint = `Its agents are ${all.map(({ name }) => name).join(", ")}.`;
+    throw new AppError("member-unknown", `${region} has no agent ${agent}`, { hint });
+  }
+  const { files, silent } = await heldFiles(agents);
+  for (const text of silent) note(text);
+  if (silent.length > 0) process.exitCode = EXIT.unreachable;
+  for (const other of new Set(files.map((file) => file.rollback))) {
+    if (other !== null && other !== rollback)
+      note(`Rows that a rollback took back are left out: select them with --rollback ${other}.`);
+  }
+  return files.filter((file) => file.rollback === (rollback ?? null));
+}
+
+/** The agents' files that these sources are, or are copies of. A pipe cannot be read a second time. */
+async function originalsOf(fleet: Fleet, region: string, sources: readonly Source[]): Promise<HeldFile[]> {
+  const paths = sources.filter((source) => typeof source === "string");
+  if (paths.length === 0) return sources.filter((source) => typeof source !== "string");
+  const ids = new Set(await Promise.all(paths.filter((path) => statSync(path).isFile()).map(salvageId)));
+  return (await heldFiles(agentsOfCluster(fleet, region))).files.filter(({ id }) => ids.has(id));
 }

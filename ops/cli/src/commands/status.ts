@@ -15,6 +15,8 @@ interface Readiness {
   readonly ready: boolean;
   readonly reasons?: readonly string[];
   readonly warnings?: readonly string[];
+  /** Some of the warnings. */
+  readonly problems?: readonly string[];
 }
 
 interface AgentState {
@@ -41,7 +43,7 @@ export function addStatus(program: Command): void {
   ).action(status);
 }
 
-/** Exits with 7 if an agent is down or not ready, or a cluster waits for a member that nobody knows. Warnings alone change nothing. */
+/** Exits with 7 if an agent is down, is not ready or has put rows aside, or a cluster waits for a member that nobody knows. Warnings alone change nothing. */
 async function status(options: CommonOptions): Promise<void> {
   const fleet = await fleetOf(options);
   const clusters = await Promise.all(clustersOf(fleet).map(async ([name, agents]) => stateOf(name, agents)));
@@ -78,9 +80,11 @@ async function stateOf(cluster: string, agents: readonly FleetAgent[]): Promise<
       ? []
       : [`${cluster} ${agent} is not ready: ${readiness.reasons?.join("; ") ?? "no reason given"}`];
   });
-  const warnings = states.flatMap(({ agent, readiness }) =>
-    (readiness?.warnings ?? []).map((text) => `${cluster} ${agent}: ${text}`),
-  );
+  const warnings: string[] = [];
+  for (const { agent, readiness } of states) {
+    for (const text of readiness?.warnings ?? [])
+      (readiness?.problems?.includes(text) === true ? problems : warnings).push(`${cluster} ${agent}: ${text}`);
+  }
   const ready = states.filter(({ readiness }) => readiness?.ready === true).length;
   const [apps, age, unheard] = await Promise.all([appsIn(cluster, up), checkpointAgeMs(up), unheardIn(cluster, up)]);
   problems.push(...unheard);

@@ -129,6 +129,11 @@ describe("bad data that has spread", { timeout: 300_000 }, () => {
     const steps = new Runbook("bad-data", fleet.patina);
     const iad = { REGION: "iad", CHECKPOINT: id };
     expect(await steps.next("checkpoint list", iad)).toContain(id);
+    const some = { ...iad, WHERE: "id LIKE 'p1_'" };
+    expect(await steps.next("region undo", some)).toContain("10 rows to write");
+    await steps.next("region undo", some);
+    await fleet.untilEqual("iad");
+    expect(await cpusOf(client("iad", 0), "bank")).toHaveLength(92);
     expect(await steps.next("region rollback", iad)).toMatch(/machines +102/);
     const told = await steps.next("region rollback", iad);
     expect(told).toContain("iad is generation 2");
@@ -144,8 +149,9 @@ describe("bad data that has spread", { timeout: 300_000 }, () => {
     const poisoner = (await client("iad", 1).request<{ node: string }>("/v1/digest")).node;
     const salvaged = agents("iad").map(({ nodeDir }) => `${nodeDir}.replaced-by-generation-2/salvage.ndjson`);
     expect(salvaged.filter((path) => !existsSync(path))).toEqual([]);
-    expect(await steps.next("salvage list", { SALVAGE: salvaged })).toContain(poisoner);
-    await steps.next("salvage replay", { ...iad, SALVAGE: salvaged, WRITER: poisoner });
+    expect(await steps.next("salvage list", { ...iad, GENERATION: "2" })).toContain(poisoner);
+    await steps.next("salvage replay", { ...iad, GENERATION: "2", WRITER: poisoner });
+    await steps.next("salvage dismiss", { ...iad, GENERATION: "2" });
     await fleet.untilEqual("iad");
     for (const i of [0, 1, 2])
       expect(await cpusOf(client("iad", i), "bank")).toEqual([

@@ -1,5 +1,6 @@
 /** Describes the routes of every agent. */
 import { z } from "zod";
+import { rewriteBatch } from "../bodies/rewrite-batch.js";
 import { statement, transaction } from "../bodies/statement.js";
 import { newToken } from "../bodies/new-token.js";
 import type { Operations } from "./document.js";
@@ -89,6 +90,14 @@ export const agentOperations: Operations = {
   },
   "POST /v1/scrubs": { right: "operate", summary: "Recomputes every digest from the tables." },
   "POST /v1/repairs": { right: "operate", summary: "Repairs a bucket from the other members.", body: bucket },
+  "POST /v1/rewrites": {
+    right: "write",
+    summary: "Gives rows an earlier state, each unless it has a newer write.",
+    body: rewriteBatch,
+  },
+  "GET /v1/salvage": { right: "read", summary: "Lists the salvage files that wait for an operator." },
+  "GET /v1/salvage/:id": { right: "read", summary: "Reads a salvage file.", gives: "application/x-ndjson" },
+  "DELETE /v1/salvage/:id": { right: "operate", summary: "Stops reporting a salvage file, which stays on the disk." },
   "GET /v1/handoffs": { right: "read", summary: "Lists rows that two workers claimed." },
   "POST /v1/handoffs": {
     right: "write",

@@ -30,6 +30,7 @@ import type {
   OwnersPort,
 } from "../ports.js";
 import { problemOf, problemResponse } from "../problem.js";
+import { addRewriteRoutes, type RewritePort, type SalvagePort } from "./rewrite-routes.js";
 import { addSchemaRoutes } from "./schema-routes.js";
 import { parseStatement, parseTransaction } from "../bodies/statement.js";
 
@@ -49,6 +50,8 @@ export interface AgentRoutes {
   readonly generations: GenerationsPort | undefined;
   readonly integrity: IntegrityPort;
   readonly owners: OwnersPort;
+  readonly rewrite: RewritePort;
+  readonly salvage: SalvagePort;
   readonly access: AccessPort;
   /** Checks the callers. Without it, everybody may make every request. */
   readonly guard?: Guard;
@@ -87,6 +90,7 @@ export function agentRoutes(parts: AgentRoutes): Hono {
   addIntegrityRoutes(app, parts.integrity);
   addSchemaRoutes(app, parts.agent);
   addHandoffRoutes(app, parts.agent, parts.owners);
+  addRewriteRoutes(app, parts.rewrite, parts.salvage);
   addMemberRoutes(app, parts.agent);
   addCheckpointRoutes(app, parts.checkpoints, parts.generations);
   addAccessRoutes(app, parts.access);

@@ -27,10 +27,12 @@ export function readinessOf(
   const reasons = [...unsynced, ...joining, ...behind, ...lag.reasons()];
   const isUnconfirmed = driver.agent.isUnconfirmed;
   const warnings = [...setup.found.values()];
+  const salvaged = setup.found.get("salvaged-rows");
   return {
     ready: reasons.length === 0,
     reasons,
     ...(isUnconfirmed ? { unconfirmed: true } : {}),
     ...(warnings.length === 0 ? {} : { warnings }),
+    ...(salvaged === undefined ? {} : { problems: [salvaged] }),
   };
 }

@@ -22,6 +22,8 @@ export const SETUP_FAULTS = [
   "partial-catalog",
   "quarantined-changes",
   "quarantined-rows",
+  "salvaged-rows",
+  "rolled-back-rows",
   "unusable-authorities",
   "unusable-switches",
   "open-api",

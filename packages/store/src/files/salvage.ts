@@ -34,6 +34,8 @@ export interface SalvagedRow {
   readonly version: number;
   /** The time by the writer's clock, in ISO 8601. */
   readonly at: string;
+  /** How often the row had changed its owner. Files of earlier releases lack it. */
+  readonly epoch?: number;
 }
 
 const PART_BYTES = 1 << 20;
@@ -103,7 +105,9 @@ function linesOf({ origin, version, hlc, body }: Change, tables: ReadonlyMap<str
     const values = row.state === undefined ? [] : valuesOf(table, row.state, rowBytesMax);
     const json = Object.fromEntries([...key, ...values].map(([name, value]) => [name, valueToJson(value)]));
     const at = new Date(hlcToMs(row.hlc)).toISOString();
-    return [{ table: row.table, values: json, deleted: row.state === undefined, origin, version, at }];
+    return [
+      { table: row.table, values: json, deleted: row.state === undefined, origin, version, at, epoch: row.epoch },
+    ];
   });
 }
 

@@ -111,10 +111,13 @@ export class LocalWriter {
 
   #finish(db: Database, wanted: readonly PendingRow[], rowsAffected: number[], wallMs: number): WriteOutcome {
     const { owners, moves, dropped } = this.#parts;
+    const { worker } = owners.self;
     const pending = wanted.map((row) => {
-      const isCreated = row.before === undefined && row.state !== undefined && row.isClaim !== true;
+      const isForOther = row.isClaim === true && (row.rows.ownerOf(row.values) ?? worker) !== worker;
+      const isCreated = row.before === undefined && row.state !== undefined && (row.isClaim !== true || isForOther);
       if (isCreated) moves.assertHere(row.rows.table.name, row.key);
-      return owners.authorize(db, dropped.removeFrom(row));
+      const kept = dropped.removeFrom(row);
+      return isForOther ? claimForOther(owners, db, kept) : owners.authorize(db, kept);
     });
     if (pending.length === 0) return { ok: true, rowsAffected, change: undefined, rows: [] };
     checkLimits(pending, this.#parts.limits);
@@ -169,6 +172,12 @@ export class LocalWriter {
       digest.add(rows.table.name, keyBytes, hash);
     });
   }
+}
+
+/** A claim and a hand-over in one write, so that no reader ever sees the row as this worker's. */
+function claimForOther(owners: Owners, db: Database, row: PendingRow): PendingRow {
+  const asOwn = row.values?.with(row.rows.table.ownerIndex, owners.self.worker);
+  return { ...owners.authorize(db, { ...row, values: asOwn }), values: row.values };
 }
 
 /** Users' SQL may fail, and conditions are meant to fail at times. Other writes hardly ever do. */

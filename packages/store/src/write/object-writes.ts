@@ -60,7 +60,7 @@ export class ObjectWrites {
     const unknownRow = current === undefined ? rows.readUnknown(keyBytes) : undefined;
     const before = current?.clock ?? unknownRow?.clock;
     const last = before ?? tombstone;
-    if (stamp !== undefined && last !== undefined && isOlder(stamp, last)) return undefined;
+    if (last !== undefined && losesTo(write, last)) return undefined;
     // The same stamp with other values repairs exactly this row, so it must win here and everywhere.
     const isRepeated = stamp !== undefined && last !== undefined && isSame(stamp, last);
     const hlc = isRepeated ? stamp.hlc + 1n : stamp?.hlc;
@@ -188,6 +188,10 @@ function valueIn<T>(values: RowWrite["values"], column: string, absent: T): SqlV
 }
 
 type RowStamp = { readonly epoch: number; readonly hlc: Hlc };
+
+function losesTo({ stamp, unlessAfter }: RowWrite, last: RowStamp): boolean {
+  return (stamp !== undefined && isOlder(stamp, last)) || (unlessAfter !== undefined && last.hlc > unlessAfter);
+}
 
 function isOlder(stamp: RowStamp, than: RowStamp): boolean {
   return stamp.epoch !== than.epoch ? stamp.epoch < than.epoch : stamp.hlc < than.hlc;

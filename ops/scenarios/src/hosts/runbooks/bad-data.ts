@@ -26,6 +26,9 @@ export const badData: Followed = {
 
     const iad = { REGION: "iad", CHECKPOINT: checkpoint };
     expectThat((await page.next("checkpoint list", iad)).includes(checkpoint), "the checkpoint is listed");
+    const some = { ...iad, WHERE: "id LIKE 'bad-1_'" };
+    expectThat((await page.next("region undo", some)).includes("10 rows to write"), "the difference is shown");
+    expectThat((await page.next("region undo", some)).includes("10 rows written"), "the selected rows are undone");
     expectThat(/machines +52/.test(await page.next("region rollback", iad)), "the plan counts the rows that change");
     const told = await page.next("region rollback", iad);
     expectThat(
@@ -40,12 +43,11 @@ export const badData: Followed = {
     say("the region is rolled back");
 
     const generation = must(/iad is generation (\d+)/.exec(told)?.[1], "the generation");
-    const salvaged = members.map((member) =>
-      deployment.fetch(member, `${member.nodeDir}.replaced-by-generation-${generation}/salvage.ndjson`),
-    );
+    const salvaged = { ...iad, GENERATION: generation };
     const writer = await nodeOf(bad);
-    expectThat((await page.next("salvage list", { SALVAGE: salvaged })).includes(writer), "the bad writer is listed");
-    await page.next("salvage replay", { ...iad, SALVAGE: salvaged, WRITER: writer });
+    expectThat((await page.next("salvage list", salvaged)).includes(writer), "the bad writer is listed");
+    await page.next("salvage replay", { ...salvaged, WRITER: writer });
+    await page.next("salvage dismiss", salvaged);
     await until(
       "the good row is back everywhere",
       async () => {

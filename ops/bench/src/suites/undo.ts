@@ -1,0 +1,50 @@
+/** Whole commands on a region of three real agents: an export, an undo of a hundredth of its rows, and an undo of all. */
+import { join } from "node:path";
+import { expectThat, Fleet, outputOf } from "@patina/testkit";
+import { type Figure, figure } from "../report.js";
+import type { Suite } from "./suite.js";
+
+const ROWS_PER_WRITE = 1000;
+const WITHIN_MS = 600_000;
+
+export const undoSuite: Suite = async ({ isQuick, dir }) => {
+  const rows = isQuick ? 100_000 : 1_000_000;
+  const settings = { "checkpoint.schedule": "off" };
+  const fleet = await Fleet.start({ hosts: { global: 1, iad: 3 }, machines: 0, settings: () => settings });
+  const figures: Figure[] = [];
+  const timed = async (name: string, work: () => Promise<unknown>): Promise<void> => {
+    const began = performance.now();
+    await work();
+    figures.push(figure({ name, unit: "s", values: [(performance.now() - began) / 1000] }));
+    await fleet.untilEqual("iad", WITHIN_MS);
+  };
+  try {
+    await timed(`write ${rows} rows as objects`, async () => write(fleet, "PUT", rows));
+    await outputOf(fleet.patina("checkpoint", "create", "--region", "iad"));
+    const exporting = ["checkpoint", "export", fleet.checkpoints, "--region", "iad", join(dir, "past.db")];
+    await timed("export them", async () => outputOf(fleet.patina(...exporting)));
+    for (const deleted of [rows / 100, rows]) {
+      await write(fleet, "DELETE", deleted);
+      await fleet.untilEqual("iad", WITHIN_MS);
+      await timed(`undo the deletion of ${deleted}`, async () => {
+        const said = await outputOf(fleet.patina("region", "undo", "iad", "--to", "latest", "--yes"));
+        expectThat(said.includes(`\n${deleted} rows written`), said);
+      });
+    }
+    return figures;
+  } finally {
+    await fleet.stop();
+  }
+};
+
+/** The workers own the batches in turn. */
+async function write(fleet: Fleet, method: "PUT" | "DELETE", rows: number): Promise<void> {
+  const writing = fleet.workers.map(async ({ client, name: worker }, n, { length }) => {
+    for (let first = n * ROWS_PER_WRITE; first < rows; first += length * ROWS_PER_WRITE) {
+      const rest = method === "PUT" ? { app: `app-${first}`, worker, state: "started", address: "10.0.0.1:8000" } : {};
+      const body = Array.from({ length: ROWS_PER_WRITE }, (_, i) => ({ id: `m-${first + i}`, ...rest }));
+      await client.request("/v1/tables/machines/rows", { method, body, timeoutMs: WITHIN_MS });
+    }
+  });
+  await Promise.all(writing);
+}

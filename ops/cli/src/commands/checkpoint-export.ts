@@ -1,0 +1,42 @@
+/** `patina checkpoint export URL FILE`: writes a region's earlier state as a plain SQLite file. It needs only the store. */
+import { openCheckpointStore } from "@patina/checkpoint";
+import { exportCheckpoint } from "@patina/recovery";
+import { newBytes, systemNow } from "@patina/system";
+import { type Command, Option } from "commander";
+import { type OutputFormat, print, renderTable } from "../output.js";
+import { outputOption } from "./output-option.js";
+
+interface ExportFlags {
+  readonly region: string;
+  readonly at: string;
+  readonly keyFile?: string;
+  readonly replace?: boolean;
+  readonly output: OutputFormat;
+}
+
+export function addCheckpointExport(checkpoint: Command): void {
+  checkpoint
+    .command("export")
+    .description("write a region's earlier state as a plain SQLite file; needs no running agent")
+    .argument("<url>", "s3://bucket/prefix?… or file:///directory")
+    .argument("<file>", "the database to write")
+    .requiredOption("--region <region>", "whose state; `global` for the global tier")
+    .option("--at <time>", "a time (the newest checkpoint up to then), a checkpoint id, or `latest`", "latest")
+    .addOption(new Option("--key-file <file>", "of a signed or encrypted store").env("PATINA_CHECKPOINT_KEY_FILE"))
+    .option("--replace", "replace the file if it exists")
+    .addOption(outputOption())
+    .action(exportTo);
+}
+
+async function exportTo(
+  url: string,
+  file: string,
+  { region, at, keyFile, replace, output }: ExportFlags,
+): Promise<void> {
+  const objects = await openCheckpointStore(url, { wallMs: () => systemNow().wallMs, keyFile, entropy: newBytes });
+  const exported = await exportCheckpoint({ objects, cluster: region, at, file, mayReplace: replace === true });
+  print(output, exported, () => {
+    const { checkpoint, takenAt, rows } = exported;
+    return `${file} has ${region} as of ${takenAt} (${checkpoint})\n${renderTable(["table", "rows"], Object.entries(rows))}`;
+  });
+}

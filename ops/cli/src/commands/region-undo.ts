@@ -1,0 +1,92 @@
+/** `patina region undo REGION --to TIME`: takes rows back to an earlier state while the region runs. */
+import { join } from "node:path";
+import { AppError } from "@patina/base";
+import { type Action, undoRegion } from "@patina/recovery";
+import { type Command, InvalidArgumentError } from "commander";
+import { configDir } from "../contexts/contexts.js";
+import { counted, note, print } from "../output.js";
+import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { differenceText, failIfUnwritten, type RewriteFlags, rewriteOptions, withRewriting } from "./rewriting.js";
+
+interface UndoFlags extends CommonOptions, RewriteFlags {
+  readonly to: string;
+  readonly until?: number;
+  readonly table?: readonly string[];
+  readonly where?: string;
+  readonly only?: readonly Action[];
+  readonly handoffs?: boolean;
+  readonly yes?: boolean;
+}
+
+/** What happened to a row, and the write that undoes it. */
+const UNDONE_BY = new Map<string, Action>([
+  ["deleted", "insert"],
+  ["changed", "update"],
+  ["created", "delete"],
+]);
+
+const HELP = `
+Every selected write since --to is undone, whether it was good or bad. Narrow the selection until it shows only the mistake.
+
+  patina region undo iad --to 2026-03-01T12:00:00Z --where "app = 'web'" --only deleted`;
+
+export function addRegionUndo(region: Command): void {
+  const command = region
+    .command("undo")
+    .description("take rows back to an earlier state while the region runs")
+    .argument("<region>")
+    .requiredOption("--to <time>", "a time before the mistake, a checkpoint id, or `latest`")
+    .option("--until <time>", "keep rows that were written after this time (default: now)", zonedTime)
+    .option("--table <table>", "only this table (repeatable)", collect)
+    .option("--where <sql>", "only rows that matched this condition then, or match it now", once)
+    .option("--only <what>", "only rows that were `deleted`, `changed` or `created` since (repeatable)", actionsOf)
+    .option("--handoffs", "also give rows back that have passed to another worker")
+    .option("--yes", "write the difference; without it nothing changes");
+  withCommon(withRewriting(command)).addHelpText("after", HELP).action(undo);
+}
+
+function zonedTime(text: string): number {
+  const ms = /^\d{4}-\d\d-\d\d.+(Z|[+-]\d\d:?\d\d)$/i.test(text) ? Date.parse(text) : NaN;
+  if (Number.isNaN(ms)) throw new InvalidArgumentError("It is a time with its zone, such as 2026-03-01T12:00:00Z.");
+  return ms;
+}
+
+/** Dropping the first of two conditions would undo more than was asked for. */
+function once(text: string, before: string | undefined): string {
+  if (before !== undefined) throw new InvalidArgumentError("Give one condition, and join its parts with AND.");
+  return text;
+}
+
+function actionsOf(text: string, before: readonly Action[] = []): Action[] {
+  const action = UNDONE_BY.get(text);
+  if (action === undefined) throw new InvalidArgumentError("It is deleted, changed or created.");
+  return [...before, action];
+}
+
+async function undo(region: string, flags: UndoFlags): Promise<void> {
+  const { to, until: untilMs, table: tables, where, only = [...UNDONE_BY.values()] } = flags;
+  if (untilMs !== undefined && untilMs < Date.parse(to)) {
+    const hint = "--to is a time before the mistake, and --until a time after it.";
+    throw new AppError("bad-request", "--until is earlier than --to", { hint });
+  }
+  const result = await undoRegion({
+    fleet: await fleetOf(flags),
+    region,
+    to,
+    untilMs,
+    tables,
+    where,
+    actions: only,
+    mayHandOver: flags.handoffs === true,
+    notesDir: join(configDir(), "undos"),
+    ...rewriteOptions(flags, flags.yes === true),
+  });
+  const { checkpoint, takenAt, until, changes, written } = result;
+  print(flags.output, result, () => {
+    const end = `${counted(changes, "row")} ${written ? "written" : "to write"}\n`;
+    return `${region} compared with ${checkpoint}, taken ${takenAt}\n${differenceText(result)}${end}`;
+  });
+  if (written) failIfUnwritten(result);
+  else if (changes > 0)
+    note(`Nothing was changed. To write this difference and keep all later writes, add: --until ${until} --yes`);
+}

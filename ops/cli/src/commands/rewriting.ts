@@ -1,0 +1,84 @@
+/** The options and the output that `patina region undo` and `patina salvage replay` share. */
+import { EXIT } from "@patina/base";
+import { ABSENT_OWNERS, type Difference, type Outcome, type RewriteOptions, type ShownRow } from "@patina/recovery";
+import { systemNow } from "@patina/system";
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { pc } from "../colours.js";
+import { counted, note, renderTable } from "../output.js";
+
+export interface RewriteFlags {
+  readonly absentOwners: RewriteOptions["absentOwners"];
+  readonly show: number;
+}
+
+const SHOWN = 10;
+const SHOWN_CHARACTERS_MAX = 100;
+const PROGRESS_EVERY_MS = 2000;
+
+const MEANINGS: Readonly<Record<Outcome, string>> = {
+  insert: "missing rows return",
+  update: "rows get the saved values",
+  delete: "rows are deleted",
+  earlier: "left alone: last written before the time of --to",
+  newer: "left alone: changed meanwhile",
+  moved: "left alone: moved from or to another region",
+  "handed-over": "left alone: another worker owns them now; see --handoffs",
+  "owner-absent": "not written: their owner does not answer; see --absent-owners",
+  refused: "not written: refused",
+};
+
+export function withRewriting(command: Command): Command {
+  const absent = new Option(
+    "--absent-owners <how>",
+    "if a row's owner is down or gone: write nothing, skip its rows, or write for it",
+  );
+  return command
+    .addOption(absent.choices(ABSENT_OWNERS).default("refuse"))
+    .option("--show <rows>", "how many rows to show of each table and outcome", rowsOf, SHOWN);
+}
+
+function rowsOf(text: string): number {
+  if (!/^\d{1,9}$/.test(text)) throw new InvalidArgumentError("It is a number of rows, such as 100.");
+  return Number(text);
+}
+
+export function rewriteOptions({ absentOwners, show }: RewriteFlags, mayWrite: boolean): RewriteOptions {
+  const say = (message: string): void => note(pc.dim(message));
+  let saidAtMs = -Infinity;
+  const onProgress = (rows: number, total: number): void => {
+    if (rows < total && systemNow().monotonicMs - saidAtMs < PROGRESS_EVERY_MS) return;
+    saidAtMs = systemNow().monotonicMs;
+    say(`sent ${rows} of ${total}`);
+  };
+  return { mayWrite, absentOwners, shownMax: show, say, onProgress };
+}
+
+export function differenceText({ counts, shown }: Difference): string {
+  if (counts.length === 0) return "no row differs\n";
+  const rows = shown.map((row) => [
+    row.table,
+    Object.values(row.key).join(", "),
+    row.owner,
+    row.outcome,
+    changeText(row),
+  ]);
+  const sums = counts.map(({ table, outcome, rows: count }) => [table, outcome, count, MEANINGS[outcome]]);
+  const first = rows.length === 0 ? "" : `${renderTable(["table", "key", "owner", "outcome", "values"], rows)}\n`;
+  return first + renderTable(["table", "outcome", "rows", "meaning"], sums);
+}
+
+function changeText({ key, present, wanted, detail }: ShownRow): string {
+  const states = [present, wanted].filter((state) => state !== null);
+  const text = Object.keys(states[0] ?? {})
+    .filter((name) => !Object.hasOwn(key, name))
+    .map((name) => `${name}: ${states.map((state) => JSON.stringify(state[name])).join(" → ")}`)
+    .join(", ");
+  return detail ?? (text.length > SHOWN_CHARACTERS_MAX ? `${text.slice(0, SHOWN_CHARACTERS_MAX)}…` : text);
+}
+
+/** Rows that lost to a newer write are no failure. */
+export function failIfUnwritten({ unwritten }: Difference): void {
+  if (unwritten === 0) return;
+  note(`${counted(unwritten, "row")} could not be written. Remove the cause, and run the same command again.`);
+  process.exitCode = EXIT.findings;
+}

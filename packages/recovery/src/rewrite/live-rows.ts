@@ -1,0 +1,102 @@
+/** Reads rows of a running cluster with their exact values and stamps. These are plain queries, so they never hold up an agent's writes. */
+import { errorOf, type PatinaClient } from "@patina/api";
+import { AppError, type SqlValue, valueToJson } from "@patina/base";
+import { encodeKey, quoteName, rowsTable, type TableSchema } from "@patina/store";
+import type { Present } from "./decide.js";
+
+export type Key = readonly SqlValue[];
+
+const QUERY_SECONDS_MAX = 120;
+const KEYS_PER_PAGE = 50_000;
+
+/** The columns that are stored, in the schema's order. */
+export function columnsOf({ columns }: TableSchema): string[] {
+  return columns.flatMap(({ name, isGenerated }) => (isGenerated ? [] : [name]));
+}
+
+/** A table with its stamps, under the name that users know. */
+export function stamped({ name }: TableSchema): string {
+  return `${quoteName(rowsTable(name))} AS ${quoteName(name)}`;
+}
+
+/** Pages of the rows that match `where`: the values of the key, and then the row's hash. */
+export async function* hashesOf(client: PatinaClient, table: TableSchema, where: string): AsyncGenerator<SqlValue[][]> {
+  const key = table.key.map(quoteName);
+  for (let last: Key = []; ;) {
+    const after = last.length === 0 ? "" : `AND (${key.join()}) > (${key.map(() => "?").join()})`;
+    const from = `${stamped(table)} WHERE ${where} ${after} ORDER BY ${key.join()} LIMIT ${KEYS_PER_PAGE}`;
+    const page = await select(client, [...key, "_patina_hash"], from, last);
+    yield page;
+    if (page.length < KEYS_PER_PAGE) return;
+    last = page.at(-1)?.slice(0, -1) ?? [];
+  }
+}
+
+/** The state of each of these rows, in their order. */
+export async function presentRows(client: PatinaClient, table: TableSchema, keys: readonly Key[]): Promise<Present[]> {
+  const present = keys.map((): Present => ({ values: undefined, stamp: undefined }));
+  const listed = keys.map((key, i) => `(${i},${key.map(() => "?").join()})`);
+  const matches = table.key.map((name, i) => `t.${quoteName(name)} = k.column${i + 2}`).join(" AND ");
+  const rows = await select(
+    client,
+    ["k.column1", "_patina_hlc", "_patina_epoch", ...columnsOf(table).map((name) => `t.${quoteName(name)}`)],
+    `(VALUES ${listed.join()}) AS k CROSS JOIN ${quoteName(rowsTable(table.name))} AS t ON ${matches}`,
+    keys.flat(),
+  );
+  const tombstones = rows.length === keys.length ? [] : await tombstonesOf(client, table, keys);
+  for (const [i, hlc, epoch, ...values] of [...tombstones, ...rows]) {
+    const stamp = { hlc: hlc as bigint, epoch: Number(epoch) };
+    present[Number(i)] = { values: values.length === 0 ? undefined : values, stamp };
+  }
+  return present;
+}
+
+async function tombstonesOf(client: PatinaClient, table: TableSchema, keys: readonly Key[]): Promise<SqlValue[][]> {
+  const listed = keys.map((key, i) => `(${i},x'${Buffer.from(encodeKey(key)).toString("hex")}')`);
+  const from = `(VALUES ${listed.join()}) CROSS JOIN _patina_tombstones ON tbl = ? AND key = column2`;
+  return select(client, ["column1", "hlc", "epoch"], from, [table.name]);
+}
+
+/** The notes about a table's machines that moved between regions, by id. Agents of the first release have none. */
+export async function moveNotes(client: PatinaClient, table: TableSchema): Promise<Map<string, string>> {
+  const notes = rowsTable("_patina_moves");
+  if ((await select(client, ["name"], "sqlite_schema WHERE name = ?", [notes])).length === 0) return new Map();
+  return new Map((await select(client, ["id", "note"], `${notes} WHERE tbl = ?`, [table.name])) as [string, string][]);
+}
+
+/** JSON cannot tell 1 from 1.0, or a large integer from text. So integers and text travel with a letter before them. */
+async function select(
+  client: PatinaClient,
+  columns: readonly string[],
+  from: string,
+  params: Key,
+): Promise<SqlValue[][]> {
+  const cells = columns.map(
+    (it) => `CASE typeof(${it}) WHEN 'text' THEN 't' || ${it} WHEN 'integer' THEN 'i' || ${it} ELSE ${it} END`,
+  );
+  const body = [
+    `SELECT ${cells.join()} FROM ${from}`,
+    params.map((it) => (typeof it === "bigint" ? it : valueToJson(it))),
+  ];
+  const request = { method: "POST", body, timeoutMs: QUERY_SECONDS_MAX * 1000 } as const;
+  const rows: SqlValue[][] = [];
+  let isWhole = false;
+  for await (const event of client.events(`/v1/queries?timeout=${QUERY_SECONDS_MAX}`, request)) {
+    if (event["row"] !== undefined) rows.push((event["row"] as [number, Cell[]])[1].map(valueOf));
+    if (event["error"] !== undefined) throw errorOf({ ...event, detail: event["error"] }, "the query failed");
+    isWhole = event["eoq"] !== undefined;
+  }
+  if (isWhole) return rows;
+  throw new AppError("agent-unreachable", `${client.url} broke off in the middle of its answer`, {
+    hint: "Nothing was changed. Run the command again.",
+  });
+}
+
+type Cell = ReturnType<typeof valueToJson>;
+
+function valueOf(cell: Cell): SqlValue {
+  if (Array.isArray(cell)) return Buffer.from(cell);
+  if (typeof cell !== "string") return cell;
+  if (cell.startsWith("t")) return cell.slice(1);
+  return cell.startsWith("i") ? BigInt(cell.slice(1)) : Number(cell); // An infinity.
+}

@@ -1,0 +1,35 @@
+/** Lets a replay write at agents of the first two releases, which lack `/v1/rewrites`. Rows are checked just before their write, not inside it. */
+import type { PatinaClient, RewriteAnswer } from "@patina/api";
+import { valueToJson } from "@patina/base";
+import { decodeKey, type TableSchema } from "@patina/store";
+import { columnsOf, presentRows } from "./live-rows.js";
+import type { WaitingRow } from "./plan.js";
+
+export async function writeAtOlderAgent(
+  client: PatinaClient,
+  table: TableSchema,
+  rows: readonly WaitingRow[],
+): Promise<RewriteAnswer> {
+  const columns = columnsOf(table);
+  const decoded = rows.map((it, row) => {
+    const values = decodeKey(it.bytes, it.bytes.length);
+    return { ...it, row, cell: (name: string) => values[columns.indexOf(name)] ?? null };
+  });
+  const present = await presentRows(
+    client,
+    table,
+    decoded.map(({ cell }) => table.key.map(cell)),
+  );
+  const newer = decoded.filter(({ row, unlessAfter }) => (present[row]?.stamp?.hlc ?? 0n) > BigInt(unlessAfter));
+  for (const [method, names] of [
+    ["PUT", columns],
+    ["DELETE", table.key],
+  ] as const) {
+    const body = decoded
+      .filter((it) => !newer.includes(it) && (it.outcome === "delete") === (method === "DELETE"))
+      .map(({ cell }) => Object.fromEntries(names.map((name) => [name, valueToJson(cell(name))])));
+    if (body.length > 0)
+      await client.request(`/v1/tables/${encodeURIComponent(table.name)}/rows?types=sqlite`, { method, body });
+  }
+  return { left: newer.map(({ row }) => ({ row, why: "newer" })) };
+}

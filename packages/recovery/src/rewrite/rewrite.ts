@@ -1,0 +1,148 @@
+/**
+ * Gives rows of a running cluster an earlier state: the one path behind `patina region undo` and `patina salvage replay`.
+ *
+ *   compare all rows ─► ask every owner whether it would write ─► write in small transactions, each row unless it has a newer write
+ *
+ * No transaction spans agents. So whatever can be known to fail is found before the first write, and a second run finds only the rest.
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { type PatinaClient, REWRITE_ROWS_MAX, type RewriteAnswer, type RewriteBatch } from "@patina/api";
+import { AppError, asAppError, type ErrorCode, must } from "@patina/base";
+import pLimit from "p-limit";
+import { compare, type WantedTable } from "./compare.js";
+import type { LiveCluster } from "./live-cluster.js";
+import { columnsOf } from "./live-rows.js";
+import { writeAtOlderAgent } from "./older-agent.js";
+import { type Difference, Plan, type Share, type WaitingRow } from "./plan.js";
+
+export const ABSENT_OWNERS = ["refuse", "skip", "stand-in"] as const;
+
+export interface RewriteOptions {
+  /** False only shows the difference. */
+  readonly mayWrite: boolean;
+  /** What to do with rows whose owner has no running agent. */
+  readonly absentOwners: (typeof ABSENT_OWNERS)[number];
+  /** Whether agents may write that cannot check a row inside its transaction. */
+  readonly acceptsOlderAgents?: true;
+  /** Rows to show of each table and outcome. */
+  readonly shownMax: number;
+  readonly say: (message: string) => void;
+  readonly onProgress: (rows: number, total: number) => void;
+}
+
+interface Writer extends Share {
+  readonly client: PatinaClient;
+  readonly generation: number;
+  readonly isStandIn: boolean;
+  readonly isOlder?: true;
+}
+
+/** Every agent applies every write, so more at once would only keep the region from its other work. */
+const WRITERS_AT_ONCE = 4;
+const BATCH_BYTES_MAX = 1 << 20;
+/** Longer than a restarted agent holds its writes back. */
+const WRITE_WITHIN_MS = 20_000;
+const ATTEMPTS_MAX = 5;
+const RETRY_AFTER_MS = 1000;
+const PASSING: readonly ErrorCode[] = ["agent-unreachable", "not-ready", "too-many", "store-busy"];
+const NAMED_MAX = 10;
+
+/** Throws only before the first write: `owner-absent`, or an agent's refusal. Later failures are counted in `unwritten`. */
+export async function rewrite(
+  cluster: LiveCluster,
+  tables: AsyncIterable<WantedTable> | Iterable<WantedTable>,
+  options: RewriteOptions,
+): Promise<Difference> {
+  const plan = new Plan();
+  try {
+    for await (const wanted of tables) await compare(cluster.reader, wanted, plan);
+    const writers = writersOf(cluster, plan, options);
+    if (options.mayWrite) {
+      const limit = pLimit(WRITERS_AT_ONCE);
+      const willing = await limit.map(writers, async (it) => askWriter(it, options));
+      const total = writers.reduce((sum, { rows }) => sum + rows, 0);
+      let done = 0;
+      options.say(`rows to write: ${total}`);
+      await limit.map(willing, async (it) => writeShare(it, plan, (rows) => options.onProgress((done += rows), total)));
+    }
+    return plan.difference(options.shownMax);
+  } finally {
+    plan.close();
+  }
+}
+
+function writersOf({ agents, reader, generation }: LiveCluster, plan: Plan, options: RewriteOptions): Writer[] {
+  const writers = plan.shares().map((share): Writer => {
+    const own = share.owner === "" ? reader : agents.get(share.owner);
+    return { ...share, client: own ?? reader, generation, isStandIn: own === undefined };
+  });
+  if (options.absentOwners === "stand-in") return writers;
+  const absent = writers.filter(({ isStandIn }) => isStandIn);
+  if (absent.length > 0 && options.mayWrite && options.absentOwners === "refuse") throw ownersAbsent(absent);
+  for (const share of absent) plan.leaveRest(share, 0, "owner-absent", `no agent of ${share.owner} answers`);
+  return writers.filter(({ isStandIn }) => !isStandIn);
+}
+
+function ownersAbsent(shares: readonly Share[]): AppError {
+  const named = shares.slice(0, NAMED_MAX).map(({ owner, rows, table }) => `${owner} (${rows} in ${table.name})`);
+  const more = shares.length > NAMED_MAX ? ` and ${shares.length - NAMED_MAX} more` : "";
+  return new AppError("owner-absent", `rows belong to workers whose agents do not answer: ${named.join(", ")}${more}`, {
+    hint: "Nothing was changed. Start them, or add `--absent-owners skip` to leave their rows out, or `--absent-owners stand-in` to let another agent write for them.",
+  });
+}
+
+/** An empty batch meets the same checks as a full one. */
+async function askWriter(writer: Writer, { acceptsOlderAgents }: RewriteOptions): Promise<Writer> {
+  try {
+    await send(writer, []);
+    return writer;
+  } catch (cause) {
+    const { code, message, hint = "" } = asAppError(cause);
+    const isOlder = message.startsWith("no such route");
+    if (isOlder && acceptsOlderAgents === true && !writer.isStandIn) return { ...writer, isOlder };
+    const remedy = isOlder ? "Upgrade this agent first." : hint;
+    throw new AppError(code, `${writer.client.url}: ${message}`, { cause, hint: `Nothing was changed. ${remedy}` });
+  }
+}
+
+async function writeShare(writer: Writer, plan: Plan, onWritten: (rows: number) => void): Promise<void> {
+  for (let afterSeq = 0; ;) {
+    const rows = plan.next(writer, afterSeq, REWRITE_ROWS_MAX, BATCH_BYTES_MAX);
+    if (rows.length === 0) return;
+    const answer = await send(writer, rows).catch((thrown: unknown) => asAppError(thrown));
+    if (answer instanceof AppError)
+      return plan.leaveRest(
+        writer,
+        afterSeq,
+        PASSING.includes(answer.code) ? "owner-absent" : "refused",
+        answer.message,
+      );
+    for (const { row, why, detail } of answer.left) plan.leave(must(rows[row], "a row of the batch").seq, why, detail);
+    afterSeq = must(rows.at(-1), "a row").seq;
+    onWritten(rows.length);
+  }
+}
+
+async function send(
+  { client, generation, table, isStandIn, isOlder }: Writer,
+  rows: readonly WaitingRow[],
+): Promise<RewriteAnswer> {
+  const body: RewriteBatch = {
+    generation,
+    table: table.name,
+    columns: columnsOf(table),
+    stand_in: isStandIn,
+    rows: rows.map(({ bytes, outcome, unlessAfter }) => {
+      return { values: bytes.toString("base64"), deleted: outcome === "delete", unless_after: unlessAfter };
+    }),
+  };
+  for (let attempt = 1; ; attempt++) {
+    try {
+      if (isOlder === true) return await writeAtOlderAgent(client, table, rows);
+      return await client.request<RewriteAnswer>("/v1/rewrites", { method: "POST", body, timeoutMs: WRITE_WITHIN_MS });
+    } catch (thrown) {
+      if (attempt === ATTEMPTS_MAX || !PASSING.includes(asAppError(thrown).code)) throw thrown;
+      await delay(RETRY_AFTER_MS);
+    }
+  }
+}

@@ -1,0 +1,138 @@
+/** Counts salvaged rows, and writes them again. Members save the same rows, so a temporary database keeps one of each. */
+import { toValues } from "@patina/api";
+import { AppError, originNode } from "@patina/base";
+import type { Fleet } from "@patina/fleet";
+import { Database } from "@patina/sqlite";
+import type { SalvagedRow, TableSchema } from "@patina/store";
+import type { WantedRow, WantedTable } from "../rewrite/compare.js";
+import { ACTIONS, endOfMs } from "../rewrite/decide.js";
+import { type LiveCluster, openLiveCluster } from "../rewrite/live-cluster.js";
+import { columnsOf } from "../rewrite/live-rows.js";
+import type { Difference } from "../rewrite/plan.js";
+import { rewrite, type RewriteOptions } from "../rewrite/rewrite.js";
+import type { RowFilter } from "./filter.js";
+import { rowsOf, type Source } from "./sources.js";
+
+export interface SalvageCount {
+  readonly table: string;
+  readonly node: string;
+  readonly rows: number;
+  readonly deleted: number;
+}
+
+export interface Replay extends RewriteOptions {
+  readonly fleet: Fleet;
+  readonly cluster: string;
+  readonly sources: readonly Source[];
+  readonly filter: RowFilter;
+}
+
+export interface Replayed extends Difference {
+  /** The different rows that passed the filter. */
+  readonly rows: number;
+  /** The files that have nothing more to give: each row is in the cluster, or has lost to a newer write. */
+  readonly finished: readonly Source[];
+}
+
+export async function countSalvage(sources: readonly Source[], filter: RowFilter): Promise<SalvageCount[]> {
+  const db = new Database("").exec("BEGIN; CREATE TABLE rows (id PRIMARY KEY, tbl, node, deleted, at) WITHOUT ROWID");
+  try {
+    const add = db.prepare("INSERT OR IGNORE INTO rows VALUES (?, ?, ?, ?, ?)");
+    await readAll(sources, filter, ({ origin, version, table, values, deleted, at }) => {
+      add.run(JSON.stringify([origin, version, table, values]), table, originNode(origin), deleted ? 1 : 0, at);
+    });
+    const sql = `SELECT tbl AS "table", node, count(*) AS rows, sum(deleted) AS deleted FROM rows GROUP BY 1, 2 ORDER BY min(at)`;
+    return db.prepare<[], SalvageCount>(sql).all();
+  } finally {
+    db.close();
+  }
+}
+
+/** Reads all files before it writes, and throws only before the first write. */
+export async function replaySalvage(replay: Replay): Promise<Replayed> {
+  const cluster = await openLiveCluster(replay.fleet, replay.cluster);
+  const db = new Database("");
+  try {
+    const whole = await gather(db, cluster, replay);
+    const counts = new Map(db.prepare<[], [string, number]>("SELECT tbl, count(*) FROM rows GROUP BY 1").raw().all());
+    const tables = cluster.schema.tables.filter(({ name }) => counts.has(name));
+    const wanted = tables.map((table): WantedTable => {
+      return {
+        table,
+        rows: latestRows(db, table),
+        actions: ACTIONS,
+        mayHandOver: true,
+        isLaterMove: (_, note) => isGone(note),
+      };
+    });
+    const difference = await rewrite(cluster, wanted, { ...replay, acceptsOlderAgents: true });
+    const rows = [...counts.values()].reduce((a, b) => a + b, 0);
+    return { rows, ...difference, finished: replay.mayWrite && difference.unwritten === 0 ? whole : [] };
+  } finally {
+    db.close();
+  }
+}
+
+/** Keeps the latest state of each row, and returns the files of which the filter left nothing out. */
+async function gather(db: Database, cluster: LiveCluster, { sources, filter, say }: Replay): Promise<Source[]> {
+  db.exec("BEGIN; CREATE TABLE rows (tbl, key, epoch, at, version, row, PRIMARY KEY (tbl, key))");
+  // Files of earlier releases have no epoch. Then the time alone decides.
+  const add = db.prepare(`INSERT INTO rows VALUES (?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE
+    SET epoch = excluded.epoch, at = excluded.at, version = excluded.version, row = excluded.row
+    WHERE (coalesce(excluded.epoch - epoch, 0), excluded.at, excluded.version) >= (0, at, version)`);
+  const tables = new Map(
+    cluster.schema.tables.map((it) => [it.name, { key: it.key, columns: new Set(columnsOf(it)) }]),
+  );
+  const removed = new Set<string>();
+  const hint = "Nothing was changed. Bring the table back with `patina schema apply`, or name the others with --table.";
+  const whole = await readAll(sources, filter, (row) => {
+    const table = tables.get(row.table);
+    if (table === undefined) throw new AppError("table-unknown", `${cluster.name} has no table ${row.table}`, { hint });
+    const key = table.key.map((name) => row.values[name] ?? null);
+    if (key.includes(null))
+      throw new AppError("bad-request", `a row of ${row.table} lacks its key (${table.key.join(", ")})`, { hint });
+    for (const name of Object.keys(row.values)) if (!table.columns.has(name)) removed.add(`${row.table}.${name}`);
+    add.run(row.table, JSON.stringify(key), row.epoch ?? null, Date.parse(row.at), row.version, JSON.stringify(row));
+  });
+  for (const name of removed) say(`left out: ${name} is no longer in the schema`);
+  const [unknown] = filter.unknownWriters;
+  if (unknown === undefined || sources.length === 0) return whole;
+  throw new AppError(
+    "bad-request",
+    `${unknown} is neither a worker of ${cluster.name} nor the writer of a salvaged row`,
+    {
+      hint: "Nothing was changed. `patina salvage list` shows the writers.",
+    },
+  );
+}
+
+async function readAll(
+  sources: readonly Source[],
+  filter: RowFilter,
+  take: (row: SalvagedRow) => void,
+): Promise<Source[]> {
+  const isWhole = new Map<string, boolean>();
+  const idOf = (source: Source): string => (typeof source === "string" ? source : source.id);
+  for (const source of sources) {
+    if (isWhole.has(idOf(source))) continue;
+    isWhole.set(idOf(source), true);
+    for await (const row of rowsOf(source)) {
+      if (filter.passes(row)) take(row);
+      else isWhole.set(idOf(source), false);
+    }
+  }
+  return sources.filter((source) => isWhole.get(idOf(source)) === true);
+}
+
+function* latestRows(db: Database, table: TableSchema): Generator<WantedRow> {
+  for (const text of db.prepare<[string], string>("SELECT row FROM rows WHERE tbl = ?").pluck().iterate(table.name)) {
+    const { values: json, deleted, at, epoch } = JSON.parse(text) as SalvagedRow;
+    const values = toValues(json);
+    const bounds = { until: endOfMs(Date.parse(at)), epoch };
+    yield { key: table.key.map((name) => values[name] ?? null), values: deleted ? undefined : values, bounds };
+  }
+}
+
+function isGone(note: string): boolean {
+  return (JSON.parse(note) as { state?: string }).state === "gone";
+}

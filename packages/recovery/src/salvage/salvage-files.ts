@@ -1,0 +1,138 @@
+/**
+ * The salvage files on an agent's host. Each one is reported until an operator has replayed or dismissed it.
+ *
+ *   NODE_DIR/state.abandoned-N.ndjson                   the agent gave a database up
+ *   NODE_DIR.replaced-by-generation-N/salvage.ndjson    an operator rolled the cluster back
+ *   FILE.dismissed                                      the size and time of FILE when it was dismissed
+ */
+import { createHash } from "node:crypto";
+import { createReadStream, readdirSync, readFileSync, statSync } from "node:fs";
+import { basename, dirname, join, resolve } from "node:path";
+import { Readable } from "node:stream";
+import type { SalvageFile, SalvagePort } from "@patina/api";
+import { AppError, messageOf } from "@patina/base";
+import { writeDurably } from "@patina/system";
+
+interface Found extends Omit<SalvageFile, "id"> {
+  /** Changes when the file is written again. */
+  readonly version: string;
+}
+
+const SALVAGE_FILE = /^(salvage|state\.).*\.ndjson$/;
+const REPLACED = ".replaced-by-generation-";
+
+export class SalvageFiles implements SalvagePort {
+  readonly #nodeDir: string;
+  readonly #cluster: string;
+  readonly #onDismissed: () => void;
+  /** By path. */
+  readonly #ids = new Map<string, { readonly version: string; readonly id: string }>();
+
+  constructor(nodeDir: string, cluster: string, onDismissed: () => void) {
+    this.#nodeDir = resolve(nodeDir);
+    this.#cluster = cluster;
+    this.#onDismissed = onDismissed;
+  }
+
+  /** Acknowledged writes may be missing, and nobody has asked for that. */
+  get fault(): string | undefined {
+    const paths = this.#waiting().flatMap(({ path, rollback }) => (rollback === null ? [path] : []));
+    if (paths.length === 0) return undefined;
+    return `rows that the cluster may lack were put aside in ${paths.join(", ")}: ${this.#remedy("")}`;
+  }
+
+  /** The operator has asked for these rows to go, but may want some of them back. */
+  get reminder(): string | undefined {
+    const latest = Math.max(0, ...this.#waiting().map(({ rollback }) => rollback ?? 0));
+    if (latest === 0) return undefined;
+    return `rows were taken back when generation ${latest} began: ${this.#remedy(` --rollback ${latest}`)}`;
+  }
+
+  async list(): Promise<SalvageFile[]> {
+    return (await this.#identified()).map(({ id, path, bytes, rollback }) => ({ id, path, bytes, rollback }));
+  }
+
+  async read(id: string): Promise<ReadableStream<Uint8Array>> {
+    return Readable.toWeb(createReadStream((await this.#find(id)).path)) as ReadableStream<Uint8Array>;
+  }
+
+  async dismiss(id: string): Promise<void> {
+    const { path, version } = await this.#find(id);
+    try {
+      writeDurably(`${path}.dismissed`, version);
+    } catch (cause) {
+      const hint = "Check that the disk is writable and is not full.";
+      throw new AppError("store-failed", `cannot dismiss ${path}: ${messageOf(cause)}`, { cause, hint });
+    }
+    this.#onDismissed();
+  }
+
+  #remedy(flag: string): string {
+    return `see \`patina salvage list --region ${this.#cluster}${flag}\`, then \`replay\` or \`dismiss\` them`;
+  }
+
+  async #find(id: string): Promise<Found> {
+    const found = (await this.#identified()).find((file) => file.id === id);
+    if (found !== undefined) return found;
+    throw new AppError("salvage-unknown", `no salvage file ${id} waits here`, {
+      hint: "It was dismissed or has changed. Run the command again.",
+    });
+  }
+
+  async #identified(): Promise<(Found & SalvageFile)[]> {
+    const files: (Found & SalvageFile)[] = [];
+    for (const file of this.#waiting()) {
+      const { path, version } = file;
+      const known = this.#ids.get(path);
+      const id = known?.version === version ? known.id : await salvageId(path);
+      this.#ids.set(path, { version, id });
+      files.push({ ...file, id });
+    }
+    return files;
+  }
+
+  /** Runs every second, so it reads no salvage file. */
+  #waiting(): Found[] {
+    const [home, prefix] = [dirname(this.#nodeDir), basename(this.#nodeDir) + REPLACED];
+    const replaced = (unlessUnreadable(() => readdirSync(home)) ?? []).filter((name) => name.startsWith(prefix));
+    return [
+      ...waitingIn(this.#nodeDir, null),
+      ...replaced.flatMap((name) =>
+        waitingIn(join(home, name), Number.parseInt(name.slice(prefix.length), 10) || null),
+      ),
+    ];
+  }
+}
+
+/** A file that was already waiting before a rollback moves with its directory, and stays a fault. */
+function waitingIn(dir: string, generation: number | null): Found[] {
+  const names = (unlessUnreadable(() => readdirSync(dir)) ?? []).filter((name) => SALVAGE_FILE.test(name));
+  return names.flatMap((name) => {
+    const path = join(dir, name);
+    const stats = unlessUnreadable(() => statSync(path));
+    if (stats === undefined || !stats.isFile() || stats.size === 0) return [];
+    const version = `${stats.size} ${stats.mtime.toISOString()}\n`;
+    if (unlessUnreadable(() => readFileSync(`${path}.dismissed`, "utf8")) === version) return [];
+    return [{ path, version, bytes: stats.size, rollback: name === "salvage.ndjson" ? generation : null }];
+  });
+}
+
+function unlessUnreadable<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined; // Operators delete old directories at any time, and the agent may not be allowed to list their parent.
+  }
+}
+
+/** Throws `store-failed`. */
+export async function salvageId(path: string): Promise<string> {
+  const hash = createHash("sha256");
+  try {
+    for await (const chunk of createReadStream(path)) hash.update(chunk as Buffer);
+  } catch (cause) {
+    const hint = "Check the file's owner and permissions.";
+    throw new AppError("store-failed", `cannot read ${path}: ${messageOf(cause)}`, { cause, hint });
+  }
+  return hash.digest("hex");
+}

@@ -1,0 +1,127 @@
+/** Takes rows of a running region back to their state in a checkpoint, with ordinary writes. Nothing restarts. */
+import { type Hlc, hlcToMs, must, type SqlValue } from "@patina/base";
+import { type Manifest, readChain } from "@patina/checkpoint";
+import { agentsOf, type Fleet } from "@patina/fleet";
+import type { Database } from "@patina/sqlite";
+import { quoteName, rowsTable, sqlError, type TableSchema } from "@patina/store";
+import { checkpointStoreOf } from "../procedures/checkpoint-store.js";
+import type { WantedRow, WantedTable } from "../rewrite/compare.js";
+import { type Bounds, endOfMs, type Rules } from "../rewrite/decide.js";
+import { type LiveCluster, openLiveCluster } from "../rewrite/live-cluster.js";
+import { hashesOf, stamped } from "../rewrite/live-rows.js";
+import type { Difference } from "../rewrite/plan.js";
+import { rewrite, type RewriteOptions } from "../rewrite/rewrite.js";
+import { openPast, type Past } from "./past.js";
+import { type SelectedTable, type Selection, selectTables } from "./selection.js";
+import { UnfinishedUndo } from "./unfinished.js";
+
+export interface Undo extends Selection, Rules, RewriteOptions {
+  readonly fleet: Fleet;
+  readonly region: string;
+  /** A time, a checkpoint id, or `latest`. */
+  readonly to: string;
+  /** Later writes stay. Default: the start of the command. */
+  readonly untilMs: number | undefined;
+  /** Where this machine notes undos that have not finished. */
+  readonly notesDir: string;
+}
+
+export interface Undone extends Difference {
+  readonly region: string;
+  readonly checkpoint: string;
+  readonly takenAt: string;
+  readonly until: string;
+  readonly written: boolean;
+}
+
+/** Throws only before the first write. A damaged checkpoint is an error, since an older one would undo more than was asked for. */
+export async function undoRegion(undo: Undo): Promise<Undone> {
+  const { fleet, region, to, untilMs, mayWrite, say } = undo;
+  agentsOf(fleet, region); // The global tier's rows are computed, and cannot be undone.
+  const cluster = await openLiveCluster(fleet, region);
+  const objects = await checkpointStoreOf(fleet, region);
+  const chain = await readChain(objects, region, to);
+  const manifest = must(chain.at(-1), "a checkpoint");
+
+  const what = [region, cluster.generation, manifest.id, undo.tables, undo.where, undo.actions, untilMs];
+  const unfinished = new UnfinishedUndo(undo.notesDir, what, say);
+  const began = unfinished.began ?? cluster.began;
+  const until = untilMs !== undefined && endOfMs(untilMs) < began ? endOfMs(untilMs) : began;
+  if (unfinished.began !== undefined) say(`continuing an unfinished undo: writes after ${timeOf(until)} stay`);
+  else if (mayWrite) unfinished.note(began);
+
+  let past: Past | undefined;
+  let hasEnded = unfinished.began === undefined; // A first attempt that is refused has begun nothing.
+  try {
+    say(`reading checkpoint ${manifest.id}`);
+    past = await openPast(objects, chain);
+    const bounds = { until, earlier: earlierThan(to, manifest, cluster) };
+    const difference = await rewrite(cluster, wantedTables(cluster, past, undo, bounds), undo);
+    hasEnded = difference.unwritten === 0;
+    const takenAt = new Date(manifest.takenAtMs).toISOString();
+    return { region, checkpoint: manifest.id, takenAt, until: timeOf(until), written: mayWrite, ...difference };
+  } finally {
+    past?.db.close();
+    if (mayWrite && hasEnded) unfinished.forget();
+  }
+}
+
+function timeOf(hlc: Hlc): string {
+  return new Date(hlcToMs(hlc)).toISOString();
+}
+
+function earlierThan(to: string, { id, generation, hlc }: Manifest, cluster: LiveCluster): Bounds["earlier"] {
+  if (to === id || to === "latest") return undefined;
+  // A rollback brings old stamps back, so after one an old stamp does not show that the row was like this at that time.
+  return { after: generation === cluster.generation ? 0n : BigInt(hlc), upTo: endOfMs(Date.parse(to) - 1) };
+}
+
+async function* wantedTables(
+  cluster: LiveCluster,
+  past: Past,
+  undo: Undo,
+  bounds: Bounds,
+): AsyncGenerator<WantedTable> {
+  const { db } = past;
+  const { actions, mayHandOver, say } = undo;
+  const { tables, notes } = selectTables({ past: past.schema, present: cluster.schema }, undo);
+  for (const note of notes) say(`left out: ${note}`);
+  for (const selected of tables) {
+    const { table, where } = selected;
+    say(`comparing ${table.name}`);
+    const columns = [...table.key.map(quoteName), "_patina_hash"];
+    db.exec(`DROP TABLE IF EXISTS temp._patina_now; CREATE TEMP TABLE _patina_now (${columns.join()})`);
+    const add = db.prepare(`INSERT INTO _patina_now VALUES (${columns.map(() => "?").join()})`);
+    for await (const page of hashesOf(cluster.reader, table, where.present))
+      db.transaction(() => page.forEach((row) => add.run(...row)))();
+    const moves = moveNotesIn(db, table);
+    const isLaterMove = (id: string, note: string): boolean => moves.get(id) !== note;
+    yield { table, actions, mayHandOver, isLaterMove, rows: differingRows(db, selected, bounds) };
+  }
+}
+
+/** The past state of each selected row, unless both sides have it with the same hash. */
+function* differingRows(db: Database, { table, where }: SelectedTable, bounds: Bounds): Generator<WantedRow> {
+  const names = table.key.map(quoteName);
+  try {
+    const keys = db.prepare<[], SqlValue[]>(
+      `SELECT ${names.join()}
+       FROM (SELECT * FROM _patina_now UNION ALL SELECT ${names.join()}, _patina_hash FROM ${stamped(table)} WHERE ${where.past})
+       GROUP BY ${names.join()} HAVING count(_patina_hash) < 2 OR min(_patina_hash) <> max(_patina_hash)`,
+    );
+    const read = db.prepare<SqlValue[], Record<string, SqlValue>>(
+      `SELECT * FROM ${quoteName(table.name)} WHERE ${names.map((name) => `${name} = ?`).join(" AND ")}`,
+    );
+    read.safeIntegers(true);
+    for (const key of keys.raw().safeIntegers(true).iterate()) yield { key, values: read.get(...key), bounds };
+  } catch (thrown) {
+    throw sqlError(thrown); // The operator's condition may fail on a row.
+  }
+}
+
+/** Checkpoints of the first release have no such table. */
+function moveNotesIn(db: Database, { name }: TableSchema): Map<string, string> {
+  const notes = rowsTable("_patina_moves");
+  if (db.prepare("SELECT 1 FROM sqlite_schema WHERE name = ?").get(notes) === undefined) return new Map();
+  return new Map(db.prepare<[string], [string, string]>(`SELECT id, note FROM ${notes} WHERE tbl = ?`).raw().all(name));
+}

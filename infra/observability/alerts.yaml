@@ -185,7 +185,8 @@ groups:
           summary: "An agent has a fault: {{ $labels.fault }}."
           description: >-
             `GET /readyz` describes it under `warnings`. shared-address: another agent advertises the same address. silent-seeds: a seed
-            has never answered. separate-store: checkpoints of other members do not arrive in this agent's store. unusable-api: routers
+            has never answered. separate-store: checkpoints of other members do not arrive in this agent's store. foreign-store: the store
+            is another fleet's, so this agent takes no checkpoints. unusable-api: routers
             cannot use the agent's api.advertise. unpublishable-apps: the names of some apps are empty, too long or not plain text.
             unfinished-moves: a move between regions was interrupted; run `patina move` again. quarantined-changes: this agent cannot
             apply some changes, or quarantined-rows: some rows of the index; `patina quarantine list` shows the reasons.

@@ -32,12 +32,17 @@ variable "undelete_days" {
 }
 
 output "store" {
-  description = "The value for `store` in the section [checkpoint]."
+  description = "The value for `patina fleet init --checkpoints`, or for `store` in the section [checkpoint]."
   value       = "s3://${aws_s3_bucket.checkpoints.bucket}/${var.prefix}?region=${aws_s3_bucket.checkpoints.region}"
 }
 
+output "retention" {
+  description = "The value for `patina fleet init --retention`. Agents may not delete, so run `patina checkpoint prune --yes` daily as the pruner."
+  value       = "none"
+}
+
 output "writer_policy" {
-  description = "Attach it to the role of every agent."
+  description = "Attach it to the role of every agent, and of operators who restore."
   value       = aws_iam_policy.writer.arn
 }
 

@@ -81,5 +81,6 @@ class Bar implements RestoreProgress {
 
   end(): void {
     if (this.#isStarted) this.#bar.stop();
+    this.#isStarted = false;
   }
 }

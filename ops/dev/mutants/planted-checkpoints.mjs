@@ -92,8 +92,8 @@ export const PLANTED_CHECKPOINTS = [
   {
     name: "a checkpoint that builds on a damaged one is tried",
     file: `${CHECKPOINT}/manifest/chain-search.ts`,
-    from: "if (await this.#buildsOnDamage(id)) continue;",
-    to: "if (this.damaged.some(({ checkpoint }) => checkpoint === id)) continue;",
+    from: " && !(await this.#buildsOnDamage(entry.id))",
+    to: "",
     test: `${CHECKPOINT}/manifest/chain-search.test.ts`,
   },
   {

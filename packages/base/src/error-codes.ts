@@ -81,6 +81,8 @@ export const ERRORS = {
   // Stored data or its storage is damaged or unavailable.
   "checkpoint-damaged": { http: 422, exit: EXIT.findings },
   "checkpoint-conflict": { http: 409, exit: EXIT.conflict },
+  "checkpoint-branches": { http: 409, exit: EXIT.conflict },
+  "store-foreign": { http: 409, exit: EXIT.conflict },
   "checkpoint-forged": { http: 422, exit: 40 },
   "retention-refused": { http: 409, exit: EXIT.findings },
   "sealing-mismatch": { http: 500, exit: 39 },

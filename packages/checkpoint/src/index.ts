@@ -12,16 +12,22 @@ export { markDamaged } from "./gc/damage-marks.js";
 export { whilePinned } from "./gc/pin.js";
 export { type Prune, prune, type PruneReport } from "./gc/prune.js";
 export { isFutureDated, newestAt } from "./manifest/future-dated.js";
-export { type CatalogEntry, listCheckpoints, readChain, readManifest } from "./manifest/catalog.js";
-export { ChainSearch, type Damaged } from "./manifest/chain-search.js";
+export { listCheckpoints, readChain, readManifest } from "./manifest/catalog.js";
+export { type Branches, type Chain, ChainSearch, type Damaged } from "./manifest/chain-search.js";
 export { damagedCheckpoint, damageIn, type Finding, isDamage } from "./manifest/damage.js";
 export type { Examination, Probe } from "./doctor/examination.js";
 export { examineStore } from "./doctor/examine-store.js";
 export { fetchContent } from "./restoring/fetch-content.js";
 export { FileObjectStore } from "./file/file-object-store.js";
-export { type GenerationRecord, latestGeneration, type OpenGeneration, openGeneration } from "./manifest/generation.js";
+export {
+  type GenerationRecord,
+  latestGeneration,
+  type OpenGeneration,
+  openGeneration,
+  recordedGeneration,
+} from "./manifest/generation.js";
 export { generationAfter, newestGeneration, type CurrentGeneration } from "./manifest/current-generation.js";
-export { type Level, LEVELS, manifestKey, partsOfId, type Work } from "./manifest/keys.js";
+export { finishedKey, type Level, LEVELS, manifestKey, OPENING, partsOfId, type Work } from "./manifest/keys.js";
 export { type CheckpointLimits, DEFAULT_LIMITS } from "./limits.js";
 export { type CheckpointFacts, type Manifest, manifestHoldings, parseManifest } from "./manifest/manifest.js";
 export { MemoryObjectStore } from "./memory/memory-object-store.js";
@@ -51,4 +57,6 @@ export { takeCheckpoint, type TakeCheckpoint } from "./taking/take.js";
 export { verifyCheckpoint, type VerifyOptions, type VerifyReport } from "./restoring/verify.js";
 export { DEFAULT_S3_LIMITS, type S3Limits } from "./s3/s3-limits.js";
 export { UPLOAD_MS_MAX } from "./gc/gc-timing.js";
-export { newestCheckpoint } from "./manifest/newest.js";
+export { type CatalogEntry, includes } from "./manifest/branches.js";
+export { type Claimant, claimStore, foreignStore, type Standing, standingOf } from "./manifest/owner.js";
+export { guardWrites } from "./guarded-object-store.js";

@@ -1,5 +1,5 @@
 /** Opens the object store that a URL in the configuration names. */
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { AppError, messageOf } from "@patina/base";
 import { FileObjectStore } from "./file/file-object-store.js";
 import { namedMemoryObjectStore } from "./memory/memory-object-store.js";
@@ -64,6 +64,16 @@ export async function openCheckpointStore(
 }
 
 function directoryOf(url: string): string {
+  const directory = pathOf(url);
+  const [cutAt] = /[#?]/.exec(url) ?? [];
+  if (cutAt === undefined) return directory;
+  const escaped = url.replaceAll(/[#?]/g, encodeURIComponent);
+  throw new AppError("object-store", `${url} has a "${cutAt}", which ends the path of a URL`, {
+    hint: `For a directory with that name, write ${escaped}. Checkpoints taken with this URL so far are in ${directory}; to go on there, write ${pathToFileURL(directory).href}`,
+  });
+}
+
+function pathOf(url: string): string {
   try {
     if (!/^file:\/\/\//i.test(url)) throw new Error("a file URL has three slashes and an absolute path");
     return fileURLToPath(url);

@@ -11,7 +11,7 @@ import {
   type Input,
   memberOf,
 } from "@patina/agent";
-import { AppError, asAppError, must, Rng, type Write, type WriteOutcome } from "@patina/base";
+import { AppError, asAppError, must, originNode, Rng, type Write, type WriteOutcome } from "@patina/base";
 import type { DataDir } from "@patina/data-dir";
 import type { Member } from "@patina/membership";
 import type { Credentials, Security, SealerOptions } from "@patina/security";
@@ -74,8 +74,10 @@ export class AgentDriver {
     this.#blackBox = blackBox;
     const mayFound = gossip.seeds.length === 0 || gossip.seeds.includes(gossip.advertise);
     const remembered = dataDir.rememberedPeers();
-    // A checkpoint is no proof of having joined. Alone, its copy grows old, and its own checkpoints would hide the region's.
-    const isNew = store.holdings().size === 0 || (store.deletions.isFromCheckpoint && remembered.length === 0);
+    // A member or a seed that restored itself may be all that is left. Any other host with only a checkpoint may have a wrong seed.
+    const wasMember = [...store.holdings().keys()].some((origin) => originNode(origin) === dataDir.identity.nodeId);
+    const isStranger = remembered.length === 0 && !wasMember && !gossip.seeds.includes(gossip.advertise);
+    const isNew = store.holdings().size === 0 || (store.deletions.isFromCheckpoint && isStranger);
     const isNewcomer = !mayFound && (isNew || dataDir.isJoining);
     dataDir.noteJoining(isNewcomer);
     if (isNewcomer) this.#noteWhenJoined();

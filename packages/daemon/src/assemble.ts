@@ -84,7 +84,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   const security = await openTransport(config, tier.role);
   const objects = config.checkpoint === undefined ? undefined : await openCheckpoints(config.checkpoint);
 
-  const { generation, isDamaged } = await restoreIfNecessary(config, objects, log);
+  const { generation, isDamaged } = await restoreIfNecessary(config, security?.credentials, log);
   const dataDir = openDataDir(config.node_dir, security?.credentials.self.node, log);
   closing.add(() => dataDir.close());
   await Promise.all([removeLeftovers(dataDir.path), removeUntaken(dataDir.path)]);
@@ -109,7 +109,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   actOnEvents({ driver, log, liveQueries, schemas, badStart, dataDir, onFatal });
   const lag = watchLag(store, driver, { boot: dataDir.identity.boot, hasSeeds: config.gossip.seeds.length > 0 });
   closing.add(() => lag.close());
-  const service = startCheckpoints({ config, objects, isDamaged, store, driver, dataDir, version, log, onFatal });
+  const service = startCheckpoints({ ...options, objects, isDamaged, watch, store, driver, dataDir, log });
   closing.add(() => service?.close());
   if (service !== undefined) metrics.watchCheckpoints(() => service.status.look());
   const access = await Access.open({ config, driver, security: watch, metrics, log });

@@ -30,6 +30,7 @@ const CONFIG_CODES = new Set([
   "port-in-use",
   "data-dir-foreign",
   "data-dir-in-use",
+  "store-foreign",
 ]);
 
 /** Runs until SIGINT or SIGTERM. A failed start prints the cause and the remedy, and exits with 78 or 70. */
@@ -38,17 +39,11 @@ export async function runProgram({ argv, start }: ProgramInput): Promise<void> {
     setTimeout(() => exitWith(error), LAST_ANSWERS_MS); // Callers of refused writes still get their answers.
   };
   lowerHelperThreadPriority();
-  let running: Stoppable;
-  let exitWithParent: boolean;
-  try {
-    const options = readArguments(argv);
-    exitWithParent = options.exitWithParent;
-    running = await start(options.configPath, onFatal);
-  } catch (thrown) {
-    return exitWith(asAppError(thrown));
-  }
+  let running: Stoppable | undefined;
   let isStopping = false;
   const stop = (): void => {
+    // A start may wait long for the checkpoint store, and can be interrupted at any step.
+    if (running === undefined) process.exit(0);
     if (isStopping) return;
     isStopping = true;
     setTimeout(() => process.exit(EXIT_FAILED), STOP_WITHIN_MS).unref();
@@ -57,9 +52,15 @@ export async function runProgram({ argv, start }: ProgramInput): Promise<void> {
       (thrown: unknown) => exitWith(asAppError(thrown)),
     );
   };
+  try {
+    const { configPath, exitWithParent } = readArguments(argv);
+    if (exitWithParent) process.stdin.on("end", stop).resume();
+    running = await start(configPath, onFatal);
+  } catch (thrown) {
+    return exitWith(asAppError(thrown));
+  }
   process.on("SIGINT", stop);
   process.on("SIGTERM", stop);
-  if (exitWithParent) process.stdin.on("end", stop).resume();
 }
 
 /** The version in the package. */

@@ -19,10 +19,10 @@ type Environment = Readonly<Record<string, string | undefined>>;
 const clusters = new Map<string, string>();
 
 /** Lets clients of this process prove who runs the command. */
-export function useCaller({ regions, global }: Fleet, env: Environment): void {
+export function useCaller({ regions, global, identity }: Fleet, env: Environment): void {
   for (const [region, agents] of Object.entries(regions)) for (const { api } of agents) learnApi(api, region);
   for (const { api } of global) learnApi(api, "global");
-  useIdentity(callerIn(env));
+  useIdentity(callerIn(identity === undefined ? env : { ...env, PATINA_IDENTITY: identity }));
 }
 
 /** Names the cluster of an agent that is not in the fleet file. */

@@ -26,6 +26,8 @@ const fleetSchema = z.object({
   checkpoints_by_cluster: z.record(z.string(), z.string()).optional(),
   /** For a signed or encrypted store. PATINA_CHECKPOINT_KEY_FILE takes precedence. */
   checkpoint_key_file: z.string().optional(),
+  /** A directory with the caller's certificates for this fleet, in place of PATINA_IDENTITY. */
+  identity: z.string().optional(),
   regions: z.record(z.string(), z.array(agent).min(1)),
   global: z.array(agent),
 });
@@ -48,7 +50,7 @@ export function readFleet(path: string = join(DEFAULT_DIR, "fleet.json")): Fleet
   const file = resolve(path);
   if (!existsSync(file)) {
     throw new AppError("fleet-unknown", `there is no fleet at ${file}`, {
-      hint: "Name one of its agents: PATINA_ADDR=URL, or `patina context add NAME URL`. `npm start` runs a local fleet.",
+      hint: "Name one of its agents: PATINA_ADDR=URL, or `patina context add NAME URL`. If none runs, name its directory: --fleet patina-fleet. `npm start` runs a local fleet.",
     });
   }
   const parsed = fleetSchema.safeParse(readJsonFile(file, { code: "config-invalid" }));

@@ -2,9 +2,11 @@
 import type { AppError } from "@patina/base";
 import { DEFAULT_S3_LIMITS, type ObjectStore, openCheckpointStore, type S3Limits } from "@patina/checkpoint";
 import type { DataDir } from "@patina/data-dir";
+import type { Credentials } from "@patina/security";
 import type { SqliteStore } from "@patina/store";
 import { newBytes, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
+import { claimantOf } from "./claimant.js";
 import type { RunningAgent } from "./running-agent.js";
 import type { CheckpointConfig, RecoveryConfig } from "./config.js";
 import { prepareDataDir } from "./restoring/prepare-data-dir.js";
@@ -24,13 +26,14 @@ export async function openCheckpoints(
 /** Restores the data directory if necessary. `isDamaged`: a checkpoint could not be used. */
 export async function restoreIfNecessary(
   config: RecoveryConfig,
-  objects: ObjectStore | undefined,
+  credentials: Credentials | undefined,
   log: Logger,
 ): Promise<{ generation: number; isDamaged: boolean }> {
   let isDamaged = false;
   const generation = await prepareDataDir({
-    objects: objects && config.checkpoint && (await openCheckpoints(config.checkpoint, DEFAULT_S3_LIMITS)),
+    objects: config.checkpoint && (await openCheckpoints(config.checkpoint, DEFAULT_S3_LIMITS)),
     cluster: config.cluster.name,
+    claimant: claimantOf(credentials),
     nodeDir: config.node_dir,
     bootstrap: config.checkpoint?.bootstrap ?? true,
     say: (message, details) => log.warn(details, message),
@@ -46,6 +49,8 @@ export function startCheckpoints(parts: {
   readonly config: RecoveryConfig;
   readonly objects: ObjectStore | undefined;
   readonly isDamaged: boolean;
+  /** Has the present certificates; undefined for plaintext. */
+  readonly watch: { readonly credentials: Credentials } | undefined;
   readonly store: SqliteStore;
   readonly driver: RunningAgent;
   readonly dataDir: DataDir;
@@ -53,7 +58,7 @@ export function startCheckpoints(parts: {
   readonly log: Logger;
   readonly onFatal: (error: AppError) => void;
 }): CheckpointService | undefined {
-  const { config, objects, dataDir, ...rest } = parts;
+  const { config, objects, dataDir, watch, ...rest } = parts;
   if (objects === undefined || config.checkpoint === undefined) return undefined;
   const { schedule, retention, store, key_file: keyFile } = config.checkpoint;
   const { path: nodeDir, databasePath, identity } = dataDir;
@@ -61,6 +66,7 @@ export function startCheckpoints(parts: {
   return new CheckpointService({
     ...rest,
     objects,
+    claimant: () => claimantOf(watch?.credentials),
     location: { store, keyFile },
     retention: retention === "none" ? undefined : retention,
     schedule: schedule === "off" ? undefined : schedule,

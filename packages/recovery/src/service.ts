@@ -1,7 +1,9 @@
 /** Puts together an agent's checkpoint work: taking, test restores, pruning, the answers of its API, and the watch for a restore. */
 import type { AppError } from "@patina/base";
 import {
+  type Claimant,
   DEFAULT_SCHEDULE,
+  guardWrites,
   isFutureDated,
   type Manifest,
   type ObjectStore,
@@ -26,10 +28,12 @@ import { GenerationWatch } from "./restoring/generation-watch.js";
 import { SeparateStore } from "./separate-store.js";
 import { CheckpointStatus } from "./status.js";
 import { StoreClock } from "./store-clock.js";
+import { StoreOwnership } from "./store-ownership.js";
 import { Taking } from "./taking/taking.js";
 
 export interface CheckpointServiceOptions {
   readonly objects: ObjectStore;
+  readonly claimant: () => Claimant;
   /** How threads open the object store again: bases and test restores run in threads of their own. */
   readonly location: { readonly store: string; readonly keyFile: string | undefined };
   /** This agent met a damaged checkpoint when it started. */
@@ -59,6 +63,7 @@ export class CheckpointService {
   readonly generations: GenerationWatch;
   readonly status: CheckpointStatus;
   readonly separateStore: SeparateStore;
+  readonly ownership: StoreOwnership;
   readonly #drills: DrillRunner;
   readonly #deltas: DeltaThread;
   readonly #bases = new OneShotWorker<BaseRequest>(
@@ -69,30 +74,20 @@ export class CheckpointService {
   readonly #scheduler: CheckpointScheduler | undefined;
 
   constructor(options: CheckpointServiceOptions) {
-    const { objects, schedule, store, driver, nodeId, log, location, nodeDir, databasePath: livePath } = options;
+    const { schedule, store, driver, nodeId, log, location, nodeDir, databasePath: livePath } = options;
+    const cluster = store.cluster.name;
+    const onFailed = (err: unknown): void => log.debug({ err }, "cannot claim the checkpoint store");
+    this.ownership = new StoreOwnership({ ...options, cluster, onFailed });
+    const objects = guardWrites(options.objects, async () => this.ownership.permit());
     this.#deltas = new DeltaThread(options.databasePath);
     const deltas = this.#deltas;
     const clock = new StoreClock(objects, () => systemNow().wallMs);
-    const divergence = watchDivergence(driver, clock);
-    const taking = new Taking({
-      ...options,
-      deltas,
-      divergence,
-      takeBase: async (request) =>
-        (await this.#bases.run({ ...request, ...location, databasePath: livePath })) as string,
-      heartbeatMs: DEFAULT_SCHEDULE.heartbeatMs,
-      onVanished: (checkpoint) =>
-        log.error(
-          { checkpoint },
-          "a checkpoint is missing from the object store, so a new full one is taken. Look for others that are lost: ops/runbooks/lost-bucket.md",
-        ),
-    });
+    const taking = this.#openTaking({ ...options, objects }, clock);
     const onTaken = async (manifest: Manifest): Promise<void> => {
       await note(driver, store, manifest);
       log.info({ checkpoint: manifest.id, bytes: manifest.content.bytes }, "checkpoint taken");
     };
     const others = (): string[] => aliveIn(driver.members());
-    const cluster = store.cluster.name;
     this.status = new CheckpointStatus({
       store,
       clock,
@@ -124,7 +119,8 @@ export class CheckpointService {
     this.generations = new GenerationWatch({
       objects,
       cluster: store.cluster,
-      isAlone: () => others().length === 0,
+      others: () => others().length,
+      standing: async () => this.ownership.ask(),
       onSuperseded: options.onFatal,
       onFailed: (err) => log.warn({ err }, "cannot check the object store for a newer generation"),
     });
@@ -133,7 +129,27 @@ export class CheckpointService {
     this.#scheduler = schedule === undefined ? undefined : this.#start(schedule, options, maintain);
   }
 
+  #openTaking(options: CheckpointServiceOptions, clock: StoreClock): Taking {
+    const { driver, log, location, databasePath } = options;
+    return new Taking({
+      ...options,
+      deltas: this.#deltas,
+      divergence: watchDivergence(driver, clock),
+      takeBase: async (request) => {
+        await this.ownership.permit("afresh");
+        return (await this.#bases.run({ ...request, ...location, databasePath })) as string;
+      },
+      heartbeatMs: DEFAULT_SCHEDULE.heartbeatMs,
+      onVanished: (checkpoint) =>
+        log.error(
+          { checkpoint },
+          "a checkpoint is missing from the object store, so a new full one is taken. Look for others that are lost: ops/runbooks/lost-bucket.md",
+        ),
+    });
+  }
+
   async #drill(id: string, { driver, store, log }: CheckpointServiceOptions): Promise<Proof> {
+    await this.ownership.permit();
     const proof = await this.#drills.run(id);
     this.status.onDrilled(proof);
     await noteVerified(driver, store, proof);
@@ -166,6 +182,7 @@ export class CheckpointService {
 
   async close(): Promise<void> {
     this.generations.close();
+    this.ownership.close();
     this.#due.close();
     await this.#scheduler?.close();
     await this.#drills.close();

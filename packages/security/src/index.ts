@@ -12,6 +12,7 @@ export {
   authoritiesIn,
   type Credentials,
   expiryOf,
+  fingerprintsOf,
   parseCredentials,
   validityProblem,
 } from "./certificates/credentials.js";

@@ -30,8 +30,8 @@ export interface AdoptImage {
 }
 
 /** A placeholder: the copy gets its node's id when that node opens it. */
-const NOBODY = "0".repeat(32);
-const NO_DB = "0".repeat(16);
+export const NOBODY = "0".repeat(32);
+export const NO_DB = "0".repeat(16);
 const ERASED_AT_ONCE = 5000;
 
 /**

@@ -19,6 +19,16 @@ export { type Bucket, type BucketRow, readBucket } from "./check/bucket.js";
 export type { Repaired } from "./repair.js";
 export { compareSample, type Sample } from "./check/sample.js";
 export { adoptImage, type AdoptImage } from "./adopt-image.js";
+export {
+  createEmptyImage,
+  describeImage,
+  mergeImages,
+  prepareSuccession,
+  queryImage,
+  revokedIn,
+  revokeIn,
+  type Succession,
+} from "./edit-image.js";
 export type { CheckpointNote, CheckpointNotes } from "./tables/checkpoint-notes.js";
 export { DEFAULT_DELTA_LIMITS, type Delta, type DeltaLimits, readDelta, takeDelta } from "./files/delta.js";
 export { becomeImage, type ImageFacts, takeImage } from "./files/image.js";

@@ -155,7 +155,7 @@ async function restoreFigures(dir: string): Promise<Figure[]> {
   const began = lastMs;
   await beginFrom({
     objects,
-    chain,
+    branches: [chain],
     nodeDir: join(dir, "restored"),
     say: () => undefined,
     onProgress: ({ phase }) => {

@@ -1,10 +1,11 @@
 /** `patina checkpoint prune`: shows which checkpoints the retention policy deletes, and why. `--yes` deletes them. */
 import { AppError, EXIT } from "@patina/base";
 import { prune, type PruneReport, RETENTION_POLICIES, type RetentionName } from "@patina/checkpoint";
-import { checkpointStoreOf } from "@patina/recovery";
+import { askAgents, checkpointStoreOf, refuseForeignStore } from "@patina/recovery";
 import { newDbId } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
+import { operatorClaimant } from "../contexts/claimant.js";
 import { print, renderTable } from "../output.js";
 import { type ClusterFlags, clustersOf, notesOf, withClusterOptions } from "./checkpoint-clusters.js";
 import { fleetOf } from "./options.js";
@@ -39,6 +40,9 @@ async function run(options: PruneFlags): Promise<void> {
   const reports: PruneReport[] = [];
   for (const cluster of clustersOf(fleet, options)) {
     const objects = await checkpointStoreOf(fleet, cluster);
+    // A pruner may have no right to record a claim.
+    const asking = { cluster, claimant: operatorClaimant(fleet, cluster), isDryRun: true };
+    if (yes) await refuseForeignStore(asking, objects, await askAgents(fleet, cluster));
     const notes = await notesOf(fleet, cluster);
     if (notes === undefined && yes && !force) throw unasked(cluster);
     const noted = (notes ?? []).map(({ manifest }) => manifest);

@@ -28,6 +28,7 @@ import {
   notesOf,
   withClusterOptions,
 } from "./checkpoint-clusters.js";
+import { addCheckpointAdopt } from "./checkpoint-adopt.js";
 import { addCheckpointDoctor } from "./checkpoint-doctor.js";
 import { addCheckpointDrill } from "./checkpoint-drill.js";
 import { addCheckpointExport } from "./checkpoint-export.js";
@@ -55,6 +56,7 @@ export function addCheckpoint(program: Command): void {
   addCheckpointPrune(checkpoint);
   addCheckpointDoctor(checkpoint);
   addCheckpointKeys(checkpoint);
+  addCheckpointAdopt(checkpoint);
 }
 
 async function create(options: ClusterFlags): Promise<void> {

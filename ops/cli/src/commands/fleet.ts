@@ -2,10 +2,11 @@
 import { isIP } from "node:net";
 import { resolve } from "node:path";
 import { AppError } from "@patina/base";
+import { openObjectStore, RETENTION_POLICIES, type RetentionName } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER } from "@patina/fleet";
 import { apiOf, CLUSTER_NAME, FleetDir, type Machine, machineFileOf } from "@patina/provisioning";
 import { writeSecret } from "@patina/system";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { note, type OutputFormat, print, renderTable } from "../output.js";
 import { addKeyCommands, withDir } from "./fleet-keys.js";
@@ -19,6 +20,12 @@ export function addFleet(program: Command): void {
   withDir(fleet.command("init").description("create a fleet, or add regions to it"))
     .argument("<region...>", "its regions; the global tier is always there")
     .option("--checkpoints <url>", "s3://bucket/prefix?region=…, or a file:///directory that all machines share")
+    .addOption(
+      new Option(
+        "--retention <policy>",
+        "which checkpoints agents delete; `none` if they may not delete (default: standard)",
+      ).choices(["none", ...Object.keys(RETENTION_POLICIES)]),
+    )
     .option("--location <region=lat,lon...>", "where regions are, for `--near` and the map", [])
     .action(init);
   withDir(fleet.command("add").description("write the file that makes a machine a member, or write it again"))
@@ -35,17 +42,22 @@ export function addFleet(program: Command): void {
   addKeyCommands(fleet);
 }
 
-async function init(
-  regions: string[],
-  { dir, checkpoints, location }: { dir: string; checkpoints?: string; location: string[] },
-): Promise<void> {
+interface InitFlags {
+  readonly dir: string;
+  readonly checkpoints?: string;
+  readonly retention?: RetentionName | "none";
+  readonly location: readonly string[];
+}
+
+async function init(regions: string[], { dir, checkpoints, retention, location }: InitFlags): Promise<void> {
+  if (checkpoints !== undefined) openObjectStore(checkpoints); // Checks the URL, and makes no request.
   const wrong = regions.find((region) => !CLUSTER_NAME.test(region) || region === GLOBAL_CLUSTER);
   if (wrong !== undefined) {
     throw new AppError("bad-request", `${wrong} cannot be a region's name: use lower-case letters, digits and dashes`);
   }
   const fleet = new FleetDir(dir);
   const locations = Object.fromEntries(location.map((text) => locationIn(text, regions)));
-  const { machines } = await fleet.init(regions, checkpoints, locations);
+  const { machines } = await fleet.init(regions, { checkpoints, retention, locations });
   note(
     `${dir} has the authorities of the global tier and of ${regions.join(", ")}. Back it up: without it, nobody can join.`,
   );
@@ -123,7 +135,7 @@ function list({ dir, output }: { dir: string; output: OutputFormat }): void {
   print(output, machines, () => {
     return renderTable(
       ["cluster", "machine", "API"],
-      machines.map((each) => [each.cluster, each.name, apiOf(each.address)]),
+      machines.map((each) => [each.cluster, each.name, apiOf(each)]),
     );
   });
 }

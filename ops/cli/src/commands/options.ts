@@ -1,8 +1,9 @@
 /** Options that several commands share. */
-import { type Fleet, hasLocalFleet, readFleet, useCaller } from "@patina/fleet";
+import { type Fleet, hasLocalFleet, useCaller } from "@patina/fleet";
 import { type Command, Option } from "commander";
 import { contextUrl } from "../contexts/contexts.js";
 import { discoverFleet } from "../contexts/discover.js";
+import { fleetInFiles } from "../contexts/fleet-files.js";
 import type { OutputFormat } from "../output.js";
 import { outputOption } from "./output-option.js";
 
@@ -15,7 +16,11 @@ export interface CommonOptions {
 /** Adds `--fleet FILE`, `--addr URL` and `-o table|json`. */
 export function withCommon(command: Command): Command {
   return command
-    .addOption(new Option("--fleet <file>", "a file that lists the fleet's agents").env("PATINA_FLEET"))
+    .addOption(
+      new Option("--fleet <file>", "a file that lists the fleet's agents, or the directory of `patina fleet`").env(
+        "PATINA_FLEET",
+      ),
+    )
     .addOption(new Option("--addr <url>", "any agent of the fleet; the others are found through it").env("PATINA_ADDR"))
     .addOption(outputOption());
 }
@@ -26,7 +31,7 @@ export function withCommon(command: Command): Command {
  */
 export async function fleetOf({ fleet, addr }: CommonOptions): Promise<Fleet> {
   const named = fleet === undefined ? (addr ?? contextUrl(hasLocalFleet())) : undefined;
-  const found = named === undefined ? readFleet(fleet) : await discoverFleet(named);
+  const found = named === undefined ? await fleetInFiles(fleet) : await discoverFleet(named);
   useCaller(found, process.env);
   return { ...found, checkpoint_key_file: process.env["PATINA_CHECKPOINT_KEY_FILE"] ?? found.checkpoint_key_file };
 }

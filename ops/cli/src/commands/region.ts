@@ -3,43 +3,45 @@
  * checkpoint, or from nothing.
  */
 import { GLOBAL_CLUSTER } from "@patina/fleet";
-import {
-  checkpointStoreOf,
-  planRestore,
-  planRollback,
-  readmitRegion,
-  restoreCluster,
-  type RestoredCluster,
-  rollBack,
-  type RollbackPlan,
-  type RolledBack,
-} from "@patina/recovery";
+import { openStore, readmitRegion, type RestoreCluster, restoreCluster, type RestoredCluster } from "@patina/recovery";
 import { systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
-import { note, print, renderTable, seconds } from "../output.js";
+import { operatorClaimant } from "../contexts/claimant.js";
+import { note, print, seconds } from "../output.js";
 import { restoreProgress } from "../restore-progress.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { addRegionLife } from "./region-life.js";
 import { addRegionUndo } from "./region-undo.js";
+import { planText, restoredText, rollbackPlanText, rolledBackText } from "./restore-text.js";
 
-interface RestoreFlags extends CommonOptions {
+interface Flags extends CommonOptions {
+  readonly dryRun?: boolean;
+  readonly store?: string;
+}
+
+interface RestoreFlags extends Flags {
   readonly from: string;
   readonly replace?: boolean;
-  readonly dryRun?: boolean;
+  readonly source?: string;
+  readonly sourceKeyFile?: string;
 }
 
-interface RollbackFlags extends CommonOptions {
-  readonly to: string;
+interface RollbackFlags extends Flags {
+  /** Left out by `rebuild`. */
+  readonly to?: string;
   readonly reason: string;
-  readonly dryRun?: boolean;
 }
 
+const WHICH = "a checkpoint id, a time (all that was checkpointed until then), or `latest`";
 const REASON = new Option("--reason <text>", "why, for the record and the logs").default("rollback");
 
 export function addRegion(program: Command): void {
   const region = program.command("region").description("restore, roll back, split or retire a region");
-  restoring(region.command("restore").argument("<region>")).action(restore);
+  restoring(region.command("restore").argument("<region>"))
+    .option("--source <url>", "copy the region's data from another fleet's store, without its members and tokens")
+    .option("--source-key-file <file>", "the key of that store, if it is signed or encrypted")
+    .action(restore);
   rollingBack(region.command("rollback").argument("<region>")).action(rollback);
   withCommon(
     region
@@ -55,114 +57,85 @@ export function addRegion(program: Command): void {
   withCommon(global.command("rebuild").description("empty the global tier: every region publishes its apps again"))
     .addOption(new Option("--reason <text>", "why, for the record and the logs").default("rebuild"))
     .option("--dry-run", "show the plan without changing anything")
-    .action((options: CommonOptions & { reason: string; dryRun?: boolean }) =>
-      rollback(GLOBAL_CLUSTER, { ...options, to: undefined }),
-    );
+    .action((options: RollbackFlags) => rollback(GLOBAL_CLUSTER, options));
 }
 
 function restoring(command: Command): Command {
   return withCommon(command.description("restore a lost cluster from a checkpoint, as a new generation"))
-    .requiredOption("--from <checkpoint>", "a checkpoint id, a time (the newest checkpoint up to then), or `latest`")
-    .option("--replace", "move existing data directories aside")
-    .option("--dry-run", "show the plan without changing anything");
+    .requiredOption("--from <checkpoint>", WHICH)
+    .option("--store <url>", "the fleet's checkpoint store (default: the one that its agents or its files name)")
+    .option("--replace", "also if agents run or have data: they move it aside")
+    .option("--dry-run", "restore into a temporary directory, and describe the result");
 }
 
 function rollingBack(command: Command): Command {
   return withCommon(command.description("reset a running cluster to a checkpoint, as a new generation"))
-    .requiredOption("--to <checkpoint>", "a checkpoint id, a time (the newest checkpoint up to then), or `latest`")
+    .requiredOption("--to <checkpoint>", WHICH)
     .addOption(REASON)
     .option("--dry-run", "show which rows would change");
 }
 
 async function restore(cluster: string, options: RestoreFlags): Promise<void> {
-  const fleet = await fleetOf(options);
-  if (options.dryRun === true) return showPlan(cluster, options);
-  const began = systemNow().monotonicMs;
-  const progress = restoreProgress(options.output);
-  const result = await restoreCluster({
-    fleet,
-    cluster,
-    from: options.from,
-    replace: options.replace === true,
-    onProgress: (agent, at) => progress.show(agent, at),
-    say: (message) => note(pc.dim(message)),
-  }).finally(() => progress.end());
-  print(options.output, result, () => {
-    const rows = result.agents.map(({ agent, quarantine }) => [agent, quarantine ?? "(nothing was there)"]);
-    const took = seconds(systemNow().monotonicMs - began);
-    const restored = `${cluster} is restored from ${result.checkpoint} as generation ${result.generation} in ${took}\n`;
-    return `${restored}${missingText(result)}${renderTable(["agent", "old data"], rows)}`;
-  });
-  if (!result.started) note("The agents are not running: start them (`npm start`, or your service manager).");
+  const { from, replace, dryRun, output } = options;
+  const source = options.source === undefined ? undefined : await openStore(options.source, options.sourceKeyFile);
+  const mode = replace === true ? "replace" : "restore";
+  const { result, took } = await run(cluster, options, async (common) =>
+    restoreCluster({ ...common, from, source, mode, reason: "restore" }),
+  );
+  print(output, result, () => (dryRun === true ? planText(result, source !== undefined) : restoredText(result, took)));
+  if (dryRun !== true && !result.started)
+    note("No agent answers. Each one restores itself when it starts (`npm start`, or your service manager).");
 }
 
-/** Empty if the newest checkpoint was restored. */
-function missingText({ damaged, takenAt }: RestoredCluster): string {
-  const names = damaged.map(({ checkpoint }) => checkpoint).join(", ");
-  return names === "" ? "" : `newer checkpoints are damaged (${names}): all writes since ${takenAt} are missing\n`;
-}
-
-async function showPlan(cluster: string, options: RestoreFlags): Promise<void> {
-  const plan = await planRestore(await checkpointStoreOf(await fleetOf(options), cluster), cluster, options.from);
-  print(options.output, plan, () =>
-    renderTable(
-      ["", ""],
-      [
-        ["checkpoint", plan.checkpoint],
-        ["taken at", `${plan.takenAt}: the last ${plan.lostSeconds} s are lost`],
-        ["made of", `a base; deltas after it: ${plan.checkpoints - 1}`],
-        ["bytes", `${plan.bytes}, of which each agent fetches ${plan.storedBytes}`],
-        [
-          "rows of its base",
-          Object.entries(plan.rows)
-            .map(([table, rows]) => `${table} ${rows}`)
-            .join(", "),
-        ],
-        ["generation", `${plan.generation} or later`],
-      ],
-    ),
+async function rollback(cluster: string, options: RollbackFlags): Promise<void> {
+  const { to: from, reason } = options;
+  printRolledBack(
+    options,
+    await run(cluster, options, async (common) => restoreCluster({ ...common, from, mode: "rollback", reason })),
   );
 }
 
-async function rollback(
-  cluster: string,
-  options: Omit<RollbackFlags, "to"> & { to: string | undefined },
-): Promise<void> {
-  const { to, reason, output, dryRun } = options;
-  const began = systemNow().monotonicMs;
-  const what = { fleet: await fleetOf(options), cluster, to, reason, say: (message: string) => note(pc.dim(message)) };
-  if (dryRun === true) {
-    const plan = await planRollback(what);
-    return print(output, plan, () => planText(plan));
-  }
-  printRolledBack(output, began, await rollBack(what));
-}
-
 async function readmit(region: string, options: CommonOptions): Promise<void> {
+  printRolledBack(options, await run(region, options, readmitRegion));
+}
+
+interface Ran {
+  readonly result: RestoredCluster;
+  readonly took: string;
+}
+
+async function run(
+  cluster: string,
+  options: Flags,
+  procedure: (common: Omit<RestoreCluster, "from" | "mode" | "reason">) => Promise<RestoredCluster>,
+): Promise<Ran> {
+  const { store, dryRun, output } = options;
   const began = systemNow().monotonicMs;
-  const result = await readmitRegion({
-    fleet: await fleetOf(options),
-    region,
-    say: (message) => note(pc.dim(message)),
-  });
-  printRolledBack(options.output, began, result);
-}
-
-function printRolledBack(output: CommonOptions["output"], began: number, result: RolledBack): void {
-  const { cluster } = result;
-  print(output, result, () => {
-    const took = seconds(systemNow().monotonicMs - began);
-    const agents = renderTable(
-      ["agent", "state"],
-      result.agents.map(({ agent, state }) => [agent, state]),
+  const found = await fleetOf(options);
+  const fleet = store === undefined ? found : { ...found, checkpoints_by_cluster: { [cluster]: store } };
+  const progress = restoreProgress(output);
+  const result = await procedure({
+    fleet,
+    cluster,
+    isDryRun: dryRun === true,
+    claimant: operatorClaimant(fleet, cluster),
+    onProgress: (where, at) => progress.show(where, at),
+    say: (message) => {
+      progress.end();
+      note(pc.dim(message));
+    },
+  }).finally(() => progress.end());
+  if (result.routersBehind.length > 0) {
+    note(
+      `These routers have not followed yet: ${result.routersBehind.join(", ")}. \`patina verify --all\` shows what they lack.`,
     );
-    return `${planText(result)}${cluster} is generation ${result.generation} after ${took}\n${agents}`;
-  });
+  }
+  return { result, took: seconds(systemNow().monotonicMs - began) };
 }
 
-function planText({ cluster, checkpoint, takenAt, rows }: RollbackPlan): string {
-  if (checkpoint === null) return `${cluster} begins empty\n`;
-  const changed = Object.entries(rows);
-  const table = renderTable(["table", "rows that change"], changed);
-  return `${cluster} will be reset to ${checkpoint}, taken ${takenAt ?? "at an unknown time"}\n${table}`;
+/** In the JSON of a rollback, `rows` are those that change. */
+function printRolledBack({ output, dryRun }: Flags, { result, took }: Ran): void {
+  print(output, { ...result, rows: result.changed }, () =>
+    dryRun === true ? rollbackPlanText(result) : rolledBackText(result, took),
+  );
 }

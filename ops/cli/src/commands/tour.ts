@@ -13,6 +13,7 @@ import { restoreCluster } from "@patina/recovery";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
+import { operatorClaimant } from "../contexts/claimant.js";
 import { DEFAULT_SHAPE } from "../dev/layout.js";
 import { LocalFleet } from "../dev/local-fleet.js";
 import { printText, seconds } from "../output.js";
@@ -89,7 +90,9 @@ class Tour {
         fleet: file,
         cluster: REGION,
         from: "latest",
-        replace: false,
+        mode: "restore",
+        reason: "restore",
+        claimant: operatorClaimant(file, REGION),
         onProgress: () => undefined,
         say: () => undefined,
       });

@@ -1,4 +1,4 @@
-/** A region that is restored onto a new host still lists its former members, which gossip has never heard of. */
+/** A region that restores itself onto a new host still lists its former members, which gossip has never heard of. */
 import { EXIT } from "@patina/base";
 import { Fleet, Observer, outputOf, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
@@ -9,11 +9,12 @@ test("members and status show them, evict takes their names, and their machines 
   const former = fleet.hosts("iad");
   await outputOf(fleet.patina("checkpoint", "create", "--region", "iad"));
   for (const host of former) await fleet.remove(host, "kill");
-  await outputOf(fleet.patina("region", "restore", "iad", "--from", "latest"));
   const host = await fleet.add("iad");
   await fleet.machines.spread("web", 2, [host]);
-  await until("the router knows the new host", async () =>
-    (await fleet.client("global-1").text("/v1/regions")).includes(host.api),
+  await until(
+    "the router knows the new host",
+    async () => (await fleet.client("global-1").text("/v1/regions")).includes(host.api),
+    60_000, // One of three members publishes only once the others' heartbeat is overdue.
   );
 
   expect((await outputOf(fleet.patina("members", "--region", "iad"))).match(/unheard/g)).toHaveLength(2);

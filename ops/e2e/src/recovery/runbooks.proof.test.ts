@@ -201,8 +201,8 @@ describe("a lost region", { timeout: 300_000 }, () => {
     await fleet.loseDisks("fra");
     const steps = new Runbook("lost-region", fleet.patina);
     const fra = { REGION: "fra" };
-    await steps.next("checkpoint list", fra);
-    expect(await steps.next("checkpoint verify", fra)).toContain("whole");
+    await fleet.startAgents("fra");
+    await steps.next("verify");
     expect(await steps.next("region restore", fra)).toContain("generation");
     expect(await steps.next("region restore", fra)).toContain("as generation 2");
     await fleet.startAgents("fra");

@@ -1,17 +1,12 @@
 /** Lists a cluster's checkpoints and reads their manifests. */
 import { AppError } from "@patina/base";
-import { newestCheckpoint } from "./newest.js";
+import { type CatalogEntry, findTips } from "./branches.js";
+import { newestAt } from "./future-dated.js";
 import { damageIn, damaged, missing, damageError } from "./damage.js";
 import { latestGeneration, recordedGeneration } from "./generation.js";
-import { type IdParts, isManifestId, manifestIdOf, manifestKey, manifestPrefix, partsOfId } from "./keys.js";
+import { isManifestId, manifestIdOf, manifestKey, manifestPrefix, OPENING, partsOfId } from "./keys.js";
 import { type Manifest, parseManifest } from "./manifest.js";
 import type { ObjectStore } from "../object-store.js";
-
-export interface CatalogEntry extends IdParts {
-  readonly id: string;
-  /** The size of the manifest, not of the image: listing reads no object. */
-  readonly manifestBytes: number;
-}
 
 const NAMED_MAX = 5;
 const TIME = /^\d{4}-\d\d-\d\d/;
@@ -31,7 +26,7 @@ export async function listCheckpoints(objects: ObjectStore, cluster: string): Pr
 }
 
 /**
- * `which` is an id, "latest", or a time with its zone such as `2026-11-22T20:13:45Z`, which selects the newest checkpoint not
+ * `which` is an id, "latest", or a time with its zone such as `2026-11-22T20:13:45Z`, which selects the most complete checkpoint not
  * after it. Throws `checkpoint-unknown` with the existing checkpoints, `checkpoint-damaged`, and `bad-request` for a time
  * without a zone.
  */
@@ -43,13 +38,29 @@ export async function readManifest(objects: ObjectStore, cluster: string, which:
   throw await unknown(objects, cluster, which);
 }
 
-/** The id for `latest` or a time; anything else is returned as it is. Throws `checkpoint-unknown` and `bad-request`. */
-export async function selectCheckpoint(objects: ObjectStore, cluster: string, which: string): Promise<string> {
+/** The id for `latest` or a time; anything else is returned as it is. */
+async function selectCheckpoint(objects: ObjectStore, cluster: string, which: string): Promise<string> {
+  const { newest, listed } = await newestByDate(objects, cluster, which);
+  const upToNewest = listed.slice(0, listed.findIndex(({ id }) => id === newest) + 1);
+  if (partsOfId(newest)?.generation === OPENING) return newest;
+  return (await findTips(objects, cluster, upToNewest.reverse()))[0] ?? newest;
+}
+
+/**
+ * The last checkpoint that counts for `latest` or a time, and all checkpoints. Anything else is returned as it is, without a list.
+ * Throws `checkpoint-unknown` and `bad-request`.
+ */
+export async function newestByDate(
+  objects: ObjectStore,
+  cluster: string,
+  which: string,
+): Promise<{ readonly newest: string; readonly listed: readonly CatalogEntry[] }> {
   const atMs = timeOf(which);
-  if (which !== "latest" && atMs === undefined) return which;
-  const id = await seek(objects, cluster, atMs);
-  if (id === undefined) throw await unknown(objects, cluster, which);
-  return id;
+  if (which !== "latest" && atMs === undefined) return { newest: which, listed: [] };
+  const listed = await listCheckpoints(objects, cluster);
+  const newest = await seek(objects, cluster, listed, atMs);
+  if (newest === undefined) throw await unknown(objects, cluster, which);
+  return { newest, listed };
 }
 
 function timeOf(which: string): number | undefined {
@@ -65,15 +76,19 @@ function timeOf(which: string): number | undefined {
  * The newest checkpoint at `atMs`, or now. A generation without a checkpoint of its own has the one that it began with: newer
  * checkpoints of the previous generation hold the data that was rolled back.
  */
-async function seek(objects: ObjectStore, cluster: string, atMs: number | undefined): Promise<string | undefined> {
-  const listed = await listCheckpoints(objects, cluster);
+async function seek(
+  objects: ObjectStore,
+  cluster: string,
+  listed: readonly CatalogEntry[],
+  atMs: number | undefined,
+): Promise<string | undefined> {
+  if (listed.length === 0) return undefined;
+  const taken = listed.filter(({ generation }) => generation !== OPENING);
   const found =
-    atMs === undefined
-      ? await newestCheckpoint(objects, cluster, listed, await objects.now())
-      : listed.findLast(({ takenAtMs }) => takenAtMs <= atMs);
-  if (found === undefined || (await recordedGeneration(objects, cluster)) <= found.generation) return found?.id;
+    atMs === undefined ? newestAt(taken, await objects.now()) : taken.findLast(({ takenAtMs }) => takenAtMs <= atMs);
+  if ((await recordedGeneration(objects, cluster)) <= (found?.generation ?? 0)) return found?.id;
   const opened = await latestGeneration(objects, cluster);
-  if (opened === undefined || opened.atMs > (atMs ?? Infinity)) return found.id;
+  if (opened === undefined || opened.atMs > (atMs ?? Infinity)) return found?.id;
   if (opened.manifestId !== null) return opened.manifestId;
   throw new AppError(
     "checkpoint-unknown",

@@ -34,7 +34,8 @@ async function take(minute: number, level: Level = "base", parent?: Manifest, ge
 async function tried(which: string, ...damaged: readonly Manifest[]): Promise<string[]> {
   const search = await ChainSearch.from(objects, "iad", which);
   const ids: string[] = [];
-  for (let chain = await search.next(); chain !== undefined; chain = await search.next()) {
+  for (let branches = await search.next(); branches !== undefined; branches = await search.next()) {
+    const [chain] = branches;
     const { id } = must(chain.at(-1), "a checkpoint");
     ids.push(id);
     const part = chain.find((manifest) => damaged.some((it) => it.id === manifest.id));

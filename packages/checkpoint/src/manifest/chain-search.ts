@@ -1,15 +1,16 @@
 /**
- * Finds the newest checkpoint that can be restored. Only a restore shows whether one can, so the caller tries the chains in the
+ * Finds the most complete checkpoints that can be restored. Only a restore shows whether they can, so the caller tries the chains in the
  * order given here, and reports the damage that it meets. Every later checkpoint that builds on a damaged one is then left out.
  */
 import { AppError } from "@patina/base";
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import { DEFAULT_LIMITS } from "../limits.js";
 import type { ObjectStore } from "../object-store.js";
-import { listCheckpoints, readChain, readManifest, selectCheckpoint } from "./catalog.js";
+import { type CatalogEntry, COMPARED_MAX, findTips, ifReadable } from "./branches.js";
+import { newestByDate, readChain, readManifest } from "./catalog.js";
 import { damagedCheckpoint, isDamage } from "./damage.js";
 import { openedBy } from "./generation.js";
-import { partsOfId } from "./keys.js";
+import { OPENING, partsOfId } from "./keys.js";
 import type { Manifest } from "./manifest.js";
 
 /** A checkpoint that was tried, or whose manifest was read, and that cannot be restored. */
@@ -17,6 +18,12 @@ export interface Damaged {
   readonly checkpoint: string;
   readonly reason: string;
 }
+
+/** The manifests to restore in order: a base, and the deltas after it. */
+export type Chain = readonly Manifest[];
+
+/** The chain of each branch, the most complete first. Usually there is one. */
+export type Branches = readonly [Chain, ...Chain[]];
 
 /** Chains to try. Each try reads whole checkpoints, and a store that damages everything must not keep the caller for hours. */
 const TRIES_MAX = 10;
@@ -28,18 +35,18 @@ export class ChainSearch {
   readonly damaged: Damaged[] = [];
   readonly #objects: ObjectStore;
   readonly #cluster: string;
-  /** Newest first. */
-  readonly #candidates: readonly string[];
+  readonly #candidates: readonly CatalogEntry[] | string;
   /** The parent of each manifest that was read; null for a base. */
   readonly #parents = new Map<string, string | null>();
   readonly #onDamaged: (damaged: Damaged) => void;
+  readonly #unreadable = new Set<string>();
   #tries = 0;
 
-  /** `candidates` are checkpoint ids, newest first. */
+  /** `candidates` are checkpoints, newest first, or the id of the only one. */
   constructor(
     objects: ObjectStore,
     cluster: string,
-    candidates: readonly string[],
+    candidates: readonly CatalogEntry[] | string,
     onDamaged: (damaged: Damaged) => void = () => undefined,
   ) {
     this.#onDamaged = onDamaged;
@@ -58,30 +65,55 @@ export class ChainSearch {
     which: string,
     onDamaged?: (damaged: Damaged) => void,
   ): Promise<ChainSearch> {
-    const first = await selectCheckpoint(objects, cluster, which);
-    const candidates = first === which ? [first] : await notAfter(objects, cluster, first);
+    const { newest, listed } = await newestByDate(objects, cluster, which);
+    const candidates = newest === which ? which : await notAfter(objects, cluster, listed.toReversed(), newest);
     return new ChainSearch(objects, cluster, candidates, onDamaged);
   }
 
-  /** The manifests to restore in order, or undefined if no further checkpoint is worth a try. */
-  async next(): Promise<Manifest[] | undefined> {
+  /** Undefined if no further checkpoint is worth a try. */
+  async next(): Promise<Branches | undefined> {
     if (this.#tries++ >= TRIES_MAX) return undefined;
-    for (const [index, id] of this.#candidates.entries()) {
-      if (this.damaged.length > 0) await this.#readParents(this.#candidates.slice(index, index + READ_AHEAD));
-      if (await this.#buildsOnDamage(id)) continue;
-      try {
-        return await readChain(this.#objects, this.#cluster, id);
-      } catch (thrown) {
-        this.reject(id, thrown);
+    // Each round that fails rules out a candidate.
+    for (let tips = await this.#tips(); tips.length > 0; tips = await this.#tips()) {
+      const chains: Chain[] = [];
+      for (const id of tips) {
+        try {
+          chains.push(await readChain(this.#objects, this.#cluster, id));
+        } catch (thrown) {
+          this.reject(id, thrown);
+          this.#unreadable.add(id);
+          break;
+        }
       }
+      const [first, ...others] = chains;
+      if (first !== undefined && chains.length === tips.length) return [first, ...others];
     }
     return undefined;
+  }
+
+  async #tips(): Promise<string[]> {
+    const candidates = this.#candidates;
+    if (typeof candidates === "string") return this.damaged.length === 0 ? [candidates] : [];
+    const usable = this.damaged.length === 0 ? candidates : await this.#withoutDamage(candidates);
+    return findTips(this.#objects, this.#cluster, usable[0]?.generation === OPENING ? usable.slice(0, 1) : usable);
+  }
+
+  async #withoutDamage(candidates: readonly CatalogEntry[]): Promise<CatalogEntry[]> {
+    const usable: CatalogEntry[] = [];
+    for (const [index, entry] of candidates.entries()) {
+      if (usable.length >= COMPARED_MAX || entry.generation !== (usable[0] ?? entry).generation) break;
+      if (index % READ_AHEAD === 0)
+        await this.#readParents(candidates.slice(index, index + READ_AHEAD).map(({ id }) => id));
+      if (!this.#unreadable.has(entry.id) && !(await this.#buildsOnDamage(entry.id))) usable.push(entry);
+    }
+    return usable;
   }
 
   /** Notes why a checkpoint cannot be restored. Rethrows errors that are not about damage. */
   reject(checkpoint: string, thrown: unknown): void {
     if (!isDamage(thrown)) throw thrown;
     const damaged = { checkpoint: damagedCheckpoint(thrown) ?? checkpoint, reason: thrown.message };
+    if (this.damaged.some((known) => known.checkpoint === damaged.checkpoint)) return;
     this.damaged.push(damaged);
     this.#onDamaged(damaged);
   }
@@ -89,10 +121,9 @@ export class ChainSearch {
   /** The error for the case that `next` has found nothing. */
   get exhausted(): AppError {
     const [first = { checkpoint: "", reason: "it does not exist" }] = this.damaged;
-    const isOne = this.#candidates.length === 1;
-    const what = isOne
-      ? `${this.#candidates[0] ?? ""} cannot be restored`
-      : `no checkpoint of ${this.#cluster} can be restored`;
+    const candidates = this.#candidates;
+    const isOne = typeof candidates === "string";
+    const what = isOne ? `${candidates} cannot be restored` : `no checkpoint of ${this.#cluster} can be restored`;
     const hint = isOne
       ? "Use --from latest: it takes the newest checkpoint that can be restored."
       : "Look for an older copy of the object store: see ops/runbooks/lost-bucket.md.";
@@ -103,7 +134,6 @@ export class ChainSearch {
   }
 
   async #buildsOnDamage(id: string): Promise<boolean> {
-    if (this.damaged.length === 0) return false;
     for (let at: string | null = id; at !== null; at = this.#parents.get(at) ?? null) {
       await this.#readParents([at]);
       if (this.damaged.some(({ checkpoint }) => checkpoint === at)) return true;
@@ -130,15 +160,22 @@ export class ChainSearch {
  * A checkpoint and all before it, newest first. Checkpoints that a rollback discarded are left out: before a generation comes
  * the checkpoint that it began with.
  */
-async function notAfter(objects: ObjectStore, cluster: string, first: string): Promise<string[]> {
-  const listed = (await listCheckpoints(objects, cluster)).reverse();
-  const found: string[] = [];
-  let before = Infinity;
-  for (let newest = partsOfId(first); newest !== undefined && newest.generation < before;) {
-    const { generation, takenAtMs } = newest;
-    found.push(...listed.filter((it) => it.generation === generation && it.takenAtMs <= takenAtMs).map((it) => it.id));
-    before = generation; // A wrong record must not lead in a circle.
-    newest = partsOfId((await openedBy(objects, cluster, generation)) ?? "");
+async function notAfter(
+  objects: ObjectStore,
+  cluster: string,
+  newestFirst: readonly CatalogEntry[],
+  first: string,
+): Promise<CatalogEntry[]> {
+  let found: CatalogEntry[] = [];
+  // Generations must fall, so that a wrong record cannot lead in a circle.
+  for (let id = first, before = Infinity; ; id = (await openedBy(objects, cluster, before)) ?? "") {
+    while (partsOfId(id)?.generation === OPENING) {
+      found = found.concat(newestFirst.filter((it) => it.id === id));
+      id = (await ifReadable(objects, cluster, id))?.parent ?? "";
+    }
+    const { generation = Infinity, takenAtMs = 0 } = partsOfId(id) ?? {};
+    if (generation >= before) return found;
+    found = found.concat(newestFirst.filter((it) => it.generation === generation && it.takenAtMs <= takenAtMs));
+    before = generation;
   }
-  return found;
 }

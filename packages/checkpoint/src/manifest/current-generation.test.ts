@@ -95,7 +95,10 @@ test("the record of another cluster or generation is damage, and other files are
 
 test("after the store's clock was set back, the latest checkpoint is the one with the newest data", async () => {
   for (const minutes of [50, 60, 70]) await take(1, minutes);
-  const facts = sampleFacts({ generation: 1, takenAtMs: at(55), hlc: sampleFacts().hlc + 1n });
+  const holdings = new Map(
+    [...sampleFacts().holdings].map(([origin, held]) => [origin, { ...held, head: held.head + 1 }]),
+  );
+  const facts = sampleFacts({ generation: 1, takenAtMs: at(55), hlc: sampleFacts().hlc + 1n, holdings });
   const afterStep = await takeCheckpoint({ objects, cluster: "iad", path: join(scratch, "image"), facts });
   expect((await readManifest(objects, "iad", "latest")).id).toBe(afterStep.id);
 });

@@ -22,6 +22,8 @@ const generationSchema = z.object({
   floor: z.string().regex(/^\d{1,20}$/),
   atMs: z.number().int().nonnegative(),
   by: z.string(),
+  /** What the command needs to go on after an interruption, as JSON. Agents do not read it. */
+  resume: z.string().optional(),
 });
 
 export type GenerationRecord = z.infer<typeof generationSchema>;
@@ -35,6 +37,7 @@ export interface OpenGeneration {
   readonly floor: string;
   readonly atMs: number;
   readonly by: string;
+  readonly resume?: string;
 }
 
 /** Throws `checkpoint-conflict` with the existing record, unless that is identical. */
@@ -91,7 +94,7 @@ async function readGeneration(objects: ObjectStore, cluster: string, generation:
   throw unreadable(damaged(key, expected, `that of generation ${record.generation} of ${record.cluster}`));
 }
 
-function jsonIn(bytes: Uint8Array): unknown {
+export function jsonIn(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(Buffer.from(bytes).toString("utf8"));
   } catch {

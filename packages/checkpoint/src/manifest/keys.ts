@@ -8,6 +8,8 @@
  *     v1/<cluster>/damaged/<first 2 of name>/<name>.json   marks that chunk's object as damaged, so that it is not reused
  *     v1/<cluster>/claims/<generation>-<work>-<period>/<attempt>.json   which member does the work of a period
  *     v1/<cluster>/epochs/<10 digits>.json         the record that opened a generation
+ *     v1/<cluster>/finished/<10 digits>.json       says that the command which opened that generation ran to its end
+ *     v1/<cluster>/owners/<6 digits>.json          certificate authorities of the fleet that may write here
  *     v1/<cluster>/v/<id of a base>/<time>-<node>.json   a proof: the record of a test restore
  *     v1/<cluster>/pins/<id>/<n>.json              marks a checkpoint that is being restored
  *     v1/<cluster>/trash/<time>-<by>.json          a trash list: what is deleted a day later
@@ -20,6 +22,12 @@ const MANIFEST_ID = /^g(\d{6})-(\d{8}T\d{6}\.\d{3}Z)-(base|d[0-2])-[0-9a-f]{16}$
 /** From the longest to the shortest. A delta applies to the newest checkpoint of its own level or a longer one. */
 export const LEVELS = ["base", "d2", "d1", "d0"] as const;
 export type Level = (typeof LEVELS)[number];
+
+/**
+ * The generation in the id of an opening: the state that a restore prepares for the next generation. No cluster has this
+ * generation, so an opening means nothing until a generation's record names it.
+ */
+export const OPENING = 0;
 
 /** Work that members take turns at: checkpoints, test restores and pruning. */
 export type Work = Level | "drill" | "prune";
@@ -148,6 +156,18 @@ export function generationKey(cluster: string, generation: number): string {
 export function generationOfKey(key: string): number | undefined {
   const digits = /\/epochs\/(\d{10})\.json$/.exec(key)?.[1];
   return digits === undefined ? undefined : Number(digits);
+}
+
+export function finishedKey(cluster: string, generation: number): string {
+  return `${clusterPrefix(cluster)}finished/${String(generation).padStart(10, "0")}.json`;
+}
+
+export function ownerPrefix(cluster: string): string {
+  return `${clusterPrefix(cluster)}owners/`;
+}
+
+export function ownerKey(cluster: string, n: number): string {
+  return `${ownerPrefix(cluster)}${String(n).padStart(6, "0")}.json`;
 }
 
 function clusterPrefix(cluster: string): string {

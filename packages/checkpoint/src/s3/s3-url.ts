@@ -49,6 +49,7 @@ export function parseS3Url(text: string): S3Place {
   if (!parsed.success) throw refusal(`${url.href}: ${z.prettifyError(parsed.error)}`);
   const { endpoint, region, path_style, profile, checksums, create_only } = parsed.data;
   if (endpoint !== undefined) refuseCredentials(new URL(endpoint));
+  refuseIgnoredParts(url, `bucket ${bucket}${prefix === "" ? "" : `, under ${prefix}/,`} at ${endpoint ?? "Amazon"}`);
   return {
     url: url.href,
     bucket,
@@ -61,6 +62,26 @@ export function parseS3Url(text: string): S3Place {
     checksums: checksums ?? (endpoint === undefined ? "supported" : "required"),
     isCreateOnly: create_only ?? true,
   };
+}
+
+/** Earlier releases left these parts out without a word, so checkpoints may lie in `place`. */
+function refuseIgnoredParts(url: URL, place: string): void {
+  const used = new URL(url);
+  [used.port, used.hash] = ["", ""];
+  const names = [...url.searchParams.keys()];
+  const repeated = names.find((name, at) => names.indexOf(name) !== at);
+  if (repeated !== undefined) used.search = new URLSearchParams(Object.fromEntries(url.searchParams)).toString();
+  const refuse = (what: string, remedy: string): never => {
+    throw new AppError("object-store", `${url.href} ${what}`, {
+      hint: `${remedy} Checkpoints taken with this URL so far are in ${place}; to go on there, write ${used.href}`,
+    });
+  };
+  if (url.port !== "") {
+    const meant = `s3://${url.pathname.slice(1) || "BUCKET"}?endpoint=https://${url.host}`;
+    refuse("has a server where the bucket belongs", `For your own server, write ${meant} (or http://).`);
+  }
+  if (url.href.includes("#")) refuse('has a "#", which ends a URL', "Leave it out.");
+  if (repeated !== undefined) refuse(`has ${repeated} twice`, "Keep one.");
 }
 
 function parseUrl(text: string): URL {

@@ -16,6 +16,7 @@ export const SETUP_FAULTS = [
   "shared-address",
   "silent-seeds",
   "separate-store",
+  "foreign-store",
   "unusable-api",
   "unpublishable-apps",
   "unfinished-moves",
@@ -114,7 +115,7 @@ export class SetupFaults {
 export function watchSetup(
   { gossip, api }: DaemonConfig,
   driver: Pick<AgentDriver, "members" | "membership" | "store">,
-  checkpoints: Pick<CheckpointService, "separateStore"> | undefined,
+  checkpoints: Pick<CheckpointService, "separateStore" | "ownership"> | undefined,
   log: Logger,
 ): SetupFaults {
   return new SetupFaults({
@@ -123,6 +124,7 @@ export function watchSetup(
     silentSeeds: () => driver.membership.silentSeeds,
     others: {
       "separate-store": () => checkpoints?.separateStore.fault,
+      "foreign-store": () => checkpoints?.ownership.fault,
       "unusable-api": () => apiFault(api.advertise),
       "quarantined-changes": () => quarantineFault(driver.store.quarantinedCount()),
     },

@@ -7,6 +7,7 @@ import { AppError } from "@patina/base";
 import { agentConfigSchema, loadConfig } from "@patina/daemon";
 import { GLOBAL_CLUSTER } from "@patina/fleet";
 import { globalConfigSchema } from "@patina/global";
+import { claimantOf } from "@patina/recovery";
 import { regionalConfigSchema } from "@patina/regional";
 import { type Credentials, signIdentity } from "@patina/security";
 import { systemNow } from "@patina/system";
@@ -60,7 +61,10 @@ export async function checkAgent(file: string, env: NodeJS.ProcessEnv): Promise<
   const store = parts(z.looseObject({ cluster: shape.cluster, checkpoint: shape.checkpoint }));
   if (store !== undefined) {
     const release = actAs(credentials);
-    await add("checkpoint store", async () => checkStore(store, members));
+    const isKnown = members !== undefined && (members.gossip.tls === undefined || credentials !== undefined);
+    await add("checkpoint store", async () =>
+      checkStore(store, members, isKnown ? claimantOf(credentials) : undefined),
+    );
     release();
   }
   return findings;

@@ -5,9 +5,10 @@ import { connect, createServer } from "node:net";
 import { fileURLToPath } from "node:url";
 import { AppError, messageOf } from "@patina/base";
 import { PatinaClient } from "@patina/api/client";
-import { manifestKey, type ObjectStore, openCheckpointStore } from "@patina/checkpoint";
+import { type Claimant, foreignStore, manifestKey, type ObjectStore, standingOf } from "@patina/checkpoint";
 import type { DaemonConfig } from "@patina/daemon";
-import { newBytes, parseAddress, systemNow } from "@patina/system";
+import { openStore } from "@patina/recovery";
+import { parseAddress } from "@patina/system";
 import { type Finding, note, problem } from "./finding.js";
 
 const PEER_TIMEOUT_MS = 3000;
@@ -66,20 +67,43 @@ interface Notes {
   readonly notes: readonly { readonly level: string; readonly manifest: string; readonly atMs: number }[];
 }
 
-/** Opens the store, and looks there for the newest checkpoint that a peer knows. `members` is undefined if it has mistakes. */
+/** Opens the store, and looks there for the newest checkpoint that a peer knows. `members` and `claimant` are undefined if they have mistakes. */
 export async function checkStore(
   { checkpoint, cluster }: Pick<DaemonConfig, "checkpoint" | "cluster">,
   members: Members | undefined,
+  claimant: Claimant | undefined,
 ): Promise<readonly Finding[]> {
   if (checkpoint === undefined) return [note("checkpoint store", "there is none, so a lost region cannot be restored")];
-  const { store, key_file: keyFile } = checkpoint;
+  const { store, key_file: keyFile, retention } = checkpoint;
+  const objects = await openStore(store, keyFile);
   if (store.startsWith("file:") && !existsSync(fileURLToPath(store))) {
     const hint = "Create it on a volume that all agents of the cluster share.";
     return [problem("checkpoint store", `checkpoint.store: ${store} does not exist`, hint)];
   }
-  const objects = await openCheckpointStore(store, { wallMs: () => systemNow().wallMs, keyFile, entropy: newBytes });
   await objects.list(`${cluster.name}/`);
-  return members === undefined ? [] : checkShared(objects, members);
+  const standing = claimant && (await standingOf(objects, cluster.name, claimant));
+  if (standing === "foreign") throw foreignStore(objects, cluster.name);
+  // In a directory, a check by root would leave folders that the agent cannot write to.
+  const rights =
+    standing === "own" && store.startsWith("s3:") ? await checkRights(objects, cluster.name, retention) : [];
+  return [...rights, ...(members === undefined ? [] : await checkShared(objects, members))];
+}
+
+/** Tries what the agent will do. Where it may not delete, one small object stays. */
+async function checkRights(objects: ObjectStore, cluster: string, retention: string): Promise<readonly Finding[]> {
+  const key = `v1/${cluster}/check.json`;
+  await objects.putIfAbsent(key, Buffer.from("{}"));
+  await objects.get(key);
+  try {
+    await objects.delete(key);
+    return [];
+  } catch (thrown) {
+    if (!(thrown instanceof AppError && thrown.code === "object-store-access-denied")) throw thrown;
+    const text = `checkpoint.retention is "${retention}", but this machine may not delete in ${objects.url}`;
+    const hint =
+      'Allow it, or set "none" (`patina fleet init --retention none`, then `patina fleet renew`) and run `patina checkpoint prune --yes` daily.';
+    return retention === "none" ? [] : [problem("checkpoint store", text, hint)];
+  }
 }
 
 async function checkShared(objects: ObjectStore, { cluster, gossip, api }: Members): Promise<readonly Finding[]> {

@@ -10,7 +10,8 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
 import { formatAddress } from "@patina/endpoints";
-import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { type Fleet, type FleetAgent, GLOBAL_CLUSTER } from "@patina/fleet";
+import { checkpointConfigSchema } from "@patina/recovery";
 import { readJsonFile, writePublic } from "@patina/system";
 import { z } from "zod";
 import { type AuthorityDir, createAuthorityDir, isAuthorityDir, openAuthorityDir } from "../tls/authority-dir.js";
@@ -25,6 +26,8 @@ const machine = z.object({
   name: z.string(),
   /** A DNS name or an IP address, as all other machines reach it. */
   address: z.string(),
+  /** Where commands reach its API, if its configuration was changed to another port. */
+  api: z.url().optional(),
 });
 
 const planSchema = z.object({
@@ -33,6 +36,8 @@ const planSchema = z.object({
   retired: z.array(z.string()).default([]),
   locations: z.record(z.string(), z.object({ lat: z.number(), lon: z.number() })).default({}),
   checkpoints: z.string().optional(),
+  /** Which checkpoints the agents delete. */
+  retention: checkpointConfigSchema.shape.retention.unwrap().optional(),
   machines: z.array(machine),
 });
 
@@ -42,8 +47,8 @@ export type FleetPlan = z.infer<typeof planSchema>;
 export const GOSSIP_PORT = 7946;
 export const API_PORT = 8080;
 
-export function apiOf(address: string): string {
-  return `https://${formatAddress(address, API_PORT)}`;
+export function apiOf({ address, api }: Pick<Machine, "address" | "api">): string {
+  return api ?? `https://${formatAddress(address, API_PORT)}`;
 }
 
 export class FleetDir {
@@ -81,6 +86,15 @@ export class FleetDir {
     }
   }
 
+  /** The fleet as commands reach it. */
+  agents(): Fleet {
+    const { regions, machines, checkpoints } = this.read();
+    const agentsIn = (cluster: string): FleetAgent[] =>
+      machines.filter((each) => each.cluster === cluster).map((each) => ({ name: each.name, api: apiOf(each) }));
+    const byRegion = Object.fromEntries(regions.map((region) => [region, agentsIn(region)]));
+    return { regions: byRegion, global: agentsIn(GLOBAL_CLUSTER), checkpoints, identity: this.operator };
+  }
+
   write(plan: FleetPlan): void {
     writePublic(join(this.dir, "fleet.json"), `${JSON.stringify(plan, undefined, 2)}\n`);
   }
@@ -88,20 +102,19 @@ export class FleetDir {
   /** Adds the regions that are missing. The others, and all keys, stay as they are. */
   async init(
     regions: readonly string[],
-    checkpoints: string | undefined,
-    locations: FleetPlan["locations"],
+    { checkpoints, retention, locations }: Pick<FleetPlan, "checkpoints" | "retention" | "locations">,
   ): Promise<FleetPlan> {
     const isNew = !existsSync(join(this.dir, "fleet.json"));
     const before: FleetPlan = isNew ? { regions: [], retired: [], locations: {}, machines: [] } : this.read();
     const all = [...new Set([...before.regions, ...regions])];
     for (const cluster of [GLOBAL_CLUSTER, ...all]) await this.#ensureAuthority(cluster);
-    const store = checkpoints ?? before.checkpoints;
     const plan = {
       ...before,
       regions: all,
       retired: before.retired.filter((region) => !all.includes(region)),
       locations: { ...before.locations, ...locations },
-      ...(store === undefined ? {} : { checkpoints: store }),
+      checkpoints: checkpoints ?? before.checkpoints,
+      retention: retention ?? before.retention,
     };
     this.write(plan);
     return plan;

@@ -72,7 +72,10 @@ export async function machineFileOf(
   return { patina: "machine 1", cluster, name, config: stringify(configOf(plan, machine)), files, removed };
 }
 
-function configOf({ machines, checkpoints, locations }: FleetPlan, { cluster, name, address }: Machine): object {
+function configOf(
+  { machines, checkpoints, retention = "standard", locations }: FleetPlan,
+  { cluster, name, address }: Machine,
+): object {
   const { etc, data } = PLACES;
   const isGlobal = cluster === GLOBAL_CLUSTER;
   const everywhere = address.includes(":") ? "::" : "0.0.0.0";
@@ -94,13 +97,13 @@ function configOf({ machines, checkpoints, locations }: FleetPlan, { cluster, na
     },
     api: {
       address: formatAddress(everywhere, API_PORT),
-      advertise: apiOf(address),
+      advertise: apiOf({ address }),
       access: "enforce",
       ...(isGlobal ? {} : { authorities, local: { address: `unix:${data}/${cluster}/api.sock`, right: "write" } }),
     },
-    ...(isGlobal ? { borders: { authorities } } : { global: { apis: routers.map((router) => apiOf(router.address)) } }),
+    ...(isGlobal ? { borders: { authorities } } : { global: { apis: routers.map(apiOf) } }),
     ...featureSections(isGlobal ? "global" : "regional", { ui: { enabled: true }, history: { enabled: true } }),
-    ...(checkpoints === undefined ? {} : { checkpoint: { store: checkpoints, retention: "standard" } }),
+    ...(checkpoints === undefined ? {} : { checkpoint: { store: checkpoints, retention } }),
   };
 }
 

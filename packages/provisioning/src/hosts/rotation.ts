@@ -72,7 +72,7 @@ export async function machinesBehind(fleet: FleetDir, cluster: string, round: Ro
   const loaded = `patina_key_epoch{key="${round === "use" ? "newest" : "sealing"}"} ${newestEpoch(keyringOf(fleet, cluster))}\n`;
   const behind = await mapLimited(machinesIn(round === "use" ? "trust" : "use", cluster, machines), async (machine) => {
     try {
-      const metrics = await new PatinaClient(apiOf(machine.address), { timeoutMs: TIMEOUT_MS }).text("/metrics");
+      const metrics = await new PatinaClient(apiOf(machine), { timeoutMs: TIMEOUT_MS }).text("/metrics");
       return machine.cluster !== cluster || metrics.includes(loaded) ? [] : [`${machine.name}: has the old files`];
     } catch (thrown) {
       return [`${machine.name}: ${messageOf(thrown)}`];

@@ -1,8 +1,9 @@
 /** Opens the object store of a cluster's checkpoints with its key. */
-import { tmpdir } from "node:os";
+import { existsSync, readdirSync, readlinkSync, rmSync, statSync } from "node:fs";
+import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { AppError } from "@patina/base";
-import { type ObjectStore, openCheckpointStore } from "@patina/checkpoint";
+import { foreignStore, guardWrites, type ObjectStore, openCheckpointStore } from "@patina/checkpoint";
 import type { Fleet } from "@patina/fleet";
 import { newBytes, systemNow } from "@patina/system";
 
@@ -14,9 +15,31 @@ export async function checkpointStoreOf(fleet: Fleet, cluster: string): Promise<
       hint: 'Set checkpoint.store at its agents, or add "checkpoints": "file:///…" or "s3://…" to its fleet file.',
     });
   }
-  const keyFile = fleet.checkpoint_key_file;
-  return openCheckpointStore(checkpoints, { wallMs: () => systemNow().wallMs, keyFile, entropy: newBytes });
+  return openStore(checkpoints, fleet.checkpoint_key_file);
 }
 
-/** Test restores of this machine go to directories that begin with this path. `TMPDIR` selects another disk. */
-export const testRestorePrefix = (): string => join(tmpdir(), "patina-restore-");
+export async function openStore(url: string, keyFile: string | undefined): Promise<ObjectStore> {
+  return openCheckpointStore(url, { wallMs: () => systemNow().wallMs, keyFile, entropy: newBytes });
+}
+
+/** For a store that may be another fleet's. Not even a pin is written. */
+export function readOnly(objects: ObjectStore, cluster: string): ObjectStore {
+  return guardWrites(objects, async () => Promise.reject(foreignStore(objects, cluster)));
+}
+
+/**
+ * Test restores of this process go to directories that begin with this path. `TMPDIR` selects another disk. Deletes what killed commands
+ * have left there, which may be whole databases.
+ */
+export function testRestorePrefix(): string {
+  if (!existsSync("/proc/self/ns/pid")) return join(tmpdir(), "patina-restore-");
+  // A process id means nothing to another host or container that shares the directory.
+  const start = `patina-restore-${hostname()}-${readlinkSync("/proc/self/ns/pid").replaceAll(/\D/g, "")}-`;
+  for (const name of readdirSync(tmpdir()).filter((each) => each.startsWith(start))) {
+    const path = join(tmpdir(), name);
+    const isOwn = statSync(path, { throwIfNoEntry: false })?.uid === process.getuid?.();
+    if (isOwn && !existsSync(`/proc/${Number.parseInt(name.slice(start.length))}`))
+      rmSync(path, { recursive: true, force: true });
+  }
+  return join(tmpdir(), `${start}${readlinkSync("/proc/self")}-`);
+}

@@ -1,56 +1,87 @@
-/** Opens the next generation of a cluster. Every restore or rollback starts with this. */
-import { messageOf } from "@patina/base";
+/** Opens the next generation of a cluster, and finds one that an interrupted command has opened. */
+import { AppError, messageOf } from "@patina/base";
 import {
-  type GenerationRecord,
+  finishedKey,
+  latestGeneration,
   type Manifest,
   newestGeneration,
   type ObjectStore,
   openGeneration,
 } from "@patina/checkpoint";
-import { findRouter, type Fleet, GLOBAL_CLUSTER } from "@patina/fleet";
+import { findRouter, GLOBAL_CLUSTER } from "@patina/fleet";
+import { z } from "zod";
 import { floorOf } from "../restoring/adopt-chain.js";
+import type { AskedAgent } from "./agents.js";
+import { planSchema, type RestoreCluster, type RestorePlan } from "./request.js";
+import { regionsAt } from "./routers.js";
 
-export interface NextGeneration {
-  readonly cluster: string;
-  /** The checkpoint that the generation starts from; undefined for an empty cluster. */
-  readonly manifest: Manifest | undefined;
-  /** Generations that are in use: those of running agents, and the one that the global tier knows. */
-  readonly known: readonly number[];
-  readonly reason: string;
+/** By then the agents have followed on their own, and the same command means another restore. */
+const RESUMED_WITHIN_MS = 3_600_000;
+
+const resumeSchema = z.object({ request: z.string(), plan: planSchema });
+
+/** Above every generation that is in use. Chosen before the long work, so that of two operators at once only one can open it. */
+export async function nextGeneration(
+  restore: RestoreCluster,
+  objects: ObjectStore,
+  running: readonly AskedAgent[],
+): Promise<number> {
+  const known = [await newestGeneration(objects, restore.cluster), await publishedGeneration(restore)];
+  return Math.max(1, ...known, ...running.map(({ generation }) => generation)) + 1;
 }
 
-/**
- * The generation in which the global tier knows a region; 0 for an unknown region. It refuses lower ones, and an object store that was
- * emptied no longer knows how high they were.
- */
-export async function publishedGeneration(
-  fleet: Fleet,
-  cluster: string,
-  say: (message: string) => void,
-): Promise<number> {
+/** The global tier refuses lower generations than it knows, and an object store that was emptied no longer knows how high they were. */
+async function publishedGeneration({ fleet, cluster, say }: RestoreCluster): Promise<number> {
   if (cluster === GLOBAL_CLUSTER || fleet.global.length === 0) return 0;
   try {
-    const router = await findRouter(fleet);
-    const { regions } = await router.request<{ regions: { region: string; generation: number }[] }>("/v1/regions");
-    return regions.find(({ region }) => region === cluster)?.generation ?? 0;
+    return (await regionsAt(await findRouter(fleet))).find(({ region }) => region === cluster)?.generation ?? 0;
   } catch (thrown) {
     say(`the global tier does not answer, so only the object store knows earlier generations: ${messageOf(thrown)}`);
     return 0;
   }
 }
 
-/** If several operators do this at once, one succeeds and the others get `checkpoint-conflict`. */
-export async function openNextGeneration(objects: ObjectStore, next: NextGeneration): Promise<GenerationRecord> {
-  const { cluster, manifest, known, reason } = next;
-  const parent = Math.max(await newestGeneration(objects, cluster), manifest?.generation ?? 0, 1, ...known);
-  const nowMs = Math.floor(await objects.now());
-  return openGeneration(objects, cluster, {
-    generation: parent + 1,
-    parent,
+/** Throws `checkpoint-conflict` if another operator was first. */
+export async function openNextGeneration(
+  restore: RestoreCluster,
+  objects: ObjectStore,
+  opening: Manifest,
+  plan: RestorePlan,
+): Promise<void> {
+  const { cluster, reason } = restore;
+  const atMs = Math.floor(await objects.now());
+  await openGeneration(objects, cluster, {
+    generation: plan.generation,
+    parent: plan.generation - 1,
     reason,
-    manifestId: manifest?.id,
-    floor: String(manifest === undefined ? 0n : floorOf(manifest, nowMs)),
-    atMs: nowMs,
+    manifestId: opening.id,
+    floor: String(floorOf(opening, atMs)),
+    atMs,
     by: `patina ${reason}`,
+    resume: JSON.stringify({ request: requestOf(restore), plan }),
   });
+}
+
+/** Opening a further generation for the same request would discard what was written since the first. */
+export async function interruptedPlan(restore: RestoreCluster, objects: ObjectStore): Promise<RestorePlan | undefined> {
+  try {
+    const opened = await latestGeneration(objects, restore.cluster);
+    if (opened?.resume === undefined || (await objects.now()) - opened.atMs > RESUMED_WITHIN_MS) return undefined;
+    const { data: begun } = resumeSchema.safeParse(JSON.parse(opened.resume));
+    if (begun?.request !== requestOf(restore)) return undefined;
+    return (await objects.head(finishedKey(restore.cluster, opened.generation))) === undefined ? begun.plan : undefined;
+  } catch (thrown) {
+    // The next generation is the cure for a damaged record.
+    if (thrown instanceof SyntaxError || (thrown instanceof AppError && thrown.code.startsWith("checkpoint-")))
+      return undefined;
+    throw thrown;
+  }
+}
+
+export async function markFinished(objects: ObjectStore, { cluster, generation }: RestorePlan): Promise<void> {
+  await objects.putIfAbsent(finishedKey(cluster, generation), Buffer.from('{"fmt":1}'));
+}
+
+function requestOf({ from, source, reason }: RestoreCluster): string {
+  return JSON.stringify([from, source?.url, reason]);
 }

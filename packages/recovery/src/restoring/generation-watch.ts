@@ -4,13 +4,15 @@
  *
  * Checks on request, regularly, and more often while no other member answers, since members of another generation do not.
  */
-import { generationAfter, type ObjectStore } from "@patina/checkpoint";
+import { foreignStore, generationAfter, type ObjectStore, recordedGeneration, type Standing } from "@patina/checkpoint";
 import { AppError } from "@patina/base";
 
 export interface GenerationWatchOptions {
   readonly objects: ObjectStore;
   readonly cluster: { readonly name: string; readonly generation: number };
-  readonly isAlone: () => boolean;
+  /** The number of other members that answer. */
+  readonly others: () => number;
+  readonly standing: () => Promise<Standing>;
   /** The process must end: its next start restores the checkpoint of the new generation. */
   readonly onSuperseded: (error: AppError) => void;
   /** The check failed. */
@@ -18,8 +20,10 @@ export interface GenerationWatchOptions {
 }
 
 const ALONE_EVERY_MS = 30_000;
-/** While other members answer, only every fortieth check is made. */
+/** While other members answer, only every fortieth check also lists the checkpoints, in case that the record is lost. */
 const ROUTINE_EVERY = 40;
+/** In a larger cluster each member looks for the record less often, so that the store gets about one request a second. */
+const LOOKING_AT_ONCE = 30;
 
 export class GenerationWatch {
   readonly #options: GenerationWatchOptions;
@@ -33,10 +37,11 @@ export class GenerationWatch {
 
   /**
    * Returns the newest generation in the object store, and ends the agent if that is not its own. Throws as the object store
-   * does.
+   * does, and `store-foreign`.
    */
   async check(): Promise<number> {
     const { objects, cluster, onSuperseded } = this.#options;
+    if ((await this.#options.standing()) === "foreign") throw foreignStore(objects, cluster.name);
     const present = await generationAfter(objects, cluster.name, cluster.generation);
     if (present === undefined) return cluster.generation;
     const { generation, opened } = present;
@@ -61,10 +66,12 @@ export class GenerationWatch {
   }
 
   async #lookInTurn(): Promise<void> {
-    const isDue = this.#looks++ % ROUTINE_EVERY === 0 || this.#options.isAlone();
-    if (!isDue) return;
+    const { objects, cluster } = this.#options;
+    const [look, others] = [this.#looks++, this.#options.others()];
+    const isFull = look % ROUTINE_EVERY === 0 || others === 0;
+    if (!isFull && look % Math.ceil(others / LOOKING_AT_ONCE) !== 0) return;
     try {
-      await this.check();
+      if (isFull || (await recordedGeneration(objects, cluster.name)) > cluster.generation) await this.check();
     } catch (thrown) {
       this.#options.onFailed(thrown);
     }

@@ -1,16 +1,13 @@
-/**
- * Which checkpoint a node starts from. It must never be so old that rows come back whose deletions the peers have forgotten.
- */
+/** Which checkpoints a node starts from. */
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { defaultAgentConfig } from "@patina/agent";
 import { AppError, type ErrorCode, must, parseHoldings, type Write } from "@patina/base";
 import { type Manifest, MemoryObjectStore, type ObjectStore, openGeneration, takeCheckpoint } from "@patina/checkpoint";
 import { SqliteStore, takeDelta, takeImage } from "@patina/store";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { floorOf } from "./adopt-chain.js";
-import { BEGINNING_AGE_MAX_MS, prepareDataDir } from "./prepare-data-dir.js";
+import { prepareDataDir } from "./prepare-data-dir.js";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);";
 const HOUR = 3_600_000;
@@ -153,7 +150,7 @@ describe("a node whose generation was rolled back", () => {
     return readFileSync(join(dir, must(quarantine, "a quarantine"), "salvage.ndjson"), "utf8");
   };
 
-  test("starts from the checkpoint that opened the generation, while deletions since then are remembered", async () => {
+  test("starts from the checkpoint that opened the generation", async () => {
     nowMs += HOUR / 2;
     expect(await start("straggler")).toBe(2);
     expect(write("straggler", 2)).toEqual(["a", "b"]);
@@ -171,17 +168,12 @@ describe("a node whose generation was rolled back", () => {
     expect(salvaged()).toContain("late");
   });
 
-  test.each([{ bootstrap: true }, { bootstrap: false }])(
-    "begins empty where there is none that is fresh enough, or it may take none: $bootstrap",
-    async ({ bootstrap }) => {
-      nowMs += DAY;
-      await checkpointOf("live");
-      nowMs += bootstrap ? DAY : 0;
-      expect(await start("straggler", { bootstrap })).toBe(2);
-      expect(readdirSync(dirOf("straggler"))).toEqual(["node.json"]);
-      expect(salvaged()).toContain("late");
-    },
-  );
+  test("begins empty if it may take no checkpoint, and other members have the data", async () => {
+    await checkpointOf("live");
+    expect(await start("straggler", { bootstrap: false })).toBe(2);
+    expect(readdirSync(dirOf("straggler"))).toEqual(["node.json"]);
+    expect(salvaged()).toContain("late");
+  });
 
   test("starts from the checkpoint that opened the generation, however old, if no node has started it yet", async () => {
     nowMs += 30 * DAY;
@@ -191,16 +183,14 @@ describe("a node whose generation was rolled back", () => {
 });
 
 describe("a node without data", () => {
-  test("starts from a recent checkpoint, and not from one that is old or dated in the future", async () => {
+  test("starts from a checkpoint of any age, though an empty agent has taken newer ones", async () => {
     write("live", 1, put("a"));
     await checkpointOf("live");
-    await start("fresh");
-    expect(write("fresh", 1)).toEqual(["a"]);
-    nowMs += 2 * HOUR;
-    await start("old");
-    await checkpointOf("live", nowMs + 30 * DAY);
-    await start("ahead");
-    expect([existsSync(databaseOf("old")), existsSync(databaseOf("ahead"))]).toEqual([false, false]);
+    nowMs += 30 * DAY;
+    write("empty", 1, put("b"));
+    await checkpointOf("empty");
+    await start("lost");
+    expect(write("lost", 1)).toEqual(["a", "b"]);
   });
 
   test("starts from the intact part of a damaged checkpoint, and empty if there is none", async () => {
@@ -230,25 +220,32 @@ describe("a node without data", () => {
     await expect(start("lost")).rejects.toMatchObject({ code: "checkpoint-damaged" });
   });
 
-  test.each<{ code: ErrorCode; starts: boolean }>([
-    { code: "object-store-unreachable", starts: true },
-    { code: "sealing-key-wrong", starts: false },
-    { code: "checkpoint-forged", starts: false },
-    { code: "disk-full", starts: false },
-  ])("starts empty when the store is out of reach, and not when a person must act: $code", async ({ code, starts }) => {
+  /** A store with a checkpoint, whose first two reads fail. */
+  async function failingStore(code: ErrorCode): Promise<ObjectStore> {
     write("live", 1, put("a"));
     await checkpointOf("live");
-    const store = new Proxy<ObjectStore>(objects, {
+    let failures = 2;
+    return new Proxy<ObjectStore>(objects, {
       get: (target, name: keyof ObjectStore) => {
-        if (name === "get") throw new AppError(code, "no");
+        if (name === "get" && failures-- > 0) throw new AppError(code, "no");
         const found = target[name];
         return typeof found === "function" ? found.bind(target) : found;
       },
     });
-    if (starts) expect(await start("lost", { store })).toBe(1);
-    else await expect(start("lost", { store })).rejects.toMatchObject({ code });
-    expect(said.some((message) => message.includes("starts empty"))).toBe(starts);
+  }
+
+  test("waits while the store is out of reach", async () => {
+    await start("lost", { store: await failingStore("object-store-unreachable") });
+    expect(write("lost", 1)).toEqual(["a"]);
+    expect(said.filter((message) => message.includes("waits for the store"))).toHaveLength(2);
   });
+
+  test.each<ErrorCode>(["sealing-key-wrong", "checkpoint-forged", "disk-full"])(
+    "ends when a person must act: %s",
+    async (code) => {
+      await expect(start("lost", { store: await failingStore(code) })).rejects.toMatchObject({ code });
+    },
+  );
 });
 
 describe("with a damaged or emptied object store", () => {
@@ -287,8 +284,4 @@ test("a node that missed two rollbacks starts from the second", async () => {
   expect(await start("straggler")).toBe(3);
   expect(await start("live")).toBe(3);
   expect([existsSync(databaseOf("straggler")), existsSync(databaseOf("live"))]).toEqual([false, false]);
-});
-
-test("the oldest usable checkpoint is younger than any deletion that peers have forgotten", () => {
-  expect(BEGINNING_AGE_MAX_MS).toBeLessThan(defaultAgentConfig.tombstoneTtlMs);
 });

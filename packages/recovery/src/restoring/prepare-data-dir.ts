@@ -1,6 +1,6 @@
 /**
  * Runs before an agent opens its data directory. A node without data, and a node whose generation was rolled back, start from
- * the newest checkpoint or from the checkpoint that opened the current generation. So a lost node, a lost region and a rolled-
+ * everything that the store has, however old, or from the checkpoint that opened the current generation. So a lost node, a lost region and a rolled-
  * back region all recover by starting their agents.
  *
  * The old directory is kept under another name, with a file of all rows that the checkpoint lacks.
@@ -8,7 +8,8 @@
 import { copyFile } from "node:fs/promises";
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { AppError, messageOf, must } from "@patina/base";
+import { setTimeout as delay } from "node:timers/promises";
+import { AppError, messageOf } from "@patina/base";
 import {
   chainBytes,
   ChainSearch,
@@ -17,9 +18,12 @@ import {
   type GenerationRecord,
   generationAfter,
   isDamage,
-  isFutureDated,
+  type Branches,
+  type Claimant,
+  foreignStore,
+  standingOf,
   listCheckpoints,
-  newestCheckpoint,
+  newestAt,
   type Manifest,
   manifestHoldings,
   type ObjectStore,
@@ -31,8 +35,10 @@ import {
   quarantineDataDir,
 } from "@patina/checkpoint";
 import { DataDir } from "@patina/data-dir";
-import { generationIn, salvage } from "@patina/store";
+import { generationIn, revokedIn, revokeIn, salvage } from "@patina/store";
+import { newNodeId } from "@patina/system";
 import { adoptChain } from "./adopt-chain.js";
+import { mergeBranches, tipOf } from "./restore-aside.js";
 
 export interface Start {
   readonly objects: ObjectStore | undefined;
@@ -40,17 +46,18 @@ export interface Start {
   readonly nodeDir: string;
   /** Whether a node without data starts from a checkpoint. */
   readonly bootstrap: boolean;
+  /** Left out by a caller that has made sure that the store is this fleet's. */
+  readonly claimant?: Claimant;
   /** A checkpoint cannot be restored. */
   readonly onDamaged?: (checkpoint: string, reason: string) => void;
   /** Receives each step with its reason, for the log. */
   readonly say: (message: string, details: Readonly<Record<string, string | number>>) => void;
+  readonly onProgress?: OnProgress;
 }
 
-/**
- * Members remember deletions for longer than this (`tombstoneTtlMs` of the agent), except when there are very many. So peers
- * can still tell a copy of this age about all deletions. If not, the agent detects it and starts empty.
- */
-export const BEGINNING_AGE_MAX_MS = 3_600_000;
+/** The pause between two tries to reach the store doubles from the first value to the second. */
+const RETRY_MIN_MS = 250;
+const RETRY_MAX_MS = 10_000;
 
 /** Files of the node itself, which survive a restore. */
 const OWN_FILES = ["node.json", "peers.json", "routers.json"];
@@ -58,28 +65,43 @@ const OWN_FILES = ["node.json", "peers.json", "routers.json"];
 const FIRST_GENERATION = 1;
 
 /**
- * Returns the generation for a node without data. Throws `data-dir-in-use`, `disk-full`, `checkpoint-damaged`, and other errors
- * that need a person. If the object store is unreachable, the node starts with its present data; members of another generation
- * would refuse it.
+ * Returns the generation for a node without data. Throws `data-dir-in-use`, `disk-full`, `checkpoint-damaged`, `store-foreign`, and
+ * other errors that need a person. While the store is out of reach, a node with usable data starts with it. Any other node waits for as
+ * long as it takes: it cannot tell a lost region from a new one.
  */
 export async function prepareDataDir(start: Start): Promise<number> {
-  const { objects, cluster, nodeDir, say } = start;
+  const { objects, cluster, nodeDir, bootstrap, say } = start;
   await completeRestore(nodeDir); // Finishes a restore that was killed between its two renames.
   if (objects === undefined) return FIRST_GENERATION;
   DataDir.assertUnused(nodeDir);
   const present = generationIn(join(nodeDir, DATABASE_FILE));
-  try {
-    const known = present ?? FIRST_GENERATION;
-    const now = (await generationAfter(objects, cluster, known)) ?? { generation: known, opened: undefined };
-    if (present === undefined) await beginFromCheckpoint(start, objects, now);
-    else if (now.generation > present) await beginAnew(start, objects, now, present);
-    return now.generation;
-  } catch (thrown) {
-    const isOutOfReach = thrown instanceof AppError && thrown.code.startsWith("object-store");
-    if (!isOutOfReach) throw thrown;
-    const begins = present === undefined ? "starts empty" : `starts with generation ${present}, as it is`;
-    say(`cannot read checkpoints: this node ${begins}`, { code: thrown.code, reason: thrown.message });
-    return FIRST_GENERATION;
+  let needsStore = present === undefined && bootstrap;
+  for (let pauseMs = RETRY_MIN_MS; ; pauseMs = Math.min(2 * pauseMs, RETRY_MAX_MS)) {
+    try {
+      const now = await generationAfter(objects, cluster, present ?? FIRST_GENERATION);
+      if (present !== undefined && now === undefined) return present;
+      if (start.claimant && (await standingOf(objects, cluster, start.claimant)) === "foreign") {
+        if (present === undefined) throw foreignStore(objects, cluster);
+        return present; // Another fleet's restore does not concern this node.
+      }
+      needsStore = true;
+      const current = now ?? { generation: FIRST_GENERATION, opened: undefined };
+      await (present === undefined
+        ? beginFromCheckpoint(start, objects, current)
+        : beginAnew(start, objects, current, present));
+      return current.generation;
+    } catch (thrown) {
+      if (!(thrown instanceof AppError && thrown.code.startsWith("object-store"))) throw thrown;
+      const details = { code: thrown.code, reason: thrown.message };
+      if (!needsStore) {
+        const begins = present === undefined ? "starts empty" : `starts with generation ${present}, as it is`;
+        say(`cannot read checkpoints: this node ${begins}`, details);
+        return FIRST_GENERATION;
+      }
+      const hint = "If other members run, checkpoint.bootstrap = false lets an empty node copy their data instead.";
+      say("cannot read checkpoints: this node has no usable data, and waits for the store", { ...details, hint });
+      await delay(pauseMs);
+    }
   }
 }
 
@@ -90,7 +112,7 @@ async function beginFromCheckpoint(start: Start, objects: ObjectStore, now: Curr
 }
 
 /**
- * Starts from the newest checkpoint of the generation that can be restored, or else from the one that opened the generation. False if
+ * Starts from all branches of the generation that can be restored, or else from the one that opened the generation. False if
  * none can be used, so that the node copies everything from its peers. Throws `checkpoint-damaged` if the damaged checkpoint has the
  * only copy of the region.
  */
@@ -103,31 +125,23 @@ async function beginFromIntact(
   const { cluster, bootstrap, onDamaged } = start;
   const nowMs = await objects.now();
   const own = (await listCheckpoints(objects, cluster)).filter(({ generation }) => generation >= now.generation);
-  const young = own.filter(({ takenAtMs }) => isYoung(takenAtMs, nowMs) && !isFutureDated(takenAtMs, nowMs));
-  const newest = bootstrap ? await newestCheckpoint(objects, cluster, own, nowMs) : undefined;
-  const candidates = young.flatMap(({ id }) => (newest !== undefined && id <= newest.id ? [id] : [])).reverse();
+  if (!bootstrap && own.length > 0) return false;
+  const newest = newestAt(own, nowMs)?.id ?? "";
+  const candidates = own.filter(({ id }) => id <= newest).reverse();
   const search = new ChainSearch(objects, cluster, candidates, ({ checkpoint, reason }) => {
     onDamaged?.(checkpoint, reason);
   });
-  for (let chain = await search.next(); chain !== undefined; chain = await search.next()) {
+  for (let branches = await search.next(); branches !== undefined; branches = await search.next()) {
     try {
-      await beginFrom({ ...start, objects, chain, fence });
+      await beginFrom({ ...start, objects, branches, fence });
       return true;
     } catch (thrown) {
-      search.reject(must(chain.at(-1), "a checkpoint").id, thrown);
+      search.reject(tipOf(branches[0]).id, thrown);
     }
   }
-  const opened = openingOf(now, own.length > 0, nowMs);
-  return opened !== undefined && beginFromOpening(start, objects, { opened, fence, hasOwn: own.length > 0 });
-}
-
-/**
- * The record of a generation that began with a checkpoint, if a node may still start from it: members must remember all deletions since
- * then, or deleted rows would come back. A generation without a checkpoint of its own has not started yet, so the age does not matter.
- */
-function openingOf({ opened }: CurrentGeneration, hasOwn: boolean, nowMs: number): GenerationRecord | undefined {
-  if (opened === undefined || opened.manifestId === null) return undefined;
-  return hasOwn && !isYoung(opened.atMs, nowMs) ? undefined : opened;
+  const { opened } = now;
+  if (opened === undefined || opened.manifestId === null) return false;
+  return beginFromOpening(start, objects, { opened, fence, hasOwn: own.length > 0 });
 }
 
 /** Every member must start from the same state here, so no older checkpoint can replace a damaged one. */
@@ -139,7 +153,7 @@ async function beginFromOpening(
   const { opened, fence, hasOwn } = from;
   try {
     const chain = await readChain(objects, start.cluster, opened.manifestId ?? "");
-    await beginFrom({ ...start, objects, chain, opened, fence });
+    await beginFrom({ ...start, objects, branches: [chain], opened, fence });
     return true;
   } catch (thrown) {
     if (!isDamage(thrown)) throw thrown;
@@ -176,13 +190,9 @@ async function beginAnew(start: Start, objects: ObjectStore, now: CurrentGenerat
   say("this node starts empty; its old data directory was moved", { quarantine });
 }
 
-function isYoung(atMs: number, nowMs: number): boolean {
-  return Math.abs(nowMs - atMs) <= BEGINNING_AGE_MAX_MS;
-}
-
 export interface BeginFrom extends Pick<Start, "nodeDir" | "say"> {
   readonly objects: ObjectStore;
-  readonly chain: readonly Manifest[];
+  readonly branches: Branches;
   /** The generation to open; without it the node joins the checkpoint's own. */
   readonly opened?: GenerationRecord;
   /** The old directory's rows beyond this checkpoint are saved to a file. */
@@ -195,11 +205,12 @@ export interface BeginFrom extends Pick<Start, "nodeDir" | "say"> {
  * there was one; its `salvage.ndjson` has the rows that the checkpoint lacks.
  */
 export async function beginFrom(begin: BeginFrom): Promise<string | undefined> {
-  const { objects, nodeDir, chain, opened, fence, say, onProgress } = begin;
-  const newest = must(chain.at(-1), "a checkpoint");
+  const { objects, nodeDir, branches, opened, fence, say, onProgress } = begin;
+  const [chain] = branches;
+  const newest = tipOf(chain);
   const generation = opened?.generation ?? newest.generation;
-  const bytes = chainBytes(chain);
-  say("this node starts from a checkpoint", { checkpoint: newest.id, generation, bytes });
+  const bytes = chainBytes(branches.flat());
+  say("this node starts from a checkpoint", { checkpoint: newest.id, generation, bytes, branches: branches.length });
   const { quarantine } = await restoreDataDir({
     objects,
     chain,
@@ -209,6 +220,10 @@ export async function beginFrom(begin: BeginFrom): Promise<string | undefined> {
     isDone: (image) => generationIn(image) === generation,
     prepare: async (image, deltas) => {
       adoptChain(image, chain, deltas, opened);
+      const onUnmerged = ({ code, message, hint = "" }: AppError): void =>
+        say(`only the first is restored: ${message}`, { code, hint });
+      await mergeBranches(image, branches, { objects, prefix: `${image}.branch-`, onUnmerged });
+      revokeIn(image, revocationsIn(nodeDir, say), { node: newNodeId(), wallMs: Math.floor(await objects.now()) });
       await keepOwnFiles(nodeDir, dirname(image));
       if (fence !== undefined) salvageInto(nodeDir, fence, say);
     },
@@ -218,9 +233,13 @@ export async function beginFrom(begin: BeginFrom): Promise<string | undefined> {
   return quarantine;
 }
 
+export function quarantineName(generation: number): string {
+  return `replaced-by-generation-${generation}`;
+}
+
 /** The first name may be taken by an earlier restore into the same generation. */
 function quarantineNameIn(nodeDir: string, generation: number): string {
-  const name = `replaced-by-generation-${generation}`;
+  const name = quarantineName(generation);
   for (let n = 1; ; n++) {
     const candidate = n === 1 ? name : `${name}-${n}`;
     if (!existsSync(`${nodeDir}.${candidate}`)) return candidate;
@@ -243,4 +262,15 @@ function salvageInto(nodeDir: string, since: Manifest, say: Start["say"]): void 
     // The database itself is kept, so an unreadable one must not block the recovery.
     say("cannot save the rows that the checkpoint lacks", { reason: messageOf(thrown) });
   }
+}
+
+/** This node may know of revocations that the restore could not see, because the node was down, or they came a moment later. */
+function revocationsIn(nodeDir: string, say: Start["say"]): ReadonlySet<string> {
+  const database = join(nodeDir, DATABASE_FILE);
+  try {
+    if (generationIn(database) !== undefined) return revokedIn(database);
+  } catch (thrown) {
+    say("cannot read which tokens the old database has revoked", { reason: messageOf(thrown) });
+  }
+  return new Set();
 }

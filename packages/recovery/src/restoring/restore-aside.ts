@@ -4,7 +4,12 @@
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
+import { AppError, must } from "@patina/base";
+import { mergeImages } from "@patina/store";
 import {
+  type Branches,
+  type Chain,
+  type OnProgress,
   type Damaged,
   DATABASE_FILE,
   type Manifest,
@@ -29,11 +34,12 @@ export interface RestoreAside {
   readonly prefix: string;
   /** Decompresses in the calling thread instead of Node's thread pool. */
   readonly isInWorker?: boolean;
+  readonly onProgress?: OnProgress | undefined;
 }
 
 /** Returns what `use` makes of the restored database. Throws `disk-full` before it fetches anything, and `checkpoint-damaged`. */
-export async function restoreAside<T>(restore: RestoreAside, use: (database: string) => T): Promise<T> {
-  const { objects, chain, prefix, isInWorker = false } = restore;
+export async function restoreAside<T>(restore: RestoreAside, use: (database: string) => T | Promise<T>): Promise<T> {
+  const { objects, chain, prefix, isInWorker = false, onProgress = () => undefined } = restore;
   const aside = await mkdtemp(prefix);
   const restored = join(aside, "node");
   try {
@@ -42,38 +48,87 @@ export async function restoreAside<T>(restore: RestoreAside, use: (database: str
       chain,
       dataDir: restored,
       replace: false,
+      onProgress,
       quarantineName: "old",
       prepare: async (image, deltas) => adoptChain(image, chain, deltas, undefined),
       ...(isInWorker ? { unpack: unpackInCallingThread } : {}),
     });
-    return use(join(restored, DATABASE_FILE));
+    return await use(join(restored, DATABASE_FILE));
   } finally {
     await removeGently(join(restored, DATABASE_FILE));
     await rm(aside, { recursive: true, force: true });
   }
 }
 
-export interface Restorable {
-  readonly chain: readonly Manifest[];
-  /** Newer checkpoints that cannot be restored. */
+export function tipOf(chain: Chain): Manifest {
+  return must(chain.at(-1), "a checkpoint");
+}
+
+export interface MergeBranches extends Omit<RestoreAside, "chain"> {
+  /** Receives a branch that cannot be merged, with its restored database. Without this, such a branch is an error. */
+  readonly onUnmerged?: (error: AppError, database: string) => void;
+}
+
+/** Adds the further branches to `database`, which was restored from the first. Throws `checkpoint-branches`, and like `restoreAside`. */
+export async function mergeBranches(
+  database: string,
+  [first, ...others]: Branches,
+  merge: MergeBranches,
+): Promise<void> {
+  for (const chain of others) {
+    await restoreAside({ ...merge, chain }, (other) => {
+      if (mergeImages(database, other)) return;
+      const error = unmergeable([tipOf(first), tipOf(chain)]);
+      if (merge.onUnmerged === undefined) throw error;
+      merge.onUnmerged(error, other);
+    });
+  }
+}
+
+function unmergeable(tips: readonly Manifest[]): AppError {
+  const named = tips.map(({ id, by }) => `${id} of node ${by.node.slice(0, 8)}`).join(" and ");
+  return new AppError(
+    "checkpoint-branches",
+    `${named} each have writes that the other lacks, and were apart too long to be merged`,
+    {
+      hint: "Compare them with `patina checkpoint export`, and restore one by its id.",
+      details: { checkpoints: tips.map(({ id }) => id) },
+    },
+  );
+}
+
+export interface RestoreState extends MergeBranches {
+  readonly cluster: string;
+  /** `latest` or a time, for everything that the store has up to then. An id selects only that checkpoint. */
+  readonly which: string;
+  readonly onDamaged?: (damaged: Damaged) => void;
+}
+
+export interface RestoredState {
+  /** A temporary file, which the caller may change. */
+  readonly database: string;
+  readonly branches: Branches;
+  /** Checkpoints that were left out, because they cannot be restored. */
   readonly damaged: readonly Damaged[];
 }
 
-/**
- * The newest checkpoint that a test restore accepts, at or before `which`: `latest` or a time. If `which` is an id, only that
- * checkpoint is tried. Throws `checkpoint-damaged` if none can be restored.
- */
-export async function newestRestorable(
-  { cluster, which, ...restore }: Omit<RestoreAside, "chain"> & { readonly cluster: string; readonly which: string },
-  onDamaged?: (damaged: Damaged) => void,
-): Promise<Restorable> {
-  const search = await ChainSearch.from(restore.objects, cluster, which, onDamaged);
-  for (let chain = await search.next(); chain !== undefined; chain = await search.next()) {
+/** Returns what `use` makes of the most complete state that can be restored. Throws `checkpoint-damaged` if none can. */
+export async function withRestoredState<T>(
+  restore: RestoreState,
+  use: (state: RestoredState) => T | Promise<T>,
+): Promise<T> {
+  const search = await ChainSearch.from(restore.objects, restore.cluster, restore.which, restore.onDamaged);
+  for (let branches = await search.next(); branches !== undefined; branches = await search.next()) {
+    const attempt = { isRestored: false };
     try {
-      await restoreAside({ ...restore, chain }, () => undefined);
-      return { chain, damaged: search.damaged };
+      return await restoreAside({ ...restore, chain: branches[0] }, async (database) => {
+        await mergeBranches(database, branches, restore);
+        attempt.isRestored = true;
+        return use({ database, branches, damaged: search.damaged });
+      });
     } catch (thrown) {
-      search.reject(chain.at(-1)?.id ?? which, thrown);
+      if (attempt.isRestored) throw thrown;
+      search.reject(tipOf(branches[0]).id, thrown);
     }
   }
   throw search.exhausted;

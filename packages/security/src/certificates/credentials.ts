@@ -60,6 +60,11 @@ export function expiryOf(certificate: X509Certificate): number {
   return Date.parse(certificate.validTo);
 }
 
+/** The SHA-256 of each authority's certificate, as `openssl x509 -fingerprint -sha256` prints it. Throws `config-invalid`. */
+export function fingerprintsOf(ca: string): string[] {
+  return certificatesIn(ca, "ca").map(({ fingerprint256 }) => fingerprint256);
+}
+
 function certificatesIn(pem: string, key: string): X509Certificate[] {
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
   if (blocks.length === 0) throw invalid(key, "it holds no certificate");

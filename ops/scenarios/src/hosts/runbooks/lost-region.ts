@@ -15,12 +15,17 @@ export const lostRegion: Followed = {
     await waitUntilCovered(deployment, "fra");
     const before = await digestOf(first);
     await Promise.all(members.map(async ({ service }) => service.kill()));
+    for (const { host } of members) rmSync(host.path("/var/lib/patina/fra"), { recursive: true });
+    await deployment.start("fra");
+    await page.next("verify");
+    expectThat((await digestOf(first)) === before, "the agents have restored themselves");
+    say("all disks were lost, and the agents have restored themselves");
+
+    await Promise.all(members.map(async ({ service }) => service.kill()));
     rmSync(first.host.path("/var/lib/patina/fra"), { recursive: true });
     say("no agent of the region runs, and a disk is gone");
 
     const fra = { REGION: "fra" };
-    await page.next("checkpoint list", fra);
-    expectThat((await page.next("checkpoint verify", fra)).includes("whole"), "the newest checkpoint is whole");
     expectThat((await page.next("region restore", fra)).includes("generation"), "the plan names the generation");
     const told = await page.next("region restore", fra);
     expectThat(/restored from .* as generation \d/.test(told), `the region is restored: ${told}`);

@@ -1,0 +1,37 @@
+/** `patina checkpoint adopt`: declares a store to be a fleet's own, when neither an authority nor a member is left to prove it. */
+import { AppError } from "@patina/base";
+import { claimStore } from "@patina/checkpoint";
+import { openStore, PLAINTEXT } from "@patina/recovery";
+import { type Command, Option } from "commander";
+import { authoritiesIn } from "../contexts/claimant.js";
+import { note } from "../output.js";
+
+export function addCheckpointAdopt(checkpoint: Command): void {
+  checkpoint
+    .command("adopt")
+    .description("let a fleet with a new authority write to the store of the fleet that it replaces")
+    .argument("<url>", "the store")
+    .argument("<cluster>", "a region, or `global`")
+    .option("--ca <file>", "the cluster's authority, such as patina-fleet/authorities/CLUSTER/ca.crt")
+    .addOption(new Option("--plaintext", "for a cluster without certificates").conflicts("ca"))
+    .addOption(new Option("--key-file <file>", "for a signed or encrypted store").env("PATINA_CHECKPOINT_KEY_FILE"))
+    .action(adopt);
+}
+
+async function adopt(
+  url: string,
+  cluster: string,
+  { ca, plaintext, keyFile }: { ca?: string; plaintext?: boolean; keyFile?: string },
+): Promise<void> {
+  const claimant = plaintext === true ? PLAINTEXT : { authorities: authoritiesIn(ca ?? ""), nodes: [] };
+  if (claimant.authorities.length === 0) {
+    throw new AppError("bad-request", ca === undefined ? "--ca is missing" : `--ca: there is no file ${ca}`, {
+      hint: `Name the certificate of the cluster's authority, such as patina-fleet/authorities/${cluster}/ca.crt.`,
+    });
+  }
+  const objects = await openStore(url, keyFile);
+  await claimStore(objects, cluster, claimant, true);
+  note(
+    `This fleet may now write the checkpoints of ${cluster} in ${objects.url}. No agent of the former fleet may still use them.`,
+  );
+}

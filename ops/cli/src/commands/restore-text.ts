@@ -1,0 +1,66 @@
+/** The plan and the result of a restore or a rollback, for people. */
+import type { RestoredCluster } from "@patina/recovery";
+import { renderTable } from "../output.js";
+
+export function planText(plan: RestoredCluster, isCopy: boolean): string {
+  const { checkpoint, takenAt, lostSeconds, checkpoints, bytes, storedBytes, rows, changed, running, generation } =
+    plan;
+  const whileRunning = [
+    ["running agents", `${running.length}, which restart: this needs --replace`],
+    ["rows taken back", isCopy ? "all that the region has now" : countsText(changed)],
+  ];
+  const table = renderTable(
+    ["", ""],
+    [
+      ["checkpoint", checkpoint],
+      ["taken at", `${takenAt ?? ""}, ${lostSeconds} s ago: later writes, if there were any, are not in it`],
+      ["bases and deltas", checkpoints],
+      ["bytes", `${bytes}, of which each agent fetches ${storedBytes}`],
+      ["restored rows", countsText(rows)],
+      ["tokens", rows["_patina_tokens"] ?? 0],
+      ...(running.length === 0 ? [] : whileRunning),
+      ["generation", generation],
+    ],
+  );
+  return table + remarks(plan);
+}
+
+export function restoredText(result: RestoredCluster, took: string): string {
+  const { cluster, checkpoint, generation, rows, agents } = result;
+  const table = renderTable(
+    ["agent", "state", "old data"],
+    agents.map(({ agent, state, quarantine }) => [agent, state, quarantine ?? "beside its node_dir, if it had any"]),
+  );
+  return `${cluster} is restored from ${checkpoint ?? ""} as generation ${generation} in ${took}: ${countsText(rows)}\n${remarks(result)}${table}`;
+}
+
+export function rollbackPlanText(plan: RestoredCluster): string {
+  const { cluster, checkpoint, takenAt, changed } = plan;
+  if (checkpoint === null) return `${cluster} begins empty, and keeps its tokens\n`;
+  const table = renderTable(["table", "rows that change"], Object.entries(changed));
+  return `${cluster} will be reset to ${checkpoint}, taken ${takenAt ?? ""}, and keeps its tokens\n${remarks(plan)}${table}`;
+}
+
+export function rolledBackText(result: RestoredCluster, took: string): string {
+  const agents = renderTable(
+    ["agent", "state"],
+    result.agents.map(({ agent, state }) => [agent, state]),
+  );
+  return `${rollbackPlanText(result)}${result.cluster} is generation ${result.generation} after ${took}\n${agents}`;
+}
+
+function countsText(counts: Readonly<Record<string, number>>): string {
+  const own = Object.entries(counts).filter(([table]) => !table.startsWith("_patina_"));
+  return own.map(([table, rows]) => `${table} ${rows}`).join(", ") || "none";
+}
+
+function remarks({ merged, damaged, takenAt }: RestoredCluster): string {
+  const names = damaged.map(({ checkpoint }) => checkpoint).join(", ");
+  const missing =
+    names === "" ? "" : `newer checkpoints are damaged (${names}): all writes since ${takenAt ?? ""} are missing\n`;
+  return (
+    merged
+      .map((id) => `merged with ${id}, which has further writes; these are kept, even where counted as changing\n`)
+      .join("") + missing
+  );
+}

@@ -1,0 +1,149 @@
+/** What a restore does besides bringing rows back: it guards a running region, keeps access, and leaves other fleets alone. */
+import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { PatinaClient } from "@patina/api/client";
+import { EXIT } from "@patina/base";
+import { type Fleet, type Host, Observer, outputOf, runAgent, runPatina, succeeds, until } from "@patina/testkit";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { startQuietFleet } from "../testing/fleets.js";
+import { expectRows, generationAt, machinesAt } from "../testing/restores.js";
+
+let fleet: Fleet;
+beforeAll(async () => {
+  fleet = await startQuietFleet({ global: 1, iad: 2 });
+  await fleet.machines.spread("web", 6, fleet.workers);
+  await fleet.untilEqual("iad");
+}, 90_000);
+afterAll(async () => fleet.stop());
+
+const RESTORE = ["region", "restore", "iad", "--from", "latest"];
+const patina = async (...args: string[]): Promise<string> => outputOf(fleet.patina(...args));
+const checkpointAt = async (name: string): Promise<string> =>
+  (await fleet.client(name).request<{ id: string }>("/v1/checkpoints", { method: "POST" })).id;
+const accepts = async ({ api }: Host, token: string): Promise<boolean> =>
+  succeeds(new PatinaClient(api, { sign: async () => `Bearer ${token}` }).request("/v1/members"));
+const revoke = async ({ client }: Host, token: string): Promise<unknown> =>
+  client.request(`/v1/tokens/${token.split("_")[1]}`, { method: "DELETE" });
+const stored = (): string[] =>
+  readdirSync(fileURLToPath(fleet.checkpoints), { recursive: true, encoding: "utf8" })
+    .filter((it) => it.startsWith("v1"))
+    .sort();
+
+describe("a restore", { timeout: 120_000 }, () => {
+  test("refuses a running region, and its dry run counts the restored rows and writes nothing", async () => {
+    await checkpointAt("iad-1");
+    const before = stored();
+    expect(await fleet.patina(...RESTORE)).toMatchObject({
+      status: EXIT.conflict,
+      stderr: expect.stringContaining("iad is running (iad-1, iad-2)") as string,
+    });
+    expect(await patina(...RESTORE, "--dry-run")).toMatch(/restored rows .*machines 6[^]*taken back +none/);
+    expect(stored()).toEqual(before);
+  });
+
+  test("takes neither tokens nor revocations back, even one that only a stopped agent knows", async () => {
+    const [first, second] = [fleet.host("iad-1"), fleet.host("iad-2")];
+    const [revoked, late] = [await fleet.token("iad", "operate"), await fleet.token("iad", "read")];
+    const id = await checkpointAt("iad-1");
+    await revoke(first, revoked);
+    const newer = await fleet.token("iad", "read");
+    await fleet.cutOff([second]);
+    await revoke(second, late);
+    await second.kill();
+    await fleet.heal();
+    await patina("region", "rollback", "iad", "--to", id);
+    expect([await accepts(first, revoked), await accepts(first, newer)]).toEqual([false, true]);
+    await second.start();
+    await fleet.untilEqual("iad");
+    expect(await accepts(first, late)).toBe(false);
+
+    await checkpointAt("iad-1");
+    await fleet.loseDisks("iad");
+    await patina("region", "restore", "iad", "--from", id);
+    await fleet.startAgents("iad");
+    expect(await Promise.all([revoked, late, newer].map(async (it) => accepts(second, it)))).toEqual([
+      false,
+      false,
+      true,
+    ]);
+  });
+
+  test("of an empty index keeps its tokens, and ends when the router knows the apps", async () => {
+    const token = await fleet.token("global", "read");
+    await patina("global", "rebuild");
+    expect(await accepts(fleet.host("global-1"), token)).toBe(true);
+    expect(await fleet.client("global-1").request("/v1/apps/web/placement")).toMatchObject({ result: "found" });
+  });
+
+  test("in another fleet copies the rows without members and tokens, and cannot change the store", async () => {
+    const token = await fleet.token("iad", "operate");
+    await checkpointAt("iad-1");
+    const before = stored();
+    const staging = await startQuietFleet({ iad: 1 });
+    onTestFinished(async () => staging.stop());
+    const host = staging.host("iad-1");
+    const own = await staging.token("iad", "read");
+    await outputOf(staging.patina(...RESTORE, "--replace", "--source", fleet.checkpoints));
+    expect(await machinesAt(host)).toEqual(await machinesAt(fleet.host("iad-1")));
+    expect([await accepts(host, token), await accepts(host, own)]).toEqual([false, true]);
+    expect(await outputOf(staging.patina("members", "--region", "iad"))).not.toContain("unheard");
+
+    await host.restart({ "checkpoint.store": fleet.checkpoints, "checkpoint.schedule": undefined });
+    expect(await generationAt(host)).toBe(2); // The store is in generation 3.
+    for (const command of [
+      [...RESTORE, "--replace"],
+      ["checkpoint", "create"],
+      ["checkpoint", "prune", "--yes", "--force"],
+    ]) {
+      expect((await staging.patina(...command)).stderr).toContain("store-foreign");
+    }
+    await until("it warns", async () => String((await host.readiness()).warnings).includes("another fleet"));
+    await host.loseDisk();
+    expect((await staging.patina(...RESTORE)).stderr).toContain("store-foreign");
+    expect((await runPatina(["check", host.config])).status).toBe(78);
+    expect((await runAgent("regional", host.config)).status).toBe(78);
+    expect(stored()).toEqual(before);
+
+    await outputOf(
+      runPatina(["checkpoint", "adopt", fleet.checkpoints, "iad", "--ca", join(staging.authority("iad"), "ca.crt")]),
+    );
+    expect((await runPatina(["check", host.config])).status).toBe(0);
+  });
+
+  test("merges both sides of a cut, from a new laptop, onto a host with a new name", async () => {
+    await fleet.cutOff([fleet.host("iad-2")], [fleet.host("iad-1")]);
+    await fleet.machines.spread("web", 4, fleet.workers);
+    for (const { name } of fleet.workers) await checkpointAt(name);
+    const all = fleet.machines.running();
+    for (const host of fleet.workers) await fleet.remove(host, "kill");
+    await fleet.heal();
+
+    const env = {
+      ...fleet.env,
+      PATINA_ADDR: undefined,
+      PATINA_IDENTITY: undefined,
+      XDG_CONFIG_HOME: join(fleet.dir, "new-home"),
+    };
+    const told = await outputOf(
+      runPatina([...RESTORE, "--fleet", copyOfFleetDir(), "--store", fleet.checkpoints], env),
+    );
+    expect(told).toMatch(/machines 10[^]*merged with/);
+    const host = await fleet.add("iad");
+    await expectRows(fleet, "iad", all);
+    await fleet.machines.spread("web", 2, [host]);
+    const observer = await Observer.start(fleet);
+    expect(await observer.stop()).toMatchObject({ dead: 0, missing: 0 });
+    expect((await fleet.patina("status")).status).toBe(EXIT.ok);
+  });
+});
+
+/** With the kit's ports, and without the store. */
+function copyOfFleetDir(): string {
+  const dir = join(fleet.dir, "laptop");
+  cpSync(join(fleet.dir, "patina-fleet"), dir, { recursive: true });
+  const plan = JSON.parse(readFileSync(join(dir, "fleet.json"), "utf8")) as { machines: { name: string }[] };
+  const machines = plan.machines.map((machine) => ({ ...machine, api: fleet.host(machine.name).api }));
+  writeFileSync(join(dir, "fleet.json"), JSON.stringify({ ...plan, checkpoints: undefined, machines }));
+  return dir;
+}

@@ -1,0 +1,99 @@
+/**
+ * Which fleet a cluster's checkpoints belong to. A fleet is known by the cluster's certificate authorities, because they outlive
+ * every disk and host. This guards against a wrong URL; the store's own permissions and signing guard against attackers.
+ */
+import { AppError, originNode } from "@patina/base";
+import { z } from "zod";
+import type { ObjectStore } from "../object-store.js";
+import { ifReadable } from "./branches.js";
+import { canonicalBytes } from "./canonical-json.js";
+import { listCheckpoints } from "./catalog.js";
+import { jsonIn } from "./generation.js";
+import { ownerKey, ownerPrefix } from "./keys.js";
+
+/** What an agent or an operator can show of its fleet. */
+export interface Claimant {
+  /** Fingerprints of the authorities that it trusts for the cluster. There are two while one replaces the other. */
+  readonly authorities: readonly string[];
+  /** Present and former members. Empty if it cannot know them. */
+  readonly nodes: readonly string[];
+}
+
+/** `unproven`: an earlier release wrote the checkpoints without naming their fleet, and none of the claimant's members is in them. */
+export type Standing = "own" | "unproven" | "foreign";
+
+const ownerSchema = z.object({ authorities: z.array(z.string()) });
+
+/** The newest checkpoints in which a claimant's members are looked for. One alone may be damaged, or of an isolated agent. */
+const SEARCHED_MAX = 8;
+/** Each further try means that somebody else has just written a record. */
+const CLAIM_TRIES_MAX = 5;
+
+interface Owners {
+  readonly authorities: ReadonlySet<string>;
+  /** The number of the next record. */
+  readonly next: number;
+}
+
+/** Only reads. */
+export async function standingOf(objects: ObjectStore, cluster: string, claimant: Claimant): Promise<Standing> {
+  return judge(objects, cluster, claimant, await readOwners(objects, cluster));
+}
+
+/** If the store is the claimant's, or `isForced`, records those of its authorities that the store does not know yet. */
+export async function claimStore(
+  objects: ObjectStore,
+  cluster: string,
+  claimant: Claimant,
+  isForced = false,
+): Promise<Standing> {
+  const { authorities } = claimant;
+  for (let tries = 0; tries < CLAIM_TRIES_MAX; tries++) {
+    const owners = await readOwners(objects, cluster);
+    const standing = isForced ? "own" : await judge(objects, cluster, claimant, owners);
+    if (standing !== "own" || authorities.every((it) => owners.authorities.has(it))) return standing;
+    const record = canonicalBytes({ fmt: 1, authorities: [...authorities] });
+    if ((await objects.putIfAbsent(ownerKey(cluster, owners.next), record)) === "created") return standing;
+  }
+  throw new AppError("checkpoint-conflict", `others keep claiming ${cluster} in ${objects.url}`, {
+    hint: "Try again.",
+  });
+}
+
+async function judge(objects: ObjectStore, cluster: string, claimant: Claimant, owners: Owners): Promise<Standing> {
+  const { authorities, nodes } = claimant;
+  if (authorities.some((it) => owners.authorities.has(it))) return "own";
+  const newest = (await listCheckpoints(objects, cluster)).slice(-SEARCHED_MAX).reverse();
+  for (const { id } of newest) {
+    const writers = Object.keys((await ifReadable(objects, cluster, id))?.holdings ?? {});
+    if (writers.some((origin) => nodes.includes(originNode(origin)))) return "own";
+  }
+  if (owners.authorities.size > 0) return "foreign";
+  return newest.length === 0 || nodes.length === 0 ? "own" : "unproven";
+}
+
+/** A damaged record counts as none: the members then prove themselves by their checkpoints. */
+async function readOwners(objects: ObjectStore, cluster: string): Promise<Owners> {
+  const authorities = new Set<string>();
+  let last = 0;
+  for (const { key } of await objects.list(ownerPrefix(cluster))) {
+    last = Math.max(last, Number(/(\d+)\.json$/.exec(key)?.[1] ?? 0));
+    const bytes = await objects.get(key).catch((thrown: unknown) => {
+      if (thrown instanceof AppError && thrown.code === "checkpoint-forged") return undefined;
+      throw thrown;
+    });
+    for (const each of ownerSchema.safeParse(bytes && jsonIn(bytes)).data?.authorities ?? []) authorities.add(each);
+  }
+  return { authorities, next: last + 1 };
+}
+
+export function foreignStore({ url }: Pick<ObjectStore, "url">, cluster: string): AppError {
+  return new AppError(
+    "store-foreign",
+    `the checkpoints of ${cluster} in ${url} belong to another fleet, so this one may only read them`,
+    {
+      hint: `Give this fleet a store of its own; \`patina region restore --source URL\` copies data from another. If they are this fleet's, run: patina checkpoint adopt URL ${cluster} --ca FILE`,
+      details: { store: url, cluster },
+    },
+  );
+}

@@ -1,0 +1,162 @@
+/** Asks the agents of a cluster before a restore, and moves them to the new generation afterwards. */
+import { setTimeout as delay } from "node:timers/promises";
+import { PatinaClient } from "@patina/api/client";
+import { AppError, asAppError, messageOf } from "@patina/base";
+import { claimStore, foreignStore, newestGeneration, type ObjectStore, standingOf } from "@patina/checkpoint";
+import { agentsOfCluster, type Fleet, type FleetAgent, isUnreachable, mapLimited } from "@patina/fleet";
+import { TOKENS } from "@patina/store";
+import { systemNow } from "@patina/system";
+import { quarantineOf, refuseLocalData } from "./local-agents.js";
+import type { RestoreCluster, RestoredAgent, RestorePlan } from "./request.js";
+
+export interface AskedAgent extends FleetAgent {
+  readonly node: string;
+  readonly generation: number;
+  /** Equal at agents with the same tokens. */
+  readonly tokensDigest: string;
+}
+
+interface DigestReport {
+  readonly node: string;
+  readonly cluster: { readonly name: string; readonly generation: number };
+  readonly tables: Readonly<Record<string, string>>;
+}
+
+const ANSWER_WITHIN_MS = 5000;
+/** The agent asks the store meanwhile. */
+const CHECK_WITHIN_MS = 30_000;
+/** An agent gets this long to restart, and further time to fetch the checkpoint at the slowest rate. */
+const BEGUN_WITHIN_MS = 300_000;
+const BYTES_PER_MS_MIN = 1000;
+const POLL_MS = 250;
+
+/** The agents that run. Throws if one refuses the caller. */
+export async function askAgents(fleet: Fleet, cluster: string): Promise<AskedAgent[]> {
+  const asked = await mapLimited(agentsOfCluster(fleet, cluster), async (agent) => ask(agent, cluster));
+  return asked.filter((agent) => agent !== undefined);
+}
+
+async function ask(agent: FleetAgent, name: string): Promise<AskedAgent | undefined> {
+  try {
+    const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
+    const { node, cluster, tables } = await client.request<DigestReport>("/v1/digest");
+    if (cluster.name !== name) return undefined;
+    return { ...agent, node, generation: cluster.generation, tokensDigest: tables[TOKENS.table] ?? "" };
+  } catch (thrown) {
+    if (isUnreachable(thrown)) return undefined;
+    throw thrown;
+  }
+}
+
+/** The agent reads the generation in its store, and restarts if that is not its own. */
+async function checkGeneration({ api }: FleetAgent): Promise<number> {
+  const client = new PatinaClient(api, { timeoutMs: CHECK_WITHIN_MS });
+  return (await client.request<{ generation?: number }>("/v1/generation/check", { method: "POST" })).generation ?? 0;
+}
+
+/** Throws `store-foreign` if the operator's files or the running agents show that the store is another fleet's. */
+export async function refuseForeignStore(
+  { cluster, claimant, isDryRun }: Pick<RestoreCluster, "cluster" | "claimant" | "isDryRun">,
+  objects: ObjectStore,
+  running: readonly AskedAgent[],
+): Promise<void> {
+  const shown = { ...claimant, nodes: [...claimant.nodes, ...running.map(({ node }) => node)] };
+  const standing = await (isDryRun === true ? standingOf : claimStore)(objects, cluster, shown);
+  if (standing === "own") return;
+  if (claimant.authorities.length > 0 || standing === "unproven") throw foreignStore(objects, cluster);
+  // An operator with only a token has no authority to show. An agent has, but an outdated one restarts when it is asked.
+  const present = await newestGeneration(objects, cluster);
+  const witness = running.find(({ generation }) => isDryRun !== true || generation >= present);
+  if (witness !== undefined) await checkGeneration(witness);
+}
+
+/** Throws unless the cluster is in the state that the request expects. */
+export function refuseUnfit(restore: RestoreCluster, running: readonly AskedAgent[]): void {
+  const { cluster, mode, isDryRun, from } = restore;
+  if (mode === "rollback" && running.length === 0 && (isDryRun !== true || from !== undefined)) {
+    throw new AppError("region-unreachable", `no agent of ${cluster} answers`, {
+      hint: "Are they running, and is the port open? `restore` works without them.",
+    });
+  }
+  if (isDryRun === true || mode === "rollback") return;
+  if (mode === "restore" && running.length > 0) {
+    throw new AppError("data-dir-not-empty", `${cluster} is running (${namesOf(running)}), so nothing was changed`, {
+      hint: "Agents with empty disks restore themselves. --replace takes a running cluster back to the checkpoint; --dry-run shows what that changes.",
+    });
+  }
+  refuseLocalData(restore, new Set(running.map(({ api }) => api)));
+}
+
+const NAMED_MAX = 5;
+
+function namesOf(agents: readonly FleetAgent[]): string {
+  const more = agents.length > NAMED_MAX ? ` and ${agents.length - NAMED_MAX} more` : "";
+  return (
+    agents
+      .slice(0, NAMED_MAX)
+      .map(({ name }) => name)
+      .join(", ") + more
+  );
+}
+
+/**
+ * Tells every agent that answers, also one that appears meanwhile, and waits until they are ready in the new generation. `launched`: the URLs
+ * of agents that are starting. Throws `agent-unreachable` if time runs out.
+ */
+export async function tellAgents(
+  restore: RestoreCluster,
+  plan: RestorePlan,
+  launched: readonly string[],
+): Promise<RestoredAgent[]> {
+  const { fleet, cluster, say } = restore;
+  const listed = agentsOfCluster(fleet, cluster);
+  // While agents restart, the others may not list them.
+  const unlisted = plan.running.filter((api) => listed.every((agent) => agent.api !== api));
+  const agents: FleetAgent[] = [...listed, ...unlisted.map((api) => ({ name: new URL(api).host, api }))];
+  const awaited = new Set([...plan.running, ...launched]);
+  const states = new Map<FleetAgent, string>();
+  const pending = (): FleetAgent[] => agents.filter((agent) => states.get(agent) !== READY);
+  const untilMs = systemNow().monotonicMs + BEGUN_WITHIN_MS + plan.bytes / BYTES_PER_MS_MIN;
+  for (;;) {
+    await mapLimited(pending(), async (agent) => {
+      const state = await advance(agent, plan);
+      if (state !== undefined) awaited.add(agent.api);
+      const text = state ?? (awaited.has(agent.api) ? RESTARTING : "is unreachable; it restores itself when it starts");
+      if (states.get(agent) !== text) say(`${agent.name} ${text}`);
+      states.set(agent, text);
+    });
+    const late = pending().filter(({ api }) => awaited.has(api));
+    if (late.length === 0) break;
+    if (systemNow().monotonicMs > untilMs) {
+      throw new AppError("agent-unreachable", `not ready in generation ${plan.generation}: ${namesOf(late)}`, {
+        hint: "The agent's log says why. Fix the cause, then start the agent: it resumes on its own.",
+      });
+    }
+    await delay(POLL_MS);
+  }
+  return agents.map((agent) => ({
+    agent: agent.name,
+    state: states.get(agent) === READY ? "begun anew" : "unreachable",
+    quarantine: quarantineOf(agent, plan.generation),
+  }));
+}
+
+const READY = "is ready";
+const RESTARTING = "restarts, and fetches the checkpoint";
+
+/** Takes the agent's next step, and returns its state in words; undefined if it does not answer. */
+async function advance(agent: FleetAgent, { cluster, generation }: RestorePlan): Promise<string | undefined> {
+  try {
+    const asked = await ask(agent, cluster);
+    if (asked === undefined) return undefined;
+    if (asked.generation < generation) {
+      if ((await checkGeneration(agent)) >= generation) return RESTARTING;
+      return `finds no generation ${generation}: compare its checkpoint.store with this command's`;
+    }
+    const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
+    const { ready } = await client.request<{ ready: boolean }>("/readyz", { accept: [503] });
+    return ready ? READY : "has the data, and looks for the other members";
+  } catch (thrown) {
+    return isUnreachable(thrown) ? RESTARTING : `answers ${asAppError(thrown).code}: ${messageOf(thrown)}`;
+  }
+}

@@ -1,0 +1,136 @@
+/**
+ * An opening is the state that the next generation starts from: the restored data, with today's tokens, and without members that are gone.
+ * It is built once, on the operator's machine, and stored like any checkpoint. So all agents get the same, whatever their release.
+ */
+import { mkdtemp, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { AppError, originNode } from "@patina/base";
+import {
+  type Chain,
+  ChainSearch,
+  type Damaged,
+  DATABASE_FILE,
+  includes,
+  type Manifest,
+  manifestHoldings,
+  newestGeneration,
+  type ObjectStore,
+  OPENING,
+  takeCheckpoint,
+} from "@patina/checkpoint";
+import { mapLimited } from "@patina/fleet";
+import { becomeImage, createEmptyImage, prepareSuccession, takeDelta } from "@patina/store";
+import { newNodeId } from "@patina/system";
+import { tipOf, withRestoredState } from "../restoring/restore-aside.js";
+import { factsOfCheckpoint } from "../taking/facts.js";
+import type { AskedAgent } from "./agents.js";
+import { readOnly, testRestorePrefix } from "./checkpoint-store.js";
+import type { RestoreCluster } from "./request.js";
+import { type TokenWitness, validTokens, witnessAt, witnessIn } from "./tokens.js";
+
+interface Data {
+  /** A temporary file. */
+  readonly database: string;
+  /** None for an empty start. */
+  readonly branches: readonly Chain[];
+  readonly damaged: readonly Damaged[];
+}
+
+export interface Opening extends Data {
+  /** The checkpoint in the fleet's own store that it builds on. */
+  readonly parent: Manifest | undefined;
+  /** The origin of the writes that were added. */
+  readonly origin: string;
+  /** By the store's clock. */
+  readonly atMs: number;
+}
+
+/** Returns what `use` makes of the opening. Changes nothing in the cluster. */
+export async function withOpening<T>(
+  restore: RestoreCluster,
+  objects: ObjectStore,
+  running: readonly AskedAgent[],
+  use: (opening: Opening) => Promise<T>,
+): Promise<T> {
+  const isCopy = restore.source !== undefined;
+  return withData(restore, objects, async (data) => {
+    const witnesses = await tokenWitnesses(restore, objects, running, data);
+    const tokens = witnesses.length === 0 && !isCopy ? undefined : validTokens(witnesses);
+    // Running agents are back in seconds, and their machines must not count as down meanwhile.
+    const members = new Set(running.map(({ node }) => node));
+    const atMs = Math.floor(await objects.now());
+    const origin = prepareSuccession(data.database, { members, tokens, isCopy, node: newNodeId(), wallMs: atMs });
+    return use({ ...data, parent: isCopy ? undefined : data.branches[0]?.at(-1), origin, atMs });
+  });
+}
+
+async function withData<T>(restore: RestoreCluster, own: ObjectStore, use: (data: Data) => Promise<T>): Promise<T> {
+  const { cluster, from: which, source, mode, say, onProgress } = restore;
+  const prefix = testRestorePrefix();
+  if (which !== undefined) {
+    const objects = source === undefined ? own : readOnly(source, cluster);
+    const onDamaged = ({ checkpoint, reason }: Damaged): void => {
+      const message = `${checkpoint} cannot be restored: ${reason}`;
+      if (mode !== "rollback") return say(message);
+      throw new AppError("checkpoint-damaged", message, {
+        hint: "Nothing was changed. Name an earlier checkpoint by its id.",
+      });
+    };
+    return withRestoredState(
+      { objects, cluster, which, prefix, onDamaged, onProgress: (at) => onProgress(cluster, at) },
+      use,
+    );
+  }
+  const dir = await mkdtemp(prefix);
+  try {
+    const database = join(dir, DATABASE_FILE);
+    createEmptyImage(database, cluster);
+    return await use({ database, branches: [], damaged: [] });
+  } finally {
+    await rm(dir, { recursive: true, force: true });
+  }
+}
+
+/** The running agents of the newest generation, and its latest checkpoints if they have anything that these agents lack. */
+async function tokenWitnesses(
+  { cluster, from, source, say }: RestoreCluster,
+  objects: ObjectStore,
+  running: readonly AskedAgent[],
+  { database: restored }: Data,
+): Promise<TokenWitness[]> {
+  const stored = await newestGeneration(objects, cluster);
+  const newest = Math.max(stored, ...running.map(({ generation }) => generation));
+  const distinct = new Map(
+    running.filter(({ generation }) => generation === newest).map((it) => [it.tokensDigest, it.api]),
+  );
+  const witnesses = (await mapLimited([...distinct.values()], witnessAt)).flat();
+  if (stored < newest || stored === 0) return witnesses;
+  if (from === "latest" && source === undefined) return [...witnesses, ...witnessIn(restored)];
+  try {
+    const branches = (await (await ChainSearch.from(objects, cluster, "latest")).next()) ?? [];
+    if (branches.every((chain) => witnesses.some((witness) => includes(witness, tipOf(chain))))) return witnesses;
+    const hear = (database: string): void => void witnesses.push(...witnessIn(database));
+    const latest = { objects, cluster, which: "latest", prefix: testRestorePrefix() };
+    await withRestoredState({ ...latest, onUnmerged: (_, other) => hear(other) }, ({ database }) => hear(database));
+  } catch (thrown) {
+    if (!(thrown instanceof AppError && thrown.code.startsWith("checkpoint-"))) throw thrown;
+    say(`the latest checkpoint does not tell its tokens, so check \`patina token list\` afterwards: ${thrown.message}`);
+  }
+  return witnesses;
+}
+
+/** Uploads only the difference to its parent, where a delta can hold that. */
+export async function storeOpening(
+  objects: ObjectStore,
+  { database, parent, origin, atMs }: Opening,
+): Promise<Manifest> {
+  const deltaPath = `${database}.delta`;
+  const delta = parent && takeDelta(database, manifestHoldings(parent), deltaPath);
+  const { path, image, ...occasion } =
+    parent !== undefined && delta?.kind === "delta"
+      ? { path: deltaPath, image: delta.facts, level: "d0" as const, parent }
+      : { path: database, image: becomeImage(database), level: "base" as const };
+  const taker = { node: originNode(origin), origin, version: "restore" };
+  const facts = factsOfCheckpoint({ ...image, generation: OPENING }, taker, { ...occasion, atMs });
+  return takeCheckpoint({ objects, cluster: image.cluster, path, facts });
+}

@@ -1,0 +1,71 @@
+/** What an operator asks of a restore or a rollback, and what it answers. */
+import type { Claimant, ObjectStore, Progress } from "@patina/checkpoint";
+import type { Fleet } from "@patina/fleet";
+import { z } from "zod";
+
+export interface RestoreCluster {
+  readonly fleet: Fleet;
+  /** A region, or `global`. */
+  readonly cluster: string;
+  /** A checkpoint id, a time, or `latest`; undefined to start empty. */
+  readonly from: string | undefined;
+  /** Another fleet's store, from which the data is copied. */
+  readonly source?: ObjectStore | undefined;
+  /**
+   * `restore` refuses a cluster that runs or has data, and `replace` accepts it. `rollback` needs a running one, leaves stopped agents
+   * alone, and takes no older checkpoint in place of a damaged one.
+   */
+  readonly mode: "restore" | "replace" | "rollback";
+  readonly reason: string;
+  readonly isDryRun?: boolean;
+  /** What the operator's own files show of the fleet. */
+  readonly claimant: Claimant;
+  readonly onProgress: (where: string, progress: Progress) => void;
+  /** Receives a message for each step. */
+  readonly say: (message: string) => void;
+}
+
+const counts = z.record(z.string(), z.number());
+
+/** The state that the cluster gets. */
+export const planSchema = z.object({
+  cluster: z.string(),
+  generation: z.number(),
+  /** Null for an empty start. */
+  checkpoint: z.string().nullable(),
+  /** The last checkpoints of further branches, whose writes are included. */
+  merged: z.array(z.string()),
+  /** Checkpoints that could not be restored. Their writes are missing. */
+  damaged: z.array(z.object({ checkpoint: z.string(), reason: z.string() })),
+  takenAt: z.string().nullable(),
+  /** The checkpoint's age. Writes of that time are lost, if there were any. */
+  lostSeconds: z.number(),
+  /** The number of bases and deltas, their size, and their size in the store. */
+  checkpoints: z.number(),
+  bytes: z.number(),
+  storedBytes: z.number(),
+  digest: z.string(),
+  /** By table, the rows after the restore. */
+  rows: counts,
+  /** By table, the rows that are taken back, as one running agent sees it. */
+  changed: counts,
+  /** The URLs of the agents that ran when they were asked. */
+  running: z.array(z.string()),
+});
+
+export type RestorePlan = z.infer<typeof planSchema>;
+
+export interface RestoredAgent {
+  readonly agent: string;
+  readonly state: "begun anew" | "unreachable";
+  /** Where its old data directory went, if that is on this machine. */
+  readonly quarantine: string | null;
+}
+
+export interface RestoredCluster extends RestorePlan {
+  readonly agents: readonly RestoredAgent[];
+  /** False if no agent runs. Each one restores itself when it starts. */
+  readonly started: boolean;
+  /** Routers that run, but did not answer from the new generation in time. */
+  readonly routersBehind: readonly string[];
+}

@@ -1,0 +1,50 @@
+/** Waits until the routers answer from a restored cluster. */
+import { setTimeout as delay } from "node:timers/promises";
+import { PatinaClient } from "@patina/api/client";
+import {
+  checkIndex,
+  type Fleet,
+  type FleetAgent,
+  GLOBAL_CLUSTER,
+  isIndexCorrect,
+  isUnreachable,
+  mapLimited,
+} from "@patina/fleet";
+import { systemNow } from "@patina/system";
+import type { RestorePlan } from "./request.js";
+
+interface KnownRegion {
+  readonly region: string;
+  readonly generation: number;
+  readonly circuit?: string;
+}
+
+const ANSWER_WITHIN_MS = 5000;
+/** Several heartbeats of a region. */
+const FOLLOWED_WITHIN_MS = 60_000;
+const POLL_MS = 500;
+
+export async function regionsAt(router: PatinaClient): Promise<readonly KnownRegion[]> {
+  return (await router.request<{ regions: KnownRegion[] }>("/v1/regions")).regions;
+}
+
+/** Returns the names of the routers that run, and have not followed in time. That is no error: a region works without them. */
+export async function waitForRouters(fleet: Fleet, plan: RestorePlan): Promise<string[]> {
+  const untilMs = systemNow().monotonicMs + FOLLOWED_WITHIN_MS;
+  for (let behind: readonly FleetAgent[] = fleet.global; ; await delay(POLL_MS)) {
+    const asked = await mapLimited(behind, async (router) => ((await isBehind(router, fleet, plan)) ? [router] : []));
+    behind = asked.flat();
+    if (behind.length === 0 || systemNow().monotonicMs > untilMs) return behind.map(({ name }) => name);
+  }
+}
+
+async function isBehind({ api }: FleetAgent, fleet: Fleet, { cluster, generation }: RestorePlan): Promise<boolean> {
+  const router = new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS });
+  try {
+    if (cluster === GLOBAL_CLUSTER) return !isIndexCorrect(await checkIndex(fleet, router));
+    const known = (await regionsAt(router)).find(({ region }) => region === cluster);
+    return known === undefined || known.generation < generation || known.circuit === "open";
+  } catch (thrown) {
+    return !isUnreachable(thrown);
+  }
+}

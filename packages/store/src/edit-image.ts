@@ -1,0 +1,153 @@
+/** Changes a restored database before an agent opens it. All changes are ordinary replicated ones, so a delta can carry them. */
+import { renameSync } from "node:fs";
+import { heldVersions, holdsUpTo, NO_HOLDING, Ranges, type RowWrite, type SqlValue } from "@patina/base";
+import { Database } from "@patina/sqlite";
+import { NO_DB, NOBODY } from "./adopt-image.js";
+import { type ImageFacts, readFacts } from "./files/image.js";
+import { decodeKey } from "./rows/row-codec.js";
+import { SqliteStore } from "./sqlite-store.js";
+import { defaultStoreLimits } from "./sqlite/limits.js";
+import { CHECKPOINTS_TABLE } from "./tables/checkpoint-notes.js";
+import { rowsTable } from "./tables/layout.js";
+import { MEMBERS_TABLE } from "./tables/members.js";
+import { TOKENS } from "./tables/tokens.js";
+
+const PART_BYTES = 1 << 20;
+const ROWS_AT_ONCE = 5000;
+
+/** Makes the writes of one edit. */
+export interface Editor {
+  /** A new id, which no agent has. */
+  readonly node: string;
+  readonly wallMs: number;
+}
+
+function withStore<T>(path: string, work: (store: SqliteStore) => T, node = NOBODY): T {
+  const { cluster: name, generation, schema } = reading(path, readFacts);
+  const cluster = { name, generation };
+  const store = new SqliteStore({ path, cluster, node, newDbId: () => NO_DB, schemaSql: schema.sql });
+  try {
+    const result = work(store);
+    store.makeDurable();
+    return result;
+  } finally {
+    store.close();
+  }
+}
+
+function reading<T>(path: string, work: (db: Database) => T): T {
+  const db = new Database(path, { fileMustExist: true });
+  try {
+    return work(db);
+  } finally {
+    db.close();
+  }
+}
+
+/** A database without users' tables. An agent adds its own when it opens it. */
+export function createEmptyImage(path: string, name: string): void {
+  new SqliteStore({
+    path,
+    cluster: { name, generation: 1 },
+    node: NOBODY,
+    newDbId: () => NO_DB,
+    schemaSql: "",
+  }).close();
+}
+
+/** Counts the rows. */
+export function describeImage(path: string): ImageFacts {
+  return reading(path, (db) => readFacts(db, "with rows counted"));
+}
+
+/** Rows as arrays. Only for the engine's own queries. */
+export function queryImage(path: string, sql: string): SqlValue[][] {
+  return reading(path, (db) => db.prepare(sql).raw().all() as SqlValue[][]);
+}
+
+/**
+ * Gives `path` everything that either database has, as anti-entropy would, and uses `otherPath` up. Both lie on one file system.
+ * False, with nothing changed, if each has forgotten deletions that the other missed: deleted rows would come back.
+ */
+export function mergeImages(path: string, otherPath: string): boolean {
+  const pull = (to: string, from: string): boolean =>
+    withStore(to, (target) => withStore(from, (source) => pullInto(target, source)));
+  if (pull(path, otherPath)) return true;
+  if (!pull(otherPath, path)) return false;
+  renameSync(otherPath, path);
+  return true;
+}
+
+function pullInto(target: SqliteStore, source: SqliteStore): boolean {
+  const held = new Map(target.holdings());
+  const forgotten = source.deletions.forgotten();
+  const isMissed = [...forgotten].some(([origin, version]) => !holdsUpTo(held.get(origin) ?? NO_HOLDING, version));
+  // A copy that started empty, and never met the other, cannot have deleted its rows.
+  if (isMissed && [...source.holdings().keys()].some((origin) => held.has(origin))) return false;
+  for (const [origin, holding] of source.holdings()) {
+    let wanted = heldVersions(holding).subtract(heldVersions(held.get(origin) ?? NO_HOLDING));
+    while (!wanted.isEmpty) {
+      const { changes, empty } = source.extract(origin, wanted, PART_BYTES);
+      target.apply(changes, empty.isEmpty ? [] : [{ origin, versions: empty }]);
+      wanted = wanted.subtract(empty).subtract(Ranges.from(changes.map(({ version }) => [version, version])));
+    }
+  }
+  if (isMissed) target.deletions.noteForgotten(forgotten, source.deletions.horizon);
+  while (target.schemas.isErasing) target.maintain(ROWS_AT_ONCE);
+  return true;
+}
+
+export interface Succession extends Editor {
+  /** The nodes that stay members. The next generation waits for no other. */
+  readonly members: ReadonlySet<string>;
+  /** The rows of all valid tokens; undefined to keep those of the image. */
+  readonly tokens: readonly RowWrite["values"][] | undefined;
+  /** The image goes to another store, which lacks the checkpoints that it remembers. */
+  readonly isCopy: boolean;
+}
+
+/** Replaces what must not go back in time with the data. Returns the origin of these writes. */
+export function prepareSuccession(path: string, { members, tokens, isCopy, node: editor, wallMs }: Succession): string {
+  const edit = (store: SqliteStore): string => {
+    const had = new Set(keysIn(store, TOKENS.table, "id"));
+    const valid = tokens === undefined ? had : new Set(tokens.map((token) => String(token["id"])));
+    const added = (tokens ?? []).filter((token) => !had.has(String(token["id"])));
+    commit(store, wallMs, [
+      ...deletions(store, MEMBERS_TABLE.name, "node", (node) => !members.has(node)),
+      ...deletions(store, CHECKPOINTS_TABLE.name, "level", () => isCopy),
+      ...deletions(store, TOKENS.table, "id", (id) => !valid.has(id)),
+      ...added.map((values) => ({ table: TOKENS.table, values })),
+    ]);
+    return store.origin;
+  };
+  return withStore(path, edit, editor);
+}
+
+/** The tokens whose revocation the database remembers. */
+export function revokedIn(path: string): ReadonlySet<string> {
+  const keys = queryImage(path, `SELECT key FROM _patina_tombstones WHERE tbl = '${TOKENS.table}'`);
+  return new Set(keys.map(([key]) => String(decodeKey(key as Uint8Array, defaultStoreLimits.rowBytesMax)[0])));
+}
+
+export function revokeIn(path: string, tokens: ReadonlySet<string>, { node, wallMs }: Editor): void {
+  const isRevoked = (id: string): boolean => tokens.has(id);
+  const edit = (store: SqliteStore): void => commit(store, wallMs, deletions(store, TOKENS.table, "id", isRevoked));
+  if (tokens.size > 0) withStore(path, edit, node);
+}
+
+function keysIn(store: SqliteStore, table: string, key: string): string[] {
+  return store.read(`SELECT ${key} FROM ${rowsTable(table)}`).map(([value]) => String(value));
+}
+
+function deletions(store: SqliteStore, table: string, key: string, isGone: (value: string) => boolean): RowWrite[] {
+  return keysIn(store, table, key).flatMap((value) =>
+    isGone(value) ? [{ table, values: { [key]: value }, deleted: true }] : [],
+  );
+}
+
+function commit(store: SqliteStore, wallMs: number, rows: readonly RowWrite[]): void {
+  for (let at = 0; at < rows.length; at += ROWS_AT_ONCE) {
+    const [outcome] = store.commit([{ kind: "rows", rows: rows.slice(at, at + ROWS_AT_ONCE) }], wallMs);
+    if (outcome?.ok === false) throw outcome.error;
+  }
+}

@@ -1,9 +1,7 @@
 /** `patina checkpoint export URL FILE`: writes a region's earlier state as a plain SQLite file. It needs only the store. */
-import { openCheckpointStore } from "@patina/checkpoint";
 import { exportCheckpoint } from "@patina/recovery";
-import { newBytes, systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
-import { type OutputFormat, print, renderTable } from "../output.js";
+import { note, type OutputFormat, print, renderTable } from "../output.js";
 import { outputOption } from "./output-option.js";
 
 interface ExportFlags {
@@ -33,8 +31,15 @@ async function exportTo(
   file: string,
   { region, at, keyFile, replace, output }: ExportFlags,
 ): Promise<void> {
-  const objects = await openCheckpointStore(url, { wallMs: () => systemNow().wallMs, keyFile, entropy: newBytes });
-  const exported = await exportCheckpoint({ objects, cluster: region, at, file, mayReplace: replace === true });
+  const exported = await exportCheckpoint({
+    url,
+    keyFile,
+    cluster: region,
+    at,
+    file,
+    mayReplace: replace === true,
+    onDamaged: ({ checkpoint, reason }) => note(`${checkpoint} is damaged, and is left out: ${reason}`),
+  });
   print(output, exported, () => {
     const { checkpoint, takenAt, rows } = exported;
     return `${file} has ${region} as of ${takenAt} (${checkpoint})\n${renderTable(["table", "rows"], Object.entries(rows))}`;

@@ -77,7 +77,9 @@ async function* textLines(source: Source, name: string): AsyncGenerator<string> 
 }
 
 async function* download({ agent, id, bytes }: HeldFile): AsyncGenerator<Uint8Array> {
-  const response = await authorizedFetch(`${agent.api}/v1/salvage/${id}`, { signal: deadlineSignal(READ_WITHIN_MS) });
+  const response = await authorizedFetch(`${new PatinaClient(agent.api).url}/v1/salvage/${id}`, {
+    signal: deadlineSignal(READ_WITHIN_MS),
+  });
   if (!response.ok) throw errorOf(await response.json(), `it answered ${response.status}`);
   let read = 0;
   for await (const chunk of response.body as AsyncIterable<Uint8Array>) {

@@ -2,20 +2,24 @@
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { AppError, messageOf } from "@patina/base";
-import { type ObjectStore, readChain } from "@patina/checkpoint";
+import type { Damaged } from "@patina/checkpoint";
 import { Database } from "@patina/sqlite";
 import { quoteName } from "@patina/store";
 import { moveDurably } from "@patina/system";
+import { openStore } from "../procedures/checkpoint-store.js";
 import { columnsOf } from "../rewrite/live-rows.js";
 import { openPast, type Past } from "./past.js";
 
 export interface Export {
-  readonly objects: ObjectStore;
+  readonly url: string;
+  readonly keyFile: string | undefined;
   readonly cluster: string;
   /** A time, a checkpoint id, or `latest`. */
   readonly at: string;
   readonly file: string;
   readonly mayReplace: boolean;
+  /** An older checkpoint is tried next. */
+  readonly onDamaged: (damaged: Damaged) => void;
 }
 
 export interface Exported {
@@ -27,9 +31,10 @@ export interface Exported {
 }
 
 /** The file is complete or unchanged, whenever this ends. Throws `file-exists`, `store-failed`, and like `openPast`. */
-export async function exportCheckpoint({ objects, cluster, at, file, mayReplace }: Export): Promise<Exported> {
+export async function exportCheckpoint(request: Export): Promise<Exported> {
+  const { url, keyFile, cluster, at, file, mayReplace, onDamaged } = request;
   assertFree(file, mayReplace);
-  const chain = await readChain(objects, cluster, at);
+  const objects = await openStore(url, keyFile);
   const part = `${resolve(file)}.part`;
   writing(file, () => {
     rmSync(part, { force: true });
@@ -37,7 +42,7 @@ export async function exportCheckpoint({ objects, cluster, at, file, mayReplace 
   });
   let past: Past | undefined;
   try {
-    const opened = (past = await openPast(objects, chain));
+    const opened = (past = await openPast({ objects, cluster, which: at, onDamaged }));
     const rows = writing(file, () => copy(opened, part));
     assertFree(file, mayReplace);
     writing(file, () => moveDurably(part, resolve(file)));

@@ -1,6 +1,6 @@
 /** Takes rows of a running region back to their state in a checkpoint, with ordinary writes. Nothing restarts. */
-import { type Hlc, hlcToMs, must, type SqlValue } from "@patina/base";
-import { type Manifest, readChain } from "@patina/checkpoint";
+import { AppError, type Hlc, hlcToMs, type SqlValue } from "@patina/base";
+import { type Damaged, type Manifest, readManifest } from "@patina/checkpoint";
 import { agentsOf, type Fleet } from "@patina/fleet";
 import type { Database } from "@patina/sqlite";
 import { quoteName, rowsTable, sqlError, type TableSchema } from "@patina/store";
@@ -34,27 +34,28 @@ export interface Undone extends Difference {
   readonly written: boolean;
 }
 
-/** Throws only before the first write. A damaged checkpoint is an error, since an older one would undo more than was asked for. */
+/** Throws only before the first write. */
 export async function undoRegion(undo: Undo): Promise<Undone> {
   const { fleet, region, to, untilMs, mayWrite, say } = undo;
   agentsOf(fleet, region); // The global tier's rows are computed, and cannot be undone.
   const cluster = await openLiveCluster(fleet, region);
   const objects = await checkpointStoreOf(fleet, region);
-  const chain = await readChain(objects, region, to);
-  const manifest = must(chain.at(-1), "a checkpoint");
+  const { id } = await readManifest(objects, region, to);
 
-  const what = [region, cluster.generation, manifest.id, undo.tables, undo.where, undo.actions, untilMs];
+  const what = [region, cluster.generation, id, undo.tables, undo.where, undo.actions, untilMs];
   const unfinished = new UnfinishedUndo(undo.notesDir, what, say);
   const began = unfinished.began ?? cluster.began;
   const until = untilMs !== undefined && endOfMs(untilMs) < began ? endOfMs(untilMs) : began;
-  if (unfinished.began !== undefined) say(`continuing an unfinished undo: writes after ${timeOf(until)} stay`);
+  if (unfinished.began !== undefined)
+    say(`continuing an unfinished undo: writes after ${timeOf(until)} stay, unless you give another --until`);
   else if (mayWrite) unfinished.note(began);
 
   let past: Past | undefined;
   let hasEnded = unfinished.began === undefined; // A first attempt that is refused has begun nothing.
   try {
-    say(`reading checkpoint ${manifest.id}`);
-    past = await openPast(objects, chain);
+    say(`reading checkpoint ${id}`);
+    past = await openPast({ objects, cluster: region, which: to, onDamaged: refuseDamaged });
+    const { manifest } = past;
     const bounds = { until, earlier: earlierThan(to, manifest, cluster) };
     const difference = await rewrite(cluster, wantedTables(cluster, past, undo, bounds), undo);
     hasEnded = difference.unwritten === 0;
@@ -64,6 +65,13 @@ export async function undoRegion(undo: Undo): Promise<Undone> {
     past?.db.close();
     if (mayWrite && hasEnded) unfinished.forget();
   }
+}
+
+/** An older checkpoint would undo more than was asked for. */
+function refuseDamaged({ checkpoint, reason }: Damaged): never {
+  throw new AppError("checkpoint-damaged", `${checkpoint} is damaged: ${reason}`, {
+    hint: "Nothing was changed. Name an earlier one: `patina checkpoint list`.",
+  });
 }
 
 function timeOf(hlc: Hlc): string {

@@ -6,6 +6,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { SqlValue } from "@patina/base";
+import { Database } from "@patina/sqlite";
 import { afterAll, expect, test } from "vitest";
 import { SqliteStore } from "../sqlite-store.js";
 import { salvage, type SalvagedRow } from "./salvage.js";
@@ -63,4 +64,15 @@ test("writes an infinity as a value that can be read back", () => {
     [Infinity, -Infinity],
   ]);
   store.close();
+});
+
+test("reads a database of the first release that no later one has opened", () => {
+  const [path, target] = [join(dir, "released.db"), join(dir, "released.ndjson")];
+  new Database(path).exec(readFileSync(new URL("../testing/format-2.sql", import.meta.url), "utf8")).close();
+  salvage(path, new Map(), target);
+  const rows = readFileSync(target, "utf8")
+    .trimEnd()
+    .split("\n")
+    .map((line) => JSON.parse(line) as SalvagedRow);
+  expect(rows.find(({ values }) => values["id"] === "l1")).toMatchObject({ table: "leases", epoch: 1 });
 });

@@ -1,0 +1,99 @@
+/**
+ * What released versions wrote can be exported, undone to and replayed. Each file in `released/` comes from an agent of that commit: a store
+ * with a base and a delta, and the salvage file of a rollback to that delta.
+ */
+import { once } from "node:events";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import type { AddressInfo } from "node:net";
+import { dirname, join } from "node:path";
+import { text } from "node:stream/consumers";
+import { Database } from "@patina/sqlite";
+import { type Fleet, outputOf, runPatina } from "@patina/testkit";
+import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
+import { startQuietFleet } from "../testing/fleets.js";
+import { agreedRows, outcomesOf } from "../testing/undoing.js";
+
+interface Released {
+  readonly checkpoint: string;
+  /** By key, in base64. */
+  readonly store: Readonly<Record<string, string>>;
+  readonly salvage: string;
+}
+
+const ROWS = "SELECT id || ' ' || cpus FROM machines ORDER BY id";
+const CHECKPOINTED = ["m1 1", "m2 20", "m4 4"];
+
+let fleet: Fleet;
+beforeEach(async () => {
+  fleet = await startQuietFleet({ global: 1, iad: 1 });
+}, 120_000);
+afterEach(async () => fleet.stop());
+
+function write(name: string, content: string | Buffer): string {
+  const path = join(fleet.dir, name);
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, content);
+  return path;
+}
+
+/** A URL of the agent at which the routes are unknown that the releases lack. */
+async function withReleasedRoutes(): Promise<string> {
+  const forward = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
+    const path = (request.url ?? "").replace(/^\/v1\/(rewrites|salvage)/, "/none");
+    const answer = await fleet
+      .host("iad-1")
+      .fetch(path, { method: request.method ?? "GET", body: (await text(request)) || null });
+    response.writeHead(answer.status).end(await answer.text());
+  };
+  const proxy = createServer((request, response) => void forward(request, response)).listen(0, "127.0.0.1");
+  onTestFinished(() => void proxy.close());
+  await once(proxy, "listening");
+  return `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
+}
+
+test.each(["b09532c", "b5eda3d"])("the checkpoints and salvage files of %s", { timeout: 120_000 }, async (release) => {
+  const { checkpoint, store, salvage } = JSON.parse(
+    readFileSync(new URL(`released/${release}.json`, import.meta.url), "utf8"),
+  ) as Released;
+  for (const [key, bytes] of Object.entries(store)) write(`released/${key}`, Buffer.from(bytes, "base64"));
+  const checkpoints = `file://${fleet.dir}/released`;
+  const through = async (api: string, ...args: string[]) => {
+    const listed = JSON.stringify({ checkpoints, regions: { iad: [{ name: "iad-1", api }] }, global: [] });
+    return fleet.patina(...args, "--fleet", write("listed.json", listed), "-o", "json");
+  };
+  const file = join(fleet.dir, "past.db");
+  const exported = async (): Promise<unknown[]> => {
+    await outputOf(
+      runPatina([
+        "checkpoint",
+        "export",
+        checkpoints,
+        "--region",
+        "iad",
+        "--at",
+        "2100-01-01T00:00Z",
+        "--replace",
+        file,
+      ]),
+    );
+    const db = new Database(file, { readonly: true });
+    onTestFinished(() => void db.close());
+    return db.prepare(ROWS).pluck().all();
+  };
+  expect(await exported()).toEqual(CHECKPOINTED);
+
+  const [older, { api }] = [await withReleasedRoutes(), fleet.host("iad-1")];
+  const undoing = ["region", "undo", "iad", "--to", checkpoint, "--yes"];
+  await outputOf(through(older, "salvage", "replay", write("salvage.ndjson", salvage), "--region", "iad"));
+  expect((await through(older, ...undoing)).stderr).toContain("Upgrade this agent first");
+  expect(await agreedRows(fleet, ROWS)).toEqual(["m2 200", "m5 5"]);
+  expect(outcomesOf(await through(api, ...undoing))).toEqual({ status: 0, insert: 2, update: 1, delete: 1 });
+
+  // Without the delta, an export shows the base, but an undo must not go that far back.
+  write(`released/v1/iad/m/${checkpoint}.json`, "damaged");
+  // A base of the first release opens only with a delta, since it lacks newer tables of the engine.
+  if (release !== "b09532c") expect(await exported()).toEqual(["m1 1", "m2 2", "m3 3"]);
+  expect((await through(api, ...undoing.with(4, "2100-01-01T00:00Z"))).stderr).toContain("checkpoint-damaged");
+  expect(await agreedRows(fleet, ROWS)).toEqual(CHECKPOINTED);
+});

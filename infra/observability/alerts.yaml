@@ -119,7 +119,7 @@ groups:
           description: >-
             Enlarge the disk, or delete data directories that a restore moved aside. ops/guide/sizing.md has the sizes.
 
-      # Members compare their data every few seconds. Different rows for the same versions mean a damaged disk or a bug.
+      # Members compare their data every few seconds. Different rows for the same versions mostly mean a damaged disk or a bug.
       - alert: PatinaCopiesDiffer
         expr: increase(patina_divergence_total[10m]) > 0
         labels:
@@ -127,6 +127,7 @@ groups:
         annotations:
           summary: Two agents have the same versions but different rows, so no checkpoint is taken.
           description: >-
+            The agents merge their rows, which ends a difference from a long cut or a lost host. If it lasts,
             `patina verify` names the odd copy, and `patina verify --repair` corrects it with the rows of the others. A full checkpoint
             follows on its own.
 

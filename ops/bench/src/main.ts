@@ -9,6 +9,7 @@ import { jsonLine, table } from "./report.js";
 import { removeScratch, withScratch } from "./scratch.js";
 import { checkpointSuite } from "./suites/checkpoint.js";
 import { checkpointLargeSuite } from "./suites/checkpoint-large.js";
+import { mergeSuite } from "./suites/merge.js";
 import { disruptionsSuite } from "./suites/disruptions.js";
 import { growthSuite } from "./suites/growth.js";
 import { gossipSuite } from "./suites/gossip/suite.js";
@@ -33,10 +34,11 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["undo", undoSuite],
   ["tools", toolsSuite],
   ["growth", growthSuite],
+  ["merge", mergeSuite],
   ["disruptions", disruptionsSuite],
 ]);
 /** These take minutes, so they run only when named. */
-const ONLY_WHEN_NAMED = ["store-large", "checkpoint-large", "undo", "tools", "growth", "disruptions"];
+const ONLY_WHEN_NAMED = ["store-large", "checkpoint-large", "undo", "merge", "tools", "growth", "disruptions"];
 
 const USAGE = `usage: npm run bench -- [SUITE...] [--quick] [-o table|json]
 

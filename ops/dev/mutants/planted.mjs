@@ -220,7 +220,7 @@ export const PLANTED = [
   {
     name: "gossip: a tombstone is forgotten while an older write may still arrive",
     file: "packages/gossip/src/stability.ts",
-    from: "before !== undefined && covers(heldByAll, before.heldByAny)",
+    from: "before !== undefined && coversHeads(heldByAll, before.heldByAny)",
     to: "before !== undefined",
     test: "packages/gossip/src/stability.test.ts",
   },

@@ -7,13 +7,12 @@
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { messageOf } from "@patina/base";
-import { runInSandbox, whyNoSandbox } from "@patina/testkit";
+import { buildRelease, runInSandbox, whyNoSandbox } from "@patina/testkit";
 import { faultsCommand } from "./faults/command.js";
 import { RUNBOOKS } from "./hosts/list.js";
 import { SCENARIOS } from "./list.js";
 import { REAL_SCENARIOS } from "./real/list.js";
 import type { Scenario } from "./scenario.js";
-import { buildFirstRelease } from "./upgrade/first-release.js";
 
 const SANDBOXED = fileURLToPath(new URL("./real/sandboxed.js", import.meta.url));
 const JOIN = fileURLToPath(new URL("./hosts/joining/sandboxed.js", import.meta.url));
@@ -32,7 +31,7 @@ const FLEETS = [
     name: "upgrade",
     title: "six agents go from the first release to enforced access, and back",
     program: UPGRADE,
-    argument: buildFirstRelease,
+    argument: () => buildRelease("b09532c"),
   },
 ];
 /** Stands for the names of all runbooks. */

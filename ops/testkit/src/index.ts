@@ -35,3 +35,4 @@ export { needsPodman, startPodman } from "./tools/podman.js";
 export { guideBlock, type RunningTool, startTool, TOOLS } from "./tools/proxies.js";
 export { Runbook } from "./tools/runbook.js";
 export { ExpectationFailed, expectThat, seconds, succeeds, until } from "./until.js";
+export { buildRelease, hasRelease } from "./processes/releases.js";

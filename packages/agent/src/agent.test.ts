@@ -252,7 +252,8 @@ test("keeps finding stable versions while one member writes all the time", () =>
   const hosts = [1, 2, 3].map((n) =>
     net.add(n, new ModelStore(n, { isEnlisting: true, newDbId: () => "0".repeat(16) })),
   );
-  for (let i = 0; i < 4000; i++) {
+  // The others fall behind and merge again and again, which pauses forgetting but must not end it.
+  for (let i = 0; i < 6000; i++) {
     net.put(1, i, `k${i % 50}`, `v${i}`);
     net.run(5);
   }

@@ -20,6 +20,7 @@ import { PeerStreams, type Self } from "./streams/peer-streams.js";
 import { NameConflicts } from "./streams/name-conflict.js";
 import { Namesakes } from "./streams/namesakes.js";
 import { SelfConflict } from "./streams/self-conflict.js";
+import { Joining } from "./joining.js";
 import { isUp, PeerSelection } from "./peer-selection.js";
 import type { StorePort } from "./ports.js";
 import type { Effect, Input, MemberInput, StreamFault, StreamId } from "./protocol.js";
@@ -39,7 +40,7 @@ export interface AgentOptions {
    * peer.
    */
   readonly seeds: readonly string[];
-  /** The database is new, at a node that is none of its own seeds. Such a node joins a cluster, and founds none. */
+  /** The database began empty, and has not caught up with a member yet. */
   readonly isNewcomer?: boolean;
   /** The members known when this node last ran. */
   readonly remembered?: readonly Remembered[];
@@ -63,7 +64,7 @@ export class Agent {
   readonly #replica: Replica;
   #isStreamUpdateDue = false;
   #hasSynced: boolean;
-  #isNewcomer: boolean;
+  readonly #joining: Joining;
 
   constructor({ cluster, self, seeds, isNewcomer = false, remembered = [], store, config, rng }: AgentOptions) {
     const node = self.nodeId;
@@ -79,9 +80,9 @@ export class Agent {
     this.#peers = new PeerSelection(node, store, this.#streams, this.#delivery, config);
     this.#rotatingSync = new RotatingSync(node, this.#streams, config);
     const downAtLastStopMs = new Map(remembered.map(({ nodeId, goneForMs = 0 }) => [nodeId, goneForMs]));
-    this.#replica = new Replica(store, config, rng, { downAtLastStopMs, seeds });
+    this.#joining = new Joining(store, isNewcomer, seeds);
+    this.#replica = new Replica(store, config, rng, { downAtLastStopMs, seeds, joining: this.#joining });
     this.#hasSynced = seeds.length === 0;
-    this.#isNewcomer = isNewcomer;
   }
 
   /** All other members that are known, dead ones included, by node id. */
@@ -104,12 +105,12 @@ export class Agent {
    * answer for a while). A newcomer needs a peer, and a superseded process is never current.
    */
   get hasSynced(): boolean {
-    return this.#hasSynced && this.supersededBy === undefined;
+    return this.#hasSynced && !this.isJoining && this.supersededBy === undefined;
   }
 
   /** Whether this is a newcomer that has not caught up with any member yet. */
   get isJoining(): boolean {
-    return this.#isNewcomer && !this.#hasSynced;
+    return this.#joining.isWaiting;
   }
 
   /** The later process that runs with this node's id and has superseded this one, if any. */
@@ -185,8 +186,7 @@ export class Agent {
         this.#peers.onFitness(input.node, input.isFit);
         return [...this.#updateStreamsSoon(), { kind: "event", event: input }];
       case "own-seed":
-        this.#isNewcomer = false;
-        this.#replica.noteOwnSeed(input.seed);
+        this.#joining.noteOwnSeed(input.seed);
         return [];
       default:
         return unreachable(input);
@@ -196,7 +196,8 @@ export class Agent {
   #onWake(timer: Extract<Input, { kind: "wake" }>["timer"], now: Now): Effect[] {
     switch (timer.kind) {
       case "alone":
-        if (this.#isNewcomer) return this.#awaitPeers();
+        this.#joining.noteWaited();
+        if (this.isJoining) return this.#awaitPeers();
         // If members are up but unreachable, they may hold versions that are missing here.
         if (this.#streams.reachable().length === 0 && !this.#peers.isAnyUp && !this.#selfConflict.isContested)
           this.#hasSynced = true;
@@ -245,7 +246,7 @@ export class Agent {
   /** After a restart, writes wait until the other members have confirmed that this node's database is the latest. */
   #releaseWrites(now: Now): Effect[] {
     if (!this.#replica.isDeferringWrites) return [];
-    return this.#replicate(this.#replica.releaseWrites(this.#peers.confirmingMembers(this.#replica.enlisted()), now));
+    return this.#replicate(this.#replica.releaseWrites(this.#peers.confirmingMembers(this.#replica.witnesses()), now));
   }
 
   #awaitPeers(): Effect[] {
@@ -253,7 +254,7 @@ export class Agent {
   }
 
   /**
-   * Evicts members that have been down for too long. A live member without a stream to any other counts as down if all
+   * Records departures, and evicts members that have been down for too long. A live member without a stream to any other counts as down if all
    * members agree. Large clusters cannot tell, since no member has streams to all others.
    */
   #evictGone(now: Now): Effect[] {
@@ -264,7 +265,9 @@ export class Agent {
     const isFirst = this.#streams.reachable().every((node) => node > this.#node);
     return [
       ...(isFirst ? this.#reachability.ask(up) : []),
-      ...this.#replicate(this.#replica.evictGone(heardOf, this.#node, isGone, now)),
+      ...this.#replicate(
+        this.#replica.keepMembers({ heardOf, isGone, stateOf: (node) => this.#peers.member(node)?.state }, now),
+      ),
     ];
   }
 
@@ -311,6 +314,7 @@ export class Agent {
         this.#reachability.onAnswer(from, frame);
         return [];
       default: {
+        if (frame.kind === "holdings") this.#joining.onHoldings(frame.holdings);
         const heard = this.#nameConflicts.isSignOfLife(stream, member) ? this.#peers.heard(from, now) : [];
         return [...heard, ...this.#replicate(this.#replica.onFrame(from, frame, now)), ...this.#releaseWrites(now)];
       }
@@ -348,7 +352,11 @@ export class Agent {
         case "announce-heads":
           return this.#delivery.announceHeads(effect.heads);
         default:
-          if (effect.kind === "event" && effect.event.kind === "synced") this.#hasSynced = true;
+          if (effect.kind === "event" && effect.event.kind === "synced") {
+            this.#joining.onSynced(() => [...this.#peers.up().keys()]);
+            if (this.isJoining) return [];
+            this.#hasSynced = true;
+          }
           return [effect];
       }
     });

@@ -51,23 +51,23 @@ export interface AgentConfig {
    */
   readonly tombstoneTtlMinMs: number;
   /**
-   * After starting from a checkpoint, a member does not send versions of other members for this long. If its copy is
-   * too old, it learns so by then, and no peer has taken deleted rows from it.
-   */
-  readonly silentAfterCheckpointMs: number;
-  /**
    * Members that are dead, missing or unreachable for this long are evicted, so that their copy no longer delays
    * forgetting tombstones.
    */
   readonly evictAfterMs: number;
   /** A member evicts no other this soon after its own start, because it needs time to hear of all live members. */
   readonly evictSettleMs: number;
-  /** The longest pause between two repairs of lost writers, and the time between the members that start one. */
+  /** A dependency counts as lost when no peer has offered it for this long. No checkpoint is taken until then. */
+  readonly lostAfterMs: number;
+  /** If no member is complete, members start to repair a lost writer this far apart. */
   readonly lostWriterRepairEveryMs: number;
-  /** The shortest such pause. A small region is repaired in an instant, and takes no checkpoint until then. */
-  readonly lostWriterRepairPauseMinMs: number;
-  /** Number of times a silent member is asked again for its rows during such a repair. */
-  readonly lostWriterRepairRetriesMax: number;
+  /** Number of times a silent member is asked again for a piece of its rows. Then the merge is interrupted. */
+  readonly mergeRetriesMax: number;
+  /** Rows that a merge checks for forgotten deletions in one step. */
+  readonly sweepRowsMax: number;
+  /** Pause after a merge with a differing peer, doubled from the minimum to the maximum while merges bring nothing. */
+  readonly mergePauseMinMs: number;
+  readonly mergePauseMaxMs: number;
   /**
    * Without any live member, one seed or known address is dialed this often. It may refuse this agent for a reason that
    * only a stream reports.
@@ -99,12 +99,14 @@ export const defaultAgentConfig: AgentConfig = {
   syncEveryMs: 10_000,
   tombstoneTtlMs: 2 * 3_600_000,
   tombstoneTtlMinMs: 180_000,
-  silentAfterCheckpointMs: 3000,
   evictAfterMs: 24 * 3_600_000,
   evictSettleMs: 600_000,
   lostWriterRepairEveryMs: 30_000,
-  lostWriterRepairPauseMinMs: 1000,
-  lostWriterRepairRetriesMax: 3,
+  lostAfterMs: 2000,
+  mergeRetriesMax: 3,
+  sweepRowsMax: 4000,
+  mergePauseMinMs: 2000,
+  mergePauseMaxMs: 600_000,
   dialSeedEveryMs: 3000,
   supersededAfterMs: 15_000,
   greetingTimeoutMs: 5000,
@@ -125,9 +127,11 @@ export const testAgentConfig: AgentConfig = {
   syncEveryMs: 300,
   tombstoneTtlMs: 300,
   tombstoneTtlMinMs: 200,
-  silentAfterCheckpointMs: 300,
   lostWriterRepairEveryMs: 500,
-  lostWriterRepairPauseMinMs: 500,
+  lostAfterMs: 500,
+  sweepRowsMax: 20,
+  mergePauseMinMs: 100,
+  mergePauseMaxMs: 1000,
   dialSeedEveryMs: 300,
   supersededAfterMs: 1500,
   greetingTimeoutMs: 1000,

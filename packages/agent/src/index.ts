@@ -13,5 +13,4 @@ export type {
   StreamId,
   Ticketed,
 } from "./protocol.js";
-export { END_REASONS } from "./replica/end-reasons.js";
 export { type NodeEffect, type NodeInput, SingleThread } from "./single-thread.js";

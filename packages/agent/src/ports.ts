@@ -2,6 +2,8 @@
 import type {
   ApplyOutcome,
   Change,
+  ChangedRow,
+  Forgetting,
   ClusterId,
   EmptyVersions,
   Heads,
@@ -21,71 +23,64 @@ export interface MembersPort {
   roster(): NodeId[];
   /** The databases that these nodes are enlisted with. */
   copies(): readonly OriginId[];
-  /** This database was evicted and must not be used any more. */
+  /** The enlisted nodes without a recorded departure. Majorities are counted among these. */
+  voters(): NodeId[];
+  /** The nodes that were evicted and have not enlisted again. */
+  evicted(): NodeId[];
+  /** The other members no longer wait for this database. */
   readonly isSelfEvicted: boolean;
   /** The node was evicted and has not enlisted again. */
   isNodeEvicted(node: NodeId): boolean;
-  /** The node was evicted with this database. */
-  isEvicted(node: NodeId, origin: OriginId): boolean;
+  /** How and when the node went away. Undefined if it has returned since, or never went. */
+  departure(node: NodeId): { readonly how: Departure; readonly hlc: Hlc } | undefined;
   /** The write that enlists this node. Undefined if it is enlisted already. */
   enlistment(): RowWrite | undefined;
   /** The write that evicts a node. Undefined if the node is not enlisted. */
   eviction(node: NodeId): RowWrite | undefined;
-  /** The write that repeats a node's eviction. Undefined if the node is not evicted. */
-  repeatEviction(node: NodeId): RowWrite | undefined;
+  /** The write that records a departure, or without `how` a return. */
+  departing(node: NodeId, how: Departure | undefined): RowWrite;
 }
 
-/**
- * Unresolvable dependencies: our rows rely on versions that can no longer arrive, because their writer is gone for
- * good. `replica/lost-writer-repair.ts` defines these terms.
- */
-export interface UnresolvablePort {
-  /** The lost origins that our rows still depend on. */
-  list(): OriginId[];
-  /** Versions of an origin that are not held, although some of their rows were merged. */
-  joined(origin: OriginId): Ranges;
-  /** The origin will never issue another version: it was evicted, or its node has a newer database. */
-  hasEnded(origin: OriginId): boolean;
-  /** Drops the dependencies on these origins, and marks the given versions as held. Throws `store-failed`. */
-  settle(settled: readonly { readonly origin: OriginId; readonly versions: Ranges }[]): void;
-}
+export type Departure = "left" | "dead";
 
 /** Tombstones: which deletions are remembered, and which are forgotten. */
 export interface DeletionsPort {
   /**
    * All members hold these versions and any older write that they beat. Tombstones of these versions may be forgotten
    * if they are older than `before`, or than `beforeIfMany` when there are very many.
+   * `settled` are the versions held when this copy was last complete; by default `heads`.
    */
-  noteStable(heads: Heads, before: Hlc, beforeIfMany: Hlc): void;
-  /**
-   * Per origin, the version up to which deletions may be forgotten, by this copy or by a peer that its rows came from.
-   * Throws `store-failed`.
-   */
+  noteStable(heads: Heads, before: Hlc, beforeIfMany: Hlc, settled?: Heads): void;
+  /** Forgets nothing until the next `noteStable`. */
+  pause(): void;
+  /** See `Forgetting.heads`. It includes what merged peers had forgotten. Throws `store-failed`. */
   forgotten(): Heads;
-  /** No forgotten deletion has a later timestamp; 0 if none is forgotten. Throws `store-failed`. */
+  /** See `Forgetting.horizon`; 0 if nothing is forgotten. Throws `store-failed`. */
   readonly horizon: Hlc;
-  /**
-   * A peer has forgotten deletions up to these versions, stamped up to `horizon`, so its rows cannot report them.
-   * Throws `store-failed`.
-   */
-  noteForgotten(heads: Heads, horizon: Hlc): void;
-  /**
-   * Whether a deletion stamped up to `horizon` could have removed some row that another database wrote. Throws
-   * `store-failed`.
-   */
-  hasRowsUpTo(horizon: Hlc): boolean;
-  /**
-   * While this copy is being filled: per origin, the version up to which its rows reflect every deletion, even if the
-   * version itself is not held yet. Undefined before the first row of another member, and once all these versions are
-   * held.
-   */
-  readonly baseline: Heads | undefined;
-  /** Throws `store-failed`. */
-  noteBaseline(heads: Heads | undefined): void;
-  /** The copy was restored from a checkpoint and has not caught up with every member since. */
-  readonly isFromCheckpoint: boolean;
+  /** See `Forgetting.settled`. Throws `store-failed`. */
+  settled(): Heads;
   /** Records that this copy has caught up with every member. Throws `store-failed`. */
   noteCaughtUp(): void;
+}
+
+/** The store's part in a merge with all rows of a peer (`replica/merge.ts`). Every method may throw `store-failed`. */
+export interface MergesPort {
+  /** Whether this copy has every row that it committed. A peer would take a row that the disk has lost for deleted. */
+  hasAllRows(): boolean;
+  /** Drops all marks. */
+  reset(): void;
+  /** Remembers that the peer has these rows. */
+  mark(changes: readonly Change[]): void;
+  /** Looks at the next rows, and removes the unmarked ones of these versions that are stamped up to `horizon`. */
+  sweep(
+    versions: ReadonlyMap<OriginId, Ranges>,
+    horizon: Hlc,
+    rowsMax: number,
+  ): { readonly rows: readonly ChangedRow[]; readonly isDone: boolean };
+  /** Holds these versions, and takes over what the peer has forgotten, in one transaction. */
+  finish(held: ReadonlyMap<OriginId, Ranges>, forgetting: Forgetting | undefined): void;
+  /** Stops waiting for versions of these origins. Returns whether rows stay whose versions are not held. */
+  giveUp(origins: readonly OriginId[]): boolean;
 }
 
 /** Hash chains: each version of an origin has a hash over its content and the hash of the version before it. */
@@ -156,8 +151,10 @@ export interface StorePort {
    * the rows may differ for a known reason: a dependency is missing, or a change is in quarantine.
    */
   comparableDigest(): string | undefined;
+  /** Digest of the cluster's data as it is now. */
+  digest(): string;
   readonly members: MembersPort;
-  readonly unresolvable: UnresolvablePort;
+  readonly merges: MergesPort;
   readonly deletions: DeletionsPort;
   /** Whether everything that is held would survive a power loss. */
   readonly isDurable: boolean;

@@ -7,7 +7,6 @@ import type {
   AppError,
   Change,
   ChangedRow,
-  Heads,
   NodeId,
   OriginId,
   OwnershipConflict,
@@ -117,6 +116,11 @@ export type Effect =
   | { readonly kind: "outcome"; readonly ticket: number; readonly outcome: WriteOutcome }
   | { readonly kind: "event"; readonly event: AgentEvent };
 
+/** `replica/merge.ts` explains these. */
+export type MergeReason = "behind" | "outdated" | "lost-writer" | "differing";
+
+export type RenewReason = "old-copy" | "unconfirmed" | "forked" | "evicted";
+
 /** Events for logs, metrics and subscriptions. The agent itself neither logs nor counts. */
 export type AgentEvent =
   | { readonly kind: "member"; readonly member: Member; readonly previous: MemberState | undefined }
@@ -126,7 +130,7 @@ export type AgentEvent =
   | OwnershipConflict
   /** The version does not follow the previous one: its node was copied, or its disk was restored from an old copy. */
   | { readonly kind: "forked"; readonly origin: OriginId; readonly version: number }
-  /** Two members hold the same versions but have different rows. This is always a bug or a damaged disk. */
+  /** Two members hold the same versions but have different rows. They merge their rows next. */
   | { readonly kind: "divergence"; readonly peer: NodeId; readonly ours: string; readonly theirs: string }
   /** The first time since the start that both have the same versions and rows, or `isAgain` after a divergence. */
   | { readonly kind: "agreed"; readonly peer: NodeId; readonly isAgain: boolean }
@@ -137,17 +141,20 @@ export type AgentEvent =
    * first compared.
    */
   | { readonly kind: "synced"; readonly peer: NodeId }
-  /** This member is so far behind that it requests a snapshot of a peer's rows; and when that is done. */
-  | { readonly kind: "bootstrap"; readonly state: "begun" | "done"; readonly peer: NodeId }
-  /** Unresolvable dependencies were repaired with the rows of one complete member, or of all members. */
+  /** This member merges all rows of a peer. `removed` counts rows whose deletion that peer had forgotten. */
+  | {
+      readonly kind: "merge";
+      readonly state: "begun" | "done";
+      readonly peer: NodeId;
+      readonly reason: MergeReason;
+      readonly removed: number;
+    }
+  /** This member's disk has lost rows, so it does not let the peer merge them. */
+  | { readonly kind: "rows-missing"; readonly peer: NodeId }
+  /** This member stopped waiting for lost versions, after merging the rows of one complete member, or of all. */
   | { readonly kind: "restituted"; readonly origins: readonly OriginId[]; readonly from: "one" | "all" }
-  /**
-   * This database must not be used any more, and the driver must start over with an empty one. `known` has the last
-   * version per origin that another member holds. Later versions must be saved first.
-   */
-  | { readonly kind: "evicted"; readonly reason: string; readonly known: Heads }
-  /** The database is an old copy, or may be one. Its next versions are issued under a new id. */
-  | { readonly kind: "renewed"; readonly origin: OriginId; readonly reason: "old-copy" | "unconfirmed" }
+  /** The database issues its next versions under a new id. */
+  | { readonly kind: "renewed"; readonly origin: OriginId; readonly reason: RenewReason }
   /**
    * The other members know a later start of this node that is gone. The driver must restart it with a higher boot
    * number.

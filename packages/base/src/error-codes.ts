@@ -71,6 +71,7 @@ export const ERRORS = {
   "data-dir-foreign": { http: 500, exit: EXIT.failed },
   "data-dir-in-use": { http: 500, exit: EXIT.conflict },
   "data-dir-not-empty": { http: 409, exit: EXIT.conflict },
+  // Only agents of earlier releases end with it.
   "member-evicted": { http: 500, exit: EXIT.failed },
   "member-outlived": { http: 500, exit: EXIT.failed },
   "member-doubled": { http: 503, exit: EXIT.failed },

@@ -6,6 +6,7 @@
 import { type ByteReader, type ByteWriter, MalformedError } from "./bytes.js";
 import { VERSION_MAX } from "./change.js";
 import { hash32 } from "./hash.js";
+import type { Hlc } from "./hlc.js";
 import { type OriginId, ORIGIN_ID_LENGTH } from "./ids.js";
 import { type Range, Ranges } from "./ranges.js";
 
@@ -34,6 +35,32 @@ export function holds(holding: Holding | undefined, version: number): boolean {
 /** Whether all versions up to this one are held. */
 export function holdsUpTo({ head, gaps }: Holding, version: number): boolean {
   return version <= head && (gaps.spans[0]?.[0] ?? Infinity) > version;
+}
+
+/** Per origin, the version up to which none is missing. */
+export function headsOf(holdings: Holdings): Heads {
+  return new Map([...holdings].map(([origin, { head, gaps }]) => [origin, (gaps.spans[0]?.[0] ?? head + 1) - 1]));
+}
+
+/** The greater version of each origin. */
+export function greatestHeads(a: Heads, b: Heads): Heads {
+  return new Map([...a, ...[...b].filter(([origin, version]) => version > (a.get(origin) ?? 0))]);
+}
+
+/** Whether `heads` reach every version of `wanted`. */
+export function coversHeads(heads: Heads, wanted: Heads): boolean {
+  for (const [origin, head] of wanted) if ((heads.get(origin) ?? 0) < head) return false;
+  return true;
+}
+
+/** What a copy keeps in place of the tombstones that it has dropped. */
+export interface Forgetting {
+  /** Per origin, the latest version with a forgotten deletion. */
+  readonly heads: Heads;
+  /** No forgotten deletion has a later timestamp. */
+  readonly horizon: Hlc;
+  /** The versions that the copy held in full when it forgot. It lacks a row of these only if that was deleted or overwritten. */
+  readonly settled: Heads;
 }
 
 /** Adds `versions` to a holding. */

@@ -10,6 +10,10 @@ export { type Hlc, HlcClock, hlcFromMs, hlcToMs } from "./hlc.js";
 export {
   heldVersions,
   holdAlso,
+  headsOf,
+  greatestHeads,
+  coversHeads,
+  type Forgetting,
   holdingsWithin,
   type Heads,
   type Holding,

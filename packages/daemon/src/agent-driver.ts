@@ -72,13 +72,12 @@ export class AgentDriver {
     this.store = store;
     this.#dataDir = dataDir;
     this.#blackBox = blackBox;
-    const mayFound = gossip.seeds.length === 0 || gossip.seeds.includes(gossip.advertise);
     const remembered = dataDir.rememberedPeers();
     // A member or a seed that restored itself may be all that is left. Any other host with only a checkpoint may have a wrong seed.
     const wasMember = [...store.holdings().keys()].some((origin) => originNode(origin) === dataDir.identity.nodeId);
     const isStranger = remembered.length === 0 && !wasMember && !gossip.seeds.includes(gossip.advertise);
     const isNew = store.holdings().size === 0 || (store.deletions.isFromCheckpoint && isStranger);
-    const isNewcomer = !mayFound && (isNew || dataDir.isJoining);
+    const isNewcomer = isNew || dataDir.isJoining;
     dataDir.noteJoining(isNewcomer);
     if (isNewcomer) this.#noteWhenJoined();
     this.#agent = new Agent({

@@ -5,7 +5,6 @@ import type { AppError } from "@patina/base";
 import { DataDir } from "@patina/data-dir";
 import { defaultReaderPoolConfig, LiveQueriesHost, ReaderPool } from "@patina/queries";
 import {
-  BadStart,
   Checkpoints,
   type GenerationWatch,
   openCheckpoints,
@@ -28,7 +27,7 @@ import type { DaemonConfig } from "./config/config.js";
 import { withoutDroppedIndexes } from "./schema/dropped-indexes.js";
 import { Integrity } from "./maintenance/integrity.js";
 import { type Lag, watchLag } from "./readiness/lag.js";
-import { abandonDatabase, badCheckpoint, startAbove } from "./replaced-errors.js";
+import { startAbove } from "./replaced-errors.js";
 import { SchemaWatch } from "./schema/schema-watch.js";
 import { SETUP_FAULTS, type SetupFaults, watchSetup } from "./setup-faults/setup-faults.js";
 import { openTransport, watchSecurity } from "./security/transport.js";
@@ -85,13 +84,12 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   const objects = config.checkpoint === undefined ? undefined : await openCheckpoints(config.checkpoint);
 
   const { generation, isDamaged } = await restoreIfNecessary(config, security?.credentials, log);
-  const dataDir = openDataDir(config.node_dir, security?.credentials.self.node, log);
+  const dataDir = new DataDir(config.node_dir, systemNow().wallMs, security?.credentials.self.node);
   closing.add(() => dataDir.close());
   await Promise.all([removeLeftovers(dataDir.path), removeUntaken(dataDir.path)]);
   const blackBox = new BlackBox();
   const store = openStore({ config, tier, dataDir, blackBox, generation });
   closing.add(() => store.close());
-  const badStart = new BadStart(store.deletions.isFromCheckpoint);
   const readers = openReaders({ config, dataDir, closing });
   const liveQueries = new LiveQueriesHost(dataDir.databasePath, { onWarning: (text) => log.warn(text) });
   closing.add(() => liveQueries.close());
@@ -106,7 +104,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   const metrics = openMetrics({ store, driver, role: tier.role, version, watch });
   metrics.watchDisk(dataDir.databasePath);
   const schemas = new SchemaWatch(store, log, config.schema?.paths);
-  actOnEvents({ driver, log, liveQueries, schemas, badStart, dataDir, onFatal });
+  actOnEvents({ driver, log, liveQueries, schemas, dataDir, onFatal });
   const lag = watchLag(store, driver, { boot: dataDir.identity.boot, hasSeeds: config.gossip.seeds.length > 0 });
   closing.add(() => lag.close());
   const service = startCheckpoints({ ...options, objects, isDamaged, watch, store, driver, dataDir, log });
@@ -161,11 +159,10 @@ function actOnEvents(parts: {
   readonly log: Logger;
   readonly liveQueries: LiveQueriesHost;
   readonly schemas: SchemaWatch;
-  readonly badStart: BadStart;
   readonly dataDir: DataDir;
   readonly onFatal: DaemonOptions["onFatal"];
 }): void {
-  const { driver, log, liveQueries, schemas, badStart, dataDir, onFatal } = parts;
+  const { driver, log, liveQueries, schemas, dataDir, onFatal } = parts;
   driver.onEvent((event) => {
     logEvent(log, event);
     if (event.kind === "changed") {
@@ -173,18 +170,8 @@ function actOnEvents(parts: {
       schemas.onChanged(event.rows);
     }
     if (event.kind === "store-failed") onFatal(event.error);
-    if (event.kind === "evicted") onFatal(abandonDatabase(dataDir, event));
-    if (badStart.isProvedBy(event, driver.members())) onFatal(abandonDatabase(dataDir, badCheckpoint(driver.store)));
     if (event.kind === "outlived") onFatal(startAbove(dataDir, event.boot));
   });
-}
-
-function openDataDir(path: string, node: string | undefined, log: Logger): DataDir {
-  const dataDir = new DataDir(path, systemNow().wallMs, node);
-  const { putAside } = dataDir;
-  if (putAside !== undefined)
-    log.warn(putAside, "the old database was moved aside: this node starts empty and copies the other members' data");
-  return dataDir;
 }
 
 function openMetrics(parts: {

@@ -6,16 +6,13 @@
  *   routers.json the global agents that a worker has learned
  *   state.db     the database, with its -wal and -shm
  *   live.db      the live queries with their rows and last changes; without it their clients start over
- *   abandoned    marks the database as unusable, with the reason: the next start moves it aside, and saves the rows that no other
- *                member is known to hold
  *   joining      marks a new database, until it has caught up with its cluster
  *   lock         held while a process uses the directory
  */
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { AppError, type Heads, isNodeId, messageOf, type NodeId, Ranges } from "@patina/base";
 import { isRemembered, type Remembered } from "@patina/agent";
-import { salvage } from "@patina/store";
+import { AppError, isNodeId, messageOf, type NodeId } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { writeDurably, newNodeId } from "@patina/system";
 
@@ -25,24 +22,12 @@ export interface Identity {
   readonly boot: number;
 }
 
-/** The result of moving an abandoned database aside. */
-export interface PutAside {
-  readonly reason: string;
-  readonly database: string;
-  /** Rows that no other member is known to hold, for `patina salvage`; undefined if there are none. */
-  readonly saved: { readonly file: string; readonly rows: number } | undefined;
-  /** Why those rows could not be read. The database is kept in any case. */
-  readonly problem: string | undefined;
-}
-
 const JOINING_FILE = "joining";
 const IDENTITY_FILE = "node.json";
 
 export class DataDir {
   readonly path: string;
   readonly identity: Identity;
-  /** Set when this start moved an abandoned database aside. */
-  readonly putAside: PutAside | undefined;
   readonly #lock: Database;
 
   /**
@@ -59,19 +44,12 @@ export class DataDir {
       this.#lock.close();
       throw thrown;
     }
-    if (existsSync(this.#abandonedPath)) this.putAside = this.#setDatabaseAside();
+    // An earlier release marked a database that it could not merge.
+    rmSync(join(path, "abandoned"), { force: true });
   }
 
   get databasePath(): string {
     return join(this.path, "state.db");
-  }
-
-  /**
-   * Keeps the database from being opened again, even after a crash. `known`: for each origin, the last version that other
-   * members hold.
-   */
-  abandonDatabase(reason: string, known: Heads): void {
-    writeText(this.#abandonedPath, `${reason}\n${JSON.stringify(Object.fromEntries(known))}\n`);
   }
 
   /** On disk, because rows that a newcomer takes meanwhile make its database look like any other at the next start. */
@@ -88,38 +66,6 @@ export class DataDir {
   startAbove(boot: number): void {
     const { nodeId } = this.identity;
     writeText(join(this.path, IDENTITY_FILE), JSON.stringify({ nodeId, boot: Math.max(boot, this.identity.boot) }));
-  }
-
-  get #abandonedPath(): string {
-    return join(this.path, "abandoned");
-  }
-
-  /** A crash at any point is repaired by the next start, because the marker moves last. */
-  #setDatabaseAside(): PutAside {
-    const [reason = "", known = ""] = (readText(this.#abandonedPath) ?? "").split("\n");
-    const base = join(this.path, `state.abandoned-${this.identity.boot}`);
-    const saved = this.#save(`${base}.ndjson`, parsed(known));
-    for (const suffix of ["-shm", "-wal", ""]) {
-      const file = this.databasePath + suffix;
-      if (existsSync(file)) renameSync(file, `${base}.db${suffix}`);
-    }
-    renameSync(this.#abandonedPath, `${base}.txt`);
-    return { reason, database: `${base}.db`, ...saved };
-  }
-
-  /** Saves the rows that other members lack. Markers written by earlier releases do not say which rows those are. */
-  #save(file: string, known: unknown): Pick<PutAside, "saved" | "problem"> {
-    if (typeof known !== "object" || known === null || !existsSync(this.databasePath))
-      return { saved: undefined, problem: undefined };
-    const heads = Object.entries(known as Record<string, number>);
-    try {
-      const since = new Map(heads.map(([origin, head]) => [origin, { head, gaps: Ranges.empty }]));
-      const rows = salvage(this.databasePath, since, file);
-      if (rows === 0) rmSync(file, { force: true });
-      return { saved: rows === 0 ? undefined : { file, rows }, problem: undefined };
-    } catch (thrown) {
-      return { saved: undefined, problem: messageOf(thrown) };
-    }
   }
 
   /** The members known when the process last ran. A damaged file counts as empty, since seeds are configured, too. */

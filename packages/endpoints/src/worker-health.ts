@@ -12,6 +12,8 @@ export interface AgentSeen {
   readonly state: "alive" | "suspect" | "dead" | "left" | undefined;
   /** False once the agent was evicted. */
   readonly isEnlisted: boolean;
+  /** The departure that the region has recorded. It outlasts restarts, and membership's memory. */
+  readonly departure?: { readonly how: "left" | "dead"; readonly agoMs: number } | undefined;
 }
 
 export interface WorkerHealthConfig {
@@ -42,26 +44,29 @@ export class WorkerHealth {
     const down = new Map<string, "dead" | "left">();
     const up = new Set<string>();
     for (const agent of agents) {
-      const { worker, state } = agent;
+      const { worker, departure, state = departure?.how } = agent;
       const isUp = this.#isUp(agent, nowMs);
       if (worker === undefined) continue;
       if (isUp) up.add(worker);
       else if (down.get(worker) !== "dead") down.set(worker, state === "left" ? "left" : "dead");
     }
     for (const worker of up) down.delete(worker);
-    // An agent that sees fewer than half of its region may be the isolated one. Agents that have announced their departure say nothing about that.
-    const enlisted = agents.filter(({ isEnlisted, state }) => isEnlisted && state !== "left");
+    // An agent that sees fewer than half of its region may be the isolated one. Agents that have departed say nothing about that.
+    const enlisted = agents.filter(
+      (it) => it.isEnlisted && it.state !== "left" && (it.departure === undefined || isVisible(it)),
+    );
     return enlisted.filter(isVisible).length * 2 < enlisted.length ? NONE : down;
   }
 
   #isUp(agent: AgentSeen, nowMs: number): boolean {
-    const { node, state, isEnlisted } = agent;
+    const { node, isEnlisted, departure, state = departure?.how } = agent;
     // Nobody expects an evicted agent back, so it gets no time.
     if (!isEnlisted || (state !== "left" && state !== undefined)) {
       this.#awaySince.delete(node);
       return isVisible(agent);
     }
     const sinceMs = this.#awaySince.get(node) ?? nowMs;
+    if (departure !== undefined && departure.agoMs >= this.#config.leftForMs) return false;
     this.#awaySince.set(node, sinceMs);
     return nowMs - sinceMs < (state === "left" ? this.#config.leftForMs : this.#config.unheardForMs);
   }

@@ -145,6 +145,8 @@ describe("frames", () => {
     [{ kind: "forgotten", heads: new Map([[origin, 7]]), copy: undefined }, `8401${origin}0700`],
     [{ kind: "forgotten", heads: new Map(), copy: origin }, `840001${origin}`],
     [{ kind: "horizon", stamp: 2n, applied: new Map([[origin, 7]]) }, `85000000000000000201${origin}07`],
+    [{ kind: "settled", heads: new Map([[origin, 7]]) }, `8701${origin}07`],
+    [{ kind: "differs" }, "88"],
     [{ kind: "links", links: [{ origin, version: 3, chain: 4n }] }, `8601${origin}030000000000000004`],
   ];
 

@@ -20,11 +20,13 @@
  *   ◄── changes, empty, repaired
  *   holdings ──►        so that the peer can request what it lacks
  *
- *   snapshot-want ──►   requests a piece of all rows, because too many versions are missing
+ *   snapshot-want ──►   requests a piece of all rows, to merge them
  *   ◄── snapshot
+ *   differs ──►         asks the receiver to merge the sender's rows, which its versions do not explain
  *
  *   ◄── horizon         before an answer: the latest timestamp of a deletion that the sender has forgotten
  *   ◄── forgotten       before an answer: the versions whose deletions the sender has forgotten
+ *   ◄── settled         before a piece: the versions that these deletions may have removed rows of
  *
  *   ◄── outlived        a later process runs with the receiver's node id: its frames are no longer read
  *   reach-want ──►      asks whether the receiver has streams to these nodes
@@ -120,8 +122,10 @@ export type Frame =
   | ({ readonly kind: "outlived"; readonly isThere: boolean } & Start)
   /** `copy`: the receiver's database, if it once reported all of these versions as held on disk. */
   | { readonly kind: "forgotten"; readonly heads: Heads; readonly copy: OriginId | undefined }
-  /** `applied`: the sender is still being filled, and its rows reflect every deletion up to these versions. */
+  /** Only earlier releases fill `applied`, and read it. */
   | { readonly kind: "horizon"; readonly stamp: Hlc; readonly applied: Heads }
+  | { readonly kind: "settled"; readonly heads: Heads }
+  | { readonly kind: "differs" }
   | { readonly kind: "links"; readonly links: readonly OriginLink[] }
   | { readonly kind: "reach-want"; readonly nodes: readonly NodeId[] }
   | { readonly kind: "reach"; readonly reached: readonly NodeId[]; readonly unreached: readonly NodeId[] };
@@ -146,7 +150,17 @@ const KINDS = [
   "snapshot",
 ] as const;
 /** Frames that a release may ignore. Their order defines their types. */
-const OPTIONAL_KINDS = ["start", "outlived", "reach-want", "reach", "forgotten", "horizon", "links"] as const;
+const OPTIONAL_KINDS = [
+  "start",
+  "outlived",
+  "reach-want",
+  "reach",
+  "forgotten",
+  "horizon",
+  "links",
+  "settled",
+  "differs",
+] as const;
 const OPTIONAL_FROM = 128;
 
 const HASH_HEX = 16;
@@ -195,7 +209,10 @@ export function encodeFrame(frame: Frame): Uint8Array {
     case "repairing":
       writeHeads(writer, frame.dependencies);
       return writer.done();
+    case "differs":
+      return writer.done();
     case "heads":
+    case "settled":
       writeHeads(writer, frame.heads);
       return writer.done();
     case "forgotten":
@@ -276,7 +293,10 @@ function readBody(kind: Frame["kind"] | undefined, reader: ByteReader, config: G
       return { kind, changes: readChanges(reader) };
     case "relay":
       return { kind, interval: { low: reader.u32(), high: reader.u32() + 1 }, changes: readChanges(reader) };
+    case "differs":
+      return { kind };
     case "heads":
+    case "settled":
       return { kind, heads: readHeads(reader, config.originsMax) };
     case "forgotten": {
       const heads = readHeads(reader, config.originsMax);

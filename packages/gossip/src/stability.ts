@@ -10,10 +10,18 @@
  *   reports of all members, each with every version that any held ──► candidate is stable, next candidate
  *
  * Members report only versions that are on disk, because a member must not come back from a power loss with less than
- * it reported. Old reports remain valid: a copy keeps what it holds, and a member that starts over has a new copy. Only
+ * it reported. Old reports remain valid: a copy keeps what it holds, and a member that lost its disk has a new copy. Only
  * a report's contribution to the round is kept, since a thousand members report in turn.
  */
-import { type Heads, type Holding, type Holdings, NO_HOLDING, type Now, type OriginId } from "@patina/base";
+import {
+  coversHeads,
+  type Heads,
+  type Holding,
+  type Holdings,
+  NO_HOLDING,
+  type Now,
+  type OriginId,
+} from "@patina/base";
 
 /** Result of one round, waiting for a later round that makes it stable. */
 interface Candidate {
@@ -57,7 +65,7 @@ export class Stability {
     const { heldByAll, heldByAny } = this.#round;
     this.#round = new Round();
     const before = this.#candidate;
-    const isStable = before !== undefined && covers(heldByAll, before.heldByAny);
+    const isStable = before !== undefined && coversHeads(heldByAll, before.heldByAny);
     const isOverdue = before !== undefined && monotonicMs - before.sinceMs >= this.#patienceMs;
     if (before === undefined || isStable || (++before.failures >= FAILURES_MAX && isOverdue)) {
       this.#candidate = { heldByAll, heldByAny, sinceMs: monotonicMs, failures: 0 };
@@ -98,9 +106,4 @@ class Round {
 
 function upToFirstGap({ head, gaps }: Holding): number {
   return (gaps.spans[0]?.[0] ?? head + 1) - 1;
-}
-
-function covers(heldByAll: Heads, wanted: Heads): boolean {
-  for (const [origin, head] of wanted) if ((heldByAll.get(origin) ?? 0) < head) return false;
-  return true;
 }

@@ -20,7 +20,6 @@ export { askAgents, refuseForeignStore } from "./procedures/agents.js";
 export { checkpointStoreOf, openStore, testRestorePrefix } from "./procedures/checkpoint-store.js";
 export type { RestoreCluster, RestoredCluster } from "./procedures/request.js";
 export { readmitRegion, restoreCluster } from "./procedures/restore-cluster.js";
-export { BadStart } from "./restoring/bad-start.js";
 export { GenerationWatch } from "./restoring/generation-watch.js";
 export { beginFrom } from "./restoring/prepare-data-dir.js";
 export { restoreAside, verifyByRestore, withRestoredState } from "./restoring/restore-aside.js";

@@ -2,28 +2,24 @@
  * Decides which deletions are remembered. Tombstones that some member may still need stay. Of the others as many stay
  * as there is room for, because copies that start from a checkpoint, and deltas since an earlier one, need them.
  *
- * A copy that misses a forgotten deletion may keep a row that all others deleted, and no peer would ever tell it. So
- * each member says what it has forgotten before it answers. While a copy is being filled, it also records its baseline,
- * the state that its rows were taken from: rows deleted before the baseline cannot be among them.
+ * A copy that misses a forgotten deletion may keep a row that all others deleted. So each member says what it has
+ * forgotten before it answers, and such a copy then merges all its rows (`merge/merges.ts`).
  */
 import type { Heads, Hlc, OriginId } from "@patina/base";
-import type { Database, PreparedStatement } from "@patina/sqlite";
-import { CLOCK_COLUMNS, dropMeta, readMeta, writeMeta } from "./tables/layout.js";
-import { quoteName } from "./sql/tokens.js";
+import type { PreparedStatement } from "@patina/sqlite";
+import { dropMeta, readMeta } from "./tables/layout.js";
+import { rowId } from "./rows/row-codec.js";
 import type { StoreContext } from "./engine.js";
 import { TombstoneCollector } from "./log/tombstone-collector.js";
 
 /** Key in `_patina_meta`: this copy began from a checkpoint and has not caught up with all members since. */
 export const FROM_CHECKPOINT = "from-checkpoint";
-/** Key in `_patina_meta`, set while the copy is being filled: see `DeletionsPort.baseline`. */
-const BASELINE = "baseline";
 
 export class Deletions {
   readonly collector: TombstoneCollector;
   readonly #context: StoreContext;
   readonly #read: PreparedStatement;
   #isFromCheckpoint: boolean;
-  #baseline: Heads | undefined;
 
   constructor(context: StoreContext) {
     const { plain, limits } = context;
@@ -31,17 +27,23 @@ export class Deletions {
     this.collector = new TombstoneCollector(plain, limits.deletionsKeptMax);
     this.#read = plain.prepare("SELECT origin, version FROM _patina_collected").raw();
     this.#isFromCheckpoint = readMeta(plain, FROM_CHECKPOINT) !== undefined;
-    this.#baseline = parseBaseline(readMeta(plain, BASELINE));
+    context.clock.observe(this.collector.horizon);
   }
 
   /**
    * Every member holds these versions and all that could lose to them. So tombstones of these versions may go if they
    * are older than `before`, or, beyond the limit of kept tombstones, older than `beforeIfMany`.
    */
-  noteStable(heads: Heads, before: Hlc, beforeIfMany: Hlc): void {
+  noteStable(heads: Heads, before: Hlc, beforeIfMany: Hlc, settled = heads): void {
     const { origins, quarantine } = this.#context;
     const [first, last] = [quarantine.capAtOldest(before), quarantine.capAtOldest(beforeIfMany)];
-    this.collector.begin(origins.byIndex(heads), first, last);
+    const unheld = new Set(this.#context.engine.log.unheld().map(({ table, key }) => rowId(table, key)));
+    this.collector.begin(origins.byIndex(heads), first, last, { heads: settled, unheld });
+  }
+
+  /** Forgets nothing until the next `noteStable`. */
+  pause(): void {
+    this.collector.pause();
   }
 
   /**
@@ -60,50 +62,9 @@ export class Deletions {
     return this.#context.guard.read(() => this.collector.horizon);
   }
 
-  /** Records what a peer has forgotten: rows read back from it do not show these deletions. Throws like `commit`. */
-  noteForgotten(heads: Heads, horizon: Hlc): void {
-    const known = this.forgotten();
-    const news = [...heads].filter(([origin, version]) => version > (known.get(origin) ?? 0));
-    if (news.length === 0 && horizon <= this.horizon) return;
-    const note = (db: Database): void => {
-      for (const [origin, version] of news) this.collector.note(this.#context.origins.indexOf(origin, db), version);
-      this.collector.raiseHorizon(horizon);
-    };
-    this.#context.guard.write(() => this.#context.engine.transactions.run("NORMAL", note));
-  }
-
-  /**
-   * Whether a row of another database is old enough for a forgotten deletion, stamped `horizon` at the latest, to have
-   * removed it. Reads until it finds such a row.
-   */
-  hasRowsUpTo(horizon: Hlc): boolean {
-    const { plain, origins, self } = this.#context;
-    const own = origins.knownIndex(self) ?? -1;
-    const [, hlc, origin] = CLOCK_COLUMNS;
-    const tables = [...this.#context.engine.rows.values()].map(({ table }) => [
-      quoteName(table.rowsTable),
-      hlc,
-      origin,
-    ]);
-    return [...tables, ["_patina_aside", "hlc", "origin"]].some(([table, stamp, writer]) => {
-      const sql = `SELECT 1 FROM ${table} WHERE ${stamp} <= ? AND ${writer} <> ? LIMIT 1`;
-      return this.#context.guard.read(() => plain.prepare(sql).get(horizon, own)) !== undefined;
-    });
-  }
-
-  /** See `DeletionsPort.baseline`. */
-  get baseline(): Heads | undefined {
-    return this.#baseline;
-  }
-
-  /** Throws like `commit`. */
-  noteBaseline(heads: Heads | undefined): void {
-    const note = (db: Database): void => {
-      if (heads === undefined) dropMeta(db, BASELINE);
-      else writeMeta(db, BASELINE, JSON.stringify(Object.fromEntries(heads)));
-    };
-    this.#context.guard.write(() => this.#context.engine.transactions.run("NORMAL", note));
-    this.#baseline = heads;
+  /** See `Forgetting.settled`. */
+  settled(): Heads {
+    return this.#context.guard.read(() => this.collector.settled());
   }
 
   /**
@@ -125,8 +86,4 @@ export class Deletions {
     );
     this.#isFromCheckpoint = false;
   }
-}
-
-function parseBaseline(text: string | undefined): Heads | undefined {
-  return text === undefined ? undefined : new Map(Object.entries(JSON.parse(text) as Record<OriginId, number>));
 }

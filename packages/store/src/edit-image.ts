@@ -92,7 +92,12 @@ function pullInto(target: SqliteStore, source: SqliteStore): boolean {
       wanted = wanted.subtract(empty).subtract(Ranges.from(changes.map(({ version }) => [version, version])));
     }
   }
-  if (isMissed) target.deletions.noteForgotten(forgotten, source.deletions.horizon);
+  if (isMissed)
+    target.merges.finish(new Map(), {
+      heads: forgotten,
+      horizon: source.deletions.horizon,
+      settled: source.deletions.settled(),
+    });
   while (target.schemas.isErasing) target.maintain(ROWS_AT_ONCE);
   return true;
 }

@@ -106,7 +106,7 @@ export class Engine {
     const statements = new StatementCache(sql, (name) => this.findTable(name), limits);
     this.transactions = plain.transactions;
     const reader = new LogReader(db, plain.rows, unknownData.rows, owners.marks);
-    this.log = new ChangeLog(db, reader);
+    this.log = new ChangeLog(db, reader, origins);
     const names = new DroppedNames(drops);
     const shared = { log: this.log, origins, digest, clock, owners, dropped: names, limits };
     this.writer = new LocalWriter({

@@ -33,7 +33,7 @@ import { Apps } from "./rows/apps.js";
 import { UnknownRows } from "./rows/unknown-rows.js";
 import { GenerationFence } from "./log/generation-fence.js";
 import { CheckpointNotes } from "./tables/checkpoint-notes.js";
-import { UnresolvableOrigins } from "./unresolvable.js";
+import { Merges } from "./merge/merges.js";
 import { Deletions } from "./deletions.js";
 import { Digest } from "./log/digest.js";
 import { Engine, type StoreContext } from "./engine.js";
@@ -76,8 +76,7 @@ export class SqliteStore {
   /** The owners of rows, and recorded conflicts between them. */
   readonly owners: Owners;
   readonly schemas: Schemas;
-  /** Dependencies on versions whose writer is gone. */
-  readonly unresolvable: UnresolvableOrigins;
+  readonly merges: Merges;
   /** Which deletions this member remembers and which it has forgotten. */
   readonly deletions: Deletions;
   readonly repairs: Repairs;
@@ -136,7 +135,7 @@ export class SqliteStore {
       this.repairs = new Repairs(context);
       this.deletions = new Deletions(context);
       this.chains = new Chains(context);
-      this.unresolvable = new UnresolvableOrigins(context, this.members);
+      this.merges = new Merges(context, this.deletions.collector, (rows) => this.#onSystemRows(rows));
       if (before !== schema.sql) this.#active.retryAll();
     } catch (thrown) {
       this.close();
@@ -187,13 +186,13 @@ export class SqliteStore {
     const fresh = changes.filter(({ origin, version }) => !holds(origins.holding(origin), version));
     const outcome = this.#guard.write(() => this.#engine.applier.apply(changes, empties, dependencies));
     this.#recent.addApplied(fresh, outcome);
-    return this.#complete(outcome, dependencies);
+    return this.#complete(outcome);
   }
 
   /** Merges a piece of a peer's snapshot and marks nothing as held. Throws like `commit`. */
   join(changes: readonly Change[], dependencies: Heads): ApplyOutcome {
     const outcome = this.#guard.write(() => this.#engine.applier.join(changes, dependencies));
-    return this.#complete(outcome, dependencies);
+    return this.#complete(outcome);
   }
 
   /** About `bytesMax` of all rows, from cursor `after` on. Throws `store-failed`. */
@@ -295,7 +294,7 @@ export class SqliteStore {
 
   /** Reacts to changes of the engine's own replicated tables. Returns rows that a new schema made visible. */
   #onSystemRows(rows: readonly ChangedRow[]): readonly ChangedRow[] {
-    if (rows.some(({ table }) => table === MEMBERS_TABLE.name)) this.unresolvable.onMembersChanged();
+    if (rows.some(({ table }) => table === MEMBERS_TABLE.name)) this.members.reload();
     if (rows.some(({ table }) => table === MOVES_TABLE.name)) this.moves.reload();
     return rows.some(({ table }) => table === SCHEMAS_TABLE.name) ? this.#active.adoptLatest() : [];
   }
@@ -348,8 +347,7 @@ export class SqliteStore {
   }
 
   /** Completes an outcome with the rows that a new schema made visible, and with unreported conflicts. */
-  #complete(outcome: ApplyOutcome, dependencies: Heads = new Map()): ApplyOutcome {
-    if (dependencies.size > 0) this.unresolvable.markUnresolvable();
+  #complete(outcome: ApplyOutcome): ApplyOutcome {
     const shown = this.#onSystemRows(outcome.rows);
     const conflicts = [...outcome.conflicts, ...this.owners.unreported.splice(0)];
     return { ...outcome, rows: shown.length === 0 ? outcome.rows : [...outcome.rows, ...shown], conflicts };

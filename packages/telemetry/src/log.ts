@@ -15,6 +15,9 @@ const RENEWED = {
   "old-copy":
     "this database is an old copy: new versions use a new id, and the missing ones come from the other members",
   unconfirmed: "not every member has confirmed that this database is the latest of its node: new versions use a new id",
+  forked:
+    "another copy of this database has used the same version numbers: new versions use a new id, and the members merge their rows",
+  evicted: "the other members had evicted this agent: it enlists again under a new id, and keeps its rows",
 } as const;
 
 /** The message of each event. */
@@ -26,8 +29,7 @@ const MESSAGES = {
   doubled:
     "another agent, started later, runs with this node's id, and the members accept only that one. Find out which of the two is the copy, and stop it: ops/runbooks/copied-node.md",
   restituted: "recovered the changes of lost nodes from the remaining members",
-  evicted:
-    "this agent stops, because its database is outdated. Start it again, and delete nothing: rows that only it has are kept for `patina salvage`",
+  "rows-missing": "this database lacks rows that it committed, so peers may not copy it. Run `patina verify --repair`",
   outlived:
     "this agent stops, because the cluster has seen a later start of this node, now gone. Start it again, and check for a copied disk or a clock that was set back",
   "store-failed": "the database cannot take writes",
@@ -60,9 +62,8 @@ export function logEvent(log: Logger, event: AgentEvent): void {
       return;
     case "clock-ahead":
       return log.error({ origin: event.origin, aheadMs: event.aheadMs }, MESSAGES["clock-ahead"]);
-    case "evicted":
-      log.fatal({ reason: event.reason }, MESSAGES.evicted);
-      return;
+    case "rows-missing":
+      return log.error({ peer: event.peer }, MESSAGES["rows-missing"]);
     case "renewed":
       log.warn({ origin: event.origin }, RENEWED[event.reason]);
       return;
@@ -80,9 +81,11 @@ export function logEvent(log: Logger, event: AgentEvent): void {
     case "over-budget":
       if (event.isOver) log.warn(MESSAGES["over-budget"]);
       return;
-    case "bootstrap":
-      log.info({ peer: event.peer }, `catching up by snapshot: ${event.state}`);
-      return;
+    case "merge":
+      return log.info(
+        { peer: event.peer, reason: event.reason, removed: event.removed },
+        `catching up by snapshot: ${event.state}`,
+      );
     case "restituted":
       return log.info({ origins: event.origins, from: event.from }, MESSAGES.restituted);
     case "peer-lagging":

@@ -117,7 +117,7 @@ function settled(view: RegionView): RegionView {
     api: view.api,
     hasSynced: true,
     definition: 1,
-    enlisted: () => view.enlisted(),
+    voters: () => view.voters(),
     members: () => view.members(),
     apps: () => view.apps(),
     classOf: (app) => view.classOf(app),

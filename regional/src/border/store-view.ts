@@ -36,8 +36,8 @@ export class StoreView implements RegionView {
     return this.#detail.definition;
   }
 
-  enlisted(): readonly string[] {
-    return this.#daemon.store.members.roster();
+  voters(): readonly string[] {
+    return this.#daemon.store.members.voters();
   }
 
   members(): readonly RegionMember[] {

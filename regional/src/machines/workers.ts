@@ -2,8 +2,9 @@
  * Follows which workers of the region run, so that answers can say which machines are unreachable. This agent names its own worker in a
  * replicated row.
  */
-import { WorkerHealth, type WorkersDown } from "@patina/endpoints";
+import { hlcToMs } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
+import { WorkerHealth, type WorkersDown } from "@patina/endpoints";
 import { systemNow } from "@patina/system";
 
 /** The parts of a daemon that this reads. */
@@ -54,13 +55,15 @@ export class Workers {
   /** Runs every second, and whenever a member's state changes. */
   look(): void {
     const { store, nodeId, log } = this.#daemon;
-    const nowMs = systemNow().monotonicMs;
+    const { monotonicMs: nowMs, wallMs } = systemNow();
     const workers = store.workers.all();
     const enlisted = new Set([...store.members.roster(), nodeId]);
     const states = new Map(this.#daemon.members().map(({ nodeId: node, state }) => [node, state]));
     const agents = [...new Set([...enlisted, ...workers.keys()])].map((node) => {
       const state = node === nodeId ? "alive" : states.get(node);
-      return { node, worker: workers.get(node), state, isEnlisted: enlisted.has(node) };
+      const gone = store.members.departure(node);
+      const departure = gone && { how: gone.how, agoMs: wallMs - hlcToMs(gone.hlc) };
+      return { node, worker: workers.get(node), state, departure, isEnlisted: enlisted.has(node) };
     });
     const before = this.#down;
     this.#down = this.#health.look(agents, nowMs);

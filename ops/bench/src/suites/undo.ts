@@ -2,9 +2,9 @@
 import { join } from "node:path";
 import { expectThat, Fleet, outputOf } from "@patina/testkit";
 import { type Figure, figure } from "../report.js";
+import { writeOwned } from "../load/owned-rows.js";
 import type { Suite } from "./suite.js";
 
-const ROWS_PER_WRITE = 1000;
 const WITHIN_MS = 600_000;
 
 export const undoSuite: Suite = async ({ isQuick, dir }) => {
@@ -19,12 +19,12 @@ export const undoSuite: Suite = async ({ isQuick, dir }) => {
     await fleet.untilEqual("iad", WITHIN_MS);
   };
   try {
-    await timed(`write ${rows} rows as objects`, async () => write(fleet, "PUT", rows));
+    await timed(`write ${rows} rows as objects`, async () => writeOwned(fleet.workers, "PUT", rows));
     await outputOf(fleet.patina("checkpoint", "create", "--region", "iad"));
     const exporting = ["checkpoint", "export", fleet.checkpoints, "--region", "iad", join(dir, "past.db")];
     await timed("export them", async () => outputOf(fleet.patina(...exporting)));
     for (const deleted of [rows / 100, rows]) {
-      await write(fleet, "DELETE", deleted);
+      await writeOwned(fleet.workers, "DELETE", deleted);
       await fleet.untilEqual("iad", WITHIN_MS);
       await timed(`undo the deletion of ${deleted}`, async () => {
         const said = await outputOf(fleet.patina("region", "undo", "iad", "--to", "latest", "--yes"));
@@ -36,15 +36,3 @@ export const undoSuite: Suite = async ({ isQuick, dir }) => {
     await fleet.stop();
   }
 };
-
-/** The workers own the batches in turn. */
-async function write(fleet: Fleet, method: "PUT" | "DELETE", rows: number): Promise<void> {
-  const writing = fleet.workers.map(async ({ client, name: worker }, n, { length }) => {
-    for (let first = n * ROWS_PER_WRITE; first < rows; first += length * ROWS_PER_WRITE) {
-      const rest = method === "PUT" ? { app: `app-${first}`, worker, state: "started", address: "10.0.0.1:8000" } : {};
-      const body = Array.from({ length: ROWS_PER_WRITE }, (_, i) => ({ id: `m-${first + i}`, ...rest }));
-      await client.request("/v1/tables/machines/rows", { method, body, timeoutMs: WITHIN_MS });
-    }
-  });
-  await Promise.all(writing);
-}

@@ -1,5 +1,4 @@
-/** An evicted member that returns starts with an empty database, keeps the old one, and catches up. */
-import { readdirSync } from "node:fs";
+/** An evicted member that returns enlists again under a new id. */
 import { type Fleet, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
@@ -17,7 +16,7 @@ interface Members {
   readonly members: readonly { readonly nodeId: string; readonly state: string }[];
 }
 
-test("an evicted member returns with a new database and catches up", { timeout: 90_000 }, async () => {
+test("an evicted member returns under a new id and catches up", { timeout: 90_000 }, async () => {
   const [first, third, victim] = [fleet.client("iad-1"), fleet.client("iad-3"), fleet.host("iad-3")];
   await first.transact(["INSERT INTO machines (id, app, state) VALUES ('1', 'web', 'started')"]);
   await fleet.untilEqual("iad");
@@ -38,16 +37,13 @@ test("an evicted member returns with a new database and catches up", { timeout: 
   const again = await fleet.patina("members", "evict", self.nodeId, "--region", "iad");
   expect([again.status, again.stderr]).toEqual([3, expect.stringContaining("member-unknown")]);
 
-  victim.launch();
-  await until("the member has moved its database aside", async () =>
-    Promise.resolve(readdirSync(victim.nodeDir).some((name) => name.startsWith("state.abandoned-"))),
-  );
-  await victim.ready(1);
+  await victim.start();
+  await until("the member has enlisted again", () => victim.log().includes("it enlists again"));
   await fleet.untilEqual("iad");
   const after = await third.request<{ holdings: object }>("/v1/digest");
   const ownOf = ({ holdings }: { holdings: object }) =>
     Object.keys(holdings).filter((it) => it.startsWith(self.nodeId));
-  expect(ownOf(after).length).toBe(ownOf(before).length + 1); // The node has written with a second database.
+  expect(ownOf(after).length).toBe(ownOf(before).length + 1); // The node has written under a second id.
   const { rows } = await third.query("SELECT id FROM machines");
   expect(rows).toEqual([["1"]]);
 });

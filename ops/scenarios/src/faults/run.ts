@@ -47,7 +47,7 @@ export async function runFaultTest({ seed, durationMs, only, without, dir }: Run
   const faults = chosenFaults(planFaults(seed, region.agents.length, durationMs), only, without);
   process.stdout.write(`seed ${seed}: ${faults.length} faults in ${seconds(durationMs)}\n`);
   try {
-    for (const agent of region.all) agent.supervise(async (it) => stage.losses.onEnded(it));
+    for (const agent of region.all) agent.supervise();
     report.say(`${region.all.length} agents are ready after ${seconds(await region.settle(START_WITHIN_MS))}`);
     clients.startReading();
     await clients.writeDuring(async () => playFaults(stage, faults, durationMs));
@@ -88,7 +88,7 @@ async function loseAndRestore(stage: Stage, rng: Rng): Promise<void> {
   });
   report.say("the region is lost: all agents were killed, and all disks are empty");
   report.say(await restoreRegion(region));
-  for (const agent of region.agents) agent.supervise(async () => undefined);
+  for (const agent of region.agents) agent.supervise();
   report.say(`all agents are ready and equal after ${seconds(await region.settle(RESTORED_WITHIN_MS))}`);
   const agesMs = stage.losses.excuseLostRegion().map(({ acknowledgedMs }) => lostMs - acknowledgedMs);
   const oldestMs = Math.max(0, ...agesMs);

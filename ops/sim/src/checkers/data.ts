@@ -18,7 +18,7 @@ export function checkDigests({ machines, history }: World): void {
     const held = holdingsHash(store.holdings());
     const other = digests.get(held);
     if (other === undefined) digests.set(held, { index, digest });
-    else if (other.digest !== digest)
+    else if (other.digest !== digest && !history.mayDiffer)
       history.violated("C2", `nodes ${other.index} and ${index} hold the same and differ`);
   }
 }
@@ -39,15 +39,23 @@ export function checkRows({ history }: World, { index, store }: Machine): void {
   for (const table of ["machines", "ledger", "leases"]) {
     const expected = history.expectedRows(table, holdings);
     const rows = store.read(`SELECT ${must(TABLE_COLUMNS.get(table), "a table")} FROM ${table}`);
-    const wrong = rows.find((row) => expected.get(String(row[0])) !== row.map(String).join("|"));
+    const isRight = (row: SqlValue[]): boolean => {
+      const text = row.map(String).join("|");
+      return (
+        expected.get(String(row[0])) === text ||
+        history.lateWrites().some((it) => it.table === table && it.text === text)
+      );
+    };
+    const wrong = rows.find((row) => !isRight(row));
+    const lacking = expected.size - rows.filter(([key]) => expected.has(String(key))).length;
     if (wrong !== undefined) {
       const [key] = wrong.map(String);
       history.violated(
         "C5",
         `node ${index}: ${table} ${wrong.map(String).join("|")}, expected ${expected.get(key ?? "") ?? "no row"}`,
       );
-    } else if (rows.length !== expected.size) {
-      history.violated("C5", `node ${index} lacks ${expected.size - rows.length} rows of ${table}`);
+    } else if (lacking > 0) {
+      history.violated("C5", `node ${index} lacks ${lacking} rows of ${table}`);
     }
   }
 }
@@ -66,7 +74,7 @@ export function checkConverged(world: World): string[] {
     ...(isForked ? [] : chains(stores)),
   ];
   const isAwaiting = dependsOnLostNode(world, stores);
-  const isExplained = isAwaiting || (isForked && (isForkFound(world) || isForkHidden(stores)));
+  const isExplained = isAwaiting || (isForked && isForkHidden(stores));
   const running = new Set(stores.map(({ origin }) => originNode(origin)));
   const isCompared = (origin: string): boolean => !isAwaiting || running.has(originNode(origin));
   const holdings = unequal("the holdings", stores, (store) =>
@@ -80,19 +88,13 @@ export function checkConverged(world: World): string[] {
   ];
 }
 
-/** The whole core is running, so no dependency may stay open, except on a node that was never enlisted. */
+/** The whole core is running, so no dependency may stay open. */
 function openDependencies(store: SqliteStore, node: number): string[] {
   const holdings = store.holdings();
   const owed = [...store.dependencies()].filter(
-    ([origin, head]) =>
-      !holdsUpTo(holdings.get(origin) ?? NO_HOLDING, head) && store.members.enlisted(originNode(origin)) !== undefined,
+    ([origin, head]) => !holdsUpTo(holdings.get(origin) ?? NO_HOLDING, head),
   );
   return owed.map(([origin]) => `C1: core node ${node} still waits for what ${origin} alone held`);
-}
-
-/** A copied or restored node may have two histories that differ for good. A member must have detected that. */
-function isForkFound({ coverage }: World): boolean {
-  return coverage.seen.has("two histories under one name were found") || coverage.seen.has("an old disk was found out");
 }
 
 /**

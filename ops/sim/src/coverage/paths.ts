@@ -36,7 +36,7 @@ export const PATHS = [
   "an old disk was found out",
   "a database got a new id",
   "a node began from a checkpoint",
-  "a node started over with an empty database",
+  "an outdated copy removed deleted rows",
   "rows waited for what a lost node alone held",
   "what a lost node left owing was made up for",
   "two histories under one name were found",
@@ -49,9 +49,8 @@ export const PATHS = [
 
 /** Too rare for a few hundred seeds. `few-seeds.test.ts` reaches them with chosen seeds and plans. */
 export const RARER_PATHS = [
-  "more of a lost node's versions counted as held once it was made up for",
+  "rows of a lost node stayed without their version",
   "a start was numbered below one that was gone",
-  "a copy was too old for what the others remember",
 ] as const;
 
 export type PathName = (typeof PATHS | typeof RARER_PATHS)[number];

@@ -1,5 +1,6 @@
 /** Checks a world in which every fault is healed and every message has arrived. */
 import { compareStamps } from "@patina/base";
+import type { AcknowledgedWrite } from "./acknowledged.js";
 import type { ExploredStore } from "./explored-store.js";
 import type { World } from "./world.js";
 
@@ -17,9 +18,26 @@ export function problemsOf(world: World): string[] {
   if (up.some(({ agent }) => !agent.hasSynced)) problems.push("a member has never caught up");
   if (world.unanswered.size > 0) problems.push("a write was never answered");
   problems.push(...up.flatMap(({ i, store }) => writesMissingAt(world, i, store)));
-  const alarms = [...new Set(world.events.filter((it) => /divergence|store-failed|doubled/.test(it)))];
+  const alarm = mayDiffer(world) ? /store-failed|doubled/ : /divergence|store-failed|doubled/;
+  const alarms = [...new Set(world.events.filter((it) => alarm.test(it)))];
   if (alarms.length > 0) problems.push(`alarms: ${alarms.join(" ")}`);
   return problems;
+}
+
+/** The known causes for which members with equal versions differ until they have merged their rows. */
+function mayDiffer({ acknowledged, events }: World): boolean {
+  // An evicted member does not confirm a disk that was put back, so it may hold a version that is then issued again.
+  const isForked = events.some((it) => it.endsWith("reissued"));
+  return (
+    isForked ||
+    events.some((it) => it.endsWith("restituted")) ||
+    acknowledged.some((it) => it.isLate && isDeleted(it, acknowledged))
+  );
+}
+
+/** A deletion that may be lost may also have arrived. */
+function isDeleted(write: AcknowledgedWrite, all: readonly AcknowledgedWrite[]): boolean {
+  return all.some((it) => it.key === write.key && it.text === undefined && compareStamps(it, write) > 0);
 }
 
 /** Every acknowledged write is there, or a later one of its row, and no deleted row has returned. */
@@ -29,24 +47,24 @@ function writesMissingAt({ acknowledged }: World, i: number, { seen }: ExploredS
     const { key, text } = write;
     const row = seen.get(`t/${key}`);
     if (row?.text !== undefined) {
-      // A version that was lost with a disk may have been issued again with the same stamp, since the clock stands still.
       const written = acknowledged.filter(
         (it) => it.key === key && it.origin === row.origin && it.version === row.version && it.hlc === row.hlc,
       );
       if (written.length > 0 && !written.some((it) => it.text === row.text))
         return [`a row of another write: ${key}=${row.text} at ${i}`];
       if (compareStamps(row, write) >= 0) return [];
+      // A forgotten deletion does not remove a write that it never saw.
+      const isOutlived = text === undefined ? !write.saw.includes(row.text) : isDeleted(write, acknowledged);
+      if (isOutlived && written.some(({ isLate }) => isLate)) return [];
       return [
         text === undefined
           ? `a deleted row is back: ${key}=${row.text} at ${i}`
           : `an acknowledged write is lost: ${key}=${text} at ${i}`,
       ];
     }
-    // A write that may be lost may also have arrived.
-    const isDeleted =
-      text === undefined ||
-      acknowledged.some((it) => it.key === key && it.text === undefined && compareStamps(it, write) > 0);
-    return isDeleted ? [] : [`an acknowledged write is lost: ${key}=${text} at ${i}`];
+    return text === undefined || isDeleted(write, acknowledged)
+      ? []
+      : [`an acknowledged write is lost: ${key}=${text} at ${i}`];
   });
 }
 

@@ -5,6 +5,8 @@ import type { World } from "./world.js";
 /** What to explore: the number of agents, the steps before, and how often each kind of step may happen. */
 export interface Scope {
   readonly members: number;
+  /** Further nodes, which the step `join` starts. */
+  readonly spare?: number;
   readonly about: string;
   /** Steps taken first, which count towards no limit. */
   readonly begin?: readonly string[];
@@ -32,7 +34,7 @@ export function choicesOf(world: World, scope: Scope): string[] {
       ? conversations(world, left)
       : [...world.queues.keys()].sort().map((key) => `deliver ${key.replace(">", " ")}`)),
     ...faults(world, scope, left),
-    ...(left("quiet") ? ["quiet"] : []),
+    ...["quiet", "days"].filter(left),
   ];
 }
 
@@ -58,20 +60,27 @@ function writes({ nodes }: World, { writers, keys = ["a"], transactions = [] }: 
 function conversations({ nodes, queues }: World, left: Left): string[] {
   return pairsOf(nodes.length).flatMap(([i, j]) => {
     if (!queues.has(`${i}>${j}`) && !queues.has(`${j}>${i}`)) return [];
-    return [`talk ${i} ${j}`, ...(left("drop") ? [`drop ${i} ${j}`] : [])];
+    const parts = left("part") ? [4, 9, 20].map((frames) => `part ${i} ${j} ${frames}`) : [];
+    return [`talk ${i} ${j}`, ...parts, ...(left("drop") ? [`drop ${i} ${j}`] : [])];
   });
 }
 
 function faults(world: World, { faulty }: Scope, left: Left): string[] {
   const { nodes, queues } = world;
   const steps: string[] = [];
-  for (const { i, isUp, store, copy } of nodes) {
+  for (const { i, isUp, store, copy, absence } of nodes) {
+    const isFaulty = faulty?.includes(i) !== false;
+    if (isFaulty && absence !== "retired" && left("alone")) steps.push(`alone ${i}`);
+    if (absence === "spare" && left("join")) steps.push(`join ${i}`);
+    if (absence !== undefined) continue;
     const isBusy = (j: number): boolean => queues.has(`${i}>${j}`) || queues.has(`${j}>${i}`);
     const others = nodes.filter((it) => it.i !== i && it.isUp).map((it) => it.i);
     if (isUp && left("sync")) {
       steps.push(...others.filter((j) => !world.isCut(i, j) && !isBusy(j)).map((j) => `sync ${i} ${j}`));
     }
-    if (faulty?.includes(i) === false) continue;
+    if (!isFaulty) continue;
+    if (isUp && left("leave")) steps.push(`leave ${i}`);
+    if (!isUp && left("retire") && others.length > 1) steps.push(`retire ${i}`);
     if (isUp && left("copy")) steps.push(`copy ${i}`);
     if (copy !== undefined && left("back")) steps.push(`back ${i}`);
     if (isUp && left("crash")) steps.push(`crash ${i}`, ...(store?.isDurable === false ? [`powerloss ${i}`] : []));

@@ -9,6 +9,36 @@ type History = readonly [what: string, history: string, limits: Readonly<Record<
 
 const HISTORIES: readonly History[] = [
   [
+    "a late write stays at members that have forgotten its deletion, and loses at one that has not",
+    "3 | write 0 a · settle · alone 2 · write 2 a · quiet · evict 0 2 · delete 0 a · talk 0 1 · image 1 · quiet · lose 1",
+    {},
+  ],
+  [
+    "the writes of a member that was cut off for a day vanish",
+    "3 | tx 0 +a+b · settle · alone 2 · tx 2 -a+c · delete 0 b · days",
+    {},
+  ],
+  [
+    "both sides of a cut evict each other, because new members joined one",
+    "3 | write 0 a · settle · cut 0 2 · cut 1 2 · cut 0 3 · cut 1 3 · cut 0 4 · cut 1 4 · join 3 · join 4 · write 0 b · write 2 c · days",
+    {},
+  ],
+  [
+    "two members that were told to evict each other stay divided",
+    "2 | write 0 a · settle · cut 0 1 · evict 0 1 · evict 1 0 · write 0 b · write 1 c",
+    {},
+  ],
+  [
+    "a member restarts behind a cut, and its write meets a forgotten deletion",
+    "3 | write 0 a · settle · cut 0 1 · cut 0 2 · crash 0 · quiet · tx 0 +a+b · quiet · evict 1 0 · delete 1 a · quiet",
+    {},
+  ],
+  [
+    "a region whose members were replaced never evicts again",
+    "2 | write 0 a · settle · join 2 · settle · join 3 · settle · leave 0 · retire 0 · leave 1 · retire 1 · delete 2 a · days · forgot 2",
+    {},
+  ],
+  [
     "a lone newcomer forgets a deletion, and the members start empty",
     "3 | write 0 a · settle · lose 0 · cut 0 1 · cut 0 2 · write 0 c · delete 0 c · quiet · sync 0 1",
     {},

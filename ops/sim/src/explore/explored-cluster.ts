@@ -24,9 +24,9 @@ export function exploredCluster(scope: Scope): Explorable<World> {
   };
 }
 
-function begin({ members, begin: steps = [], aheadMs = [], isAtomic = false, gossip }: Scope): World {
+function begin({ members, spare = 0, begin: steps = [], aheadMs = [], isAtomic = false, gossip }: Scope): World {
   beginExploring(gossip);
-  const world = new World(members, (options) => new ExploredModelStore(options), copyNode);
+  const world = new World({ members, spare }, (options) => new ExploredModelStore(options), copyNode);
   settle(world);
   for (const step of steps) takeStep(world, step);
   return Object.assign(world, { used: {}, events: [], aheadMs, isAtomic });
@@ -37,10 +37,9 @@ function* reachedBy({ events, nodes, acknowledged }: World): Generator<string, v
   for (const { store } of nodes) {
     if (store === undefined) continue;
     if (store.deletions.forgotten().size > 0) yield "a deletion was forgotten";
-    if (store.deletions.baseline !== undefined) yield "a copy was being filled";
     if (!store.isComplete) yield "rows depended on versions that were missing";
   }
   if (acknowledged.some(({ isLossAllowed }) => isLossAllowed)) {
-    yield "a write was lost with a disk, or saved to a file";
+    yield "a write was lost with a disk";
   }
 }

@@ -1,7 +1,7 @@
 /** A store that the explorer can inspect, copy and reset to an earlier disk. */
-import { type OriginId, type Ranges, type Stamp } from "@patina/base";
 import type { StorePort } from "@patina/agent";
 import { type ModelDisk, ModelStore } from "@patina/agent/testing";
+import { type OriginId, type Ranges, type Stamp } from "@patina/base";
 
 /** Without `text`, the row is deleted and its tombstone is kept. */
 export interface SeenRow extends Stamp {
@@ -103,7 +103,7 @@ export class ExploredModelStore extends ModelStore implements ExploredStore {
   }
 
   image(): Saved {
-    return new ModelSaved({ ...this.disk(), db: "", isFromCheckpoint: true });
+    return new ModelSaved({ ...this.disk(), db: "" });
   }
 
   housekeep(): void {}

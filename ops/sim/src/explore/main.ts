@@ -3,6 +3,8 @@
  *
  *   SCOPE… [--seconds N]           explores each of these scopes for so long; without a name, lists them
  *   SCOPE… --random SEED           plays long random histories of these scopes on SQLite; for one cluster only
+ *          [--histories N]         …and ends after so many of each scope
+ *          [--in-memory]           …on the store in memory instead
  *   --replay "3 | write 0 a · …"   plays one history of a cluster on SQLite, step by step
  *   --replay "views | hide a · …"  plays one history between the tiers, after the first steps of that scope
  *
@@ -33,6 +35,8 @@ function parseOrder() {
   const options = {
     seconds: { type: "string", default: "3600" },
     replay: { type: "string" },
+    histories: { type: "string", default: "Infinity" },
+    "in-memory": { type: "boolean", default: false },
     random: { type: "string" },
   } as const;
   try {
@@ -84,7 +88,8 @@ function playRandomly(name: ScopeName, seconds: number, seed: number): boolean {
   let isRight = true;
   const played = playRandomHistories(SCOPES[name], {
     seed,
-    isOver: () => performance.now() > untilMs,
+    isInMemory: values["in-memory"],
+    isOver: (count) => count >= Number(values.histories) || performance.now() > untilMs,
     onFinding: ({ kind, history, problems }) => {
       isRight = false;
       say(`\n  ${kind}\n    ${replayOf(name, history)}\n    ${problems.join("\n    ")}`);
@@ -96,9 +101,7 @@ function playRandomly(name: ScopeName, seconds: number, seed: number): boolean {
 
 /** The history for `--replay`. */
 function replayOf(name: ScopeName | TierScopeName, history: readonly string[]): string {
-  if (isTierScope(name)) return `${name} | ${history.join(" · ")}`;
-  const scope = SCOPES[name];
-  return `${scope.members} | ${[...("begin" in scope ? scope.begin : []), ...history].join(" · ")}`;
+  return `${name} | ${history.join(" · ")}`;
 }
 
 function summaryOf({ isWhole, states, depth, findings, reached }: Explored, seconds: number): string {

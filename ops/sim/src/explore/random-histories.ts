@@ -7,26 +7,35 @@ import { beginExploring } from "./controlled-chance.js";
 import { kindOf, problemsOf } from "./check.js";
 import { choicesOf, type Scope } from "./choices.js";
 import { ExploredFileStore, DiskFolders } from "./explored-file-store.js";
+import { ExploredModelStore } from "./explored-store.js";
 import type { Finding } from "./search.js";
 import { settle, takeStep } from "./steps.js";
 import { World } from "./world.js";
 
-const STEPS_MAX = 16;
+const STEPS_MAX = 30;
 /** The most steps removed at once while a history is reduced. */
 const CUT_MAX = 4;
 
 export interface RandomHistoriesOptions {
+  /** The store in memory is several times faster than SQLite. */
+  readonly isInMemory: boolean;
   readonly seed: number;
-  readonly isOver: () => boolean;
+  readonly isOver: (played: number) => boolean;
   readonly onFinding: (finding: Finding) => void;
 }
 
+type Played = Scope & Pick<RandomHistoriesOptions, "isInMemory">;
+
 /** Returns the number of histories played. */
-export function playRandomHistories(scope: Scope, { seed, isOver, onFinding }: RandomHistoriesOptions): number {
+export function playRandomHistories(
+  given: Scope,
+  { isInMemory, seed, isOver, onFinding }: RandomHistoriesOptions,
+): number {
+  const scope = { ...given, isInMemory };
   beginExploring(scope.gossip);
   const found = new Set<string>();
   let played = 0;
-  for (const rng = new Rng(seed); !isOver(); played++) {
+  for (const rng = new Rng(seed); !isOver(played); played++) {
     const history: string[] = [];
     const problems = playScope(scope, (world) => {
       if (history.length >= STEPS_MAX) return undefined;
@@ -50,7 +59,7 @@ function drawStep(choices: readonly string[], rng: Rng): string | undefined {
 }
 
 function shorten(
-  scope: Scope,
+  scope: Played,
   history: readonly string[],
   problems: readonly string[],
 ): Pick<Finding, "history" | "problems"> {
@@ -72,9 +81,11 @@ function shorten(
 const IMPOSSIBLE = "impossible";
 
 /** Plays the drawn steps. Returns the problems, or undefined if a step was impossible. */
-function playScope(scope: Scope, draw: (world: World) => string | undefined): readonly string[] | undefined {
+function playScope(scope: Played, draw: (world: World) => string | undefined): readonly string[] | undefined {
   const folders = new DiskFolders();
-  const world = new World(scope.members, (options) => new ExploredFileStore(folders, options));
+  const world = new World(scope, (options) =>
+    scope.isInMemory ? new ExploredModelStore(options) : new ExploredFileStore(folders, options),
+  );
   try {
     settle(world);
     for (const step of scope.begin ?? []) takeStep(world, step);

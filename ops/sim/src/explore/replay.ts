@@ -3,16 +3,24 @@ import { heldBy, problemsOf, rowsOf } from "./check.js";
 import { beginExploring, endExploring } from "./controlled-chance.js";
 import { ExploredFileStore, DiskFolders } from "./explored-file-store.js";
 import { PASSES_MAX, settle, takeStep } from "./steps.js";
+import type { Scope } from "./choices.js";
+import { isScope, SCOPES } from "./scopes.js";
 import { World } from "./world.js";
 
 const MEMBERS_MAX = 4;
 
 /** Returns the problems after everything has healed. Throws the error of a failed step. */
-function play(members: number, steps: readonly string[], onStep: (step: string, world: World) => void): string[] {
+function play(
+  scope: Omit<Scope, "about" | "limits">,
+  steps: readonly string[],
+  onStep: (step: string, world: World) => void,
+): string[] {
   const folders = new DiskFolders();
-  const world = new World(members, (options) => new ExploredFileStore(folders, options));
+  const world = new World(scope, (options) => new ExploredFileStore(folders, options));
   try {
     settle(world);
+    for (const step of scope.begin ?? []) takeStep(world, step);
+    Object.assign(world, { aheadMs: scope.aheadMs ?? [], isAtomic: scope.isAtomic ?? false });
     onStep("start", world);
     for (const step of steps) {
       takeStep(world, step);
@@ -35,26 +43,29 @@ export interface Replayed {
 }
 
 /**
- * Plays a history such as `3 | write 0 a · settle · …`: the number of members, then the steps. `gossip` changes limits of
+ * Plays a history such as `3 | write 0 a · settle · …`: the number of members or a scope, then the steps. `gossip` changes limits of
  * gossip. Throws `RangeError` for an invalid history.
  */
 export function replay(text: string, gossip: Readonly<Record<string, number>> = {}): Replayed {
   const [count = "", history = ""] = text.split("|").map((part) => part.trim());
-  const members = Number(count);
+  const scope: Omit<Scope, "about" | "limits"> = isScope(count)
+    ? SCOPES[count]
+    : { members: Number(count), spare: history.match(/join/g)?.length ?? 0, gossip };
+  const { members } = scope;
   if (!Number.isInteger(members) || members < 2 || members > MEMBERS_MAX || history === "") {
     throw new RangeError(`a history is "MEMBERS | step · step · …", with 2 to ${MEMBERS_MAX} members; found "${text}"`);
   }
-  beginExploring(gossip);
+  beginExploring(scope.gossip);
   const lines: string[] = [];
   const steps = history.split("·").map((part) => part.trim());
-  const problems = play(members, steps, (step, world) => {
+  const problems = play(scope, steps, (step, world) => {
     const shown = world.nodes.map(({ i, store }) =>
       store === undefined
         ? `${i} down`
         : `${i}[${rowsOf(store)}] ${heldBy(store)}${store.isComplete ? "" : " incomplete"}`,
     );
     lines.push(`${step.padEnd(18)} ${shown.join("   ")}  ${[...new Set(world.events)].join(" ")}`.trimEnd());
-    world.events = world.events.filter((it) => it.endsWith("divergence"));
+    world.events = world.events.filter((it) => /divergence|restituted|reissued/.test(it));
   });
   return { problems, lines };
 }

@@ -59,9 +59,16 @@ export function fingerprintOf(world: World, isSpent = true): string {
   for (const key of [...world.queues.keys()].sort()) {
     out.push(key, ...(world.queues.get(key) ?? []).map(({ bytes }) => Buffer.from(bytes).toString("latin1")));
   }
-  out.push(String(world.events.some((it) => it.endsWith("divergence"))), [...world.cut].sort().join());
+  out.push(
+    ["divergence", "restituted", "reissued"].map((kind) => world.events.some((it) => it.endsWith(kind))).join(),
+    [...world.cut].sort().join(),
+  );
   out.push(isSpent ? JSON.stringify(world.used, Object.keys(world.used).sort()) : "", String(world.wallMs));
-  out.push(world.acknowledged.map((it) => `${it.key}${it.text}${it.hlc}${it.origin}${it.isLossAllowed}`).join());
+  out.push(
+    world.acknowledged
+      .map((it) => `${it.key}${it.text}${it.hlc}${it.origin}${it.isLossAllowed}${it.isLate}${it.text ?? it.saw.join()}`)
+      .join(),
+  );
   out.push(JSON.stringify([...world.unanswered.values()]));
   return createHash("md5").update(out.join("|")).digest("base64");
 }
@@ -87,7 +94,6 @@ const LEFT_OUT = new Set([
   "fingerprint",
   "stable",
   "synced",
-  "lastHeard",
 ]);
 
 /** Writes state as text, with maps sorted by key and times relative to now. */
@@ -104,10 +110,17 @@ class StateWriter {
     return createHash("md5").update(this.#out.join("|")).digest("base64");
   }
 
-  node({ store, agent, disk, copy, isUp, hasLostDisk, databases }: NodeState): void {
-    this.write([isUp, hasLostDisk, databases, copy, isUp ? store?.afterPowerLoss : disk], "place");
+  node({ store, agent, disk, copy, isUp, hasLostDisk, absence, databases }: NodeState): void {
+    this.write([isUp, hasLostDisk, absence, databases, copy, isUp ? store?.afterPowerLoss : disk], "place");
     if (store === undefined || agent === undefined) return;
-    this.write([(store as unknown as ExploredModelStore).disk(), store.isDurable], "store");
+    this.write(
+      [
+        (store as unknown as ExploredModelStore).disk(),
+        (store as unknown as ExploredModelStore).marks,
+        store.isDurable,
+      ],
+      "store",
+    );
     this.write((agent as unknown as Fields)["_$replica"], "replica");
     this.write(agent.hasSynced, "synced");
   }

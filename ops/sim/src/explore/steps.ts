@@ -1,7 +1,8 @@
 /** Performs the steps of a history. A step is a short text, so that a history can be read, kept in a test and replayed. */
 import { compareStamps, holds, must, type RowWrite } from "@patina/base";
 import type { Saved, ExploredStore } from "./explored-store.js";
-import { type AcknowledgedWrite, linkOf, QUIET_MS, type WrittenText, type World } from "./world.js";
+import type { AcknowledgedWrite, WrittenText } from "./acknowledged.js";
+import { DAY_MS, linkOf, type NodeState, QUIET_MS, type World } from "./world.js";
 import { isStoreStep, takeStoreStep, zoneOf } from "./store-steps.js";
 
 /** Steps that share a limit, with the name of the limit. */
@@ -43,6 +44,7 @@ export function takeStep(world: World, step: string): void {
       return;
     case "talk":
       return talk(world, i, j);
+    case "part":
     case "some":
       for (let left = Number(c); left > 0 && (world.deliver(i, j) || world.deliver(j, i)); left--);
       return;
@@ -57,9 +59,36 @@ export function takeStep(world: World, step: string): void {
     case "sync":
       world.sync(i, j);
       return world.isAtomic ? talk(world, i, j) : undefined;
+    case "settle":
+      return void settle(world);
+    case "quiet":
+      return quiet(world, QUIET_MS);
+    case "days":
+      quiet(world, QUIET_MS); // Members notice who is missing, and count the day from then on.
+      return quiet(world, DAY_MS);
+    default:
+      return takeHostStep(world, step, i, j);
+  }
+}
+
+/** Steps that happen to a host or its disk. */
+function takeHostStep(world: World, step: string, i: number, j: number): void {
+  switch (step.split(" ")[0]) {
+    case "alone":
+      for (const other of world.nodes) if (other.i !== i) cutLink(world, i, other.i);
+      return;
+    case "forgot":
+      if (world.storeOf(i).deletions.horizon === 0n) throw new Error(`member ${i} has forgotten no deletion`);
+      return;
+    case "leave":
+      return world.end(i, (store) => store.saved(), "left");
+    case "retire":
+      world.own(i).absence = "retired";
+      return allowLosses(world, i, () => (world.own(i).disk = undefined));
     case "copy":
       return void (world.own(i).copy = world.storeOf(i).saved());
     case "back":
+      world.wallMs++; // Otherwise a version that is issued again would get the same stamp, too.
       return changeDisk(world, i, must(world.nodes[i]?.copy, "a copy to put back"));
     case "lose":
       world.own(i).databases += 10; // Avoids the ids of databases that saved copies still contain.
@@ -74,14 +103,11 @@ export function takeStep(world: World, step: string): void {
       return world.start(i);
     case "stop":
       return world.end(i, (store) => store.saved());
+    case "join":
     case "start":
       return world.start(i);
     case "evict":
       return evict(world, i, j);
-    case "settle":
-      return void settle(world);
-    case "quiet":
-      return quiet(world);
     default:
       throw new Error(`unknown step "${step}"`);
   }
@@ -106,10 +132,7 @@ export function rowsIn(ops: string, text: string): WrittenText[] {
 
 function write(world: World, i: number, written: readonly WrittenText[]): void {
   const { seen } = world.storeOf(i);
-  // Deleting a missing row is not a write.
-  const acknowledged = written.filter(
-    ({ key, text }) => text !== undefined || seen.get(`t/${key}`)?.text !== undefined,
-  );
+  const acknowledged = written.map((it) => ({ ...it, replaced: seen.get(`t/${it.key}`)?.text }));
   const zone = zoneOf(world.storeOf(i), world.texts);
   const outcome = world.submit(
     i,
@@ -159,6 +182,12 @@ function changeDisk(world: World, i: number, disk: Saved | undefined): void {
   allowLosses(world, i, () => (world.own(i).disk = disk));
   world.own(i).hasLostDisk = true;
   world.start(i);
+  const { origin, members } = world.storeOf(i);
+  const head = disk?.held.get(origin)?.head ?? 0;
+  const holdsMore = ({ store, disk: theirs }: NodeState): boolean =>
+    holds((store?.holdings() ?? theirs?.held)?.get(origin), head + 1);
+  if (world.nodes.some((it) => members.isNodeEvicted(it.id) && holdsMore(it)))
+    world.events = [...world.events, `${i}:reissued`];
 }
 
 function loseUnsynced(world: World, i: number): void {
@@ -184,10 +213,10 @@ function allowLosses(world: World, i: number, lose: () => void): void {
 }
 
 /** Time passes without healing anything, long enough to forget deletions that all members hold. */
-function quiet(world: World): void {
+function quiet(world: World, ms: number): void {
   for (let pass = 0; pass < 4; pass++) {
     world.deliverAll();
-    world.pass(pass === 0 ? QUIET_MS : 31_000);
+    world.pass(pass === 0 ? ms : 31_000);
     syncAll(world);
   }
 }
@@ -211,7 +240,7 @@ export function heal(world: World): void {
     world.pass(QUIET_MS);
   }
   for (const link of [...world.cut]) healLink(world, ...(link.split("-").map(Number) as [number, number]));
-  for (const { i, isUp } of world.nodes) if (!isUp) world.start(i);
+  for (const { i, isUp, absence } of world.nodes) if (!isUp && absence === undefined) world.start(i);
   world.deliverAll();
 }
 
@@ -223,9 +252,11 @@ export function settle(world: World): number {
   let last = "";
   let same = 0;
   for (let pass = 0; pass < PASSES_MAX; pass++) {
+    evictRetired(world);
     syncAll(world);
-    const states = world.nodes.map(({ store }) => (store === undefined ? "" : stateOf(store)));
-    const isQuiet = world.nodes.every(({ store, agent }) => store?.isComplete === true && agent?.hasSynced === true);
+    const present = world.nodes.filter(({ absence }) => absence === undefined);
+    const states = present.map(({ store }) => (store === undefined ? "" : stateOf(store)));
+    const isQuiet = present.every(({ store, agent }) => store?.isComplete === true && agent?.hasSynced === true);
     if (isQuiet && new Set(states).size === 1 && world.unanswered.size === 0) return pass;
     same = states.join() === last ? same + 1 : 0;
     if (same >= 2) return pass;
@@ -235,8 +266,17 @@ export function settle(world: World): number {
   return PASSES_MAX;
 }
 
+/** As the operator does for a host that is gone for good. */
+function evictRetired(world: World): void {
+  const first = must(
+    world.nodes.find(({ isUp }) => isUp),
+    "a running node",
+  );
+  for (const { i, absence } of world.nodes) if (absence === "retired") evict(world, first.i, i);
+}
+
 function stateOf(store: ExploredStore): string {
-  return `${store.digest()}${store.isComplete}${[...store.holdings()]
+  return `${store.comparableDigest() ?? store.digest()}${store.isComplete}${[...store.holdings()]
     .map(([origin, { head, gaps }]) => `${origin}${head}${gaps.toString()}`)
     .sort()
     .join()}`;

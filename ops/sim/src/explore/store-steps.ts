@@ -2,9 +2,10 @@
  * Steps that need the production store: owned rows, users' SQL, conditions, and schemas that a member cannot apply. Histories
  * with them can be replayed on SQLite, but are not searched.
  */
-import { must, type RowWrite, type SqlValue, type Write } from "@patina/base";
 import type { StorePort } from "@patina/agent";
+import { must, type RowWrite, type SqlValue, type Write } from "@patina/base";
 import { SqliteStore } from "@patina/store";
+import { acknowledge } from "./acknowledged.js";
 import type { World } from "./world.js";
 
 /** SQL transactions by name. Each `#` becomes a new number. */
@@ -147,10 +148,10 @@ function write(world: World, i: number, submitted: Write): void {
   const before = read();
   const outcome = world.submit(i, submitted);
   if (outcome?.ok !== true || outcome.change === undefined) return;
-  const { hlc, origin, version } = outcome.change;
-  const changed = [...read()].filter(([key, text]) => text !== before.get(key));
-  const made = { by: i, epoch: 0, hlc, origin, version, isLossAllowed: false };
-  world.acknowledged = [...world.acknowledged, ...changed.map(([key, text]) => ({ key, text, ...made }))];
+  const changed = [...read()]
+    .map(([key, text]) => ({ key, text, replaced: before.get(key) }))
+    .filter((it) => it.text !== it.replaced);
+  world.acknowledged = acknowledge(world.acknowledged, world.storeOf(i), outcome.change, changed);
 }
 
 function schema(world: World, i: number, change: (sql: string) => string, removed: readonly string[]): void {

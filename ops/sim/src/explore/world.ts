@@ -3,8 +3,9 @@
  * steps that the explorer chooses (`steps.ts`). `check.ts` has the checks of the healed world.
  */
 import { Agent, type Effect, type Input } from "@patina/agent";
-import { holds, must, type NodeId, type Write, type WriteOutcome } from "@patina/base";
+import { must, type NodeId, type Write, type WriteOutcome } from "@patina/base";
 import type { Member, MemberState } from "@patina/membership";
+import { type AcknowledgedWrite, acknowledge, markLate, type WrittenText } from "./acknowledged.js";
 import { exploredConfig, FixedRng, syncTarget } from "./controlled-chance.js";
 import type { OpenStore, Saved, ExploredStore } from "./explored-store.js";
 
@@ -26,8 +27,8 @@ export interface NodeState {
   isUp: boolean;
   /** A change waits until the clock reaches its stamp. */
   isDue: boolean;
-  /** Set if the node has to abandon its database: by origin, the versions that the others hold. */
-  abandoned: ReadonlyMap<string, number> | undefined;
+  /** Its host has not been added yet, or is gone for good. */
+  absence: "spare" | "retired" | undefined;
   store: ExploredStore | undefined;
   agent: Agent | undefined;
   disk: Saved | undefined;
@@ -39,25 +40,6 @@ export interface NodeState {
   redials: ReadonlySet<number>;
   /** A hash of the node's state, until it changes. */
   fingerprint: { readonly text: string; readonly nowMs: number; readonly hasFuture: boolean } | undefined;
-}
-
-/** A write that was reported as successful to its client. */
-export interface AcknowledgedWrite {
-  readonly key: string;
-  /** Undefined for a deletion. */
-  readonly text: string | undefined;
-  readonly by: number;
-  readonly epoch: number;
-  readonly hlc: bigint;
-  readonly origin: string;
-  readonly version: number;
-  /** True if its only copies were on disks that a fault destroyed, or if it was saved to a file. */
-  readonly isLossAllowed: boolean;
-}
-
-export interface WrittenText {
-  readonly key: string;
-  readonly text: string | undefined;
 }
 
 interface QueuedFrame {
@@ -95,11 +77,15 @@ export class World {
   readonly open: OpenStore;
   readonly copyNode: ((node: NodeState) => NodeState) | undefined;
 
-  constructor(count: number, open: OpenStore, copyNode?: (node: NodeState) => NodeState) {
+  constructor(
+    { members, spare = 0 }: { members: number; spare?: number },
+    open: OpenStore,
+    copyNode?: (node: NodeState) => NodeState,
+  ) {
     this.open = open;
     this.copyNode = copyNode;
-    for (let i = 0; i < count; i++) this.nodes.push(newNode(i));
-    for (let i = 0; i < count; i++) this.start(i);
+    for (let i = 0; i < members + spare; i++) this.nodes.push(newNode(i));
+    for (let i = 0; i < members; i++) this.start(i);
   }
 
   /** Returns the node for changes, as a copy if another world shares it. */
@@ -125,7 +111,7 @@ export class World {
     const node = this.own(i);
     node.boot = ++this.boots;
     const store = this.open({ node: i, saved: node.disk, databases: node.databases });
-    Object.assign(node, { store, isUp: true, isDue: false });
+    Object.assign(node, { store, isUp: true, isDue: false, absence: undefined });
     const others = this.nodes.filter((it) => it.i !== i);
     const self = { nodeId: node.id, boot: node.boot, address: node.address, meta: { api: "" } };
     const seeds = others.map(({ address }) => address);
@@ -140,7 +126,7 @@ export class World {
   }
 
   /** Ends the process, and sets what is on its disk afterwards. */
-  end(i: number, disk: (store: ExploredStore) => Saved | undefined): void {
+  end(i: number, disk: (store: ExploredStore) => Saved | undefined, state: "dead" | "left" = "dead"): void {
     const node = this.own(i);
     const store = this.storeOf(i);
     this.unanswered = new Map([...this.unanswered].filter(([, { by }]) => by !== i)); // Its clients lose their connections.
@@ -150,7 +136,7 @@ export class World {
     Object.assign(node, { isUp: false, agent: undefined, store: undefined });
     for (const other of this.nodes) if (other.i !== i) this.closeBetween(i, other.i);
     for (const other of this.nodes) {
-      if (other.isUp) this.give(other.i, { kind: "member", member: memberOf(node, "dead"), previous: "alive" });
+      if (other.isUp) this.give(other.i, { kind: "member", member: memberOf(node, state), previous: "alive" });
     }
     this.run();
   }
@@ -187,7 +173,6 @@ export class World {
       const node = this.own(i);
       const agent = must(node.agent, "a running agent");
       for (const effect of agent.handle(input, this.now(i))) this.perform(i, effect);
-      if (node.abandoned !== undefined) this.startOver(i, node.abandoned);
     }
   }
 
@@ -215,6 +200,8 @@ export class World {
       this.give(i, { kind: "wake", timer: { kind: "sync" } }); // Compares with no peer, since that is a step of its own.
     }
     this.run();
+    for (const { store } of this.nodes) store?.housekeep();
+    this.noteLate();
   }
 
   /** Lets `i` compare its data with `j`. */
@@ -226,6 +213,11 @@ export class World {
     this.run();
     syncTarget.node = undefined;
     this.nodes[i]?.store?.housekeep();
+    this.noteLate();
+  }
+
+  private noteLate(): void {
+    for (const { store } of this.nodes) if (store !== undefined) this.acknowledged = markLate(this.acknowledged, store);
   }
 
   deliver(i: number, j: number): boolean {
@@ -257,8 +249,8 @@ export class World {
       case "event": {
         const { event } = effect;
         if (event.kind === "refused") throw new Error(`refused: ${event.reason}`);
-        if (event.kind !== "member" && event.kind !== "changed") this.events = [...this.events, `${i}:${event.kind}`];
-        if (event.kind === "evicted") node.abandoned = event.known;
+        if (event.kind !== "member" && event.kind !== "changed")
+          this.events = [...this.events, `${i}:${event.kind === "merge" ? `merge-${event.reason}` : event.kind}`];
         return;
       }
       case "outcome":
@@ -311,25 +303,18 @@ export class World {
     const written = this.unanswered.get(ticket)?.written ?? [];
     this.unanswered = new Map([...this.unanswered].filter(([it]) => it !== ticket));
     if (!outcome.ok || outcome.change === undefined) return;
-    const { hlc, origin, version } = outcome.change;
-    const made = { by, epoch: 0, hlc, origin, version, isLossAllowed: false };
-    this.acknowledged = [...this.acknowledged, ...written.map(({ key, text }) => ({ key, text, ...made }))];
-  }
-
-  /** Starts with an empty database, as a real agent does. Writes that the others do not hold are saved to a file. */
-  private startOver(i: number, known: ReadonlyMap<string, number>): void {
-    const held = this.storeOf(i).holdings();
-    const isSaved = ({ origin, version }: AcknowledgedWrite): boolean =>
-      holds(held.get(origin), version) && version > (known.get(origin) ?? 0);
-    this.acknowledged = this.acknowledged.map((write) => (isSaved(write) ? { ...write, isLossAllowed: true } : write));
-    this.end(i, () => undefined);
-    const node = this.own(i);
-    node.abandoned = undefined;
-    node.databases++;
-    this.start(i);
+    // Deleting a missing row is not a write.
+    const made = written.filter(
+      ({ key, text }) => text !== undefined || outcome.rows.some((row) => row.key[0] === key),
+    );
+    this.acknowledged = acknowledge(this.acknowledged, this.storeOf(by), outcome.change, made);
+    this.noteLate();
   }
 }
 
+/** Long enough to evict a member. */
+export const DAY_MS = 25 * HOUR_MS;
+/** Long enough to forget a deletion. */
 export const QUIET_MS = 3 * HOUR_MS;
 
 export function linkOf(i: number, j: number): string {
@@ -344,13 +329,13 @@ function newNode(i: number): NodeState {
     disk: undefined,
     copy: undefined,
     tag: undefined,
-    abandoned: undefined,
     fingerprint: undefined,
   };
   return {
     i,
     id,
     address: `n${i}`,
+    absence: "spare",
     databases: 0,
     boot: 0,
     isUp: false,

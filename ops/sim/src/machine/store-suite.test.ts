@@ -2,6 +2,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { StorePort } from "@patina/agent";
+import { COPY_CASES, ModelStore, ROW_CASES, type StoreSubject } from "@patina/agent/testing";
 import {
   type Change,
   type EmptyVersions,
@@ -12,8 +14,6 @@ import {
   Rng,
   type Write,
 } from "@patina/base";
-import type { StorePort } from "@patina/agent";
-import { COPY_CASES, ModelStore, ROW_CASES, type StoreSubject } from "@patina/agent/testing";
 import { SqliteStore } from "@patina/store";
 import { afterEach, describe, test } from "vitest";
 import { Disk } from "./disk.js";
@@ -184,8 +184,13 @@ class ReopeningStore implements StorePort {
     return this.fresh.isComplete;
   }
 
-  get unresolvable(): StorePort["unresolvable"] {
-    return this.fresh.unresolvable;
+  digest(): string {
+    return this.fresh.digest();
+  }
+
+  /** Marks last for one process. */
+  get merges(): StorePort["merges"] {
+    return this.#store.merges;
   }
 
   get members(): StorePort["members"] {

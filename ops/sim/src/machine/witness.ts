@@ -2,6 +2,7 @@
  * Sits between agent and store, passes every call on, and reports commits, their effect on rows, and changes that were applied
  * out of order. The checkers judge by these reports, which agent and store do not know of.
  */
+import type { StorePort } from "@patina/agent";
 import {
   AppError,
   type ApplyOutcome,
@@ -20,7 +21,6 @@ import {
   type Write,
   type WriteOutcome,
 } from "@patina/base";
-import type { StorePort } from "@patina/agent";
 import type { GossipConfig } from "@patina/gossip";
 import { encodeKey, type SqliteStore } from "@patina/store";
 import type { PathName } from "../coverage/paths.js";
@@ -38,10 +38,18 @@ export interface WrittenRow {
 /** For a row without an owner, or a missing one. */
 const UNOWNED: Ownership = { epoch: 0, owner: undefined };
 
+/** A member may forget deletions stamped before this time, while it holds these versions and waits for these copies. */
+export interface ChanceToForget {
+  readonly before: Hlc;
+  readonly holdings: Holdings;
+  readonly copies: readonly OriginId[];
+}
+
 export interface WitnessReport {
   committed(change: Change, rows: readonly WrittenRow[]): void;
   /** Reports a broken rule by its letter. */
   violated(rule: string, what: string): void;
+  mayForget(chance: ChanceToForget): void;
   tookPath(path: PathName): void;
 }
 
@@ -87,21 +95,34 @@ export class Witness implements StorePort {
     return this.#store.isComplete;
   }
 
-  get unresolvable(): StorePort["unresolvable"] {
-    const { unresolvable } = this.#store;
+  get merges(): StorePort["merges"] {
+    const { merges } = this.#store;
     return {
-      list: () => unresolvable.list(),
-      joined: (origin) => unresolvable.joined(origin),
-      hasEnded: (origin) => unresolvable.hasEnded(origin),
-      settle: (settled) => {
+      hasAllRows: () => merges.hasAllRows(),
+      reset: () => merges.reset(),
+      mark: (changes) => merges.mark(changes),
+      sweep: (versions, horizon, rowsMax) => {
         this.#hasWritten = true;
-        unresolvable.settle(settled);
+        const swept = merges.sweep(versions, horizon, rowsMax);
+        if (swept.rows.length > 0) this.#report.tookPath("an outdated copy removed deleted rows");
+        return swept;
+      },
+      finish: (held, forgetting) => {
+        this.#hasWritten = true;
+        merges.finish(held, forgetting);
+      },
+      giveUp: (origins) => {
+        this.#hasWritten = true;
+        const hasUnheld = merges.giveUp(origins);
         this.#report.tookPath("what a lost node left owing was made up for");
-        if (settled.some(({ versions }) => !versions.isEmpty)) {
-          this.#report.tookPath("more of a lost node's versions counted as held once it was made up for");
-        }
+        if (hasUnheld) this.#report.tookPath("rows of a lost node stayed without their version");
+        return hasUnheld;
       },
     };
+  }
+
+  digest(): string {
+    return this.#store.digest();
   }
 
   get members(): StorePort["members"] {
@@ -192,27 +213,17 @@ export class Witness implements StorePort {
   get deletions(): StorePort["deletions"] {
     const { deletions } = this.#store;
     return {
-      noteStable: (heads, before, beforeIfMany) => {
+      noteStable: (heads, before, beforeIfMany, settled) => {
         this.#report.tookPath("a version was known to be everywhere");
-        deletions.noteStable(heads, before, beforeIfMany);
+        this.#report.mayForget({ before: beforeIfMany, holdings: this.holdings(), copies: this.members.copies() });
+        deletions.noteStable(heads, before, beforeIfMany, settled);
       },
       forgotten: () => deletions.forgotten(),
       get horizon() {
         return deletions.horizon;
       },
-      noteForgotten: (heads, horizon) => {
-        this.#hasWritten = true;
-        deletions.noteForgotten(heads, horizon);
-      },
-      hasRowsUpTo: (horizon) => deletions.hasRowsUpTo(horizon),
-      get baseline() {
-        return deletions.baseline;
-      },
-      noteBaseline: (heads) => {
-        this.#hasWritten = true;
-        deletions.noteBaseline(heads);
-      },
-      isFromCheckpoint: deletions.isFromCheckpoint,
+      settled: () => deletions.settled(),
+      pause: () => deletions.pause(),
       noteCaughtUp: () => {
         this.#hasWritten ||= deletions.isFromCheckpoint;
         deletions.noteCaughtUp();

@@ -4,7 +4,7 @@
  */
 import { Rng } from "@patina/base";
 import { testGossipConfig } from "@patina/gossip";
-import type { TimedFault } from "./fault.js";
+import type { Direction, TimedFault } from "./fault.js";
 import { clockFaults, driftsOf } from "./clock-faults.js";
 import { dataFaults } from "./data-faults.js";
 import { afterQuiet, lostDisks, machineFaults } from "./machine-faults.js";
@@ -62,7 +62,33 @@ export const WARM_UP_MS = 800;
 const RELAYED = 0.2;
 const RELAYED_FROM_MEMBERS = 3;
 
+/** Share of the plans for few nodes that end with a cut in which one side evicts the other, and forgets deletions. */
+const LONG_CUT = 0.2;
+const LONG_CUT_NODES_MAX = 6;
+const LONG_CUT_MS = 14_000;
+
 export function planOf(seed: number): Plan {
+  const plan = shortPlanOf(seed);
+  const rng = new Rng(seed ^ 0x5bd1e995); // A generator of its own, so that the earlier faults of a seed stay.
+  const { nodes, classes, faults, faultsEndMs, writes } = plan;
+  if (nodes > LONG_CUT_NODES_MAX || !rng.chance(LONG_CUT)) return plan;
+  const all = Array.from({ length: nodes }, (_, node) => node);
+  const away = rng.shuffle(all).slice(0, 1 + rng.below((nodes - 1) >> 1));
+  const cut = all.flatMap((a) =>
+    all.flatMap((b): Direction[] => (away.includes(a) === away.includes(b) ? [] : [[a, b]])),
+  );
+  return {
+    ...plan,
+    classes: [...new Set<FaultClass>([...classes, "long-partition", "eviction"])],
+    faults: [...faults, { atMs: faultsEndMs, fault: { kind: "partition", cut } }],
+    writes: 2 * writes,
+    writesEndMs: faultsEndMs + LONG_CUT_MS / 2,
+    faultsEndMs: faultsEndMs + LONG_CUT_MS,
+    evictAfterMs: 700,
+  };
+}
+
+function shortPlanOf(seed: number): Plan {
   const rng = new Rng(seed).fork();
   const nodes = sizeOf(rng);
   const classes = drawClasses(rng);

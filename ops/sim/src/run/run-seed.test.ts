@@ -1,4 +1,5 @@
 /** Runs are repeatable, bugs between agent and store are found, and failing plans are reduced. */
+import type { StorePort } from "@patina/agent";
 import {
   type Change,
   type EmptyVersions,
@@ -11,7 +12,6 @@ import {
   Ranges,
   type Rng,
 } from "@patina/base";
-import type { StorePort } from "@patina/agent";
 import { sized } from "@patina/base/testing";
 import { expect, test } from "vitest";
 import { planOf } from "../plan/plan.js";
@@ -45,7 +45,8 @@ function withBug(store: StorePort, bug: Partial<StorePort>): StorePort {
     quarantinedIn: bug.quarantinedIn ?? ((origin) => store.quarantinedIn(origin)),
     comparableDigest: bug.comparableDigest ?? (() => store.comparableDigest()),
     members: store.members,
-    unresolvable: store.unresolvable,
+    merges: store.merges,
+    digest: () => store.digest(),
     get isComplete() {
       return store.isComplete;
     },
@@ -112,18 +113,11 @@ const forgetsTooSoon: WrapStore = (store) => {
     deletions: {
       noteStable: (heads, before, beforeIfMany) => deletions.noteStable(heads, before, beforeIfMany),
       forgotten: () => new Map(),
-      noteForgotten: (heads, horizon) => deletions.noteForgotten(heads, horizon),
-      hasRowsUpTo: (horizon) => deletions.hasRowsUpTo(horizon),
-      noteBaseline: (heads) => deletions.noteBaseline(heads),
+      settled: () => deletions.settled(),
+      pause: () => deletions.pause(),
       noteCaughtUp: () => deletions.noteCaughtUp(),
       get horizon() {
         return deletions.horizon;
-      },
-      get baseline() {
-        return deletions.baseline;
-      },
-      get isFromCheckpoint() {
-        return deletions.isFromCheckpoint;
       },
     },
   });

@@ -31,6 +31,7 @@ export function buildMachines(world: World, home: string, wrapStore: WrapStore |
               history.violated("C6", `node ${index} issued version ${change.version} of ${change.origin} again`);
           },
           violated: (rule, what) => history.violated(rule, `node ${index}: ${what}`),
+          mayForget: (chance) => world.history.chancesToForget.push(chance),
           tookPath: (path) => coverage.seen.add(path),
         },
       }),

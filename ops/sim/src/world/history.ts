@@ -3,7 +3,7 @@
  * acknowledged to a client. The record does not use the cluster's own code, which is judged by it.
  */
 import { type Change, compareStamps, type Holdings, holds, type OriginId, type Stamp } from "@patina/base";
-import type { WrittenRow } from "../machine/witness.js";
+import type { ChanceToForget, WrittenRow } from "../machine/witness.js";
 
 /** A write that was reported to its client as durable. */
 export interface Acknowledged {
@@ -21,8 +21,7 @@ export class History {
   readonly acknowledged: Acknowledged[] = [];
   /** Acknowledged writes whose only copies were on lost disks. */
   readonly allowedLosses = new Set<string>();
-  /** Acknowledged writes that most members held when one of them was evicted. */
-  readonly heldByMost = new Set<string>();
+  readonly chancesToForget: ChanceToForget[] = [];
   /**
    * Ownership conflicts whose record was on a lost disk, as `key@epoch`. The other members already had the winning row, so they
    * saw no conflict.
@@ -34,12 +33,13 @@ export class History {
    */
   readonly forked = new Set<OriginId>();
   /**
-   * True once members have given up versions of a lost node: these versions count as held, though some of their rows are
-   * missing.
+   * True once members have given up versions of a lost node: rows that those had overwritten may be missing, and
+   * their own rows may be there.
    */
   hasLostRows = false;
   /** Broken rules, each with its letter. */
   readonly findings: string[] = [];
+  #mayDiffer = false;
   readonly #lastStamp = new Map<OriginId, { node: number; version: number; hlc: bigint }>();
   readonly #rows = new Map<string, RowState[]>();
 
@@ -77,6 +77,29 @@ export class History {
       if (greatest?.text !== undefined) expected.set(greatest.key, greatest.text);
     }
     return expected;
+  }
+
+  /** Writes that lose to a deletion which a member may have forgotten without them, since it did not wait for their writer. */
+  lateWrites(): RowState[] {
+    return [...this.#rows.values()].flatMap((states) =>
+      states.filter(({ stamp, text }) => {
+        if (text === undefined) return false;
+        const deletions = states.filter((it) => it.text === undefined && compareStamps(it.stamp, stamp) > 0);
+        return this.chancesToForget.some(({ before, holdings, copies }) => {
+          const isHeld = ({ origin, version }: Stamp): boolean => holds(holdings.get(origin), version);
+          return (
+            !isHeld(stamp) &&
+            !copies.includes(stamp.origin) &&
+            deletions.some((it) => it.stamp.hlc < before && isHeld(it.stamp))
+          );
+        });
+      }),
+    );
+  }
+
+  /** The known causes for which members with equal versions differ until they have merged their rows. */
+  get mayDiffer(): boolean {
+    return (this.#mayDiffer ||= this.forked.size > 0 || this.hasLostRows || this.lateWrites().length > 0);
   }
 
   /** Every recorded state of each row in this table. */

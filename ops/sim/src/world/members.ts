@@ -93,13 +93,13 @@ export function checkMembers(world: World): string[] {
 }
 
 /**
- * M6, at the end: no node of the core considers another one evicted, since it would ignore that node's data. A node whose disk
+ * M6, at the end: no node of the core considers another one departed or evicted. A node whose disk
  * was restored may have recorded this itself, in a history that no other node has.
  */
 export function checkEnlisted({ core, history }: World): string[] {
   return core.flatMap(({ index, store }) => {
     const isAsked = store !== undefined && !history.forked.has(store.origin);
-    const given = isAsked && core.find(({ nodeId }) => store.members.isNodeEvicted(nodeId));
+    const given = isAsked && core.find(({ nodeId }) => !store.members.voters().includes(nodeId));
     return given ? [`M6: node ${index} has node ${given.index} for given up`] : [];
   });
 }

@@ -2,11 +2,10 @@
  * Does what a host does for an agent: starts its process, restarts it after a stop, and reacts to its events. It also reports
  * events that must not happen.
  */
+import type { AgentEvent, NodeEffect } from "@patina/agent";
 import { AppError } from "@patina/base";
-import { END_REASONS, type AgentEvent, type NodeEffect } from "@patina/agent";
 import type { Machine } from "../machine/machine.js";
 import { isOn } from "../plan/fault-classes.js";
-import { allowLosses } from "./allowed-losses.js";
 import type { World } from "./world.js";
 
 /** How long it takes to restart a process that has stopped on its own. */
@@ -44,9 +43,12 @@ export class Supervisor {
       watch.onMember(machine, event.member, nowMs);
     } else if (event.kind === "divergence") {
       if (history.forked.size > 0) coverage.seen.add("two histories under one name were found");
-      else history.violated("C2", `node ${node} and ${event.peer} hold the same and differ`);
+      else if (!history.mayDiffer) history.violated("C2", `node ${node} and ${event.peer} hold the same and differ`);
     } else if (event.kind === "restituted") {
-      history.hasLostRows ||= event.from === "all";
+      history.hasLostRows ||=
+        event.from === "all" || coverage.seen.has("rows of a lost node stayed without their version");
+    } else if (event.kind === "rows-missing") {
+      history.violated("C3", `the rows of node ${node} do not add up to its digest`);
     } else if (event.kind === "store-failed") {
       if (!isOn(plan.classes, "full-disk")) history.violated("B2", `node ${node}: ${event.error.message}`);
       this.#stop(machine);
@@ -62,7 +64,7 @@ export class Supervisor {
       if (!isCopied) history.violated("M7", `node ${node} takes itself for a copy, and there never was one`);
     } else if (event.kind === "renewed" && event.reason === "old-copy") {
       coverage.seen.add("an old disk was found out");
-    } else if (event.kind === "evicted") this.#startOver(machine, event.reason);
+    } else if (event.kind === "renewed" && event.reason === "evicted") coverage.seen.add("a member was given up");
   }
 
   /** Undefined if a full disk prevents the start. */
@@ -78,19 +80,6 @@ export class Supervisor {
   #stop(machine: Machine): void {
     this.#world.streams.reset(machine.index, this.#world.nowMs);
     machine.stop();
-  }
-
-  /** Drops a database that must not be used any more, as a real agent does. */
-  #startOver(machine: Machine, reason: string): void {
-    const { seen } = this.#world.coverage;
-    const isGivenUp = reason === END_REASONS.evicted || reason === END_REASONS.forked;
-    seen.add(isGivenUp ? "a member was given up" : "an old disk was found out");
-    if (reason === END_REASONS.forgotten) seen.add("a copy was too old for what the others remember");
-    allowLosses(this.#world, machine, isGivenUp);
-    this.#stop(machine);
-    machine.disk.abandon();
-    seen.add("a node started over with an empty database");
-    this.startLater(machine);
   }
 
   /** C4: the database has every write that it has acknowledged, whatever faults it went through. */

@@ -6,6 +6,7 @@
  */
 import type { Holdings, NodeId } from "@patina/base";
 import { canHelp } from "@patina/gossip";
+import { JOINED, type Waiting } from "../joining.js";
 import type { StorePort } from "../ports.js";
 
 export class CatchUp {
@@ -15,15 +16,18 @@ export class CatchUp {
   /** The first report of each peer, until all its versions are held here. */
   readonly #goals = new Map<NodeId, Holdings>();
   #isDone = false;
+  /** A newcomer may need more than the first peers, so it is told again and again. */
+  readonly #joining: Waiting;
 
-  constructor(store: StorePort) {
+  constructor(store: StorePort, joining = JOINED) {
+    this.#joining = joining;
     this.#store = store;
     this.#atStart = store.holdings();
   }
 
   /** A peer reports other versions than those held here. Returns true once, when this member has caught up. */
   onHoldings(peer: NodeId, theirs: Holdings): boolean {
-    if (this.#isDone) return false;
+    if (this.#isDone && !this.#joining.isWaiting) return false;
     this.#isDone = this.#heard.size > 0 && this.#store.isComplete && this.#holdsGoals();
     if (!this.#heard.has(peer) && !canHelp(this.#atStart, theirs)) {
       this.#heard.add(peer);

@@ -1,73 +1,110 @@
-/** Which members are evicted, and by which member: the first live one, on behalf of a majority, after a long time. */
-import type { NodeId } from "@patina/base";
+/** Which departures are recorded and which members are evicted: by the first live member, on behalf of a majority. */
+import type { RowWrite } from "@patina/base";
+import type { MemberState } from "@patina/membership";
 import { expect, test } from "vitest";
-import { testAgentConfig } from "../config.js";
+import { testAgentConfig as config } from "../config.js";
 import { idOf, ModelStore } from "../testing/model-store.js";
-import { Eviction, type LastHeard } from "./eviction.js";
+import { Eviction } from "./eviction.js";
 
-const LONG_MS = testAgentConfig.evictAfterMs + 1;
-const [A, B, C, D, E] = [1, 2, 3, 4, 5].map(idOf) as [NodeId, NodeId, NodeId, NodeId, NodeId];
+const LONG_MS = config.evictAfterMs + 2000;
 
-const heardAt = (ms: number, up: readonly NodeId[]): LastHeard => new Map(up.map((node) => [node, ms]));
+/** One member's list of nodes 1 to `count`. */
+function region(count: number, self = 1) {
+  const store = new ModelStore(self, { isEnlisting: true });
+  const write = (row: RowWrite, ms = 0): void => void store.commit([{ kind: "rows", rows: [row] }], ms);
+  const enlist = (n: number): void =>
+    write({ table: "_patina_members", values: { node: idOf(n), db: "0".repeat(16), evicted: 0n } });
+  for (let n = 1; n <= count; n++) enlist(n);
+  let eviction = new Eviction(store, config);
+  /** A round in which `up` are heard, `silent` still look alive, and all others are in this state. */
+  const round = (ms: number, up: number[], state: MemberState = "dead", silent: number[] = []): void => {
+    const heardOf = new Map([...up.map((n) => [idOf(n), ms] as const), ...silent.map((n) => [idOf(n), -1] as const)]);
+    for (const row of eviction.due(
+      { heardOf, isGone: () => true, stateOf: () => state },
+      { monotonicMs: ms, wallMs: ms },
+    ))
+      write(row, ms);
+    eviction.noteWritten();
+  };
+  const numbers = (nodes: string[]): number[] => nodes.map((node) => Number.parseInt(node, 16));
+  return {
+    store,
+    write,
+    enlist,
+    round,
+    restart: (downMs = new Map<string, number>()) => (eviction = new Eviction(store, config, downMs)),
+    voters: () => numbers(store.members.voters()),
+    evicted: () => numbers(store.members.evicted()),
+  };
+}
 
-/** The nodes that `self` would evict after it has long seen only the members in `up`. */
-function overdue(roster: readonly NodeId[], self: NodeId, up: readonly NodeId[], afterMs = LONG_MS): NodeId[] {
-  const store = new ModelStore(1);
-  store.members = { ...store.members, roster: () => [...roster] };
-  const eviction = new Eviction(store, testAgentConfig);
-  eviction.overdue(heardAt(0, up), self, { monotonicMs: 0, wallMs: 0 });
-  return eviction.overdue(heardAt(afterMs, up), self, { monotonicMs: afterMs, wallMs: 0 });
+function evictedBy(self: number, count: number, up: number[], afterMs = LONG_MS): number[] {
+  const { round, evicted } = region(count, self);
+  for (const ms of [0, 1, afterMs]) round(ms, up);
+  return evicted();
 }
 
 test("only the first live member evicts a node that has been down for long", () => {
-  expect(overdue([A, B, C], A, [B])).toEqual([C]);
-  expect(overdue([A, B, C], B, [A])).toEqual([]);
-  expect(overdue([A, B, C], B, [C])).toEqual([A]);
-  expect(overdue([A, B, C], A, [B], LONG_MS - 2)).toEqual([]);
+  expect([evictedBy(1, 3, [2]), evictedBy(2, 3, [1]), evictedBy(2, 3, [3])]).toEqual([[3], [], [1]]);
+  expect(evictedBy(1, 3, [2], config.evictAfterMs - 1)).toEqual([]);
 });
 
-test("at most one side of a partition evicts the other", () => {
-  expect(overdue([A, B, C, D, E], A, [B])).toEqual([]);
-  expect(overdue([A, B, C, D, E], C, [D, E])).toEqual([A, B]);
-  // E enlists during the partition and is known on its own side only. To the other side, A and B are exactly half.
-  expect(overdue([A, B, C, D], A, [B])).toEqual([]);
-  expect([overdue([A, B], A, []), overdue([A, B], B, [])]).toEqual([[], []]);
+test("only more than half of the members evict the others", () => {
+  expect(evictedBy(3, 5, [4, 5])).toEqual([1, 2]);
+  expect([evictedBy(1, 5, [2]), evictedBy(1, 4, [2]), evictedBy(1, 2, [])]).toEqual([[], [], []]);
 });
 
-test("members that look alive, but are behind the same partition, do not count for the majority", () => {
-  const store = new ModelStore(1);
-  store.members = { ...store.members, roster: () => [A, B, C, D, E] };
-  const eviction = new Eviction(store, testAgentConfig);
-  // C, D and E were last heard of before the partition. Only the loss of E has been detected so far.
-  const up: LastHeard = new Map([...heardAt(LONG_MS, [B]), ...heardAt(-1, [C, D])]);
-  const overdueAt = (up: LastHeard, monotonicMs: number): NodeId[] =>
-    eviction.overdue(up, A, { monotonicMs, wallMs: 0 });
-  overdueAt(up, 0);
-  expect(overdueAt(up, LONG_MS)).toEqual([]);
-  const heard: LastHeard = new Map([...up, [C, LONG_MS + 1]]);
-  expect(overdueAt(heard, LONG_MS + 1)).toEqual([E]);
+test("members that look alive, but are behind the same cut, do not count for the majority", () => {
+  const { round, evicted, voters } = region(5);
+  for (const ms of [0, LONG_MS]) round(ms, [2], "dead", [3, 4]);
+  expect([evicted(), voters().length]).toEqual([[], 5]);
+  round(LONG_MS + 1, [2, 3], "dead", [4]);
+  expect(evicted()).toEqual([5]);
 });
 
-test("evicts a node that stays down while all others keep restarting, but not right after a start", () => {
-  const store = new ModelStore(1);
-  store.members = { ...store.members, roster: () => [A, B, C] };
-  const [runMs, settleMs] = [10 * 60_000, 60_000];
-  const config = { ...testAgentConfig, evictAfterMs: 60 * 60_000, evictSettleMs: settleMs };
-  let downAtLastStopMs = 0;
-  /** Runs one process for `runMs`. Returns when it evicted C. */
-  const run = (returnsAtMs = Infinity): number | undefined => {
-    const eviction = new Eviction(store, config, new Map([[C, downAtLastStopMs]]));
-    for (let ms = 0; ms < runMs; ms += 1000) {
-      const now = { monotonicMs: ms, wallMs: 0 };
-      if (eviction.overdue(heardAt(ms, ms < returnsAtMs ? [B] : [B, C]), A, now).length > 0) return ms;
-      downAtLastStopMs = eviction.goneForMs(C, now) ?? 0;
-    }
-    return undefined;
-  };
-  for (let i = 0; i < 6; i++) expect(run()).toBeUndefined();
-  const before = downAtLastStopMs;
-  expect(run()).toBe(settleMs);
-  downAtLastStopMs = before;
-  expect(run(settleMs - 1000)).toBeUndefined(); // C has returned meanwhile, and is heard of in time.
-  expect(downAtLastStopMs).toBe(0);
+test("members that die one after the other count in no later majority", () => {
+  const { round, evicted, voters, enlist } = region(3);
+  for (let n = 4; n <= 9; n++) {
+    enlist(n);
+    for (const ms of [10 * n, 10 * n + 1]) round(ms, [n - 1, n]);
+  }
+  expect([voters(), evicted()]).toEqual([[1, 8, 9], []]);
+  round(LONG_MS, [8, 9]);
+  expect(evicted()).toEqual([2, 3, 4, 5, 6, 7]);
+});
+
+test("a clean departure needs no majority, and its day counts for a later process, too", () => {
+  const { round, evicted, voters, restart } = region(5);
+  round(0, [], "left");
+  expect(voters()).toEqual([1]);
+  restart();
+  round(LONG_MS, []);
+  expect(evicted()).toEqual([]); // They may have returned meanwhile.
+  round(LONG_MS + config.evictSettleMs, []);
+  expect(evicted()).toEqual([2, 3, 4, 5]);
+});
+
+test("a departure that its node takes back is not written again until the node was seen", () => {
+  const { round, voters, write, store } = region(3);
+  for (const ms of [0, 1]) round(ms, [2]);
+  write(store.members.departing(idOf(3), undefined));
+  round(2, [2]);
+  expect(voters()).toEqual([1, 2, 3]);
+  round(3, [2, 3]);
+  for (const ms of [4, 5]) round(ms, [2]);
+  expect(voters()).toEqual([1, 2]);
+});
+
+test("an outage that earlier processes saw counts, unless the node is heard of soon after the start", () => {
+  for (const [up, expected] of [
+    [[2], [3]],
+    [[2, 3], []],
+  ]) {
+    const { round, evicted, restart } = region(3);
+    restart(new Map([[idOf(3), LONG_MS]]));
+    round(0, up ?? []);
+    expect(evicted()).toEqual([]);
+    round(config.evictSettleMs, [2]);
+    expect(evicted()).toEqual(expected);
+  }
 });

@@ -1,13 +1,20 @@
 /**
- * Eviction: which members have been down for too long, and what is still accepted from them. An evicted member's copy no longer
- * counts when deletions are forgotten; its changes are refused until it has enlisted again with a new database.
+ * Decides which members have departed, and which to evict. A departed member counts in no majority. An evicted member's copy
+ * also no longer delays forgetting deletions. Neither loses anything when it returns.
  */
-import { type NodeId, type Now, type OriginId, originNode } from "@patina/base";
+import { hlcToMs, type NodeId, type Now, originNode, type RowWrite } from "@patina/base";
+import type { MemberState } from "@patina/membership";
 import type { AgentConfig } from "../config.js";
 import type { StorePort } from "../ports.js";
 
-/** Live members, and when each was last heard of, on the clock of this process. */
-export type LastHeard = ReadonlyMap<NodeId, number>;
+/** What this member sees of the others. */
+export interface MembersSeen {
+  /** Live members, and when each was last heard of, on the clock of this process. */
+  readonly heardOf: ReadonlyMap<NodeId, number>;
+  /** False for a node that another member still reaches. */
+  readonly isGone: (node: NodeId) => boolean;
+  readonly stateOf: (node: NodeId) => MemberState | undefined;
+}
 
 export class Eviction {
   readonly #store: StorePort;
@@ -19,6 +26,8 @@ export class Eviction {
    * sees the whole outage.
    */
   readonly #downAtLastStopMs: Map<NodeId, number>;
+  /** Nodes whose present absence was recorded. A node that only we cannot see takes the record back, and that must stand. */
+  readonly #recorded = new Set<NodeId>();
   #begunMs: number | undefined;
 
   constructor(store: StorePort, config: AgentConfig, downAtLastStopMs: ReadonlyMap<NodeId, number> = new Map()) {
@@ -33,47 +42,48 @@ export class Eviction {
     return sinceMs === undefined ? this.#downAtLastStopMs.get(node) : monotonicMs - sinceMs;
   }
 
-  /**
-   * Enlisted nodes that have been down for too long. Only the first live member evicts them, and only if it is in a
-   * majority: two halves of a partitioned cluster that evicted each other would never accept changes from each other
-   * again. Each member of the majority must have been heard of since the node went down. Behind a partition all nodes
-   * are lost at once, but detected one after the other.
-   */
-  overdue(up: LastHeard, self: NodeId, now: Now): NodeId[] {
-    this.#begunMs ??= now.monotonicMs;
-    for (const node of up.keys()) {
-      this.#goneSince.delete(node);
-      this.#downAtLastStopMs.delete(node);
-    }
-    const gone = this.#store.members.roster().filter((node) => node !== self && !up.has(node));
-    for (const node of gone) {
-      if (!this.#goneSince.has(node))
-        this.#goneSince.set(node, now.monotonicMs - (this.#downAtLastStopMs.get(node) ?? 0));
-    }
+  /** The departures and evictions to write now. Only the first live member writes them. */
+  due({ heardOf, isGone, stateOf }: MembersSeen, now: Now): RowWrite[] {
+    const { members, origin } = this.#store;
+    const self = originNode(origin);
+    this.#follow(new Set(members.roster().filter((node) => node !== self && !heardOf.has(node))), heardOf, now);
+    const { evictAfterMs, evictSettleMs, gossip } = this.#config;
+    const settleMs = Math.min(evictAfterMs, evictSettleMs);
     // A node that returned while this one was down may not have been heard of yet.
-    const { evictAfterMs, evictSettleMs } = this.#config;
-    if (now.monotonicMs - this.#begunMs < Math.min(evictAfterMs, evictSettleMs)) return [];
-    if ([...up.keys()].some((node) => node < self)) return [];
-    return gone.filter((node) => {
-      const sinceMs = this.#goneSince.get(node) ?? Infinity;
-      return now.monotonicMs - sinceMs > evictAfterMs && this.#areMost(up, self, sinceMs);
+    const isSettled = now.monotonicMs - (this.#begunMs ??= now.monotonicMs) >= settleMs;
+    if (this.#goneSince.size === 0 || [...heardOf.keys()].some((node) => node < self)) return [];
+    const voters = members.voters();
+    return [...this.#goneSince].flatMap(([node, sinceMs]) => {
+      if (!isGone(node)) return [];
+      // Behind a cut all members are lost at once, but detected one after the other. So only those heard since count.
+      const heard = voters.filter((it) => it === self || (heardOf.get(it) ?? -Infinity) > sinceMs);
+      const areMost = heard.length > voters.length / 2;
+      const [departure, state, goneMs] = [members.departure(node), stateOf(node), now.monotonicMs - sinceMs];
+      // The record is older than this process where hosts are replaced every day.
+      const departedMs = departure === undefined ? 0 : now.wallMs - hlcToMs(departure.hlc);
+      if (areMost && isSettled && Math.max(goneMs, departedMs) > evictAfterMs) return members.eviction(node) ?? [];
+      if (departure !== undefined || this.#recorded.has(node)) return [];
+      if (state === "left") return members.departing(node, "left");
+      // In a large cluster most members are heard of only by rumour, which outlasts a cut for a while.
+      const isSure =
+        (state === "dead" && voters.length <= gossip.directMembersMax) || (isSettled && goneMs >= settleMs);
+      return areMost && isSure ? members.departing(node, "dead") : [];
     });
   }
 
-  /**
-   * Whether more than half of the enlisted members were heard of since then. Exactly half is not enough: a member that
-   * enlists during a partition is on the list of one side only, which would then count itself as the majority.
-   */
-  #areMost(up: LastHeard, self: NodeId, sinceMs: number): boolean {
-    const roster = this.#store.members.roster();
-    const there = roster.filter((node) => node === self || (up.get(node) ?? -Infinity) > sinceMs);
-    return there.length > roster.length / 2;
+  /** Call it after the rows of `due` were written. */
+  noteWritten(): void {
+    for (const node of this.#goneSince.keys())
+      if (this.#store.members.departure(node) !== undefined) this.#recorded.add(node);
   }
 
-  /** From an evicted node, only changes of its new database are accepted. */
-  isRefused(from: NodeId, origin: OriginId): boolean {
-    const { members } = this.#store;
-    if (!members.isNodeEvicted(from)) return false;
-    return originNode(origin) !== from || members.isEvicted(from, origin);
+  #follow(gone: ReadonlySet<NodeId>, heardOf: MembersSeen["heardOf"], { monotonicMs }: Now): void {
+    for (const node of [...heardOf.keys(), ...this.#goneSince.keys()]) {
+      if (gone.has(node)) continue;
+      for (const each of [this.#goneSince, this.#downAtLastStopMs, this.#recorded]) each.delete(node);
+    }
+    for (const node of gone) {
+      if (!this.#goneSince.has(node)) this.#goneSince.set(node, monotonicMs - (this.#downAtLastStopMs.get(node) ?? 0));
+    }
   }
 }

@@ -1,5 +1,5 @@
 /** What a member reports when another compares with it, and what its answers depend on. */
-import { type Change, type Now, originId, originNode, Ranges, Rng, VERSION_MAX } from "@patina/base";
+import { type Change, type Now, Ranges, Rng, VERSION_MAX } from "@patina/base";
 import { decodeFrame, encodeFrame, type Frame } from "@patina/gossip";
 import { expect, test } from "vitest";
 import { testAgentConfig as config } from "../config.js";
@@ -146,39 +146,6 @@ test("tells a peer which of its own versions we still need", () => {
   expect(frames(member.onFrame(PEER, report, NOW))).toEqual([
     { kind: "repairing", dependencies: new Map([[originOf(2), 7]]) },
   ]);
-});
-
-test("tells a peer that versions of our earlier database are lost", () => {
-  const earlier = originId(originNode(originOf(1)), "e".repeat(16));
-  const member = replica((store) =>
-    Object.assign(store.unresolvable, { hasEnded: (origin: string) => origin === earlier }),
-  );
-  const reminder: Frame = { kind: "repairing", dependencies: new Map([[earlier, 2]]) };
-  const lost: Frame = { kind: "repairing", dependencies: new Map([[earlier, VERSION_MAX]]) };
-  expect(frames(member.onFrame(PEER, reminder, NOW))).toEqual([lost]);
-  // Dependencies of a peer's rows are not a reminder.
-  const dependencies = new Map([
-    [earlier, 2],
-    [OTHER, 1],
-  ]);
-  expect(frames(member.onFrame(PEER, { kind: "repairing", dependencies }, NOW))).toEqual([]);
-});
-
-test("records a lost dependency at once, because no change may follow", () => {
-  const noted: unknown[] = [];
-  const member = replica((store) => {
-    Object.defineProperty(store, "isComplete", { value: false });
-    store.dependencies = () => new Map([[OTHER, 2]]);
-    store.apply = (changes, empties, dependencies) => {
-      noted.push([changes, empties, dependencies]);
-      return { applied: 0, rows: [], quarantined: [], forked: [], conflicts: [] };
-    };
-  });
-  member.onFrame(PEER, { kind: "repairing", dependencies: new Map([[OTHER, 3]]) }, NOW);
-  expect(noted).toEqual([]);
-  const lost = new Map([[OTHER, VERSION_MAX]]);
-  member.onFrame(PEER, { kind: "repairing", dependencies: lost }, NOW);
-  expect(noted).toEqual([[[], [], lost]]);
 });
 
 test.each([

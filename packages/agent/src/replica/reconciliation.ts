@@ -3,13 +3,10 @@
  * our rows. This alone makes the cluster converge.
  */
 import {
-  type Change,
   type Heads,
   type Holdings,
   holdingsHash,
   holdingsWithin,
-  holdsUpTo,
-  NO_HOLDING,
   type NodeId,
   type Now,
   type OriginId,
@@ -27,16 +24,15 @@ import {
   NOT_COMPARABLE,
   type OriginRanges,
 } from "@patina/gossip";
-import type { Baseline } from "./baseline.js";
-import type { Bootstrap } from "./bootstrap.js";
 import { CatchUp } from "./catch-up.js";
 import type { TombstoneGc } from "./tombstone-gc.js";
 import type { AgentConfig } from "../config.js";
 import type { EarlyChanges } from "./early-changes.js";
-import type { Eviction } from "./eviction.js";
+import type { Waiting } from "../joining.js";
 import type { StorePort } from "../ports.js";
 import type { StaleDiskCheck } from "./stale-disk-check.js";
-import type { LostWriterRepair } from "./lost-writer-repair.js";
+import { missingDependencies } from "./held.js";
+import type { MergePlanner } from "./merge-planner.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
 
 export interface ReconciliationParts {
@@ -44,12 +40,10 @@ export interface ReconciliationParts {
   readonly config: AgentConfig;
   readonly inbox: Inbox;
   readonly tombstoneGc: TombstoneGc;
-  readonly eviction: Eviction;
   readonly early: EarlyChanges;
   readonly diskCheck: StaleDiskCheck;
-  readonly baseline: Baseline;
-  readonly bootstrap: Bootstrap;
-  readonly lostWriterRepair: LostWriterRepair;
+  readonly planner: MergePlanner;
+  readonly joining: Waiting;
   readonly rng: Rng;
 }
 
@@ -58,12 +52,9 @@ export class Reconciliation {
   readonly #config: AgentConfig;
   readonly #inbox: Inbox;
   readonly #tombstoneGc: TombstoneGc;
-  readonly #eviction: Eviction;
   readonly #early: EarlyChanges;
   readonly #diskCheck: StaleDiskCheck;
-  readonly #baseline: Baseline;
-  readonly #bootstrap: Bootstrap;
-  readonly #lostWriterRepair: LostWriterRepair;
+  readonly #planner: MergePlanner;
   readonly #antiEntropy: AntiEntropy;
   readonly #catchUp: CatchUp;
   /** Dependencies of the changes being received, until the store has recorded them. */
@@ -77,32 +68,16 @@ export class Reconciliation {
   /** Hash of our versions when a peer was last asked for everything it can give. */
   #hashAtRequest = "";
 
-  constructor(parts: ReconciliationParts) {
-    const {
-      store,
-      config,
-      inbox,
-      tombstoneGc,
-      eviction,
-      early,
-      diskCheck,
-      baseline,
-      bootstrap,
-      lostWriterRepair,
-      rng,
-    } = parts;
+  constructor({ store, config, inbox, tombstoneGc, early, diskCheck, planner, joining, rng }: ReconciliationParts) {
     this.#diskCheck = diskCheck;
-    this.#baseline = baseline;
-    this.#bootstrap = bootstrap;
-    this.#lostWriterRepair = lostWriterRepair;
+    this.#planner = planner;
     this.#store = store;
     this.#config = config;
     this.#inbox = inbox;
     this.#tombstoneGc = tombstoneGc;
-    this.#eviction = eviction;
     this.#early = early;
     this.#antiEntropy = new AntiEntropy(config.gossip, rng);
-    this.#catchUp = new CatchUp(store);
+    this.#catchUp = new CatchUp(store, joining);
   }
 
   wakeForRound(): ReplicaEffect {
@@ -111,16 +86,8 @@ export class Reconciliation {
 
   /** Starts a round with one of these peers, unless one is in progress. */
   onRoundDue(servers: readonly NodeId[], now: Now): ReplicaEffect[] {
-    this.dropEnded(now);
     const peer = this.#antiEntropy.pickPeer(servers, now);
-    const pieces = this.#bootstrap.isUnderWay
-      ? this.#bootstrap.onRoundDue(servers, now)
-      : this.#lostWriterRepair.onRoundDue(servers, now);
-    return [
-      this.wakeForRound(),
-      ...pieces,
-      ...(peer === undefined ? [] : [this.#sum(peer, false), ...this.#reportDurable(peer)]),
-    ];
+    return [this.wakeForRound(), ...(peer === undefined ? [] : [this.#sum(peer, false), ...this.#reportDurable(peer)])];
   }
 
   /**
@@ -146,7 +113,6 @@ export class Reconciliation {
     this.#antiEntropy.forgetPeer(peer);
     this.#reportedDurable.delete(peer);
     this.#equal.delete(peer);
-    this.#lostWriterRepair.forgetPeer(peer);
   }
 
   /** For the store to record with the next changes. */
@@ -160,7 +126,7 @@ export class Reconciliation {
 
   onSum(from: NodeId, theirs: Extract<Frame, { kind: "sum" }>, now: Now): ReplicaEffect[] {
     const holdings = this.#store.holdings();
-    this.#lostWriterRepair.noteComparable(from, theirs.digest !== NOT_COMPARABLE);
+    this.#planner.noteComparable(from, theirs.digest !== NOT_COMPARABLE);
     if (holdingsHash(holdings) !== theirs.holdingsHash) {
       this.#equal.delete(from);
       if (!theirs.isReply) return [this.#sendHoldings(from, false)];
@@ -170,7 +136,6 @@ export class Reconciliation {
     this.#antiEntropy.onAnswer(from, now);
     this.#equal.add(from);
     if (theirs.isDurable) this.#tombstoneGc.noteHeld(from, holdings);
-    this.#baseline.noteHeld(from, holdings);
     const effects = [...this.#synced(from, now), ...this.#remind(from)];
     this.#diskCheck.onHoldings(from, holdings, false, now);
     const ours = this.#store.comparableDigest();
@@ -183,6 +148,7 @@ export class Reconciliation {
   #compareRows(peer: NodeId, ours: string, theirs: string): ReplicaEffect[] {
     const before = this.#haveAgreed.get(peer);
     this.#haveAgreed.set(peer, ours === theirs);
+    this.#planner.noteCompared(peer, ours === theirs);
     if (ours !== theirs) return [event({ kind: "divergence", peer, ours, theirs })];
     return before === true ? [] : [event({ kind: "agreed", peer, isAgain: before === false })];
   }
@@ -194,12 +160,9 @@ export class Reconciliation {
   ): ReplicaEffect[] {
     this.#antiEntropy.onAnswer(from, now);
     if (isDurable) this.#tombstoneGc.noteHeld(from, theirs);
-    this.#baseline.noteHeld(from, theirs);
     const isBehind = canHelp(theirs, this.#store.holdings());
     const found = this.#diskCheck.onHoldings(from, theirs, isBehind, now);
-    const snapshot = this.#lostWriterRepair.isUnderWay ? [] : this.#bootstrap.consider(from, theirs, now);
-    if (snapshot.length > 0) this.#lostWriterRepair.abandon(now);
-    if (this.#bootstrap.isUnderWay) return [...found, ...snapshot];
+    found.push(...this.#planner.onHoldings(from, theirs, now));
     const mine = this.#store.holdings();
     const wants = needFrom(mine, theirs, this.#config.gossip.wantVersionsMax, (origin) =>
       this.#excludedVersions(from, origin, now),
@@ -207,12 +170,13 @@ export class Reconciliation {
     const asked = this.want(from, wants, now);
     if (asked.length > 0) this.#hashAtRequest = holdingsHash(mine);
     const effects = [...found, ...asked];
-    if (this.#catchUp.onHoldings(from, theirs)) effects.push(...this.#synced(from, now));
+    if (!this.#planner.isCopying && this.#catchUp.onHoldings(from, theirs)) effects.push(...this.#synced(from, now));
     effects.push(...this.#remind(from));
     return !isReply && canHelp(mine, theirs) ? [...effects, this.#sendHoldings(from, true)] : effects;
   }
 
   #synced(peer: NodeId, now: Now): ReplicaEffect[] {
+    if (this.#planner.isCopying) return [];
     this.#diskCheck.onSynced(peer, now);
     return [event({ kind: "synced", peer })];
   }
@@ -222,47 +186,21 @@ export class Reconciliation {
    * from an old copy.
    */
   #remind(peer: NodeId): ReplicaEffect[] {
-    const dependencies = new Map(this.#missingDependencies().filter(([origin]) => originNode(origin) === peer));
-    return dependencies.size === 0 ? [] : [{ kind: "frame", to: peer, frame: { kind: "repairing", dependencies } }];
-  }
-
-  /** Missing dependencies that can still arrive: per origin, the version up to which we need everything. */
-  #missingDependencies(): (readonly [OriginId, number])[] {
-    if (this.#store.isComplete) return [];
-    const holdings = this.#store.holdings();
-    return [...this.#store.dependencies()].filter(
-      ([origin, head]) => head !== VERSION_MAX && !holdsUpTo(holdings.get(origin) ?? NO_HOLDING, head),
+    const dependencies = new Map(
+      missingDependencies(this.#store).filter(([origin, head]) => head !== VERSION_MAX && originNode(origin) === peer),
     );
+    return dependencies.size === 0 ? [] : [{ kind: "frame", to: peer, frame: { kind: "repairing", dependencies } }];
   }
 
   /**
    * A peer announces the dependencies of its next changes. If all of them are versions of this node, it is a reminder:
    * the peer still needs those.
    */
-  onRepairing(from: NodeId, dependencies: Heads, now: Now): ReplicaEffect[] {
-    this.#addDependencies(dependencies);
+  onRepairing(dependencies: Heads, now: Now): ReplicaEffect[] {
     const own = originNode(this.#store.origin);
     const isReminder = [...dependencies.keys()].every((origin) => originNode(origin) === own);
-    const effects = this.#diskCheck.onOwnVersion(dependencies.get(this.#store.origin) ?? 0, now);
-    return isReminder ? [...effects, ...this.#reportLost(from, dependencies)] : effects;
-  }
-
-  /**
-   * Tells a peer that versions it waits for are lost: an earlier database of this node made them. If no member ever
-   * received any of them, only this node knows that they can no longer arrive.
-   */
-  #reportLost(to: NodeId, dependencies: Heads): ReplicaEffect[] {
-    const ended = [...dependencies.keys()].filter((origin) => this.#store.unresolvable.hasEnded(origin));
-    const lost = new Map(ended.map((origin) => [origin, VERSION_MAX]));
-    return lost.size === 0 ? [] : [{ kind: "frame", to, frame: { kind: "repairing", dependencies: lost } }];
-  }
-
-  /**
-   * Whether a peer reports that one of our missing dependencies is lost. That must be recorded at once, because no
-   * version may ever follow that would trigger it.
-   */
-  hasLost(dependencies: Heads): boolean {
-    return this.#missingDependencies().some(([origin]) => dependencies.get(origin) === VERSION_MAX);
+    if (!isReminder) this.#addDependencies(dependencies);
+    return this.#diskCheck.onOwnVersion(dependencies.get(this.#store.origin) ?? 0, now);
   }
 
   #addDependencies(dependencies: Heads): void {
@@ -285,7 +223,7 @@ export class Reconciliation {
     now: Now,
     timeoutMs = this.#config.gossip.wantTimeoutMs,
   ): ReplicaEffect[] {
-    if (this.#bootstrap.isUnderWay || !this.#lostWriterRepair.mayRequestFrom(from)) return [];
+    if (this.#planner.isCopying) return [];
     const { wantVersionsMax, spansMax } = this.#config.gossip;
     const wants: OriginRanges[] = [];
     let left = wantVersionsMax;
@@ -310,35 +248,12 @@ export class Reconciliation {
   }
 
   /**
-   * Whether to accept a change. Of an origin that has ended, only requested versions are accepted: others may have
-   * relied on what we hold of it.
-   */
-  isAccepted({ origin, version }: Change, now: Now): boolean {
-    return !this.#store.unresolvable.hasEnded(origin) || this.#antiEntropy.requested(origin, now).has(version);
-  }
-
-  /** The same for empty versions. */
-  acceptedVersions(origin: OriginId, versions: Ranges, now: Now): Ranges {
-    return this.#store.unresolvable.hasEnded(origin)
-      ? versions.intersect(this.#antiEntropy.requested(origin, now))
-      : versions;
-  }
-
-  /** Drops buffered versions of ended origins that were not requested, before other members hear what we hold. */
-  dropEnded(now: Now): void {
-    this.#inbox.drop(
-      (origin) => this.#store.unresolvable.hasEnded(origin),
-      (origin) => this.#antiEntropy.requested(origin, now),
-    );
-  }
-
-  /**
-   * Versions not to request from this peer: buffered ones, requested ones, and all versions that would be refused or
+   * Versions not to request from this peer: buffered ones, requested ones, and all versions that would
    * have to wait for the clock. Requesting those would never close the gap. They may exceed the limit of one request,
    * so they are excluded before it applies.
    */
   #excludedVersions(from: NodeId, origin: OriginId, now: Now): Ranges {
-    if (this.#early.has(origin) || this.#eviction.isRefused(from, origin)) return Ranges.of(1, VERSION_MAX);
+    if (this.#early.has(origin)) return Ranges.of(1, VERSION_MAX);
     return this.#inbox.parkedVersions(origin).union(this.#antiEntropy.requested(origin, now, from));
   }
 

@@ -4,24 +4,24 @@
  *
  *   write ──► store ──► spread (to the others, at once)
  *   frames ─► remote changes (in order) ──► store
- *   rounds ─► reconciliation (what differs, and which peer has it)
+ *   rounds ─► reconciliation (what differs, and which peer has it) ──► merge (all rows, where versions do not suffice)
  */
 import { asAppError, type NodeId, type Now, originNode, Ranges, type Rng } from "@patina/base";
-import { type Frame, Inbox, LINKS_MAX, type OriginRanges, type UnknownFrame } from "@patina/gossip";
-import { Baseline } from "./baseline.js";
-import { Bootstrap } from "./bootstrap.js";
+import { type Frame, Inbox, LINKS_MAX, type UnknownFrame } from "@patina/gossip";
 import { TombstoneGc } from "./tombstone-gc.js";
 import type { AgentConfig } from "../config.js";
-import { Eviction, type LastHeard } from "./eviction.js";
-import { END_REASONS } from "./end-reasons.js";
+import { Eviction, type MembersSeen } from "./eviction.js";
 import { EarlyChanges } from "./early-changes.js";
+import { JOINED, type Waiting } from "../joining.js";
 import type { StorePort } from "../ports.js";
 import type { AgentTimer, Ticketed } from "../protocol.js";
 import { LocalWrites } from "./local-writes.js";
 import { StaleDiskCheck } from "./stale-disk-check.js";
 import { MemberWrites } from "./member-writes.js";
 import { Reconciliation } from "./reconciliation.js";
-import { LostWriterRepair } from "./lost-writer-repair.js";
+import { Announcements } from "./forgetting.js";
+import { Merge } from "./merge.js";
+import { MergePlanner } from "./merge-planner.js";
 import { orStoreEvents, type ReplicaEffect, storeEvents } from "./replica-effect.js";
 import { RemoteChanges } from "./remote-changes.js";
 import { Spread } from "./spread.js";
@@ -29,12 +29,15 @@ import { WantAnswerer } from "./want-answerer.js";
 
 export type ReplicaTimer = Extract<AgentTimer, { kind: "flush" | "heads" | "pull" | "apply" | "due" | "sync" }>;
 
+type ReplicaFrame = Exclude<Frame, { kind: "hello" | "start" | "outlived" | "reach-want" | "reach" }> | UnknownFrame;
+
 /** What is known about the other members at the start. */
 interface KnownPeers {
   /** How long members had been down when this node last ran. */
   readonly downAtLastStopMs?: ReadonlyMap<NodeId, number>;
   /** The members that the configuration names. */
   readonly seeds?: readonly string[];
+  readonly joining?: Waiting;
 }
 
 export class Replica {
@@ -46,48 +49,43 @@ export class Replica {
   readonly #wantAnswerer: WantAnswerer;
   readonly #tombstoneGc: TombstoneGc;
   readonly #eviction: Eviction;
-  readonly #bootstrap: Bootstrap;
-  readonly #baseline: Baseline;
+  readonly #announcements: Announcements;
+  readonly #merge: Merge;
+  readonly #planner: MergePlanner;
   readonly #diskCheck: StaleDiskCheck;
   readonly #writes: LocalWrites;
   readonly #memberWrites: MemberWrites;
   readonly #remote: RemoteChanges;
   #syncedMs = -Infinity;
-  #silentUntilMs = -Infinity;
 
   constructor(
     store: StorePort,
     config: AgentConfig,
     rng: Rng,
-    { downAtLastStopMs = new Map<NodeId, number>(), seeds = [] }: KnownPeers = {},
+    { downAtLastStopMs = new Map<NodeId, number>(), seeds = [], joining = JOINED }: KnownPeers = {},
   ) {
     this.#store = store;
-    this.#baseline = new Baseline(store);
+    this.#announcements = new Announcements(store);
     this.#diskCheck = new StaleDiskCheck(store, config, seeds.length > 0 || downAtLastStopMs.size > 0);
     this.#config = config;
     this.#inbox = new Inbox(config.gossip);
     this.#spread = new Spread(store, config);
     this.#writes = new LocalWrites(store, this.#diskCheck, this.#spread);
-    this.#tombstoneGc = new TombstoneGc(store, config, this.#baseline, seeds);
+    this.#tombstoneGc = new TombstoneGc(store, config, joining);
     this.#wantAnswerer = new WantAnswerer(store, config, this.#tombstoneGc);
     this.#eviction = new Eviction(store, config, downAtLastStopMs);
     this.#memberWrites = new MemberWrites(store, this.#writes, this.#diskCheck, this.#eviction);
     const early = new EarlyChanges(config);
-    this.#bootstrap = new Bootstrap(store, config, early, rng.fork());
-    const lostWriterRepair = new LostWriterRepair(store, config, early);
-    const parts = {
-      store,
-      config,
-      inbox: this.#inbox,
-      eviction: this.#eviction,
-      early,
-      diskCheck: this.#diskCheck,
-      baseline: this.#baseline,
-      bootstrap: this.#bootstrap,
-      lostWriterRepair,
-    };
-    this.#reconciliation = new Reconciliation({ ...parts, tombstoneGc: this.#tombstoneGc, rng });
-    this.#remote = new RemoteChanges({ ...parts, spread: this.#spread, reconciliation: this.#reconciliation });
+    this.#merge = new Merge(store, config, early);
+    this.#planner = new MergePlanner(store, config, this.#merge);
+    const parts = { store, config, inbox: this.#inbox, early, diskCheck: this.#diskCheck, planner: this.#planner };
+    this.#reconciliation = new Reconciliation({ ...parts, tombstoneGc: this.#tombstoneGc, joining, rng });
+    this.#remote = new RemoteChanges({
+      ...parts,
+      merge: this.#merge,
+      spread: this.#spread,
+      reconciliation: this.#reconciliation,
+    });
   }
 
   get parkedBytes(): number {
@@ -97,10 +95,6 @@ export class Replica {
   /** Number of rounds since the start that found deletions which every member has. */
   get stableRounds(): number {
     return this.#tombstoneGc.rounds;
-  }
-
-  enlisted(): NodeId[] {
-    return this.#store.members.roster();
   }
 
   /** Writes are accepted although no peer has confirmed that this database is the latest of its node. */
@@ -117,20 +111,19 @@ export class Replica {
     this.#spread.announcesHeads = isOn;
   }
 
-  noteOwnSeed(seed: string): void {
-    this.#tombstoneGc.noteOwnSeed(seed);
+  /** The nodes that have to confirm this database after a restart. */
+  witnesses(): NodeId[] {
+    return this.#diskCheck.witnesses();
   }
 
   /** Enlists this member if necessary, and schedules the first round. */
   start(now: Now): ReplicaEffect[] {
-    if (this.#store.deletions.isFromCheckpoint)
-      this.#silentUntilMs = now.monotonicMs + this.#config.silentAfterCheckpointMs;
     return [this.#reconciliation.wakeForRound(), ...this.#writes.writeOwn(this.#store.members.enlistment(), now)];
   }
 
-  /** Evicts enlisted nodes that have been down for too long, if `isGone` agrees. */
-  evictGone(up: LastHeard, self: NodeId, isGone: (node: NodeId) => boolean, now: Now): ReplicaEffect[] {
-    return this.#memberWrites.evict(this.#eviction.overdue(up, self, now).filter(isGone), now);
+  /** Writes departures, evictions and this node's return. */
+  keepMembers(seen: MembersSeen, now: Now): ReplicaEffect[] {
+    return orStoreEvents(() => this.#memberWrites.onRound(seen, now));
   }
 
   /** Whether the check for a stale disk is unfinished, or writes still wait for it. */
@@ -162,7 +155,7 @@ export class Replica {
       case "sync":
         return [
           ...this.#syncToDisk(now),
-          ...this.#memberWrites.enlistAgain(now),
+          ...orStoreEvents(() => this.#planner.onRoundDue(servers, now)),
           ...this.#reconciliation.onRoundDue(servers, now),
         ];
     }
@@ -189,75 +182,67 @@ export class Replica {
 
   forgetPeer(peer: NodeId): void {
     this.#reconciliation.forgetPeer(peer);
-    this.#bootstrap.forgetPeer(peer);
+    this.#planner.forgetPeer(peer);
+    this.#wantAnswerer.forgetPeer(peer);
     this.#spread.forgetPeer(peer);
-    this.#baseline.forgetPeer(peer);
+    this.#announcements.take(peer);
     this.#diskCheck.forgetPeer(peer);
   }
 
-  onFrame(
-    from: NodeId,
-    frame: Exclude<Frame, { kind: "hello" | "start" | "outlived" | "reach-want" | "reach" }> | UnknownFrame,
-    now: Now,
-  ): ReplicaEffect[] {
+  onFrame(from: NodeId, frame: ReplicaFrame, now: Now): ReplicaEffect[] {
+    const effects = this.#dispatch(from, frame, now);
+    const fork = this.#diskCheck.takeFork();
+    if (fork !== undefined) {
+      this.#merge.noteFork(fork.origin, fork.after);
+      this.#planner.noteFork(from);
+    }
+    return effects;
+  }
+
+  #dispatch(from: NodeId, frame: ReplicaFrame, now: Now): ReplicaEffect[] {
+    const isOutdated = this.#announcements.outdates(from);
     switch (frame.kind) {
       case "changes":
-        return this.#remote.onChanges(from, frame.changes, now);
+        return isOutdated ? [] : this.#remote.onChanges(from, frame.changes, now);
       case "relay":
         return [...this.#spread.relay(frame), ...this.#remote.onChanges(from, frame.changes, now)];
       case "heads":
         return this.#spread.onHeads(from, frame.heads, now);
       case "empty":
-        return this.#remote.onEmpty(from, frame.empties, now);
+        return isOutdated ? [] : this.#remote.onEmpty(frame.empties, now);
       case "sum":
         return this.#reconciliation.onSum(from, frame, now);
       case "holdings":
-        return [
-          ...this.#reconciliation.onHoldings(from, frame, now),
-          ...this.#memberWrites.repeatEviction(from, frame.holdings, now),
-        ];
+        return orStoreEvents(() => this.#reconciliation.onHoldings(from, frame, now));
       case "want":
-        return this.#wantAnswerer.answer(from, this.#answerable(frame.wants, now));
-      case "repairing": {
-        const effects = this.#reconciliation.onRepairing(from, frame.dependencies, now);
-        return this.#reconciliation.hasLost(frame.dependencies)
-          ? [...effects, ...this.#remote.recordDependencies(now)]
-          : effects;
-      }
+        return this.#wantAnswerer.answer(from, frame.wants);
+      case "repairing":
+        return isOutdated ? [] : orStoreEvents(() => this.#reconciliation.onRepairing(frame.dependencies, now));
       case "repaired":
-        return this.#reconciliation.onRepaired(from, frame, now);
+        this.#announcements.take(from);
+        return [
+          ...(isOutdated ? this.#merge.begin(from, "outdated", now) : []),
+          ...this.#reconciliation.onRepaired(from, frame, now),
+        ];
       case "links":
         return orStoreEvents(() => this.#diskCheck.onLinks(frame.links, now));
       case "horizon":
-        this.#tombstoneGc.noteHorizon(from, frame);
-        return [];
       case "forgotten":
-        if (this.#store.members.isNodeEvicted(from)) return [];
-        if (this.#baseline.isFilling && !this.#tombstoneGc.reportsHorizon(from)) this.#bootstrap.distrust(from);
+      case "settled":
         return orStoreEvents(() => {
-          return this.#tombstoneGc.isTooOldFor(from, frame, now) ? [this.#remote.abandon(END_REASONS.forgotten)] : [];
+          this.#announcements.onFrame(from, frame);
+          return [];
         });
       case "snapshot-want":
-        this.#reconciliation.dropEnded(now);
-        if (this.#isSilent(now)) return [];
-        return orStoreEvents(() => [...this.#tombstoneGc.horizonFrames(from), ...this.#bootstrap.answer(from, frame)]);
+        return orStoreEvents(() => this.#wantAnswerer.piece(from, frame.after, now));
       case "snapshot":
-        return this.#remote.onSnapshot(from, frame, now);
+        return orStoreEvents(() => this.#remote.onSnapshot(from, frame, this.#announcements.take(from), now));
+      case "differs":
+        this.#planner.onDiffers(from);
+        return [];
       case "unknown":
         return [];
     }
-  }
-
-  /**
-   * This copy comes from a checkpoint and may turn out to be too old. Until then, rows that others have deleted must
-   * not spread from it.
-   */
-  #isSilent({ monotonicMs }: Now): boolean {
-    return monotonicMs < this.#silentUntilMs && this.#store.deletions.isFromCheckpoint;
-  }
-
-  #answerable(wants: readonly OriginRanges[], now: Now): readonly OriginRanges[] {
-    return this.#isSilent(now) ? wants.filter(({ origin }) => origin === this.#store.origin) : wants;
   }
 
   #onPullDue(now: Now): ReplicaEffect[] {
@@ -277,9 +262,8 @@ export class Replica {
         this.#store.makeDurable();
         this.#syncedMs = now.monotonicMs;
       }
-      this.#baseline.dropIfHeld();
       if (this.#store.isDurable && this.#store.isComplete) this.#tombstoneGc.noteDurable();
-      this.#tombstoneGc.run(now);
+      this.#tombstoneGc.run(now, this.#merge.reason !== undefined);
       return [];
     } catch (thrown) {
       return storeEvents(asAppError(thrown, "store-failed"));

@@ -36,7 +36,7 @@ test("writes begin under the old id once all members have confirmed the database
   const check = new StaleDiskCheck(store, config, true);
   check.onHoldings(B, holding(2), false, at(0));
   expect([check.decide([B, C], at(1)), check.mayWrite]).toEqual([[], false]);
-  check.onHoldings(C, holding(1), true, at(2)); // C has versions that are missing here, and may still show that this copy is too old.
+  check.onHoldings(C, holding(1), true, at(2)); // C has versions that are missing here.
   check.decide([B, C], at(3));
   expect(check.mayWrite).toBe(false);
   check.onAnswered(C, at(4));
@@ -68,7 +68,7 @@ test("a database that lacks some of its own versions gets a new id and waits unt
   expect(check.mayWrite).toBe(true);
 });
 
-test("a database that has reused version numbers is abandoned, and all its own versions are saved", () => {
+test("a database that has reused version numbers gets a new id, and names the fork", () => {
   const { origin } = store;
   const check = new StaleDiskCheck(store, config, false);
   write("c");
@@ -77,6 +77,6 @@ test("a database that has reused version numbers is abandoned, and all its own v
   check.onHoldings(B, new Map([...holding(2), [other, { head: 5, gaps: Ranges.empty }]]), false, at(0));
   expect(check.onLinks([{ origin, version: 2, chain }], at(1))).toEqual([]);
   const [effect] = check.onLinks([{ origin, version: 2, chain: chain + 1n }], at(2));
-  expect(effect).toMatchObject({ event: { kind: "evicted", known: new Map([[other, 5]]) } });
-  expect(reasons(check.onOwnVersion(4, at(3)))).toEqual(["evicted"]);
+  expect(effect).toMatchObject({ event: { kind: "renewed", reason: "forked" } });
+  expect([check.takeFork(), check.takeFork()]).toEqual([{ origin, after: 2 }, undefined]);
 });

@@ -7,22 +7,25 @@
  * members. If one does not confirm, or knows more versions, the next ones are issued under a new id, which is always
  * safe. The missing versions of the old id are fetched like those of any member.
  *
- * A node has one database at a time. Once it continues with another, the other members mark missing versions of the
- * first as empty. If the first returns, it has rows of versions that the others count as empty, so it must be replaced
- * by a new copy.
+ * If numbers were issued twice all the same, the database gets a new id, too, and the members merge their rows.
  *
  *   start ──► checking ──all members have confirmed──► writing
  *                 ├── a peer holds more of our versions ──► new id, caught up ──► writing
  *                 ├── some have confirmed, the others not in time ──► new id ──► writing
  *                 └── no peer at all for `aloneAfterMs` ──► new id ──► writing, unconfirmed
  */
-import { type Heads, type Holdings, type NodeId, type Now, type OriginId, originNode, VERSION_MAX } from "@patina/base";
+import { type Holdings, type NodeId, type Now, type OriginId, originNode, VERSION_MAX } from "@patina/base";
 import type { OriginLink } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import type { StorePort } from "../ports.js";
-import type { Ticketed } from "../protocol.js";
-import { END_REASONS } from "./end-reasons.js";
+import type { RenewReason, Ticketed } from "../protocol.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
+
+/** Other members have other content for versions of this origin `after` this one. */
+interface Fork {
+  readonly origin: OriginId;
+  readonly after: number;
+}
 
 export class StaleDiskCheck {
   readonly #store: StorePort;
@@ -34,18 +37,12 @@ export class StaleDiskCheck {
   #startedMs: number | undefined;
   #confirmedMs: number | undefined;
   #renewedMs: number | undefined;
-  /**
-   * All known databases of this node that are not newer than this one. Undefined for a new copy, which is newer than
-   * all others.
-   */
-  readonly #databases: Set<OriginId> | undefined;
-  /** Number of origins when this node's databases were last checked. */
-  #originsSeen = 0;
+  /** Nodes evicted later may have received versions that this disk has lost. */
+  readonly #evictedAtStart: ReadonlySet<NodeId>;
+  #fork: Fork | undefined;
   readonly #confirmed = new Set<NodeId>();
-  /** Peers whose answer to our first request is incomplete. It may still show that this copy is too old. */
+  /** Peers whose answer to our first request is incomplete. It may name further members. */
   readonly #awaited = new Set<NodeId>();
-  /** The versions held by the peer that reported last. Peers heard before may have lost their disks since. */
-  #lastHeard: Holdings = new Map();
   /** Groups of local writes that wait, in order of arrival. The driver limits their number. */
   readonly #deferred: (readonly Ticketed[])[] = [];
   /** Writes are accepted although no peer has confirmed this database. */
@@ -58,7 +55,7 @@ export class StaleDiskCheck {
     this.#issuedBefore = this.#issued;
     const isAlone = !hasPeers && store.members.roster().every((node) => node === originNode(store.origin));
     this.#isOpen = this.#issuedBefore === 0 || isAlone;
-    this.#databases = this.#issuedBefore === 0 ? undefined : new Set([store.origin, ...this.#heldDatabases()]);
+    this.#evictedAtStart = new Set(store.members.evicted());
   }
 
   /** Whether this database may issue versions. */
@@ -71,9 +68,17 @@ export class StaleDiskCheck {
     return !this.#isOpen || this.#deferred.length > 0;
   }
 
-  /** The latest versions that another member is known to hold. All later ones would be lost with this database. */
-  get heldElsewhere(): Heads {
-    return new Map([...this.#lastHeard].map(([origin, { head }]) => [origin, head]));
+  /** The nodes that may hold more of this database than it does itself. */
+  witnesses(): NodeId[] {
+    const { members } = this.#store;
+    return [...members.roster(), ...members.evicted().filter((node) => !this.#evictedAtStart.has(node))];
+  }
+
+  /** The fork that the last frame has revealed. */
+  takeFork(): Fork | undefined {
+    const fork = this.#fork;
+    this.#fork = undefined;
+    return fork;
   }
 
   defer(writes: readonly Ticketed[]): void {
@@ -87,7 +92,6 @@ export class StaleDiskCheck {
 
   /** A peer reports what it holds. `isAsked`: it was asked for versions that are missing here, and will answer. */
   onHoldings(peer: NodeId, theirs: Holdings, isAsked: boolean, now: Now): ReplicaEffect[] {
-    this.#lastHeard = theirs;
     if (isAsked) this.#awaited.add(peer);
     else this.#confirm(peer, now);
     return this.onOwnVersion(theirs.get(this.#store.origin)?.head ?? 0, now);
@@ -111,8 +115,8 @@ export class StaleDiskCheck {
 
   /** Another member knows this version of our database. */
   onOwnVersion(version: number, now: Now): ReplicaEffect[] {
-    if (version <= this.#issued || version === VERSION_MAX) return []; // It stands for an unresolvable dependency.
-    return this.#issued === this.#issuedBefore ? this.#renew("old-copy", now) : this.#abandon(END_REASONS.forked);
+    if (version <= this.#issued || version === VERSION_MAX) return []; // Earlier releases mark a lost writer so.
+    return this.#issued === this.#issuedBefore ? this.renew("old-copy", now) : this.#onFork(now);
   }
 
   /** A peer reports the hash chain of this node's versions as it knows them. */
@@ -121,16 +125,7 @@ export class StaleDiskCheck {
     if (link === undefined) return [];
     if (link.version > this.#issued) return this.onOwnVersion(link.version, now);
     const chain = this.#store.chains.own(link.version);
-    return chain === undefined || chain === link.chain ? [] : this.#abandon(END_REASONS.forked);
-  }
-
-  /** Checks for a newer database of this node, after changes or rows were received. */
-  checkReplaced(): ReplicaEffect[] {
-    const origins = this.#store.holdings().size;
-    if (this.#databases === undefined || origins === this.#originsSeen) return [];
-    this.#originsSeen = origins;
-    const isReplaced = this.#heldDatabases().some((origin) => this.#databases?.has(origin) === false);
-    return isReplaced ? this.#abandon(END_REASONS.replaced) : [];
+    return chain === undefined || chain === link.chain ? [] : this.#onFork(now);
   }
 
   /** Decides whether writes may begin. `members` are all others that may hold versions of this database. */
@@ -150,15 +145,9 @@ export class StaleDiskCheck {
       this.#isOpen = true;
       return [];
     } else if (!hasPassed(this.#confirmedMs, confirmAllMs)) return [];
-    const renewed = this.#renew("unconfirmed", now);
+    const renewed = this.renew("unconfirmed", now);
     this.#isOpen = true;
     return renewed;
-  }
-
-  /** All databases of this node with versions held here. */
-  #heldDatabases(): OriginId[] {
-    const node = originNode(this.#store.origin);
-    return [...this.#store.holdings().keys()].filter((origin) => originNode(origin) === node);
   }
 
   get #issued(): number {
@@ -170,21 +159,16 @@ export class StaleDiskCheck {
     this.#confirmedMs ??= now.monotonicMs;
   }
 
-  #renew(reason: "old-copy" | "unconfirmed", now: Now): ReplicaEffect[] {
+  /** Throws `store-failed`. */
+  renew(reason: RenewReason, now: Now): ReplicaEffect[] {
     this.#store.renew();
-    this.#databases?.add(this.#store.origin);
     this.#issuedBefore = 0;
     this.#renewedMs = now.monotonicMs;
     return [event({ kind: "renewed", origin: this.#store.origin, reason })];
   }
 
-  /**
-   * No version of this node's databases can be relied upon, so all of them are reported as unknown to others, and
-   * saved.
-   */
-  #abandon(reason: string): ReplicaEffect[] {
-    const own = new Set([this.#store.origin, ...(this.#databases ?? [])]);
-    const known = new Map([...this.heldElsewhere].filter(([origin]) => !own.has(origin)));
-    return [event({ kind: "evicted", reason, known })];
+  #onFork(now: Now): ReplicaEffect[] {
+    this.#fork = { origin: this.#store.origin, after: this.#issuedBefore };
+    return this.renew("forked", now);
   }
 }

@@ -1,15 +1,18 @@
-/** Answers a peer's request for versions, from the rows of this member. */
-import { asAppError, type EmptyVersions, must, type NodeId, type Ranges } from "@patina/base";
-import { type OriginRanges, packChanges } from "@patina/gossip";
+/** Answers a peer's requests for versions and for pieces of a snapshot, from the rows of this member. */
+import { asAppError, type EmptyVersions, holdingsWithin, must, type NodeId, type Now, type Ranges } from "@patina/base";
+import { type Frame, NO_CURSOR, type OriginRanges, packChanges } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import type { StorePort } from "../ports.js";
-import { type ReplicaEffect, storeEvents } from "./replica-effect.js";
+import { appliedIn } from "./held.js";
+import { event, type ReplicaEffect, storeEvents } from "./replica-effect.js";
 import type { TombstoneGc } from "./tombstone-gc.js";
 
 export class WantAnswerer {
   readonly #store: StorePort;
   readonly #config: AgentConfig;
   readonly #tombstoneGc: TombstoneGc;
+  /** Peers for whose present merge our rows were counted. */
+  readonly #readers = new Set<NodeId>();
 
   constructor(store: StorePort, config: AgentConfig, tombstoneGc: TombstoneGc) {
     this.#store = store;
@@ -23,6 +26,42 @@ export class WantAnswerer {
     } catch (thrown) {
       return storeEvents(asAppError(thrown, "store-failed")); // No answer is better than half of one.
     }
+  }
+
+  /** Without an answer, the peer asks again or elsewhere. Throws `store-failed`. */
+  piece(to: NodeId, after: Uint8Array, now: Now): ReplicaEffect[] {
+    const store = this.#store;
+    const announced = this.#announce(to);
+    const isUnchecked = announced.length > 0 && !this.#readers.has(to);
+    if (isUnchecked && !store.merges.hasAllRows()) return [event({ kind: "rows-missing", peer: to })];
+    const { snapshotBytes, spansMax } = this.#config.gossip;
+    const { changes, next = NO_CURSOR } = store.snapshot(after.length === 0 ? undefined : after, snapshotBytes);
+    if (next.length === 0) this.#readers.delete(to);
+    else if (isUnchecked) this.#readers.add(to);
+    this.#tombstoneGc.noteRead(to, next.length === 0, now);
+    const holdings = holdingsWithin(appliedIn(store), spansMax);
+    const frame = { kind: "snapshot", holdings, dependencies: store.dependencies(), changes, after, next } as const;
+    return [...announced, { kind: "frame", to, frame }];
+  }
+
+  forgetPeer(peer: NodeId): void {
+    this.#readers.delete(peer);
+  }
+
+  /** The frames that precede an answer to `wants`, or without them a piece of all rows. Throws `store-failed`. */
+  #announce(to: NodeId, wants?: readonly OriginRanges[]): ReplicaEffect[] {
+    const { deletions } = this.#store;
+    const lowest = wants && new Map(wants.map(({ origin, versions }) => [origin, versions.spans[0]?.[0] ?? Infinity]));
+    const heads = new Map(
+      [...deletions.forgotten()].filter(([origin, version]) => !lowest || (lowest.get(origin) ?? Infinity) <= version),
+    );
+    if (heads.size === 0) return [];
+    const frames: Frame[] = [
+      { kind: "horizon", stamp: deletions.horizon, applied: new Map() },
+      { kind: "forgotten", heads, copy: this.#tombstoneGc.copyHolding(to, heads) },
+    ];
+    if (wants === undefined) frames.push({ kind: "settled", heads: deletions.settled() });
+    return frames.map((frame) => ({ kind: "frame", to, frame }));
   }
 
   #framesFor(from: NodeId, wants: readonly OriginRanges[]): ReplicaEffect[] {
@@ -55,7 +94,7 @@ export class WantAnswerer {
     // Changes in their original form do not depend on our rows.
     if (!isExact) effects.unshift({ kind: "frame", to: from, frame: { kind: "repairing", dependencies } });
     return [
-      ...this.#tombstoneGc.horizonFrames(from, wants),
+      ...this.#announce(from, wants),
       ...effects,
       { kind: "frame", to: from, frame: { kind: "repaired", isComplete } },
     ];

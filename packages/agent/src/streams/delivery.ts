@@ -15,6 +15,7 @@ import type { Effect } from "../protocol.js";
 const REPAIRS = new Set<Frame["kind"]>([
   "horizon",
   "forgotten",
+  "settled",
   "repairing",
   "changes",
   "empty",

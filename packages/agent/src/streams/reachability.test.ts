@@ -14,11 +14,9 @@ const addressOf = (n: number): string => `10.0.0.${n}:1`;
 /** Four members that know each other. Evictions are rows, as in production. */
 class Enlisted extends ModelStore {
   override isDurable = true;
-  readonly #node: NodeId;
 
   constructor(n: number) {
     super(n);
-    this.#node = idOf(n);
     const isEvicted = (node: NodeId): boolean => [...this.rows.keys()].some((key) => key.includes(`gone-${node}`));
     const left = (): number[] => nodes.filter((each) => !isEvicted(idOf(each)));
     this.members = {
@@ -26,11 +24,9 @@ class Enlisted extends ModelStore {
       roster: () => left().map(idOf),
       copies: () => left().map(originOf),
       isNodeEvicted: isEvicted,
-      isEvicted,
+      voters: () => left().map(idOf),
       eviction: (node) => ({ table: "t", values: { id: `gone-${node}`, value: "" } }),
     } satisfies MembersPort;
-    const isSelfEvicted = (): boolean => isEvicted(this.#node);
-    Object.defineProperty(this.members, "isSelfEvicted", { get: isSelfEvicted });
   }
 }
 
@@ -52,7 +48,7 @@ function start(expired: number, from = nodes): { net: Net; hosts: Host[]; evicte
 
 const NONE = [[], [], [], []];
 
-test.each([1, 3])("evicts member %i once no other has had a stream to it for long, and it starts over", (n) => {
+test.each([1, 3])("evicts member %i once no other has had a stream to it for long, and it catches up later", (n) => {
   const { net, hosts, evicted } = start(n);
   net.run(EVICT_AFTER_MS - SOON_MS);
   expect(evicted()).toEqual(NONE);
@@ -68,7 +64,7 @@ test.each([1, 3])("evicts member %i once no other has had a stream to it for lon
   }
   net.isCut = () => false; // The certificate is renewed.
   net.run(SOON_MS);
-  expect(hosts[n - 1]?.events.some(({ kind }) => kind === "evicted")).toBe(true);
+  expect(hosts[n - 1]?.store.rows.has("after")).toBe(true);
 });
 
 test("keeps a member that some other has a stream to", () => {

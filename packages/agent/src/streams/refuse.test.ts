@@ -176,19 +176,6 @@ describe("a refusal changes nothing else", () => {
     expect(store.applied.length).toBe(1);
   });
 
-  test("does not request versions that it would refuse from an evicted member", () => {
-    const held = new Map([[originOf(9), { head: 5, gaps: Ranges.empty }]]);
-    const kindsAsked = (): string[] =>
-      feed({ kind: "holdings", holdings: held, isReply: true, isDurable: true }).flatMap((it) =>
-        it.kind === "send" ? [decodeFrame(it.bytes, config.gossip).kind] : [],
-      );
-    feed(hello);
-    Object.assign(store, { members: { ...store.members, isNodeEvicted: () => true, isEvicted: () => true } });
-    expect(kindsAsked()).toEqual([]);
-    Object.assign(store, { members: { ...store.members, isNodeEvicted: () => false } });
-    expect(kindsAsked()).toEqual(["want"]);
-  });
-
   test("answers a request for everything up to the limit, and marks the answer as incomplete", () => {
     const everything = { origin: originOf(7), versions: Ranges.of(1, 2 ** 50) };
     store.apply([], [everything]);

@@ -1,5 +1,5 @@
-/** Store suite, second part: forgotten deletions, baselines, hash chains and new ids. */
-import { assert, type Heads } from "@patina/base";
+/** Store suite, second part: forgotten deletions, merges, hash chains and new ids. */
+import { assert, type Heads, Ranges } from "@patina/base";
 import type { StorePort } from "../ports.js";
 import { equal, equalStores, FAR, give, gone, made, rebuilt, row, type StoreCase } from "./store-suite.js";
 
@@ -65,20 +65,44 @@ export const COPY_CASES: readonly StoreCase[] = [
     },
   },
   {
-    sentence: "finds rows of other members by timestamp, and keeps its baseline over a restart",
+    sentence: "a sweep removes only unmarked rows of the given versions, up to the horizon",
     run: (subject) => {
       const [a, b] = [subject.open(1), subject.open(2)];
       made(b, row("own", "1"));
-      assert(!b.deletions.hasRowsUpTo(FAR), "no row of others");
-      const change = made(a, row("k", "1"));
-      give(b, change);
-      equal([b.deletions.hasRowsUpTo(change.hlc - 1n), b.deletions.hasRowsUpTo(change.hlc)], [false, true], "its row");
-      equal(b.deletions.baseline, undefined, "no baseline");
-      b.deletions.noteBaseline(new Map([[a.origin, 7]]));
+      const [kept, deleted, young] = [made(a, row("k", "1")), made(a, row("l", "1")), made(a, row("m", "1"))];
+      give(b, kept, deleted, young);
+      b.merges.mark([kept]);
+      while (!b.merges.sweep(new Map([[a.origin, Ranges.of(1, 3)]]), deleted.hlc, 1).isDone);
+      equal(subject.rows(b), ["k=1", "m=1", "own=1"], "rows");
+      assert(b.merges.hasAllRows(), "a digest that matches the rows");
+    },
+  },
+  {
+    sentence: "keeps what a merged peer has forgotten over a restart, and stamps later writes above it",
+    run: (subject) => {
+      const [a, b] = [subject.open(1), subject.open(2)];
+      const horizon = made(a, row("k", "1")).hlc + 1000n;
+      const upTo = (version: number): Heads => new Map([[a.origin, version]]);
+      b.merges.finish(new Map([[a.origin, Ranges.of(1, 9)]]), { heads: upTo(5), horizon, settled: upTo(7) });
       const again = subject.reopen(b);
-      equal([...(again.deletions.baseline ?? [])], [[a.origin, 7]], "the baseline after a restart");
-      again.deletions.noteBaseline(undefined);
-      equal(subject.reopen(again).deletions.baseline, undefined, "no baseline any more");
+      equal([...again.deletions.forgotten(), ...again.deletions.settled()], [...upTo(5), ...upTo(7)], "the versions");
+      assert(made(again, row("k", "2")).hlc > horizon, "a stamp above the horizon");
+    },
+  },
+  {
+    sentence: "a lost writer's row stays without its version, and its tombstone stays until that version arrives",
+    run: (subject) => {
+      const [a, b] = [subject.open(1), subject.open(2)];
+      const lost = made(a, row("k", "1"), row("l", "1"));
+      b.join([lost], a.dependencies());
+      equal([b.isComplete, b.merges.giveUp([a.origin]), b.isComplete], [false, true, true], "the state");
+      assert(!b.holdings().has(a.origin), "no version of the lost writer");
+      const stable = new Map([[b.origin, made(b, gone("k")).version]]);
+      forgetDeletions(b, stable);
+      give(b, lost);
+      equal(subject.rows(b), ["l=1"], "rows");
+      forgetDeletions(b, stable);
+      equal([...b.deletions.forgotten()], [...stable], "what is forgotten");
     },
   },
 ];

@@ -100,6 +100,12 @@ export const UNKNOWN: ModelOrigin = {
   link: { version: 0, chain: 0n },
 };
 
-export function changedRow({ table, deleted }: RowWrite): ChangedRow {
-  return { table, key: [], kind: deleted === true ? "delete" : "upsert", appBefore: undefined, app: undefined };
+export function changedRow({ table, values, deleted }: RowWrite): ChangedRow {
+  return {
+    table,
+    key: [values["id"] ?? values["node"] ?? null],
+    kind: deleted === true ? "delete" : "upsert",
+    appBefore: undefined,
+    app: undefined,
+  };
 }

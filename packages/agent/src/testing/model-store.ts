@@ -12,6 +12,8 @@ import {
   compareStamps,
   type DbId,
   type EmptyVersions,
+  type Forgetting,
+  greatestHeads,
   hash32,
   type Heads,
   heldVersions,
@@ -30,7 +32,7 @@ import {
   type Write,
   type WriteOutcome,
 } from "@patina/base";
-import type { ChainsPort, UnresolvablePort, DeletionsPort, MembersPort, StorePort } from "../ports.js";
+import type { ChainsPort, MergesPort, DeletionsPort, MembersPort, StorePort } from "../ports.js";
 import {
   changedRow,
   decodeRows,
@@ -45,7 +47,7 @@ import {
   rowChangeOf,
   UNKNOWN,
 } from "./model-rows.js";
-import { Chains, Unresolvable, Deletions, type Enlisted, enlistedIn, Members, NO_MEMBERS } from "./model-views.js";
+import { Chains, Merges, Deletions, type Enlisted, enlistedIn, Members, NO_MEMBERS } from "./model-views.js";
 
 export const cluster: ClusterId = { name: "iad", generation: 1 };
 export const idOf = (n: number): NodeId => n.toString(16).padStart(32, "0");
@@ -60,9 +62,8 @@ export interface ModelDisk {
   readonly origins: ReadonlyMap<OriginId, ModelOrigin>;
   readonly collected: Heads;
   readonly horizon: Hlc;
-  readonly baseline: Heads | undefined;
+  readonly settled: Heads;
   readonly chains: ReadonlyMap<number, bigint>;
-  readonly isFromCheckpoint: boolean;
 }
 
 export interface ModelOptions {
@@ -90,8 +91,9 @@ export class ModelStore implements StorePort {
   origins: Map<OriginId, ModelOrigin>;
   forgotten: Heads;
   horizon: Hlc;
-  baseline: Heads | undefined;
-  isFromCheckpoint: boolean;
+  settled: Heads;
+  /** The rows of the peer that is being merged. */
+  marks = new Set<string>();
   isDurable = false;
   /** All calls of `noteStable`. */
   readonly stable: { heads: Heads; before: Hlc }[] = [];
@@ -102,7 +104,6 @@ export class ModelStore implements StorePort {
   /** Requires changes in order and only once, as the agent delivers them. */
   isStrict = true;
   members: MembersPort;
-  unresolvable: UnresolvablePort;
   synced: ModelDisk;
   #db: DbId;
   #chains: Map<number, bigint>;
@@ -121,15 +122,11 @@ export class ModelStore implements StorePort {
     this.origins = new Map(disk?.origins);
     this.forgotten = disk?.collected ?? new Map();
     this.horizon = disk?.horizon ?? 0n;
-    this.baseline = disk?.baseline;
+    this.settled = disk?.settled ?? new Map();
     this.#chains = new Map(disk?.db === "" ? undefined : disk?.chains);
-    this.isFromCheckpoint = disk?.isFromCheckpoint ?? false;
+    this.#clock.observe(this.horizon);
     for (const { hlc } of this.origins.values()) this.#clock.observe(hlc);
     this.members = isEnlisting ? new Members(this) : NO_MEMBERS;
-    this.unresolvable = isEnlisting
-      ? new Unresolvable(this)
-      : { list: () => [], joined: () => Ranges.empty, hasEnded: () => false, settle: () => undefined };
-    this.markUnresolvable();
     this.synced = this.disk();
   }
 
@@ -165,10 +162,10 @@ export class ModelStore implements StorePort {
   }
 
   disk(): ModelDisk {
-    const { forgotten: collected, horizon, baseline, isFromCheckpoint } = this;
+    const { forgotten: collected, horizon, settled } = this;
     const rows = new Map(this.places);
     const [log, origins, chains] = [new Map(this.log), new Map(this.origins), new Map(this.#chains)];
-    return Object.freeze({ db: this.#db, rows, log, origins, collected, horizon, baseline, chains, isFromCheckpoint });
+    return Object.freeze({ db: this.#db, rows, log, origins, collected, horizon, settled, chains });
   }
 
   commit(writes: readonly Write[], wallMs: number): WriteOutcome[] {
@@ -356,9 +353,15 @@ export class ModelStore implements StorePort {
     return enlistedIn(this.places, node);
   }
 
-  /** Marks dependencies on ended origins as unresolvable. */
-  markUnresolvable(): void {
-    if (this.unresolvable instanceof Unresolvable) this.unresolvable.mark();
+  get merges(): MergesPort {
+    return new Merges(this);
+  }
+
+  noteForgotten({ heads, horizon, settled }: Forgetting): void {
+    this.forgotten = greatestHeads(this.forgotten, heads);
+    this.settled = greatestHeads(this.settled, settled);
+    if (horizon > this.horizon) this.horizon = horizon;
+    this.#clock.observe(horizon);
   }
 
   #issue(rows: readonly RowChange[], hlc: Hlc): Change {
@@ -405,7 +408,6 @@ export class ModelStore implements StorePort {
     const id = `${origin}:${version}`;
     this.log.set(id, [...new Set([...(this.log.get(id) ?? []), ...places])]);
     this.#clock.observe(changeHlc);
-    if (places.some((place) => !place.startsWith("t/"))) this.markUnresolvable();
   }
 
   #hold(origin: OriginId, versions: Ranges, hlc: Hlc = 0n): void {
@@ -418,6 +420,5 @@ export class ModelStore implements StorePort {
       const known = this.known(origin);
       if (head > known.dependsUpTo && !holdsUpTo(known.holding, head)) this.alter(origin, { dependsUpTo: head });
     }
-    if (dependencies.size > 0) this.markUnresolvable();
   }
 }

@@ -1,22 +1,23 @@
-/** The model store's members, unresolvable dependencies and forgotten deletions. */
+/** The model store's members, merges and forgotten deletions. */
 import {
+  type Change,
+  type ChangedRow,
   type DbId,
+  type Forgetting,
   type Heads,
-  type Hlc,
   heldVersions,
+  type Hlc,
   holdAlso,
-  holdsUpTo,
+  holds,
   type NodeId,
   type OriginId,
   originId,
   originNode,
-  type Range,
-  Ranges,
+  type Ranges,
   type RowWrite,
-  VERSION_MAX,
 } from "@patina/base";
-import type { ChainsPort, UnresolvablePort, DeletionsPort, MembersPort } from "../ports.js";
-import { MEMBERS_TABLE, type ModelRow } from "./model-rows.js";
+import type { ChainsPort, Departure, MergesPort, DeletionsPort, MembersPort } from "../ports.js";
+import { decodeRows, MEMBERS_TABLE, type ModelRow } from "./model-rows.js";
 import type { ModelStore } from "./model-store.js";
 
 export const NO_MEMBERS: MembersPort = {
@@ -24,15 +25,16 @@ export const NO_MEMBERS: MembersPort = {
   copies: () => [],
   isSelfEvicted: false,
   isNodeEvicted: () => false,
-  isEvicted: () => false,
+  voters: () => [],
+  evicted: () => [],
+  departure: () => undefined,
   enlistment: () => undefined,
   eviction: () => undefined,
-  repeatEviction: () => undefined,
+  departing: (node, how) => ({ table: MEMBERS_TABLE, values: { node: `${node}/gone`, db: how ?? "", evicted: 1n } }),
 };
 
 export interface Enlisted {
   readonly db: DbId;
-  /** Number of evictions. */
   readonly evicted: bigint;
   readonly hlc: Hlc;
 }
@@ -52,11 +54,29 @@ export class Members implements MembersPort {
   }
 
   roster(): NodeId[] {
-    const nodes = [...this.#store.places.keys()].filter((place) => place.startsWith(MEMBERS_TABLE));
-    return nodes
-      .map((place) => place.slice(MEMBERS_TABLE.length + 1))
-      .filter((node) => this.#isEnlisted(node))
-      .sort();
+    return this.#nodes().filter((node) => this.#isEnlisted(node));
+  }
+
+  voters(): NodeId[] {
+    return this.roster().filter((node) => this.departure(node) === undefined);
+  }
+
+  evicted(): NodeId[] {
+    return this.#nodes().filter((node) => !this.#isEnlisted(node));
+  }
+
+  departure(node: NodeId): ReturnType<MembersPort["departure"]> {
+    const row = this.#store.enlisted(`${node}/gone`);
+    return row?.db === "left" || row?.db === "dead" ? { how: row.db, hlc: row.hlc } : undefined;
+  }
+
+  departing(node: NodeId, how: Departure | undefined): RowWrite {
+    return NO_MEMBERS.departing(node, how);
+  }
+
+  #nodes(): NodeId[] {
+    const places = [...this.#store.places.keys()].filter((it) => it.startsWith(MEMBERS_TABLE) && !it.endsWith("/gone"));
+    return places.map((place) => place.slice(MEMBERS_TABLE.length + 1)).sort();
   }
 
   copies(): readonly OriginId[] {
@@ -87,11 +107,6 @@ export class Members implements MembersPort {
     return known === undefined || known.evicted > 0n ? undefined : this.#write(node, known.db, 1n);
   }
 
-  repeatEviction(node: NodeId): RowWrite | undefined {
-    const known = this.#store.enlisted(node);
-    return known === undefined || known.evicted === 0n ? undefined : this.#write(node, known.db, known.evicted + 1n);
-  }
-
   #isEnlisted(node: NodeId): boolean {
     return this.#store.enlisted(node)?.evicted === 0n;
   }
@@ -101,55 +116,64 @@ export class Members implements MembersPort {
   }
 }
 
-export class Unresolvable implements UnresolvablePort {
+export class Merges implements MergesPort {
   readonly #store: ModelStore;
 
   constructor(store: ModelStore) {
     this.#store = store;
   }
 
-  list(): OriginId[] {
-    this.mark();
-    return [...this.#store.origins].flatMap(([origin, { holding, dependsUpTo }]) =>
-      dependsUpTo === VERSION_MAX && !holdsUpTo(holding, dependsUpTo) ? [origin] : [],
-    );
+  hasAllRows(): boolean {
+    return true;
   }
 
-  joined(origin: OriginId): Ranges {
-    const written = [...this.#store.places.values()].filter((row) => row.origin === origin);
-    const versions = written.map(({ version }): Range => [version, version]).sort((a, b) => a[0] - b[0]);
-    return Ranges.from(versions).subtract(heldVersions(this.#store.known(origin).holding));
+  reset(): void {
+    this.#store.marks = new Set();
   }
 
-  /** Decides like the real store. */
-  hasEnded(origin: OriginId): boolean {
-    const node = originNode(origin);
-    const known = this.#store.enlisted(node);
-    if (known === undefined) return false;
-    const latest = originId(node, known.db);
-    if (origin === latest) return known.evicted > 0n;
-    const latestStamp = known.evicted > 0n ? this.#store.known(latest).hlc : 0n;
-    const { hlc: stamp, holding } = this.#store.known(origin);
-    const isKnown = stamp > 0n || holding.head > 0;
-    return isKnown ? stamp < (latestStamp > 0n ? latestStamp : known.hlc) : latest === this.#store.origin;
+  mark(changes: readonly Change[]): void {
+    for (const { origin, version, body } of changes) {
+      for (const { place } of decodeRows(body)) this.#store.marks.add(`${place}@${origin}:${version}`);
+    }
   }
 
-  settle(settled: readonly { readonly origin: OriginId; readonly versions: Ranges }[]): void {
-    for (const { origin, versions } of settled) {
-      const holding = holdAlso(this.#store.known(origin).holding, versions);
-      this.#store.alter(origin, { holding, dependsUpTo: 0, ...(versions.isEmpty ? {} : { link: undefined }) });
+  sweep(versions: ReadonlyMap<OriginId, Ranges>, horizon: Hlc): ReturnType<MergesPort["sweep"]> {
+    const rows: ChangedRow[] = [];
+    for (const [place, { text, origin, version, hlc }] of this.#store.places) {
+      if (text === undefined || hlc > horizon || versions.get(origin)?.has(version) !== true) continue;
+      if (this.#store.marks.has(`${place}@${origin}:${version}`) || !place.startsWith("t/")) continue;
+      this.#store.put(place, undefined);
+      rows.push({ table: "t", key: [place.slice(2)], kind: "delete", appBefore: undefined, app: undefined });
+    }
+    return { rows, isDone: true };
+  }
+
+  finish(held: ReadonlyMap<OriginId, Ranges>, forgetting: Forgetting | undefined): void {
+    const store = this.#store;
+    const lacking = [...held].map(([origin, all]) => ({
+      origin,
+      versions: all.subtract(heldVersions(store.known(origin).holding)),
+    }));
+    store.apply([], lacking, new Map());
+    if (forgetting !== undefined) store.noteForgotten(forgetting);
+  }
+
+  giveUp(origins: readonly OriginId[]): boolean {
+    for (const origin of origins) {
+      const { holding } = this.#store.known(origin);
+      this.#store.alter(origin, { holding: holdAlso(holding, holding.gaps), dependsUpTo: 0 });
     }
     this.#store.makeDurable();
+    return unheldPlaces(this.#store).length > 0;
   }
+}
 
-  mark(): void {
-    for (const [origin, { holding, dependsUpTo }] of this.#store.origins) {
-      const isOver = holdsUpTo(holding, dependsUpTo) || dependsUpTo === VERSION_MAX || origin === this.#store.origin;
-      if (isOver || !this.hasEnded(origin)) continue;
-      this.#store.alter(origin, { dependsUpTo: VERSION_MAX });
-      this.#store.isDurable = false;
-    }
-  }
+/** Rows that a merge has brought without their version. */
+function unheldPlaces(store: ModelStore): string[] {
+  return [...store.log].flatMap(([id, places]) => {
+    const [origin = "", version] = id.split(":");
+    return holds(store.known(origin).holding, Number(version)) ? [] : places;
+  });
 }
 
 export class Deletions implements DeletionsPort {
@@ -159,17 +183,22 @@ export class Deletions implements DeletionsPort {
     this.#store = store;
   }
 
-  noteStable(heads: Heads, before: Hlc): void {
+  noteStable(heads: Heads, before: Hlc, _beforeIfMany: Hlc, settled = heads): void {
     this.#store.noteStable(heads, before);
-    const collected = new Map(this.#store.forgotten);
     for (const [place, { text, origin, version, hlc }] of this.#store.places) {
       if (text !== undefined || hlc >= before || version > (heads.get(origin) ?? 0)) continue;
+      if (unheldPlaces(this.#store).includes(place)) continue;
       this.#store.put(place, undefined);
-      if (hlc > this.#store.horizon) this.#store.horizon = hlc;
-      collected.set(origin, Math.max(version, collected.get(origin) ?? 0));
+      this.#store.noteForgotten({
+        heads: new Map([[origin, version]]),
+        horizon: hlc,
+        settled,
+      });
     }
-    this.#store.forgotten = collected;
   }
+
+  /** This store forgets only within `noteStable`. */
+  pause(): void {}
 
   forgotten(): Heads {
     return this.#store.forgotten;
@@ -179,35 +208,11 @@ export class Deletions implements DeletionsPort {
     return this.#store.horizon;
   }
 
-  noteForgotten(heads: Heads, horizon: Hlc): void {
-    const collected = new Map(this.#store.forgotten);
-    for (const [origin, version] of heads) collected.set(origin, Math.max(version, collected.get(origin) ?? 0));
-    this.#store.forgotten = collected;
-    if (horizon > this.#store.horizon) this.#store.horizon = horizon;
+  settled(): Heads {
+    return this.#store.settled;
   }
 
-  hasRowsUpTo(horizon: Hlc): boolean {
-    const { origin: own } = this.#store;
-    return [...this.#store.places.values()].some(
-      ({ text, hlc, origin }) => text !== undefined && hlc <= horizon && origin !== own,
-    );
-  }
-
-  get baseline(): Heads | undefined {
-    return this.#store.baseline;
-  }
-
-  noteBaseline(heads: Heads | undefined): void {
-    this.#store.baseline = heads;
-  }
-
-  get isFromCheckpoint(): boolean {
-    return this.#store.isFromCheckpoint;
-  }
-
-  noteCaughtUp(): void {
-    this.#store.isFromCheckpoint = false;
-  }
+  noteCaughtUp(): void {}
 }
 
 export class Chains implements ChainsPort {

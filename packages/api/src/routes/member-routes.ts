@@ -20,7 +20,7 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
     return c.json({ cluster: agent.cluster.name, role, global: globalApis(), checkpoints, down });
   });
 
-  // The cluster stops waiting for the member, for example to forget deletions. If it returns, it starts over on its own.
+  // The cluster stops waiting for the member, for example to forget deletions. If it returns, it enlists again.
   app.post("/v1/members/:node/evict", async (c) => {
     const node = c.req.param("node");
     const isUp = agent.members().some(({ nodeId, state }) => nodeId === node && state === "alive");

@@ -40,7 +40,7 @@ async function untilForgotten({ store }: Member): Promise<void> {
   await vi.waitUntil(() => store.deletions.forgotten().size > 0, 30_000);
 }
 
-test("a newcomer with a wrong seed keeps its deletions over a restart, and no member starts empty when it joins", async () => {
+test("a newcomer with a wrong seed keeps its deletions over a restart, and forgets them once it has joined", async () => {
   const region = await regionOf(4);
   const seeds = [region.addressOf(0)];
   const first = await region.start(0, FORGETFUL, seeds);
@@ -57,7 +57,6 @@ test("a newcomer with a wrong seed keeps its deletions over a restart, and no me
   const joined = await region.start(2, FORGETFUL, seeds);
   await expectEverywhere(region, ["kept"]);
   await untilForgotten(joined);
-  expect(region.members.flatMap(({ events }) => events.filter(({ kind }) => kind === "evicted"))).toEqual([]);
 });
 
 test.each(["127.0.0.1", "localhost"])(
@@ -105,10 +104,16 @@ test("a newcomer is not current until it has reached its region, whatever it has
 });
 
 test.each(["127.0.0.1", "localhost"])(
-  "an agent that is among its seeds, as %s, founds a region alone",
+  "an agent that is among its seeds, as %s, founds a region with the other seed, and not alone",
   async (host) => {
     const region = await regionOf(2);
     const seeds = [region.addressOf(0).replace("127.0.0.1", host), region.addressOf(1)];
-    await expect(untilCurrent(await region.start(0, FORGETFUL, seeds))).resolves.toBeUndefined();
+    const first = await region.start(0, FORGETFUL, seeds);
+    let waits = 0;
+    first.driver.observe((input) => (waits += Number(input.kind === "wake" && input.timer.kind === "alone")));
+    await vi.waitUntil(() => waits >= 2 || first.driver.agent.hasSynced, 30_000);
+    expect(first.driver.agent.hasSynced).toBe(false);
+    await untilCurrent(await region.start(1, FORGETFUL, seeds));
+    await untilCurrent(first);
   },
 );

@@ -6,11 +6,11 @@ import type { Lag } from "./lag.js";
 import type { SetupFaults } from "../setup-faults/setup-faults.js";
 
 const JOINING =
-  "this agent is new, and waits for a member of its cluster. If that lasts, check gossip.seeds and their port. To found a new cluster, add this agent's own address to its seeds";
+  "this agent is new, and waits for a member of its cluster. If that lasts, check gossip.seeds and their port. To found a new cluster, start another of its seeds, or make this agent its only seed";
 
 export function readinessOf(
   driver: Pick<AgentDriver, "agent" | "doubled">,
-  store: { readonly schemas: Pick<SqliteStore["schemas"], "unadopted"> },
+  store: { readonly schemas: Pick<SqliteStore["schemas"], "unadopted"> } & Pick<SqliteStore, "quarantinedCount">,
   lag: Pick<Lag, "reasons">,
   setup: Pick<SetupFaults, "found">,
 ): Readiness {
@@ -26,13 +26,16 @@ export function readinessOf(
   const behind = unadopted === undefined ? [] : [`this agent cannot apply the cluster's schema: ${unadopted.message}`];
   const reasons = [...unsynced, ...joining, ...behind, ...lag.reasons()];
   const isUnconfirmed = driver.agent.isUnconfirmed;
-  const warnings = [...setup.found.values()];
+  const count = store.quarantinedCount();
+  const unmerged = count === 0 ? [] : [`changes in quarantine: ${count}. See \`patina quarantine list\`, then retry or discard them`];
+  const warnings = [...setup.found.values(), ...unmerged];
   const salvaged = setup.found.get("salvaged-rows");
+const problems = salvaged === undefined ? unmerged : [salvaged, ...unmerged];
   return {
     ready: reasons.length === 0,
     reasons,
     ...(isUnconfirmed ? { unconfirmed: true } : {}),
     ...(warnings.length === 0 ? {} : { warnings }),
-    ...(salvaged === undefined ? {} : { problems: [salvaged] }),
+    ...(problems.length === 0 ? {} : { problems }),
   };
 }

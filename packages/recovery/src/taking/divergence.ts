@@ -25,7 +25,9 @@ export class Divergence {
     const isOver =
       (event.kind === "agreed" && this.#peers.delete(event.peer)) ||
       (isGone && this.#peers.delete(event.member.nodeId));
-    if (event.kind === "divergence" || isOver) this.#lastMs = this.#nowMs();
+    // These merges change rows without a version, so no delta would have the change.
+    const isMerged = event.kind === "restituted" || (event.kind === "merge" && event.reason === "differing");
+    if (event.kind === "divergence" || isOver || isMerged) this.#lastMs = this.#nowMs();
   }
 
   /** Throws `divergence` while a live peer has other rows. */

@@ -31,6 +31,7 @@ import { GenerationFence } from "../log/generation-fence.js";
 import { Extractor } from "../log/extract.js";
 import { LogReader } from "../log/log-reader.js";
 import { Origins } from "../log/origins.js";
+import { horizonOf } from "../log/tombstone-collector.js";
 import { UnknownRows } from "../rows/unknown-rows.js";
 import { UnknownColumns } from "../rows/unknown-columns.js";
 import { Marks } from "../rows/ownership-marks.js";
@@ -79,11 +80,14 @@ export function takeDelta(path: string, since: Holdings, deltaPath: string, limi
     if (problem !== undefined) return { kind: problem };
     const writer = new DeltaWriter(deltaPath);
     try {
+      const horizon = horizonOf(db);
       const { extractor } = extractorOf(db, origins);
       for (const [origin, holding] of origins.holdings()) {
         let wanted = heldVersions(holding).subtract(heldVersions(since.get(origin) ?? NO_HOLDING));
         while (!wanted.isEmpty) {
           const { changes, empty } = extractor.extract(origin, wanted, PART_BYTES, () => undefined);
+          // The earlier state may still have a tombstone that beats such a late write.
+          if (changes.some(({ hlc }) => hlc <= horizon)) return { kind: "collected" };
           writer.part(changes, empty.isEmpty ? undefined : { origin, versions: empty });
           if (writer.changes > limits.changesMax) return { kind: "too-long" };
           wanted = wanted.subtract(empty).subtract(Ranges.from(changes.map(({ version }) => [version, version])));

@@ -16,6 +16,7 @@ import { ByteWriter } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { SharedStatement } from "../sqlite/shared-statement.js";
 import { decodeKeys, type LoggedKey, type LogReader } from "./log-reader.js";
+import type { Origins } from "./origins.js";
 
 type Place = readonly [origin: number, version: number, part: number];
 type Entry = [...Place, count: number, keys: Buffer];
@@ -34,6 +35,7 @@ const writer = new ByteWriter(4096);
 
 export class ChangeLog {
   readonly #db: Database;
+  readonly #origins: Origins;
   readonly #reader: LogReader;
   readonly #next: PreparedStatement;
   readonly #drop: PreparedStatement;
@@ -44,7 +46,8 @@ export class ChangeLog {
   #swept: { readonly after: Place; readonly kept: number } | undefined;
 
   /** `db` is the connection that sweeps, and `reader` must read on it. `append` takes the connection that writes. */
-  constructor(db: Database, reader: LogReader) {
+  constructor(db: Database, reader: LogReader, origins: Origins) {
+    this.#origins = origins;
     this.#db = db;
     this.#reader = reader;
     this.#next = db
@@ -89,6 +92,13 @@ export class ChangeLog {
     this.#keys += keys.length; // After a rollback this counts too many keys, which only starts a sweep earlier.
   }
 
+  /** The rows that a merge has brought without their version, even if they were overwritten or deleted since. */
+  unheld(): LoggedKey[] {
+    const sql = `SELECT keys FROM _patina_origins AS known CROSS JOIN _patina_log AS log
+      WHERE log.origin = known.idx AND log.version > known.head`;
+    return (this.#db.prepare(sql).pluck().all() as Buffer[]).flatMap(decodeKeys);
+  }
+
   /** Whether there may be enough dead keys for a sweep. */
   get isDue(): boolean {
     return this.#swept !== undefined || this.#keys > this.#alive * (1 + DEAD_SHARE) + DEAD_MIN;
@@ -105,6 +115,7 @@ export class ChangeLog {
     const { after, kept } = this.#swept ?? { after: [-1, 0, 0], kept: 0 };
     const entries = this.#entriesAfter(after, keysMax);
     const living = entries.map(([origin, version, , , bytes]) => {
+      if (version > this.#origins.holding(this.#origins.originOf(origin)).head) return decodeKeys(bytes); // See `unheld`.
       return decodeKeys(bytes).filter((key) => this.#reader.readIfCurrent(origin, version, key) !== undefined);
     });
     const lookedAt = entries.reduce((total, [, , , count]) => total + count, 0);

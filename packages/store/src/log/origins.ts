@@ -14,7 +14,6 @@ import {
   NO_HOLDING,
   type OriginId,
   Ranges,
-  VERSION_MAX,
 } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import { FIRST_LINK, type Link } from "./hash-chain.js";
@@ -43,12 +42,6 @@ interface Known {
   /** The origin's latest stamp. A restarted clock continues above it. */
   hlc: Hlc;
 }
-
-/**
- * Stands for a dependency that no version can resolve, because its writer is gone. It spreads to members that merge
- * these rows.
- */
-const UNRESOLVABLE = VERSION_MAX;
 
 export class Origins {
   readonly #db: Database;
@@ -169,26 +162,11 @@ export class Origins {
     return true;
   }
 
-  /** Origins with versions that the rows depend on and that are not held. */
-  missingDependencies(): { readonly origin: OriginId; readonly isUnresolvable: boolean }[] {
-    return [...this.#byOrigin.values()]
-      .filter(({ holding, dependsOn }) => !holdsUpTo(holding, dependsOn))
-      .map(({ origin, dependsOn }) => ({ origin, isUnresolvable: dependsOn === UNRESOLVABLE }));
-  }
-
-  /** Records that the missing versions are lost with their writer. Written like `hold`. */
-  markUnresolvable(origin: OriginId): void {
-    this.#setDependency(origin, UNRESOLVABLE);
-  }
-
   /** Written like `hold`. */
   dropDependency(origin: OriginId): void {
-    this.#setDependency(origin, 0);
-  }
-
-  /** The latest stamp of the origin; 0 if there is none. */
-  lastStamp(origin: OriginId): Hlc {
-    return this.#byOrigin.get(origin)?.hlc ?? 0n;
+    const known = must(this.#byOrigin.get(origin), "an origin with a dependency");
+    known.dependsOn = 0;
+    this.#changed.add(known);
   }
 
   /** By origin, the last version that is held or that the rows depend on. */
@@ -204,12 +182,6 @@ export class Origins {
       statement.run(holding.head, holding.gaps.toString(), dependsOn, hlc, link?.version ?? null, chain, index);
     }
     this.#changed.clear();
-  }
-
-  #setDependency(origin: OriginId, dependsOn: number): void {
-    const known = must(this.#byOrigin.get(origin), "an origin with a dependency");
-    known.dependsOn = dependsOn;
-    this.#changed.add(known);
   }
 
   #remember(known: Known): Known {

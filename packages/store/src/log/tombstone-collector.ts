@@ -4,14 +4,16 @@
  * first.
  *
  *   kept     an app's high-water mark, one row for each app, since its summary must never seem older than it was
- *   kept     by origin, the latest version with a forgotten deletion: an older copy cannot be brought up to date any more
+ *   kept     by origin, the latest version with a forgotten deletion: an older copy has to merge all rows
+ *   kept     tombstones of rows that came without their version: holdings cannot tell that such a row was seen
  *   kept     tombstones of rows that changed their owner: if only some members forgot one, the row would return in epoch 0 there
  *            and lose to the tombstones of the others
  */
-import type { Hlc } from "@patina/base";
+import { coversHeads, greatestHeads, type Heads, type Hlc, type OriginId } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { readMeta, writeMeta } from "../tables/layout.js";
 import { raiseAppHigh } from "../rows/app-high.js";
+import { rowId } from "../rows/row-codec.js";
 import { dropMark } from "../rows/ownership-marks.js";
 import { dropTombstone } from "../rows/tombstones.js";
 
@@ -32,6 +34,22 @@ const UNNOTED = `
   WHERE EXISTS (SELECT 1 FROM _patina_collected) AND NOT EXISTS (SELECT 1 FROM _patina_meta WHERE key = '${HORIZON}')
   HAVING count(*) > 0`;
 
+/** Key in `_patina_meta`: see `Forgetting.settled`. */
+const SETTLED = "settled";
+/** Earlier releases forgot deletions without recording the versions that they held then. They hold no fewer now. */
+const UNSETTLED = `
+  INSERT OR REPLACE INTO _patina_meta SELECT '${SETTLED}', json_group_object(origin, head) FROM _patina_origins
+  WHERE EXISTS (SELECT 1 FROM _patina_collected AS gone JOIN _patina_origins AS known ON known.idx = gone.origin
+    WHERE gone.version > coalesce((SELECT value ->> ('$."' || known.origin || '"') FROM _patina_meta WHERE key = '${SETTLED}'), 0))
+  HAVING count(*) > 0`;
+
+/** The state of the copy when a pass begins. */
+export interface Held {
+  readonly heads: Heads;
+  /** By `rowId`, the rows that came without their version. */
+  readonly unheld: ReadonlySet<string>;
+}
+
 type Row = [tbl: string, key: Buffer, hlc: Hlc, origin: bigint, version: bigint, app: string | null, hasCut: bigint];
 
 export class TombstoneCollector {
@@ -40,6 +58,7 @@ export class TombstoneCollector {
   readonly #noteCollected: PreparedStatement;
   /** The version up to which each origin is stable, by its dense number. */
   #stable: ReadonlyMap<number, number> = new Map();
+  #held: Held = { heads: new Map(), unheld: new Set() };
   /** Tombstones before `#before` may go. Those up to `#beforeIfMany` may go only if too many are kept. */
   #before: Hlc = 0n;
   #beforeIfMany: Hlc = 0n;
@@ -58,6 +77,7 @@ export class TombstoneCollector {
     this.#db = db;
     this.#keptMax = keptMax;
     db.exec(UNNOTED);
+    db.exec(UNSETTLED);
     this.#next = db
       .prepare(
         `SELECT tbl, key, hlc, origin, version, app, EXISTS (
@@ -74,14 +94,20 @@ export class TombstoneCollector {
   }
 
   get isDue(): boolean {
-    return this.#after !== undefined;
+    return this.#after !== undefined && this.#stable.size > 0;
+  }
+
+  /** The pass continues at the next `begin`. */
+  pause(): void {
+    this.#stable = new Map();
   }
 
   /**
    * Begins a pass, unless one is running. Tombstones of `stable` versions go if they are stamped before `before`; if
    * too many are kept, those before `beforeIfMany` may go too.
    */
-  begin(stable: ReadonlyMap<number, number>, before: Hlc, beforeIfMany: Hlc): void {
+  begin(stable: ReadonlyMap<number, number>, before: Hlc, beforeIfMany: Hlc, held: Held): void {
+    this.#held = held;
     this.#stable = stable;
     this.#before = before;
     this.#beforeIfMany = beforeIfMany;
@@ -98,7 +124,7 @@ export class TombstoneCollector {
       if (isUnneeded && this.#isOld(row)) this.#drop(row);
       else this.#keep(row, isUnneeded);
     }
-    this.raiseHorizon(this.#dropped);
+    if (this.#dropped > 0n) this.raise(this.#dropped, this.#held.heads);
     const last = rows.at(-1);
     this.#after = last === undefined || rows.length < rowsMax ? undefined : [last[0], last[1]];
     if (this.#after === undefined) this.#makeRoom();
@@ -109,8 +135,9 @@ export class TombstoneCollector {
   }
 
   /** Whether no member needs it. It may stay for copies that start from a checkpoint. */
-  #isUnneeded([, , hlc, origin, version, , hasCut]: Row): boolean {
+  #isUnneeded([tbl, key, hlc, origin, version, , hasCut]: Row): boolean {
     if (hasCut !== 0n || hlc >= this.#beforeIfMany) return false;
+    if (this.#held.unheld.size > 0 && this.#held.unheld.has(rowId(tbl, key))) return false;
     return Number(version) <= (this.#stable.get(Number(origin)) ?? 0);
   }
 
@@ -136,11 +163,19 @@ export class TombstoneCollector {
 
   /** The latest stamp of any forgotten deletion. */
   get horizon(): Hlc {
-    return BigInt(readMeta(this.#db, HORIZON) ?? 0);
+    return horizonOf(this.#db);
   }
 
-  /** Records the stamp of a forgotten deletion. Call it inside a transaction. */
-  raiseHorizon(horizon: Hlc): void {
+  /** See `Forgetting.settled`. */
+  settled(): Heads {
+    return new Map(Object.entries(JSON.parse(readMeta(this.#db, SETTLED) ?? "{}") as Record<OriginId, number>));
+  }
+
+  /** Records the stamp of a forgotten deletion, and the versions held then. Call it inside a transaction. */
+  raise(horizon: Hlc, settled: Heads): void {
+    const before = this.settled();
+    if (!coversHeads(before, settled))
+      writeMeta(this.#db, SETTLED, JSON.stringify(Object.fromEntries(greatestHeads(before, settled))));
     if (horizon > this.horizon) writeMeta(this.#db, HORIZON, String(horizon));
   }
 
@@ -151,4 +186,8 @@ export class TombstoneCollector {
     dropTombstone(this.#db, tbl, key);
     dropMark(this.#db, tbl, key);
   }
+}
+
+export function horizonOf(db: Database): Hlc {
+  return BigInt(readMeta(db, HORIZON) ?? 0);
 }

@@ -1,8 +1,10 @@
 /**
  * The members whose copies count. Each node enlists itself and its database id in a replicated row, before it sends
  * anything else. Deletions that all of these copies hold may be forgotten. A node that is gone for good must be
- * evicted, since the others would wait for it for ever. If it returns, it finds itself evicted, and starts with an
- * empty database and a new id.
+ * evicted, since the others would wait for it for ever. If it returns, it enlists again.
+ *
+ * The row `NODE/gone` records a departure: `db` is `left` or `dead`, and empty after the node's return. Earlier releases
+ * take such a row for an evicted stranger, and pass it on.
  */
 import { type DbId, type Hlc, must, type NodeId, type OriginId, originId, type RowWrite } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -21,11 +23,11 @@ export const MEMBERS_TABLE: TableSchema = must(
   "a table",
 );
 
+const GONE = "/gone";
+
 interface Enlisted {
   readonly db: DbId;
   readonly isEvicted: boolean;
-  /** How often the eviction was written. */
-  readonly evictions: bigint;
   /** The stamp of this row. */
   readonly hlc: Hlc;
 }
@@ -52,9 +54,7 @@ export class Members {
   /** Call it after rows of the table have changed. */
   reload(): void {
     const rows = this.#read.all() as { node: NodeId; db: DbId; evicted: bigint; hlc: Hlc }[];
-    this.#byNode = new Map(
-      rows.map(({ node, db, evicted, hlc }) => [node, { db, isEvicted: evicted !== 0n, evictions: evicted, hlc }]),
-    );
+    this.#byNode = new Map(rows.map(({ node, db, evicted, hlc }) => [node, { db, isEvicted: evicted !== 0n, hlc }]));
     this.#copies = rows.flatMap(({ node, db, evicted }) => (evicted === 0n ? [originId(node, db)] : []));
   }
 
@@ -73,20 +73,29 @@ export class Members {
     return this.#byNode.get(node);
   }
 
-  /** Whether the others evicted this database. It must not be used any more. */
+  /** Whether the others evicted this database. */
   get isSelfEvicted(): boolean {
     const { node, db } = this.#self;
     const known = this.#byNode.get(node);
     return known?.isEvicted === true && known.db === db;
   }
 
-  /** Whether the node was evicted with this database. Its versions are no longer accepted from the node itself. */
-  isEvicted(node: NodeId, origin: OriginId): boolean {
-    const known = this.#byNode.get(node);
-    return known?.isEvicted === true && origin === originId(node, known.db);
+  /** The enlisted nodes without a recorded departure. Majorities are counted among these. */
+  voters(): NodeId[] {
+    return this.roster().filter((node) => this.departure(node) === undefined);
   }
 
-  /** Whether the node is evicted and has not enlisted again. Nothing is accepted from it. */
+  evicted(): NodeId[] {
+    return [...this.#byNode].flatMap(([node, { isEvicted }]) => (isEvicted && !node.endsWith(GONE) ? [node] : []));
+  }
+
+  /** How and when the node went away; undefined if it has returned since, or never went. */
+  departure(node: NodeId): { readonly how: "left" | "dead"; readonly hlc: Hlc } | undefined {
+    const row = this.#byNode.get(node + GONE);
+    return row?.db === "left" || row?.db === "dead" ? { how: row.db, hlc: row.hlc } : undefined;
+  }
+
+  /** Whether the node is evicted and has not enlisted again. */
   isNodeEvicted(node: NodeId): boolean {
     return this.#byNode.get(node)?.isEvicted === true;
   }
@@ -105,10 +114,8 @@ export class Members {
     return { table: MEMBERS_TABLE.name, values: { node, db: known.db, evicted: 1n } };
   }
 
-  /** The write that repeats a node's eviction in a new version; undefined if the node is not evicted. */
-  repeatEviction(node: NodeId): RowWrite | undefined {
-    const known = this.#byNode.get(node);
-    if (known?.isEvicted !== true) return undefined;
-    return { table: MEMBERS_TABLE.name, values: { node, db: known.db, evicted: known.evictions + 1n } };
+  /** The write that records a departure, or without `how` a return. */
+  departing(node: NodeId, how: "left" | "dead" | undefined): RowWrite {
+    return { table: MEMBERS_TABLE.name, values: { node: node + GONE, db: how ?? "", evicted: 1n } };
   }
 }

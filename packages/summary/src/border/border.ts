@@ -206,7 +206,7 @@ export class Border {
     const running = view.members().filter(({ state }) => state === "alive" || state === "suspect");
     const there = [view.nodeId, ...running.map(({ nodeId }) => nodeId)];
     const place = rendezvous("border", there).indexOf(view.nodeId);
-    if (!this.#hasGlobals || (place === 0 && seesHalf(view.enlisted(), new Set(there)))) {
+    if (!this.#hasGlobals || (place === 0 && seesHalf(view.voters(), new Set(there)))) {
       this.#failover.rest();
       return place === 0;
     }

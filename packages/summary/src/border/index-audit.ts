@@ -105,7 +105,7 @@ export class IndexAudit {
     const { view } = this.#parts;
     if (view.hasGaps()) return false;
     const connected = view.members().filter(({ state }) => state === "alive" || state === "left");
-    return seesMost(view.enlisted(), new Set([view.nodeId, ...connected.map(({ nodeId }) => nodeId)]));
+    return seesMost(view.voters(), new Set([view.nodeId, ...connected.map(({ nodeId }) => nodeId)]));
   }
 }
 

@@ -17,8 +17,8 @@ export interface RegionView {
   readonly hasSynced: boolean;
   /** The version of the schema's definition of an app; undefined if there is none. */
   readonly definition: number | undefined;
-  /** All members whose copies count, alive or not, including this one. */
-  enlisted(): readonly string[];
+  /** The enlisted members without a recorded departure, whether they are up or not. */
+  voters(): readonly string[];
   /** All known members except this agent. */
   members(): readonly RegionMember[];
   /** All app names that occur in rows. */

@@ -15,8 +15,6 @@ export class Agent {
   readonly clock: WrongClock;
   /** Number of disks that were emptied, put back to an older copy, or given up by the agent. */
   disksLost = 0;
-  /** True from the time at which the disk was put back to an older copy until it is lost. */
-  isOldDisk = false;
   /** The last log lines of the agent before it ended with an error of its own. */
   readonly failures: string[] = [];
   #isWanted = false;
@@ -44,10 +42,9 @@ export class Agent {
     });
   }
 
-  /** `onEnded` is called each time the agent has ended, before it starts again. */
-  supervise(onEnded: (agent: Agent) => Promise<void>): void {
+  supervise(): void {
     this.#isWanted = true;
-    this.#supervising = this.#keepRunning(onEnded);
+    this.#supervising = this.#keepRunning();
   }
 
   /** Kills the agent, and does this work before the agent starts again. */
@@ -69,12 +66,11 @@ export class Agent {
     await this.#supervising;
   }
 
-  async #keepRunning(onEnded: (agent: Agent) => Promise<void>): Promise<void> {
+  async #keepRunning(): Promise<void> {
     while (this.#isWanted) {
       this.member.launch();
       const status = await this.member.ended();
       if (status !== null && status !== 0) this.failures.push(this.member.lastWords());
-      if (this.#isWanted) await onEnded(this);
       await delay(RESTART_AFTER_MS);
       await until(`no fault keeps ${this.name} down`, () => this.#heldBy === 0, Infinity);
     }

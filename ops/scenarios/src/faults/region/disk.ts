@@ -55,7 +55,7 @@ export class Disk {
 
   /** The versions on this disk. None if the agent has given up its database, or has none yet. */
   holdings(): Holdings {
-    return this.isAbandoned || this.#isChanging ? new Map() : this.lastHoldings();
+    return this.#isChanging ? new Map() : this.lastHoldings();
   }
 
   /** The versions on this disk, also if the agent has given up its database. */
@@ -66,11 +66,6 @@ export class Disk {
   /** The versions on the older copy of this disk. */
   copiedHoldings(): Holdings {
     return holdingsIn(this.#copy);
-  }
-
-  /** True if the agent has given up its database, and will start with another one. */
-  get isAbandoned(): boolean {
-    return existsSync(join(this.#dir, "node", "abandoned"));
   }
 }
 

@@ -23,7 +23,6 @@ export class Losses {
     return this.#lose(agent, async () => {
       const lost = this.#excuse(agent, agent.disk.holdings(), []);
       await agent.disk.empty();
-      agent.isOldDisk = false;
       return lost;
     });
   }
@@ -33,7 +32,6 @@ export class Losses {
     return this.#lose(agent, async () => {
       const lost = this.#excuse(agent, agent.disk.holdings(), [agent.disk.copiedHoldings()]);
       await agent.disk.putBack();
-      agent.isOldDisk = true;
       return lost;
     });
   }
@@ -46,26 +44,10 @@ export class Losses {
     return lost;
   }
 
-  /**
-   * An agent may give up an older copy of its disk and begin another database. What only the older copy had is then in a file for
-   * `patina salvage`. An agent whose disk was never put back has no such excuse.
-   */
-  async onEnded(agent: Agent): Promise<void> {
-    return this.#inTurn(() => this.#excuseAbandoned(agent));
-  }
-
-  #excuseAbandoned(agent: Agent): void {
-    if (!agent.isOldDisk || !agent.disk.isAbandoned) return;
-    this.#excuse(agent, agent.disk.lastHoldings(), []);
-    agent.disksLost++;
-    agent.isOldDisk = false;
-  }
-
   async #lose(agent: Agent, lose: () => Promise<number>): Promise<number> {
     let lost = 0;
     await this.#inTurn(async () =>
       agent.whileDown(async () => {
-        this.#excuseAbandoned(agent);
         lost = await lose();
         agent.disksLost++;
       }),

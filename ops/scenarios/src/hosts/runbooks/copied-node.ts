@@ -1,7 +1,6 @@
 /** The disk of a machine is copied to another one, with its certificate. Both agents accept writes before they meet. */
-import { cpSync, readdirSync, rmSync } from "node:fs";
+import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { must } from "@patina/base";
 import { learnApi } from "@patina/fleet";
 import { expectThat, until } from "@patina/testkit";
 import { type Agent, install } from "../agent.js";
@@ -51,15 +50,10 @@ export const copiedNode: Followed = {
     await waitUntilReady(copy);
     expectThat((await nodeOf(copy)) !== (await nodeOf(original)), "the copy is another node now");
     deployment.add("iad", copy);
-    await waitUntilEqual(deployment.agents("iad")); // It may have to give up an outdated checkpoint first.
+    await waitUntilEqual(deployment.agents("iad"));
     await page.next("verify", { REGION: "iad" });
     say("the copy is another node");
 
-    await until("an agent has put its database aside", () => abandonedOf(original) !== undefined, SETTLED_WITHIN_MS);
-    const file = deployment.fetch(original, must(abandonedOf(original), "a file"));
-    expectThat((await page.next("salvage list", { FILE: file })).includes("machines"), "the page's command lists rows");
-    await page.next("salvage replay", { FILE: file, REGION: "iad" });
-    await waitUntilEqual(deployment.agents("iad"));
     const all = await machinesOf(first, "copied");
     expectThat(all === "c-1:1 c-2:1 c-3:1", `every row is there: ${all}`);
     await copy.service.stop();
@@ -69,7 +63,7 @@ export const copiedNode: Followed = {
 
 /**
  * Takes an image of the machine's disk for another one. While the copy starts, the original is cut off, so that both accept
- * writes. The original also takes the newest checkpoint, with a row that no other member will have.
+ * writes. The original also takes the newest checkpoint, with a row that no other member has yet.
  */
 async function copyMachine(deployment: Deployment, original: Agent): Promise<Agent> {
   const { network } = deployment;
@@ -106,13 +100,6 @@ async function copyMachine(deployment: Deployment, original: Agent): Promise<Age
   for (const { client } of [copy, original]) await client.request("/v1/checkpoints", { method: "POST" });
   network.heal();
   return copy;
-}
-
-/** The path of the newest file with rows that only an outdated database had. */
-function abandonedOf({ host, nodeDir }: Agent): string | undefined {
-  const files = readdirSync(host.path(nodeDir)).filter((file) => /^state\.abandoned-.*\.ndjson$/.test(file));
-  const name = files.toSorted().at(-1);
-  return name === undefined ? undefined : join(nodeDir, name);
 }
 
 interface Readiness {

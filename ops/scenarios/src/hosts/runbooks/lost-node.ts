@@ -38,10 +38,10 @@ export const lostNode: Followed = {
     rmSync(lost.host.path(DATA), { recursive: true });
     renameSync(lost.host.path("/old-disk"), lost.host.path(DATA));
     lost.service.launch();
-    await until("the old database is replaced", () => lost.host.journal.includes("member-evicted"), DEAD_WITHIN_MS);
     await waitUntilReady(lost);
     await waitUntilEqual(deployment.agents("iad"));
-    say("the old disk has returned, and its database is replaced");
+    expectThat((await machinesOf(lost, "hello")).includes("m-4:1"), "the old disk has the later rows");
+    say("the old disk has returned, and has caught up");
 
     const node = await loseForGood(deployment, first);
     expectThat((await page.next("members evict", { REGION: "iad", NODE: node })).includes(node), "the node is evicted");

@@ -71,7 +71,7 @@ export class ExploredView implements RegionView {
     this.rows = rows;
   }
 
-  enlisted(): readonly string[] {
+  voters(): readonly string[] {
     return [this.nodeId, ...this.peers.map(({ nodeId }) => nodeId)];
   }
 

@@ -2,8 +2,8 @@
  * One agent of a simulated region: its copy of the data, the peers it hears from, and the production border that runs in it.
  */
 import { type Hlc, HlcClock } from "@patina/base";
-import { Border, type RegionMember, type RegionView, testBorderConfig } from "@patina/summary";
 import type { PlacementClass } from "@patina/router";
+import { Border, type RegionMember, type RegionView, testBorderConfig } from "@patina/summary";
 import { Detail } from "./detail.js";
 
 /** A peer that was not heard for the first time is suspect, and dead after the second. */
@@ -84,7 +84,7 @@ export class RegionAgent implements RegionView {
     return this.members().every(({ state }) => state === "dead");
   }
 
-  enlisted(): readonly string[] {
+  voters(): readonly string[] {
     return Array.from({ length: this.#options.agents }, (_, i) => `${this.#options.region}-${i}`);
   }
 

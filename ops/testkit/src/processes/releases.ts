@@ -1,22 +1,28 @@
-/** Builds Patina's first release from this repository's history, once, so that real agents of it can run beside today's. */
-import { execFileSync } from "node:child_process";
+/** Builds an earlier release from this repository's history, once, so that real agents of it can run beside today's. */
+import { execFileSync, spawnSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { CHECKOUT } from "@patina/testkit";
+import { CHECKOUT } from "./programs.js";
 
-const COMMIT = "b09532c";
+export type Release = "b09532c" | "b5eda3d";
+
 const SQLITE = "node_modules/better-sqlite3/build/Release/better_sqlite3.node";
 const COMPILED = `native/${process.platform}-${process.arch}-${process.versions.modules}/better_sqlite3-12.11.1.node`;
 
+/** False in a copy of the source without its history. */
+export function hasRelease(commit: Release): boolean {
+  return spawnSync("git", ["-C", CHECKOUT, "cat-file", "-e", commit]).status === 0;
+}
+
 /** Returns its directory. Needs git and an npm registry. */
-export function buildFirstRelease(): string {
-  const dir = join(CHECKOUT, "release", COMMIT);
+export function buildRelease(commit: Release): string {
+  const dir = join(CHECKOUT, "release", commit);
   if (existsSync(join(dir, "ops/cli/bundle/main.js"))) return dir;
-  process.stdout.write(`building ${COMMIT} in ${dir}\n`);
+  process.stdout.write(`building ${commit} in ${dir}\n`);
   rmSync(dir, { recursive: true, force: true });
   mkdirSync(dir, { recursive: true });
   const inDir = { cwd: dir, stdio: "inherit" } as const;
-  execFileSync("git", ["-C", CHECKOUT, "archive", "--output", join(dir, "source.tar"), COMMIT], inDir);
+  execFileSync("git", ["-C", CHECKOUT, "archive", "--output", join(dir, "source.tar"), commit], inDir);
   execFileSync("tar", ["-xf", "source.tar"], inDir);
   execFileSync("npm", ["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"], inDir);
   // Saves minutes. Its build compiles the module if this one is missing.

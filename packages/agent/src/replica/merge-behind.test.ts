@@ -34,7 +34,7 @@ test("a new member gets a snapshot, then continues with single versions", () => 
   net.put(1, 1, "k1", "later");
   net.run(1000);
   expectEqual(a.store, b.store);
-  const states = b.events.flatMap((it) => (it.kind === "bootstrap" ? [it.state] : []));
+  const states = b.events.flatMap((it) => (it.kind === "merge" ? [it.state] : []));
   expect(states).toEqual(["begun", "done"]);
 });
 
@@ -77,7 +77,7 @@ test("fetches versions written during the snapshot one by one, without a second 
   const WRITES = 2 * config.gossip.snapshotFromVersions;
   const a = net.add(1, longLived(1));
   const b = net.add(2);
-  const states = (): string[] => b.events.flatMap((it) => (it.kind === "bootstrap" ? [it.state] : []));
+  const states = (): string[] => b.events.flatMap((it) => (it.kind === "merge" ? [it.state] : []));
   let written = 0;
   net.loses = (_, { kind }) => {
     if (kind === "snapshot") {

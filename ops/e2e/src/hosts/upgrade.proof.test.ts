@@ -1,0 +1,44 @@
+/** Real agents of the release b5eda3d beside those of this checkout. */
+import { agentCommand, buildRelease, hasRelease } from "@patina/testkit";
+import { expect, onTestFinished, test } from "vitest";
+import { startQuietFleet } from "../testing/fleets.js";
+import { expectRows, idsOf, put, remove, untilForgotten } from "../testing/replicas.js";
+
+test.skipIf(!hasRelease("b5eda3d"))(
+  "a region upgrades agent by agent under writes, and an old newcomer cannot empty it",
+  async () => {
+    const release = buildRelease("b5eda3d");
+    const fleet = await startQuietFleet({ iad: 0 });
+    onTestFinished(async () => fleet.stop());
+    for (let n = 0; n < 3; n++) await fleet.add("iad", { release });
+    const [hosts, first, rows] = [fleet.hosts("iad"), fleet.host("iad-1"), idsOf("m", 2000)];
+    await put(first, [...rows, "early"]);
+    await remove(first, ["early"]);
+    const lone = await fleet.add("iad", { release, settings: { "gossip.seeds": [] } });
+    await put(lone, ["gone"]);
+    await remove(lone, ["gone"]);
+    await fleet.skip({ hours: 3 });
+    await untilForgotten([...hosts, lone]);
+    await lone.stop();
+
+    for (const [i, host] of hosts.entries()) {
+      const writer = hosts[i + 1] ?? first;
+      const upgrade = { isDone: false };
+      host.command = agentCommand("regional", host.config);
+      const restarted = host.restart().finally(() => (upgrade.isDone = true));
+      while (!upgrade.isDone) {
+        const id = `during-${rows.length}`;
+        await put(writer, [id, `${id}-gone`]);
+        await remove(writer, [`${id}-gone`]);
+        rows.push(id);
+      }
+      await restarted;
+      await expectRows(fleet, rows);
+    }
+
+    await lone.restart({ "gossip.seeds": [first.gossip] });
+    await expectRows(fleet, rows);
+    expect(hosts.map((host) => host.log()).join()).toContain('"reason":"outdated"');
+  },
+  600_000,
+);

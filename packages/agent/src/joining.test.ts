@@ -1,0 +1,27 @@
+/** When an empty agent may speak for its cluster. */
+import { Ranges } from "@patina/base";
+import { expect, test } from "vitest";
+import { Joining } from "./joining.js";
+import { idOf, ModelStore, originOf } from "./testing/model-store.js";
+
+test("a newcomer that has caught up only with another newcomer goes on waiting", () => {
+  const store = new ModelStore(1);
+  const joining = new Joining(store, true, ["seed:1"]);
+  const waitsKnowing = (enlisted: number[]): boolean => {
+    store.members = { ...store.members, roster: () => enlisted.map(idOf) };
+    joining.onSynced(() => [2, 3, 4].map(idOf));
+    return joining.isWaiting;
+  };
+  expect([waitsKnowing([1, 2]), waitsKnowing([1, 2, 3])]).toEqual([true, true]);
+  joining.noteWaited();
+  expect([waitsKnowing([1, 2]), waitsKnowing([1, 2, 3])]).toEqual([true, false]);
+});
+
+test("an agent without seeds founds a cluster, unless a peer holds an earlier database of its node", () => {
+  const joining = new Joining(new ModelStore(1), true, []);
+  const waitsAfter = (origin: string): boolean => {
+    joining.onHoldings(new Map([[origin, { head: 1, gaps: Ranges.empty }]]));
+    return joining.isWaiting;
+  };
+  expect([waitsAfter(originOf(2)), waitsAfter(idOf(1) + "7".repeat(16))]).toEqual([false, true]);
+});

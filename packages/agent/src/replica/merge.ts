@@ -1,0 +1,280 @@
+/**
+ * Merges all rows of a peer into this copy, whenever single versions cannot make the two equal (decision 7):
+ *
+ *   behind        very many versions are missing, so the rows are smaller than their history
+ *   outdated      the peer has forgotten a deletion that is missing here
+ *   lost-writer   our rows depend on versions that no longer arrive (`lost-writer-repair.ts`)
+ *   differing     both hold the same versions, and have different rows
+ *
+ *   read the rows, piece by piece ──► outdated? remove rows that the peer has deleted ──► hold the peer's versions
+ *
+ * Only an outdated copy loses rows, and only after the last piece. Versions count as held last, so a merge that is
+ * interrupted anywhere is simply needed again.
+ */
+import {
+  type Change,
+  coversHeads,
+  type Forgetting,
+  type Heads,
+  heldVersions,
+  type Holdings,
+  holds,
+  type NodeId,
+  type Now,
+  type OriginId,
+  Ranges,
+} from "@patina/base";
+import { isSameCursor, NO_CURSOR, type SnapshotPiece } from "@patina/gossip";
+import type { AgentConfig } from "../config.js";
+import type { StorePort } from "../ports.js";
+import type { MergeReason } from "../protocol.js";
+import type { EarlyChanges } from "./early-changes.js";
+import { type Announced, isOutdated } from "./forgetting.js";
+import { appliedIn } from "./held.js";
+import { event, type ReplicaEffect } from "./replica-effect.js";
+
+type Versions = ReadonlyMap<OriginId, Ranges>;
+
+/** What the pieces so far have brought. Catching up continues from here after an interruption, with any peer. */
+interface Progress {
+  after: Uint8Array;
+  /** The sender's state when the first piece was read. */
+  readonly first: Pick<SnapshotPiece, "holdings" | "dependencies">;
+  /** The versions that the senders of all pieces held. */
+  held: Versions;
+  /** Versions with rows that were stamped too far ahead, or that a table refused. They arrive again one by one. */
+  readonly unjoined: Map<OriginId, Ranges>;
+  announced: Announced | undefined;
+  hasRecovered: boolean;
+  removed: number;
+  /** Set after the last piece, if this copy is outdated. */
+  forgetting: Forgetting | undefined;
+}
+
+interface Reading {
+  readonly peer: NodeId;
+  readonly reason: MergeReason;
+  untilMs: number;
+  retries: number;
+}
+
+export type Merged = Pick<Reading, "peer" | "reason"> & Pick<Progress, "first" | "hasRecovered" | "unjoined">;
+
+export interface MergeStep {
+  readonly effects: ReplicaEffect[];
+  /** Set when the merge has ended. */
+  readonly merged?: Merged;
+}
+
+/** Only the other reasons suggest that rows of held versions are missing here. */
+const isCatchUp = (reason: MergeReason): boolean => reason === "behind" || reason === "outdated";
+
+export class Merge {
+  readonly #store: StorePort;
+  readonly #config: AgentConfig;
+  readonly #early: EarlyChanges;
+  #reading: Reading | undefined;
+  #progress: Progress | undefined;
+  /** Per earlier id of this database, the version after which peers may hold other content under our numbers. */
+  readonly #forks = new Map<OriginId, number>();
+
+  constructor(store: StorePort, config: AgentConfig, early: EarlyChanges) {
+    this.#store = store;
+    this.#config = config;
+    this.#early = early;
+  }
+
+  /** Undefined unless a merge is under way. */
+  get reason(): MergeReason | undefined {
+    return this.#reading?.reason;
+  }
+
+  /** Remote changes wait meanwhile: another outdated copy could send a deleted row that the sweep has passed. */
+  get isSweeping(): boolean {
+    return this.#progress?.forgetting !== undefined;
+  }
+
+  noteFork(origin: OriginId, after: number): void {
+    this.#forks.set(origin, after);
+  }
+
+  /** Does nothing while another merge is under way. */
+  begin(peer: NodeId, reason: MergeReason, now: Now): ReplicaEffect[] {
+    if (this.#reading !== undefined) return [];
+    if (!isCatchUp(reason)) this.#reset();
+    this.#reading = { peer, reason, untilMs: 0, retries: 0 };
+    return [event({ kind: "merge", state: "begun", peer, reason, removed: 0 }), this.#want(this.#reading, now)];
+  }
+
+  /** This copy has caught up in another way, so an interrupted merge will not continue. */
+  dropInterrupted(): void {
+    if (this.#reading === undefined && this.#progress !== undefined) this.#reset();
+  }
+
+  forgetPeer(peer: NodeId): void {
+    if (this.#reading?.peer === peer && !this.isSweeping) this.#reading = undefined;
+  }
+
+  /** Requests an overdue piece again, or gives its peer up. Also resumes a sweep that found the store busy. */
+  onRoundDue(now: Now): ReplicaEffect[] {
+    const reading = this.#reading;
+    if (reading === undefined || reading.untilMs > now.monotonicMs) return [];
+    if (this.isSweeping) return [SWEEP_NEXT];
+    if (reading.retries++ < this.#config.mergeRetriesMax) return [this.#want(reading, now)];
+    this.#reading = undefined;
+    return [];
+  }
+
+  /** Merges a piece and requests the next. Throws `store-failed`; the request is then repeated. */
+  onPiece(from: NodeId, piece: SnapshotPiece, announced: Announced | undefined, now: Now): MergeStep {
+    const reading = this.#reading;
+    const isAwaited = !this.isSweeping && isSameCursor(piece.after, this.#progress?.after ?? NO_CURSOR);
+    if (reading?.peer !== from || !isAwaited) return { effects: [] };
+    reading.retries = 0;
+    if (this.#progress !== undefined && hasForgottenMore(announced, this.#progress.announced)) {
+      this.#reset();
+      return { effects: [this.#want(reading, now)] };
+    }
+    const progress = (this.#progress ??= progressAt(piece));
+    progress.announced = announced;
+    progress.held = intersect(progress.held, piece.holdings);
+    if (announced !== undefined) this.#store.merges.mark(piece.changes);
+    const effects = this.#join(reading, progress, piece, now);
+    if (piece.next.length > 0) {
+      progress.after = piece.next;
+      return { effects: [...effects, this.#want(reading, now)] };
+    }
+    progress.forgetting = this.#missedIn(progress);
+    return this.isSweeping ? { effects: [...effects, SWEEP_NEXT] } : this.#finish(reading, progress, effects);
+  }
+
+  /** Removes the next rows that the peer has deleted. Throws `store-failed`. */
+  sweep({ monotonicMs }: Now): MergeStep {
+    const [reading, progress] = [this.#reading, this.#progress];
+    if (reading === undefined || progress?.forgetting === undefined) return { effects: [] };
+    reading.untilMs = monotonicMs + this.#config.gossip.wantTimeoutMs;
+    const { settled, horizon } = progress.forgetting;
+    const versions = new Map<OriginId, Ranges>();
+    for (const [origin, held] of progress.held) {
+      const last = Math.min(settled.get(origin) ?? 0, this.#forks.get(origin) ?? Infinity);
+      versions.set(origin, held.intersect(Ranges.of(1, last)));
+    }
+    const { rows, isDone } = this.#store.merges.sweep(versions, horizon, this.#config.sweepRowsMax);
+    progress.removed += rows.length;
+    if (isDone && rows.length === 0) return this.#finish(reading, progress, []);
+    return {
+      effects: rows.length > 0 ? [event({ kind: "changed", source: "remote", rows }), SWEEP_NEXT] : [SWEEP_NEXT],
+    };
+  }
+
+  #join({ reason }: Reading, progress: Progress, piece: SnapshotPiece, now: Now): ReplicaEffect[] {
+    const store = this.#store;
+    const applied = appliedIn(store);
+    const isHeld = ({ origin, version }: Change): boolean => holds(applied.get(origin), version);
+    const effects = this.#joinRows(
+      progress,
+      piece.changes.filter((it) => !isHeld(it)),
+      piece.dependencies,
+      now,
+    );
+    if (isCatchUp(reason)) return effects;
+    // An outdated peer may still have rows that were deleted here.
+    const isSuspect = isOutdated(piece.holdings, progress.announced?.heads ?? new Map(), store.deletions.forgotten());
+    const settled: Heads = isSuspect ? store.deletions.settled() : new Map();
+    const held = piece.changes.filter((it) => isHeld(it) && it.version > (settled.get(it.origin) ?? 0));
+    const before = store.digest();
+    effects.push(...this.#joinRows(progress, held, new Map(), now));
+    progress.hasRecovered ||= store.digest() !== before;
+    return effects;
+  }
+
+  #joinRows({ unjoined }: Progress, changes: readonly Change[], dependencies: Heads, now: Now): ReplicaEffect[] {
+    const latest = this.#early.latestAccepted(now, this.#store.highWater());
+    const { rows, quarantined, conflicts } = this.#store.join(
+      changes.filter(({ hlc }) => hlc <= latest),
+      dependencies,
+    );
+    for (const { origin, version } of [
+      ...changes.filter(({ hlc }) => hlc > latest),
+      ...quarantined.map(({ change }) => change),
+    ]) {
+      unjoined.set(origin, Ranges.of(version, version).union(unjoined.get(origin) ?? Ranges.empty));
+    }
+    return [...conflicts.map(event), ...(rows.length > 0 ? [event({ kind: "changed", source: "remote", rows })] : [])];
+  }
+
+  /** The peer's forgotten deletions, if this copy has missed one. */
+  #missedIn({ announced, held }: Progress): Forgetting | undefined {
+    if (announced === undefined) return undefined;
+    const store = this.#store;
+    const last = new Map([...held].map(([origin, { spans }]) => [origin, spans.at(-1)?.[1] ?? 0]));
+    // Earlier releases go on forgetting while they are read.
+    const heads = new Map(
+      [...announced.heads].map(([origin, version]) => [
+        origin,
+        announced.settled ? version : Math.min(version, last.get(origin) ?? 0),
+      ]),
+    );
+    if (!isOutdated(store.holdings(), store.deletions.forgotten(), heads)) return undefined;
+    return { heads, horizon: announced.horizon ?? store.highWater(), settled: announced.settled ?? last };
+  }
+
+  #finish({ peer, reason }: Reading, progress: Progress, effects: ReplicaEffect[]): MergeStep {
+    const { unjoined, first, hasRecovered, removed } = progress;
+    const held = new Map(
+      [...progress.held].map(([origin, all]) => [origin, all.subtract(unjoined.get(origin) ?? Ranges.empty)]),
+    );
+    held.delete(this.#store.origin);
+    this.#store.merges.finish(held, progress.forgetting);
+    this.#reading = undefined;
+    this.#reset();
+    return {
+      effects: [...effects, event({ kind: "merge", state: "done", peer, reason, removed })],
+      merged: { peer, reason, first, hasRecovered, unjoined },
+    };
+  }
+
+  #reset(): void {
+    this.#progress = undefined;
+    this.#store.merges.reset();
+  }
+
+  #want(reading: Reading, now: Now): ReplicaEffect {
+    reading.untilMs = now.monotonicMs + this.#config.gossip.wantTimeoutMs;
+    return {
+      kind: "frame",
+      to: reading.peer,
+      frame: { kind: "snapshot-want", after: this.#progress?.after ?? NO_CURSOR },
+    };
+  }
+}
+
+const SWEEP_NEXT: ReplicaEffect = { kind: "wake", afterMs: 0, timer: { kind: "apply" } };
+
+function progressAt({ holdings, dependencies }: SnapshotPiece): Progress {
+  return {
+    after: NO_CURSOR,
+    first: { holdings, dependencies },
+    held: new Map([...holdings].map(([origin, holding]) => [origin, heldVersions(holding)])),
+    unjoined: new Map(),
+    announced: undefined,
+    hasRecovered: false,
+    removed: 0,
+    forgetting: undefined,
+  };
+}
+
+/** Earlier pieces may then have rows whose tombstones no later piece brings. */
+function hasForgottenMore(now: Announced | undefined, before: Announced | undefined): boolean {
+  if (now === undefined) return false;
+  return before === undefined || !coversHeads(before.settled ?? new Map(), now.settled ?? new Map());
+}
+
+function intersect(before: Versions, holdings: Holdings): Versions {
+  const held = new Map<OriginId, Ranges>();
+  for (const [origin, holding] of holdings) {
+    const both = heldVersions(holding).intersect(before.get(origin) ?? Ranges.empty);
+    if (!both.isEmpty) held.set(origin, both);
+  }
+  return held;
+}

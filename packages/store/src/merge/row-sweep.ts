@@ -1,0 +1,89 @@
+/** Walks over all live rows in slices, and removes those that a peer has deleted and forgotten. They leave no tombstone. */
+import type { ChangedRow, SqlValue } from "@patina/base";
+import type { Engine, StoreContext } from "../engine.js";
+import { dropMark } from "../rows/ownership-marks.js";
+import { decodeKey, encodeKey } from "../rows/row-codec.js";
+import { clockOf, type HashedClock } from "../rows/rows.js";
+import { quoteName } from "../sql/tokens.js";
+import { CLOCK_COLUMNS } from "../tables/layout.js";
+
+export interface LiveRow {
+  readonly table: string;
+  readonly key: Uint8Array;
+  readonly clock: HashedClock;
+}
+
+export class RowSweep {
+  /** A schema change moves rows between tables, so a sweep belongs to one engine. */
+  readonly engine: Engine;
+  readonly #context: StoreContext;
+  /** The tables that are left. Undefined stands for the rows of unknown tables. */
+  readonly #left: (string | undefined)[];
+  #after: readonly SqlValue[] = [];
+
+  constructor(context: StoreContext) {
+    this.#context = context;
+    this.engine = context.engine;
+    this.#left = [...this.engine.rows.keys(), undefined];
+  }
+
+  get isDone(): boolean {
+    return this.#left.length === 0;
+  }
+
+  /** Returns the removed rows of known tables. If it throws, the next call looks at the same rows. */
+  next(rowsMax: number, isDeleted: (row: LiveRow) => boolean): ChangedRow[] {
+    if (this.isDone) return [];
+    const { plain, guard } = this.#context;
+    const table = this.engine.rows.get(this.#left[0] ?? "")?.table;
+    const key = table?.key.map(quoteName) ?? ["tbl", "key"];
+    const from =
+      table === undefined
+        ? "epoch, hlc, origin, version, hash FROM _patina_aside"
+        : `${CLOCK_COLUMNS.join()} FROM ${quoteName(table.rowsTable)}`;
+    const where = this.#after.length === 0 ? "" : `WHERE (${key.join()}) > (${key.map(() => "?").join()})`;
+    const sql = `SELECT ${key.join()}, ${from} ${where} ORDER BY ${key.join()} LIMIT ${rowsMax}`;
+    const read = guard.read(
+      () =>
+        plain
+          .prepare(sql)
+          .raw()
+          .safeIntegers(true)
+          .all(...this.#after) as SqlValue[][],
+    );
+    const deleted: LiveRow[] = [];
+    for (const values of read) {
+      const clock = clockOf(values, key.length);
+      if (clock === undefined) continue;
+      const row =
+        table === undefined
+          ? { table: values[0] as string, key: values[1] as Uint8Array, clock }
+          : { table: table.name, key: encodeKey(values.slice(0, key.length)), clock };
+      if (isDeleted(row)) deleted.push(row);
+    }
+    const remove = (): ChangedRow[] => deleted.flatMap((row) => this.#remove(row, table !== undefined));
+    const changed = deleted.length === 0 ? [] : guard.write(() => this.engine.transactions.run("NORMAL", remove));
+    this.#after = read[rowsMax - 1]?.slice(0, key.length) ?? [];
+    if (this.#after.length === 0) this.#left.shift();
+    return changed;
+  }
+
+  #remove({ table, key: keyBytes, clock }: LiveRow, isKnown: boolean): ChangedRow[] {
+    const { plain, digest, unknownData, owners } = this.#context;
+    digest.add(table, keyBytes, -clock.hash);
+    dropMark(plain, table, keyBytes);
+    owners.conflictLog.endDoubt(plain, table, keyBytes);
+    const rows = isKnown ? this.engine.rows.get(table) : undefined;
+    if (rows === undefined) {
+      unknownData.rows.drop(plain, table, keyBytes);
+      return [];
+    }
+    const key = decodeKey(keyBytes, keyBytes.length);
+    const appBefore = rows.appOf(key, rows.read(key, keyBytes)?.values);
+    // The deletion's own stamp is forgotten. It was later than the row's.
+    rows.noteAppLeft(appBefore, undefined, clock.hlc + 1n);
+    rows.delete(key);
+    rows.clearUnknown(keyBytes);
+    return [{ table, key, kind: "delete", appBefore, app: undefined }];
+  }
+}

@@ -1,4 +1,4 @@
-/** Whole commands on a region of three real agents: an export, an undo of a hundredth of its rows, and an undo of all. */
+/** Whole commands on a region of three real agents: an export, and undos of a hundredth and a tenth of its rows. */
 import { join } from "node:path";
 import { expectThat, Fleet, outputOf } from "@patina/testkit";
 import { type Figure, figure } from "../report.js";
@@ -23,7 +23,7 @@ export const undoSuite: Suite = async ({ isQuick, dir }) => {
     await outputOf(fleet.patina("checkpoint", "create", "--region", "iad"));
     const exporting = ["checkpoint", "export", fleet.checkpoints, "--region", "iad", join(dir, "past.db")];
     await timed("export them", async () => outputOf(fleet.patina(...exporting)));
-    for (const deleted of [rows / 100, rows]) {
+    for (const deleted of [rows / 100, rows / 10]) {
       await writeOwned(fleet.workers, "DELETE", deleted);
       await fleet.untilEqual("iad", WITHIN_MS);
       await timed(`undo the deletion of ${deleted}`, async () => {

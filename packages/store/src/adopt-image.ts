@@ -11,7 +11,8 @@ import { Database } from "@patina/sqlite";
 import { scrub } from "./check/scrub.js";
 import { readDelta } from "./files/delta.js";
 import { type ImageFacts, readFacts } from "./files/image.js";
-import { readMeta, writeMeta } from "./tables/layout.js";
+import { readMeta, rowsTable, writeMeta } from "./tables/layout.js";
+import { SYSTEM_TABLES } from "./tables/system-tables.js";
 import { FROM_CHECKPOINT } from "./deletions.js";
 import { SqliteStore } from "./sqlite-store.js";
 
@@ -41,13 +42,20 @@ const ERASED_AT_ONCE = 5000;
 export function adoptImage(imagePath: string, adopt: AdoptImage): void {
   const { cluster, digest, deltas = [] } = adopt;
   inImage(imagePath, (image) => checkFacts(image, { cluster, digest }));
-  if (deltas.length > 0) applyDeltas(imagePath, adopt, deltas);
+  if (deltas.length > 0 || lacksSystemTables(imagePath)) applyDeltas(imagePath, adopt, deltas);
   inImage(imagePath, (image) => {
     checkFacts(image, { cluster, digest: deltas.at(-1)?.digest ?? digest });
     // Only the result is checked, since this reads all rows. Wrong rows come from the image: applied rows always match.
     checkRows(image);
     openGeneration(image, adopt);
   });
+}
+
+/** An image of an earlier release gets them when it is opened as a store. */
+function lacksSystemTables(imagePath: string): boolean {
+  let names: unknown[] = [];
+  inImage(imagePath, (image) => (names = image.prepare("SELECT name FROM sqlite_schema").pluck().all()));
+  return SYSTEM_TABLES.some(({ name }) => !names.includes(rowsTable(name)));
 }
 
 function applyDeltas(imagePath: string, { cluster, generation }: AdoptImage, deltas: AdoptImage["deltas"] & {}): void {

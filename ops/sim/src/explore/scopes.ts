@@ -233,7 +233,7 @@ export const SCOPES = {
     faulty: [1],
     about: "a member that leaves, for days or for good, and a new node in its place",
   },
-  longcut: {
+  daysalone: {
     members: 3,
     isAtomic: true,
     begin: [...written, "alone 2"],

@@ -14,6 +14,7 @@ import { disruptionsSuite } from "./suites/disruptions.js";
 import { growthSuite } from "./suites/growth.js";
 import { gossipSuite } from "./suites/gossip/suite.js";
 import { liveSuite } from "./suites/live/suite.js";
+import { restoreSuite } from "./suites/restore.js";
 import { routerSuite } from "./suites/router.js";
 import { securitySuite } from "./suites/security.js";
 import { storeLargeSuite } from "./suites/store/large.js";
@@ -32,13 +33,14 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["store-large", storeLargeSuite],
   ["checkpoint-large", checkpointLargeSuite],
   ["undo", undoSuite],
+  ["restore", restoreSuite],
   ["tools", toolsSuite],
   ["growth", growthSuite],
   ["merge", mergeSuite],
   ["disruptions", disruptionsSuite],
 ]);
 /** These take minutes, so they run only when named. */
-const ONLY_WHEN_NAMED = ["store-large", "checkpoint-large", "undo", "merge", "tools", "growth", "disruptions"];
+const ONLY_WHEN_NAMED = ["store-large", "checkpoint-large", "undo", "restore", "merge", "tools", "growth", "disruptions"];
 
 const USAGE = `usage: npm run bench -- [SUITE...] [--quick] [-o table|json]
 

@@ -92,7 +92,7 @@ export const PLANTED_CHECKPOINTS = [
   {
     name: "a checkpoint that builds on a damaged one is tried",
     file: `${CHECKPOINT}/manifest/chain-search.ts`,
-    from: " && !(await this.#buildsOnDamage(entry.id))",
+    from: " && !(await this.#buildsOnDamage(id))",
     to: "",
     test: `${CHECKPOINT}/manifest/chain-search.test.ts`,
   },

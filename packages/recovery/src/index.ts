@@ -21,9 +21,10 @@ export { checkpointStoreOf, openStore, testRestorePrefix } from "./procedures/ch
 export type { RestoreCluster, RestoredCluster } from "./procedures/request.js";
 export { readmitRegion, restoreCluster } from "./procedures/restore-cluster.js";
 export { GenerationWatch } from "./restoring/generation-watch.js";
-export { beginFrom } from "./restoring/prepare-data-dir.js";
+export { beginFrom, prepareDataDir } from "./restoring/prepare-data-dir.js";
 export { restoreAside, verifyByRestore, withRestoredState } from "./restoring/restore-aside.js";
 export { CheckpointService } from "./service.js";
+export { factsOfCheckpoint } from "./taking/facts.js";
 export { removeUntaken } from "./taking/taking.js";
 export { rewriteAt } from "./rewrite/at-agent.js";
 export type { Action } from "./rewrite/decide.js";

@@ -44,15 +44,14 @@ function reading<T>(path: string, work: (db: Database) => T): T {
   }
 }
 
-/** A database without users' tables. An agent adds its own when it opens it. */
-export function createEmptyImage(path: string, name: string): void {
-  new SqliteStore({
-    path,
-    cluster: { name, generation: 1 },
-    node: NOBODY,
-    newDbId: () => NO_DB,
-    schemaSql: "",
-  }).close();
+/** A new database of the cluster `name`. */
+export function createImage(
+  path: string,
+  { name, schemaSql, rows }: { readonly name: string; readonly schemaSql: string; readonly rows: readonly RowWrite[] },
+  { node, wallMs }: Editor,
+): void {
+  new SqliteStore({ path, cluster: { name, generation: 1 }, node, newDbId: () => NO_DB, schemaSql }).close();
+  withStore(path, (store) => commit(store, wallMs, rows), node);
 }
 
 /** Counts the rows. */

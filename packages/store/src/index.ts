@@ -20,7 +20,7 @@ export type { Repaired } from "./repair.js";
 export { compareSample, type Sample } from "./check/sample.js";
 export { adoptImage, type AdoptImage } from "./adopt-image.js";
 export {
-  createEmptyImage,
+  createImage,
   describeImage,
   mergeImages,
   prepareSuccession,

@@ -54,7 +54,7 @@ export function addRegion(program: Command): void {
   const global = program.command("global").description("restore, roll back or rebuild the global tier");
   restoring(global.command("restore")).action((options: RestoreFlags) => restore(GLOBAL_CLUSTER, options));
   rollingBack(global.command("rollback")).action((options: RollbackFlags) => rollback(GLOBAL_CLUSTER, options));
-  withCommon(global.command("rebuild").description("empty the global tier: every region publishes its apps again"))
+  withCommon(global.command("rebuild").description("discard the index, and build it from the regions again"))
     .addOption(new Option("--reason <text>", "why, for the record and the logs").default("rebuild"))
     .option("--dry-run", "show the plan without changing anything")
     .action((options: RollbackFlags) => rollback(GLOBAL_CLUSTER, options));

@@ -36,7 +36,8 @@ export function restoredText(result: RestoredCluster, took: string): string {
 
 export function rollbackPlanText(plan: RestoredCluster): string {
   const { cluster, checkpoint, takenAt, changed } = plan;
-  if (checkpoint === null) return `${cluster} begins empty, and keeps its tokens\n`;
+  if (checkpoint === null)
+    return `${cluster} begins empty, apart from its tokens and the apps that the regions have now\n`;
   const table = renderTable(["table", "rows that change"], Object.entries(changed));
   return `${cluster} will be reset to ${checkpoint}, taken ${takenAt ?? ""}, and keeps its tokens\n${remarks(plan)}${table}`;
 }

@@ -1,221 +1,214 @@
-/** Recovery on real processes by following the runbooks: a lost node, bad data, a lost global tier, a lost region. */
-import { existsSync, readdirSync, renameSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { type PatinaClient } from "@patina/api";
+/** Follows the runbooks as printed, on the default fleet with a real S3 server. The rows and the observer judge each one. */
+import { readdirSync } from "node:fs";
+import { dirname } from "node:path";
 import { must } from "@patina/base";
-import { digestsOf } from "@patina/fleet";
-import { type Fleet, Runbook, until } from "@patina/testkit";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { SCHEDULED, startQuietFleet, untilConsistent } from "../testing/fleets.js";
+import { needs } from "@patina/base/testing";
+import { listCheckpoints, type ObjectStore, openObjectStore, readManifest } from "@patina/checkpoint";
+import { CEPH_PROGRAMS, type FaultProxy, startCephServer, startFaultProxy } from "@patina/checkpoint/testing";
+import { type Finding, Fleet, Observer, Runbook, until } from "@patina/testkit";
+import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { expectRows, machinesAt, untilCheckpointed } from "../testing/restores.js";
+
+const IAD = { REGION: "iad" };
+const FRA = { REGION: "fra" };
+const NOTICED_WITHIN_MS = 60_000;
+/** Few large rows fill an object of 8 MB with pages that no later write touches, so that a new base shares it. */
+const BALLAST = { rows: 60, bytes: 400_000, atOnce: 10 };
 
 let fleet: Fleet;
+let proxy: FaultProxy;
+let objects: ObjectStore;
 
-beforeAll(async () => {
-  fleet = await startQuietFleet({ global: 2, iad: 3, fra: 3 }, SCHEDULED);
-}, 90_000);
-
-afterAll(async () => fleet.stop());
-
-interface Entry {
-  readonly id: string;
-  readonly level: string;
+interface Allowed {
+  /** The beginning of the names of hosts whose agents stop, and give no answer meanwhile. */
+  readonly stopping?: string;
+  /** The same for workers whose machines may be left out for a while. No answer may ever have a dead machine. */
+  readonly unlisted?: string;
 }
 
-const agents = (region: string) => fleet.hosts(region);
-const agent = (region: string, i: number) => must(agents(region)[i], "an agent");
-const client = (region: string, i: number) => agent(region, i).client;
-const start = (id: string, app: string, cpus = 1) => [
-  "INSERT INTO machines (id, app, state, cpus) VALUES (?, ?, 'started', ?) ON CONFLICT DO UPDATE SET cpus = excluded.cpus",
-  [id, app, cpus],
-];
-
-async function patina<T>(...args: string[]): Promise<T> {
-  const ran = await fleet.patina(...args, "-o", "json");
-  expect(`${ran.status} ${ran.stderr}`).toMatch(/^0 /);
-  return JSON.parse(ran.stdout) as T;
+function runbook(
+  name: string,
+  { stopping = "none", unlisted = "none" }: Allowed,
+  follow: (page: Runbook) => Promise<void>,
+): void {
+  test(name, { timeout: 240_000 }, async ({ annotate }) => {
+    const observer = await Observer.start(fleet);
+    onTestFinished(async () => void (await observer.stop()));
+    const page = new Runbook(name, fleet.patina);
+    await follow(page);
+    expect(page.left).toEqual([]);
+    for (const region of ["iad", "fra"]) await expectRows(fleet, region);
+    await observer.untilRight();
+    const { findings: all } = await observer.stop();
+    // While no router runs, a worker's placement has only its own region, and says so.
+    const findings = all.filter(
+      (it) => stopping !== "global" || it.host.startsWith("global") || it.interface !== "placement",
+    );
+    const atRouters = findings.filter(({ host }) => host.startsWith("global"));
+    await annotate(`${name}: routers ${longest(atRouters)}; any host ${longest(all)}`);
+    const excused = fleet.machines
+      .lives()
+      .flatMap(({ machine }) => (machine.worker.name.startsWith(unlisted) ? [machine.id] : []));
+    expect(
+      findings.filter(({ dead, missing }) => dead.length > 0 || missing.some((id) => !excused.includes(id))),
+    ).toEqual([]);
+    expect(findings.filter(({ host, silentSeconds }) => silentSeconds > 0 && !host.startsWith(stopping))).toEqual([]);
+  });
 }
 
-const checkpoints = (region: string) => patina<Entry[]>("checkpoint", "list", "--region", region);
-const cpusOf = async (on: PatinaClient, app: string): Promise<unknown[][]> =>
-  (await on.query(["SELECT id, cpus FROM machines WHERE app = ? ORDER BY id", [app]])).rows;
-
-/**
- * Waits for a checkpoint with the region's present digest. The command runs only for a new checkpoint; the agent knows whether
- * there is one.
- */
-async function covered(region: string): Promise<string> {
-  const noted =
-    "SELECT manifest FROM _patina_rows__patina_checkpoints WHERE level <> 'verified' ORDER BY at DESC LIMIT 1";
-  let newest = { id: "", digest: "" };
-  await until(
-    "a checkpoint has it",
-    async () => {
-      const id = (await client(region, 0).query(noted)).rows[0]?.[0];
-      if (typeof id !== "string") return false; // The first checkpoint is taken some time after the first change.
-      if (id !== newest.id) {
-        const shown = await fleet.patina("checkpoint", "show", id, "--region", region, "-o", "json");
-        if (shown.status !== 0) return false; // The members remember a checkpoint that the store has lost.
-        newest = { id, digest: (JSON.parse(shown.stdout) as { digest: string }).digest };
-      }
-      return (await client(region, 0).request<{ digest: string }>("/v1/digest")).digest === newest.digest;
-    },
-    60_000,
-  );
-  return newest.id;
+function longest(findings: readonly Finding[]): string {
+  const most = (key: "wrongSeconds" | "silentSeconds"): string =>
+    Math.max(0, ...findings.map((it) => it[key])).toFixed(0);
+  return `${most("wrongSeconds")} s wrong, ${most("silentSeconds")} s silent`;
 }
 
-describe("automatic checkpoints", { timeout: 120_000 }, () => {
-  test("are a base and then a delta for each change, taken once per region", async () => {
-    await client("iad", 0).transact([start("m1", "web"), start("m2", "web")]);
-    await covered("iad");
-    await client("iad", 1).transact([start("m3", "web")]);
-    await covered("iad");
-    const levels = (await checkpoints("iad")).map(({ level }) => level);
-    expect(levels[0]).toBe("base");
-    expect(levels).toContain("d0");
-    expect(levels.filter((level) => level === "base")).toHaveLength(1);
-    const notes = await client("iad", 2).query("SELECT level FROM _patina_rows__patina_checkpoints ORDER BY level");
-    expect(notes.rows).toEqual(expect.arrayContaining([["base"], ["d0"]]));
+async function emptyStore(cluster: string): Promise<void> {
+  for (const { key } of await objects.list(`v1/${cluster}/`)) await objects.delete(key);
+}
+
+describe("with checkpoints in S3", needs(...CEPH_PROGRAMS), () => {
+  beforeAll(async () => {
+    const ceph = await startCephServer();
+    proxy = await startFaultProxy(ceph.endpoint);
+    objects = openObjectStore(await ceph.newStoreUrl({ endpoint: proxy.endpoint }));
+    return async () => void (await Promise.all([proxy.stop(), ceph.stop()]));
+  }, 120_000);
+
+  beforeAll(async () => {
+    fleet = await Fleet.start({ checkpoints: objects.url });
+    return async () => fleet.stop();
+  }, 120_000);
+
+  runbook("bad-data", { stopping: "iad", unlisted: "iad-3" }, async (page) => {
+    const [good, bad, down] = [fleet.host("iad-1"), fleet.host("iad-2"), fleet.host("iad-3")];
+    const iad = { ...IAD, CHECKPOINT: await untilCheckpointed(good), WHERE: "id LIKE 'p1_'", GENERATION: "2" };
+    expect((await listCheckpoints(objects, "iad")).filter(({ level }) => level === "base")).toHaveLength(1);
+    const before = await machinesAt(good);
+    const body = Array.from({ length: 100 }, (_, n) => ({ id: `p${n}`, app: "bank", worker: bad.name }));
+    await bad.client.request("/v1/tables/machines/rows", { method: "PUT", body });
+    await fleet.machines.spread("bank", 2, [good, down]);
+    await fleet.untilEqual("iad");
+
+    expect(await page.next("checkpoint list", iad)).toContain(iad.CHECKPOINT);
+    expect(await page.next("region undo", iad)).toContain("10 rows to write");
+    await page.next("region undo", iad);
+    expect(await machinesAt(bad)).toHaveLength(before.length + 92);
+    expect((await fleet.patina("region", "rollback", "iad", "--to", "2020-01-01T00:00:00Z")).status).toBe(3);
+    expect(readdirSync(dirname(good.nodeDir)).filter((name) => name.includes("generation"))).toEqual([]);
+    expect(await page.next("region rollback", iad)).toMatch(/machines +102/);
+    await down.kill();
+    expect(await page.next("region rollback", iad)).toMatch(
+      /generation 2[^]*1 +begun anew[^]*2 +begun anew[^]*3 +unreachable/,
+    );
+    await down.start();
+    for (const host of [good, down]) expect(await machinesAt(host)).toEqual(before);
+    expect(await page.next("salvage list", iad)).toContain((await bad.digest()).node);
+    await page.next("salvage replay", { ...iad, WRITER: bad.name });
+    await page.next("salvage dismiss", iad);
+    await page.next("verify");
   });
 
-  test("start with a new base after the store has lost everything", async () => {
-    await client("fra", 0).transact([start("l1", "kept")]);
-    await covered("fra");
-    const store = fileURLToPath(fleet.checkpoints);
-    renameSync(join(store, "v1/fra"), join(store, "v1/fra-lost"));
-    await client("fra", 0).transact([start("l2", "kept")]);
-    await until("the store has a new base", async () => (await checkpoints("fra"))[0]?.level === "base", 60_000);
-    const newest = await covered("fra");
-    expect((await fleet.patina("checkpoint", "verify", newest, "--region", "fra")).stdout).toContain("whole");
-  });
-
-  test("restore a node that lost its disk, which then catches up", async () => {
-    await covered("iad");
-    const lost = agent("iad", 2);
-    const steps = new Runbook("lost-node", fleet.patina);
-    await lost.kill();
-    await until("the other members notice the failure", async () => {
-      const { members } = await client("iad", 0).request<{ members: { state: string }[] }>("/v1/members");
-      return members.some(({ state }) => state === "dead");
-    });
-    expect(await steps.next("members", { REGION: "iad" })).toMatch(/dead/);
-    await lost.loseDisk();
-    await client("iad", 0).transact([start("m4", "web")]);
-    await lost.start();
-    await fleet.untilEqual("iad");
-    expect(await cpusOf(client("iad", 2), "web")).toHaveLength(4);
-    await steps.next("verify", { REGION: "iad" });
-    expect(steps.left).toEqual([expect.stringContaining("members evict")]); // This node has returned.
-    expect(lost.log()).toContain("this node starts from a checkpoint");
-  });
-});
-
-describe("bad data that has spread", { timeout: 300_000 }, () => {
-  test("is removed everywhere by a rollback, also from a member that was down, and good writes are replayed", async () => {
-    await client("iad", 0).transact([start("good", "bank", 7)]);
-    await fleet.untilEqual("iad");
-    const id = await covered("iad");
-    const other = await digestsOf("fra", agents("fra"));
-
-    // One member writes bad rows and another one good rows. A third member goes down with bad rows that the others may lack.
-    for (let i = 0; i < 100; i++) await client("iad", 1).transact([start(`p${i}`, "bank", 666)]);
-    await client("iad", 1).transact([start("good", "bank", 666)]);
-    await client("iad", 0).transact([start("later", "bank", 8)]);
-    await fleet.untilEqual("iad");
-    await agent("iad", 2).kill();
-    expect(await cpusOf(client("iad", 0), "bank")).toHaveLength(102);
-
-    const steps = new Runbook("bad-data", fleet.patina);
-    const iad = { REGION: "iad", CHECKPOINT: id };
-    expect(await steps.next("checkpoint list", iad)).toContain(id);
-    const some = { ...iad, WHERE: "id LIKE 'p1_'" };
-    expect(await steps.next("region undo", some)).toContain("10 rows to write");
-    await steps.next("region undo", some);
-    await fleet.untilEqual("iad");
-    expect(await cpusOf(client("iad", 0), "bank")).toHaveLength(92);
-    expect(await steps.next("region rollback", iad)).toMatch(/machines +102/);
-    const told = await steps.next("region rollback", iad);
-    expect(told).toContain("iad is generation 2");
-    expect(told.match(/begun anew/g)).toHaveLength(2);
-    expect(told.match(/unreachable/g)).toHaveLength(1);
-    expect(await cpusOf(client("iad", 0), "bank")).toEqual([["good", 7]]);
-
-    await agent("iad", 2).start();
-    await fleet.untilEqual("iad");
-    expect(await cpusOf(client("iad", 2), "bank")).toEqual([["good", 7]]);
-    expect(await digestsOf("fra", agents("fra"))).toEqual(other);
-
-    const poisoner = (await client("iad", 1).request<{ node: string }>("/v1/digest")).node;
-    const salvaged = agents("iad").map(({ nodeDir }) => `${nodeDir}.replaced-by-generation-2/salvage.ndjson`);
-    expect(salvaged.filter((path) => !existsSync(path))).toEqual([]);
-    expect(await steps.next("salvage list", { ...iad, GENERATION: "2" })).toContain(poisoner);
-    await steps.next("salvage replay", { ...iad, GENERATION: "2", WRITER: poisoner });
-    await steps.next("salvage dismiss", { ...iad, GENERATION: "2" });
-    await fleet.untilEqual("iad");
-    for (const i of [0, 1, 2])
-      expect(await cpusOf(client("iad", i), "bank")).toEqual([
-        ["good", 7],
-        ["later", 8],
-      ]);
-    await untilConsistent(fleet, 20_000);
-    await steps.next("verify");
-    expect(steps.left).toEqual([]);
-  });
-
-  test("stays if the rollback names a time before the first checkpoint", async () => {
-    const unknown = await fleet.patina("region", "rollback", "iad", "--to", "2020-01-01T00:00:00Z");
-    expect(unknown.status).toBe(3);
-    const home = dirname(agent("iad", 0).nodeDir);
-    expect(readdirSync(home).filter((name) => name.includes("generation-3"))).toEqual([]);
-  });
-});
-
-describe("a lost global tier", { timeout: 300_000 }, () => {
-  test("is rebuilt from the regions alone, or restored from a checkpoint and then updated by them", async () => {
-    const steps = new Runbook("lost-global-tier", fleet.patina);
-    await untilConsistent(fleet, 20_000);
-    expect(await steps.next("global rebuild")).toContain("global is generation 2");
-    await untilConsistent(fleet, 60_000);
-    expect(await resultOf("bank")).toBe("found");
-
-    await patina("checkpoint", "create", "--global");
-    await client("fra", 0).transact([start("f1", "after")]);
-    await untilConsistent(fleet, 20_000);
-    await fleet.loseDisks("global");
-    await steps.next("global restore");
-    await fleet.startAgents("global");
-    await untilConsistent(fleet, 60_000);
-    expect(await resultOf("after")).toBe("found");
-    await steps.next("verify");
-    expect(steps.left).toEqual([]);
-  });
-});
-
-describe("a lost region", { timeout: 300_000 }, () => {
-  test("is restored from its newest checkpoint, and the index is correct again", async () => {
-    await client("fra", 0).transact([start("f2", "back")]);
-    await fleet.untilEqual("fra");
-    await covered("fra");
-    const before = await digestsOf("fra", agents("fra"));
+  runbook("lost-region", { stopping: "fra" }, async (page) => {
+    const hosts = fleet.hosts("fra");
+    await untilCheckpointed(fleet.host("fra-1"));
     await fleet.loseDisks("fra");
-    const steps = new Runbook("lost-region", fleet.patina);
-    const fra = { REGION: "fra" };
+    proxy.set({ kind: "reset" });
+    for (const host of hosts) host.launch();
+    await until(
+      "the agents wait",
+      () => hosts.every((host) => host.log().includes("waits for the store")),
+      NOTICED_WITHIN_MS,
+    );
+    for (const host of hosts) expect((await host.readiness()).ready).toBe(false);
+    proxy.set(undefined);
     await fleet.startAgents("fra");
-    await steps.next("verify");
-    expect(await steps.next("region restore", fra)).toContain("generation");
-    expect(await steps.next("region restore", fra)).toContain("as generation 2");
+    await page.next("verify");
+    await expectRows(fleet, "fra");
+
+    expect(await page.next("region restore", FRA)).toContain("machines 16");
+    expect(await page.next("region restore", FRA)).toContain("as generation 2");
+    await page.next("verify");
+  });
+
+  runbook("lost-global-tier", { stopping: "global" }, async (page) => {
+    expect(await page.next("global rebuild")).toContain("global is generation 2");
+    await fleet.loseDisks("global");
+    await fleet.machines.spread("meanwhile", 1, fleet.workers);
+    await fleet.startAgents("global");
+    await page.next("global restore");
+    expect(await fleet.client("global-1").request("/v1/apps/meanwhile/placement")).toMatchObject({ result: "found" });
+    await page.next("verify");
+  });
+
+  runbook("lost-bucket", {}, async (page) => {
+    await untilCheckpointed(fleet.host("iad-1"));
+    proxy.set({ kind: "reset" }, { isHit: (method) => method === "PUT" }); // Or the agents might be quicker than the operator.
+    await emptyStore("iad");
+    expect(await page.nextFails("checkpoint verify", IAD)).toContain("missing");
+    proxy.set(undefined);
+    await fleet.machines.spread("web", 1, fleet.hosts("iad"));
+    await untilCheckpointed(fleet.host("iad-1"));
+    for (const command of ["create", "drill", "info", "verify"]) await page.next(`checkpoint ${command}`, IAD);
+  });
+
+  runbook("damaged-checkpoint", {}, async (page) => {
+    const { client } = fleet.host("fra-1");
+    const rows = Array.from({ length: BALLAST.rows }, (_, n) =>
+      JSON.stringify({ id: `d${n}`, app: "large", state: "stopped", address: "x".repeat(BALLAST.bytes) }),
+    );
+    for (let at = 0; at < rows.length; at += BALLAST.atOnce)
+      await client.load("machines", Buffer.from(rows.slice(at, at + BALLAST.atOnce).join("\n")));
+    const { id } = await client.request<{ id: string }>("/v1/checkpoints", { method: "POST" });
+    const damaged = must((await readManifest(objects, "fra", id)).content.chunks[1], "a second object").id;
+    const key = `v1/fra/img/${damaged.slice(0, 2)}/${damaged}`;
+    const bytes = must(await objects.get(key), key);
+    await objects.delete(key);
+    await objects.putIfAbsent(key, bytes.fill(0, 10, 50));
+    expect(await page.nextFails("checkpoint drill", FRA)).toContain(damaged);
+    await page.next("checkpoint create", FRA);
+    await page.next("checkpoint drill", FRA);
+    expect(await page.next("checkpoint verify", { ...FRA, CHECKPOINT: id })).toContain("whole");
+    await client.transact(["DELETE FROM machines WHERE app = 'large'"]);
+  });
+
+  runbook("lost-node", { stopping: "iad-3", unlisted: "iad-3" }, async (page) => {
+    const [first, lost] = [fleet.host("iad-1"), fleet.host("iad-3")];
+    const { node } = await lost.digest();
+    const isGone = async (): Promise<boolean> =>
+      (await first.members()).some(({ state }) => state === "dead" || state === "left");
+    await lost.loseDisk();
+    await until("the others notice it", isGone, NOTICED_WITHIN_MS);
+    expect(await page.next("members", IAD)).toContain("dead");
+    await fleet.machines.spread("web", 1, [first]);
+    const logged = lost.log().length;
+    await lost.start();
+    expect(lost.log().slice(logged)).toContain("this node starts from a checkpoint");
+    await page.next("verify", IAD);
+    await expectRows(fleet, "iad");
+
+    await fleet.machines.stop(fleet.machines.running().filter(({ worker }) => worker === lost));
+    await fleet.untilEqual("iad");
+    await fleet.remove(lost);
+    await until("the others notice it", isGone, NOTICED_WITHIN_MS);
+    await page.next("members evict", { ...IAD, NODE: node });
+  });
+
+  // The region's tokens are lost too, so its own agents refuse the observer for good.
+  test("lost-region-and-checkpoints", { timeout: 240_000 }, async ({ annotate }) => {
+    const observer = await Observer.start(fleet, { at: ({ cluster }) => cluster !== "fra" });
+    const page = new Runbook("lost-region-and-checkpoints", fleet.patina);
+    await fleet.loseDisks("fra");
+    await emptyStore("fra");
+    expect(await page.next("checkpoint list", FRA)).toContain("(none)");
     await fleet.startAgents("fra");
-    await fleet.untilEqual("fra");
-    expect(await digestsOf("fra", agents("fra"))).toEqual(before);
-    await untilConsistent(fleet, 60_000);
-    await steps.next("verify");
-    expect(steps.left).toEqual([]);
-    expect(await resultOf("back")).toBe("found");
+    await fleet.machines.register(fleet.machines.running().filter(({ worker }) => worker.cluster === "fra"));
+    await page.next("region readmit", FRA);
+    await page.next("verify");
+    expect(page.left).toEqual([]);
+    await expectRows(fleet, "fra");
+    await observer.untilRight();
+    const report = await observer.stop();
+    await annotate(`lost-region-and-checkpoints: other hosts ${longest(report.findings)}`);
+    expect(report).toMatchObject({ dead: 0, silentSeconds: 0 });
   });
 });
-
-async function resultOf(app: string): Promise<string> {
-  const router = fleet.client("global-1");
-  return (await router.request<{ result: string }>(`/v1/apps/${app}/placement`, { accept: [404, 503] })).result;
-}

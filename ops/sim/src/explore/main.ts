@@ -12,6 +12,8 @@
  */
 import { parseArgs } from "node:util";
 import { messageOf } from "@patina/base";
+import { exploreCheckpoints } from "./checkpoints/explore-checkpoints.js";
+import { CHECKPOINT_SCOPES, isCheckpointScope } from "./checkpoints/model.js";
 import { exploredCluster } from "./explored-cluster.js";
 import { replay } from "./replay.js";
 import { isScope, type ScopeName, SCOPES } from "./scopes.js";
@@ -99,6 +101,17 @@ function playRandomly(name: ScopeName, seconds: number, seed: number): boolean {
   return isRight;
 }
 
+async function exploreStore(name: keyof typeof CHECKPOINT_SCOPES, seconds: number): Promise<boolean> {
+  const untilMs = performance.now() + seconds * 1000;
+  const scope = CHECKPOINT_SCOPES[name];
+  say(`${name}: ${scope.about}`);
+  const { isWhole, states, problems } = await exploreCheckpoints(scope, { isOver: () => performance.now() > untilMs });
+  say(
+    [`  ${isWhole ? "whole" : "out of time"}: ${states} states; ${problems.length} problems`, ...problems].join("\n  "),
+  );
+  return problems.length === 0;
+}
+
 /** The history for `--replay`. */
 function replayOf(name: ScopeName | TierScopeName, history: readonly string[]): string {
   return `${name} | ${history.join(" · ")}`;
@@ -114,17 +127,19 @@ function summaryOf({ isWhole, states, depth, findings, reached }: Explored, seco
 const { values, positionals } = parseOrder();
 const seconds = Number(values.seconds);
 if (!(seconds > 0)) fail(`--seconds ${values.seconds} is no time`);
-const names = positionals.map((name) =>
-  isScope(name) || isTierScope(name) ? name : fail(`there is no scope "${name}"`),
-);
+const names = positionals
+  .filter((name) => !isCheckpointScope(name))
+  .map((name) => (isScope(name) || isTierScope(name) ? name : fail(`there is no scope "${name}"`)));
 if (values.replay !== undefined) process.exitCode = playOne(values.replay) ? 0 : 1;
-else if (names.length === 0) {
-  for (const [name, { about }] of Object.entries({ ...SCOPES, ...TIER_SCOPES })) say(`${name.padEnd(14)}${about}`);
+else if (positionals.length === 0) {
+  for (const [name, { about }] of Object.entries({ ...SCOPES, ...TIER_SCOPES, ...CHECKPOINT_SCOPES }))
+    say(`${name.padEnd(14)}${about}`);
 } else {
   const seed = values.random === undefined ? undefined : Number(values.random);
   const results = names.map((name) => {
     if (seed === undefined) return exploreOne(name, seconds);
     return isTierScope(name) ? fail("--random is for scopes of one cluster") : playRandomly(name, seconds, seed);
   });
+  for (const name of positionals.filter(isCheckpointScope)) results.push(await exploreStore(name, seconds));
   process.exitCode = results.every(Boolean) ? 0 : 1;
 }

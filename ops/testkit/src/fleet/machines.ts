@@ -57,12 +57,17 @@ export class Machines {
   /** Each worker writes the rows of its machines at its own agent. */
   async start(wanted: readonly NewMachine[]): Promise<Machine[]> {
     const machines = wanted.map((machine) => this.#create(machine));
+    await this.register(machines);
+    return machines;
+  }
+
+  /** Writes the rows of running machines, as their workers do again after a loss. */
+  async register(machines: readonly Machine[]): Promise<void> {
     await inBatches(machines, async (worker, batch) => {
       const body = batch.map(({ id, app, address }) => ({ id, app, address, worker: worker.name, state: "started" }));
       await worker.client.request("/v1/tables/machines/rows", { method: "PUT", body });
       for (const machine of batch) this.#lifeOf(machine).registeredMs = performance.now();
     });
-    return machines;
   }
 
   /** Ends machines, and lets their workers delete the rows. */

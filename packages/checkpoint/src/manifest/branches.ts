@@ -5,6 +5,7 @@
 import { AppError, Ranges } from "@patina/base";
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import type { ObjectStore } from "../object-store.js";
+import { openedBy } from "./generation.js";
 import { type IdParts, manifestKey } from "./keys.js";
 import { type Manifest, parseManifest } from "./manifest.js";
 
@@ -47,14 +48,19 @@ function versionsIn({ holdings }: Held): number {
 
 /**
  * The ids of the tips in the generation of the first entry. If that entry cannot be read, it is the only one, so that the caller
- * meets and reports its damage.
+ * meets and reports its damage. The checkpoint that opened the generation competes too, if `isUsable` accepts it: all others may be
+ * those of an empty agent.
  */
 export async function findTips(
   objects: ObjectStore,
   cluster: string,
   newestFirst: readonly CatalogEntry[],
+  isUsable: (id: string) => Promise<boolean> = async () => true,
 ): Promise<string[]> {
   const ids = comparedOf(newestFirst).map(({ id }) => id);
+  const generation = newestFirst[0]?.generation ?? 0;
+  const opening = generation > 1 ? await openedBy(objects, cluster, generation) : undefined;
+  if (opening !== undefined && (await isUsable(opening))) ids.push(opening);
   if (ids.length <= 1) return ids;
   const read = new Map<string, Manifest | undefined>();
   await forEachConcurrent(ids, READS_AT_ONCE, async (id) => void read.set(id, await ifReadable(objects, cluster, id)));

@@ -95,7 +95,12 @@ export class ChainSearch {
     const candidates = this.#candidates;
     if (typeof candidates === "string") return this.damaged.length === 0 ? [candidates] : [];
     const usable = this.damaged.length === 0 ? candidates : await this.#withoutDamage(candidates);
-    return findTips(this.#objects, this.#cluster, usable[0]?.generation === OPENING ? usable.slice(0, 1) : usable);
+    const compared = usable[0]?.generation === OPENING ? usable.slice(0, 1) : usable;
+    return findTips(this.#objects, this.#cluster, compared, async (id) => this.#isUsable(id));
+  }
+
+  async #isUsable(id: string): Promise<boolean> {
+    return this.damaged.length === 0 || (!this.#unreadable.has(id) && !(await this.#buildsOnDamage(id)));
   }
 
   async #withoutDamage(candidates: readonly CatalogEntry[]): Promise<CatalogEntry[]> {
@@ -104,7 +109,7 @@ export class ChainSearch {
       if (usable.length >= COMPARED_MAX || entry.generation !== (usable[0] ?? entry).generation) break;
       if (index % READ_AHEAD === 0)
         await this.#readParents(candidates.slice(index, index + READ_AHEAD).map(({ id }) => id));
-      if (!this.#unreadable.has(entry.id) && !(await this.#buildsOnDamage(entry.id))) usable.push(entry);
+      if (await this.#isUsable(entry.id)) usable.push(entry);
     }
     return usable;
   }

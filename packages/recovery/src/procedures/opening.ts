@@ -19,19 +19,20 @@ import {
   takeCheckpoint,
 } from "@patina/checkpoint";
 import { mapLimited } from "@patina/fleet";
-import { becomeImage, createEmptyImage, prepareSuccession, takeDelta } from "@patina/store";
+import { becomeImage, createImage, prepareSuccession, takeDelta } from "@patina/store";
 import { newNodeId } from "@patina/system";
 import { tipOf, withRestoredState } from "../restoring/restore-aside.js";
 import { factsOfCheckpoint } from "../taking/facts.js";
 import type { AskedAgent } from "./agents.js";
 import { readOnly, testRestorePrefix } from "./checkpoint-store.js";
+import { createFreshIndex } from "./fresh-index.js";
 import type { RestoreCluster } from "./request.js";
 import { type TokenWitness, validTokens, witnessAt, witnessIn } from "./tokens.js";
 
 interface Data {
   /** A temporary file. */
   readonly database: string;
-  /** None for an empty start. */
+  /** None for a rebuilt index. */
   readonly branches: readonly Chain[];
   readonly damaged: readonly Damaged[];
 }
@@ -84,7 +85,10 @@ async function withData<T>(restore: RestoreCluster, own: ObjectStore, use: (data
   const dir = await mkdtemp(prefix);
   try {
     const database = join(dir, DATABASE_FILE);
-    createEmptyImage(database, cluster);
+    const wallMs = Math.floor(await own.now());
+    if (restore.isDryRun === true)
+      createImage(database, { name: cluster, schemaSql: "", rows: [] }, { node: newNodeId(), wallMs });
+    else await createFreshIndex(database, restore, wallMs);
     return await use({ database, branches: [], damaged: [] });
   } finally {
     await rm(dir, { recursive: true, force: true });

@@ -7,7 +7,7 @@ export interface RestoreCluster {
   readonly fleet: Fleet;
   /** A region, or `global`. */
   readonly cluster: string;
-  /** A checkpoint id, a time, or `latest`; undefined to start empty. */
+  /** A checkpoint id, a time, or `latest`; undefined to rebuild the global index from the regions. */
   readonly from: string | undefined;
   /** Another fleet's store, from which the data is copied. */
   readonly source?: ObjectStore | undefined;
@@ -31,7 +31,7 @@ const counts = z.record(z.string(), z.number());
 export const planSchema = z.object({
   cluster: z.string(),
   generation: z.number(),
-  /** Null for an empty start. */
+  /** Null for a rebuilt index. */
   checkpoint: z.string().nullable(),
   /** The last checkpoints of further branches, whose writes are included. */
   merged: z.array(z.string()),

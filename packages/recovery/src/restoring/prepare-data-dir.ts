@@ -133,7 +133,7 @@ async function beginFromIntact(
   });
   for (let branches = await search.next(); branches !== undefined; branches = await search.next()) {
     try {
-      await beginFrom({ ...start, objects, branches, fence });
+      await beginFrom({ ...start, objects, ...inOrder(branches, now.opened), fence });
       return true;
     } catch (thrown) {
       search.reject(tipOf(branches[0]).id, thrown);
@@ -142,6 +142,13 @@ async function beginFromIntact(
   const { opened } = now;
   if (opened === undefined || opened.manifestId === null) return false;
   return beginFromOpening(start, objects, { opened, fence, hasOwn: own.length > 0 });
+}
+
+/** If the generation's opening is a branch, the node starts from that one, since only that sets up the generation's fence. */
+function inOrder(branches: Branches, opened: GenerationRecord | undefined): Pick<BeginFrom, "branches" | "opened"> {
+  const opening = branches.find((chain) => tipOf(chain).id === opened?.manifestId);
+  if (opened === undefined || opening === undefined) return { branches };
+  return { branches: [opening, ...branches.filter((chain) => chain !== opening)], opened };
 }
 
 /** Every member must start from the same state here, so no older checkpoint can replace a damaged one. */

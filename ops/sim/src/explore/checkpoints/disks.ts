@@ -1,0 +1,146 @@
+/** Takes the model's steps on real databases and a real store in one directory, with the code of agents and of `patina region restore`. */
+import { copyFileSync, mkdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { must } from "@patina/base";
+import {
+  listCheckpoints,
+  manifestHoldings,
+  type ObjectStore,
+  OPENING,
+  openObjectStore,
+  readManifest,
+  takeCheckpoint,
+} from "@patina/checkpoint";
+import { factsOfCheckpoint, PLAINTEXT, prepareDataDir, restoreCluster } from "@patina/recovery";
+import { generationIn, mergeImages, queryImage, SqliteStore, takeDelta, takeImage, TOKENS } from "@patina/store";
+import { FIRST, partsOf } from "./model.js";
+
+const CLUSTER = "iad";
+const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);";
+const HOSTS = [0, 1];
+const ignore = (): void => undefined;
+
+let databases = 0;
+
+export class Disks {
+  readonly #dir: string;
+  readonly #objects: ObjectStore;
+
+  constructor(dir: string) {
+    this.#dir = dir;
+    mkdirSync(join(dir, "store"), { recursive: true });
+    this.#objects = openObjectStore(pathToFileURL(join(dir, "store")).href);
+  }
+
+  async begin(): Promise<void> {
+    for (const fact of FIRST) await this.#write(0, fact);
+    await this.#checkpoint(0);
+    await this.#start(1);
+  }
+
+  /** The ids of a host's rows and tokens. */
+  idsAt(host: number): string[] {
+    return queryImage(this.#database(host), `SELECT id FROM t UNION SELECT id FROM ${TOKENS.rows} ORDER BY id`).map(
+      String,
+    );
+  }
+
+  async take(step: string, fact?: string): Promise<void> {
+    const { verb, host } = partsOf(step);
+    if (fact !== undefined) return this.#write(host, fact);
+    if (verb === "checkpoint") return this.#checkpoint(host);
+    if (verb === "meet") return this.#meet();
+    if (verb === "restore" || verb === "rollback") return this.#restore(verb);
+    if (verb !== "lose" && verb !== "empty") return undefined;
+    const generation = generationIn(this.#database(host));
+    rmSync(this.#nodeDir(host), { recursive: true, force: true });
+    return verb === "lose" ? this.#start(host) : this.#open(host, ignore, generation);
+  }
+
+  #nodeDir(host: number): string {
+    return join(this.#dir, String(host), "node");
+  }
+
+  #database(host: number): string {
+    return join(this.#nodeDir(host), "state.db");
+  }
+
+  #open<T>(host: number, use: (store: SqliteStore) => T, generation = 1): T {
+    mkdirSync(this.#nodeDir(host), { recursive: true });
+    const store = new SqliteStore({
+      path: this.#database(host),
+      cluster: { name: CLUSTER, generation },
+      node: String(host + 1).repeat(32),
+      newDbId: () => String(++databases).padStart(16, "0"),
+      schemaSql: SCHEMA,
+    });
+    try {
+      return use(store);
+    } finally {
+      store.close();
+    }
+  }
+
+  async #start(host: number): Promise<void> {
+    await prepareDataDir({
+      objects: this.#objects,
+      cluster: CLUSTER,
+      nodeDir: this.#nodeDir(host),
+      bootstrap: true,
+      say: ignore,
+    });
+  }
+
+  async #write(host: number, fact: string): Promise<void> {
+    const row = {
+      table: fact[1] === "t" ? TOKENS.table : "t",
+      values: { id: fact.slice(1) },
+      deleted: fact.startsWith("-"),
+    };
+    const nowMs = await this.#objects.now();
+    const [outcome] = this.#open(host, (store) => store.commit([{ kind: "rows", rows: [row] }], nowMs));
+    if (outcome?.ok === false) throw outcome.error;
+  }
+
+  #meet(): void {
+    mergeImages(this.#database(0), this.#database(1));
+    copyFileSync(this.#database(0), this.#database(1));
+  }
+
+  /** A delta after the newest checkpoint that one can follow, or else a base. */
+  async #checkpoint(host: number): Promise<void> {
+    const [objects, database, path] = [this.#objects, this.#database(host), join(this.#dir, "taken")];
+    const taker = { node: String(host), origin: "0".repeat(48), version: "explorer" };
+    const atMs = await objects.now();
+    const own = (await listCheckpoints(objects, CLUSTER)).filter(
+      ({ generation }) => generation === generationIn(database),
+    );
+    rmSync(path, { force: true });
+    for (const { id } of own.reverse()) {
+      const parent = await readManifest(objects, CLUSTER, id);
+      const delta = takeDelta(database, manifestHoldings(parent), path);
+      if (delta.kind !== "delta") continue;
+      const facts = factsOfCheckpoint(delta.facts, taker, { level: "d0", atMs, parent });
+      return void (await takeCheckpoint({ objects, cluster: CLUSTER, path, facts }));
+    }
+    const facts = factsOfCheckpoint(await takeImage(database, path), taker, { level: "base", atMs });
+    await takeCheckpoint({ objects, cluster: CLUSTER, path, facts });
+  }
+
+  /** The hosts are down meanwhile, and start afterwards. A rollback goes to the very first checkpoint. */
+  async #restore(reason: "restore" | "rollback"): Promise<void> {
+    const first = (await listCheckpoints(this.#objects, CLUSTER)).find(({ generation }) => generation !== OPENING);
+    await restoreCluster({
+      fleet: { regions: { [CLUSTER]: [] }, global: [], checkpoints: this.#objects.url },
+      cluster: CLUSTER,
+      from: reason === "restore" ? "latest" : must(first, "a checkpoint").id,
+      mode: "replace",
+      reason,
+      claimant: PLAINTEXT,
+      onProgress: ignore,
+      say: ignore,
+    });
+    for (const host of HOSTS) await this.#start(host);
+  }
+}

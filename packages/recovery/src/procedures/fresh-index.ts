@@ -1,0 +1,40 @@
+/** Builds the global index from what the regions say now. An index that started empty would hide running apps until they publish again. */
+import { appNameProblem, messageOf, type RowWrite } from "@patina/base";
+import { agentsOf, findRegionAgent, findRouter, type Fleet, GLOBAL_CLUSTER, mapLimited } from "@patina/fleet";
+import { heartbeatWrite, type PlacementClass, placementWrites } from "@patina/router";
+import { createImage } from "@patina/store";
+import { newNodeId } from "@patina/system";
+import type { RestoreCluster } from "./request.js";
+
+const LIST_WITHIN_MS = 120_000;
+/** Enough for a router until the region's next heartbeat. */
+const APIS_MAX = 8;
+/** Whatever a region publishes itself is later than this stamp. */
+const EARLIEST = 1n;
+
+/** A region that does not answer is left out, and publishes its rows when it returns. */
+export async function createFreshIndex(path: string, { fleet, say }: RestoreCluster, wallMs: number): Promise<void> {
+  const { sql } = await (await findRouter(fleet)).request<{ sql: string }>("/v1/schema");
+  const rows = await mapLimited(Object.keys(fleet.regions), async (region) =>
+    rowsOf(fleet, region, wallMs).catch((thrown: unknown) => {
+      say(`the index lacks ${region} until it publishes again: ${messageOf(thrown)}`);
+      return [];
+    }),
+  );
+  createImage(path, { name: GLOBAL_CLUSTER, schemaSql: sql, rows: rows.flat() }, { node: newNodeId(), wallMs });
+}
+
+async function rowsOf(fleet: Fleet, region: string, wallMs: number): Promise<RowWrite[]> {
+  const client = await findRegionAgent(fleet, region);
+  const { generation } = await client.request<{ generation: number }>("/v1/border");
+  const { apps } = await client.request<{ apps: { app: string; class: PlacementClass }[] }>("/v1/apps", {
+    timeoutMs: LIST_WITHIN_MS,
+  });
+  const rows = apps
+    .filter(({ app }) => appNameProblem(app) === undefined)
+    .map((it) => ({ ...it, highWater: EARLIEST }));
+  const agents = agentsOf(fleet, region);
+  const apis = agents.slice(0, APIS_MAX).map(({ api }) => api);
+  const beat = { generation, highWater: EARLIEST, apis, agents: agents.length, apps: rows.length, location: undefined };
+  return [heartbeatWrite(region, beat, Number(EARLIEST), wallMs), ...placementWrites(region, generation, rows)];
+}

@@ -6,7 +6,7 @@ import { PatinaClient } from "@patina/api/client";
 import { EXIT } from "@patina/base";
 import { type Fleet, type Host, Observer, outputOf, runAgent, runPatina, succeeds, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { agentsIn, startQuietFleet } from "../testing/fleets.js";
 import { expectRows, generationAt, machinesAt } from "../testing/restores.js";
 
 let fleet: Fleet;
@@ -39,6 +39,10 @@ describe("a restore", { timeout: 120_000 }, () => {
       stderr: expect.stringContaining("iad is running (iad-1, iad-2)") as string,
     });
     expect(await patina(...RESTORE, "--dry-run")).toMatch(/restored rows .*machines 6[^]*taken back +none/);
+    const outdated = join(fleet.dir, "outdated.json");
+    const regions = { iad: [{ name: "former", api: `https://${fleet.host("iad-1").dns}` }] }; // A worker leaves this port unused.
+    writeFileSync(outdated, JSON.stringify({ ...agentsIn(fleet), regions }));
+    expect((await fleet.patina(...RESTORE, "--fleet", outdated)).stderr).toContain("it answers the routers");
     expect(stored()).toEqual(before);
   });
 

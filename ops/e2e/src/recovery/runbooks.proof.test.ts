@@ -1,11 +1,11 @@
 /** Follows the runbooks as printed, on the default fleet with a real S3 server. The rows and the observer judge each one. */
-import { readdirSync } from "node:fs";
-import { dirname } from "node:path";
+import { readdirSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { must } from "@patina/base";
 import { needs } from "@patina/base/testing";
 import { listCheckpoints, type ObjectStore, openObjectStore, readManifest } from "@patina/checkpoint";
 import { CEPH_PROGRAMS, type FaultProxy, startCephServer, startFaultProxy } from "@patina/checkpoint/testing";
-import { type Finding, Fleet, Observer, Runbook, until } from "@patina/testkit";
+import { type Finding, Fleet, Observer, outputOf, Runbook, runPatina, until } from "@patina/testkit";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { expectRows, machinesAt, untilCheckpointed } from "../testing/restores.js";
 
@@ -78,6 +78,22 @@ describe("with checkpoints in S3", needs(...CEPH_PROGRAMS), () => {
     fleet = await Fleet.start({ checkpoints: objects.url });
     return async () => fleet.stop();
   }, 120_000);
+
+  test("a host that may not delete is told so, unless its fleet was made for that", async () => {
+    const dir = ["--dir", join(fleet.dir, "patina-fleet")];
+    const { config, env } = fleet.host("iad-1");
+    proxy.set({ kind: "error", status: 403, code: "AccessDenied" }, { isHit: (method) => method === "DELETE" });
+    onTestFinished(() => proxy.set(undefined));
+    const { status, stdout, stderr } = await runPatina(["check", config], env);
+    expect([status, stdout + stderr]).toEqual([78, expect.stringContaining("--retention none")]);
+    await outputOf(runPatina(["check", config], { ...env, PATINA__CHECKPOINT__RETENTION: "none" }));
+    await outputOf(runPatina(["fleet", "init", "iad", "--retention", "none", ...dir]));
+    const file = join(fleet.dir, "again.machine");
+    await outputOf(
+      runPatina(["fleet", "add", "iad", "iad-1", "--address", fleet.host("iad-1").address, "--out", file, ...dir]),
+    );
+    expect(readFileSync(file, "utf8")).toMatch(/retention = \W+none/);
+  }, 60_000);
 
   runbook("bad-data", { stopping: "iad", unlisted: "iad-3" }, async (page) => {
     const [good, bad, down] = [fleet.host("iad-1"), fleet.host("iad-2"), fleet.host("iad-3")];
@@ -154,7 +170,7 @@ describe("with checkpoints in S3", needs(...CEPH_PROGRAMS), () => {
   runbook("damaged-checkpoint", {}, async (page) => {
     const { client } = fleet.host("fra-1");
     const rows = Array.from({ length: BALLAST.rows }, (_, n) =>
-      JSON.stringify({ id: `d${n}`, app: "large", state: "stopped", address: "x".repeat(BALLAST.bytes) }),
+      JSON.stringify({ id: `d${n}`, app: "large", state: "destroyed", address: "x".repeat(BALLAST.bytes) }),
     );
     for (let at = 0; at < rows.length; at += BALLAST.atOnce)
       await client.load("machines", Buffer.from(rows.slice(at, at + BALLAST.atOnce).join("\n")));

@@ -8,6 +8,7 @@ import { TOKENS } from "@patina/store";
 import { systemNow } from "@patina/system";
 import { quarantineOf, refuseLocalData } from "./local-agents.js";
 import type { RestoreCluster, RestoredAgent, RestorePlan } from "./request.js";
+import { answersRouters } from "./routers.js";
 
 export interface AskedAgent extends FleetAgent {
   readonly node: string;
@@ -71,16 +72,17 @@ export async function refuseForeignStore(
 }
 
 /** Throws unless the cluster is in the state that the request expects. */
-export function refuseUnfit(restore: RestoreCluster, running: readonly AskedAgent[]): void {
-  const { cluster, mode, isDryRun, from } = restore;
+export async function refuseUnfit(restore: RestoreCluster, running: readonly AskedAgent[]): Promise<void> {
+  const { fleet, cluster, mode, isDryRun, from } = restore;
   if (mode === "rollback" && running.length === 0 && (isDryRun !== true || from !== undefined)) {
     throw new AppError("region-unreachable", `no agent of ${cluster} answers`, {
       hint: "Are they running, and is the port open? `restore` works without them.",
     });
   }
   if (isDryRun === true || mode === "rollback") return;
-  if (mode === "restore" && running.length > 0) {
-    throw new AppError("data-dir-not-empty", `${cluster} is running (${namesOf(running)}), so nothing was changed`, {
+  if (mode === "restore" && (running.length > 0 || (await answersRouters(fleet, cluster)))) {
+    const who = namesOf(running) || "it answers the routers, though not this machine";
+    throw new AppError("data-dir-not-empty", `${cluster} is running (${who}), so nothing was changed`, {
       hint: "Agents with empty disks restore themselves. --replace takes a running cluster back to the checkpoint; --dry-run shows what that changes.",
     });
   }

@@ -1,5 +1,6 @@
 /** Describes the state that a restore gives a cluster. The rows are counted in the restored database itself. */
 import { PatinaClient } from "@patina/api/client";
+import { OPENING } from "@patina/checkpoint";
 import { describeImage } from "@patina/store";
 import { tipOf } from "../restoring/restore-aside.js";
 import type { AskedAgent } from "./agents.js";
@@ -15,9 +16,10 @@ export async function planOf(
   generation: number,
 ): Promise<RestorePlan> {
   const { digest, tables } = describeImage(database);
-  const tips = branches.map(tipOf);
-  const [checkpoint = null, ...merged] = tips.map(({ id }) => id);
-  const takenAtMs = checkpoint === null ? atMs : Math.max(...tips.map((tip) => tip.takenAtMs));
+  const [checkpoint = null, ...merged] = branches.map((chain) => tipOf(chain).id);
+  // The rows of an earlier restore's opening are as old as the checkpoint that it builds on.
+  const taken = branches.map((chain) => chain.findLast((it) => it.generation !== OPENING) ?? tipOf(chain));
+  const takenAtMs = checkpoint === null ? atMs : Math.max(...taken.map((it) => it.takenAtMs));
   const manifests = [...new Map(branches.flat().map((manifest) => [manifest.id, manifest])).values()];
   const chunks = manifests.flatMap(({ content }) => content.chunks);
   return {

@@ -28,7 +28,7 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
 
   let plan = await interruptedPlan(restore, objects);
   if (plan === undefined) {
-    refuseUnfit(restore, running);
+    await refuseUnfit(restore, running);
     const generation = await nextGeneration(restore, objects, running);
     say("building and checking the new state on this machine");
     plan = await withOpening(restore, objects, running, async (opening) => {

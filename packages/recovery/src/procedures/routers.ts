@@ -1,8 +1,10 @@
 /** Waits until the routers answer from a restored cluster. */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
+import { AppError } from "@patina/base";
 import {
   checkIndex,
+  findRouter,
   type Fleet,
   type FleetAgent,
   GLOBAL_CLUSTER,
@@ -26,6 +28,19 @@ const POLL_MS = 500;
 
 export async function regionsAt(router: PatinaClient): Promise<readonly KnownRegion[]> {
   return (await router.request<{ regions: KnownRegion[] }>("/v1/regions")).regions;
+}
+
+/** Whether a router gets an answer from the region. A firewall or an outdated list of hosts may hide its agents from the operator. */
+export async function answersRouters(fleet: Fleet, region: string): Promise<boolean> {
+  try {
+    const path = `/v1/queries?scope=region:${region}&timeout=${ANSWER_WITHIN_MS / 1000}`;
+    for await (const event of (await findRouter(fleet)).events(path, { method: "POST", body: "SELECT 1" })) {
+      if ("row" in event) return true;
+    }
+  } catch (thrown) {
+    if (!(thrown instanceof AppError)) throw thrown; // A restore must work without the global tier.
+  }
+  return false;
 }
 
 /** Returns the names of the routers that run, and have not followed in time. That is no error: a region works without them. */

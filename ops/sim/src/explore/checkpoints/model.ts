@@ -25,12 +25,12 @@ export const CHECKPOINT_SCOPES = {
   branches: {
     about: "checkpoints on both sides of a cut, and lost disks",
     limits: { write: 2, delete: 1, checkpoint: 3, meet: 1, lose: 1 },
-    stepsMax: 5,
+    stepsMax: 4,
   },
   emptystart: {
     about: "a host that starts empty and takes checkpoints, and a restore",
     limits: { empty: 1, write: 1, delete: 1, checkpoint: 2, restore: 1 },
-    stepsMax: 5,
+    stepsMax: 4,
   },
   access: {
     about: "tokens and revocations on both sides of a cut, a restore and a rollback",

@@ -40,7 +40,16 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["disruptions", disruptionsSuite],
 ]);
 /** These take minutes, so they run only when named. */
-const ONLY_WHEN_NAMED = ["store-large", "checkpoint-large", "undo", "restore", "merge", "tools", "growth", "disruptions"];
+const ONLY_WHEN_NAMED = [
+  "store-large",
+  "checkpoint-large",
+  "undo",
+  "restore",
+  "merge",
+  "tools",
+  "growth",
+  "disruptions",
+];
 
 const USAGE = `usage: npm run bench -- [SUITE...] [--quick] [-o table|json]
 

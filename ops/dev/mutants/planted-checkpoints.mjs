@@ -7,6 +7,7 @@ const SCHEDULE = `${CHECKPOINT}/schedule/schedule.test.ts`;
 const RESTORE = `${CHECKPOINT}/restoring/restore.test.ts`;
 const SEALING = `${CHECKPOINT}/sealing/sealing.test.ts`;
 const TAKING = `${CHECKPOINT}/checkpoint.test.ts`;
+const HISTORIES = "ops/sim/src/explore/checkpoints/checkpoints.test.ts";
 const STARTING = "packages/recovery/src/restoring/prepare-data-dir.test.ts";
 const FENCE = `${STORE}/log/generation-fence.test.ts`;
 const DELTA = `${STORE}/proof/delta.test.ts`;
@@ -144,5 +145,26 @@ export const PLANTED_CHECKPOINTS = [
     from: "if (computed !== id) throw",
     to: "if (computed === '') throw",
     test: TAKING,
+  },
+  {
+    name: "a restore takes only one branch",
+    file: "packages/recovery/src/restoring/restore-aside.ts",
+    from: "branches.slice(1)",
+    to: "branches.slice(1, 1)",
+    test: HISTORIES,
+  },
+  {
+    name: "a merge of branches brings forgotten deletions back",
+    file: "packages/store/src/edit-image.ts",
+    from: "if (isMissed) removeForgotten(target, source, forgetting);",
+    to: "",
+    test: HISTORIES,
+  },
+  {
+    name: "a rollback takes tokens back",
+    file: "packages/recovery/src/procedures/opening.ts",
+    from: "witnesses.length === 0 && !isCopy",
+    to: "!isCopy",
+    test: HISTORIES,
   },
 ];

@@ -1,6 +1,14 @@
 /** Changes a restored database before an agent opens it. All changes are ordinary replicated ones, so a delta can carry them. */
-import { renameSync } from "node:fs";
-import { heldVersions, holdsUpTo, NO_HOLDING, Ranges, type RowWrite, type SqlValue } from "@patina/base";
+import {
+  type Forgetting,
+  heldVersions,
+  HLC_MAX,
+  holdsUpTo,
+  NO_HOLDING,
+  Ranges,
+  type RowWrite,
+  type SqlValue,
+} from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { NO_DB, NOBODY } from "./adopt-image.js";
 import { type ImageFacts, readFacts } from "./files/image.js";
@@ -64,25 +72,19 @@ export function queryImage(path: string, sql: string): SqlValue[][] {
   return reading(path, (db) => db.prepare(sql).raw().all() as SqlValue[][]);
 }
 
-/**
- * Gives `path` everything that either database has, as anti-entropy would, and uses `otherPath` up. Both lie on one file system.
- * False, with nothing changed, if each has forgotten deletions that the other missed: deleted rows would come back.
- */
-export function mergeImages(path: string, otherPath: string): boolean {
-  const pull = (to: string, from: string): boolean =>
-    withStore(to, (target) => withStore(from, (source) => pullInto(target, source)));
-  if (pull(path, otherPath)) return true;
-  if (!pull(otherPath, path)) return false;
-  renameSync(otherPath, path);
-  return true;
+/** Gives `path` everything that either database has, as two agents would that meet. */
+export function mergeImages(path: string, otherPath: string): void {
+  withStore(path, (target) => withStore(otherPath, (source) => pullInto(target, source)));
 }
 
-function pullInto(target: SqliteStore, source: SqliteStore): boolean {
+function pullInto(target: SqliteStore, source: SqliteStore): void {
   const held = new Map(target.holdings());
-  const forgotten = source.deletions.forgotten();
-  const isMissed = [...forgotten].some(([origin, version]) => !holdsUpTo(held.get(origin) ?? NO_HOLDING, version));
-  // A copy that started empty, and never met the other, cannot have deleted its rows.
-  if (isMissed && [...source.holdings().keys()].some((origin) => held.has(origin))) return false;
+  const { deletions: known } = source;
+  const forgetting = { heads: known.forgotten(), horizon: known.horizon, settled: known.settled() };
+  const isMissed = [...forgetting.heads].some(
+    ([origin, version]) => !holdsUpTo(held.get(origin) ?? NO_HOLDING, version),
+  );
+  if (isMissed) removeForgotten(target, source, forgetting);
   for (const [origin, holding] of source.holdings()) {
     let wanted = heldVersions(holding).subtract(heldVersions(held.get(origin) ?? NO_HOLDING));
     while (!wanted.isEmpty) {
@@ -91,14 +93,28 @@ function pullInto(target: SqliteStore, source: SqliteStore): boolean {
       wanted = wanted.subtract(empty).subtract(Ranges.from(changes.map(({ version }) => [version, version])));
     }
   }
-  if (isMissed)
-    target.merges.finish(new Map(), {
-      heads: forgotten,
-      horizon: source.deletions.horizon,
-      settled: source.deletions.settled(),
-    });
+  if (isMissed) target.merges.finish(new Map(), forgetting);
   while (target.schemas.isErasing) target.maintain(ROWS_AT_ONCE);
-  return true;
+}
+
+/** A row was deleted if the source holds its version, and lacks the row. */
+function removeForgotten(target: SqliteStore, source: SqliteStore, { settled, horizon }: Forgetting): void {
+  let after: Uint8Array | undefined;
+  do {
+    const { changes, next } = source.snapshot(after, PART_BYTES);
+    target.merges.mark(changes);
+    after = next;
+  } while (after !== undefined);
+  // Earlier releases did not record up to where they had forgotten.
+  const isRecorded = settled.size > 0;
+  const versions = new Map(
+    [...source.holdings()].map(([origin, holding]) => {
+      const last = isRecorded ? (settled.get(origin) ?? 0) : holding.head;
+      return [origin, heldVersions(holding).intersect(Ranges.of(1, last))];
+    }),
+  );
+  for (let isDone = false; !isDone;)
+    ({ isDone } = target.merges.sweep(versions, isRecorded ? horizon : HLC_MAX, ROWS_AT_ONCE));
 }
 
 export interface Succession extends Editor {

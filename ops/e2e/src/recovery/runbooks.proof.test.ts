@@ -1,12 +1,12 @@
 /** Follows the runbooks as printed, on the default fleet with a real S3 server. The rows and the observer judge each one. */
-import { readdirSync, readFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { must } from "@patina/base";
 import { needs } from "@patina/base/testing";
 import { listCheckpoints, type ObjectStore, openObjectStore, readManifest } from "@patina/checkpoint";
 import { CEPH_PROGRAMS, type FaultProxy, startCephServer, startFaultProxy } from "@patina/checkpoint/testing";
 import { type Finding, Fleet, Observer, outputOf, Runbook, runPatina, until } from "@patina/testkit";
-import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { beforeAll, describe, expect, onTestFinished, test, type TestContext } from "vitest";
 import { expectRows, machinesAt, untilCheckpointed } from "../testing/restores.js";
 
 const IAD = { REGION: "iad" };
@@ -26,16 +26,12 @@ interface Allowed {
   readonly unlisted?: string;
 }
 
-function runbook(
-  name: string,
-  { stopping = "none", unlisted = "none" }: Allowed,
-  follow: (page: Runbook) => Promise<void>,
-): void {
-  test(name, { timeout: 240_000 }, async ({ annotate }) => {
-    const observer = await Observer.start(fleet);
-    onTestFinished(async () => void (await observer.stop()));
-    const page = new Runbook(name, fleet.patina);
-    await follow(page);
+/** Opens the runbook that the test is named after, and starts the observer. */
+async function follow({ task: { name }, annotate }: TestContext) {
+  const observer = await Observer.start(fleet);
+  onTestFinished(async () => void (await observer.stop()));
+  const page = new Runbook(name, fleet.patina);
+  const judge = async ({ stopping = "none", unlisted = "none" }: Allowed): Promise<void> => {
     expect(page.left).toEqual([]);
     for (const region of ["iad", "fra"]) await expectRows(fleet, region);
     await observer.untilRight();
@@ -53,7 +49,8 @@ function runbook(
       findings.filter(({ dead, missing }) => dead.length > 0 || missing.some((id) => !excused.includes(id))),
     ).toEqual([]);
     expect(findings.filter(({ host, silentSeconds }) => silentSeconds > 0 && !host.startsWith(stopping))).toEqual([]);
-  });
+  };
+  return { page, judge };
 }
 
 function longest(findings: readonly Finding[]): string {
@@ -66,7 +63,7 @@ async function emptyStore(cluster: string): Promise<void> {
   for (const { key } of await objects.list(`v1/${cluster}/`)) await objects.delete(key);
 }
 
-describe("with checkpoints in S3", needs(...CEPH_PROGRAMS), () => {
+describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_000 }, () => {
   beforeAll(async () => {
     const ceph = await startCephServer();
     proxy = await startFaultProxy(ceph.endpoint);
@@ -95,7 +92,8 @@ describe("with checkpoints in S3", needs(...CEPH_PROGRAMS), () => {
     expect(readFileSync(file, "utf8")).toMatch(/retention = \W+none/);
   }, 60_000);
 
-  runbook("bad-data", { stopping: "iad", unlisted: "iad-3" }, async (page) => {
+  test("bad-data", async (context) => {
+    const { page, judge } = await follow(context);
     const [good, bad, down] = [fleet.host("iad-1"), fleet.host("iad-2"), fleet.host("iad-3")];
     const iad = { ...IAD, CHECKPOINT: await untilCheckpointed(good), WHERE: "id LIKE 'p1_'", GENERATION: "2" };
     expect((await listCheckpoints(objects, "iad")).filter(({ level }) => level === "base")).toHaveLength(1);
@@ -122,9 +120,11 @@ describe("with checkpoints in S3", needs(...CEPH_PROGRAMS), () => {
     await page.next("salvage replay", { ...iad, WRITER: bad.name });
     await page.next("salvage dismiss", iad);
     await page.next("verify");
+    await judge({ stopping: "iad", unlisted: "iad-3" });
   });
 
-  runbook("lost-region", { stopping: "fra" }, async (page) => {
+  test("lost-region", async (context) => {
+    const { page, judge } = await follow(context);
     const hosts = fleet.hosts("fra");
     await untilCheckpointed(fleet.host("fra-1"));
     await fleet.loseDisks("fra");
@@ -144,9 +144,11 @@ describe("with checkpoints in S3", needs(...CEPH_PROGRAMS), () => {
     expect(await page.next("region restore", FRA)).toContain("machines 16");
     expect(await page.next("region restore", FRA)).toContain("as generation 2");
     await page.next("verify");
+    await judge({ stopping: "fra" });
   });
 
-  runbook("lost-global-tier", { stopping: "global" }, async (page) => {
+  test("lost-global-tier", async (context) => {
+    const { page, judge } = await follow(context);
     expect(await page.next("global rebuild")).toContain("global is generation 2");
     await fleet.loseDisks("global");
     await fleet.machines.spread("meanwhile", 1, fleet.workers);
@@ -154,9 +156,11 @@ describe("with checkpoints in S3", needs(...CEPH_PROGRAMS), () => {
     await page.next("global restore");
     expect(await fleet.client("global-1").request("/v1/apps/meanwhile/placement")).toMatchObject({ result: "found" });
     await page.next("verify");
+    await judge({ stopping: "global" });
   });
 
-  runbook("lost-bucket", {}, async (page) => {
+  test("lost-bucket", async (context) => {
+    const { page, judge } = await follow(context);
     await untilCheckpointed(fleet.host("iad-1"));
     proxy.set({ kind: "reset" }, { isHit: (method) => method === "PUT" }); // Or the agents might be quicker than the operator.
     await emptyStore("iad");
@@ -165,9 +169,11 @@ describe("with checkpoints in S3", needs(...CEPH_PROGRAMS), () => {
     await fleet.machines.spread("web", 1, fleet.hosts("iad"));
     await untilCheckpointed(fleet.host("iad-1"));
     for (const command of ["create", "drill", "info", "verify"]) await page.next(`checkpoint ${command}`, IAD);
+    await judge({});
   });
 
-  runbook("damaged-checkpoint", {}, async (page) => {
+  test("damaged-checkpoint", async (context) => {
+    const { page, judge } = await follow(context);
     const { client } = fleet.host("fra-1");
     const rows = Array.from({ length: BALLAST.rows }, (_, n) =>
       JSON.stringify({ id: `d${n}`, app: "large", state: "destroyed", address: "x".repeat(BALLAST.bytes) }),
@@ -185,9 +191,33 @@ describe("with checkpoints in S3", needs(...CEPH_PROGRAMS), () => {
     await page.next("checkpoint drill", FRA);
     expect(await page.next("checkpoint verify", { ...FRA, CHECKPOINT: id })).toContain("whole");
     await client.transact(["DELETE FROM machines WHERE app = 'large'"]);
+    await judge({});
   });
 
-  runbook("lost-node", { stopping: "iad-3", unlisted: "iad-3" }, async (page) => {
+  test("copied-node", async (context) => {
+    const { page, judge } = await follow(context);
+    const original = fleet.host("iad-2");
+    const copy = await fleet.install("iad", { settings: { worker: original.name } });
+    await original.stop();
+    for (const dir of ["tlsDir", "nodeDir"] as const) cpSync(original[dir], copy[dir], { recursive: true });
+    await original.start();
+    copy.launch();
+    const isDoubled = async (): Promise<boolean> => (await original.readiness()).reasons.join().includes(copy.gossip);
+    await until("the original names the copy", isDoubled, NOTICED_WITHIN_MS);
+    await copy.stop();
+    await original.ready(1);
+
+    await copy.loseDisk();
+    rmSync(copy.tlsDir, { recursive: true });
+    await page.next("tls issue", { AUTHORITY: fleet.authority("iad"), HOST: copy.address, MEMBER: copy.tlsDir });
+    await copy.restart({ worker: copy.name });
+    expect((await copy.digest()).node).not.toBe((await original.digest()).node);
+    await page.next("verify", IAD);
+    await judge({ stopping: "iad-2", unlisted: "iad-2" });
+  });
+
+  test("lost-node", async (context) => {
+    const { page, judge } = await follow(context);
     const [first, lost] = [fleet.host("iad-1"), fleet.host("iad-3")];
     const { node } = await lost.digest();
     const isGone = async (): Promise<boolean> =>
@@ -207,10 +237,11 @@ describe("with checkpoints in S3", needs(...CEPH_PROGRAMS), () => {
     await fleet.remove(lost);
     await until("the others notice it", isGone, NOTICED_WITHIN_MS);
     await page.next("members evict", { ...IAD, NODE: node });
+    await judge({ stopping: "iad-3", unlisted: "iad-3" });
   });
 
   // The region's tokens are lost too, so its own agents refuse the observer for good.
-  test("lost-region-and-checkpoints", { timeout: 240_000 }, async ({ annotate }) => {
+  test("lost-region-and-checkpoints", async ({ annotate }) => {
     const observer = await Observer.start(fleet, { at: ({ cluster }) => cluster !== "fra" });
     const page = new Runbook("lost-region-and-checkpoints", fleet.patina);
     await fleet.loseDisks("fra");

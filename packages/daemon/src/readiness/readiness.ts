@@ -27,10 +27,11 @@ export function readinessOf(
   const reasons = [...unsynced, ...joining, ...behind, ...lag.reasons()];
   const isUnconfirmed = driver.agent.isUnconfirmed;
   const count = store.quarantinedCount();
-  const unmerged = count === 0 ? [] : [`changes in quarantine: ${count}. See \`patina quarantine list\`, then retry or discard them`];
+  const unmerged =
+    count === 0 ? [] : [`changes in quarantine: ${count}. See \`patina quarantine list\`, then retry or discard them`];
   const warnings = [...setup.found.values(), ...unmerged];
   const salvaged = setup.found.get("salvaged-rows");
-const problems = salvaged === undefined ? unmerged : [salvaged, ...unmerged];
+  const problems = salvaged === undefined ? unmerged : [salvaged, ...unmerged];
   return {
     ready: reasons.length === 0,
     reasons,

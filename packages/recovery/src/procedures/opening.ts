@@ -113,9 +113,8 @@ async function tokenWitnesses(
   try {
     const branches = (await (await ChainSearch.from(objects, cluster, "latest")).next()) ?? [];
     if (branches.every((chain) => witnesses.some((witness) => includes(witness, tipOf(chain))))) return witnesses;
-    const hear = (database: string): void => void witnesses.push(...witnessIn(database));
     const latest = { objects, cluster, which: "latest", prefix: testRestorePrefix() };
-    await withRestoredState({ ...latest, onUnmerged: (_, other) => hear(other) }, ({ database }) => hear(database));
+    witnesses.push(...(await withRestoredState(latest, ({ database }) => witnessIn(database))));
   } catch (thrown) {
     if (!(thrown instanceof AppError && thrown.code.startsWith("checkpoint-"))) throw thrown;
     say(`the latest checkpoint does not tell its tokens, so check \`patina token list\` afterwards: ${thrown.message}`);
@@ -123,13 +122,13 @@ async function tokenWitnesses(
   return witnesses;
 }
 
-/** Uploads only the difference to its parent, where a delta can hold that. */
+/** Uploads only the difference to its parent, unless branches were merged: that can change rows without a new version. */
 export async function storeOpening(
   objects: ObjectStore,
-  { database, parent, origin, atMs }: Opening,
+  { database, branches, parent, origin, atMs }: Opening,
 ): Promise<Manifest> {
   const deltaPath = `${database}.delta`;
-  const delta = parent && takeDelta(database, manifestHoldings(parent), deltaPath);
+  const delta = parent && branches.length === 1 ? takeDelta(database, manifestHoldings(parent), deltaPath) : undefined;
   const { path, image, ...occasion } =
     parent !== undefined && delta?.kind === "delta"
       ? { path: deltaPath, image: delta.facts, level: "d0" as const, parent }

@@ -14,7 +14,7 @@ import type { RestoreCluster, RestoredCluster } from "./request.js";
 import { waitForRouters } from "./routers.js";
 
 /**
- * Throws `store-foreign`, `data-dir-not-empty`, `region-unreachable`, `checkpoint-damaged`, `checkpoint-branches` and
+ * Throws `store-foreign`, `data-dir-not-empty`, `region-unreachable`, `checkpoint-damaged` and
  * `checkpoint-conflict` before anything is changed. After any other error or a kill, the same request finishes the work.
  */
 export async function restoreCluster(restore: RestoreCluster): Promise<RestoredCluster> {

@@ -227,9 +227,7 @@ export async function beginFrom(begin: BeginFrom): Promise<string | undefined> {
     isDone: (image) => generationIn(image) === generation,
     prepare: async (image, deltas) => {
       adoptChain(image, chain, deltas, opened);
-      const onUnmerged = ({ code, message, hint = "" }: AppError): void =>
-        say(`only the first is restored: ${message}`, { code, hint });
-      await mergeBranches(image, branches, { objects, prefix: `${image}.branch-`, onUnmerged });
+      await mergeBranches(image, branches, { objects, prefix: `${image}.branch-` });
       revokeIn(image, revocationsIn(nodeDir, say), { node: newNodeId(), wallMs: Math.floor(await objects.now()) });
       await keepOwnFiles(nodeDir, dirname(image));
       if (fence !== undefined) salvageInto(nodeDir, fence, say);

@@ -4,7 +4,7 @@
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { AppError, must } from "@patina/base";
+import { must } from "@patina/base";
 import { mergeImages } from "@patina/store";
 import {
   type Branches,
@@ -64,40 +64,17 @@ export function tipOf(chain: Chain): Manifest {
   return must(chain.at(-1), "a checkpoint");
 }
 
-export interface MergeBranches extends Omit<RestoreAside, "chain"> {
-  /** Receives a branch that cannot be merged, with its restored database. Without this, such a branch is an error. */
-  readonly onUnmerged?: (error: AppError, database: string) => void;
-}
-
-/** Adds the further branches to `database`, which was restored from the first. Throws `checkpoint-branches`, and like `restoreAside`. */
+/** Adds the further branches to `database`, which was restored from the first. Throws like `restoreAside`. */
 export async function mergeBranches(
   database: string,
-  [first, ...others]: Branches,
-  merge: MergeBranches,
+  branches: Branches,
+  restore: Omit<RestoreAside, "chain">,
 ): Promise<void> {
-  for (const chain of others) {
-    await restoreAside({ ...merge, chain }, (other) => {
-      if (mergeImages(database, other)) return;
-      const error = unmergeable([tipOf(first), tipOf(chain)]);
-      if (merge.onUnmerged === undefined) throw error;
-      merge.onUnmerged(error, other);
-    });
-  }
+  for (const chain of branches.slice(1))
+    await restoreAside({ ...restore, chain }, (other) => mergeImages(database, other));
 }
 
-function unmergeable(tips: readonly Manifest[]): AppError {
-  const named = tips.map(({ id, by }) => `${id} of node ${by.node.slice(0, 8)}`).join(" and ");
-  return new AppError(
-    "checkpoint-branches",
-    `${named} each have writes that the other lacks, and were apart too long to be merged`,
-    {
-      hint: "Compare them with `patina checkpoint export`, and restore one by its id.",
-      details: { checkpoints: tips.map(({ id }) => id) },
-    },
-  );
-}
-
-export interface RestoreState extends MergeBranches {
+export interface RestoreState extends Omit<RestoreAside, "chain"> {
   readonly cluster: string;
   /** `latest` or a time, for everything that the store has up to then. An id selects only that checkpoint. */
   readonly which: string;

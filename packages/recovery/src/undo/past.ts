@@ -14,7 +14,7 @@ export interface Past {
   readonly db: Database;
 }
 
-/** Only reads the store. Throws `disk-full`, `checkpoint-unknown`, `checkpoint-damaged`, `checkpoint-branches`, and the store's errors. */
+/** Only reads the store. Throws `disk-full`, `checkpoint-unknown`, `checkpoint-damaged`, and the store's errors. */
 export async function openPast(state: Omit<RestoreState, "prefix">): Promise<Past> {
   const objects = readOnly(state.objects, state.cluster);
   return withRestoredState({ ...state, objects, prefix: testRestorePrefix() }, ({ database, branches }) => {

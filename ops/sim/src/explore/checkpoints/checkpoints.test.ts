@@ -7,6 +7,7 @@ import { CHECKPOINT_SCOPES } from "./model.js";
 test.each([
   "write 0 · checkpoint 0 · checkpoint 1",
   "write 0 · delete 1 · checkpoint 0 · checkpoint 1 · restore",
+  "delete 0 · delete 1 · forget 0 · forget 1 · write 1 · checkpoint 0 · checkpoint 1 · restore",
   "empty 1 · write 1 · checkpoint 1 · restore",
   "restore · empty 0 · checkpoint 0 · restore",
   "token 0 · revoke 1 · checkpoint 0 · checkpoint 1 · rollback",

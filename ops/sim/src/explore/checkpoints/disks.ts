@@ -2,7 +2,7 @@
 import { copyFileSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { must } from "@patina/base";
+import { assert, HLC_MAX, must } from "@patina/base";
 import {
   listCheckpoints,
   manifestHoldings,
@@ -50,6 +50,7 @@ export class Disks {
     const { verb, host } = partsOf(step);
     if (fact !== undefined) return this.#write(host, fact);
     if (verb === "checkpoint") return this.#checkpoint(host);
+    if (verb === "forget") return this.#open(host, forgetDeletions);
     if (verb === "meet") return this.#meet();
     if (verb === "restore" || verb === "rollback") return this.#restore(verb);
     if (verb !== "lose" && verb !== "empty") return undefined;
@@ -143,4 +144,11 @@ export class Disks {
     });
     for (const host of HOSTS) await this.#start(host);
   }
+}
+
+function forgetDeletions(store: SqliteStore): void {
+  const heads = new Map([...store.holdings()].map(([origin, { head }]) => [origin, head]));
+  store.deletions.noteStable(heads, HLC_MAX, HLC_MAX);
+  for (let isBusy = true; isBusy;) isBusy = store.maintain(FIRST.length);
+  assert(store.read("SELECT 1 FROM _patina_tombstones").length === 0, "all deletions are forgotten");
 }

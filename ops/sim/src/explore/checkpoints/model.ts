@@ -1,6 +1,7 @@
 /**
  * What two hosts and their store must know after a history. The hosts are cut off from each other unless they `meet`. Knowledge is a set of
- * facts: `+r0` wrote a row, `-r0` deleted it, and `+t0` and `-t0` made and revoked a token.
+ * facts: `+r0` wrote a row, `-r0` deleted it, and `+t0` and `-t0` made and revoked a token. `~r0`: some host has forgotten
+ * that deletion, which must change nothing.
  */
 import { must } from "@patina/base";
 
@@ -16,6 +17,8 @@ export interface Model {
 
 export interface CheckpointScope {
   readonly about: string;
+  /** The first steps of every history. They count for the limits. */
+  readonly begin?: readonly string[];
   /** How often each step may be taken. */
   readonly limits: Readonly<Record<string, number>>;
   readonly stepsMax: number;
@@ -26,6 +29,12 @@ export const CHECKPOINT_SCOPES = {
     about: "checkpoints on both sides of a cut, and lost disks",
     limits: { write: 2, delete: 1, checkpoint: 3, meet: 1, lose: 1 },
     stepsMax: 4,
+  },
+  longcut: {
+    about: "both sides of a cut delete rows, forget that, and take checkpoints",
+    begin: ["delete 0", "delete 1", "forget 0"],
+    limits: { forget: 2, write: 1, checkpoint: 2, lose: 1, restore: 1 },
+    stepsMax: 7,
   },
   emptystart: {
     about: "a host that starts empty and takes checkpoints, and a restore",
@@ -82,8 +91,10 @@ export function factOf(model: Model, step: string): string | undefined {
   return (verb === "delete" || verb === "revoke") && id !== undefined ? `-${id}` : undefined;
 }
 
-export function choicesOf(model: Model, { limits, stepsMax }: CheckpointScope): string[] {
-  if (model.spent.length >= stepsMax) return [];
+export function choicesOf(model: Model, { begin = [], limits, stepsMax }: CheckpointScope): string[] {
+  const steps = model.spent.length;
+  if (steps >= stepsMax) return [];
+  if (steps < begin.length) return begin.slice(steps, steps + 1);
   const verbs = Object.entries(limits).flatMap(([verb, limit]) => (timesOf(model, verb) < limit ? [verb] : []));
   return verbs.flatMap((verb) => (OF_BOTH.includes(verb) ? [verb] : [`${verb} 0`, `${verb} 1`]));
 }
@@ -103,6 +114,16 @@ function changeOf(model: Model, step: string): Partial<Model> {
       return { hosts: hosts.map(() => union(...hosts)) };
     case "lose":
       return { hosts: hosts.with(host, checkpointed(model)) };
+    case "forget":
+      return {
+        hosts: hosts.with(
+          host,
+          union(
+            own,
+            own.map((fact) => fact.replace("-", "~")),
+          ),
+        ),
+      };
     case "empty":
       return { hosts: hosts.with(host, []) };
     case "restore":

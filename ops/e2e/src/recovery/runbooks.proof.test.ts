@@ -11,6 +11,7 @@ import { expectRows, machinesAt, untilCheckpointed } from "../testing/restores.j
 
 const IAD = { REGION: "iad" };
 const FRA = { REGION: "fra" };
+const FIRST_ANSWERS_S = 3;
 const NOTICED_WITHIN_MS = 60_000;
 /** Few large rows fill an object of 8 MB with pages that no later write touches, so that a new base shares it. */
 const BALLAST = { rows: 60, bytes: 400_000, atOnce: 10 };
@@ -36,11 +37,8 @@ async function follow({ task: { name }, annotate }: TestContext) {
     for (const region of ["iad", "fra"]) await expectRows(fleet, region);
     await observer.untilRight();
     const { findings: all } = await observer.stop();
-    // While no router runs, a worker's placement has only its own region, and says so.
-    const findings = all.filter(
-      (it) => stopping !== "global" || it.host.startsWith("global") || it.interface !== "placement",
-    );
-    const atRouters = findings.filter(({ host }) => host.startsWith("global"));
+    const findings = stopping === "global" ? all.filter((it) => !isOfRoutersRestart(it)) : all;
+    const atRouters = all.filter(({ host }) => host.startsWith("global"));
     await annotate(`${name}: routers ${longest(atRouters)}; any host ${longest(all)}`);
     const excused = fleet.machines
       .lives()
@@ -51,6 +49,14 @@ async function follow({ task: { name }, annotate }: TestContext) {
     expect(findings.filter(({ host, silentSeconds }) => silentSeconds > 0 && !host.startsWith(stopping))).toEqual([]);
   };
   return { page, judge };
+}
+
+/**
+ * While no router runs, a worker's placement has only its own region. A router that has just started has no last known machines for a
+ * region whose first answer is late.
+ */
+function isOfRoutersRestart({ host, dead, wrongSeconds, interface: asked }: Finding): boolean {
+  return dead.length === 0 && (host.startsWith("global") ? wrongSeconds <= FIRST_ANSWERS_S : asked === "placement");
 }
 
 function longest(findings: readonly Finding[]): string {

@@ -6,6 +6,8 @@ import { Latency } from "./latency.js";
 interface Seen {
   readonly breaker: Breaker;
   readonly latency: Latency;
+  /** The region's generation when it last failed to answer. */
+  failedIn: number;
 }
 
 export class RegionHealth {
@@ -17,8 +19,10 @@ export class RegionHealth {
     this.#config = config;
   }
 
-  admit(region: string, nowMs: number): boolean {
-    return this.#seenByRegion.get(region)?.breaker.admit(nowMs) ?? true;
+  /** A restored region is asked at once: its earlier silence is over, and its last known machines no longer count. */
+  admit(region: string, nowMs: number, generation = 0): boolean {
+    const seen = this.#seenByRegion.get(region);
+    return seen === undefined || generation > seen.failedIn || seen.breaker.admit(nowMs);
   }
 
   stateOf(region: string, nowMs: number): BreakerState {
@@ -45,14 +49,17 @@ export class RegionHealth {
   }
 
   /** No agent of the region has answered. */
-  onFailure(region: string, nowMs: number): void {
-    this.#of(region).breaker.onFailure(nowMs);
+  onFailure(region: string, nowMs: number, generation = Infinity): void {
+    const seen = this.#of(region);
+    seen.failedIn = generation;
+    seen.breaker.onFailure(nowMs);
   }
 
   #of(region: string): Seen {
     const seen = this.#seenByRegion.get(region) ?? {
       breaker: new Breaker(this.#config),
       latency: new Latency(this.#config),
+      failedIn: Infinity,
     };
     this.#seenByRegion.delete(region);
     this.#seenByRegion.set(region, seen);

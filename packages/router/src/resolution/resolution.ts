@@ -90,7 +90,7 @@ export class Resolution {
     const recalled = requests.map((request) => this.#recall(request.ask, now));
     const isFound = recalled.some((answer) => answer?.outcome === "here");
     const open = requests.filter((_, i) => recalled[i] === undefined);
-    const admitted = open.filter(({ ask }) => this.#parts.health.admit(ask.region, now.monotonicMs));
+    const admitted = open.filter(({ ask }) => this.#parts.health.admit(ask.region, now.monotonicMs, ask.generation));
     const canSkip = isFound || admitted.length > 0;
     requests.forEach((request, i) => {
       const answer = recalled[i];
@@ -137,7 +137,7 @@ export class Resolution {
   #giveUp(request: RegionRequest, now: Now): ResolutionEffect[] {
     if (!request.giveUp()) return [];
     // An agent that answers with an error is alive, and does not cost callers a timeout.
-    if (request.isSilent) this.#parts.health.onFailure(request.ask.region, now.monotonicMs);
+    if (request.isSilent) this.#parts.health.onFailure(request.ask.region, now.monotonicMs, request.ask.generation);
     else this.#parts.health.onAnswer(request.ask.region, undefined);
     return this.#advance(now);
   }

@@ -28,7 +28,8 @@ export function deepCopy<T>(root: T, rules: CopyRules): T {
       for (const item of value as unknown[]) (target as unknown[]).push(copy(item));
     } else {
       const isLoose = rules.hasLooseMaps?.(value) === true;
-      for (const [key, field] of Object.entries(value)) {
+      for (const key of Object.keys(value)) {
+        const field = (value as Fields)[key];
         (target as Fields)[key] = isLoose && field instanceof Map ? new Map(field) : copy(field);
       }
     }

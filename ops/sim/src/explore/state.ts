@@ -100,6 +100,7 @@ const LEFT_OUT = new Set([
 class StateWriter {
   hasFuture = false;
   readonly #nowMs: number;
+  readonly #written = new Set<object>();
   readonly #out: string[] = [];
 
   constructor(nowMs: number) {
@@ -138,12 +139,17 @@ class StateWriter {
       for (const item of value as unknown[]) this.write(item, name);
       return;
     }
+    // The parts of an agent refer to each other, and each is written once.
+    if (Object.getPrototypeOf(value) !== Object.prototype) {
+      if (this.#written.has(value)) return void this.#out.push("again");
+      this.#written.add(value);
+    }
     this.#out.push("{");
-    for (const [key, field] of Object.entries(value)) {
-      const bare = key.replace("_$", "");
+    for (const key of Object.keys(value)) {
+      const bare = key.startsWith("_$") ? key.slice(2) : key;
       if (LEFT_OUT.has(bare)) continue;
       this.#out.push(bare);
-      this.write(field, bare);
+      this.write((value as Fields)[key], bare);
     }
   }
 

@@ -39,11 +39,15 @@ export interface Enlisted {
   readonly hlc: Hlc;
 }
 
+/** The explorer asks for the same few nodes millions of times. */
+const PLACES = new Map<string, string>();
+
 export function enlistedIn(places: ReadonlyMap<string, ModelRow>, node: NodeId): Enlisted | undefined {
-  const row = places.get(`${MEMBERS_TABLE}/${node}`);
+  let place = PLACES.get(node);
+  if (place === undefined) PLACES.set(node, (place = `${MEMBERS_TABLE}/${node}`));
+  const row = places.get(place);
   if (row?.text === undefined) return undefined;
-  const [db = "", evicted = "0"] = row.text.split(" ");
-  return { db, evicted: BigInt(evicted), hlc: row.hlc };
+  return { db: row.text.slice(0, -2), evicted: row.text.endsWith("0") ? 0n : 1n, hlc: row.hlc };
 }
 
 export class Members implements MembersPort {

@@ -123,6 +123,37 @@ describe("a history that once failed passes every check", () => {
   });
 });
 
+describe("an outdated copy is merged", () => {
+  test.each([
+    ["with a table that only it knows", "later 2 · u 2 + · delete 0 a · days", /^b=x1,u\/a=u\d$/],
+    ["with a table that it does not know", "later 0 · u 0 + · delete 0 a · days", /^b=x1,u\/a=u\d$/],
+    [
+      "with a row that a new owner has taken",
+      "put 2 · settle · alone 2 · take 0 · touch 2 · delete 0 a · days",
+      /^b=x1,leases\/a=w0:/,
+    ],
+    [
+      "with a row that a new owner has deleted",
+      "put 2 · settle · alone 2 · take 0 · end 0 · delete 0 a · days · touch 2",
+      /^b=x1$/,
+    ],
+    [
+      "with a row that its peers have in quarantine",
+      "check 0 on · talk 0 1 · bad 2 c · settle · alone 2 · delete 0 a · days · settle · check 0 off",
+      /^b=x1,c=bad\d$/,
+    ],
+    [
+      "with a change in its own quarantine whose row was deleted since",
+      "bad 0 c · talk 0 1 · check 2 on · settle · alone 2 · delete 0 c · days · settle · check 2 off",
+      /^a=x1,b=x1$/,
+    ],
+  ])("%s", (_, steps, rows) => {
+    const { problems, lines } = replay(`3 | tx 0 +a+b · settle · alone 2 · ${steps}`);
+    expect(problems, lines.join("\n")).toEqual([]);
+    expect(/2\[(.*?)\]/.exec(lines.at(-1) ?? "")?.[1], lines.join("\n")).toMatch(rows);
+  });
+});
+
 test("an invalid history is refused", () => {
   for (const text of ["", "write 0 a", "1 | write 0 a", "5 | settle", "2 |"])
     expect(() => replay(text)).toThrow(RangeError);

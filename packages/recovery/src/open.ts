@@ -25,7 +25,7 @@ export async function openCheckpoints(
 
 /** Restores the data directory if necessary. `isDamaged`: a checkpoint could not be used. */
 export async function restoreIfNecessary(
-  config: RecoveryConfig,
+  config: RecoveryConfig & { readonly gossip: { readonly seeds: readonly string[] } },
   credentials: Credentials | undefined,
   log: Logger,
 ): Promise<{ generation: number; isDamaged: boolean }> {
@@ -34,6 +34,7 @@ export async function restoreIfNecessary(
     objects: config.checkpoint && (await openCheckpoints(config.checkpoint, DEFAULT_S3_LIMITS)),
     cluster: config.cluster.name,
     claimant: claimantOf(credentials),
+    seeds: config.gossip.seeds,
     nodeDir: config.node_dir,
     bootstrap: config.checkpoint?.bootstrap ?? true,
     say: (message, details) => log.warn(details, message),

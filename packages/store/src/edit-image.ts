@@ -2,7 +2,6 @@
 import {
   type Forgetting,
   heldVersions,
-  HLC_MAX,
   holdsUpTo,
   NO_HOLDING,
   Ranges,
@@ -105,16 +104,13 @@ function removeForgotten(target: SqliteStore, source: SqliteStore, { settled, ho
     target.merges.mark(changes);
     after = next;
   } while (after !== undefined);
-  // Earlier releases did not record up to where they had forgotten.
-  const isRecorded = settled.size > 0;
   const versions = new Map(
     [...source.holdings()].map(([origin, holding]) => {
-      const last = isRecorded ? (settled.get(origin) ?? 0) : holding.head;
-      return [origin, heldVersions(holding).intersect(Ranges.of(1, last))];
+      const applied = heldVersions(holding).subtract(source.quarantinedIn(origin));
+      return [origin, applied.intersect(Ranges.of(1, settled.get(origin) ?? 0))];
     }),
   );
-  for (let isDone = false; !isDone;)
-    ({ isDone } = target.merges.sweep(versions, isRecorded ? horizon : HLC_MAX, ROWS_AT_ONCE));
+  for (let isDone = false; !isDone;) ({ isDone } = target.merges.sweep(versions, horizon, ROWS_AT_ONCE));
 }
 
 export interface Succession extends Editor {

@@ -14,3 +14,4 @@ export { OneShotWorker } from "./threads/one-shot-worker.js";
 export { answer } from "./threads/rpc-server.js";
 export { RpcWorker } from "./threads/rpc-worker.js";
 export { lowerHelperThreadPriority, lowerThreadPriority } from "./threads/thread-priority.js";
+export { whyUnreachable } from "./reachable.js";

@@ -298,7 +298,7 @@ test("an app that the global tier would refuse is left out, and holds up no othe
 test("an app whose last machine was renamed is withdrawn by a restarted border, while a member is dead", () => {
   const wrap = (view: RegionView): RegionView => ({
     ...settled(view),
-    enlisted: () => ["a", "b", "f"],
+    voters: () => ["a", "b", "f"],
     members: () => [
       { nodeId: "b", state: "dead", api: "http://b" },
       { nodeId: "f", state: "alive", api: "http://f" }, // After "a" in the order of publishers.

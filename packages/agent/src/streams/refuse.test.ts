@@ -78,7 +78,7 @@ class CountingStore implements StorePort {
   }
 
   readonly members = new ModelStore(1).members;
-  readonly unresolvable = new ModelStore(1).unresolvable;
+  readonly merges = new ModelStore(1).merges;
   readonly deletions = new ModelStore(1).deletions;
   readonly isComplete = true;
   readonly isDurable = true;

@@ -1,14 +1,13 @@
 /** Checks what lies outside an agent's machine: its addresses, the other members, and the checkpoint store that all share. */
-import { lookup } from "node:dns/promises";
 import { existsSync } from "node:fs";
-import { connect, createServer } from "node:net";
+import { createServer } from "node:net";
 import { fileURLToPath } from "node:url";
-import { AppError, messageOf } from "@patina/base";
 import { PatinaClient } from "@patina/api/client";
+import { AppError } from "@patina/base";
 import { type Claimant, foreignStore, manifestKey, type ObjectStore, standingOf } from "@patina/checkpoint";
 import type { DaemonConfig } from "@patina/daemon";
 import { openStore } from "@patina/recovery";
-import { parseAddress } from "@patina/system";
+import { parseAddress, whyUnreachable } from "@patina/system";
 import { type Finding, note, problem } from "./finding.js";
 
 const PEER_TIMEOUT_MS = 3000;
@@ -33,7 +32,7 @@ export async function checkAddress(key: string, address: string): Promise<readon
 /** The first agent of a cluster has no peers yet, so silence is only noted. A name without an address is a problem, unless another seed answers: its host may have been retired. */
 export async function checkSeeds({ gossip }: Pick<DaemonConfig, "gossip">): Promise<readonly Finding[]> {
   const others = gossip.seeds.filter((seed) => seed !== (gossip.advertise ?? gossip.address));
-  const tried = await Promise.all(others.map(async (seed) => [seed, await reasonAgainst(seed)] as const));
+  const tried = await Promise.all(others.map(async (seed) => [seed, await whyUnreachable(seed)] as const));
   const unknown = tried.filter(([, reason]) => reason?.startsWith("ENOTFOUND") === true);
   const report = tried.some(([, reason]) => reason === undefined) ? note : problem;
   const findings = unknown.map(([seed]) => report("peers", `gossip.seeds: the name of ${seed} cannot be looked up`));
@@ -41,24 +40,6 @@ export async function checkSeeds({ gossip }: Pick<DaemonConfig, "gossip">): Prom
   if (silent.length < tried.length || tried.length === 0 || findings.length > 0) return findings;
   const reasons = silent.map(([seed, reason]) => `${seed} (${reason})`).join(", ");
   return [note("peers", `no seed answers: ${reasons}. That is right for the first agent of a cluster only`)];
-}
-
-async function reasonAgainst(seed: string): Promise<string | undefined> {
-  const { host, port } = parseAddress(seed);
-  try {
-    await lookup(host);
-  } catch (thrown) {
-    return `ENOTFOUND: ${messageOf(thrown)}`;
-  }
-  return new Promise((resolve) => {
-    const socket = connect({ host, port, timeout: PEER_TIMEOUT_MS });
-    const end = (reason?: string): void => {
-      socket.destroy();
-      resolve(reason);
-    };
-    socket.once("connect", () => end());
-    socket.once("error", (thrown) => end(messageOf(thrown))).once("timeout", () => end("no answer"));
-  });
 }
 
 type Members = Pick<DaemonConfig, "cluster" | "gossip" | "api">;

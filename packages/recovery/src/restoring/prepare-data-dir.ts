@@ -36,7 +36,7 @@ import {
 } from "@patina/checkpoint";
 import { DataDir } from "@patina/data-dir";
 import { generationIn, revokedIn, revokeIn, salvage } from "@patina/store";
-import { newNodeId } from "@patina/system";
+import { newNodeId, whyUnreachable } from "@patina/system";
 import { adoptChain } from "./adopt-chain.js";
 import { mergeBranches, tipOf } from "./restore-aside.js";
 
@@ -48,6 +48,8 @@ export interface Start {
   readonly bootstrap: boolean;
   /** Left out by a caller that has made sure that the store is this fleet's. */
   readonly claimant?: Claimant;
+  /** While the store is down, a node without data copies it from one of these, if that runs. */
+  readonly seeds?: readonly string[];
   /** A checkpoint cannot be restored. */
   readonly onDamaged?: (checkpoint: string, reason: string) => void;
   /** Receives each step with its reason, for the log. */
@@ -67,7 +69,7 @@ const FIRST_GENERATION = 1;
 /**
  * Returns the generation for a node without data. Throws `data-dir-in-use`, `disk-full`, `checkpoint-damaged`, `store-foreign`, and
  * other errors that need a person. While the store is out of reach, a node with usable data starts with it. Any other node waits for as
- * long as it takes: it cannot tell a lost region from a new one.
+ * long as it takes, unless a seed runs: it cannot tell a lost region from a new one.
  */
 export async function prepareDataDir(start: Start): Promise<number> {
   const { objects, cluster, nodeDir, bootstrap, say } = start;
@@ -93,16 +95,22 @@ export async function prepareDataDir(start: Start): Promise<number> {
     } catch (thrown) {
       if (!(thrown instanceof AppError && thrown.code.startsWith("object-store"))) throw thrown;
       const details = { code: thrown.code, reason: thrown.message };
-      if (!needsStore) {
+      if (!needsStore || (present === undefined && (await isAnyRunning(start.seeds ?? [])))) {
         const begins = present === undefined ? "starts empty" : `starts with generation ${present}, as it is`;
         say(`cannot read checkpoints: this node ${begins}`, details);
         return FIRST_GENERATION;
       }
-      const hint = "If other members run, checkpoint.bootstrap = false lets an empty node copy their data instead.";
+      const hint =
+        "If members run that are not among gossip.seeds, checkpoint.bootstrap = false lets an empty node copy their data instead.";
       say("cannot read checkpoints: this node has no usable data, and waits for the store", { ...details, hint });
       await delay(pauseMs);
     }
   }
+}
+
+/** An agent that waits for the store opens no port, so the agents of a lost region do not take each other for members. */
+async function isAnyRunning(seeds: readonly string[]): Promise<boolean> {
+  return (await Promise.all(seeds.map(whyUnreachable))).includes(undefined);
 }
 
 /** For a node without data. An operator may have opened a new generation for its region. */

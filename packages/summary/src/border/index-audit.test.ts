@@ -22,7 +22,7 @@ beforeEach(() => {
     Object.entries(states).map(([nodeId, state]) => ({ nodeId, state, api: `http://${nodeId}` }));
   const view: RegionView = {
     ...{ nodeId: "a", api: "http://a", hasSynced: true, definition: 1 },
-    enlisted: () => ["a", ...Object.keys(states)],
+    voters: () => ["a", ...Object.keys(states)],
     members,
     apps: () => ["web"],
     classOf: (app) => (app === "web" ? "serving" : undefined),

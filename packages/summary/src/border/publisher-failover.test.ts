@@ -43,7 +43,7 @@ class Host {
       api: apiOf(node),
       hasSynced: true,
       definition: 1,
-      enlisted: () => [FIRST, SECOND, THIRD],
+      voters: () => [FIRST, SECOND, THIRD],
       members,
       apps: () => apps,
       classOf: (app) => {

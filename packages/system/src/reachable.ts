@@ -1,0 +1,26 @@
+/** Finds out whether anything listens at an address. */
+import { lookup } from "node:dns/promises";
+import { connect } from "node:net";
+import { messageOf } from "@patina/base";
+import { parseAddress } from "./address.js";
+
+const CONNECT_WITHIN_MS = 3000;
+
+/** Undefined if a connection opens. */
+export async function whyUnreachable(address: string): Promise<string | undefined> {
+  const { host, port } = parseAddress(address);
+  try {
+    await lookup(host);
+  } catch (thrown) {
+    return `ENOTFOUND: ${messageOf(thrown)}`;
+  }
+  return new Promise((resolve) => {
+    const socket = connect({ host, port, timeout: CONNECT_WITHIN_MS });
+    const end = (reason?: string): void => {
+      socket.destroy();
+      resolve(reason);
+    };
+    socket.once("connect", () => end());
+    socket.once("error", (thrown) => end(messageOf(thrown))).once("timeout", () => end("no answer"));
+  });
+}

@@ -1,6 +1,7 @@
 /** The program of a regional agent: `node regional/bundle/main.js --config FILE.toml`. */
 import { Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
 import { catalogOnDemand, type RegionalContext } from "@patina/features";
+import { RegionFinder } from "./routers/region-finder.js";
 import { Routers } from "./routers/routers.js";
 import { BorderDriver } from "./border/border-driver.js";
 import { regionalConfigSchema } from "./config.js";
@@ -42,6 +43,7 @@ await runProgram({
         mayHave: () => true,
         open: (_region, _attempt, signal) => feed.open(signal),
       });
+      await new RegionFinder(daemon, routers).start();
       await daemon.serve<RegionalContext>({ daemon, routes, endpointRules, followCatalog }, Object.values(features));
     } catch (thrown) {
       await daemon.stop();

@@ -143,6 +143,9 @@ export class Agent {
       case "fitness":
       case "own-seed":
         return this.#onMember(input);
+      case "doubted":
+        this.#joining.isDoubted = input.isDoubted;
+        return [];
       case "stream-opened":
         return this.#streams.onOpened(input.stream, input.direction, input.node);
       case "stream-frame":
@@ -354,7 +357,7 @@ export class Agent {
         default:
           if (effect.kind === "event" && effect.event.kind === "synced") {
             this.#joining.onSynced(() => [...this.#peers.up().keys()]);
-            if (this.isJoining) return [];
+            if (this.isJoining && !this.#joining.isDoubted) return [];
             this.#hasSynced = true;
           }
           return [effect];

@@ -10,6 +10,8 @@ export class Joining {
   #isNew: boolean;
   /** The seeds that may be other members. Only an agent without any founds a cluster alone. */
   #seeds: readonly string[];
+  /** The routers know agents of this region that the data here has never heard of. */
+  isDoubted = false;
   #hasLostDisk = false;
   #hasWaited = false;
 
@@ -20,7 +22,7 @@ export class Joining {
   }
 
   get isWaiting(): boolean {
-    return this.#isNew && (this.#seeds.length > 0 || this.#hasLostDisk);
+    return this.isDoubted || (this.#isNew && (this.#seeds.length > 0 || this.#hasLostDisk));
   }
 
   noteOwnSeed(own: string): void {

@@ -35,6 +35,8 @@ export type AgentTimer =
 
 export type Input =
   | { readonly kind: "start" }
+  /** Whether a cluster that this agent would found seems to exist already. */
+  | { readonly kind: "doubted"; readonly isDoubted: boolean }
   /** News from the node's membership: see `MembershipEffect`. */
   | MemberInput
   | RefusedInput

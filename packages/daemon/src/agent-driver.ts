@@ -67,6 +67,8 @@ export class AgentDriver {
   #membership: MembershipThread | undefined;
   #streams: Streams | undefined;
   #isStopped = false;
+  /** The database had not caught up with any member when this process began. */
+  readonly beganEmpty: boolean;
 
   private constructor({ dataDir, store, gossip, config, blackBox = new BlackBox() }: AgentDriverOptions) {
     this.store = store;
@@ -78,6 +80,7 @@ export class AgentDriver {
     const isStranger = remembered.length === 0 && !wasMember && !gossip.seeds.includes(gossip.advertise);
     const isNew = store.holdings().size === 0 || (store.deletions.isFromCheckpoint && isStranger);
     const isNewcomer = isNew || dataDir.isJoining;
+    this.beganEmpty = isNewcomer;
     dataDir.noteJoining(isNewcomer);
     if (isNewcomer) this.#noteWhenJoined();
     this.#agent = new Agent({
@@ -134,6 +137,16 @@ export class AgentDriver {
   get doubled(): AppError | undefined {
     const by = this.#agent.supersededBy;
     return by === undefined ? undefined : supersededError(this.#dataDir.identity.nodeId, by);
+  }
+
+  /** Calls an address at which a member may listen. */
+  call(address: string): void {
+    this.#membership?.tell({ kind: "call", address });
+  }
+
+  /** While it is doubted, the agent waits like a newcomer. */
+  doubt(isDoubted: boolean): void {
+    this.#step({ kind: "doubted", isDoubted });
   }
 
   members(): readonly Member[] {
@@ -327,11 +340,11 @@ export class AgentDriver {
   }
 
   #noteWhenJoined(): void {
-    let isNoted = false;
+    let isNoted = true;
     this.observe(() => {
-      if (isNoted || this.#agent.isJoining) return;
-      isNoted = true;
-      this.#orFail(() => this.#dataDir.noteJoining(false));
+      if (isNoted === this.#agent.isJoining) return;
+      isNoted = !isNoted;
+      this.#orFail(() => this.#dataDir.noteJoining(isNoted));
     });
   }
 

@@ -74,6 +74,11 @@ export class Daemon {
     return this.#driver.members();
   }
 
+  /** For a tier that hears of this cluster's members from outside. */
+  get joining(): Pick<AgentDriver, "beganEmpty" | "call" | "doubt"> {
+    return this.#driver;
+  }
+
   /** Members with an open stream to this agent. */
   reachable(): readonly string[] {
     return this.#driver.agent.reachable();

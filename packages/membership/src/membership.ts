@@ -29,6 +29,8 @@ export type MembershipInput =
   | { readonly kind: "heard"; readonly node: NodeId }
   /** The node's stream broke, and its port refuses connections: its process has ended, or the path to it is broken. */
   | { readonly kind: "unreachable"; readonly node: NodeId }
+  /** A member may listen at this address. It is called once, like a seed. */
+  | { readonly kind: "call"; readonly address: string }
   /** How long this node's own work has been waiting. Other members learn this with every ack. */
   | { readonly kind: "lag"; readonly lagMs: number };
 
@@ -137,6 +139,8 @@ export class Membership {
         return this.#onHeard(input.node, now);
       case "unreachable":
         return this.#onUnreachable(input.node, now);
+      case "call":
+        return this.#outbox.send(input.address, [{ kind: "roster-request" }], now);
       case "lag":
         this.#lagMs = Math.max(0, Math.round(input.lagMs));
         return;

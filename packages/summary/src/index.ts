@@ -16,3 +16,4 @@ export type { SummaryRow } from "./border/outbox.js";
 export type { RegionMember, RegionView } from "./border/region-view.js";
 export type { PublishedHeartbeat } from "./border/publisher-failover.js";
 export { afterAnswers, type RouterAnswers, type RouterList, routersInOrder, withRouters } from "./router-list.js";
+export { type KnownHere, OtherAgents, type RegionAtRouter } from "./other-agents.js";

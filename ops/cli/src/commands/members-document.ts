@@ -15,4 +15,6 @@ export interface MembersDocument {
   readonly members: readonly MemberDocument[];
   /** Members that the cluster waits for, although gossip does not know them. Missing at older agents. */
   readonly unheard?: readonly { readonly nodeId: string; readonly worker: string | null }[];
+  /** Members that are down, and that the cluster no longer waits for. */
+  readonly evicted?: readonly string[];
 }

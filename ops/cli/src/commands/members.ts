@@ -58,13 +58,13 @@ async function members(options: CommonOptions & { region?: string; global?: bool
       process.exitCode = EXIT.unreachable;
     }
   }
-  const rows = documents.flatMap(({ cluster, self, members: others, unheard = [] }) => [
+  const rows = documents.flatMap(({ cluster, self, members: others, unheard = [], evicted = [] }) => [
     ...[self, ...others]
       .toSorted((a, b) => (a.address < b.address ? -1 : 1))
       .map((member) => [
         cluster.name,
         member.nodeId.slice(0, 8),
-        stateText(member.state),
+        evicted.includes(member.nodeId) ? pc.dim(`${member.state}, evicted`) : stateText(member.state),
         member.address,
         member.meta.api,
       ]),

@@ -6,8 +6,12 @@ import { readSqlFiles } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
+import type { MembersDocument } from "./members-document.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { addSchemaTypes } from "./schema-types.js";
+
+const COMPARED_MAX = 8;
+const COMPARE_WITHIN_MS = 2000;
 
 interface SchemaFlags extends CommonOptions {
   readonly region?: string;
@@ -47,10 +51,10 @@ export function addSchema(program: Command): void {
   addSchemaTypes(schema);
   withTarget(schema.command("show").description("show the schema, and the version each agent has")).action(show);
   withTarget(schema.command("plan").description("show what schema files would change").argument("<files...>"))
-    .option("--ignore <names>", "tables and table.columns to hide, separated by commas")
+    .option("--ignore <names>", "tables and table.columns to hide, separated by commas", joined)
     .action(plan);
   withTarget(schema.command("apply").description("apply schema files to the whole cluster").argument("<files...>"))
-    .option("--ignore <names>", "hide these tables and table.columns everywhere; their data is kept")
+    .option("--ignore <names>", "hide these tables and table.columns everywhere; their data is kept", joined)
     .option("--wait <seconds>", "how long to wait until all agents have the schema", "30")
     .action(apply);
   withTarget(schema.command("drop").description("delete the data of hidden tables and columns").argument("<names...>"))
@@ -129,7 +133,7 @@ function warnWithoutApps({ plan: { apps } }: Applied, { region }: SchemaFlags): 
 
 async function apply(files: readonly string[], options: SchemaFlags): Promise<void> {
   const { name, agents } = targetOf(await fleetOf(options), options);
-  const answer = await send(await findAgent(agents, name), "/v1/schema", files, options);
+  const answer = await send(await bestConnected(agents, name), "/v1/schema", files, options);
   if (!answer.applied) return print(options.output, { ...answer, adopted: [] }, () => planText(answer));
   note(planText(answer).trimEnd());
   const adopted = await waitForAll(agents, answer, Number(options.wait) * 1000);
@@ -180,4 +184,19 @@ function planText({ plan: { adds, removes }, applied, version }: Applied): strin
 
 function ignored({ ignore }: SchemaFlags): string[] {
   return ignore === undefined ? [] : ignore.split(",").map((name) => name.trim());
+}
+
+function joined(names: string, before: string | undefined): string {
+  return before === undefined ? names : `${before},${names}`;
+}
+
+/** An agent that is cut off would keep the schema to itself until the cut ends. */
+async function bestConnected(agents: readonly FleetAgent[], name: string): Promise<PatinaClient> {
+  const asking = agents.slice(0, COMPARED_MAX).map(async (agent) => {
+    const client = new PatinaClient(agent.api, { timeoutMs: COMPARE_WITHIN_MS });
+    const answer = await client.request<MembersDocument>("/v1/members").catch(() => undefined);
+    return { agent, alive: answer?.members.filter(({ state }) => state === "alive").length ?? -1 };
+  });
+  const best = (await Promise.all(asking)).sort((a, b) => b.alive - a.alive).map(({ agent }) => agent);
+  return findAgent([...best, ...agents.slice(COMPARED_MAX)], name);
 }

@@ -13,6 +13,7 @@ import {
   untilOthersDeparted,
   WITHIN_MS,
 } from "../testing/replicas.js";
+import { fileIn } from "../testing/rows.js";
 
 async function start(hosts: Record<string, number>): Promise<Fleet> {
   const fleet = await startQuietFleet(hosts);
@@ -58,6 +59,15 @@ test("a worker and a global agent are cut off for a day, and evicted: the writes
     WITHIN_MS,
   );
   for (const side of [[a, b], routers.slice(0, 2)]) await untilOthersDeparted(side);
+  const { sql } = await a.client.request<{ sql: string }>("/v1/schema");
+  const schema = fileIn(fleet, "schema.sql", `${sql}\nCREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY);`);
+  const listed = fileIn(
+    fleet,
+    "cut-first.json",
+    JSON.stringify({ regions: { iad: [cut, a, b].map(({ name, api }) => ({ name, api })) }, global: [] }),
+  );
+  await outputOf(fleet.patina("schema", "apply", schema, "--region", "iad", "--wait", "1", "--fleet", listed));
+  expect((await a.client.query("SELECT * FROM notes")).rows).toEqual([]);
   await fleet.skip({ hours: 25 });
   await untilForgotten([a, b, ...routers.slice(0, 2)]);
   expect([enlistedAt(a), await index(fleet.host("global-3"))]).toEqual([2, expect.stringContaining("withdrawn")]);

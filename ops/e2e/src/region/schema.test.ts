@@ -95,7 +95,7 @@ test(
     writeFileSync(file, sql.replaceAll(/^--.*$/gm, ""));
     const refused = await patina("schema", "apply", file);
     expect([refused.status, refused.stderr]).toEqual([1, expect.stringContaining("--ignore machines.@app")]);
-    const planned = await patina("schema", "plan", file, "--ignore", "machines.@app,machines.@owner");
+    const planned = await patina("schema", "plan", file, "--ignore", "machines.@app", "--ignore", "machines.@owner");
     expect([planned.stdout, planned.stderr]).toEqual([
       "- machines.@app\n- machines.@owner\n",
       expect.stringContaining("the region publishes no apps"),

@@ -9,7 +9,10 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
     const known = new Set([agent.nodeId, ...members.map(({ nodeId }) => nodeId)]);
     // Gossip forgets a member after two days, and never hears of those from before a restore. The cluster still waits for them.
     const unheard = agent.enlisted().filter(({ nodeId }) => !known.has(nodeId));
-    return c.json({ cluster: agent.cluster, self: agent.self(), members, unheard });
+    const evicted = members
+      .filter((it) => (it.state === "dead" || it.state === "left") && agent.eviction(it.nodeId) === undefined)
+      .map(({ nodeId }) => nodeId);
+    return c.json({ cluster: agent.cluster, self: agent.self(), members, unheard, evicted });
   });
 
   app.get("/v1/fleet", (c) => {
@@ -31,7 +34,9 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
     }
     const write = agent.eviction(node);
     if (write === undefined) {
-      throw new AppError("member-unknown", `there is no member ${node} to evict`, { hint: "See /v1/members." });
+      throw new AppError("member-unknown", `there is no member ${node} to evict`, {
+        hint: "It may be evicted already: `patina members` shows that.",
+      });
     }
     const outcome = await agent.write({ kind: "rows", rows: [write] });
     if (!outcome.ok) throw outcome.error;

@@ -3,8 +3,8 @@
  * thread also watches the main thread, and ends the process when that stays blocked.
  */
 import { parentPort, workerData } from "node:worker_threads";
-import { asAppError, must, Rng } from "@patina/base";
 import type { MemberInput } from "@patina/agent";
+import { asAppError, must, Rng } from "@patina/base";
 import { Membership, type MembershipEffect, type MembershipInput } from "@patina/membership";
 import { systemNow } from "@patina/system";
 import { Datagrams } from "../io/datagrams.js";
@@ -110,7 +110,7 @@ async function leave(): Promise<void> {
 }
 
 port.on("message", (message: ToMembership) => {
-  if (message.kind === "heard" || message.kind === "unreachable") step(message);
+  if (message.kind === "heard" || message.kind === "unreachable" || message.kind === "call") step(message);
   else if (message.kind === "keys") datagrams?.replaceKeys(message.keyring);
   else if (message.kind === "round-trips") tell({ kind: "round-trips", byNode: membership.roundTripsMs() });
   else void leave();

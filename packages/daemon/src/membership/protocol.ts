@@ -1,6 +1,6 @@
 /** Messages between the main thread and the membership thread. Each survives a structured clone. */
-import type { ClusterId, NodeId } from "@patina/base";
 import type { AgentEvent, MemberInput, RefusedInput } from "@patina/agent";
+import type { ClusterId, NodeId } from "@patina/base";
 import type { Member, MembershipConfig, MembershipOptions } from "@patina/membership";
 import type { Keyring, SealerOptions } from "@patina/security";
 import type { WatchdogConfig } from "./watchdog.js";
@@ -25,6 +25,7 @@ export interface MembershipThreadData {
 
 export type ToMembership =
   | { readonly kind: "heard" | "unreachable"; readonly node: NodeId }
+  | { readonly kind: "call"; readonly address: string }
   /** Use these keys from now on. */
   | { readonly kind: "keys"; readonly keyring: Keyring }
   | { readonly kind: "round-trips" }

@@ -1,7 +1,7 @@
 /** The main thread's side of the membership thread. */
 import { Worker } from "node:worker_threads";
-import { AppError, type NodeId } from "@patina/base";
 import type { AgentEvent, MemberInput, RefusedInput } from "@patina/agent";
+import { AppError, type NodeId } from "@patina/base";
 import type { Keyring } from "@patina/security";
 import type { BlackBox } from "./black-box.js";
 import type { FromMembership, MembershipStatus, MembershipThreadData, ToMembership } from "./protocol.js";
@@ -57,8 +57,8 @@ export class MembershipThread {
     return this.#status;
   }
 
-  /** Passes on what streams reveal about a member. */
-  tell(sign: Extract<ToMembership, { kind: "heard" | "unreachable" }>): void {
+  /** Passes on what streams and routers reveal about a member. */
+  tell(sign: Extract<ToMembership, { kind: "heard" | "unreachable" | "call" }>): void {
     this.#post(sign);
   }
 

@@ -8,9 +8,12 @@ import type { SetupFaults } from "../setup-faults/setup-faults.js";
 const JOINING =
   "this agent is new, and waits for a member of its cluster. If that lasts, check gossip.seeds and their port. To found a new cluster, start another of its seeds, or make this agent its only seed";
 
+/** Rows are missing somewhere while these last, so `patina status` fails. */
+const PROBLEMS = ["salvaged-rows", "quarantined-changes", "divided-region"] as const;
+
 export function readinessOf(
   driver: Pick<AgentDriver, "agent" | "doubled">,
-  store: { readonly schemas: Pick<SqliteStore["schemas"], "unadopted"> } & Pick<SqliteStore, "quarantinedCount">,
+  store: { readonly schemas: Pick<SqliteStore["schemas"], "unadopted"> },
   lag: Pick<Lag, "reasons">,
   setup: Pick<SetupFaults, "found">,
 ): Readiness {
@@ -26,12 +29,8 @@ export function readinessOf(
   const behind = unadopted === undefined ? [] : [`this agent cannot apply the cluster's schema: ${unadopted.message}`];
   const reasons = [...unsynced, ...joining, ...behind, ...lag.reasons()];
   const isUnconfirmed = driver.agent.isUnconfirmed;
-  const count = store.quarantinedCount();
-  const unmerged =
-    count === 0 ? [] : [`changes in quarantine: ${count}. See \`patina quarantine list\`, then retry or discard them`];
-  const warnings = [...setup.found.values(), ...unmerged];
-  const salvaged = setup.found.get("salvaged-rows");
-  const problems = salvaged === undefined ? unmerged : [salvaged, ...unmerged];
+  const warnings = [...setup.found.values()];
+  const problems = PROBLEMS.flatMap((fault) => setup.found.get(fault) ?? []);
   return {
     ready: reasons.length === 0,
     reasons,

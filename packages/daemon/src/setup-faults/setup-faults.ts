@@ -15,6 +15,7 @@ import { SharedAddress } from "./shared-address.js";
 export const SETUP_FAULTS = [
   "shared-address",
   "silent-seeds",
+  "divided-region",
   "separate-store",
   "foreign-store",
   "unusable-api",

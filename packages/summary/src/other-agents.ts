@@ -1,0 +1,58 @@
+/** Compares the region's last heartbeat at a router with the members that an agent knows. Only routers see both sides of a cut. */
+
+export interface RegionAtRouter {
+  /** The publisher first, then the agents that it saw. */
+  readonly apis: readonly string[];
+  readonly ageMs: number;
+}
+
+export interface KnownHere {
+  /** The APIs of this agent, and of the live members that its data names. */
+  readonly apis: ReadonlySet<string>;
+  /** The data names members that are not here, so it is older than the present ones. */
+  readonly hasPast: boolean;
+}
+
+/** Empty agents take a region for lost after this silence, and found it anew. */
+const LOST_AFTER_MS = 300_000;
+/** Two publishers overwrite each other's heartbeat, so the other is not seen at every look. */
+const REMEMBERED_MS = 60_000;
+/** A heartbeat's age is only as exact as two hosts' clocks. */
+const MARGIN_MS = 5000;
+
+export class OtherAgents {
+  /** The agents of the last heartbeat that are no live members here. */
+  strangers: readonly string[] = [];
+  /** This agent began empty, and the region seems to exist without it. */
+  isDoubted = false;
+  #isUnproven: boolean;
+  #rival: { readonly api: string; readonly sinceMs: number; beatMs: number } | undefined;
+
+  constructor(beganEmpty: boolean) {
+    this.#isUnproven = beganEmpty;
+  }
+
+  get isUnproven(): boolean {
+    return this.#isUnproven;
+  }
+
+  /** `region` is undefined if the router knows no heartbeat of this generation. */
+  look(region: RegionAtRouter | undefined, { apis, hasPast }: KnownHere, nowMs: number): void {
+    this.strangers = region?.apis.filter((api) => !apis.has(api)) ?? [];
+    const ageMs = region?.ageMs ?? Infinity;
+    this.#isUnproven &&= !hasPast && this.strangers.length > 0 && ageMs < LOST_AFTER_MS;
+    this.isDoubted = this.#isUnproven;
+    if (this.#rival !== undefined && apis.has(this.#rival.api)) this.#rival = undefined;
+    const api = region?.apis[0];
+    if (api === undefined || apis.has(api)) return;
+    if (this.#rival?.api !== api) this.#rival = { api, sinceMs: nowMs, beatMs: 0 };
+    this.#rival.beatMs = nowMs - ageMs;
+  }
+
+  /** An agent that went on publishing for this region after it was missed here. A publisher that has died is none. */
+  rival(nowMs: number): string | undefined {
+    if (this.#rival === undefined) return undefined;
+    const { api, sinceMs, beatMs } = this.#rival;
+    return beatMs > sinceMs + MARGIN_MS && nowMs - beatMs < REMEMBERED_MS ? api : undefined;
+  }
+}

@@ -130,3 +130,7 @@ test("a node can return to a database whose versions the others never had, after
 test("a repair in a large cluster ends, though a change goes into quarantine after it began", () => {
   expect(runSeed(700117).problems).toEqual([]);
 });
+
+test("a disk that was copied right after it got a new id does not issue that id's versions twice", () => {
+  expect(runSeed(1415).problems).toEqual([]);
+});

@@ -118,7 +118,11 @@ export class Replica {
 
   /** Enlists this member if necessary, and schedules the first round. */
   start(now: Now): ReplicaEffect[] {
-    return [this.#reconciliation.wakeForRound(), ...this.#writes.writeOwn(this.#store.members.enlistment(), now)];
+    const enlist = (): ReplicaEffect[] => {
+      this.#diskCheck.replaceUnusedId();
+      return this.#writes.writeOwn(this.#store.members.enlistment(), now);
+    };
+    return [this.#reconciliation.wakeForRound(), ...orStoreEvents(enlist)];
   }
 
   /** Writes departures, evictions and this node's return. */

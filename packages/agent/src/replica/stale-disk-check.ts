@@ -58,6 +58,16 @@ export class StaleDiskCheck {
     this.#evictedAtStart = new Set(store.members.evicted());
   }
 
+  /**
+   * A disk may have been copied between a renewal and the first version of the new id. An unused id costs the members
+   * nothing, so it is replaced instead of confirmed. Throws `store-failed`.
+   */
+  replaceUnusedId(): void {
+    const node = originNode(this.#store.origin);
+    if (this.#issued === 0 && [...this.#store.holdings().keys()].some((it) => originNode(it) === node))
+      this.#store.renew();
+  }
+
   /** Whether this database may issue versions. */
   get mayWrite(): boolean {
     return this.#isOpen;

@@ -1,9 +1,11 @@
 /** What a copy records about forgotten deletions, and about its start from a checkpoint. */
+import { readFileSync } from "node:fs";
 import { type Change, headsOf, must, originId } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { adoptImage } from "./adopt-image.js";
 import { takeDelta } from "./files/delta.js";
+import { salvage } from "./files/salvage.js";
 import { takeImage } from "./files/image.js";
 import type { SqliteStore } from "./sqlite-store.js";
 import { openStore, Scratch } from "./testing/scratch-store.js";
@@ -92,4 +94,22 @@ test("a copy notices a row that was removed around the engine, before a peer tak
   new Database(path).exec("DELETE FROM _patina_rows_t").close();
   expect(store.merges.hasAllRows()).toBe(false);
   store.close();
+});
+
+test("a rollback salvages a deletion whose tombstone is gone, but not a row that this copy never had", () => {
+  const [path, restored, file] = [scratch.newPath(), scratch.newPath(), scratch.newPath()];
+  const [store, earlier] = [openStore(path, 1, SCHEMA), openStore(restored, 2, SCHEMA)];
+  earlier.apply(["kept", "forgotten", "remembered"].map((id) => write(store, id, 1000)));
+  write(earlier, "elsewhere", 1000);
+  const { hlc } = write(store, "forgotten", 3000, true);
+  store.deletions.noteStable(headsOf(store.holdings()), hlc + 1n, hlc + 1n);
+  while (store.maintain(100));
+  write(store, "remembered", 4000, true);
+  for (const each of [store, earlier]) each.close();
+  salvage(path, earlier.holdings(), file, restored);
+  const lines = readFileSync(file, "utf8").trim().split("\n");
+  expect(lines.map((line): unknown => JSON.parse(line))).toMatchObject([
+    { values: { id: "remembered" }, deleted: true },
+    { values: { id: "forgotten" }, deleted: true, forgotten: true },
+  ]);
 });

@@ -38,7 +38,7 @@ export function rollbackPlanText(plan: RestoredCluster): string {
   const { cluster, checkpoint, takenAt, changed } = plan;
   if (checkpoint === null)
     return `${cluster} begins empty, apart from its tokens and the apps that the regions have now\n`;
-  const table = renderTable(["table", "rows that change"], Object.entries(changed));
+  const table = renderTable(["table", "rows that change, at least"], Object.entries(changed));
   return `${cluster} will be reset to ${checkpoint}, taken ${takenAt ?? ""}, and keeps its tokens\n${remarks(plan)}${table}`;
 }
 

@@ -21,7 +21,7 @@ import { differenceText, failIfUnwritten, type RewriteFlags, rewriteOptions, wit
 interface SalvageFlags extends CommonOptions, SalvageFilters {
   readonly region?: string;
   readonly agent?: string;
-  readonly rollback?: number;
+  readonly rollback?: readonly number[];
 }
 
 interface RegionFlags extends SalvageFlags {
@@ -56,7 +56,11 @@ export function addSalvage(program: Command): void {
 
 function atAgents(command: Command): Command {
   return withCommon(command)
-    .option("--rollback <generation>", "the rows that were taken back when this generation began", generationOf)
+    .option(
+      "--rollback <generation>",
+      "the rows that were taken back when this generation began (repeatable)",
+      generationsOf,
+    )
     .option("--agent <name>", "only the files of this agent");
 }
 
@@ -76,9 +80,9 @@ function timeOf(text: string): number {
   return ms;
 }
 
-function generationOf(text: string): number {
+function generationsOf(text: string, before: readonly number[] = []): number[] {
   if (!/^\d+$/.test(text)) throw new InvalidArgumentError("It is the number of a generation, such as 2.");
-  return Number(text);
+  return [...before, Number(text)];
 }
 
 async function list(files: readonly string[], flags: SalvageFlags): Promise<void> {
@@ -171,10 +175,14 @@ async function selectedFiles(fleet: Fleet, { region, agent, rollback }: RegionFl
   for (const text of silent) note(text);
   if (silent.length > 0) process.exitCode = EXIT.unreachable;
   for (const other of new Set(files.map((file) => file.rollback))) {
-    if (other !== null && other !== rollback)
+    if (other !== null && rollback?.includes(other) !== true)
       note(`Rows that a rollback took back are left out: select them with --rollback ${other}.`);
   }
-  return files.filter((file) => file.rollback === (rollback ?? null));
+  for (const named of rollback ?? []) {
+    if (!files.some((file) => file.rollback === named)) note(`No agent has rows for --rollback ${named}.`);
+  }
+  const selected: readonly (number | null)[] = rollback ?? [null];
+  return files.filter((file) => selected.includes(file.rollback));
 }
 
 /** The agents' files that these sources are, or are copies of. A pipe cannot be read a second time. */

@@ -79,7 +79,11 @@ describe("salvaged rows", { timeout: 120_000 }, () => {
     await fleet.untilEqual("iad");
     const { nodeDir } = fleet.host("iad-2");
     write(nodeDir, "state.abandoned-3.ndjson", line("c9", 1));
+    const discarded = await checkpointOf(fleet);
     await outputOf(fleet.patina("region", "rollback", "iad", "--to", id));
+    expect(await outputOf(fleet.patina("region", "rollback", "iad", "--to", discarded, "--dry-run"))).toMatch(
+      /machines +3/,
+    );
     await Promise.all([put(2, "c5", 7), put(2, "c6", 7)]);
     await drop(2, "c6");
 
@@ -93,7 +97,7 @@ describe("salvaged rows", { timeout: 120_000 }, () => {
     const replay = async (...flags: string[]) => salvage("replay", "--rollback", "2", ...flags);
     expect((await replay("--except-origin", "iad1")).status).toBe(2);
     expect(outcomesOf(await replay("--except-origin", "iad-1"))).toEqual({ status: 0, insert: 1, delete: 1, newer: 2 });
-    expect(outcomesOf(await replay())).toEqual({ status: 0, insert: 1, update: 1, newer: 2 });
+    expect(outcomesOf(await replay("--rollback", "3"))).toEqual({ status: 0, insert: 1, update: 1, newer: 2 });
     expect(await machines("c")).toEqual(["c2 iad-2 1", "c3 iad-1 1", "c4 iad-2 1", "c5 iad-2 7"]);
     expect(await outputOf(fleet.patina("status"))).not.toContain("salvage");
   });

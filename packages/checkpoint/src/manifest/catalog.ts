@@ -1,5 +1,5 @@
 /** Lists a cluster's checkpoints and reads their manifests. */
-import { AppError } from "@patina/base";
+import { AppError, hlcToMs } from "@patina/base";
 import { type CatalogEntry, findTips } from "./branches.js";
 import { newestAt } from "./future-dated.js";
 import { damageIn, damaged, missing, damageError } from "./damage.js";
@@ -57,7 +57,8 @@ export async function newestByDate(
 ): Promise<{ readonly newest: string; readonly listed: readonly CatalogEntry[] }> {
   const atMs = timeOf(which);
   if (which !== "latest" && atMs === undefined) return { newest: which, listed: [] };
-  const listed = await listCheckpoints(objects, cluster);
+  const all = await listCheckpoints(objects, cluster);
+  const listed = atMs === undefined ? all : await withoutLaterWrites(objects, cluster, all, atMs);
   const newest = await seek(objects, cluster, listed, atMs);
   if (newest === undefined) throw await unknown(objects, cluster, which);
   return { newest, listed };
@@ -112,6 +113,21 @@ export async function readChain(objects: ObjectStore, cluster: string, which: st
     chain.unshift(await readParent(objects, cluster, first.parent, first.id));
   }
   return chain;
+}
+
+/** S3 tells the time in whole seconds, so a checkpoint of the very second may have writes after `atMs`. Its latest stamp tells. */
+async function withoutLaterWrites(
+  objects: ObjectStore,
+  cluster: string,
+  all: CatalogEntry[],
+  atMs: number,
+): Promise<CatalogEntry[]> {
+  const later = new Set<string>();
+  for (const { id } of all.filter(({ takenAtMs }) => takenAtMs === atMs - (atMs % 1000))) {
+    const manifest = await readManifest(objects, cluster, id).catch(() => undefined); // A restore reports its damage.
+    if (manifest !== undefined && hlcToMs(BigInt(manifest.hlc)) > atMs) later.add(id);
+  }
+  return all.filter(({ id }) => !later.has(id));
 }
 
 async function readParent(objects: ObjectStore, cluster: string, id: string, child: string): Promise<Manifest> {

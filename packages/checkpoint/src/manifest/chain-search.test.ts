@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { AppError, must } from "@patina/base";
+import { AppError, hlcFromMs, must } from "@patina/base";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { MemoryObjectStore } from "../memory/memory-object-store.js";
 import { takeCheckpoint } from "../taking/take.js";
@@ -100,4 +100,13 @@ test("a store that damages everything is given up after ten tries", async () => 
         .map(({ id }) => id),
     },
   });
+});
+
+test("a time selects no checkpoint with later writes, although the store has rounded its date down", async () => {
+  const base = await take(0);
+  const takenAtMs = START - (START % 1000) + MINUTE;
+  const facts = sampleFacts({ level: "d0", parent: base.id, takenAtMs, hlc: hlcFromMs(takenAtMs + 70), generation: 1 });
+  const delta = await takeCheckpoint({ objects, cluster: "iad", path: join(dir, "content"), facts });
+  expect(await tried(new Date(takenAtMs + 20).toISOString())).toEqual([base.id]);
+  expect(await tried(new Date(takenAtMs + 90).toISOString())).toEqual([delta.id]);
 });

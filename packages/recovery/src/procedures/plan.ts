@@ -1,13 +1,15 @@
 /** Describes the state that a restore gives a cluster. The rows are counted in the restored database itself. */
 import { PatinaClient } from "@patina/api/client";
 import { OPENING } from "@patina/checkpoint";
-import { describeImage } from "@patina/store";
+import { describeImage, parseSchema, quoteName } from "@patina/store";
 import { tipOf } from "../restoring/restore-aside.js";
 import type { AskedAgent } from "./agents.js";
 import type { Opening } from "./opening.js";
 import type { RestoreCluster, RestorePlan } from "./request.js";
 
 const COUNTED_WITHIN_MS = 120_000;
+/** Agents on two sides of a cut have different rows. */
+const COUNTING_MAX = 4;
 
 export async function planOf(
   { cluster }: RestoreCluster,
@@ -22,6 +24,7 @@ export async function planOf(
   const takenAtMs = checkpoint === null ? atMs : Math.max(...taken.map((it) => it.takenAtMs));
   const manifests = [...new Map(branches.flat().map((manifest) => [manifest.id, manifest])).values()];
   const chunks = manifests.flatMap(({ content }) => content.chunks);
+  const rows = Object.fromEntries(Object.entries(tables).map(([table, { rows: count }]) => [table, count ?? 0]));
   return {
     cluster,
     generation,
@@ -34,14 +37,36 @@ export async function planOf(
     bytes: chunks.reduce((sum, { bytes }) => sum + bytes, 0),
     storedBytes: chunks.reduce((sum, { stored }) => sum + stored, 0),
     digest,
-    rows: Object.fromEntries(Object.entries(tables).map(([table, { rows }]) => [table, rows ?? 0])),
-    changed: parent === undefined || running[0] === undefined ? {} : await rowsBeyond(running[0], parent.id),
+    rows,
+    changed: parent === undefined ? {} : await changedRows(running, parent.id, rows),
     running: running.map(({ api }) => api),
   };
 }
 
-/** This also shows that the agent can read the checkpoint, before it is told to give up its data. */
-async function rowsBeyond({ api }: AskedAgent, checkpoint: string): Promise<Record<string, number>> {
-  const client = new PatinaClient(api, { timeoutMs: COUNTED_WITHIN_MS });
-  return (await client.request<{ rows: Record<string, number> }>(`/v1/checkpoints/${checkpoint}/beyond`)).rows;
+/**
+ * A lower bound for each table. The rows beyond the checkpoint leave out forgotten deletions, and rows that only the checkpoint
+ * has, so the tables' sizes are compared, too. This also shows that agents can read the checkpoint, before they give up their data.
+ */
+async function changedRows(
+  running: readonly AskedAgent[],
+  checkpoint: string,
+  restored: Record<string, number>,
+): Promise<Record<string, number>> {
+  const changed: Record<string, number> = {};
+  const raise = (table: string, rows: number): void => {
+    if (rows > (changed[table] ?? 0)) changed[table] = rows;
+  };
+  const count = async ({ api }: AskedAgent): Promise<void> => {
+    const client = new PatinaClient(api, { timeoutMs: COUNTED_WITHIN_MS });
+    const { rows } = await client.request<{ rows: Record<string, number> }>(`/v1/checkpoints/${checkpoint}/beyond`);
+    for (const [table, beyond] of Object.entries(rows)) raise(table, beyond);
+    for (const { name } of parseSchema((await client.request<{ sql: string }>("/v1/schema")).sql).tables) {
+      // Busy readers must not keep a region from being restored.
+      const now = await client.query(`SELECT count(*) FROM ${quoteName(name)}`).catch(() => undefined);
+      if (now !== undefined) raise(name, Math.abs(Number(now.rows[0]?.[0]) - (restored[name] ?? 0)));
+    }
+  };
+  const [first, ...others] = running.slice(0, COUNTING_MAX).map(count);
+  await Promise.all([first, Promise.allSettled(others)]);
+  return changed;
 }

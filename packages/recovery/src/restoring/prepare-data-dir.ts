@@ -238,7 +238,7 @@ export async function beginFrom(begin: BeginFrom): Promise<string | undefined> {
       await mergeBranches(image, branches, { objects, prefix: `${image}.branch-` });
       revokeIn(image, revocationsIn(nodeDir, say), { node: newNodeId(), wallMs: Math.floor(await objects.now()) });
       await keepOwnFiles(nodeDir, dirname(image));
-      if (fence !== undefined) salvageInto(nodeDir, fence, say);
+      if (fence !== undefined) salvageInto(nodeDir, fence, say, image);
     },
     ...(onProgress === undefined ? {} : { onProgress }),
   });
@@ -264,12 +264,12 @@ async function keepOwnFiles(from: string, to: string): Promise<void> {
 }
 
 /** Always writes the file anew, since an earlier, interrupted restore may have left an incomplete one. */
-function salvageInto(nodeDir: string, since: Manifest, say: Start["say"]): void {
+function salvageInto(nodeDir: string, since: Manifest, say: Start["say"], restored?: string): void {
   const database = join(nodeDir, DATABASE_FILE);
   const path = join(nodeDir, "salvage.ndjson");
   if (!existsSync(database)) return;
   try {
-    const rows = salvage(database, manifestHoldings(since), path);
+    const rows = salvage(database, manifestHoldings(since), path, restored);
     say("saved the rows that the checkpoint lacks", { rows, file: "salvage.ndjson" });
   } catch (thrown) {
     // The database itself is kept, so an unreadable one must not block the recovery.

@@ -13,6 +13,8 @@ export interface SalvageFilters {
 }
 
 export class RowFilter {
+  /** A forgotten deletion was left out: it may be the mistake, since neither its writer nor its time is known. */
+  hasUndecided = false;
   readonly #filters: SalvageFilters;
   readonly #workers: ReadonlyMap<string, string>;
   readonly #names: ReadonlySet<string>;
@@ -26,14 +28,25 @@ export class RowFilter {
     this.#origins = new Set(workers.keys());
   }
 
-  passes({ table, origin, at }: SalvagedRow): boolean {
+  passes({ table, origin, at, forgotten }: SalvagedRow): boolean {
     const { table: tables, origin: only, exceptOrigin = [], since = -Infinity, until = Infinity } = this.#filters;
     this.#origins.add(origin);
     if (tables !== undefined && !tables.includes(table)) return false;
+    if (
+      forgotten === true &&
+      (only !== undefined || exceptOrigin.length > 0 || since > -Infinity || Date.parse(at) >= until)
+    ) {
+      this.hasUndecided = true;
+      return false;
+    }
     if (only !== undefined && !only.some((writer) => this.#isBy(writer, origin))) return false;
     return (
       !exceptOrigin.some((writer) => this.#isBy(writer, origin)) && Date.parse(at) >= since && Date.parse(at) < until
     );
+  }
+
+  get tables(): readonly string[] {
+    return this.#filters.table ?? [];
   }
 
   /** The writers in the filters that neither the cluster nor any row so far knows. */

@@ -95,6 +95,12 @@ async function gather(db: Database, cluster: LiveCluster, { sources, filter, say
     add.run(row.table, JSON.stringify(key), row.epoch ?? null, Date.parse(row.at), row.version, JSON.stringify(row));
   });
   for (const name of removed) say(`left out: ${name} is no longer in the schema`);
+  for (const name of filter.tables)
+    if (!tables.has(name)) say(`--table ${name} selects nothing: ${cluster.name} has no such table`);
+  if (filter.hasUndecided)
+    say(
+      "left out: deletions so old that their writer and time are unknown. --dry-run without these filters shows them",
+    );
   const [unknown] = filter.unknownWriters;
   if (unknown === undefined || sources.length === 0) return whole;
   throw new AppError(

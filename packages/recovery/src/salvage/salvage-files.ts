@@ -43,9 +43,9 @@ export class SalvageFiles implements SalvagePort {
 
   /** The operator has asked for these rows to go, but may want some of them back. */
   get reminder(): string | undefined {
-    const latest = Math.max(0, ...this.#waiting().map(({ rollback }) => rollback ?? 0));
-    if (latest === 0) return undefined;
-    return `rows were taken back when generation ${latest} began: ${this.#remedy(` --rollback ${latest}`)}`;
+    const all = [...new Set(this.#waiting().flatMap(({ rollback }) => rollback ?? []))].sort((a, b) => a - b);
+    if (all.length === 0) return undefined;
+    return `rows were taken back when generation ${all.join(" and ")} began: ${this.#remedy(all.map((it) => ` --rollback ${it}`).join(""))}`;
   }
 
   async list(): Promise<SalvageFile[]> {

@@ -8,16 +8,21 @@ import {
   heldVersions,
   type Holdings,
   hlcToMs,
+  holds,
   must,
   NO_HOLDING,
   Ranges,
   type SqlValue,
   valueToJson,
 } from "@patina/base";
-import { moveDurably } from "@patina/system";
 import { Database } from "@patina/sqlite";
+import { moveDurably } from "@patina/system";
 import { Origins } from "../log/origins.js";
-import { decodeBody, decodeKey, decodeState } from "../rows/row-codec.js";
+import { decodeBody, decodeKey, decodeState, encodeKey } from "../rows/row-codec.js";
+import { readTombstone } from "../rows/tombstones.js";
+import { Quarantine } from "../log/quarantine.js";
+import { horizonOf } from "../log/tombstone-collector.js";
+import { quoteName } from "../sql/tokens.js";
 import { RESERVED_PREFIX } from "../sql/reserved.js";
 import { extractorOf } from "./delta.js";
 import type { Table } from "../tables/layout.js";
@@ -36,30 +41,34 @@ export interface SalvagedRow {
   readonly at: string;
   /** How often the row had changed its owner. Files of earlier releases lack it. */
   readonly epoch?: number;
+  /** A deletion whose tombstone was gone. `origin` and `version` are those of the deleted row, and `at` is the latest possible time. */
+  readonly forgotten?: true;
 }
 
 const PART_BYTES = 1 << 20;
 
 /**
  * Writes the rows that `path` has beyond `since` to the file `toPath`, and returns their number. Whenever this is
- * interrupted, `toPath` is either complete or unchanged.
+ * interrupted, `toPath` is either complete or unchanged. Only the `restored` database shows deletions that `path` has forgotten.
  */
-export function salvage(path: string, since: Holdings, toPath: string): number {
+export function salvage(path: string, since: Holdings, toPath: string, restored?: string): number {
   const part = `${toPath}.part`;
   rmSync(part, { force: true });
   const file = openSync(part, "wx", 0o600);
-  const rows = writeBeyond(path, since, file);
+  const rows = writeBeyond(path, since, file, restored);
   moveDurably(part, toPath);
   return rows;
 }
 
-function writeBeyond(path: string, since: Holdings, file: number): number {
+function writeBeyond(path: string, since: Holdings, file: number, restored: string | undefined): number {
   try {
     let rows = 0;
-    forEachBeyond(path, since, (lines) => {
+    const take = (lines: readonly SalvagedRow[]): void => {
       if (lines.length > 0) writeWhole(file, `${lines.map((line) => JSON.stringify(line)).join("\n")}\n`);
       rows += lines.length;
-    });
+    };
+    forEachBeyond(path, since, take);
+    if (restored !== undefined) forEachForgotten(path, restored, take);
     fsyncSync(file);
     return rows;
   } finally {
@@ -88,6 +97,44 @@ function forEachBeyond(path: string, since: Holdings, take: (lines: readonly Sal
         const { changes, empty } = extractor.extract(origin, wanted, PART_BYTES, () => undefined);
         take(changes.flatMap((change) => linesOf(change, tables)));
         wanted = wanted.subtract(empty).subtract(Ranges.from(changes.map(({ version }) => [version, version])));
+      }
+    }
+  } finally {
+    db.close();
+  }
+}
+
+/** The rows of `restored` that `path` once had, and of which it has neither a later state nor a tombstone. */
+function forEachForgotten(path: string, restored: string, take: (lines: readonly SalvagedRow[]) => void): void {
+  const db = new Database(path, { readonly: true, fileMustExist: true });
+  try {
+    const [origins, horizon] = [new Origins(db), horizonOf(db)];
+    if (horizon === 0n) return;
+    const { tables } = extractorOf(db, origins);
+    const quarantine = new Quarantine(db, origins);
+    const at = new Date(hlcToMs(horizon)).toISOString();
+    db.prepare("ATTACH ? AS restored").run(restored);
+    const isAside = db.prepare("SELECT 1 FROM main._patina_aside WHERE tbl = ? AND key = ?");
+    for (const { name, rowsTable, key: columns, isHidden } of tables.values()) {
+      const there = db.prepare("SELECT name FROM pragma_table_info(?, 'restored')").pluck().all(rowsTable);
+      if (isHidden || name.startsWith(RESERVED_PREFIX) || !columns.every((it) => there.includes(it))) continue;
+      const [rows, keyOf] = [
+        quoteName(rowsTable),
+        (as: string) => columns.map((it) => `${as}.${quoteName(it)}`).join(),
+      ];
+      const sql = `SELECT known.origin, old._patina_version, old._patina_epoch, ${keyOf("old")} FROM restored.${rows} AS old
+        JOIN restored._patina_origins AS known ON known.idx = old._patina_origin
+        WHERE old._patina_hlc <= ? AND NOT EXISTS (SELECT 1 FROM main.${rows} AS now WHERE (${keyOf("now")}) = (${keyOf("old")}))`;
+      for (const [writer, number, epoch, ...key] of db
+        .prepare(sql)
+        .raw()
+        .safeIntegers(true)
+        .iterate(horizon) as Iterable<SqlValue[]>) {
+        const [origin, version, bytes] = [String(writer), Number(number), encodeKey(key)];
+        if (!holds(origins.holding(origin), version) || quarantine.versions(origin).has(version)) continue;
+        if (readTombstone(db, name, bytes) !== undefined || isAside.get(name, bytes) !== undefined) continue;
+        const values = Object.fromEntries(columns.map((column, i) => [column, valueToJson(key[i] ?? null)]));
+        take([{ table: name, values, deleted: true, origin, version, at, epoch: Number(epoch), forgotten: true }]);
       }
     }
   } finally {

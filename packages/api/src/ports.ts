@@ -197,6 +197,8 @@ export interface GenerationsPort {
 }
 
 export interface CheckpointsPort {
+  /** Writes a small object that no copy of the store has yet, and returns its key. */
+  probe(): Promise<string>;
   create(): Promise<unknown>;
   list(): Promise<unknown>;
   show(id: string): Promise<unknown>;

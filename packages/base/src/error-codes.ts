@@ -83,6 +83,7 @@ export const ERRORS = {
   "checkpoint-damaged": { http: 422, exit: EXIT.findings },
   "checkpoint-conflict": { http: 409, exit: EXIT.conflict },
   "store-foreign": { http: 409, exit: EXIT.conflict },
+  "store-differs": { http: 409, exit: EXIT.conflict },
   "checkpoint-forged": { http: 422, exit: 40 },
   "retention-refused": { http: 409, exit: EXIT.findings },
   "sealing-mismatch": { http: 500, exit: 39 },

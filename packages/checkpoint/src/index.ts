@@ -27,7 +27,16 @@ export {
   recordedGeneration,
 } from "./manifest/generation.js";
 export { generationAfter, newestGeneration, type CurrentGeneration } from "./manifest/current-generation.js";
-export { finishedKey, type Level, LEVELS, manifestKey, OPENING, partsOfId, type Work } from "./manifest/keys.js";
+export {
+  finishedKey,
+  type Level,
+  LEVELS,
+  manifestKey,
+  OPENING,
+  partsOfId,
+  probeKey,
+  type Work,
+} from "./manifest/keys.js";
 export { type CheckpointLimits, DEFAULT_LIMITS } from "./limits.js";
 export { type CheckpointFacts, type Manifest, manifestHoldings, parseManifest } from "./manifest/manifest.js";
 export { MemoryObjectStore } from "./memory/memory-object-store.js";

@@ -5,11 +5,13 @@ import {
   listCheckpoints,
   type Manifest,
   type ObjectStore,
+  probeKey,
   type Proof,
   readManifest,
   verifyCheckpoint,
 } from "@patina/checkpoint";
 import type { CheckpointNote } from "@patina/store";
+import { newBytes } from "@patina/system";
 import type { DeltaThread } from "./taking/delta-thread.js";
 import { verifyByRestore } from "./restoring/restore-aside.js";
 import type { Taking } from "./taking/taking.js";
@@ -68,6 +70,13 @@ export class Checkpoints implements CheckpointsPort {
   async beyond(id: string): Promise<Readonly<Record<string, number>>> {
     const { objects, cluster, deltas } = this.#configured();
     return deltas.countBeyond((await readManifest(objects, cluster, id)).holdings);
+  }
+
+  async probe(): Promise<string> {
+    const { objects, cluster } = this.#configured();
+    const key = probeKey(cluster, Buffer.from(newBytes(16)).toString("hex"));
+    await objects.putIfAbsent(key, Buffer.from('{"fmt":1}'));
+    return key;
   }
 
   #configured(): CheckpointParts {

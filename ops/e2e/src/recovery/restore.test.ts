@@ -1,7 +1,7 @@
 /** What a restore does besides bringing rows back: it guards a running region, keeps access, and leaves other fleets alone. */
-import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { PatinaClient } from "@patina/api/client";
 import { EXIT } from "@patina/base";
 import { type Fleet, type Host, Observer, outputOf, runAgent, runPatina, succeeds, until } from "@patina/testkit";
@@ -25,8 +25,8 @@ const accepts = async ({ api }: Host, token: string): Promise<boolean> =>
   succeeds(new PatinaClient(api, { sign: async () => `Bearer ${token}` }).request("/v1/members"));
 const revoke = async ({ client }: Host, token: string): Promise<unknown> =>
   client.request(`/v1/tokens/${token.split("_")[1]}`, { method: "DELETE" });
-const stored = (): string[] =>
-  readdirSync(fileURLToPath(fleet.checkpoints), { recursive: true, encoding: "utf8" })
+const stored = (url = fleet.checkpoints): string[] =>
+  readdirSync(fileURLToPath(url), { recursive: true, encoding: "utf8" })
     .filter((it) => it.startsWith("v1"))
     .sort();
 
@@ -44,6 +44,20 @@ describe("a restore", { timeout: 120_000 }, () => {
     writeFileSync(outdated, JSON.stringify({ ...agentsIn(fleet), regions }));
     expect((await fleet.patina(...RESTORE, "--fleet", outdated)).stderr).toContain("it answers the routers");
     expect(stored()).toEqual(before);
+  });
+
+  test("refuses a copy of the agents' store, but not another path to it", async () => {
+    const [copy, link] = [pathToFileURL(join(fleet.dir, "copy")), pathToFileURL(join(fleet.dir, "link"))];
+    cpSync(new URL(fleet.checkpoints), copy, { recursive: true });
+    symlinkSync(new URL(fleet.checkpoints), link);
+    const before = stored(copy.href);
+    expect(await fleet.patina(...RESTORE, "--replace", "--store", copy.href)).toMatchObject({
+      status: EXIT.conflict,
+      stderr: expect.stringMatching(/store-differs[^]*--source/) as string,
+    });
+    expect(stored(copy.href)).toEqual(before);
+    // The refusal for lack of --replace comes once the store is accepted.
+    expect((await fleet.patina(...RESTORE, "--store", link.href)).stderr).toContain("iad is running");
   });
 
   test("takes neither tokens nor revocations back, even one that only a stopped agent knows", async () => {

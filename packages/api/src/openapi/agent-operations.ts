@@ -122,6 +122,10 @@ export const agentOperations: Operations = {
     summary: "Lists the checkpoints that the members know, without reading the object store.",
   },
   "GET /v1/checkpoints/:id/beyond": { right: "read", summary: "Counts the rows newer than a checkpoint." },
+  "POST /v1/checkpoint-probes": {
+    right: "operate",
+    summary: "Writes a small object, by which the caller recognizes this agent's store.",
+  },
   "POST /v1/generation/check": { right: "operate", summary: "Checks now whether a newer generation exists." },
   "GET /v1/tokens": { right: "operate", summary: "Lists the tokens that this cluster accepts, without their secrets." },
   "POST /v1/tokens": { right: "operate", summary: "Makes a token. Only this answer has its text.", body: newToken },

@@ -7,6 +7,7 @@
  *                                                  <name>.<copy>: another object of the same content, see `chunkKey`
  *     v1/<cluster>/damaged/<first 2 of name>/<name>.json   marks that chunk's object as damaged, so that it is not reused
  *     v1/<cluster>/claims/<generation>-<work>-<period>/<attempt>.json   which member does the work of a period
+ *     v1/<cluster>/claims/probes/<random>.json     shows a command which store an agent uses; pruned like a claim
  *     v1/<cluster>/epochs/<10 digits>.json         the record that opened a generation
  *     v1/<cluster>/finished/<10 digits>.json       says that the command which opened that generation ran to its end
  *     v1/<cluster>/owners/<6 digits>.json          certificate authorities of the fleet that may write here
@@ -140,6 +141,10 @@ export function claimKey(
   attempt: number,
 ): string {
   return `${claimPrefix(cluster)}${generation}-${work}-${period}/${String(attempt).padStart(2, "0")}.json`;
+}
+
+export function probeKey(cluster: string, name: string): string {
+  return `${claimPrefix(cluster)}probes/${name}.json`;
 }
 
 export function generationPrefix(cluster: string): string {

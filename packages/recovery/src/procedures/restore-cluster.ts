@@ -12,9 +12,10 @@ import { storeOpening, withOpening } from "./opening.js";
 import { planOf } from "./plan.js";
 import type { RestoreCluster, RestoredCluster } from "./request.js";
 import { waitForRouters } from "./routers.js";
+import { refuseOtherStore } from "./same-store.js";
 
 /**
- * Throws `store-foreign`, `data-dir-not-empty`, `region-unreachable`, `checkpoint-damaged` and
+ * Throws `store-foreign`, `store-differs`, `data-dir-not-empty`, `region-unreachable`, `checkpoint-damaged` and
  * `checkpoint-conflict` before anything is changed. After any other error or a kill, the same request finishes the work.
  */
 export async function restoreCluster(restore: RestoreCluster): Promise<RestoredCluster> {
@@ -24,6 +25,7 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
 
   say(`asking the agents of ${cluster}`);
   const running = await askAgents(fleet, cluster);
+  if (!isDryRun) await refuseOtherStore(restore, objects, running);
   await refuseForeignStore(restore, objects, running);
 
   let plan = await interruptedPlan(restore, objects);

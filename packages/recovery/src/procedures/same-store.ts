@@ -1,0 +1,61 @@
+/**
+ * Agents follow only a generation in their own store. One store may have several URLs, and a fresh copy has the same objects as its original.
+ * So where the URLs differ, an agent writes a new object, and the command looks for it.
+ */
+import { PatinaClient } from "@patina/api/client";
+import { AppError, asAppError } from "@patina/base";
+import { foreignStore, manifestKey, type ObjectStore, standingOf } from "@patina/checkpoint";
+import { type FleetAgent, isUnreachable, mapLimited } from "@patina/fleet";
+import type { AskedAgent } from "./agents.js";
+import type { RestoreCluster } from "./request.js";
+
+/** The agent asks its store meanwhile. */
+const ANSWER_WITHIN_MS = 30_000;
+
+/** Throws `store-differs` or `store-foreign` if the running agents all use another store. Writes nothing to such a one. */
+export async function refuseOtherStore(
+  { cluster, claimant }: RestoreCluster,
+  objects: ObjectStore,
+  running: readonly AskedAgent[],
+): Promise<void> {
+  const byStore = new Map((await mapLimited(running, storeOf)).flat());
+  if (byStore.size === 0 || byStore.has(objects.url)) return;
+  const causes: string[] = [];
+  for (const [url, agent] of byStore) {
+    const key = await newestKeyAt(agent, cluster).catch(asAppError);
+    if (key instanceof AppError)
+      causes.push(`${agent.name} uses ${url}, and cannot show that it is the same (${key.message})`);
+    else if (key === undefined || (await objects.head(key)) !== undefined) return;
+    else causes.push(`${agent.name} uses ${url}`);
+  }
+  if (claimant.authorities.length > 0 && (await standingOf(objects, cluster, claimant)) === "foreign")
+    throw foreignStore(objects, cluster);
+  throw new AppError(
+    "store-differs",
+    `the agents of ${cluster} would not follow a restore in ${objects.url}: ${causes.join("; ")}`,
+    {
+      hint: "Nothing was changed. To read a region from a copy, name it with --source instead of --store. To move to it, first set checkpoint.store at the agents.",
+    },
+  );
+}
+
+/** Nothing for an agent that restarts, or is of the first release. */
+async function storeOf(agent: FleetAgent): Promise<[string, FleetAgent][]> {
+  try {
+    const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
+    const { checkpoints } = await client.request<{ checkpoints?: string | null }>("/v1/fleet", { accept: [404] });
+    return typeof checkpoints === "string" ? [[checkpoints, agent]] : [];
+  } catch (thrown) {
+    if (isUnreachable(thrown)) return [];
+    throw thrown;
+  }
+}
+
+/** An agent of an earlier release writes no probe. Its newest checkpoint still reveals a copy that is behind. */
+async function newestKeyAt({ api }: FleetAgent, cluster: string): Promise<string | undefined> {
+  const client = new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS });
+  const { key } = await client.request<{ key?: string }>("/v1/checkpoint-probes", { method: "POST", accept: [404] });
+  if (key !== undefined) return key;
+  const newest = (await client.request<{ checkpoints: { id: string }[] }>("/v1/checkpoints")).checkpoints.at(-1);
+  return newest && manifestKey(cluster, newest.id);
+}

@@ -113,7 +113,7 @@ async function appsIn(cluster: string, agents: readonly FleetAgent[]): Promise<n
   return null;
 }
 
-/** Such members have no address, so they are not among the fleet's agents. They still keep the cluster from forgetting deletions. */
+/** Gossip has no address of such members, so they may not be among the fleet's agents. They still keep the cluster from forgetting deletions. */
 async function unheardIn(cluster: string, agents: readonly FleetAgent[]): Promise<string[]> {
   const where = cluster === GLOBAL_CLUSTER ? "--global" : `--region ${cluster}`;
   for (const { api } of agents) {

@@ -4,8 +4,17 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { PatinaClient } from "@patina/api/client";
-import { AppError, asAppError } from "@patina/base";
-import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, isUnreachable, learnApi, useCaller } from "@patina/fleet";
+import { AppError, asAppError, printable } from "@patina/base";
+import {
+  type Fleet,
+  type FleetAgent,
+  GLOBAL_CLUSTER,
+  isUnreachable,
+  learnApi,
+  mapLimited,
+  useCaller,
+} from "@patina/fleet";
+import { note } from "../output.js";
 import { rememberedFleet, rememberFleet } from "./remembered-fleets.js";
 
 const TIMEOUT_MS = 3000;
@@ -22,6 +31,7 @@ interface MembersDocument {
   readonly cluster: { readonly name: string };
   readonly self: Member;
   readonly members: readonly Member[];
+  readonly unheard?: readonly { readonly nodeId: string }[];
 }
 
 /** Missing at agents of the first release. */
@@ -39,6 +49,8 @@ interface Cluster {
   readonly name: string;
   readonly up: readonly FleetAgent[];
   readonly down: readonly FleetAgent[];
+  /** By node, the names of members that the cluster waits for, but whose address the answering agent does not know. */
+  readonly unheard?: ReadonlyMap<string, string>;
   readonly store: string | undefined;
   readonly routers: readonly string[];
   /** The agent that answered; undefined if none did. */
@@ -60,10 +72,10 @@ export async function discoverFleet(url: string): Promise<Fleet> {
     );
   });
   const find = async (name: string, apis: readonly string[]): Promise<Cluster> =>
-    first?.name === name ? first : findCluster(name, apis, before);
+    withUnheard(first?.name === name ? first : await findCluster(name, apis, before), apis, knownIn(before, name));
   const global = await find(GLOBAL_CLUSTER, first?.routers ?? []);
   const named = (await regionsAt(global)) ?? new Map(Object.keys(before?.regions ?? {}).map((name) => [name, []]));
-  if (first !== undefined && first !== global) named.set(first.name, []);
+  if (first !== undefined && first.name !== GLOBAL_CLUSTER && !named.has(first.name)) named.set(first.name, []);
   const regions = await Promise.all([...named].map(async ([name, apis]) => find(name, apis)));
   const stores = [global, ...regions].flatMap(({ name, store }) =>
     store === undefined ? [] : [[name, store] as const],
@@ -83,9 +95,51 @@ export async function discoverFleet(url: string): Promise<Fleet> {
   return fleet;
 }
 
+function knownIn(before: Fleet | undefined, name: string): readonly FleetAgent[] {
+  return (name === GLOBAL_CLUSTER ? before?.global : before?.regions[name]) ?? [];
+}
+
+/** Agents that began a generation while cut off from each other lack each other's addresses. The published and remembered ones fill the gap. */
+async function withUnheard(cluster: Cluster, apis: readonly string[], known: readonly FleetAgent[]): Promise<Cluster> {
+  const missing = new Map(cluster.unheard);
+  if (missing.size === 0) return cluster;
+  const [up, down] = [[...cluster.up], [...cluster.down]];
+  const unlisted = new Set([...apis, ...known.map(({ api }) => api)]);
+  for (const { api } of [...up, ...down]) unlisted.delete(api);
+  const nodes = new Map(await mapLimited([...unlisted], async (api) => [api, await nodeAt(api)] as const));
+  for (const [node, name] of missing) {
+    const running = [...unlisted].find((api) => nodes.get(api) === node);
+    const silent = known.find((it) => it.name === name && unlisted.has(it.api) && nodes.get(it.api) === undefined);
+    if (running !== undefined) up.push({ name, api: running });
+    else if (silent !== undefined) down.push(silent);
+    else continue;
+    missing.delete(node);
+  }
+  if (missing.size > 0) {
+    const names = printable([...missing.values()].join(", "));
+    note(`left out, since no address is known: ${names} of ${cluster.name}. --fleet names agents from a file.`);
+  }
+  return { ...cluster, up: up.toSorted((a, b) => a.name.localeCompare(b.name)), down };
+}
+
+async function nodeAt(api: string): Promise<string | undefined> {
+  try {
+    return (await membersAt(api, {})).self.nodeId;
+  } catch {
+    return undefined; // The command meets the same error, and reports it, if it needs this agent.
+  }
+}
+
+async function membersAt(api: string, options: { signal?: AbortSignal }): Promise<MembersDocument> {
+  const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
+  const { cluster } = await client.request<{ cluster?: string }>("/livez", options);
+  if (cluster !== undefined) learnApi(api, cluster); // Chooses the credential.
+  return client.request<MembersDocument>("/v1/members", options);
+}
+
 /** A cluster as the first agent that answers knows it, or else as it was last seen. */
 async function findCluster(name: string, apis: readonly string[], before: Fleet | undefined): Promise<Cluster> {
-  const known = (name === GLOBAL_CLUSTER ? before?.global : before?.regions[name]) ?? [];
+  const known = knownIn(before, name);
   const answered = new AbortController();
   const asked = [...new Set([...apis, ...known.map(({ api }) => api)])].slice(0, ASKED_MAX).map(async (api) => {
     const found = await clusterAt(api, answered.signal);
@@ -106,21 +160,21 @@ async function findCluster(name: string, apis: readonly string[], before: Fleet 
 async function clusterAt(api: string, signal?: AbortSignal): Promise<Cluster> {
   const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
   const options = signal === undefined ? {} : { signal };
-  const { cluster: named } = await client.request<{ cluster?: string }>("/livez", options);
-  if (named !== undefined) learnApi(api, named); // Chooses the credential.
-  const { cluster, self, members } = await client.request<MembersDocument>("/v1/members", options);
+  const { cluster, self, members, unheard: enlisted = [] } = await membersAt(api, options);
   const setup = await client.request<FleetDocument>("/v1/fleet", { ...options, accept: [404] });
   const { workers = [] } = await client.request<WorkersDocument>("/v1/workers", { ...options, accept: [404] });
   const names = new Map(workers.map(({ node, worker }) => [node, worker]));
+  const nameOf = (node: string): string => names.get(node) ?? node.slice(0, 8);
+  const unheard = new Map(enlisted.map(({ nodeId }) => [nodeId, nameOf(nodeId)]));
   const agentsOf = (some: readonly Member[]): FleetAgent[] =>
     some
-      .map(({ nodeId, meta }) => ({ name: names.get(nodeId) ?? nodeId.slice(0, 8), api: meta.api }))
+      .map(({ nodeId, meta }) => ({ name: nameOf(nodeId), api: meta.api }))
       .toSorted((a, b) => a.name.localeCompare(b.name));
   const up = [self, ...members.filter(({ state }) => state === "alive" || state === "suspect")];
   const awaited = new Set(setup.down);
   const down = members.filter(({ nodeId }) => awaited.has(nodeId));
   const [store, routers] = [setup.checkpoints ?? undefined, setup.global ?? []];
-  return { name: cluster.name, up: agentsOf(up), down: agentsOf(down), store, routers, answered: api };
+  return { name: cluster.name, up: agentsOf(up), down: agentsOf(down), unheard, store, routers, answered: api };
 }
 
 /** The agents that each region has published; undefined while the global tier is down. */

@@ -129,6 +129,16 @@ describe("a restore", { timeout: 120_000 }, () => {
     expect((await runPatina(["check", host.config])).status).toBe(0);
   });
 
+  test("during a cut leaves both sides known to later commands", async () => {
+    const id = await checkpointAt("iad-1");
+    await fleet.cutOff([fleet.host("iad-2")], [fleet.host("iad-1")]);
+    await patina("region", "rollback", "iad", "--to", id);
+    expect(await patina("members", "--region", "iad")).toContain("unheard");
+    expect((await fleet.patina(...RESTORE)).stderr).toContain("iad is running (iad-1, iad-2)");
+    await fleet.heal();
+    await fleet.untilEqual("iad");
+  });
+
   test("merges both sides of a cut, from a new laptop, onto a host with a new name", async () => {
     await fleet.cutOff([fleet.host("iad-2")], [fleet.host("iad-1")]);
     await fleet.machines.spread("web", 4, fleet.workers);

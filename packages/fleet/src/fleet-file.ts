@@ -62,8 +62,12 @@ export function readFleet(path: string = join(DEFAULT_DIR, "fleet.json")): Fleet
 export function agentsOf(fleet: Fleet, region: string): FleetAgent[] {
   const agents = Object.hasOwn(fleet.regions, region) ? fleet.regions[region] : undefined;
   if (agents !== undefined) return must(agents, "agents");
+  const known = Object.keys(fleet.regions).join(", ");
   throw new AppError("region-unknown", `there is no region ${region}`, {
-    hint: `The regions are ${Object.keys(fleet.regions).join(", ")}.`,
+    hint:
+      known === ""
+        ? "No region is known. If it is down, name the fleet's directory: --fleet patina-fleet."
+        : `The regions are ${known}.`,
   });
 }
 

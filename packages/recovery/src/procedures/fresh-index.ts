@@ -5,6 +5,7 @@ import { heartbeatWrite, type PlacementClass, placementWrites } from "@patina/ro
 import { createImage } from "@patina/store";
 import { newNodeId } from "@patina/system";
 import type { RestoreCluster } from "./request.js";
+import { type KnownRegion, regionsAt } from "./routers.js";
 
 const LIST_WITHIN_MS = 120_000;
 /** Enough for a router until the region's next heartbeat. */
@@ -12,16 +13,24 @@ const APIS_MAX = 8;
 /** Whatever a region publishes itself is later than this stamp. */
 const EARLIEST = 1n;
 
-/** A region that does not answer is left out, and publishes its rows when it returns. */
+/** A region that does not answer stays listed without apps, and publishes them when it returns. */
 export async function createFreshIndex(path: string, { fleet, say }: RestoreCluster, wallMs: number): Promise<void> {
-  const { sql } = await (await findRouter(fleet)).request<{ sql: string }>("/v1/schema");
+  const router = await findRouter(fleet);
+  const known = await regionsAt(router);
+  const { sql } = await router.request<{ sql: string }>("/v1/schema");
   const rows = await mapLimited(Object.keys(fleet.regions), async (region) =>
     rowsOf(fleet, region, wallMs).catch((thrown: unknown) => {
-      say(`the index lacks ${region} until it publishes again: ${messageOf(thrown)}`);
-      return [];
+      say(`the index lacks the apps of ${region} until it publishes again: ${messageOf(thrown)}`);
+      const last = known.find((it) => it.region === region); // A fleet file may still list a retired region.
+      return last === undefined ? [] : [silentRegion(fleet, last, wallMs)];
     }),
   );
   createImage(path, { name: GLOBAL_CLUSTER, schemaSql: sql, rows: rows.flat() }, { node: newNodeId(), wallMs });
+}
+
+/** Commands find a region through this row. The old index may be wrong, so its generation is not kept: too high a one would lock the region out. */
+function silentRegion(fleet: Fleet, { region, heartbeatMs }: KnownRegion, wallMs: number): RowWrite {
+  return beatOf(fleet, region, { generation: 1, apps: 0 }, Math.min(heartbeatMs, wallMs));
 }
 
 async function rowsOf(fleet: Fleet, region: string, wallMs: number): Promise<RowWrite[]> {
@@ -33,8 +42,15 @@ async function rowsOf(fleet: Fleet, region: string, wallMs: number): Promise<Row
   const rows = apps
     .filter(({ app }) => appNameProblem(app) === undefined)
     .map((it) => ({ ...it, highWater: EARLIEST }));
+  return [
+    beatOf(fleet, region, { generation, apps: rows.length }, wallMs),
+    ...placementWrites(region, generation, rows),
+  ];
+}
+
+function beatOf(fleet: Fleet, region: string, facts: { generation: number; apps: number }, atMs: number): RowWrite {
   const agents = agentsOf(fleet, region);
   const apis = agents.slice(0, APIS_MAX).map(({ api }) => api);
-  const beat = { generation, highWater: EARLIEST, apis, agents: agents.length, apps: rows.length, location: undefined };
-  return [heartbeatWrite(region, beat, Number(EARLIEST), wallMs), ...placementWrites(region, generation, rows)];
+  const beat = { ...facts, highWater: EARLIEST, apis, agents: agents.length, location: undefined };
+  return heartbeatWrite(region, beat, Number(EARLIEST), atMs);
 }

@@ -15,9 +15,10 @@ import {
 import { systemNow } from "@patina/system";
 import type { RestorePlan } from "./request.js";
 
-interface KnownRegion {
+export interface KnownRegion {
   readonly region: string;
   readonly generation: number;
+  readonly heartbeatMs: number;
   readonly circuit?: string;
 }
 

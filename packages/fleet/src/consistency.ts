@@ -107,13 +107,13 @@ export function isIndexCorrect({ ghosts, missing }: IndexCheck): boolean {
 function commonErrors(before: IndexCheck, now: IndexCheck): IndexCheck {
   const bothOf = (was: readonly string[], is: readonly string[]): string[] => {
     const found = new Set(is);
-    return was.filter((entry) => found.has(entry) || !now.answered.includes(regionOf(entry)));
+    return was.filter((entry) => found.has(entry) || !now.answered.includes(regionOfEntry(entry)));
   };
   return { ...now, ghosts: bothOf(before.ghosts, now.ghosts), missing: bothOf(before.missing, now.missing) };
 }
 
 /** The region of `app@region:class`. Apps may contain these characters, regions cannot. */
-function regionOf(entry: string): string {
+export function regionOfEntry(entry: string): string {
   return entry.slice(entry.lastIndexOf("@") + 1, entry.lastIndexOf(":"));
 }
 

@@ -8,6 +8,7 @@ export {
   isEqual,
   isIndexCorrect,
   lastingIndexErrors,
+  regionOfEntry,
   waitUntil,
   waitUntilConsistent,
 } from "./consistency.js";

@@ -10,6 +10,7 @@ import { pc } from "../colours.js";
 import { operatorClaimant } from "../contexts/claimant.js";
 import { note, print, seconds } from "../output.js";
 import { restoreProgress } from "../restore-progress.js";
+import { noteGhosts } from "./ghosts.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { addRegionLife } from "./region-life.js";
 import { addRegionUndo } from "./region-undo.js";
@@ -130,6 +131,7 @@ async function run(
       `These routers have not followed yet: ${result.routersBehind.join(", ")}. \`patina verify --all\` shows what they lack.`,
     );
   }
+  if (result.started && cluster !== GLOBAL_CLUSTER) await noteGhosts(fleet, cluster);
   return { result, took: seconds(systemNow().monotonicMs - began) };
 }
 

@@ -26,6 +26,7 @@ import type { ScrubFinding } from "@patina/store";
 import { type Command, InvalidArgumentError } from "commander";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
+import { ghostRemedies } from "./ghosts.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
 interface VerifyFlags extends CommonOptions {
@@ -204,5 +205,5 @@ function more(count: number): string[] {
 function indexText(index: IndexCheck): string {
   const { apps, ghosts, missing } = index;
   if (isIndexCorrect(index)) return `index: ${apps} apps, ${pc.green("exactly what the regions have")}\n`;
-  return `index: ${pc.red(`${ghosts.length} ghosts, ${missing.length} missing`)}: ${[...ghosts, ...missing].slice(0, 10).map(printable).join(" ")}\n`;
+  return `index: ${pc.red(`${ghosts.length} ghosts, ${missing.length} missing`)}: ${[...ghosts, ...missing].slice(0, 10).map(printable).join(" ")}\n${ghostRemedies(index).join("")}`;
 }

@@ -131,6 +131,22 @@ describe("a restore", { timeout: 120_000 }, () => {
     expect((await runPatina(["check", host.config])).status).toBe(0);
   });
 
+  test("that removes many apps names the command that takes them out of the index", async () => {
+    const id = await checkpointAt("iad-1");
+    const rows = Array.from({ length: 20 }, (_, i) => `('bad-${i}', 'bad-${i}', 'iad-1', 'started')`);
+    const body = [`INSERT INTO machines (id, app, worker, state) VALUES ${rows.join()}`];
+    await fleet.client("iad-1").request("/v1/transactions", { method: "POST", body });
+    await patina("verify", "--within", "30");
+    const remedy = "patina apps withdraw --region iad";
+    expect((await fleet.patina("region", "rollback", "iad", "--to", id)).stderr).toContain(remedy);
+    expect((await fleet.patina("verify", "--within", "0")).stdout).toContain(remedy);
+    const isWithdrawn = async (): Promise<boolean> => {
+      await patina("apps", "withdraw", "--region", "iad");
+      return !(await fleet.client("global-1").text("/v1/apps")).includes("bad-");
+    };
+    await until("the apps have left the index", isWithdrawn, 30_000);
+  });
+
   test("during a cut leaves both sides known to later commands", async () => {
     const id = await checkpointAt("iad-1");
     await fleet.cutOff([fleet.host("iad-2")], [fleet.host("iad-1")]);

@@ -3,6 +3,7 @@ import { exportCheckpoint } from "@patina/recovery";
 import { type Command, Option } from "commander";
 import { note, type OutputFormat, print, renderTable } from "../output.js";
 import { outputOption } from "./output-option.js";
+import { realDate } from "./real-date.js";
 
 interface ExportFlags {
   readonly region: string;
@@ -19,7 +20,12 @@ export function addCheckpointExport(checkpoint: Command): void {
     .argument("<url>", "s3://bucket/prefix?… or file:///directory")
     .argument("<file>", "the database to write")
     .requiredOption("--region <region>", "whose state; `global` for the global tier")
-    .option("--at <time>", "a time (the newest checkpoint up to then), a checkpoint id, or `latest`", "latest")
+    .option(
+      "--at <time>",
+      "a time (the newest checkpoint up to then), a checkpoint id, or `latest`",
+      realDate,
+      "latest",
+    )
     .addOption(new Option("--key-file <file>", "of a signed or encrypted store").env("PATINA_CHECKPOINT_KEY_FILE"))
     .option("--replace", "replace the file if it exists")
     .addOption(outputOption())

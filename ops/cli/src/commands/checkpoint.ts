@@ -35,19 +35,20 @@ import { addCheckpointExport } from "./checkpoint-export.js";
 import { addCheckpointKeys } from "./checkpoint-keys.js";
 import { addCheckpointPrune } from "./checkpoint-prune.js";
 import { fleetOf } from "./options.js";
+import { realDate } from "./real-date.js";
 
 export function addCheckpoint(program: Command): void {
   const checkpoint = program.command("checkpoint").description("take, check and prune checkpoints in object storage");
   withClusterOptions(checkpoint.command("create").description("take a checkpoint now")).action(create);
   withClusterOptions(checkpoint.command("list").description("list checkpoints")).action(list);
   withClusterOptions(
-    checkpoint.command("show").description("show a checkpoint's manifest").argument("<id>", "or `latest`"),
+    checkpoint.command("show").description("show a checkpoint's manifest").argument("<id>", "or `latest`", realDate),
   ).action(show);
   withClusterOptions(
     checkpoint
       .command("verify")
       .description("read every byte of a checkpoint, and restore it into a temporary directory")
-      .argument("[id]", "or a time", "latest"),
+      .argument("[id]", "or a time", realDate, "latest"),
   )
     .option("--quick", "check that every object exists and matches the members' records, without reading it")
     .action(verify);
@@ -78,7 +79,9 @@ async function list(options: ClusterFlags): Promise<void> {
   const entries: ({ cluster: string } & CatalogEntry)[] = [];
   for (const cluster of clustersOf(fleet, options)) {
     const objects = await checkpointStoreOf(fleet, cluster);
-    for (const entry of await listCheckpoints(objects, cluster)) entries.push({ cluster, ...entry });
+    // The store sorts by generation, which would put the openings of all restores first.
+    const listed = (await listCheckpoints(objects, cluster)).toSorted((a, b) => a.takenAtMs - b.takenAtMs);
+    for (const entry of listed) entries.push({ cluster, ...entry });
   }
   print(options.output, entries, () =>
     renderTable(

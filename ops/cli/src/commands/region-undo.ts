@@ -1,11 +1,13 @@
 /** `patina region undo REGION --to TIME`: takes rows back to an earlier state while the region runs. */
 import { join } from "node:path";
 import { AppError } from "@patina/base";
+import { partsOfId } from "@patina/checkpoint";
 import { type Action, undoRegion } from "@patina/recovery";
 import { type Command, InvalidArgumentError } from "commander";
 import { configDir } from "../contexts/contexts.js";
 import { counted, note, print } from "../output.js";
 import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { realDate } from "./real-date.js";
 import { differenceText, failIfUnwritten, type RewriteFlags, rewriteOptions, withRewriting } from "./rewriting.js";
 
 interface UndoFlags extends CommonOptions, RewriteFlags {
@@ -35,7 +37,7 @@ export function addRegionUndo(region: Command): void {
     .command("undo")
     .description("take rows back to an earlier state while the region runs")
     .argument("<region>")
-    .requiredOption("--to <time>", "a time before the mistake, a checkpoint id, or `latest`")
+    .requiredOption("--to <time>", "a time before the mistake, a checkpoint id, or `latest`", realDate)
     .option("--until <time>", "keep rows that were written after this time (default: now)", zonedTime)
     .option("--table <table>", "only this table (repeatable)", collect)
     .option("--where <sql>", "only rows that matched this condition then, or match it now", once)
@@ -46,7 +48,7 @@ export function addRegionUndo(region: Command): void {
 }
 
 function zonedTime(text: string): number {
-  const ms = /^\d{4}-\d\d-\d\d.+(Z|[+-]\d\d:?\d\d)$/i.test(text) ? Date.parse(text) : NaN;
+  const ms = /^\d{4}-\d\d-\d\d.+(Z|[+-]\d\d:?\d\d)$/i.test(text) ? Date.parse(realDate(text)) : NaN;
   if (Number.isNaN(ms)) throw new InvalidArgumentError("It is a time with its zone, such as 2026-03-01T12:00:00Z.");
   return ms;
 }
@@ -65,7 +67,7 @@ function actionsOf(text: string, before: readonly Action[] = []): Action[] {
 
 async function undo(region: string, flags: UndoFlags): Promise<void> {
   const { to, until: untilMs, table: tables, where, only = [...UNDONE_BY.values()] } = flags;
-  if (untilMs !== undefined && untilMs < Date.parse(to)) {
+  if (untilMs !== undefined && untilMs < (partsOfId(to)?.takenAtMs ?? Date.parse(to))) {
     const hint = "--to is a time before the mistake, and --until a time after it.";
     throw new AppError("bad-request", "--until is earlier than --to", { hint });
   }

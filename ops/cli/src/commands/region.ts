@@ -12,6 +12,7 @@ import { note, print, seconds } from "../output.js";
 import { restoreProgress } from "../restore-progress.js";
 import { noteGhosts } from "./ghosts.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { realDate } from "./real-date.js";
 import { addRegionLife } from "./region-life.js";
 import { addRegionUndo } from "./region-undo.js";
 import { planText, restoredText, rollbackPlanText, rolledBackText } from "./restore-text.js";
@@ -63,7 +64,7 @@ export function addRegion(program: Command): void {
 
 function restoring(command: Command): Command {
   return withCommon(command.description("restore a lost cluster from a checkpoint, as a new generation"))
-    .requiredOption("--from <checkpoint>", WHICH)
+    .requiredOption("--from <checkpoint>", WHICH, realDate)
     .option("--store <url>", "the fleet's checkpoint store (default: the one that its agents or its files name)")
     .option("--replace", "also if agents run or have data: they move it aside")
     .option("--dry-run", "restore into a temporary directory, and describe the result");
@@ -71,7 +72,7 @@ function restoring(command: Command): Command {
 
 function rollingBack(command: Command): Command {
   return withCommon(command.description("reset a running cluster to a checkpoint, as a new generation"))
-    .requiredOption("--to <checkpoint>", WHICH)
+    .requiredOption("--to <checkpoint>", WHICH, realDate)
     .addOption(REASON)
     .option("--dry-run", "show which rows would change");
 }

@@ -38,6 +38,7 @@ describe("a restore", { timeout: 120_000 }, () => {
       status: EXIT.conflict,
       stderr: expect.stringContaining("iad is running (iad-1, iad-2)") as string,
     });
+    expect((await fleet.patina(...RESTORE, "--dry-run")).stderr).not.toMatch(/quarantine|publish/);
     expect(await patina(...RESTORE, "--dry-run")).toMatch(/restored rows .*machines 6[^]*taken back +none/);
     const outdated = join(fleet.dir, "outdated.json");
     const regions = { iad: [{ name: "former", api: `https://${fleet.host("iad-1").dns}` }] }; // A worker leaves this port unused.
@@ -87,6 +88,16 @@ describe("a restore", { timeout: 120_000 }, () => {
       false,
       true,
     ]);
+  });
+
+  test("is listed in the order of time, and times that cannot be meant are refused", async () => {
+    const times = (await patina("checkpoint", "list", "--region", "iad")).match(/\d{8}T[\d.]+Z/g);
+    expect(times).toEqual(times?.toSorted());
+    const undo = ["region", "undo", "iad", "--to", await checkpointAt("iad-1"), "--until", "2020-01-01T00:00:00Z"];
+    expect((await fleet.patina(...undo)).stderr).toContain("--until is earlier than --to");
+    expect((await fleet.patina("region", "rollback", "iad", "--to", "2027-02-30T00:00:00Z")).stderr).toContain(
+      "no day",
+    );
   });
 
   test("of an empty index keeps its tokens, and ends when the router knows the apps", async () => {

@@ -48,7 +48,10 @@ export async function restoreAside<T>(restore: RestoreAside, use: (database: str
       chain,
       dataDir: restored,
       replace: false,
-      onProgress,
+      onProgress: (progress) => {
+        // These steps only rename the temporary directory, but read as if an agent's data were replaced.
+        if (progress.phase !== "quarantine" && progress.phase !== "publish") onProgress(progress);
+      },
       quarantineName: "old",
       prepare: async (image, deltas) => adoptChain(image, chain, deltas, undefined),
       ...(isInWorker ? { unpack: unpackInCallingThread } : {}),

@@ -16,6 +16,7 @@ import {
 import { type Command, InvalidArgumentError } from "commander";
 import { counted, note, print, renderTable } from "../output.js";
 import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { realDate } from "./real-date.js";
 import { differenceText, failIfUnwritten, type RewriteFlags, rewriteOptions, withRewriting } from "./rewriting.js";
 
 interface SalvageFlags extends CommonOptions, SalvageFilters {
@@ -75,7 +76,7 @@ function filtered(command: Command): Command {
 }
 
 function timeOf(text: string): number {
-  const ms = Date.parse(text);
+  const ms = Date.parse(realDate(text));
   if (Number.isNaN(ms)) throw new InvalidArgumentError("It is a time such as 2026-03-01T12:00:00Z.");
   return ms;
 }

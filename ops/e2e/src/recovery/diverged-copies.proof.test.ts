@@ -137,7 +137,7 @@ test(
     await put(2, "m4");
     await fleet.untilEqual("iad");
 
-    // The copy issues the same version with another row, and its checkpoint becomes the newest: the agents have nothing left to save.
+    // The copy issues the same versions with another row, and further ones, so that its checkpoint counts as the most complete.
     await covering((await idsAt(0)).map(String));
     const objects = await openCheckpointStore(fleet.checkpoints, {
       wallMs: Date.now,
@@ -159,11 +159,13 @@ async function takeForged(objects: ObjectStore, database: string, by: string): P
   const [node, generation, schemaSql] = [meta("node"), Number(meta("generation")), meta("schema")];
   db.close();
   const store = new SqliteStore({ path: database, cluster: { name: "iad", generation }, node, newDbId, schemaSql });
-  const [outcome] = store.commit(
-    [{ kind: "rows", rows: [{ table: "machines", values: { id: "forged", app: "a" } }] }],
-    Date.now(),
-  );
-  expect(outcome?.ok).toBe(true);
+  for (let cpus = 1n; cpus <= 50n; cpus++) {
+    const [outcome] = store.commit(
+      [{ kind: "rows", rows: [{ table: "machines", values: { id: "forged", app: "a", cpus } }] }],
+      Date.now(),
+    );
+    expect(outcome?.ok).toBe(true);
+  }
   store.close();
   const image = `${database}.image`;
   const { holdings, hlc, ...facts } = await takeImage(database, image);

@@ -24,9 +24,11 @@ await runProgram({
     const globalApis = (): string[] => routers.inOrder(config.cluster.name);
     const tier = { role: "regional", schemaSql, operations: regionalOperations, globalApis } as const;
     const daemon = await Daemon.start({ config, tier, version: releaseVersion(), onFatal });
+    const finder = new RegionFinder(daemon, routers);
     const border = new BorderDriver({
       daemon,
       routers,
+      beforeRequest: async () => finder.assertMayPublish(),
       holdDownMs: config.summary.hold_down_ms,
       location: config.location,
     });
@@ -43,7 +45,7 @@ await runProgram({
         mayHave: () => true,
         open: (_region, _attempt, signal) => feed.open(signal),
       });
-      await new RegionFinder(daemon, routers).start();
+      await finder.start();
       await daemon.serve<RegionalContext>({ daemon, routes, endpointRules, followCatalog }, Object.values(features));
     } catch (thrown) {
       await daemon.stop();

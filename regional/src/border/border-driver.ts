@@ -15,6 +15,8 @@ import { BORDER, PLACEMENT_VIEW } from "../tier.js";
 export interface BorderDriverOptions {
   readonly daemon: Daemon;
   readonly routers: Routers;
+  /** Runs before each request to the global tier, and may fail it. */
+  readonly beforeRequest?: () => Promise<void>;
   readonly holdDownMs: number;
   /** The region's location, for callers that prefer near regions. */
   readonly location: { readonly lat: number; readonly lon: number } | undefined;
@@ -26,12 +28,20 @@ export class BorderDriver {
   readonly #view: StoreView;
   readonly #globals: GlobalClient;
   readonly #routers: Routers;
+  readonly #beforeRequest: () => Promise<void>;
   readonly #replaced = new Replaced();
   readonly #timers = new Set<NodeJS.Timeout>();
   #isStopped = false;
   #doubts = 0;
 
-  constructor({ daemon, routers, holdDownMs, location }: BorderDriverOptions) {
+  constructor({
+    daemon,
+    routers,
+    holdDownMs,
+    location,
+    beforeRequest = async () => Promise.resolve(),
+  }: BorderDriverOptions) {
+    this.#beforeRequest = beforeRequest;
     const { name: region, generation } = daemon.store.cluster;
     this.#daemon = daemon;
     // Each region has its own order of global agents, which spreads the load. All its borders use the same order.
@@ -183,9 +193,11 @@ export class BorderDriver {
       return onFailure;
     };
     const isHeld = this.#replaced.isHeld(systemNow().monotonicMs);
-    void (isHeld ? Promise.resolve(onFailure) : request().then(onAnswer, failed)).then((input) => {
-      if (input !== undefined) this.#step(input);
-    });
+    void (isHeld ? Promise.resolve(onFailure) : this.#beforeRequest().then(request).then(onAnswer, failed)).then(
+      (input) => {
+        if (input !== undefined) this.#step(input);
+      },
+    );
   }
 
   #complain(thrown: unknown, complaint: string): void {

@@ -4,7 +4,7 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
-import { Rng, usableApi } from "@patina/base";
+import { AppError, asAppError, Rng, usableApi } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { type KnownHere, OtherAgents, type RegionAtRouter } from "@patina/summary";
 import { newSeed, systemNow } from "@patina/system";
@@ -48,6 +48,16 @@ export class RegionFinder {
     void this.#follow();
   }
 
+  /**
+   * Throws until a router has answered, and has named no stranger. Otherwise the first heartbeat of an empty agent could replace
+   * the one that shows its region.
+   */
+  async assertMayPublish(): Promise<void> {
+    const failure = this.#others.isUnproven ? await this.#look() : undefined;
+    if (!this.#others.isUnproven) return;
+    throw failure ?? new AppError("not-ready", "this agent is empty, and the routers know other agents of its region");
+  }
+
   async #follow(): Promise<void> {
     const { signal } = this.#stopped;
     let lookedMs = -Infinity;
@@ -63,12 +73,19 @@ export class RegionFinder {
     }
   }
 
-  async #look(): Promise<void> {
+  /** Returns the error of the first router if none has answered. */
+  async #look(): Promise<AppError | undefined> {
     const { name, generation } = this.#daemon.store.cluster;
     const asking = this.#routers.inOrder(name).map(async (api) => this.#ask(api, "/v1/regions", regionsDocument));
-    const answer = await Promise.any(asking).catch(() => undefined); // The border reports routers that fail.
-    if (answer === undefined) return this.#judgeAgain();
+    const answer = await Promise.any(asking).catch((thrown: unknown) =>
+      asAppError((thrown as AggregateError).errors[0]),
+    );
+    if (answer instanceof AppError) {
+      this.#judgeAgain();
+      return answer;
+    }
     this.#judge(answer.regions.find((it) => it.region === name && it.generation === generation));
+    return undefined;
   }
 
   /** Meeting the agents that the routers named last ends the wait at once, and also while the routers are down. */

@@ -31,8 +31,17 @@ test("after a lost disk, and cut off from its peer, it is not ready and withdraw
   await fleet.cutOff([first], [fleet.host("iad-2")]);
   for (let start = 0; start < 2; start++) {
     await first.stop();
-    first.launch();
-    await until("it waits", async () => String((await first.readiness()).warnings).includes("this agent is empty"));
+    if (start === 0) {
+      // The agent's first question gets no answer, so its own heartbeat could arrive before its next one.
+      fleet.host("global-1").freeze();
+      await first.start();
+      fleet.host("global-1").thaw();
+    } else first.launch();
+    await until(
+      "it waits",
+      async () => String((await first.readiness()).warnings).includes("this agent is empty"),
+      WITHIN_MS,
+    );
     expect((await first.readiness()).ready).toBe(false);
     expect(await fleet.client("global-1").text("/v1/apps")).toContain("rows");
   }

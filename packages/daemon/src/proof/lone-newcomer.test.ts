@@ -74,6 +74,7 @@ test("the last member of a region forgets deletions, though its seeds are gone",
   const [first, second] = [await region.start(0), await region.start(1)];
   await write(second, ["kept"]);
   await expectEverywhere(region, ["kept"]);
+  await untilCurrent(first); // Until then it is a newcomer, which forgets nothing.
   await region.stop(1);
   const rows = first.driver.members().flatMap(({ nodeId }) => first.store.members.eviction(nodeId) ?? []);
   expect(await first.driver.write({ kind: "rows", rows })).toMatchObject({ ok: true });

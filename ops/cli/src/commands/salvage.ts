@@ -1,4 +1,4 @@
-/** `patina salvage list|replay|dismiss`: the rows that agents have put aside, after a rollback or with a database that they gave up. */
+/** `patina salvage list|replay|dismiss`: the rows that a rollback took back, or that an agent of an earlier release put aside. */
 import { statSync } from "node:fs";
 import { AppError, EXIT, messageOf } from "@patina/base";
 import { agentsOfCluster, findAgent, type Fleet } from "@patina/fleet";

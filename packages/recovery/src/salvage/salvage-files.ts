@@ -1,7 +1,7 @@
 /**
  * The salvage files on an agent's host. Each one is reported until an operator has replayed or dismissed it.
  *
- *   NODE_DIR/state.abandoned-N.ndjson                   the agent gave a database up
+ *   NODE_DIR/state.abandoned-N.ndjson                   an earlier release gave a database up
  *   NODE_DIR.replaced-by-generation-N/salvage.ndjson    an operator rolled the cluster back
  *   FILE.dismissed                                      the size and time of FILE when it was dismissed
  */

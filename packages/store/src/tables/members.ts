@@ -68,11 +68,6 @@ export class Members {
     return this.#copies;
   }
 
-  /** The node's row, evicted or not. */
-  enlisted(node: NodeId): Enlisted | undefined {
-    return this.#byNode.get(node);
-  }
-
   /** Whether the others evicted this database. */
   get isSelfEvicted(): boolean {
     const { node, db } = this.#self;

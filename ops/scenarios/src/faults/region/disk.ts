@@ -53,14 +53,9 @@ export class Disk {
     this.#isChanging = false;
   }
 
-  /** The versions on this disk. None if the agent has given up its database, or has none yet. */
+  /** The versions on this disk. None while it is being replaced, or has no database yet. */
   holdings(): Holdings {
-    return this.#isChanging ? new Map() : this.lastHoldings();
-  }
-
-  /** The versions on this disk, also if the agent has given up its database. */
-  lastHoldings(): Holdings {
-    return holdingsIn(join(this.#dir, "node"));
+    return this.#isChanging ? new Map() : holdingsIn(join(this.#dir, "node"));
   }
 
   /** The versions on the older copy of this disk. */

@@ -124,6 +124,13 @@ export const PLANTED_IN_OLD_COPIES = [
     test: "packages/agent/src/replica/eviction.test.ts",
   },
   {
+    name: "merging: a departure waits until the death is declared",
+    file: "packages/agent/src/replica/eviction.ts",
+    from: '(state === "dead" || isMissed(node))',
+    to: 'state === "dead"',
+    test: "packages/agent/src/replica/eviction.test.ts",
+  },
+  {
     name: "merging: a departure is written again and again",
     file: "packages/agent/src/replica/eviction.ts",
     from: " || this.#recorded.has(node)",

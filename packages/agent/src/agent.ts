@@ -12,7 +12,7 @@
  */
 import { type ClusterId, MalformedError, type NodeId, type Now, type Rng, unreachable } from "@patina/base";
 import { decodeFrame, type Frame, type Start } from "@patina/gossip";
-import type { Member } from "@patina/membership";
+import type { Member, MemberState } from "@patina/membership";
 import { SeedDialer } from "./streams/seed-dialer.js";
 import type { AgentConfig } from "./config.js";
 import { Delivery } from "./streams/delivery.js";
@@ -266,11 +266,11 @@ export class Agent {
     for (const node of this.#reachability.unreached(up)) heardOf.delete(node);
     const isGone = (node: NodeId): boolean => !up.includes(node) || this.#reachability.isUnreachedByAll(node);
     const isFirst = this.#streams.reachable().every((node) => node > this.#node);
+    const isMissed = (node: NodeId): boolean => this.#peers.isMissed(node);
+    const stateOf = (node: NodeId): MemberState | undefined => this.#peers.member(node)?.state;
     return [
       ...(isFirst ? this.#reachability.ask(up) : []),
-      ...this.#replicate(
-        this.#replica.keepMembers({ heardOf, isGone, stateOf: (node) => this.#peers.member(node)?.state }, now),
-      ),
+      ...this.#replicate(this.#replica.keepMembers({ heardOf, isGone, isMissed, stateOf }, now)),
     ];
   }
 

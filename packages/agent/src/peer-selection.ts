@@ -17,6 +17,8 @@ export class PeerSelection {
   readonly #store: Pick<StorePort, "isComplete">;
   /** When membership was last told that a member is alive because one of its frames arrived. */
   readonly #heardMs = new Map<NodeId, number>();
+  /** Members that have sent no frame since their last stream closed. */
+  readonly #lost = new Set<NodeId>();
 
   constructor(node: NodeId, store: StorePort, streams: PeerStreams, delivery: Delivery, config: AgentConfig) {
     this.#node = node;
@@ -33,6 +35,7 @@ export class PeerSelection {
   onForgotten(node: NodeId): void {
     this.#members.delete(node);
     this.#unfit.delete(node);
+    this.#lost.delete(node);
   }
 
   onFitness(node: NodeId, isFit: boolean): void {
@@ -43,6 +46,13 @@ export class PeerSelection {
   /** The last stream to this member has closed. */
   onUnreachable(node: NodeId): void {
     this.#heardMs.delete(node);
+    this.#lost.add(node);
+  }
+
+  /** See `MembersSeen.isMissed`. */
+  isMissed(node: NodeId): boolean {
+    const state = this.#members.get(node)?.state;
+    return state === "suspect" || (state === "alive" && this.#lost.has(node) && this.#delivery.keepsStreamTo(node));
   }
 
   get count(): number {
@@ -104,6 +114,7 @@ export class PeerSelection {
   heard(node: NodeId, now: Now): Effect[] {
     if (now.monotonicMs - this.#lastHeardMs(node) < this.#config.heardEveryMs) return [];
     this.#heardMs.set(node, now.monotonicMs);
+    this.#lost.delete(node);
     return [{ kind: "heard", node }];
   }
 }

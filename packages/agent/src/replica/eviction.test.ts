@@ -16,11 +16,13 @@ function region(count: number, self = 1) {
     write({ table: "_patina_members", values: { node: idOf(n), db: "0".repeat(16), evicted: 0n } });
   for (let n = 1; n <= count; n++) enlist(n);
   let eviction = new Eviction(store, config);
+  const missed = new Set<number>();
+  const isMissed = (node: string): boolean => [...missed].map(idOf).includes(node);
   /** A round in which `up` are heard, `silent` still look alive, and all others are in this state. */
   const round = (ms: number, up: number[], state: MemberState = "dead", silent: number[] = []): void => {
     const heardOf = new Map([...up.map((n) => [idOf(n), ms] as const), ...silent.map((n) => [idOf(n), -1] as const)]);
     for (const row of eviction.due(
-      { heardOf, isGone: () => true, stateOf: () => state },
+      { heardOf, isGone: () => true, isMissed, stateOf: () => state },
       { monotonicMs: ms, wallMs: ms },
     ))
       write(row, ms);
@@ -31,6 +33,7 @@ function region(count: number, self = 1) {
     store,
     write,
     enlist,
+    missed,
     round,
     restart: (downMs = new Map<string, number>()) => (eviction = new Eviction(store, config, downMs)),
     voters: () => numbers(store.members.voters()),
@@ -71,6 +74,50 @@ test("members that die one after the other count in no later majority", () => {
   expect([voters(), evicted()]).toEqual([[1, 8, 9], []]);
   round(LONG_MS, [8, 9]);
   expect(evicted()).toEqual([2, 3, 4, 5, 6, 7]);
+});
+
+test("members that are replaced faster than their deaths are declared leave the majority intact", () => {
+  const { round, voters, enlist, missed } = region(5, 100);
+  for (let n = 1; n <= 20; n++) {
+    missed.add(n);
+    enlist(n + 5);
+    const up = [1, 2, 3, 4, 5].map((later) => n + later);
+    // Node 100 has the last place, so it writes only after the five others have had their turns.
+    for (const ms of [0, 10 * config.gossip.syncIntervalMaxMs]) round(n * 100_000 + ms, up, "alive", [...missed]);
+  }
+  expect(voters()).toEqual([21, 22, 23, 24, 25]);
+});
+
+test("a later member leaves a departure to the earlier ones for a while, but not to a missed one", () => {
+  const turnMs = 2 * config.gossip.syncIntervalMaxMs;
+  const second = region(3, 2);
+  for (const ms of [0, turnMs - 1]) second.round(ms, [1]);
+  expect(second.voters()).toEqual([1, 2, 3]);
+  second.round(turnMs, [1]);
+  expect(second.voters()).toEqual([1, 2]);
+  const heir = region(3, 2);
+  heir.missed.add(1);
+  for (const ms of [0, 1]) heir.round(ms, [3], "alive", [1]);
+  expect(heir.voters()).toEqual([2, 3]);
+});
+
+test("a missed member is neither evicted, nor given up by a minority", () => {
+  const { round, voters, evicted, missed } = region(5);
+  for (const n of [3, 4, 5]) missed.add(n);
+  for (const ms of [0, LONG_MS]) round(ms, [2], "alive", [3, 4, 5]);
+  expect(voters()).toHaveLength(5);
+  missed.delete(3);
+  for (const ms of [LONG_MS + 1, 3 * LONG_MS]) round(ms, [2, 3], "alive", [4, 5]);
+  expect([voters(), evicted()]).toEqual([[1, 2, 3], []]);
+});
+
+test("a farewell that arrives after the streams have closed corrects the record", () => {
+  const { round, store, missed } = region(3);
+  missed.add(3);
+  for (const ms of [0, 1]) round(ms, [2], "alive", [3]);
+  expect(store.members.departure(idOf(3))?.how).toBe("dead");
+  round(2, [2], "left");
+  expect(store.members.departure(idOf(3))?.how).toBe("left");
 });
 
 test("a clean departure needs no majority, and its day counts for a later process, too", () => {

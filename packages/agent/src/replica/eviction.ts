@@ -13,14 +13,24 @@ export interface MembersSeen {
   readonly heardOf: ReadonlyMap<NodeId, number>;
   /** False for a node that another member still reaches. */
   readonly isGone: (node: NodeId) => boolean;
+  /**
+   * True for a live member that is suspected, or whose streams have closed. Its departure is recorded without waiting for its
+   * death: hosts that are replaced faster than that would take the majority with them.
+   */
+  readonly isMissed: (node: NodeId) => boolean;
   readonly stateOf: (node: NodeId) => MemberState | undefined;
 }
+
+/** Rounds of anti-entropy in which a member can record a departure before the next one does. */
+const ROUNDS_PER_TURN = 2;
 
 export class Eviction {
   readonly #store: StorePort;
   readonly #config: AgentConfig;
   /** Enlisted nodes that are down, and since when, on the clock of this process. */
   readonly #goneSince = new Map<NodeId, number>();
+  /** The same for nodes that are down or missed. */
+  readonly #absentSince = new Map<NodeId, number>();
   /**
    * How long nodes had been down when the previous process ended. If all members restart every day, no process alone
    * sees the whole outage.
@@ -42,45 +52,62 @@ export class Eviction {
     return sinceMs === undefined ? this.#downAtLastStopMs.get(node) : monotonicMs - sinceMs;
   }
 
-  /** The departures and evictions to write now. Only the first live member writes them. */
-  due({ heardOf, isGone, stateOf }: MembersSeen, now: Now): RowWrite[] {
+  /**
+   * The departures and evictions to write now. The first member that is present writes them. In a small cluster the others
+   * record a departure in turn, because the first may be too new to have met that node.
+   */
+  due(seen: MembersSeen, now: Now): RowWrite[] {
     const { members, origin } = this.#store;
     const self = originNode(origin);
-    this.#follow(new Set(members.roster().filter((node) => node !== self && !heardOf.has(node))), heardOf, now);
+    const { heardOf, isGone, isMissed, stateOf } = seen;
     const { evictAfterMs, evictSettleMs, gossip } = this.#config;
+    const [voters, others] = [members.voters(), members.roster().filter((node) => node !== self)];
+    // In a large cluster most members are heard of only by rumour, which outlasts a cut for a while.
+    const isSmall = voters.length <= gossip.directMembersMax;
+    const isAbsent = (node: NodeId): boolean => !heardOf.has(node) || (isSmall && isMissed(node));
+    this.#follow(new Set(others.filter((node) => !heardOf.has(node))), heardOf, now);
+    this.#followAbsent(new Set(others.filter(isAbsent)), now);
     const settleMs = Math.min(evictAfterMs, evictSettleMs);
     // A node that returned while this one was down may not have been heard of yet.
     const isSettled = now.monotonicMs - (this.#begunMs ??= now.monotonicMs) >= settleMs;
-    if (this.#goneSince.size === 0 || [...heardOf.keys()].some((node) => node < self)) return [];
-    const voters = members.voters();
-    return [...this.#goneSince].flatMap(([node, sinceMs]) => {
-      if (!isGone(node)) return [];
+    const place = [...heardOf.keys()].filter((node) => node < self && !isAbsent(node)).length;
+    return [...this.#absentSince].flatMap(([node, sinceMs]) => {
+      const isOurTurn = now.monotonicMs - sinceMs >= place * ROUNDS_PER_TURN * gossip.syncIntervalMaxMs;
+      if (!(place === 0 || (isSmall && isOurTurn)) || (!heardOf.has(node) && !isGone(node))) return [];
       // Behind a cut all members are lost at once, but detected one after the other. So only those heard since count.
       const heard = voters.filter((it) => it === self || (heardOf.get(it) ?? -Infinity) > sinceMs);
       const areMost = heard.length > voters.length / 2;
-      const [departure, state, goneMs] = [members.departure(node), stateOf(node), now.monotonicMs - sinceMs];
+      const [departure, state, goneMs] = [members.departure(node), stateOf(node), this.goneForMs(node, now)];
       // The record is older than this process where hosts are replaced every day.
       const departedMs = departure === undefined ? 0 : now.wallMs - hlcToMs(departure.hlc);
-      if (areMost && isSettled && Math.max(goneMs, departedMs) > evictAfterMs) return members.eviction(node) ?? [];
+      const isOverdue = isSettled && goneMs !== undefined && Math.max(goneMs, departedMs) > evictAfterMs;
+      if (place === 0 && areMost && isOverdue) return members.eviction(node) ?? [];
+      // Its streams may close before its farewell arrives.
+      if (state === "left" && departure?.how === "dead") return members.departing(node, "left");
       if (departure !== undefined || this.#recorded.has(node)) return [];
       if (state === "left") return members.departing(node, "left");
-      // In a large cluster most members are heard of only by rumour, which outlasts a cut for a while.
-      const isSure =
-        (state === "dead" && voters.length <= gossip.directMembersMax) || (isSettled && goneMs >= settleMs);
-      return areMost && isSure ? members.departing(node, "dead") : [];
+      const isDue = (isSmall && (state === "dead" || isMissed(node))) || (isSettled && (goneMs ?? -1) >= settleMs);
+      return areMost && isDue ? members.departing(node, "dead") : [];
     });
   }
 
   /** Call it after the rows of `due` were written. */
   noteWritten(): void {
-    for (const node of this.#goneSince.keys())
+    for (const node of this.#absentSince.keys())
       if (this.#store.members.departure(node) !== undefined) this.#recorded.add(node);
+  }
+
+  #followAbsent(absent: ReadonlySet<NodeId>, { monotonicMs }: Now): void {
+    for (const node of this.#absentSince.keys()) {
+      if (!absent.has(node)) for (const each of [this.#absentSince, this.#recorded]) each.delete(node);
+    }
+    for (const node of absent) if (!this.#absentSince.has(node)) this.#absentSince.set(node, monotonicMs);
   }
 
   #follow(gone: ReadonlySet<NodeId>, heardOf: MembersSeen["heardOf"], { monotonicMs }: Now): void {
     for (const node of [...heardOf.keys(), ...this.#goneSince.keys()]) {
       if (gone.has(node)) continue;
-      for (const each of [this.#goneSince, this.#downAtLastStopMs, this.#recorded]) each.delete(node);
+      for (const each of [this.#goneSince, this.#downAtLastStopMs]) each.delete(node);
     }
     for (const node of gone) {
       if (!this.#goneSince.has(node)) this.#goneSince.set(node, monotonicMs - (this.#downAtLastStopMs.get(node) ?? 0));

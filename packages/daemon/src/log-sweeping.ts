@@ -4,8 +4,10 @@
 export const SWEEP_ENTRIES = 200;
 export const SWEEP_EVERY_MS = 50;
 const PAUSE_PER_SWEEP = 25;
+/** A process that is frozen for an hour in the middle of a sweep must not rest for a day. */
+const PAUSE_MAX_MS = 5000;
 
 /** The pause after a sweep that took `tookMs`. */
 export function sweepPauseMs(tookMs: number): number {
-  return Math.max(SWEEP_EVERY_MS, PAUSE_PER_SWEEP * tookMs);
+  return Math.min(PAUSE_MAX_MS, Math.max(SWEEP_EVERY_MS, PAUSE_PER_SWEEP * tookMs));
 }

@@ -8,8 +8,14 @@ export function followSkips(conditions: () => Conditions): void {
   const [realWallMs, realMonotonicMs] = [Date.now, performance.now.bind(performance)];
   const fleetMs = (realMs: number): number => realMs + aheadMs(conditions(), realMs);
   const aheadAtStartMs = aheadMs(conditions(), realWallMs());
-  Date.now = () => fleetMs(realWallMs());
-  performance.now = () => realMonotonicMs() + aheadMs(conditions(), realWallMs()) - aheadAtStartMs;
+  // Time passes between two pieces of work. A release that rests in proportion to its work would otherwise rest for days.
+  let aheadInTurnMs: number | undefined;
+  const aheadNowMs = (): number => {
+    if (aheadInTurnMs === undefined) queueMicrotask(() => (aheadInTurnMs = undefined));
+    return (aheadInTurnMs ??= aheadMs(conditions(), realWallMs()));
+  };
+  Date.now = () => realWallMs() + aheadNowMs();
+  performance.now = () => realMonotonicMs() + aheadNowMs() - aheadAtStartMs;
   globalThis.Date = new Proxy(Date, {
     construct: (real, args, target) => Reflect.construct(real, args.length === 0 ? [Date.now()] : args, target),
   });

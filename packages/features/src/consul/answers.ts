@@ -20,6 +20,8 @@ export const defaultConsulLimits = {
 /** An answer that was slow to compute is reused for this many times as long, which leaves the agent most of its time. */
 const REST_FACTOR = 10;
 const SLOW_MS = 20;
+/** A process that was frozen in the middle of an answer must not keep that answer for ten times as long. */
+const REST_MAX_MS = 10_000;
 /** Changes are collected for this long, so that a deploy does not wake clients for each machine. */
 const GATHER_MS = 10;
 const ANY_APP = Symbol("any app");
@@ -104,7 +106,8 @@ export class Answers {
     });
     const answer = before !== undefined && withIndex(before.index).text === before.text ? before : withIndex(version);
     const tookMs = this.#monotonicMs() - beganMs;
-    const kept = { ...answer, version, restsUntilMs: tookMs < SLOW_MS ? -Infinity : beganMs + tookMs * REST_FACTOR };
+    const restMs = tookMs < SLOW_MS ? -Infinity : Math.min(REST_MAX_MS, tookMs * REST_FACTOR);
+    const kept = { ...answer, version, restsUntilMs: beganMs + restMs };
     this.#kept.set(key, kept);
     return kept;
   }

@@ -82,6 +82,7 @@ export const ERRORS = {
   // Stored data or its storage is damaged or unavailable.
   "checkpoint-damaged": { http: 422, exit: EXIT.findings },
   "checkpoint-conflict": { http: 409, exit: EXIT.conflict },
+  "moves-forgotten": { http: 409, exit: EXIT.conflict },
   "store-foreign": { http: 409, exit: EXIT.conflict },
   "store-differs": { http: 409, exit: EXIT.conflict },
   "checkpoint-forged": { http: 422, exit: 40 },

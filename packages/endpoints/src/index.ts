@@ -22,5 +22,13 @@ export {
   type MachineState,
   type PastMachines,
 } from "./history.js";
-export { type MachineAt, type MoveNote, type MovePlan, type Moves, type MoveStep, planMove } from "./moves.js";
+export {
+  type MachineAt,
+  MOVE_NOTES_FOR_MS,
+  type MoveNote,
+  type MovePlan,
+  type Moves,
+  type MoveStep,
+  planMove,
+} from "./moves.js";
 export { type AgentSeen, WorkerHealth, type WorkersDown } from "./worker-health.js";

@@ -23,6 +23,9 @@ export interface MoveNote {
   readonly row?: MachineRow;
 }
 
+/** Readers need a note only while they have old answers, and an old worker may write for a while. A later move then deletes it. */
+export const MOVE_NOTES_FOR_MS = 7 * 86_400_000;
+
 /** By the machine's `id`. */
 export type Moves = Readonly<Record<string, MoveNote>>;
 

@@ -11,7 +11,7 @@
 import { jsonBody, toValues } from "@patina/api";
 import { AppError, type RowCondition, type RowWrite, type SqlValue, valueToJson } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
-import type { MoveNote } from "@patina/endpoints";
+import { MOVE_NOTES_FOR_MS, type MoveNote } from "@patina/endpoints";
 import { systemNow } from "@patina/system";
 import type { Hono } from "hono";
 import { z } from "zod";
@@ -20,8 +20,6 @@ import type { Workers } from "../machines/workers.js";
 
 const MOVES = "_patina_moves";
 const TABLE = "machines";
-/** Readers need the notes only while they have old answers, and an old worker may write for a while. */
-const NOTES_FOR_MS = 7 * 86_400_000;
 /** Notes deleted with one step. */
 const FORGOTTEN_MAX = 100;
 const UNFINISHED_AFTER_MS = 600_000;
@@ -108,7 +106,7 @@ function writesOf(daemon: Daemon, wanted: Step): RowWrite[] {
   const condition: RowCondition = wanted.seen === null ? { kind: "absent" } : { kind: "at", tags: [wanted.seen] };
   const old = store.moves
     .all()
-    .filter((move) => atMs - move.atMs > NOTES_FOR_MS && !(move.id === id && move.table === table));
+    .filter((move) => atMs - move.atMs > MOVE_NOTES_FOR_MS && !(move.id === id && move.table === table));
   const writes = [{ ...kept, condition }, ...old.slice(0, FORGOTTEN_MAX).map((move) => store.moves.forgetting(move))];
   if (kind === "arrive") return [{ table, values: { ...values, ...own }, claim: true }, ...writes];
   if (kind === "depart") return [{ table, values: { id }, deleted: true, claim: true }, ...writes];

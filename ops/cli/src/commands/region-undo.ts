@@ -17,6 +17,7 @@ interface UndoFlags extends CommonOptions, RewriteFlags {
   readonly where?: string;
   readonly only?: readonly Action[];
   readonly handoffs?: boolean;
+  readonly ignoreOldMoves?: boolean;
   readonly yes?: boolean;
 }
 
@@ -43,6 +44,7 @@ export function addRegionUndo(region: Command): void {
     .option("--where <sql>", "only rows that matched this condition then, or match it now", once)
     .option("--only <what>", "only rows that were `deleted`, `changed` or `created` since (repeatable)", actionsOf)
     .option("--handoffs", "also give rows back that have passed to another worker")
+    .option("--ignore-old-moves", "write although the region may have forgotten moves since --to")
     .option("--yes", "write the difference; without it nothing changes");
   withCommon(withRewriting(command)).addHelpText("after", HELP).action(undo);
 }
@@ -80,6 +82,7 @@ async function undo(region: string, flags: UndoFlags): Promise<void> {
     where,
     actions: only,
     mayHandOver: flags.handoffs === true,
+    ignoresOldMoves: flags.ignoreOldMoves === true,
     notesDir: join(configDir(), "undos"),
     ...rewriteOptions(flags, flags.yes === true),
   });

@@ -206,3 +206,21 @@ describe("an undo", { timeout: 120_000 }, () => {
     expect(await machines("d")).toContain("d2 iad-2 8");
   });
 });
+
+// Last, since it skips time.
+test("an undo across moves that the region has forgotten is refused", { timeout: 120_000 }, async () => {
+  await Promise.all([put(1, "f", "f1"), put(1, "g", "g1")]);
+  const id = await checkpointOf(fleet);
+  await outputOf(fleet.patina("move", "f1", "--to", "fra-1"));
+  await fleet.skip({ hours: 8 * 24 });
+  await outputOf(fleet.patina("move", "g1", "--to", "fra-1"));
+  const selection = ["--where", "app = 'f'"];
+  expect((await run(id, ...selection)).stderr).toContain("may have forgotten moves");
+  expect(await run(id, ...selection, "--yes")).toMatchObject({
+    status: 6,
+    stderr: expect.stringContaining("--ignore-old-moves"),
+  });
+  expect(await machines("f")).toEqual([]);
+  expect(await undo(id, ...selection, "--only", "changed", "--yes")).toEqual({ status: 0 });
+  expect(await undo(id, ...selection, "--ignore-old-moves", "--yes")).toEqual({ status: 0, insert: 1 });
+});

@@ -59,9 +59,24 @@ async function tombstonesOf(client: PatinaClient, table: TableSchema, keys: read
 
 /** The notes about a table's machines that moved between regions, by id. Agents of the first release have none. */
 export async function moveNotes(client: PatinaClient, table: TableSchema): Promise<Map<string, string>> {
+  return new Map((await selectMoves(client, ["id", "note"], "WHERE tbl = ?", [table.name])) as [string, string][]);
+}
+
+/** When a machine last moved from or to this region, in Unix ms; 0 if none ever did. */
+export async function lastMoveMs(client: PatinaClient): Promise<number> {
+  const [row] = await selectMoves(client, ["at"], "ORDER BY at DESC LIMIT 1", []);
+  return Number(row?.[0] ?? 0);
+}
+
+async function selectMoves(
+  client: PatinaClient,
+  columns: readonly string[],
+  rest: string,
+  params: Key,
+): Promise<SqlValue[][]> {
   const notes = rowsTable("_patina_moves");
-  if ((await select(client, ["name"], "sqlite_schema WHERE name = ?", [notes])).length === 0) return new Map();
-  return new Map((await select(client, ["id", "note"], `${notes} WHERE tbl = ?`, [table.name])) as [string, string][]);
+  if ((await select(client, ["name"], "sqlite_schema WHERE name = ?", [notes])).length === 0) return [];
+  return select(client, columns, `${notes} ${rest}`, params);
 }
 
 /** JSON cannot tell 1 from 1.0, or a large integer from text. So integers and text travel with a letter before them. */

@@ -1,6 +1,7 @@
 /** Takes rows of a running region back to their state in a checkpoint, with ordinary writes. Nothing restarts. */
 import { AppError, type Hlc, hlcToMs, type SqlValue } from "@patina/base";
 import { type Damaged, type Manifest, readManifest } from "@patina/checkpoint";
+import { MOVE_NOTES_FOR_MS } from "@patina/endpoints";
 import { agentsOf, type Fleet } from "@patina/fleet";
 import type { Database } from "@patina/sqlite";
 import { quoteName, rowsTable, sqlError, type TableSchema } from "@patina/store";
@@ -8,7 +9,7 @@ import { checkpointStoreOf } from "../procedures/checkpoint-store.js";
 import type { WantedRow, WantedTable } from "../rewrite/compare.js";
 import { type Bounds, endOfMs, type Rules } from "../rewrite/decide.js";
 import { type LiveCluster, openLiveCluster } from "../rewrite/live-cluster.js";
-import { hashesOf, stamped } from "../rewrite/live-rows.js";
+import { hashesOf, lastMoveMs, stamped } from "../rewrite/live-rows.js";
 import type { Difference } from "../rewrite/plan.js";
 import { rewrite, type RewriteOptions } from "../rewrite/rewrite.js";
 import { openPast, type Past } from "./past.js";
@@ -22,6 +23,8 @@ export interface Undo extends Selection, Rules, RewriteOptions {
   readonly to: string;
   /** Later writes stay. Default: the start of the command. */
   readonly untilMs: number | undefined;
+  /** The operator knows that no selected machine has moved between regions, although the region may have forgotten moves. */
+  readonly ignoresOldMoves: boolean;
   /** Where this machine notes undos that have not finished. */
   readonly notesDir: string;
 }
@@ -94,6 +97,7 @@ async function* wantedTables(
   const { actions, mayHandOver, say } = undo;
   const { tables, notes } = selectTables({ past: past.schema, present: cluster.schema }, undo);
   for (const note of notes) say(`left out: ${note}`);
+  if (tables.some(({ table }) => table.appColumn !== undefined)) await checkMovesKnown(cluster, past, undo);
   for (const selected of tables) {
     const { table, where } = selected;
     say(`comparing ${table.name}`);
@@ -106,6 +110,18 @@ async function* wantedTables(
     const isLaterMove = (id: string, note: string): boolean => moves.get(id) !== note;
     yield { table, actions, mayHandOver, isLaterMove, rows: differingRows(db, selected, bounds) };
   }
+}
+
+/** Without its note, a machine that has moved away looks deleted, and one that has arrived looks created. */
+async function checkMovesKnown({ name, reader }: LiveCluster, { manifest }: Past, undo: Undo): Promise<void> {
+  if (undo.ignoresOldMoves || undo.actions.every((action) => action === "update")) return;
+  const knownSinceMs = (await lastMoveMs(reader)) - MOVE_NOTES_FOR_MS;
+  if (knownSinceMs <= manifest.takenAtMs) return;
+  const why = `${name} may have forgotten moves of machines between regions from before ${new Date(knownSinceMs).toISOString()}`;
+  const hint =
+    "An undo would delete such a machine, or list it twice. Check the rows to insert and delete, and add --ignore-old-moves; or use --only changed.";
+  if (undo.mayWrite) throw new AppError("moves-forgotten", why, { hint });
+  undo.say(`${why}. ${hint}`);
 }
 
 /** The past state of each selected row, unless both sides have it with the same hash. */

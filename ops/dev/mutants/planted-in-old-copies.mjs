@@ -131,6 +131,13 @@ export const PLANTED_IN_OLD_COPIES = [
     test: "packages/agent/src/replica/eviction.test.ts",
   },
   {
+    name: "merging: the sides of a cut of days never call each other again",
+    file: "packages/membership/src/join.ts",
+    from: "[...this.#remembered, ...this.#forgotten]",
+    to: "[...this.#remembered, ...this.#forgotten.slice(0, 0)]",
+    test: "packages/membership/src/network.test.ts",
+  },
+  {
     name: "merging: a departure is written again and again",
     file: "packages/agent/src/replica/eviction.ts",
     from: " || this.#recorded.has(node)",

@@ -78,6 +78,7 @@ export class Agent {
     this.#reachability = new Reachability(this.#streams);
     this.#delivery = new Delivery(node, this.#streams, config, rng.fork());
     this.#peers = new PeerSelection(node, store, this.#streams, this.#delivery, config);
+    for (const member of remembered) this.#peers.noteFormer(member);
     this.#rotatingSync = new RotatingSync(node, this.#streams, config);
     const downAtLastStopMs = new Map(remembered.map(({ nodeId, goneForMs = 0 }) => [nodeId, goneForMs]));
     this.#joining = new Joining(store, isNewcomer, seeds);
@@ -92,7 +93,10 @@ export class Agent {
 
   /** What the next start of this node needs to know about the other members. */
   remember(now: Now): Remembered[] {
-    return this.members().map((member) => ({ ...member, goneForMs: this.#replica.goneForMs(member.nodeId, now) }));
+    return [...this.#peers.former(), ...this.members()].map((member) => ({
+      ...member,
+      goneForMs: this.#replica.goneForMs(member.nodeId, now),
+    }));
   }
 
   /** Members with a stream that is ready for frames. */

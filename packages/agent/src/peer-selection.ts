@@ -13,6 +13,8 @@ export class PeerSelection {
   readonly #streams: PeerStreams;
   readonly #delivery: Delivery;
   readonly #members = new Map<NodeId, Member>();
+  /** Members that membership does not know, although they may run behind a long cut. The next start calls them. */
+  readonly #former = new Map<NodeId, Member>();
   readonly #unfit = new Set<NodeId>();
   readonly #store: Pick<StorePort, "isComplete">;
   /** When membership was last told that a member is alive because one of its frames arrived. */
@@ -30,9 +32,23 @@ export class PeerSelection {
 
   onMember(member: Member): void {
     this.#members.set(member.nodeId, member);
+    this.#former.delete(member.nodeId);
+  }
+
+  noteFormer(member: Member): void {
+    // Membership takes a remembered dead member for a new tombstone, and only calls the address of any other.
+    if (member.state !== "left") this.#former.set(member.nodeId, { ...member, state: "suspect" });
+    const [oldest] = this.#former.keys();
+    if (this.#former.size > this.#config.membership.forgottenMax && oldest !== undefined) this.#former.delete(oldest);
+  }
+
+  former(): Member[] {
+    return [...this.#former.values()];
   }
 
   onForgotten(node: NodeId): void {
+    const member = this.#members.get(node);
+    if (member !== undefined) this.noteFormer(member);
     this.#members.delete(node);
     this.#unfit.delete(node);
     this.#lost.delete(node);

@@ -71,6 +71,11 @@ export interface MembershipConfig {
   /** How long dead and left nodes are remembered. If this is too short, a late rumour can revive one. */
   readonly tombstoneMs: number;
   readonly reapIntervalMs: number;
+  /**
+   * Dead members whose addresses are still called after their tombstones have expired, since a cut may last longer. Beyond this,
+   * the member that was forgotten first is no longer called.
+   */
+  readonly forgottenMax: number;
   /** The least time between two accusations, two exchanges of rosters, and two requested rosters sent to the same peer. */
   readonly accusationIntervalMs: number;
   readonly exchangeIntervalMs: number;
@@ -129,6 +134,7 @@ export const defaultMembershipConfig: MembershipConfig = {
   reconnectIntervalMs: 1_000,
   tombstoneMs: 48 * 3_600_000,
   reapIntervalMs: 60_000,
+  forgottenMax: 64,
   accusationIntervalMs: 1_000,
   exchangeIntervalMs: 5_000,
   rosterIntervalMs: 500,

@@ -1,6 +1,6 @@
 /**
- * The addresses to call in order to be in the cluster, at the start and later: seeds that are not alive members, and members
- * remembered from before the restart. The calls never end, because a node that has lost all members cannot rely on being found.
+ * The addresses to call in order to be in the cluster, at the start and later: seeds that are not alive members, members
+ * remembered from before the restart, and dead members that the roster has forgotten. The calls never end, because a node that has lost all members cannot rely on being found.
  */
 import type { Rng } from "@patina/base";
 import type { MembershipConfig } from "./config.js";
@@ -12,6 +12,7 @@ export class JoinAddresses {
   readonly #seeds: readonly string[];
   readonly #remembered: readonly Member[];
   readonly #rng: Rng;
+  #forgotten: readonly Member[] = [];
   #backoffMs: number;
   #nextIndex = 0;
 
@@ -23,11 +24,19 @@ export class JoinAddresses {
     this.#backoffMs = config.joinBackoffMinMs;
   }
 
+  /** Members that left are not called: they call us when they return. */
+  noteForgotten(members: readonly Member[]): void {
+    const dead = members.filter(({ state }) => state === "dead");
+    this.#forgotten = [...this.#forgotten, ...dead].slice(-this.#config.forgottenMax);
+  }
+
   /** The addresses to call now: at most `joinFanout`, in turns. */
   next(roster: Roster): string[] {
     const present = new Set(roster.present().map(({ address }) => address));
     present.add(roster.self.address);
-    const unknownMembers = this.#remembered.filter(({ nodeId }) => roster.get(nodeId) === undefined);
+    const unknownMembers = [...this.#remembered, ...this.#forgotten].filter(
+      ({ nodeId }) => roster.get(nodeId) === undefined,
+    );
     const wanted = new Set([...this.#seeds, ...unknownMembers.map(({ address }) => address)]);
     const missing = [...wanted].filter((address) => !present.has(address));
     if (missing.length === 0) {

@@ -279,7 +279,7 @@ export class Membership {
       case "reconnect":
         return this.#reconnect(now);
       case "reap":
-        this.#roster.reap(now);
+        this.#joinAddresses.noteForgotten(this.#roster.reap(now));
         this.#flapDetector.review(now);
         return this.#outbox.arm("reap", this.#config.reapIntervalMs, now);
       default:

@@ -347,6 +347,18 @@ describe("tombstones", () => {
     network.run(testMembershipConfig.tombstoneMs);
     expect(network.beliefs()).toEqual(["-a?", "a-?"]);
   });
+
+  test("that have expired do not keep two members apart whose seed is gone", () => {
+    const network = new Network(3, testMembershipConfig);
+    network.run(1_000);
+    network.crash(0);
+    network.connected = () => false;
+    network.run(20_000 + testMembershipConfig.tombstoneMs);
+    expect(network.beliefs()).toEqual(["?-?", "??-"]);
+    network.connected = () => true;
+    network.run(2 * testMembershipConfig.joinBackoffMaxMs);
+    expect(network.beliefs()).toEqual(["?-a", "?a-"]);
+  });
 });
 
 test("an isolated node accuses only a few members", () => {

@@ -142,11 +142,13 @@ export class Roster {
     return accuser === undefined ? { kind: "rumour", member } : { kind: "rumour", member, accuser };
   }
 
-  /** Drops expired tombstones. */
-  reap(now: Now): void {
-    for (const known of [...this.#known.values()]) {
-      if (isGone(known.member) && now.monotonicMs - known.goneSinceMs >= this.#config.tombstoneMs) this.#drop(known);
-    }
+  /** Drops expired tombstones, and returns their members. */
+  reap(now: Now): Member[] {
+    const expired = [...this.#known.values()].filter(
+      ({ member, goneSinceMs }) => isGone(member) && now.monotonicMs - goneSinceMs >= this.#config.tombstoneMs,
+    );
+    for (const known of expired) this.#drop(known);
+    return expired.map(({ member }) => member);
   }
 
   /** The nodes that were dropped since the last call. */

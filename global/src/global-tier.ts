@@ -1,6 +1,6 @@
 /** Assembles a global agent: the map built from the tables, the router that uses it, and the checks on publications. */
 import { type Daemon } from "@patina/daemon";
-import { defaultRouterConfig, gradesOf, Rib } from "@patina/router";
+import { defaultRouterConfig, gradesOf, type RegionState, Rib } from "@patina/router";
 import { Closing, systemNow } from "@patina/system";
 import { RouterMetrics } from "@patina/telemetry";
 import { Hono } from "hono";
@@ -9,6 +9,7 @@ import { Borders } from "./index/borders.js";
 import { featureContext } from "./feature-context.js";
 import * as features from "./features.js";
 import { Doubts } from "./regions/doubts.js";
+import { introduceRouters } from "./regions/introductions.js";
 import { directPlacement } from "./placement/placement-route.js";
 import { Resolver } from "./placement/resolver.js";
 import { Reloads } from "./index/reloads.js";
@@ -74,11 +75,10 @@ export class GlobalTier {
       metrics,
       config: { ...defaultRouterConfig, silentKeepMs: keep * 1000, endpointRules: { addressColumn, only } },
     });
-    metrics.watchRegions(() => {
-      // A region without authorities is given up: its row stays, but its silence causes no alert.
-      const expected = [...rib.regions.values()].filter(({ region }) => borders.mayPublish(region));
-      return gradesOf(expected, systemNow(), resolver.config);
-    });
+    // A region without authorities is given up: its row stays, but its silence causes no alert.
+    const expected = (): RegionState[] => [...rib.regions.values()].filter(({ region }) => borders.mayPublish(region));
+    metrics.watchRegions(() => gradesOf(expected(), systemNow(), resolver.config));
+    introduceRouters(daemon, expected);
     const watches: Watches = new Watches({
       rib,
       config: resolver.config,

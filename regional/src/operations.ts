@@ -54,6 +54,11 @@ export const regionalOperations: Operations = {
     right: "operate",
     summary: "Confirms that many apps are gone, and publishes it.",
   },
+  "POST /v1/border/routers": {
+    right: "member",
+    summary: "Takes the addresses of the running routers, for an agent that reaches none.",
+    takes: "application/json",
+  },
   "POST /v1/border/doubts": {
     right: "member",
     summary: "Takes a router's report of invalid rows of this region.",

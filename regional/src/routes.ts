@@ -11,6 +11,7 @@
  *   GET  /v1/explain/:app               what this agent knows about an app
  *   GET  /v1/border                     what this agent has published
  *   POST /v1/border/doubts              reports from a router about wrong or invalid rows of this region
+ *   POST /v1/border/routers             the running routers, from a router that misses this region's heartbeats
  *   POST /v1/border/withdrawals/confirm confirms that the held removals are correct
  */
 import { jsonBody, problemResponse } from "@patina/api";
@@ -43,6 +44,8 @@ const doubts = z.object({
   rows: z.array(z.object({ app: z.string().max(1024).nullable(), reason: z.string().max(1024) })).max(DOUBTS_MAX),
 });
 
+const introduction = z.object({ global: z.array(z.string().max(1024)) });
+
 export interface RegionalParts {
   readonly daemon: Daemon;
   readonly border: BorderDriver;
@@ -62,13 +65,7 @@ export function regionalRoutes({ daemon, border, workers, feed, endpointRules, r
 
   app.get("/v1/apps", async () => appList(daemon, detail));
   app.get("/v1/explain/:app", (c) => c.json(explainApp(daemon, border, detail, c.req.param("app"))));
-  app.get("/v1/border", (c) => c.json({ region, generation, ...border.counts }));
-  app.post("/v1/border/doubts", async (c) => {
-    const parsed = doubts.safeParse(await jsonBody(c));
-    if (!parsed.success) throw new AppError("bad-request", `invalid report: ${z.prettifyError(parsed.error)}`);
-    return c.json({ taken: border.onDoubts(parsed.data.rows) });
-  });
-  app.post("/v1/border/withdrawals/confirm", (c) => c.json({ confirmed: border.confirmWithdrawals() }));
+  addBorderRoutes(app, { daemon, border, routers });
   app.get("/v1/apps/:app/placement", async (c) => {
     const waited = await waitedOf(c, waiting);
     const query = new URL(c.req.url).searchParams;
@@ -112,6 +109,26 @@ export function regionalRoutes({ daemon, border, workers, feed, endpointRules, r
   app.get("/v1/catalog", (c) => streamCatalog(c, feed));
   addMoveRoutes(app, daemon, workers);
   return app;
+}
+
+function addBorderRoutes(
+  app: Hono,
+  { daemon, border, routers }: Pick<RegionalParts, "daemon" | "border" | "routers">,
+): void {
+  const { name: region, generation } = daemon.store.cluster;
+  app.get("/v1/border", (c) => c.json({ region, generation, ...border.counts }));
+  app.post("/v1/border/doubts", async (c) => {
+    const parsed = doubts.safeParse(await jsonBody(c));
+    if (!parsed.success) throw new AppError("bad-request", `invalid report: ${z.prettifyError(parsed.error)}`);
+    return c.json({ taken: border.onDoubts(parsed.data.rows) });
+  });
+  app.post("/v1/border/routers", async (c) => {
+    const parsed = introduction.safeParse(await jsonBody(c));
+    if (!parsed.success) throw new AppError("bad-request", `invalid list of routers: ${z.prettifyError(parsed.error)}`);
+    routers.onIntroduced(parsed.data.global);
+    return c.json({ global: routers.inOrder(region) });
+  });
+  app.post("/v1/border/withdrawals/confirm", (c) => c.json({ confirmed: border.confirmWithdrawals() }));
 }
 
 function streamCatalog(c: Context, feed: CatalogFeed): Response {

@@ -55,6 +55,14 @@ export class Routers {
     this.#nextRoundMs = -Infinity;
   }
 
+  /** A router has named these. They count only while no known router answers, and a region without `global.apis` stays on its own. */
+  onIntroduced(apis: readonly string[]): void {
+    const { configured, learned, silent } = this.#list;
+    this.noteFailure();
+    if (configured.length > 0 && [...configured, ...learned].every((api) => silent.includes(api)))
+      this.#use(withRouters(this.#list, apis));
+  }
+
   /** Follows until the agent stops. A region without `global.apis` stays on its own. */
   start(agent: Agent): void {
     if (this.#list.configured.length === 0) return;

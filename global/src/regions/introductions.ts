@@ -1,0 +1,30 @@
+/**
+ * Names the running routers to regions whose heartbeats are overdue. A region that was down while its routers were replaced, or that has lost
+ * their addresses with its disks, has no other way to find them.
+ */
+import { PatinaClient } from "@patina/api";
+import { messageOf, Rng } from "@patina/base";
+import type { Daemon } from "@patina/daemon";
+import { defaultRouterConfig, gradeOf, type RegionState } from "@patina/router";
+import { newSeed, systemNow } from "@patina/system";
+
+const EVERY_MS = 5000;
+const TIMEOUT_MS = 2000;
+
+/** Runs until the agent stops. Each round tells one agent of each silent region; its peers learn from that agent. */
+export function introduceRouters(daemon: Daemon, regions: () => Iterable<RegionState>): void {
+  const rng = new Rng(newSeed());
+  const round = (): void => {
+    const running = daemon.members().filter(({ state }) => state === "alive");
+    const body = { global: [daemon.apiUrl, ...running.map(({ meta }) => meta.api)] };
+    for (const state of regions()) {
+      const api = gradeOf(state, systemNow(), defaultRouterConfig).grade === "fresh" ? undefined : rng.pick(state.apis);
+      if (api === undefined) continue;
+      new PatinaClient(api, { timeoutMs: TIMEOUT_MS })
+        .request("/v1/border/routers", { method: "POST", body })
+        .catch((thrown: unknown) => daemon.log.debug({ api, reason: messageOf(thrown) }, "cannot name the routers"));
+    }
+  };
+  const timer = setInterval(round, EVERY_MS);
+  daemon.onStop(() => clearInterval(timer));
+}

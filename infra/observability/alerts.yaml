@@ -178,7 +178,7 @@ groups:
 
       # Such an agent is ready, and the fault would be noticed only when a restart, a restore, a lost machine or a client depends on it.
       - alert: PatinaSetupFault
-        expr: patina_setup_faults{fault!~"open-api|salvaged-rows|rolled-back-rows"} == 1
+        expr: patina_setup_faults{fault!~"open-api|salvaged-rows|rolled-back-rows|failing-checkpoints"} == 1
         for: 5m
         labels:
           severity: page

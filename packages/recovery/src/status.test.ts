@@ -70,3 +70,15 @@ test("a checkpoint dated in the future does not count as the newest", async () =
   await cluster.behind();
   expect(cluster.standing.look().ageSeconds).toBe(60);
 });
+
+test("a backlog is a fault once it is a minute old and an attempt has failed, until the next checkpoint", async () => {
+  const cluster = new Cluster("a");
+  await cluster.behind();
+  cluster.standing.onFailed("prune");
+  cluster.nowMs += 1000;
+  expect(cluster.standing.fault).toBeUndefined();
+  cluster.standing.onFailed("take");
+  expect(cluster.standing.fault).toContain("waiting for a checkpoint");
+  cluster.take(cluster.nowMs);
+  expect(cluster.standing.fault).toBeUndefined();
+});

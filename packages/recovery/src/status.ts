@@ -16,6 +16,9 @@ export interface CheckpointStatusOptions {
   readonly onUnread: (error: unknown) => void;
 }
 
+/** As in the alert `PatinaCheckpointBehind`. One failed attempt among many is no fault. */
+const BEHIND_SECONDS_MAX = 60;
+
 export class CheckpointStatus {
   readonly #store: CheckpointStatusOptions["store"];
   readonly #clock: Pick<StoreClock, "estimateMs">;
@@ -25,6 +28,8 @@ export class CheckpointStatus {
   #covered = { manifest: "", digest: "", changedAtMs: undefined as number | undefined };
   #lastDrill: Proof | undefined;
   #failures = { take: 0, drill: 0, prune: 0 };
+  /** The newest checkpoint when this agent last failed to take one. */
+  #failedAfter: string | undefined;
 
   constructor({ store, clock, digestIn, onUnread }: CheckpointStatusOptions) {
     this.#store = store;
@@ -35,6 +40,14 @@ export class CheckpointStatus {
 
   onFailed(work: "take" | "drill" | "prune"): void {
     this.#failures = { ...this.#failures, [work]: this.#failures[work] + 1 };
+    if (work === "take") this.#failedAfter = this.#covered.manifest;
+  }
+
+  /** Set while changes wait for a checkpoint that this agent cannot take. */
+  get fault(): string | undefined {
+    if (this.#failedAfter !== this.#covered.manifest || this.look().behindSeconds <= BEHIND_SECONDS_MAX)
+      return undefined;
+    return "changes have been waiting for a checkpoint for more than a minute, and this agent cannot take one: its log has the reason, and `patina checkpoint doctor` tests the store";
   }
 
   onDrilled(proof: Proof): void {

@@ -30,6 +30,8 @@ interface PlacementDocument {
     readonly ageMs: number;
     readonly source: string;
     readonly instances: readonly Record<string, unknown>[];
+    /** By column, the workers that are down. */
+    readonly hosts?: Readonly<Record<string, Readonly<Record<string, string>>>>;
     readonly note?: string;
   }[];
   readonly missing: readonly { readonly region: string; readonly reason: string }[];
@@ -174,10 +176,12 @@ function placementText(app: string, { result, complete, regions, missing }: Plac
 }
 
 function instancesText(regions: PlacementDocument["regions"]): string {
-  const rows = regions.flatMap(({ region, instances }) => {
+  const rows = regions.flatMap(({ region, instances, hosts }) => {
+    const shown = (worker: unknown): unknown =>
+      typeof worker === "string" && Object.hasOwn(hosts?.["worker"] ?? {}, worker) ? `${worker} (down)` : worker;
     return instances
       .slice(0, INSTANCES_SHOWN)
-      .map((row) => [region, row["id"], row["state"], row["worker"], row["address"]]);
+      .map((row) => [region, row["id"], row["state"], shown(row["worker"]), row["address"]]);
   });
   return rows.length === 0 ? "" : `\n${renderTable(["region", "machine", "state", "worker", "address"], rows)}`;
 }

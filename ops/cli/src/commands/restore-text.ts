@@ -34,12 +34,12 @@ export function restoredText(result: RestoredCluster, took: string): string {
   return `${cluster} is restored from ${checkpoint ?? ""} as generation ${generation} in ${took}: ${countsText(rows)}\n${remarks(result)}${table}`;
 }
 
-export function rollbackPlanText(plan: RestoredCluster): string {
+export function rollbackPlanText(plan: RestoredCluster, verb: "will be" | "was" = "will be"): string {
   const { cluster, checkpoint, takenAt, changed } = plan;
   if (checkpoint === null)
     return `${cluster} begins empty, apart from its tokens and the apps that the regions have now\n`;
   const table = renderTable(["table", "rows that change, at least"], Object.entries(changed));
-  return `${cluster} will be reset to ${checkpoint}, taken ${takenAt ?? ""}, and keeps its tokens\n${remarks(plan)}${table}`;
+  return `${cluster} ${verb} reset to ${checkpoint}, taken ${takenAt ?? ""}, and keeps its tokens\n${remarks(plan)}${table}`;
 }
 
 export function rolledBackText(result: RestoredCluster, took: string): string {
@@ -47,7 +47,7 @@ export function rolledBackText(result: RestoredCluster, took: string): string {
     ["agent", "state"],
     result.agents.map(({ agent, state }) => [agent, state]),
   );
-  return `${rollbackPlanText(result)}${result.cluster} is generation ${result.generation} after ${took}\n${agents}`;
+  return `${rollbackPlanText(result, "was")}${result.cluster} is generation ${result.generation} after ${took}\n${agents}`;
 }
 
 function countsText(counts: Readonly<Record<string, number>>): string {

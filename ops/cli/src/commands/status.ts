@@ -1,4 +1,5 @@
 /** `patina status`: the state of a whole fleet on one screen, and what needs attention. */
+import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { EXIT } from "@patina/base";
 import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, mapLimited } from "@patina/fleet";
@@ -10,6 +11,9 @@ import type { MembersDocument } from "./members-document.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
 const TIMEOUT_MS = 3000;
+/** A region that has just started gets the time of one heartbeat, in so many looks. */
+const HEARTBEAT_LOOKS_MAX = 12;
+const LOOK_EVERY_MS = 500;
 
 interface Readiness {
   readonly ready: boolean;
@@ -43,10 +47,15 @@ export function addStatus(program: Command): void {
   ).action(status);
 }
 
-/** Exits with 7 if an agent is down, is not ready or has put rows aside, or a cluster waits for a member that nobody knows. Warnings alone change nothing. */
+/**
+ * Exits with 7 if an agent is down, is not ready or has put rows aside, or if a cluster is divided, does not publish, cannot take checkpoints, or waits for
+ * a member that nobody knows. Warnings alone change nothing.
+ */
 async function status(options: CommonOptions): Promise<void> {
   const fleet = await fleetOf(options);
-  const clusters = await Promise.all(clustersOf(fleet).map(async ([name, agents]) => stateOf(name, agents)));
+  const states = await Promise.all(clustersOf(fleet).map(async ([name, agents]) => stateOf(name, agents)));
+  const silent = await silentRegions(fleet, states);
+  const clusters = states.map((it) => ({ ...it, problems: [...it.problems, ...(silent.get(it.cluster) ?? [])] }));
   print(options.output, clusters, () => {
     const rows = clusters.map(({ cluster, agents, ready, apps, checkpoint_age_ms: age }) => {
       const count = `${ready} of ${agents}`;
@@ -86,9 +95,40 @@ async function stateOf(cluster: string, agents: readonly FleetAgent[]): Promise<
       (readiness?.problems?.includes(text) === true ? problems : warnings).push(`${cluster} ${agent}: ${text}`);
   }
   const ready = states.filter(({ readiness }) => readiness?.ready === true).length;
-  const [apps, age, unheard] = await Promise.all([appsIn(cluster, up), checkpointAgeMs(up), unheardIn(cluster, up)]);
-  problems.push(...unheard);
+  const [apps, age, ofMembers] = await Promise.all([
+    appsIn(cluster, up),
+    checkpointAgeMs(up),
+    membershipProblems(cluster, up),
+  ]);
+  problems.push(...ofMembers);
   return { cluster, agents: agents.length, ready, apps, checkpoint_age_ms: age, problems, warnings };
+}
+
+interface RegionsDocument {
+  readonly regions: readonly { readonly region: string; readonly grade: string; readonly ageMs: number }[];
+}
+
+/** Problems by region, for regions that run but do not publish. The index then lacks their new apps. */
+async function silentRegions({ global }: Fleet, states: readonly ClusterState[]): Promise<Map<string, string[]>> {
+  const running = new Set(states.filter(({ ready }) => ready > 0).map(({ cluster }) => cluster));
+  const ask = async ({ api }: FleetAgent): Promise<RegionsDocument> =>
+    new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).request("/v1/regions");
+  for (let look = 1; running.has(GLOBAL_CLUSTER); look++) {
+    const { regions } = await Promise.any(global.map(ask)).catch((): RegionsDocument => ({ regions: [] }));
+    const silent = regions.filter(({ region, grade }) => grade !== "fresh" && running.has(region));
+    if (silent.length > 0 && look < HEARTBEAT_LOOKS_MAX) {
+      await delay(LOOK_EVERY_MS);
+      continue;
+    }
+    const remedy = "Check that its agents reach global.apis; their logs have the reason";
+    return new Map(
+      silent.map(({ region, ageMs }) => [
+        region,
+        [`the routers have not heard from ${region} for ${seconds(ageMs)}. ${remedy}`],
+      ]),
+    );
+  }
+  return new Map();
 }
 
 async function readinessOf({ name, api }: FleetAgent): Promise<AgentState> {
@@ -113,19 +153,40 @@ async function appsIn(cluster: string, agents: readonly FleetAgent[]): Promise<n
   return null;
 }
 
-/** Gossip has no address of such members, so they may not be among the fleet's agents. They still keep the cluster from forgetting deletions. */
-async function unheardIn(cluster: string, agents: readonly FleetAgent[]): Promise<string[]> {
-  const where = cluster === GLOBAL_CLUSTER ? "--global" : `--region ${cluster}`;
-  for (const { api } of agents) {
-    const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
+/** One agent's view is enough: every member of a divided cluster misses the other side. */
+async function membershipProblems(cluster: string, up: readonly FleetAgent[]): Promise<string[]> {
+  for (const agent of up) {
+    const client = new PatinaClient(agent.api, { timeoutMs: TIMEOUT_MS });
     const answer = await client.request<MembersDocument>("/v1/members").catch(() => undefined);
-    if (answer === undefined) continue;
-    return (answer.unheard ?? []).map(({ nodeId, worker }) => {
-      const node = nodeId.slice(0, 8);
-      return `${cluster} waits for ${worker ?? node}, which it has not heard from. If that host is gone: patina members evict ${node} ${where}`;
-    });
+    if (answer !== undefined) return [...unheardIn(cluster, answer), ...cutsIn(cluster, agent, answer, up)];
   }
   return [];
+}
+
+/** Gossip has no address of such members, so they may not be among the fleet's agents. They still keep the cluster from forgetting deletions. */
+function unheardIn(cluster: string, { unheard = [] }: MembersDocument): string[] {
+  const where = cluster === GLOBAL_CLUSTER ? "--global" : `--region ${cluster}`;
+  return unheard.map(({ nodeId, worker }) => {
+    const node = nodeId.slice(0, 8);
+    return `${cluster} waits for ${worker ?? node}, which it has not heard from. If that host is gone: patina members evict ${node} ${where}`;
+  });
+}
+
+/** Agents that answer this command, although `asked` takes them for dead. A new host may have the address of a dead one. */
+function cutsIn(
+  cluster: string,
+  asked: FleetAgent,
+  { self, members }: MembersDocument,
+  up: readonly FleetAgent[],
+): string[] {
+  const apisIn = (isDead: boolean): Set<string> =>
+    new Set([self, ...members].filter(({ state }) => (state === "dead") === isDead).map(({ meta }) => meta.api));
+  const [dead, others] = [apisIn(true), apisIn(false)];
+  const names = up.filter(({ api }) => dead.has(api) && !others.has(api)).map(({ name }) => name);
+  if (names.length === 0) return [];
+  return [
+    `${cluster} is divided: ${asked.name} cannot reach ${names.join(", ")}, so their rows differ. Check the network and the gossip port between them`,
+  ];
 }
 
 async function checkpointAgeMs(agents: readonly FleetAgent[]): Promise<number | null> {

@@ -1,13 +1,15 @@
 /** `patina token create|list|revoke`: tokens for people and programs. `patina callers`: who still has none. */
 import { LEVELS } from "@patina/api";
-import type { PatinaClient } from "@patina/api/client";
-import { durationMs, AppError } from "@patina/base";
-import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER } from "@patina/fleet";
+import { PatinaClient } from "@patina/api/client";
+import { AppError, asAppError, durationMs, messageOf } from "@patina/base";
+import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER, mapLimited } from "@patina/fleet";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { askEach } from "./ask-each.js";
 import { note, print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+
+const REVOKE_TIMEOUT_MS = 3000;
 
 interface ClusterOptions extends CommonOptions {
   readonly region?: string;
@@ -74,8 +76,19 @@ async function list(options: ClusterOptions): Promise<void> {
 }
 
 async function revoke(id: string, options: ClusterOptions): Promise<void> {
-  const client = await agentOf(await fleetOf(options), options);
-  const answer = await client.request(`/v1/tokens/${encodeURIComponent(id)}`, { method: "DELETE" });
+  const fleet = await fleetOf(options);
+  const path = `/v1/tokens/${encodeURIComponent(id)}`;
+  const answer = await (await agentOf(fleet, options)).request(path, { method: "DELETE" });
+  // Gossip does not reach an agent behind a cut, but this command may.
+  await mapLimited(agentsOfCluster(fleet, clusterOf(options)), async ({ name, api }) => {
+    await new PatinaClient(api, { timeoutMs: REVOKE_TIMEOUT_MS })
+      .request(path, { method: "DELETE", accept: [404] })
+      .catch((thrown: unknown) => {
+        // A token that has revoked itself is refused by the agents that know.
+        if (asAppError(thrown).code === "credential-refused") return;
+        note(`${name} may accept the token until it hears from its peers: ${messageOf(thrown)}`);
+      });
+  });
   print(options.output, answer, () => `${id} is revoked\n`);
 }
 

@@ -59,6 +59,16 @@ test("a worker and a global agent are cut off for a day, and evicted: the writes
     WITHIN_MS,
   );
   for (const side of [[a, b], routers.slice(0, 2)]) await untilOthersDeparted(side);
+  const isDead = async (at: Host, of: Host): Promise<boolean> =>
+    (await at.members()).some(({ meta, state }) => meta.api === of.api && state === "dead");
+  for (const [at, of] of [
+    [a, cut],
+    [b, cut],
+    [cut, a],
+    [cut, b],
+  ] as const)
+    await until(`${at.name} declares ${of.name} dead`, async () => isDead(at, of), WITHIN_MS);
+  expect(await fleet.patina("status")).toMatchObject({ status: 7, stdout: expect.stringContaining("iad is divided") });
   const { sql } = await a.client.request<{ sql: string }>("/v1/schema");
   const schema = fileIn(fleet, "schema.sql", `${sql}\nCREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY);`);
   const listed = fileIn(
@@ -93,7 +103,7 @@ test("both sides of a cut evict each other and forget deletions, and become one 
     await put(host, idsOf(`later-${host.name}`, 30));
     await remove(host, [`${host.name}-0`]);
   }
-  await untilOthersDeparted([a, b]);
+  for (const side of [[a, b], others]) await untilOthersDeparted(side);
   await fleet.skip({ hours: 25 });
   await untilForgotten(fleet.hosts());
   for (const side of [[a, b], others]) await untilEnlisted(side);
@@ -104,4 +114,24 @@ test("both sides of a cut evict each other and forget deletions, and become one 
     [a, c].flatMap(({ name }) => [`${name}-1`, ...idsOf(`later-${name}`, 30)]),
   );
   await untilEnlisted(fleet.hosts());
+}, 300_000);
+
+test("routers without a common seed meet again after gossip has forgotten their deaths, and revocations cross the cut", async () => {
+  const fleet = await start({ global: 3, iad: 0 });
+  const [, a, b] = fleet.hosts("global") as [Host, Host, Host];
+  for (const host of [a, b]) await host.restart({ "gossip.seeds": [fleet.host("global-1").gossip] });
+  const token = await fleet.token("global", "read");
+  await fleet.remove(fleet.host("global-1"));
+  await fleet.cutOff([a]);
+  const others = async (host: Host): Promise<string[]> => (await host.members()).map(({ state }) => state).sort();
+  for (const host of [a, b])
+    await until("the other is dead", async () => (await others(host)).join() === "dead,left", WITHIN_MS);
+  await outputOf(fleet.patina("token", "revoke", token.split("_")[1] ?? "", "--global"));
+  for (const host of [a, b]) expect(await host.client.text("/v1/tokens")).not.toContain(token.split("_")[1]);
+  await fleet.skip({ hours: 75 });
+  for (const host of [a, b])
+    await until("the other is forgotten", async () => (await others(host)).length === 0, WITHIN_MS);
+  for (const host of [a, b]) await host.restart();
+  await fleet.heal();
+  await until("they meet again", async () => (await others(a).catch(() => [])).join() === "alive", WITHIN_MS);
 }, 300_000);

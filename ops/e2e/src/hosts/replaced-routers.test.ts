@@ -55,3 +55,21 @@ test("a worker whose seeds are gone finds its region again", async () => {
   await expectResolved("third", fleet.host("iad-2"));
   await fleet.untilEqual("iad");
 });
+
+test("a region that was down while its last router was replaced is told the new one, and status reports the gap", async () => {
+  await fleet.killAgents("iad");
+  const router = await fleet.add("global");
+  await fleet.untilEqual("global");
+  await fleet.remove(fleet.host("global-2"));
+  await fleet.cutOff([router]);
+  await fleet.startAgents("iad");
+  await fleet.skip({ seconds: 60 });
+  expect((await fleet.patina("status")).stdout).toContain("the routers have not heard from iad");
+  await fleet.heal();
+  await until(
+    "the worker knows the new router",
+    async () => (await routersOf(fleet.host("iad-2"))).includes(router.api),
+    60_000,
+  );
+  await expectResolved("fourth", fleet.host("iad-2"));
+}, 180_000);

@@ -32,6 +32,7 @@ export interface Digest {
 export interface KnownMember {
   readonly nodeId: string;
   readonly state: "alive" | "suspect" | "dead" | "left";
+  readonly meta: { readonly api: string };
 }
 
 export class Agent extends Service {

@@ -42,7 +42,9 @@ export function parseS3Url(text: string): S3Place {
   const url = parseUrl(text);
   refuseCredentials(url);
   const bucket = url.hostname;
-  if (!/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(bucket)) throw refusal(`${url.href} names no bucket`);
+  if (!/^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(bucket)) {
+    throw refusal(`${url.href} names no bucket: its name has 3 to 63 lower-case letters, digits, dots and hyphens`);
+  }
   const prefix = url.pathname.replace(/^\/+|\/+$/g, "");
   checkPrefix(prefix);
   const parsed = parameters.safeParse(Object.fromEntries(url.searchParams));

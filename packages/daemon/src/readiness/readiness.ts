@@ -8,8 +8,8 @@ import type { SetupFaults } from "../setup-faults/setup-faults.js";
 const JOINING =
   "this agent is new, and waits for a member of its cluster. If that lasts, check gossip.seeds and their port. To found a new cluster, start another of its seeds, or make this agent its only seed";
 
-/** Rows are missing somewhere while these last, so `patina status` fails. */
-const PROBLEMS = ["salvaged-rows", "quarantined-changes", "divided-region"] as const;
+/** Rows are missing at an agent or in the store while these last, so `patina status` fails. */
+const PROBLEMS = ["salvaged-rows", "quarantined-changes", "divided-region", "failing-checkpoints"] as const;
 
 export function readinessOf(
   driver: Pick<AgentDriver, "agent" | "doubled">,

@@ -18,6 +18,7 @@ export const SETUP_FAULTS = [
   "divided-region",
   "separate-store",
   "foreign-store",
+  "failing-checkpoints",
   "unusable-api",
   "unpublishable-apps",
   "unfinished-moves",
@@ -116,7 +117,7 @@ export class SetupFaults {
 export function watchSetup(
   { gossip, api }: DaemonConfig,
   driver: Pick<AgentDriver, "members" | "membership" | "store">,
-  checkpoints: Pick<CheckpointService, "separateStore" | "ownership"> | undefined,
+  checkpoints: Pick<CheckpointService, "separateStore" | "ownership" | "status"> | undefined,
   log: Logger,
 ): SetupFaults {
   return new SetupFaults({
@@ -126,6 +127,7 @@ export function watchSetup(
     others: {
       "separate-store": () => checkpoints?.separateStore.fault,
       "foreign-store": () => checkpoints?.ownership.fault,
+      "failing-checkpoints": () => checkpoints?.status.fault,
       "unusable-api": () => apiFault(api.advertise),
       "quarantined-changes": () => quarantineFault(driver.store.quarantinedCount()),
     },

@@ -57,13 +57,6 @@ export function medianRatio(ours: readonly number[], theirs: readonly number[]):
   return median(ours.map((value, round) => value / (theirs[round] ?? Number.NaN)));
 }
 
-/** Units of work per second, for synchronous work. */
-export function perSecond(units: number, work: () => void): number {
-  const startMs = performance.now();
-  work();
-  return (units * 1000) / (performance.now() - startMs);
-}
-
 export async function secondsOf(work: () => unknown): Promise<number> {
   const startMs = performance.now();
   await work();

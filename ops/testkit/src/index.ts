@@ -4,7 +4,7 @@ export type { Member } from "./cluster/member.js";
 export { placesOnLoopback } from "./cluster/places.js";
 export { DevFleet } from "./fleet/dev-fleet.js";
 export { DEFAULT_APP, Fleet, type FleetOptions } from "./fleet/fleet.js";
-export { type Host, withoutTls } from "./fleet/host.js";
+export { DNS_DOMAIN, type Host, withoutTls } from "./fleet/host.js";
 export { actAsOperator } from "./fleet/identity.js";
 export type { Machine, NewMachine } from "./fleet/machines.js";
 export { NO_CREDENTIALS, type Settings, withSettings } from "./fleet/settings.js";

@@ -79,6 +79,19 @@ test("neither datagrams nor rows pass a cut in any direction, until it is healed
   expect(await countAt(far, "cut")).toBe(2);
 });
 
+test("rows take half of a delay's round trip, and do not wait for each other", async () => {
+  const [near, far] = [fleet.host("iad-1"), fleet.host("iad-2")];
+  const [roundTripMs, writes] = [400, 40];
+  await fleet.delay([far], roundTripMs);
+  const startMs = performance.now();
+  await fleet.machines.spread("late", 1, [far]);
+  await until("the first row arrives", async () => (await countAt(near, "late")) === 1);
+  expect(performance.now() - startMs).toBeGreaterThan(roundTripMs / 2);
+  for (let n = 1; n < writes; n++) await fleet.machines.spread("late", 1, [far]);
+  await until("all rows arrive", async () => (await countAt(near, "late")) === writes, (writes * roundTripMs) / 4);
+  await fleet.delay([far], 0);
+});
+
 test("a cut between two hosts leaves the others connected", async () => {
   await fleet.cutOff([fleet.host("iad-1")], fleet.hosts("global"));
   const missingAt = async (name: string): Promise<unknown> =>

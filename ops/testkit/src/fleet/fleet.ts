@@ -227,6 +227,12 @@ export class Fleet {
         ));
   }
 
+  /** Puts hosts behind a round trip from all others that the fleet has now; 0 ends that. The operator and the observer stay near. */
+  async delay(hosts: readonly Host[], roundTripMs: number): Promise<void> {
+    const ipsOf = (some: readonly Host[]): string[] => some.map(({ ip }) => ip);
+    await this.#loopback.delay(ipsOf(hosts), ipsOf(this.hosts().filter((host) => !hosts.includes(host))), roundTripMs);
+  }
+
   /** Ends all cuts. */
   async heal(): Promise<void> {
     await this.#loopback.heal();

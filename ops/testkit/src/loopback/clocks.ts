@@ -10,8 +10,10 @@ export function followSkips(conditions: () => Conditions): void {
   const aheadAtStartMs = aheadMs(conditions(), realWallMs());
   // Time passes between two pieces of work. A release that rests in proportion to its work would otherwise rest for days.
   let aheadInTurnMs: number | undefined;
+  const endTurn = (): void => (aheadInTurnMs = undefined);
+  const settled = Promise.resolve(); // Much cheaper than `queueMicrotask`, and every answer of an agent reads a clock.
   const aheadNowMs = (): number => {
-    if (aheadInTurnMs === undefined) queueMicrotask(() => (aheadInTurnMs = undefined));
+    if (aheadInTurnMs === undefined) void settled.then(endTurn);
     return (aheadInTurnMs ??= aheadMs(conditions(), realWallMs()));
   };
   Date.now = () => realWallMs() + aheadNowMs();

@@ -1,4 +1,4 @@
-/** The cuts and skipped times of a fleet. The test writes them to a file, which every thread of the fleet's programs reads. */
+/** The cuts, delays and skipped times of a fleet. The test writes them to a file, which every thread of the fleet's programs reads. */
 import { readFileSync } from "node:fs";
 
 /** The variables that give a program the file, and the address of its host. */
@@ -10,6 +10,8 @@ export const READ_EVERY_MS = 100;
 export interface Conditions {
   /** By address, the addresses that it cannot send to. */
   readonly cuts: Readonly<Record<string, readonly string[]>>;
+  /** By address, how late the others get what it sends, in ms. */
+  readonly delays: Readonly<Record<string, Readonly<Record<string, number>>>>;
   /** At the real time `atMs`, all clocks jump by `byMs`. */
   readonly skips: readonly { readonly atMs: number; readonly byMs: number }[];
 }

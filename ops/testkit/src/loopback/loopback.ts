@@ -19,7 +19,7 @@ export type Ports = Readonly<Record<"gossip" | "api" | "dns" | "consul", number>
 export class Loopback {
   readonly ports: Ports;
   readonly #file: string;
-  #conditions: Conditions = { cuts: {}, skips: [] };
+  #conditions: Conditions = { cuts: {}, delays: {}, skips: [] };
   #hosts = 0;
 
   private constructor(dir: string, port: number) {
@@ -65,6 +65,16 @@ export class Loopback {
       these,
       all.filter((ip) => !these.includes(ip)),
     );
+  }
+
+  /** Sets the round trip between these addresses and those, half of it in each direction. */
+  async delay(these: readonly string[], those: readonly string[], roundTripMs: number): Promise<void> {
+    const delays = { ...this.#conditions.delays };
+    const to = (ips: readonly string[]): Record<string, number> =>
+      Object.fromEntries(ips.map((ip) => [ip, roundTripMs / 2]));
+    for (const ip of these) delays[ip] = { ...delays[ip], ...to(those) };
+    for (const ip of those) delays[ip] = { ...delays[ip], ...to(these) };
+    await this.#change({ delays });
   }
 
   async heal(): Promise<void> {

@@ -4,7 +4,7 @@
  */
 import { followSkips } from "./clocks.js";
 import { ADDRESS_VARIABLE, CONDITIONS_VARIABLE, followConditions } from "./conditions.js";
-import { followCuts } from "./cuts.js";
+import { followLinks } from "./links.js";
 import { resolveHostNames } from "./names.js";
 
 const { [CONDITIONS_VARIABLE]: file, [ADDRESS_VARIABLE]: ip } = process.env;
@@ -13,5 +13,5 @@ resolveHostNames();
 if (file !== undefined) {
   const conditions = followConditions(file);
   followSkips(conditions);
-  if (ip !== undefined) followCuts(conditions, ip);
+  if (ip !== undefined) followLinks(conditions, ip);
 }

@@ -14,6 +14,7 @@ import { disruptionsSuite } from "./suites/disruptions.js";
 import { growthSuite } from "./suites/growth.js";
 import { gossipSuite } from "./suites/gossip/suite.js";
 import { liveSuite } from "./suites/live/suite.js";
+import { resolveSuite } from "./suites/resolve/suite.js";
 import { restoreSuite } from "./suites/restore.js";
 import { routerSuite } from "./suites/router.js";
 import { securitySuite } from "./suites/security.js";
@@ -28,6 +29,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["gossip", gossipSuite],
   ["live", liveSuite],
   ["router", routerSuite],
+  ["resolve", resolveSuite],
   ["checkpoint", checkpointSuite],
   ["security", securitySuite],
   ["store-large", storeLargeSuite],
@@ -41,6 +43,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
 ]);
 /** These take minutes, so they run only when named. */
 const ONLY_WHEN_NAMED = [
+  "resolve",
   "store-large",
   "checkpoint-large",
   "undo",

@@ -1,0 +1,23 @@
+/** Starts `bare-http.child.ts`. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { must } from "@patina/base";
+import { freePorts } from "@patina/security/testing";
+import { retry, type Servers } from "./servers.js";
+
+const CHILD = fileURLToPath(new URL("./bare-http.child.js", import.meta.url));
+
+export interface BareHttp {
+  readonly pid: number;
+  readonly url: string;
+}
+
+export async function startBareHttp(servers: Servers, dir: string, body: string): Promise<BareHttp> {
+  const [port, file] = [await freePorts(), join(dir, "body.json")];
+  writeFileSync(file, body);
+  const { pid } = servers.spawn(process.execPath, [CHILD, `${port}`, file], dir);
+  const url = `http://127.0.0.1:${port}`;
+  await retry(async () => (await fetch(url)).text());
+  return { pid: must(pid, "a process of the bare server"), url };
+}

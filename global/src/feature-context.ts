@@ -6,9 +6,8 @@ import type { Hono } from "hono";
 import type { Borders } from "./index/borders.js";
 import type { Reloads } from "./index/reloads.js";
 import type { RibFiles } from "./index/rib-files.js";
-import type { Resolver } from "./placement/resolver.js";
-import { catalogStream } from "./regions/catalog-stream.js";
-import { RegionAgents } from "./regions/region-agents.js";
+import type { Resolving } from "./placement/resolving.js";
+import { regionRequests } from "./regions/region-requests.js";
 
 interface Parts {
   readonly daemon: Daemon;
@@ -17,11 +16,12 @@ interface Parts {
   readonly files: RibFiles;
   readonly reloads: Reloads;
   readonly borders: Borders;
-  readonly resolver: Resolver;
+  readonly resolving: Resolving;
 }
 
-export function featureContext({ daemon, routes, rib, files, reloads, borders, resolver }: Parts): GlobalContext {
-  const distance = (region: string): number => resolver.health.rttMs(region) ?? Number.MAX_VALUE;
+export function featureContext({ daemon, routes, rib, files, reloads, borders, resolving }: Parts): GlobalContext {
+  const { config, router } = resolving;
+  const distance = (region: string): number => router.links.find(region)?.rttMs ?? Number.MAX_VALUE;
   const regions = (): string[] =>
     [...new Set([...rib.regions.keys(), ...borders.regions])].sort((a, b) => distance(a) - distance(b));
   return {
@@ -29,17 +29,17 @@ export function featureContext({ daemon, routes, rib, files, reloads, borders, r
     routes,
     rib,
     regions,
-    endpointRules: resolver.config.endpointRules,
-    agents: new RegionAgents(rib.regions),
-    resolve: (app, options) => resolver.resolve(app, options),
+    endpointRules: config.endpointRules,
+    agents: regionRequests(router.links),
+    view: router.view,
     isSwitchedOff: (name) => files.switches.features.some((off) => off === name),
     followCatalog: catalogOnDemand(daemon, {
-      rules: resolver.config.endpointRules,
-      keepMs: resolver.config.silentKeepMs,
+      rules: config.endpointRules,
+      keepMs: config.silentKeepMs,
       regions,
       mayHave: (region, app) =>
         !reloads.isLoaded || !rib.regions.has(region) || rib.fib.lookup(app).some((route) => route.region === region),
-      open: (region, attempt, signal) => catalogStream(() => rib.regions.get(region), attempt, signal),
+      onRegion: (listener) => router.links.onRegion(listener),
     }),
   };
 }

@@ -1,8 +1,9 @@
 /** Assembles a global agent: the map built from the tables, the router that uses it, and the checks on publications. */
 import { type Daemon } from "@patina/daemon";
-import { defaultRouterConfig, gradesOf, type RegionState, Rib } from "@patina/router";
+import { LINK_PATH, linkSocket, streamWatch, Watches, watchSocket } from "@patina/resolver";
+import { defaultRouterConfig, type Feature, gradesOf, type RegionState, Rib } from "@patina/router";
 import { Closing, systemNow } from "@patina/system";
-import { RouterMetrics } from "@patina/telemetry";
+import { RouterMetrics, watchView } from "@patina/telemetry";
 import { Hono } from "hono";
 import type { GlobalConfig } from "./config.js";
 import { Borders } from "./index/borders.js";
@@ -10,8 +11,7 @@ import { featureContext } from "./feature-context.js";
 import * as features from "./features.js";
 import { Doubts } from "./regions/doubts.js";
 import { introduceRouters } from "./regions/introductions.js";
-import { directPlacement } from "./placement/placement-route.js";
-import { Resolver } from "./placement/resolver.js";
+import { Resolving } from "./placement/resolving.js";
 import { Reloads } from "./index/reloads.js";
 import { RibFiles } from "./index/rib-files.js";
 import { StoreRows } from "./index/store-rows.js";
@@ -20,9 +20,6 @@ import { addMapRoutes } from "./index/map-routes.js";
 import { addQueryRoutes } from "./query/query-routes.js";
 import { addRetireRoute } from "./index/retire-route.js";
 import { addRouterRoutes } from "./placement/router-routes.js";
-import { addWatchRoutes } from "./watch/watch-routes.js";
-import { watchSocket } from "./watch/watch-socket.js";
-import { Watches } from "./watch/watches.js";
 
 export class GlobalTier {
   readonly #closing = new Closing();
@@ -54,10 +51,9 @@ export class GlobalTier {
     const rib = openRib(daemon, files, (region) => doubts.tell(region));
     const doubts = new Doubts((region) => rib.regions.get(region)?.apis ?? [], log);
     this.#closing.add(() => doubts.close());
-    const metrics: RouterMetrics = new RouterMetrics(daemon.metrics.registry, {
+    const metrics = new RouterMetrics(daemon.metrics.registry, {
       apps: () => rib.fib.size,
       quarantined: () => rib.quarantine.size,
-      watchers: () => watches.watchers,
     });
     const reloads = (this.#reloads = new Reloads(rib));
     const authorities = config.borders.authorities;
@@ -65,40 +61,47 @@ export class GlobalTier {
     this.#closing.add(() => borders.close());
     watchLeftOut(daemon, { rib, borders, files });
     const { keep, address_column: addressColumn, only } = config.endpoints;
-    const resolver = new Resolver({
-      view: () => {
+    const rules = { addressColumn, only };
+    const isOff = (feature: Feature) => (): boolean => files.switches.features.includes(feature);
+    const resolving: Resolving = new Resolving({
+      map: () => {
         const { fib, regions } = rib;
         return { fib, regions, complete: daemon.hasSynced && reloads.isLoaded, expected: borders.regions };
       },
       switches: () => files.switches,
       onDoubt: (doubt) => doubts.tell(doubt),
+      onUpdate: watchView(daemon.metrics.registry, {
+        followed: () => resolving.router.view.size,
+        watchers: () => watches.watchers,
+      }),
       metrics,
-      config: { ...defaultRouterConfig, silentKeepMs: keep * 1000, endpointRules: { addressColumn, only } },
+      config: { ...defaultRouterConfig, silentKeepMs: keep * 1000, endpointRules: rules },
     });
+    const { router } = resolving;
+    this.#closing.add(() => router.close());
     // A region without authorities is given up: its row stays, but its silence causes no alert.
     const expected = (): RegionState[] => [...rib.regions.values()].filter(({ region }) => borders.mayPublish(region));
-    metrics.watchRegions(() => gradesOf(expected(), systemNow(), resolver.config));
+    metrics.watchRegions(() => gradesOf(expected(), systemNow(), resolving.config));
     introduceRouters(daemon, expected);
-    const watches: Watches = new Watches({
-      rib,
-      config: resolver.config,
-      isOff: () => files.switches.features.includes("watch"),
-    });
+    const watches: Watches = new Watches({ view: router.view, rules, isOff: isOff("watch") });
     this.#closing.add(() => watches.close());
-    rib.follow((app) => resolver.outdate(app));
+    rib.follow((app) => router.source.onRoutes(app));
     // In steps: a large map takes longer than the watchdog lets the main thread be blocked. An error ends the process.
     reloads.again().catch(() => undefined);
     files.onSwitched(() => reloads.again());
     const routes = new Hono();
     addIndexRoutes(routes, { daemon, rib, borders, metrics });
     addRetireRoute(routes, { daemon, rib, borders });
-    addRouterRoutes(routes, { daemon, rib, resolver, reloads });
+    const direct = addRouterRoutes(routes, { daemon, rib, resolving, reloads });
     addMapRoutes(routes, { rib, reloads, files });
-    addQueryRoutes(routes, { rib, resolver, isOff: () => files.switches.features.includes("query") });
-    addWatchRoutes(routes, watches);
-    const context = featureContext({ daemon, routes, rib, files, reloads, borders, resolver });
-    const sockets = new Map([["/v1/watch", watchSocket(watches)]]);
-    await daemon.serve(context, Object.values(features), { sockets, direct: directPlacement(resolver) });
+    addQueryRoutes(routes, { rib, router, isOff: isOff("query") });
+    routes.get("/v1/apps/:app/watch", async (c) => streamWatch(c, watches, c.req.param("app")));
+    const context = featureContext({ daemon, routes, rib, files, reloads, borders, resolving });
+    const sockets = new Map([
+      ["/v1/watch", watchSocket(watches)],
+      [LINK_PATH, linkSocket(router.feed)],
+    ]);
+    await daemon.serve(context, Object.values(features), { sockets, direct });
     this.#closing.add(() => daemon.stop());
     this.#closing.add(() => reloads.close());
   }

@@ -1,5 +1,6 @@
 /** Describes the routes of a global agent. */
 import { type Operations, placementDocument } from "@patina/api";
+import { endpointsOperation } from "@patina/resolver";
 import { switchesSchema } from "./index/rib-files.js";
 
 const NDJSON = "application/x-ndjson";
@@ -27,6 +28,7 @@ export const globalOperations: Operations = {
     answer: placementDocument,
     answers: { 404: "The app runs nowhere.", 503: "No region could answer for the app. Retry later." },
   },
+  "GET /v1/apps/:app/endpoints": endpointsOperation,
   "GET /v1/apps/:app/watch": {
     right: "read",
     summary: "Streams where an app runs, with every change.",

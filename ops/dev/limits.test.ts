@@ -3,7 +3,6 @@ import { readFileSync } from "node:fs";
 import { defaultAgentConfig } from "@patina/agent";
 import { defaultApiLimits, defaultServerLimits, JSON_DEPTH_MAX } from "@patina/api";
 import { APP_CHARS_MAX } from "@patina/base";
-import { defaultCatalogLimits } from "@patina/catalog";
 import { DEFAULT_S3_LIMITS } from "@patina/checkpoint";
 import { agentConfigSchema } from "@patina/daemon";
 import { defaultConsulLimits } from "@patina/features/consul";
@@ -12,6 +11,7 @@ import { defaultLiveQueriesConfig, defaultReaderPoolConfig } from "@patina/queri
 import { defaultStoreLimits, schemaLimits } from "@patina/store";
 import { defaultSummaryConfig } from "@patina/summary";
 import { logLimits } from "@patina/telemetry";
+import { defaultCatalogLimits, defaultViewConfig } from "@patina/view";
 import { expect, test } from "vitest";
 
 const LIMITS = {
@@ -34,6 +34,7 @@ const LIMITS = {
   server: defaultServerLimits,
   store: defaultStoreLimits,
   summary: defaultSummaryConfig,
+  view: defaultViewConfig,
 };
 
 function longest(isAccepted: (name: string) => boolean): number {

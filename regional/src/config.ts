@@ -14,7 +14,17 @@ export const regionalConfigSchema = agentConfigSchema.extend({
   machine_owners: z.boolean().default(false),
   /** The global tier. Without it the region publishes nothing. */
   global: z.strictObject({ apis: z.array(z.url({ protocol: /^https?$/ })).default([]) }).prefault({}),
-  endpoints: endpointsConfigSchema.prefault({}),
+  endpoints: endpointsConfigSchema
+    .extend({
+      /** For how many seconds followed apps of other regions keep their last known machines while no router answers. */
+      keep: z
+        .number()
+        .int()
+        .min(0)
+        .max(30 * 86_400)
+        .default(86_400),
+    })
+    .prefault({}),
   ...sectionsOf(Object.values(features)),
   summary: z
     .strictObject({

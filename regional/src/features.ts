@@ -1,6 +1,7 @@
 /** The features of a regional agent. No other file of this tier names them. */
 export { consul } from "@patina/features/consul";
 export { corrosion } from "@patina/features/corrosion";
+export { dns } from "@patina/features/dns";
 export { regionalHistory } from "@patina/features/history";
 export { regionalPage } from "@patina/features/page";
 export { postgres } from "@patina/features/postgres";

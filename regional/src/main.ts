@@ -6,9 +6,9 @@ import { Routers } from "./routers/routers.js";
 import { BorderDriver } from "./border/border-driver.js";
 import { regionalConfigSchema } from "./config.js";
 import * as features from "./features.js";
-import { CatalogFeed } from "./machines/catalog-feed.js";
 import { Detail } from "./machines/detail.js";
 import { regionalOperations } from "./operations.js";
+import { openWorkerView } from "./placement/worker-view.js";
 import { regionalRoutes } from "./routes.js";
 import { SCHEMA_FILES, asFirstReleased } from "./tier.js";
 import { Workers } from "./machines/workers.js";
@@ -34,19 +34,15 @@ await runProgram({
     });
     const workers = new Workers(daemon);
     try {
-      const { address_column: addressColumn, only } = config.endpoints;
+      const { address_column: addressColumn, only, keep } = config.endpoints;
       const endpointRules = { addressColumn, only };
-      const feed = new CatalogFeed(daemon, new Detail(daemon.store), workers);
-      const routes = regionalRoutes({ daemon, border, workers, feed, endpointRules, routers });
-      const followCatalog = catalogOnDemand(daemon, {
-        rules: endpointRules,
-        keepMs: Infinity,
-        regions: () => [config.cluster.name],
-        mayHave: () => true,
-        open: (_region, _attempt, signal) => feed.open(signal),
-      });
+      const detail = new Detail(daemon.store, (name) => border.advertised(name));
+      const worker = openWorkerView({ daemon, detail, workers, routers, rules: endpointRules, keepMs: keep * 1000 });
+      const { routes, handlers } = regionalRoutes({ daemon, border, workers, detail, worker, endpointRules, routers });
+      const followCatalog = catalogOnDemand(daemon, worker.catalog);
+      const context = { daemon, routes, endpointRules, view: worker.view, followCatalog, isSwitchedOff: () => false };
       await finder.start();
-      await daemon.serve<RegionalContext>({ daemon, routes, endpointRules, followCatalog }, Object.values(features));
+      await daemon.serve<RegionalContext>(context, Object.values(features), handlers);
     } catch (thrown) {
       await daemon.stop();
       throw thrown;

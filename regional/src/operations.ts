@@ -1,5 +1,6 @@
 /** Describes the routes of a regional agent. */
 import { type Operations, placementDocument } from "@patina/api";
+import { endpointsOperation } from "@patina/resolver";
 
 const PLACE = { 404: "It is not here, or nowhere.", 503: "No region could answer for the app. Retry later." };
 
@@ -16,9 +17,14 @@ export const regionalOperations: Operations = {
     answer: placementDocument,
     answers: PLACE,
   },
+  "GET /v1/apps/:app/endpoints": endpointsOperation,
   "GET /v1/apps/:app/watch": {
     right: "read",
     summary: "Streams an app's machines, with every change.",
+    query: {
+      everywhere: "true: in all regions, in the format of a router.",
+      from: "With everywhere: the last event that was seen.",
+    },
     gives: "application/x-ndjson",
   },
   "GET /v1/apps/:app/instances": {

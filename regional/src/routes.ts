@@ -3,8 +3,9 @@
  *
  *   GET  /v1/apps                       the apps of this region
  *   GET  /v1/apps/:app/placement        where an app runs, from this region or a router
+ *   GET  /v1/apps/:app/endpoints        where to connect to it in all regions, from memory
  *   GET  /v1/apps/:app/instances        an app's machines in this region, in pages with `after=`; `wait=` waits for a write first
- *   GET  /v1/apps/:app/watch            an app's machines, and every change
+ *   GET  /v1/apps/:app/watch            an app's machines, and every change; with `everywhere=true` in all regions
  *   GET  /v1/catalog                    the machines of all apps, and every change
  *   GET  /v1/workers, /v1/moves/:id     workers, and machines that move: see moves.ts
  *   POST /v1/moves                      one step of a move
@@ -14,10 +15,11 @@
  *   POST /v1/border/routers             the running routers, from a router that misses this region's heartbeats
  *   POST /v1/border/withdrawals/confirm confirms that the held removals are correct
  */
-import { jsonBody, problemResponse } from "@patina/api";
+import { type ExtraHandlers, jsonBody, problemResponse } from "@patina/api";
 import { AppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
+import { addEndpointsRoute, LINK_PATH, linkSocket, PLACEMENT_STATUS, streamWatch, watchSocket } from "@patina/resolver";
 import { type Context, Hono } from "hono";
 import { stream } from "hono/streaming";
 import { z } from "zod";
@@ -27,12 +29,12 @@ import type { BorderDriver } from "./border/border-driver.js";
 import { addMoveRoutes } from "./moves/moves.js";
 import { machinesOf } from "./machines/machines.js";
 import { ageMsOf } from "./machines/staleness.js";
-import type { CatalogFeed } from "./machines/catalog-feed.js";
-import { Detail } from "./machines/detail.js";
+import type { Detail } from "./machines/detail.js";
 import { explainApp } from "./border/explain.js";
 import { PlacementFinder } from "./placement/placement.js";
-import { parseToken, Waiting } from "./placement/read-your-writes.js";
-import { Watches } from "./machines/watches.js";
+import { parseToken, type Waiting } from "./placement/read-your-writes.js";
+import type { WorkerView } from "./placement/worker-view.js";
+import { ReleasedStreams } from "./machines/released-streams.js";
 import type { Workers } from "./machines/workers.js";
 
 const INSTANCES_DEFAULT = 100;
@@ -50,40 +52,59 @@ export interface RegionalParts {
   readonly daemon: Daemon;
   readonly border: BorderDriver;
   readonly workers: Workers;
-  readonly feed: CatalogFeed;
+  readonly detail: Detail;
+  readonly worker: WorkerView;
   readonly endpointRules: EndpointRules;
   readonly routers: Routers;
 }
 
-export function regionalRoutes({ daemon, border, workers, feed, endpointRules, routers }: RegionalParts): Hono {
-  const { name: region, generation } = daemon.store.cluster;
-  const detail = new Detail(daemon.store, (name) => border.advertised(name));
-  const here = new PlacementFinder({ daemon, detail, workers, endpointRules, routers });
-  const waiting = new Waiting(daemon);
-  const watches = new Watches(daemon, detail, workers);
+export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; readonly handlers: ExtraHandlers } {
+  const { daemon, border, workers, detail, worker, endpointRules: rules, routers } = parts;
+  const { cluster } = daemon.store;
+  const { view, feed, watches, waiting, source } = worker;
+  const onFailure = (): void => routers.noteFailure();
+  const finder = new PlacementFinder({
+    region: cluster.name,
+    parts: worker.parts,
+    view,
+    link: source.link,
+    rules,
+    onFailure,
+  });
+  const streams = new ReleasedStreams({ feed, cluster, hasSynced: () => daemon.hasSynced });
   const app = new Hono();
 
   app.get("/v1/apps", async () => appList(daemon, detail));
   app.get("/v1/explain/:app", (c) => c.json(explainApp(daemon, border, detail, c.req.param("app"))));
-  addBorderRoutes(app, { daemon, border, routers });
+  addBorderRoutes(app, parts);
   app.get("/v1/apps/:app/placement", async (c) => {
     const waited = await waitedOf(c, waiting);
     const query = new URL(c.req.url).searchParams;
     if (waited.waited === true) query.delete("wait"); // This agent has the write, so the router need not wait for it.
     const isEverywhere = query.get("everywhere") === "true" || query.has("regions");
-    const placement = await here.find({ app: c.req.param("app"), isEverywhere, query });
-    const status = { found: 200, absent: 404, unknown: 503 } as const;
-    return c.json({ ...placement, ...(waited.waited === true ? { hasWaited: true } : {}) }, status[placement.result]);
+    const placement = await finder.find({ app: c.req.param("app"), isEverywhere, query });
+    return c.json(
+      { ...placement, ...(waited.waited === true ? { hasWaited: true } : {}) },
+      PLACEMENT_STATUS[placement.result],
+    );
   });
-  app.get("/v1/apps/:app/watch", (c) => {
-    const gone = new AbortController();
-    const lines = watches.open(c.req.param("app"), { instancesMax: limitOf(c), signal: gone.signal });
-    c.header("content-type", "application/x-ndjson");
-    return stream(c, async (out) => {
-      out.onAbort(() => gone.abort());
-      for await (const line of lines) await out.write(line);
-    });
+  const direct = addEndpointsRoute(app, { view, rules, seed: daemon.nodeId });
+  app.get("/v1/apps/:app/watch", async (c) => {
+    if (c.req.query("everywhere") === "true") return streamWatch(c, watches, c.req.param("app"));
+    return streamLines(c, (gone) => streams.watch(c.req.param("app"), limitOf(c), gone));
   });
+  addInstancesRoute(app, parts);
+  app.get("/v1/catalog", (c) => streamLines(c, (gone) => streams.catalog(gone)));
+  addMoveRoutes(app, daemon, workers);
+  const sockets = new Map([
+    ["/v1/watch", watchSocket(watches)],
+    [LINK_PATH, linkSocket(feed)],
+  ]);
+  return { routes: app, handlers: { direct, sockets } };
+}
+
+function addInstancesRoute(app: Hono, { daemon, detail, workers, worker: { waiting } }: RegionalParts): void {
+  const { name: region, generation } = daemon.store.cluster;
   app.get("/v1/apps/:app/instances", async (c) => {
     const name = c.req.param("app");
     const limit = limitOf(c);
@@ -106,15 +127,9 @@ export function regionalRoutes({ daemon, border, workers, feed, endpointRules, r
     const more = leftOut === 0 ? {} : { left_out: leftOut, next };
     return c.json({ region, generation, ...placement, age_ms: ageMsOf(daemon), ...waited, ...more, ...found });
   });
-  app.get("/v1/catalog", (c) => streamCatalog(c, feed));
-  addMoveRoutes(app, daemon, workers);
-  return app;
 }
 
-function addBorderRoutes(
-  app: Hono,
-  { daemon, border, routers }: Pick<RegionalParts, "daemon" | "border" | "routers">,
-): void {
+function addBorderRoutes(app: Hono, { daemon, border, routers }: RegionalParts): void {
   const { name: region, generation } = daemon.store.cluster;
   app.get("/v1/border", (c) => c.json({ region, generation, ...border.counts }));
   app.post("/v1/border/doubts", async (c) => {
@@ -131,13 +146,13 @@ function addBorderRoutes(
   app.post("/v1/border/withdrawals/confirm", (c) => c.json({ confirmed: border.confirmWithdrawals() }));
 }
 
-function streamCatalog(c: Context, feed: CatalogFeed): Response {
+function streamLines(c: Context, open: (gone: AbortSignal) => AsyncIterable<string>): Response {
   const gone = new AbortController();
-  const lines = feed.open(gone.signal);
+  const lines = open(gone.signal);
   c.header("content-type", "application/x-ndjson");
   return stream(c, async (out) => {
     out.onAbort(() => gone.abort());
-    for await (const line of lines) await out.write(`${JSON.stringify(line)}\n`);
+    for await (const line of lines) await out.write(line);
   });
 }
 

@@ -2,15 +2,14 @@
  * Shows what every tier knows about one app: the index rows with stamps and writers, the map, rows in quarantine, the age of
  * each region's data, and each region's own answer now.
  */
-import { PatinaClient } from "@patina/api";
 import { hlcToMs, messageOf } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { gradeOf, type Rib } from "@patina/router";
 import { systemNow } from "@patina/system";
-import type { Resolver } from "./resolver.js";
+import { regionRequests } from "../regions/region-requests.js";
+import type { Resolving } from "./resolving.js";
 import { toDocument } from "../index/map-routes.js";
 
-const TIMEOUT_MS = 2000;
 /** Regions to ask. A fleet has fewer. */
 const REGIONS_MAX = 256;
 const ROWS = `SELECT region, class, _patina_epoch, _patina_hlc, _patina_version,
@@ -19,14 +18,14 @@ const ROWS = `SELECT region, class, _patina_epoch, _patina_hlc, _patina_version,
 export interface ExplainParts {
   readonly daemon: Daemon;
   readonly rib: Rib;
-  readonly resolver: Resolver;
+  readonly resolving: Resolving;
 }
 
 export async function explainApp(parts: ExplainParts, app: string): Promise<Readonly<Record<string, unknown>>> {
-  const { daemon, rib, resolver } = parts;
+  const { daemon, rib, resolving } = parts;
   const names = [...rib.regions.keys()].sort().slice(0, REGIONS_MAX);
   const [placement, regions] = await Promise.all([
-    resolver.resolve(app, {}),
+    resolving.resolve(app, {}),
     Promise.all(names.map((region) => explainRegion(parts, app, region))),
   ]);
   return {
@@ -38,7 +37,7 @@ export async function explainApp(parts: ExplainParts, app: string): Promise<Read
       peers: daemon.reachable().length,
       index: indexRows(daemon, app),
       map: rib.fib.lookup(app).map(({ highWater, ...route }) => ({ ...route, high_water: String(highWater) })),
-      asks: resolver.plan(app, {}).asks.map(({ region }) => region),
+      asks: resolving.router.source.plan(app, {}).asks.map(({ region }) => region),
       quarantine: rib.quarantine
         .list()
         .filter((row) => row.app === app || row.app === undefined)
@@ -60,24 +59,22 @@ function indexRows(daemon: Daemon, app: string): readonly Readonly<Record<string
   }));
 }
 
-async function explainRegion({ rib, resolver }: ExplainParts, app: string, region: string): Promise<unknown> {
+async function explainRegion({ rib, resolving }: ExplainParts, app: string, region: string): Promise<unknown> {
   const now = systemNow();
   const state = rib.regions.get(region);
   const known = {
     region,
     generation: state?.generation ?? null,
-    ...gradeOf(state, now, resolver.config),
-    circuit: resolver.health.stateOf(region, now.monotonicMs),
-    rttMs: resolver.health.rttMs(region) ?? null,
+    ...gradeOf(state, now, resolving.config),
+    ...resolving.healthOf(region),
   };
-  const problems: string[] = [];
-  for (const api of (state?.apis ?? []).slice(0, resolver.config.attemptsMax)) {
-    try {
-      const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
-      return { ...known, says: await client.request(`/v1/explain/${encodeURIComponent(app)}`) };
-    } catch (thrown) {
-      problems.push(`${api}: ${messageOf(thrown)}`);
-    }
+  try {
+    const path = `/v1/explain/${encodeURIComponent(app)}`;
+    return {
+      ...known,
+      says: await regionRequests(resolving.router.links).ask(region, async (client) => client.request(path)),
+    };
+  } catch (thrown) {
+    return { ...known, says: null, problem: messageOf(thrown) };
   }
-  return { ...known, says: null, problem: problems.join("; ") || "no agent address is known for it" };
 }

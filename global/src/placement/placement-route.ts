@@ -1,74 +1,48 @@
 /**
- * Serves `GET /v1/apps/:app/placement` in two ways: as a normal route, and as a direct route in front of the framework when
- * cached answers suffice. Both read the same options and use the same classes. The direct route repeats its answer with new
- * ages while the resolver says that it is still valid.
+ * Serves `GET /v1/apps/:app/placement`. A request with `max_age` that the view can answer leaves its text behind. Later requests for that URL
+ * get it in front of the framework, with new ages, until the app changes.
  */
-import type { DirectAnswer, DirectRoute } from "@patina/api";
-import type { Placement, CachedResolution } from "@patina/router";
+import type { DirectRoute } from "@patina/api";
+import { PLACEMENT_STATUS, resolveOptions } from "@patina/resolver";
+import { monotonicMs } from "@patina/system";
+import type { Recalled } from "@patina/view";
 import type { Hono } from "hono";
+import { LRUCache } from "lru-cache";
 import { AgedText } from "./aged-text.js";
-import { resolveOptions } from "./resolve-options.js";
-import type { Resolver } from "./resolver.js";
+import type { Resolving } from "./resolving.js";
 
-/** Certain absence is 404. Uncertainty is 503, because a retry may help. */
-const STATUS = { found: 200, absent: 404, unknown: 503 } as const satisfies Record<Placement["result"], number>;
+/** Prepared texts. Those that were used longest ago are dropped, and prepared again. */
+const PREPARED_BYTES_MAX = 64 << 20;
 
-export function addPlacementRoute(app: Hono, resolver: Resolver): void {
-  app.get("/v1/apps/:app/placement", async (c) => {
-    const options = resolveOptions((name) => c.req.query(name));
-    const placement = await resolver.resolve(c.req.param("app"), options);
-    return c.json(placement, STATUS[placement.result]);
-  });
-}
-
-/** A name and values without any encoding. */
-const PLAIN_URL = /^\/v1\/apps\/(\w[\w.~-]*)\/placement\?((?:[\w-]+=[\w.,:~-]*&)*[\w-]+=[\w.,:~-]*)$/;
-
-/** Bytes of cached texts. Beyond this the oldest are dropped. */
-const TEXT_MAX = 64 << 20;
-
-interface Told {
-  readonly standing: CachedResolution;
+interface Prepared {
+  readonly agesAt: Recalled["agesAt"];
   readonly text: AgedText;
 }
 
-/** Leaves encoded, invalid and uncached requests to the normal route. */
-export function directPlacement(resolver: Resolver): DirectRoute {
-  const toldByUrl = new Map<string, Told>();
-  let size = 0;
-
-  const forget = (url: string): void => {
-    size -= toldByUrl.get(url)?.text.bytes ?? 0;
-    toldByUrl.delete(url);
-  };
-  const tell = (url: string, standing: CachedResolution): DirectAnswer => {
-    const text = new AgedText(standing.done.placement);
-    toldByUrl.set(url, { standing, text });
-    size += text.bytes;
-    for (const oldest of toldByUrl.keys()) {
-      if (size <= TEXT_MAX) break;
-      forget(oldest);
+/** Returns the direct route. */
+export function addPlacementRoute(app: Hono, resolving: Resolving): DirectRoute {
+  const byUrl = new LRUCache<string, Prepared>({
+    maxSize: PREPARED_BYTES_MAX,
+    sizeCalculation: ({ text }, url) => text.bytes + url.length,
+  });
+  app.get("/v1/apps/:app/placement", async (c) => {
+    const [name, options] = [c.req.param("app"), resolveOptions((it) => c.req.query(it))];
+    const recalled = options.maxAgeMs === undefined ? undefined : resolving.router.resolver.recall(name, options);
+    if (recalled === undefined) {
+      const placement = await resolving.resolve(name, options);
+      return c.json(placement, PLACEMENT_STATUS[placement.result]);
     }
-    const json = JSON.stringify(standing.done.placement);
-    return { status: statusOf(standing), json, bytes: Buffer.byteLength(json) };
-  };
+    const { pathname, search } = new URL(c.req.url);
+    byUrl.set(pathname + search, { agesAt: recalled.agesAt, text: new AgedText(recalled.placement) });
+    resolving.count("found");
+    return c.json(recalled.placement);
+  });
   return (url) => {
-    const told = toldByUrl.get(url);
-    const ages = told === undefined ? undefined : resolver.resolveAgain(told.standing);
-    if (told !== undefined && ages !== undefined) return { status: statusOf(told.standing), ...told.text.at(ages) };
-    forget(url);
-    const [, app, query] = PLAIN_URL.exec(url) ?? [];
-    if (app === undefined || query === undefined) return undefined;
-    const standing = resolver.resolveAlone(app, resolveOptions(valueIn(query.split("&"))));
-    return standing === undefined ? undefined : tell(url, standing);
+    const prepared = byUrl.get(url);
+    if (prepared === undefined) return undefined;
+    const ages = prepared.agesAt(monotonicMs());
+    if (ages === undefined) return void byUrl.delete(url);
+    resolving.count("found");
+    return { status: PLACEMENT_STATUS.found, ...prepared.text.at(ages) };
   };
-}
-
-/** The first value of a repeated parameter counts, as in the framework. */
-function valueIn(pairs: readonly string[]): (name: string) => string | undefined {
-  return (name) => pairs.find((pair) => pair.startsWith(`${name}=`))?.slice(name.length + 1);
-}
-
-function statusOf({ done }: CachedResolution): number {
-  return STATUS[done.placement.result];
 }

@@ -2,11 +2,14 @@
  * The routes of the router:
  *
  *   GET /v1/apps                   all apps, in pages            GET /v1/apps/:app/placement   where an app runs now
+ *   GET /v1/apps/:app/endpoints    where to connect, from memory
  *   GET /v1/regions                every region, with the age of its data
  *   GET /v1/explain/:app           what every tier knows about an app
  */
+import type { DirectRoute } from "@patina/api";
 import { AppError } from "@patina/base";
-import { gradeOf } from "@patina/router";
+import { addEndpointsRoute } from "@patina/resolver";
+import { gradeOf, type Placement } from "@patina/router";
 import { systemNow } from "@patina/system";
 import type { Hono } from "hono";
 import { explainApp, type ExplainParts } from "./explain.js";
@@ -18,16 +21,16 @@ export interface RouterParts extends ExplainParts {
   readonly reloads: Pick<Reloads, "isLoaded">;
 }
 
-export function addRouterRoutes(app: Hono, parts: RouterParts): void {
-  const { rib, resolver, reloads } = parts;
+/** Returns the direct route. */
+export function addRouterRoutes(app: Hono, parts: RouterParts): DirectRoute {
+  const { rib, resolving, reloads } = parts;
   app.get("/v1/explain/:app", async (c) => c.json(await explainApp(parts, c.req.param("app"))));
   app.get("/v1/regions", (c) => {
     const now = systemNow();
     const regions = [...rib.regions.values()].map((region) => ({
       ...region,
-      ...gradeOf(region, now, resolver.config),
-      rttMs: resolver.health.rttMs(region.region) ?? null,
-      circuit: resolver.health.stateOf(region.region, now.monotonicMs),
+      ...gradeOf(region, now, resolving.config),
+      ...resolving.healthOf(region.region),
     }));
     return c.json({ regions: regions.sort((a, b) => (a.region < b.region ? -1 : 1)) });
   });
@@ -38,5 +41,14 @@ export function addRouterRoutes(app: Hono, parts: RouterParts): void {
     });
   });
   addAppList(app, rib.fib);
-  addPlacementRoute(app, resolver);
+  const { router, config } = resolving;
+  const onAnswered = (result: Placement["result"]): void => resolving.count(result);
+  const endpoints = addEndpointsRoute(app, {
+    view: router.view,
+    rules: config.endpointRules,
+    seed: parts.daemon.nodeId,
+    onAnswered,
+  });
+  const placement = addPlacementRoute(app, resolving);
+  return (url, request) => endpoints(url, request) ?? placement(url, request);
 }

@@ -1,38 +1,34 @@
 /** Many concurrent queries to a region that never answers. */
+import { once } from "node:events";
+import { createServer, type Server } from "node:http";
+import type { AddressInfo } from "node:net";
 import { problemResponse } from "@patina/api";
-import { NOTHING_OFF } from "@patina/router";
-import { RouterMetrics } from "@patina/telemetry";
+import { SmallFleet } from "@patina/view/testing";
 import { Hono } from "hono";
-import { Registry } from "prom-client";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { Resolver } from "../placement/resolver.js";
-import { WatchedRegion } from "../testing/watched-region.js";
 import { addQueryRoutes } from "./query-routes.js";
 
 /** The limit of the routes. */
 const QUERIES_MAX = 64;
 
-let region: WatchedRegion;
+let silent: Server;
 let app: Hono;
 let isOff: boolean;
 
 beforeEach(async () => {
-  region = await WatchedRegion.start();
+  silent = createServer(() => undefined);
+  await once(silent.listen(0, "127.0.0.1"), "listening");
   isOff = false;
-  const { rib } = region;
-  const resolver = new Resolver({
-    view: () => ({ fib: rib.fib, regions: rib.regions, complete: true, expected: [] }),
-    switches: () => NOTHING_OFF,
-    onDoubt: () => undefined,
-    metrics: new RouterMetrics(new Registry(), { apps: () => 0, quarantined: () => 0, watchers: () => 0 }),
-  });
+  const fleet = new SmallFleet();
+  const apis = [`http://127.0.0.1:${(silent.address() as AddressInfo).port}`];
+  fleet.regions.set("iad", { region: "iad", generation: 1, heartbeatMs: 0, apis, apps: 0 });
   app = new Hono();
   app.onError((thrown) => problemResponse(thrown));
-  addQueryRoutes(app, { rib, resolver, isOff: () => isOff });
+  addQueryRoutes(app, { rib: fleet, router: fleet.addRouter(), isOff: () => isOff });
 });
 
-afterEach(async () => {
-  await region.close();
+afterEach(() => {
+  silent.close().closeAllConnections();
 });
 
 const query = async (more = ""): Promise<Response> =>

@@ -9,14 +9,14 @@ import { jsonBody, problemOf } from "@patina/api";
 import { AppError } from "@patina/base";
 import type { Rib } from "@patina/router";
 import { systemNow } from "@patina/system";
+import type { Router } from "@patina/view";
 import type { Context, Hono } from "hono";
 import { stream } from "hono/streaming";
 import { scatter, type Target } from "./scatter.js";
-import type { Resolver } from "../placement/resolver.js";
 
 export interface QueryParts {
-  readonly rib: Rib;
-  readonly resolver: Resolver;
+  readonly rib: Pick<Rib, "regions">;
+  readonly router: Pick<Router, "links" | "source">;
   readonly isOff: () => boolean;
 }
 
@@ -75,8 +75,8 @@ export function addQueryRoutes(app: Hono, parts: QueryParts): void {
 }
 
 /** Throws `bad-request`, `region-unknown` and `app-absent`. */
-function targetsOf({ rib, resolver }: QueryParts, scope: string): Target[] {
-  const toTarget = (region: string): Target => ({ region, apis: rib.regions.get(region)?.apis ?? [] });
+function targetsOf({ rib, router }: QueryParts, scope: string): Target[] {
+  const toTarget = (region: string): Target => ({ region, link: router.links.to(region) });
   if (scope === "all") return [...rib.regions.keys()].sort().slice(0, REGIONS_MAX).map(toTarget);
   const [, kind, name] = /^(region|app):(.+)$/.exec(scope) ?? [];
   if (kind === "region" && name !== undefined) {
@@ -84,7 +84,7 @@ function targetsOf({ rib, resolver }: QueryParts, scope: string): Target[] {
     throw new AppError("region-unknown", `no region ${name} is known`, { hint: "GET /v1/regions lists them." });
   }
   if (kind === "app" && name !== undefined) {
-    const { asks, unasked } = resolver.plan(name, {});
+    const { asks, unasked } = router.source.plan(name, {});
     const regions = [...asks, ...unasked.map(({ ask }) => ask)].map(({ region }) => region);
     if (regions.length > 0) return regions.map(toTarget);
     throw new AppError("app-absent", `no region is known to have app ${name}`);

@@ -22,7 +22,11 @@ async function ask(...apis: readonly string[]): Promise<{ rows: unknown[]; missi
   const rows: unknown[] = [];
   const write = async (event: unknown): Promise<void> => void rows.push(event);
   const options = { statement: "SELECT 1", deadlineMs: 5000, signal: new AbortController().signal };
-  const { missing } = await scatter({ targets: [{ region: "iad", apis }], write, ...options });
+  const { missing } = await scatter({
+    targets: [{ region: "iad", link: { agents: () => [...apis], ask: () => undefined } }],
+    write,
+    ...options,
+  });
   return { rows, missing };
 }
 

@@ -4,11 +4,12 @@
  */
 import { AppError, asAppError, messageOf } from "@patina/base";
 import { deadlineSignal, errorOf, PatinaClient } from "@patina/api";
+import { requestAny } from "@patina/resolver";
 
 export interface Target {
   readonly region: string;
-  /** Tried in order until one starts to answer. */
-  readonly apis: readonly string[];
+  /** Chooses the agents. The first that starts to answer gets the query's whole time. */
+  readonly link: Parameters<typeof requestAny>[0];
 }
 
 export interface ScatterOptions {
@@ -28,8 +29,6 @@ export interface Gathered {
   readonly error: AppError | undefined;
 }
 
-/** Agents to try per region. */
-const ATTEMPTS_MAX = 3;
 /** Errors that depend on the agent, so that another one may succeed. */
 const OF_ONE_AGENT: ReadonlySet<string> = new Set(["agent-unreachable", "too-many", "not-ready"]);
 
@@ -56,28 +55,49 @@ interface Failed {
 
 /** Undefined if the region answered completely. */
 async function queryRegion(
-  { region, apis }: Target,
+  { region, link }: Target,
   { statement, deadlineMs }: ScatterOptions,
   gathering: Gathering,
   signal: AbortSignal,
 ): Promise<Failed | undefined> {
-  let error = new AppError("region-unreachable", "no agent address is known for it");
-  for (const api of apis.slice(0, ATTEMPTS_MAX)) {
-    const before = gathering.rowsOf(region);
-    try {
-      const path = `/v1/queries?timeout=${Math.max(1, Math.ceil(deadlineMs / 1000))}`;
-      const events = new PatinaClient(api).events(path, { method: "POST", body: statement, timeoutMs: 0, signal });
-      await gathering.take(region, events);
-      return undefined;
-    } catch (thrown) {
-      const isLate = signal.aborted;
-      error = isLate ? new AppError("sql-deadline", `no answer within ${deadlineMs} ms`) : asAppError(thrown);
-      const rows = gathering.rowsOf(region);
-      // Another agent would send the same rows again.
-      if (isLate || rows > before || !OF_ONE_AGENT.has(error.code)) return { region, error, rows };
-    }
+  const path = `/v1/queries?timeout=${Math.max(1, Math.ceil(deadlineMs / 1000))}`;
+  const begin = async (api: string, lost: AbortSignal): Promise<Events> => {
+    const options = { method: "POST", body: statement, timeoutMs: 0, signal: AbortSignal.any([signal, lost]) } as const;
+    const events = new PatinaClient(api).events(path, options);
+    const first = await events.next();
+    if (first.done === true) throw new AppError("agent-unreachable", "its answer was cut off");
+    return startingWith(checked(first.value), events);
+  };
+  // Once rows have been passed on, another agent would send the same rows again.
+  const isOfOneAgent = (thrown: unknown): boolean => !signal.aborted && OF_ONE_AGENT.has(asAppError(thrown).code);
+  try {
+    await gathering.take(region, await requestAny(link, begin, { isOfOneAgent }));
+    return undefined;
+  } catch (thrown) {
+    const error = signal.aborted
+      ? new AppError("sql-deadline", `no answer within ${deadlineMs} ms`)
+      : asAppError(thrown);
+    return { region, error, rows: gathering.rowsOf(region) };
   }
-  return { region, error, rows: gathering.rowsOf(region) };
+}
+
+type Event = Record<string, unknown>;
+type Events = AsyncGenerator<Event, void, void>;
+
+async function* startingWith(first: Event, rest: Events): Events {
+  try {
+    yield first;
+    yield* rest;
+  } finally {
+    await rest.return();
+  }
+}
+
+/** Throws the error that the event reports. */
+function checked(event: Event): Event {
+  const { error, ...more } = event;
+  if (error !== undefined) throw errorOf({ ...more, detail: error }, messageOf(error));
+  return event;
 }
 
 /** Merges the rows of all regions. The columns of the first region apply to all. */
@@ -96,10 +116,10 @@ class Gathering {
   }
 
   /** Throws the region's error, and an error if its columns differ. */
-  async take(region: string, events: AsyncGenerator<Record<string, unknown>, void, void>): Promise<void> {
+  async take(region: string, events: Events): Promise<void> {
     let isWhole = false;
-    for await (const { columns, row, eoq, error, ...more } of events) {
-      if (error !== undefined) throw errorOf({ ...more, detail: error }, messageOf(error));
+    for await (const event of events) {
+      const { columns, row, eoq } = checked(event);
       if (columns !== undefined) await this.#onColumns(columns as readonly string[]);
       if (row !== undefined) await this.#onRow(region, (row as readonly [number, readonly unknown[]])[1]);
       isWhole ||= eoq !== undefined;

@@ -1,7 +1,7 @@
 /** Planted bugs in the router and the certificates. */
 const ROUTER = "packages/router/src";
-const RESOLUTION = `${ROUTER}/resolution/resolution.test.ts`;
-const WATCH = `${ROUTER}/watch/watch.test.ts`;
+const VIEW = "packages/view/src";
+const WATCH = `${VIEW}/watch/watch.test.ts`;
 const RESOLVE = `${ROUTER}/resolve.test.ts`;
 
 export const PLANTED_ROUTER = [
@@ -90,13 +90,6 @@ export const PLANTED_ROUTER = [
     test: "regional/src/machines/instances.test.ts",
   },
   {
-    name: "a region that falls silent loses its machines",
-    file: `${ROUTER}/resolution/resolution.ts`,
-    from: "if (ageMs > config.silentKeepMs ||",
-    to: "if (ageMs > 0 ||",
-    test: `${ROUTER}/resolution/resolution.test.ts`,
-  },
-  {
     name: "DNS answers always have the same machines",
     file: "packages/features/src/dns/selection.ts",
     from: "(priority) => order(",
@@ -125,32 +118,11 @@ export const PLANTED_ROUTER = [
     test: `${ROUTER}/admission/admission.test.ts`,
   },
   {
-    name: "a region is given up while an agent may still answer",
-    file: `${ROUTER}/resolution/region-request.ts`,
-    from: "this.#failures.size < this.#askedMs.size",
-    to: "this.#failures.size === 0 && this.#askedMs.size > 0",
-    test: RESOLUTION,
-  },
-  {
-    name: "a kept denial is believed although nobody else is left to ask",
-    file: `${ROUTER}/resolution/resolution.ts`,
-    from: 'if (answer !== undefined && (canSkip || answer.outcome === "here")) request.onAnswer(answer);',
-    to: "if (answer !== undefined) request.onAnswer(answer);",
-    test: RESOLUTION,
-  },
-  {
-    name: "a kept answer of a generation that was rolled back counts",
-    file: `${ROUTER}/resolution/resolution.ts`,
-    from: "kept === undefined || kept.generation < generation ? undefined : kept",
-    to: "kept === undefined ? undefined : kept",
-    test: RESOLUTION,
-  },
-  {
     name: "an app is absent while the write that is waited for has not arrived",
     file: `${ROUTER}/merge.ts`,
     from: "&& waited.hasWaited !== false",
     to: "",
-    test: RESOLUTION,
+    test: `${VIEW}/link/link.test.ts`,
   },
   {
     name: "a silent region without a route is taken for one that has nothing",
@@ -158,20 +130,6 @@ export const PLANTED_ROUTER = [
     from: '!view.complete || grade !== "fresh" || isPartial(view, region) || wait !== undefined',
     to: "!view.complete || isPartial(view, region) || wait !== undefined",
     test: RESOLVE,
-  },
-  {
-    name: "kept answers are not bounded",
-    file: `${ROUTER}/resolution/answer-cache.ts`,
-    from: "while (this.#size > this.#config.answersMax) {",
-    to: "while (this.#keptByApp.size > this.#config.answersMax) {",
-    test: `${ROUTER}/resolution/answer-cache.test.ts`,
-  },
-  {
-    name: "an open circuit never closes again",
-    file: `${ROUTER}/regions/breaker.ts`,
-    from: 'return nowMs < this.#openUntilMs ? "open" : "half-open";',
-    to: 'return "open";',
-    test: `${ROUTER}/regions/region-health.test.ts`,
   },
   {
     name: "a region writes another region's rows",
@@ -189,30 +147,16 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "a token of another history is taken for one of this",
-    file: `${ROUTER}/watch/app-watch.ts`,
+    file: `${VIEW}/watch/app-watch.ts`,
     from: "if (epoch !== this.#epoch || ",
     to: "if (",
     test: WATCH,
   },
   {
     name: "a slow watcher's queue is not bounded",
-    file: `${ROUTER}/watch/watcher-queue.ts`,
+    file: `${VIEW}/watch/watcher-queue.ts`,
     from: "this.#lagged > 0 || this.#events.length + events.length > this.#queueMax",
     to: "this.#lagged > 0",
     test: WATCH,
-  },
-  {
-    name: "an answer stands on routes that were replaced",
-    file: `${ROUTER}/resolution/cached-resolution.ts`,
-    from: "if (fib.lookup(app) !== this.#routes) return false;",
-    to: "",
-    test: `${ROUTER}/resolution/cached-resolution.test.ts`,
-  },
-  {
-    name: "an answer stands however old it is",
-    file: `${ROUTER}/resolution/cached-resolution.ts`,
-    from: "ageOf(this.#oldest, nowMs) > this.#ageMaxMs",
-    to: "ageOf(this.#oldest, nowMs) < 0",
-    test: `${ROUTER}/resolution/cached-resolution.test.ts`,
   },
 ];

@@ -9,6 +9,7 @@ import { PLANTED_IN_OLD_COPIES } from "./planted-in-old-copies.mjs";
 import { PLANTED_MEMBERSHIP } from "./planted-membership.mjs";
 import { PLANTED_ROUTER } from "./planted-router.mjs";
 import { PLANTED_TIERS } from "./planted-tiers.mjs";
+import { PLANTED_VIEW } from "./planted-view.mjs";
 
 const STORE = "packages/store/src";
 const FLEET = `${STORE}/proof/fleet.test.ts`;
@@ -19,6 +20,7 @@ const SCHEMAS = `${STORE}/migration/schema-replication.test.ts`;
 export const PLANTED = [
   ...PLANTED_ROUTER,
   ...PLANTED_TIERS,
+  ...PLANTED_VIEW,
   ...PLANTED_BAD_ITEMS,
   ...PLANTED_CHECKPOINTS,
   {

@@ -16,6 +16,7 @@ const DRIVERS = new Set([
   "queries",
   "fleet",
   "importer",
+  "resolver",
   "recovery",
   "registrar",
   "daemon",
@@ -26,7 +27,7 @@ const DRIVERS = new Set([
 ]);
 /** A library inside a driver's package. */
 const LIVE_QUERY_ENGINE = "packages/queries/src/engine/";
-const READS_CLOCK = /^(systemNow|machineNs)$/;
+const READS_CLOCK = /^(systemNow|monotonicMs|machineNs)$/;
 const DRAWS = /^new(Bytes|Counter|DbId|Key|NodeId|Seed)$/;
 
 const TIME = new Set(["Date.now", "performance.now", "performance.timeOrigin", "process.hrtime", "process.uptime"]);

@@ -9,10 +9,10 @@ import { type Finding, type Import, importsOf, type Rule, type Source } from "./
 const LAYERS: readonly (readonly string[])[] = [
   ["base", "client", "sqlite"],
   ["system", "endpoints"],
-  ["membership", "gossip", "summary", "router", "store", "security", "catalog", "consul-protocol"],
-  ["agent", "queries"],
+  ["membership", "gossip", "summary", "router", "store", "security", "consul-protocol"],
+  ["agent", "queries", "view"],
   ["api", "checkpoint", "telemetry", "data-dir"],
-  ["fleet", "importer"],
+  ["fleet", "importer", "resolver"],
   ["recovery", "registrar"],
   ["daemon"],
   ["features"],
@@ -30,7 +30,7 @@ const SIDEWAYS: ReadonlyMap<string, string> = new Map([
 const PURE: ReadonlySet<string> = new Set([
   "base",
   "endpoints",
-  "catalog",
+  "view",
   "membership",
   "gossip",
   "summary",

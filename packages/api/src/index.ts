@@ -7,7 +7,8 @@ export { isLevel, type Level, LEVELS, type Right, RIGHTS, type RouteRight } from
 export type { AccessPort, TokensPort } from "./routes/access-routes.js";
 export { agentRoutes, type AgentRoutes, type ApiLimits, defaultApiLimits } from "./routes/agent-routes.js";
 export type { Operation, Operations } from "./openapi/document.js";
-export { placementDocument } from "./openapi/placement-document.js";
+export { socketOptions } from "./socket-options.js";
+export { endpointsDocument, placementDocument } from "./openapi/placement-document.js";
 export { JSON_DEPTH_MAX, parseExactly, stringifyExactly } from "./bodies/exact-json.js";
 export { jsonBody } from "./bodies/json-body.js";
 export { REWRITE_ROWS_MAX, type RewriteAnswer, type RewriteBatch } from "./bodies/rewrite-batch.js";

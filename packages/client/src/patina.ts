@@ -93,21 +93,27 @@ async function* watch(http: Http, app: string, signal: AbortSignal | undefined):
   let token: string | undefined;
   let state: Placement | undefined;
   const next = (): Ask => {
-    const from = token === undefined ? "" : `?from=${encodeURIComponent(token)}`;
-    return { path: `/v1/apps/${encodeURIComponent(app)}/watch${from}` };
+    const from = token === undefined ? "" : `&from=${encodeURIComponent(token)}`;
+    return { path: `/v1/apps/${encodeURIComponent(app)}/watch?everywhere=true${from}` };
   };
   for await (const events of http.lines<WatchEvent>({ next }, signal)) {
     for (const event of events) {
       if (Object.keys(event).length === 0) continue; // Keeps the connection open.
       if ("region" in event && typeof event.region === "string") {
-        throw new PatinaError("bad-request", "this agent is a worker, and only routers watch placements", {
-          status: 400,
-          hint: "Connect to the global agents for `watch`.",
-        });
+        throw new PatinaError(
+          "bad-request",
+          "this worker is of an earlier release, in which only routers watch placements",
+          {
+            status: 400,
+            hint: "Connect to the global agents for `watch`.",
+          },
+        );
       }
       state = placementAfter(state, event);
       token = "token" in event ? event.token : undefined;
-      if (state !== undefined) yield state;
+      // No region could say where the app is, so the caller keeps its last list.
+      const isUnknown = "snapshot" in event && event.snapshot.missing !== undefined;
+      if (state !== undefined && !isUnknown) yield state;
     }
   }
 }

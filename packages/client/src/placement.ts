@@ -32,7 +32,7 @@ export interface Placement {
 
 /** An event of a watch. */
 export type WatchEvent =
-  | { readonly snapshot: Omit<Placement, "result">; readonly token: string }
+  | { readonly snapshot: Omit<Placement, "result"> & { readonly missing?: unknown }; readonly token: string }
   | { readonly region: PlacedRegion; readonly endpoints?: readonly Endpoint[]; readonly token: string }
   | { readonly gone: string; readonly endpoints?: readonly Endpoint[]; readonly token: string }
   | { readonly lagged: number }
@@ -40,7 +40,10 @@ export type WatchEvent =
 
 /** The placement after an event; undefined until a snapshot has come. */
 export function placementAfter(before: Placement | undefined, event: WatchEvent): Placement | undefined {
-  if ("snapshot" in event) return withResult(event.snapshot);
+  if ("snapshot" in event) {
+    const { missing: _unknown, ...state } = event.snapshot;
+    return withResult(state);
+  }
   if (before === undefined || "lagged" in event || "reset" in event) return undefined; // A snapshot follows.
   const { endpoints: _, ...rest } = before;
   const name = "gone" in event ? event.gone : event.region.region;

@@ -2,9 +2,9 @@
 import type { PatinaClient } from "@patina/api";
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
-import type { Placement, ResolveOptions, Rib } from "@patina/router";
+import type { Rib } from "@patina/router";
+import type { Catalog, View } from "@patina/view";
 import type { Hono } from "hono";
-import type { FollowedCatalog } from "./followed-catalog.js";
 
 export interface AgentContext {
   readonly daemon: Daemon;
@@ -14,8 +14,24 @@ export interface AgentContext {
 
 export interface RegionalContext extends AgentContext {
   readonly endpointRules: EndpointRules;
-  /** All machines that this agent answers for. The first call begins to follow them. */
-  readonly followCatalog: () => Promise<FollowedCatalog>;
+  /** Any app of the fleet, from the first question on. */
+  readonly view: View;
+  /** All machines of the fleet at a router, and of its region at a worker. The first call begins to follow them. */
+  readonly followCatalog: () => FollowedCatalog;
+  /** Whether an operator has used `patina switch` on this name. Only routers have switches. */
+  readonly isSwitchedOff: (name: string) => boolean;
+}
+
+export interface FollowedCatalog {
+  readonly catalog: Catalog;
+  readonly source: CatalogSource;
+}
+
+export interface CatalogSource {
+  /** The nearest first. */
+  readonly regions: () => readonly string[];
+  /** Whether the index lists the app in this region. */
+  readonly mayHave: (region: string, app: string) => boolean;
 }
 
 export interface GlobalContext extends RegionalContext {
@@ -23,9 +39,6 @@ export interface GlobalContext extends RegionalContext {
   /** The nearest first. */
   readonly regions: () => readonly string[];
   readonly agents: RegionRequests;
-  readonly resolve: (app: string, options: ResolveOptions) => Promise<Placement>;
-  /** Whether an operator has used `patina switches` on this name. */
-  readonly isSwitchedOff: (name: string) => boolean;
 }
 
 export interface RegionRequests {

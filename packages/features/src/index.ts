@@ -3,4 +3,4 @@
  * `@patina/features/FOLDER`, and no feature imports another. The files beside the folders describe what tiers offer to them.
  */
 export type { GlobalContext, RegionalContext, RegionRequests } from "./context.js";
-export { catalogOnDemand } from "./on-demand.js";
+export { catalogOnDemand, type CatalogParts } from "./on-demand.js";

@@ -1,15 +1,40 @@
 /** Features cost no memory and no traffic until they are switched on and used. */
 import { AppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
-import type { CatalogSource, FollowedCatalog } from "./followed-catalog.js";
+import type { EndpointRules } from "@patina/endpoints";
+import { systemClock } from "@patina/resolver";
+import { Catalog, defaultCatalogLimits, type RegionLink } from "@patina/view";
+import type { CatalogSource, FollowedCatalog } from "./context.js";
 
 export function lazy<T>(make: () => Promise<T>): () => Promise<T> {
   let made: Promise<T> | undefined;
   return async () => (made ??= make());
 }
 
-export function catalogOnDemand(daemon: Daemon, source: CatalogSource): () => Promise<FollowedCatalog> {
-  return lazy(async () => new (await import("./followed-catalog.js")).FollowedCatalog(daemon, source));
+export interface CatalogParts extends CatalogSource {
+  readonly rules: EndpointRules;
+  readonly keepMs: number;
+  /** Tells the catalog of each region's link, now and whenever a region comes or goes. */
+  readonly onRegion: (listener: (region: string, link: RegionLink | undefined) => void) => void;
+}
+
+/** Gaps that `/readyz` names. */
+const NAMED_MAX = 5;
+
+export function catalogOnDemand(daemon: Daemon, parts: CatalogParts): () => FollowedCatalog {
+  let followed: FollowedCatalog | undefined;
+  const follow = (): FollowedCatalog => {
+    const { rules, keepMs } = parts;
+    const catalog = new Catalog({ clock: systemClock, rules, keepMs, machinesMax: defaultCatalogLimits.machinesMax });
+    parts.onRegion((region, link) => catalog.setRegion(region, link));
+    daemon.onStop(() => catalog.close());
+    daemon.watchFault("partial-catalog", () => {
+      const gaps = catalog.gaps().slice(0, NAMED_MAX);
+      return gaps.length === 0 ? undefined : `answers for Prometheus and Consul's clients lack ${gaps.join(", ")}`;
+    });
+    return { catalog, source: parts };
+  };
+  return () => (followed ??= follow());
 }
 
 /** The error of a route whose feature is not configured. */

@@ -4,6 +4,7 @@
  * mixture of old and new.
  */
 import { assert, type Hlc } from "@patina/base";
+import { AppNames } from "./app-names.js";
 
 export type PlacementClass = "serving" | "standby";
 
@@ -21,14 +22,7 @@ const NO_ROUTES: readonly Route[] = Object.freeze([]);
 export class Fib {
   readonly #routesByApp = new Map<string, readonly Route[]>();
   readonly #appsByRegion = new Map<string, number>();
-  /** Apps with capitals in their names, by the name in lower case. */
-  readonly #spellings = new Map<string, readonly string[]>();
-  #edition = {};
-
-  /** Changes to a new object with every change of the map, so callers can detect changes by identity. */
-  get edition(): object {
-    return this.#edition;
-  }
+  readonly names = new AppNames();
 
   /** Apps with at least one route. */
   get size(): number {
@@ -43,10 +37,9 @@ export class Fib {
   /** Replaces all routes of the app, at most one per region. An empty list removes the app. */
   set(app: string, routes: readonly Route[]): void {
     assert(new Set(routes.map(({ region }) => region)).size === routes.length, "one route per app and region");
-    this.#edition = {};
     for (const { region } of this.lookup(app)) this.#count(region, -1);
     for (const { region } of routes) this.#count(region, 1);
-    if (this.#routesByApp.has(app) !== routes.length > 0) this.#spell(app, routes.length > 0);
+    if (this.#routesByApp.has(app) !== routes.length > 0) this.names.set(app, routes.length > 0);
     if (routes.length === 0) this.#routesByApp.delete(app);
     else this.#routesByApp.set(app, Object.freeze([...routes]));
   }
@@ -56,23 +49,9 @@ export class Fib {
     return this.#routesByApp.get(app) ?? NO_ROUTES;
   }
 
-  /** The app whose name is `lower` in lower case, for callers that ignore case; undefined for an unknown app. */
-  spellingOf(lower: string): string | undefined {
-    return this.#routesByApp.has(lower) ? lower : this.#spellings.get(lower)?.[0];
-  }
-
   /** Apps whose names begin with `prefix`, in insertion order. */
   *apps(prefix = ""): Generator<string, void, undefined> {
     for (const app of this.#routesByApp.keys()) if (app.startsWith(prefix)) yield app;
-  }
-
-  #spell(app: string, isThere: boolean): void {
-    const lower = app.toLowerCase();
-    if (lower === app) return;
-    const others = (this.#spellings.get(lower) ?? []).filter((other) => other !== app);
-    const all = isThere ? [...others, app].sort() : others;
-    if (all.length === 0) this.#spellings.delete(lower);
-    else this.#spellings.set(lower, all);
   }
 
   #count(region: string, by: number): void {

@@ -20,7 +20,9 @@ export { type Grade, type GradedAge, gradeOf, gradesOf, type RegionState } from 
 export {
   type Correction,
   correctionsOf,
+  endpointsIn,
   type InstanceRow,
+  type LastAnswer,
   mergeAnswers,
   type PlacedRegion,
   type Placement,
@@ -47,9 +49,10 @@ export {
   type RegionRow,
 } from "./rib/rows.js";
 export { type Feature, FEATURES, NOTHING_OFF, type Switches, SWITCHES_MAX, switchedOff } from "./rib/switches.js";
-export type { Location, Near } from "./near.js";
+export { type Location, type Near, nearestFirst, rttRank } from "./near.js";
 export {
   type Ask,
+  isPartial,
   type Missing,
   type Plan,
   planResolve,
@@ -57,11 +60,4 @@ export {
   type RouterView,
   type Token,
 } from "./plan.js";
-export type { BreakerState } from "./regions/breaker.js";
-export { RegionHealth } from "./regions/region-health.js";
-export { AnswerCache, type GivenAnswer } from "./resolution/answer-cache.js";
-export { Resolution, type ResolutionEffect, type ResolutionInput } from "./resolution/resolution.js";
-export { AppWatch, defaultWatchConfig, type WatchConfig, type WatchEvent } from "./watch/app-watch.js";
-export { WatcherQueue } from "./watch/watcher-queue.js";
-export { InputsVersion } from "./inputs-version.js";
-export { type CacheInputs, CachedResolution } from "./resolution/cached-resolution.js";
+export { appNamed, AppNames, joinSpellings, relatedNames, type Spellings } from "./app-names.js";

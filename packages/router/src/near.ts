@@ -32,6 +32,26 @@ export function distanceTo(
   return Math.floor(kilometres(from, to) / SAME_KM) * SAME_KM;
 }
 
+interface Ranked {
+  readonly region: string;
+  readonly source: string;
+  readonly grade: string;
+  readonly class: string | undefined;
+}
+
+/** Orders the regions of a placement for another caller, as a plan for that caller would. Ties keep their order. */
+export function nearestFirst<T extends Ranked>(
+  regions: readonly T[],
+  near: Near | undefined,
+  locationOf: (region: string) => Location | undefined,
+): readonly T[] {
+  if (near === undefined || regions.length < 2) return regions;
+  const rank = (it: T): number =>
+    (it.source === "index" ? 4 : 0) + (it.grade === "expired" ? 2 : 0) + (it.class === "standby" ? 1 : 0);
+  const distance = ({ region }: T): number => Math.min(Number.MAX_VALUE, distanceTo(region, near, locationOf));
+  return regions.toSorted((a, b) => rank(a) - rank(b) || distance(a) - distance(b));
+}
+
 /** Equal for round trips within a factor of two, and last if never measured. */
 export function rttRank(rttMs: number | undefined): number {
   return rttMs === undefined ? Infinity : Math.ceil(Math.log2(Math.max(SAME_MS, rttMs) / SAME_MS));

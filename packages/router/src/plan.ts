@@ -20,8 +20,6 @@ export interface ResolveOptions {
   readonly regions?: readonly string[];
   /** Refuses older data, in ms, from regions and the index, and allows cached answers up to this age. */
   readonly maxAgeMs?: number;
-  /** Allows cached answers up to this age, in ms, without refusing older data of a region that does not answer. */
-  readonly cachedMs?: number;
   /** Only answers that a region gives now. */
   readonly requireLive?: boolean;
   /** Asks every region, and each answers once it holds this write, since the index may not know the app yet. */
@@ -47,7 +45,7 @@ export interface RouterView {
 
 export interface Ask {
   readonly region: string;
-  /** The URLs to try, in order. */
+  /** A region without any is not asked. */
   readonly apis: readonly string[];
   readonly grade: Exclude<Grade, "live">;
   readonly ageMs: number;
@@ -121,8 +119,7 @@ export function planResolve(
     complete: view.complete && view.regions.size > 0, // Without any known region the map is empty, not complete.
     requireLive: options.requireLive ?? false,
     maxAgeMs: options.maxAgeMs ?? Infinity,
-    keptMaxMs:
-      options.requireLive === true || options.wait !== undefined ? 0 : (options.cachedMs ?? options.maxAgeMs ?? 0),
+    keptMaxMs: options.requireLive === true || options.wait !== undefined ? 0 : (options.maxAgeMs ?? 0),
     wait: options.wait,
     instancesMax: config.instancesMax,
     endpointRules: config.endpointRules,

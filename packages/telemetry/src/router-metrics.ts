@@ -5,7 +5,6 @@ import { LATENCY_BUCKETS } from "./load-metrics.js";
 export interface RouterSources {
   readonly apps: () => number;
   readonly quarantined: () => number;
-  readonly watchers: () => number;
 }
 
 export class RouterMetrics {
@@ -18,7 +17,7 @@ export class RouterMetrics {
   readonly #corrections: Counter;
   readonly #refusals: Counter<"reason">;
 
-  constructor(registry: Registry, { apps, quarantined, watchers }: RouterSources) {
+  constructor(registry: Registry, { apps, quarantined }: RouterSources) {
     this.#registry = registry;
     const registers = [registry];
     const resolutions = { name: "patina_resolutions_total", help: "Resolutions, by result." };
@@ -37,19 +36,13 @@ export class RouterMetrics {
       help: "Refused requests of publishing regions, by error code.",
     };
     this.#refusals = new Counter({ ...refusals, labelNames: ["reason"], registers });
-    const read = (name: string, help: string, value: () => number): void => {
-      new Gauge({
-        name,
-        help,
-        registers,
-        collect() {
-          this.set(value());
-        },
-      });
-    };
-    read("patina_map_apps", "Apps in the router's map.", apps);
-    read("patina_map_quarantined_rows", "Quarantined rows of the global tier, which placements ignore.", quarantined);
-    read("patina_watchers", "Placement watches that are open.", watchers);
+    read(registry, "patina_map_apps", "Apps in the router's map.", apps);
+    read(
+      registry,
+      "patina_map_quarantined_rows",
+      "Quarantined rows of the global tier, which placements ignore.",
+      quarantined,
+    );
   }
 
   /** Regions by the age of their data. */
@@ -67,11 +60,14 @@ export class RouterMetrics {
     });
   }
 
-  onResolved(result: string, corrections: number): void {
+  onResolved(result: string): void {
     const counter = this.#resolutions.get(result) ?? this.#resolutionsByResult.labels(result);
     this.#resolutions.set(result, counter);
     counter.inc();
-    if (corrections > 0) this.#corrections.inc(corrections);
+  }
+
+  onCorrection(): void {
+    this.#corrections.inc();
   }
 
   onAsk(outcome: string, seconds: number): void {
@@ -82,4 +78,29 @@ export class RouterMetrics {
   onRefused(code: string): void {
     this.#refusals.inc({ reason: code });
   }
+}
+
+export interface ViewSources {
+  readonly followed: () => number;
+  readonly watchers: () => number;
+}
+
+/** The view of a router or a worker. The result counts an app's state that has arrived. */
+export function watchView(registry: Registry, { followed, watchers }: ViewSources): () => void {
+  read(registry, "patina_followed_apps", "Apps and names that this agent follows in memory.", followed);
+  read(registry, "patina_watchers", "Placement watches that are open.", watchers);
+  const help = "States of apps that have arrived from regions or routers.";
+  const updates = new Counter({ name: "patina_followed_updates_total", help, registers: [registry] });
+  return () => updates.inc();
+}
+
+function read(registry: Registry, name: string, help: string, value: () => number): void {
+  new Gauge({
+    name,
+    help,
+    registers: [registry],
+    collect() {
+      this.set(value());
+    },
+  });
 }

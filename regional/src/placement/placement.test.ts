@@ -2,10 +2,11 @@
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { must } from "@patina/base";
-import type { Daemon } from "@patina/daemon";
-import { defaultEndpointRules } from "@patina/endpoints";
-import { afterAll, afterEach, expect, test } from "vitest";
-import { Routers } from "../routers/routers.js";
+import { defaultEndpointRules as rules } from "@patina/endpoints";
+import { connectToRouters, systemClock } from "@patina/resolver";
+import { defaultViewConfig, routerLinkConfig, View, WorkerSource } from "@patina/view";
+import { afterAll, afterEach, expect, onTestFinished, test } from "vitest";
+import { RegionParts } from "../machines/region-parts.js";
 import { Detail } from "../machines/detail.js";
 import { PlacementFinder } from "./placement.js";
 import { openRegionStore } from "../testing/region-store.js";
@@ -27,15 +28,35 @@ async function router(status: number, document: unknown): Promise<string> {
 const { store, write, close } = openRegionStore();
 afterAll(close);
 write({ table: "machines", values: { id: "m1", app: "here", state: "started", address: "10.0.0.1:80" } });
-const daemon = { nodeId: "a", store, hasSynced: true };
-const finder = (globalApis: readonly string[], nodeId = "a"): PlacementFinder =>
-  new PlacementFinder({
-    daemon: Object.assign(Object.create(daemon), { nodeId }) as Daemon,
-    detail: new Detail(store),
-    workers: { down: new Map() },
-    endpointRules: defaultEndpointRules,
-    routers: new Routers(globalApis),
+const daemon = { store, hasSynced: true, onEvent: () => undefined };
+const parts = new RegionParts({
+  daemon,
+  detail: new Detail(store),
+  workers: { down: new Map(), onChanged: () => undefined },
+});
+afterAll(() => parts.close());
+
+function finder(routers: readonly string[]): PlacementFinder {
+  const source = new WorkerSource({
+    clock: systemClock,
+    viewConfig: defaultViewConfig,
+    linkConfig: routerLinkConfig,
+    connect: connectToRouters,
+    routers: () => routers,
+    own: {
+      name: "iad",
+      replyOf: (app) => parts.replyOf(app),
+      spellingsOf: () => undefined,
+      onChanged: () => undefined,
+    },
+    rules,
+    keepMs: 0,
+    silentKeepMs: 0,
   });
+  const view = new View({ clock: systemClock, config: defaultViewConfig, source });
+  onTestFinished(() => [view, source.link].forEach((it) => it.close()));
+  return new PlacementFinder({ region: "iad", parts, view, link: source.link, rules, onFailure: () => undefined });
+}
 const query = new URLSearchParams();
 const found = { app: "there", result: "found", complete: true, regions: [], missing: [] };
 const [busy, stopping] = [
@@ -45,11 +66,7 @@ const [busy, stopping] = [
 
 test("skips routers that are busy or stopping", async () => {
   const apis = [await router(429, busy), await router(503, stopping), await router(200, found)];
-  // Covers every order of preference.
-  for (const nodeId of ["a", "b", "c", "d", "e"]) {
-    const here = finder(apis, nodeId);
-    expect(await here.find({ app: "there", isEverywhere: false, query })).toEqual(found);
-  }
+  expect(await finder(apis).find({ app: "there", isEverywhere: false, query })).toEqual(found);
 });
 
 test("without any router, returns the region's own machines with the reason why others are missing", async () => {

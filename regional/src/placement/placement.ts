@@ -1,21 +1,19 @@
 /**
- * Answers placement requests at a regional agent: from its own region if the app is there, and otherwise through a router. So
- * programs on the same machine have one address, which answers for its region even if everything else is down.
+ * Answers `/placement` at a worker: from its own region if the app is there, and otherwise through a router. So programs on the same machine
+ * have one address. Without any router it answers from the view: its own region, and followed apps as last known.
  */
 import { errorOf, PatinaClient } from "@patina/api";
-import { asAppError } from "@patina/base";
-import type { Daemon } from "@patina/daemon";
+import { appNameProblem, asAppError } from "@patina/base";
 import type { EndpointRules } from "@patina/endpoints";
-import { type PlacedRegion, type Placement, withEndpoints } from "@patina/router";
-import type { Routers } from "../routers/routers.js";
-import { ageMsOf } from "../machines/staleness.js";
-import type { Detail } from "../machines/detail.js";
-import { machinesOf } from "../machines/machines.js";
-import type { Workers } from "../machines/workers.js";
+import { requestAny, resolveOptions } from "@patina/resolver";
+import { nearestFirst, type PlacedRegion, type Placement, type ResolveOptions, withEndpoints } from "@patina/router";
+import { monotonicMs } from "@patina/system";
+import { aged, ALL_OTHERS, placedHere, type Seen, type View, type WorkerSource } from "@patina/view";
+import type { RegionParts } from "../machines/region-parts.js";
 
 export interface PlacementRequest {
   readonly app: string;
-  /** Include the machines of all regions, which always needs a router. */
+  /** Include the machines of all regions. */
   readonly isEverywhere: boolean;
   /** The request's parameters, which are passed to the router. `near` defaults to this region. */
   readonly query: URLSearchParams;
@@ -26,77 +24,120 @@ const INSTANCES_MAX = 1000;
 const ROUTER_TIMEOUT_MS = 3000;
 
 export interface PlacementFinderOptions {
-  readonly daemon: Daemon;
-  readonly detail: Detail;
-  readonly workers: Pick<Workers, "down">;
-  readonly endpointRules: EndpointRules;
-  readonly routers: Routers;
+  readonly region: string;
+  readonly parts: Pick<RegionParts, "replyOf">;
+  readonly view: View;
+  readonly link: WorkerSource["link"];
+  readonly rules: EndpointRules;
+  /** No router has answered. */
+  readonly onFailure: () => void;
 }
 
 export class PlacementFinder {
-  readonly #daemon: Daemon;
-  readonly #detail: Detail;
-  readonly #workers: Pick<Workers, "down">;
-  readonly #endpointRules: EndpointRules;
-  readonly #routers: Routers;
+  readonly #options: PlacementFinderOptions;
 
-  constructor({ daemon, detail, workers, endpointRules, routers }: PlacementFinderOptions) {
-    this.#daemon = daemon;
-    this.#detail = detail;
-    this.#workers = workers;
-    this.#endpointRules = endpointRules;
-    this.#routers = routers;
+  constructor(options: PlacementFinderOptions) {
+    this.#options = options;
   }
 
   async find({ app, isEverywhere, query }: PlacementRequest): Promise<Placement> {
-    const here = this.#here(app);
-    if (here !== undefined && !isEverywhere) return here;
-    const answer = await this.#askRouters(app, query);
-    if ("result" in answer) return answer;
-    const missing = [{ region: "(all others)", reason: answer.reason }];
-    if (here !== undefined) return { ...here, missing };
-    return { app, result: "unknown", complete: false, regions: [], missing };
+    const { region, parts, link } = this.#options;
+    const { part } = isEverywhere ? { part: undefined } : parts.replyOf(app);
+    const here = part && placedHere(region, part);
+    // It is not complete, because the other regions have not been asked.
+    if (here !== undefined) return this.#placement(app, [here], { complete: false, missing: [] });
+    const options = resolveOptions((name) => query.get(name) ?? undefined);
+    const recalled = this.#recall(this.#follow(app), options);
+    if (recalled !== undefined) return recalled;
+    const answer = link.isSilent ? { reason: link.failure ?? "" } : await this.#askRouters(app, query);
+    return "result" in answer ? answer : this.#lastKnown(app, options, answer.reason);
   }
 
-  /** `complete` is false, because the other regions have not been asked. */
-  #here(app: string): Placement | undefined {
-    const known = this.#detail.app(app);
-    if (known === undefined) return undefined;
-    const { store } = this.#daemon;
-    const { name: region } = store.cluster;
-    const options = { limit: INSTANCES_MAX };
-    const { machines: instances, leftOut, hosts, moves } = machinesOf(store, this.#workers.down, app, options);
-    const more = { ...(leftOut === 0 ? {} : { leftOut }), hosts, ...(moves === undefined ? {} : { moves }) };
-    const placed = { region, class: known.class, ...this.#age(), source: "region", instances, ...more } as const;
-    const placement: Placement = { app, result: "found", complete: false, regions: [placed], missing: [] };
-    return withEndpoints(placement, this.#endpointRules);
+  /** A followed app stays known while the routers are down. A full view only costs that. */
+  #follow(app: string): Seen | undefined {
+    try {
+      return appNameProblem(app) === undefined ? this.#options.view.peek(app) : undefined;
+    } catch (thrown) {
+      if (asAppError(thrown).code !== "too-many") throw thrown;
+      return undefined;
+    }
   }
 
-  #age(): Pick<PlacedRegion, "grade" | "ageMs" | "note"> {
-    const ageMs = ageMsOf(this.#daemon);
-    if (ageMs === 0) return { grade: "live", ageMs };
-    return { grade: "stale", ageMs, note: "this agent has not caught up with its region" };
+  /** The view's answer, for a caller that accepts its age. */
+  #recall(
+    seen: Seen | undefined,
+    { maxAgeMs = 0, requireLive, wait, regions, near }: ResolveOptions,
+  ): Placement | undefined {
+    if (seen?.placement.complete !== true || requireLive === true || wait !== undefined || regions !== undefined)
+      return undefined;
+    const ageMs = Math.max(1, seen.ageMs(monotonicMs()));
+    if (ageMs > maxAgeMs) return undefined;
+    const kept = seen.placement.regions.map((it): PlacedRegion =>
+      it.region === this.#options.region ? it : { ...it, grade: "fresh", source: "kept", ageMs },
+    );
+    return this.#placement(seen.placement.app, this.#inOrder(kept, near), { complete: true, missing: [] });
+  }
+
+  #lastKnown(
+    app: string,
+    { maxAgeMs = Infinity, requireLive, regions, near }: ResolveOptions,
+    reason: string,
+  ): Placement {
+    const { region: own, parts } = this.#options;
+    const [seen, nowMs] = [this.#follow(app), monotonicMs()];
+    const { part } = parts.replyOf(app);
+    const far = (requireLive === true ? [] : (seen?.placement.regions ?? []))
+      .filter(({ region }) => region !== own && regions?.includes(region) !== false)
+      .map((it): PlacedRegion => {
+        if (it.ageMs > 0 || seen === undefined) return aged(it, nowMs - (seen?.madeMs ?? nowMs));
+        return { ...it, grade: "stale", source: "kept", ageMs: seen.ageMs(nowMs), note: reason };
+      })
+      .filter(({ ageMs }) => ageMs <= maxAgeMs);
+    const here = part && regions?.includes(own) !== false ? placedHere(own, part) : undefined;
+    const all = this.#inOrder([...(here === undefined ? [] : [here]), ...far], near);
+    return this.#placement(app, all, { complete: false, missing: [{ region: ALL_OTHERS, reason }] });
+  }
+
+  #inOrder(regions: readonly PlacedRegion[], near: ResolveOptions["near"]): readonly PlacedRegion[] {
+    const { region, view } = this.#options;
+    return nearestFirst(regions, near ?? region, (it) => view.regions.get(it));
+  }
+
+  #placement(app: string, all: readonly PlacedRegion[], known: Pick<Placement, "complete" | "missing">): Placement {
+    const regions = all.map((it) => {
+      const beyond = it.instances.length - INSTANCES_MAX;
+      return beyond <= 0
+        ? it
+        : { ...it, instances: it.instances.slice(0, INSTANCES_MAX), leftOut: (it.leftOut ?? 0) + beyond };
+    });
+    const complete = known.complete && regions.every(({ leftOut }) => leftOut === undefined);
+    const result = regions.length > 0 ? "found" : complete ? "absent" : "unknown";
+    return withEndpoints({ app, result, complete, regions, missing: known.missing }, this.#options.rules);
   }
 
   async #askRouters(app: string, query: URLSearchParams): Promise<Placement | { readonly reason: string }> {
+    const { region, link, onFailure } = this.#options;
     const parameters = new URLSearchParams(query);
     parameters.delete("everywhere"); // A router always looks everywhere.
-    if (!parameters.has("near")) parameters.set("near", this.#daemon.store.cluster.name);
+    if (!parameters.has("near")) parameters.set("near", region);
     const path = `/v1/apps/${encodeURIComponent(app)}/placement?${parameters.toString()}`;
     const reasons: string[] = [];
-    for (const api of this.#routers.inOrder(this.#daemon.nodeId)) {
+    const ask = async (api: string, signal: AbortSignal): Promise<Placement> => {
       const router = new PatinaClient(api, { timeoutMs: ROUTER_TIMEOUT_MS });
-      try {
-        const answer = await router.request<Placement | object>(path, { accept: [404, 503] });
-        if ("result" in answer) return answer;
-        throw errorOf(answer, `${router.url} answered without a result or a reason`);
-      } catch (thrown) {
-        const error = asAppError(thrown);
-        if (error.code === "bad-request") throw error; // Another router would refuse an invalid request, too.
-        this.#routers.noteFailure();
-        reasons.push(error.message);
-      }
+      const answer = await router.request<Placement | object>(path, { accept: [404, 503], signal });
+      if ("result" in answer) return answer;
+      throw errorOf(answer, `${router.url} answered without a result or a reason`);
+    };
+    const isOfOneAgent = (thrown: unknown): boolean => {
+      reasons.push(asAppError(thrown).message);
+      return asAppError(thrown).code !== "bad-request"; // Another router would refuse an invalid request, too.
+    };
+    try {
+      return await requestAny(link, ask, { isOfOneAgent });
+    } catch (thrown) {
+      if (asAppError(thrown).code === "bad-request") throw thrown;
+      onFailure();
+      return { reason: reasons.join("; ") || "no global agent is configured" };
     }
-    return { reason: reasons.join("; ") || "no global agent is configured" };
   }
 }

@@ -61,13 +61,7 @@ test("a worker and a global agent are cut off for a day, and evicted: the writes
   for (const side of [[a, b], routers.slice(0, 2)]) await untilOthersDeparted(side);
   const isDead = async (at: Host, of: Host): Promise<boolean> =>
     (await at.members()).some(({ meta, state }) => meta.api === of.api && state === "dead");
-  for (const [at, of] of [
-    [a, cut],
-    [b, cut],
-    [cut, a],
-    [cut, b],
-  ] as const)
-    await until(`${at.name} declares ${of.name} dead`, async () => isDead(at, of), WITHIN_MS);
+  for (const at of [a, b]) await until(`${at.name} declares it dead`, async () => isDead(at, cut), WITHIN_MS);
   expect(await fleet.patina("status")).toMatchObject({ status: 7, stdout: expect.stringContaining("iad is divided") });
   const { sql } = await a.client.request<{ sql: string }>("/v1/schema");
   const schema = fileIn(fleet, "schema.sql", `${sql}\nCREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY);`);

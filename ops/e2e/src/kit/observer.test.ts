@@ -7,18 +7,19 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 let fleet: Fleet;
 
 beforeAll(async () => {
-  fleet = await Fleet.start({ settings: ({ role }) => (role === "global" ? { "dns.ttl_seconds": 1 } : {}) });
+  fleet = await Fleet.start({ settings: () => ({ "dns.ttl_seconds": 1 }) });
 }, 120_000);
 afterAll(async () => fleet.stop());
 
 const at = (hosts: string[], interfaces: string[]): string[] =>
   hosts.flatMap((host) => interfaces.map((name) => `${host} ${name}`));
-const AT_ROUTERS = ["placement", "watch", "dns", "consul", "prometheus"];
+const OF_THE_FLEET = ["placement", "endpoints", "watch", "dns"];
+const AT_ROUTERS = [...OF_THE_FLEET, "consul", "prometheus"];
 /** Everything that lists the machines of iad. */
 const LISTS_OF_IAD = [
   ...at(["global-1", "global-2"], AT_ROUTERS),
-  ...at(["iad-1", "iad-2", "iad-3"], ["placement", "consul", "prometheus"]),
-  ...at(["fra-1", "fra-2"], ["placement"]),
+  ...at(["iad-1", "iad-2", "iad-3"], AT_ROUTERS),
+  ...at(["fra-1", "fra-2"], OF_THE_FLEET),
 ].toSorted();
 
 const placesOf = (findings: readonly Finding[]): string[] =>

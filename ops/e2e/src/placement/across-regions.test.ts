@@ -318,10 +318,10 @@ describe("the DNS", { timeout: 60_000, ...needs("dig") }, () => {
       return apps.some(({ app }) => app === "unasked");
     });
     await withoutRegion("fra", async () => {
-      // This router has never asked the region about the app, so it knows no machine.
+      expect((await dig(0, `named.fra.${domain}`)).lines).toHaveLength(1);
+      await fleet.host("global-1").restart(); // Now it knows no machine of that region.
       expect((await dig(0, `unasked.fra.${domain}`)).code).toBe("SERVFAIL");
       expect((await dig(0, `named.iad.${domain}`)).code).toBe("NOERROR");
-      expect((await dig(0, `named.fra.${domain}`)).lines).toHaveLength(1);
     });
   });
 

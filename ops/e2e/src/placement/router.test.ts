@@ -348,7 +348,12 @@ describe("a router", { timeout: 60_000 }, () => {
     await fleet.killAgents("global");
     expect(await resolve("explained", "", iad)).toMatchObject({ result: "found", regions: [{ grade: "live" }] });
     expect(await resolve("explained", "?everywhere=true", iad)).toMatchObject({ result: "found", missing: [{}] });
-    expect(await resolve("in-fra", "", iad)).toMatchObject({ result: "unknown", complete: false, regions: [] });
+    expect(await resolve("in-fra", "", iad)).toMatchObject({
+      complete: false,
+      regions: [{ region: "fra", source: "kept" }],
+    });
+    expect(await resolve("in-fra", "?require=live", iad)).toMatchObject({ result: "unknown", regions: [] });
+    expect(await resolve("sound", "", iad)).toMatchObject({ result: "unknown", complete: false, regions: [] });
     await fleet.startAgents();
   });
 

@@ -169,7 +169,9 @@ export class Fleet {
     const host = new Host({ ...place, isNamed: n % 2 === 0, release: options.release });
     this.#hosts.add(host);
     actAsOperator(host.api, cluster, this.identity, () => this.nowMs());
-    await this.#provisioning.join(host, { ...this.#options.settings?.(host), ...options.settings });
+    // Workers of earlier releases have no DNS, and refuse its section.
+    const known = options.release !== undefined && cluster !== GLOBAL ? { dns: undefined } : {};
+    await this.#provisioning.join(host, { ...known, ...this.#options.settings?.(host), ...options.settings });
     return host;
   }
 

@@ -36,7 +36,7 @@ export class Host extends Agent {
   readonly address: string;
   /** `HOST:PORT` of its gossip. */
   readonly gossip: string;
-  /** `IP:PORT` of a router's DNS. */
+  /** `IP:PORT` of its DNS. */
   readonly dns: string;
   /** The URL of its listener for Consul's clients. */
   readonly consul: string;

@@ -51,9 +51,9 @@ export class Provisioning {
   }
 
   /** The interfaces that an operator turns on by hand. */
-  #interfacesOf({ role, ip, dns }: Host): Settings {
+  #interfacesOf({ ip, dns }: Host): Settings {
     const discovery = { "prometheus.discovery": true, "consul.address": `${ip}:${this.#ports.consul}` };
-    return role === "global" ? { ...discovery, "dns.address": dns, "dns.domain": DNS_DOMAIN } : discovery;
+    return { ...discovery, "dns.address": dns, "dns.domain": DNS_DOMAIN };
   }
 
   /**

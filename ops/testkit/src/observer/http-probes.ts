@@ -8,15 +8,29 @@ interface Listing {
 }
 
 interface WatchEvent extends Listing {
-  readonly snapshot?: Listing & { readonly regions: readonly { readonly region: string }[] };
+  readonly snapshot?: Listing & {
+    readonly regions: readonly { readonly region: string }[];
+    readonly missing?: unknown;
+  };
   readonly region?: { readonly region: string };
   readonly gone?: string;
 }
 
 export function askPlacement(question: Question): Ask {
+  return askListing(question, `placement${everywhere(question)}`);
+}
+
+export function askEndpoints(question: Question): Ask {
+  return askListing(question, "endpoints");
+}
+
+function everywhere({ host }: Question): string {
+  return host.role === "regional" ? "?everywhere=true" : "";
+}
+
+function askListing(question: Question, route: string): Ask {
   const client = clientOf(question);
-  const query = question.host.role === "regional" ? "?everywhere=true" : "";
-  const path = `/v1/apps/${encodeURIComponent(question.app)}/placement${query}`;
+  const path = `/v1/apps/${encodeURIComponent(question.app)}/${route}`;
   return async () => {
     const placement = await client.request<Listing & { result?: string }>(path, { accept: [404] });
     return answerOf(placement.result === "absent" ? { endpoints: [] } : placement);
@@ -41,7 +55,7 @@ export function askWatch(question: Question): Ask {
 }
 
 async function followWatch(question: Question, onTold: (listing: Listing) => void): Promise<never> {
-  const path = `/v1/apps/${encodeURIComponent(question.app)}/watch`;
+  const path = `/v1/apps/${encodeURIComponent(question.app)}/watch${everywhere(question)}`;
   const events: AsyncIterable<WatchEvent> = clientOf(question).events(path, { timeoutMs: 0, signal: question.over });
   let regions = new Set<string>();
   for await (const event of events) {
@@ -50,7 +64,7 @@ async function followWatch(question: Question, onTold: (listing: Listing) => voi
     else if (region !== undefined) regions.add(region.region);
     else if (gone !== undefined) regions.delete(gone);
     else continue;
-    onTold(regions.size === 0 ? { endpoints: [] } : (snapshot ?? event));
+    onTold(regions.size === 0 && snapshot?.missing === undefined ? { endpoints: [] } : (snapshot ?? event));
   }
   throw new Error("the watch has ended");
 }

@@ -111,7 +111,6 @@ export class Observer {
   #findHosts(): void {
     const { at, apps, interfaces } = this.#options;
     for (const host of this.#fleet.hosts().filter((each) => at(each) && !this.#asking.has(each))) {
-      const served = interfaces.filter((name) => host.role === "global" || PROBES[name].atWorkers !== "not served");
       const ready = until(
         `${host.name} is ready`,
         async () => !this.#asks(host) || (await host.readiness()).ready,
@@ -119,7 +118,7 @@ export class Observer {
       );
       this.#asking.set(
         host,
-        Promise.all(served.flatMap((name) => apps.map(async (app) => this.#keepAsking(host, name, app, ready)))),
+        Promise.all(interfaces.flatMap((name) => apps.map(async (app) => this.#keepAsking(host, name, app, ready)))),
       );
     }
   }

@@ -25,7 +25,7 @@ export type Ask = (expected: readonly string[]) => Promise<Answer>;
 
 export interface Probe {
   /** Which machines it lists at a worker. At a router, every interface lists the whole fleet's. */
-  readonly atWorkers: "fleet" | "region" | "not served";
+  readonly atWorkers: "fleet" | "region";
   /** How it names a machine. */
   readonly lists: keyof Pick<Machine, "address" | "ip">;
   readonly open: (question: Question) => Ask;

@@ -59,13 +59,20 @@ export class Identifier {
   readonly #options: IdentifierOptions;
   readonly #kept = new Map<string, { readonly caller: Caller; readonly untilMs: number }>();
 
+  /** By header. A token's hash is checked once for each stored state, which `tokenOf` replaces with every change. */
+  readonly #tokens = new Map<string, { readonly stored: StoredToken; readonly caller: Caller }>();
+
   constructor(options: IdentifierOptions) {
     this.#options = options;
   }
 
   /** At once, for a token or a credential that was checked a moment ago; undefined if a check has to be waited for. */
   known(authorization: string): Identified | undefined {
-    if (/^bearer /i.test(authorization)) return this.#byToken(authorization.slice("bearer ".length).trim());
+    const { tokenOf, wallMs } = this.#options;
+    const token = this.#tokens.get(authorization);
+    if (token !== undefined && tokenOf(token.stored.id) === token.stored && wallMs() < token.stored.expiresMs)
+      return token.caller;
+    if (/^bearer /i.test(authorization)) return this.#byToken(authorization);
     const kept = this.#kept.get(authorization);
     return kept !== undefined && this.#options.wallMs() < kept.untilMs ? kept.caller : undefined;
   }
@@ -78,7 +85,8 @@ export class Identifier {
     return certificate === undefined ? ANONYMOUS : this.#byCertificate(certificate);
   }
 
-  #byToken(token: string): Identified {
+  #byToken(authorization: string): Identified {
+    const token = authorization.slice("bearer ".length).trim();
     const stored = this.#options.tokenOf(TOKEN.exec(token)?.[1] ?? "");
     const hash = Buffer.from(hashOf(token));
     const isRight = stored !== undefined && stored.hash.length === hash.length;
@@ -89,7 +97,10 @@ export class Identifier {
       return { refused: `the token has expired at ${new Date(stored.expiresMs).toISOString()}` };
     }
     const level = isLevel(stored.right) ? stored.right : undefined;
-    return { name: `token ${stored.id} ${stored.name}`.trim(), level, isMember: false };
+    const caller = { name: `token ${stored.id} ${stored.name}`.trim(), level, isMember: false };
+    if (this.#tokens.size >= KEPT_MAX) this.#tokens.clear();
+    this.#tokens.set(authorization, { stored, caller });
+    return caller;
   }
 
   #byCertificate(certificate: X509Certificate): Identified {

@@ -66,3 +66,18 @@ export const placementDocument = z.strictObject({
     ),
   hasWaited: z.boolean().optional().describe("With `wait`: whether a region with that write has answered."),
 });
+
+export const endpointsDocument = z.strictObject({
+  app: z.string(),
+  result: placementDocument.shape.result,
+  complete: z.boolean().describe("Whether every region that has the app sends its changes."),
+  endpoints: z
+    .array(endpoint.extend({ tags: z.array(z.string()).optional() }))
+    .optional()
+    .describe("Where to connect, the nearest region first. Absent if the result is `unknown`."),
+  missing: z
+    .array(z.strictObject({ region: z.string(), reason: z.string() }))
+    .optional()
+    .describe("Regions that do not answer. Their last known machines may still be listed."),
+  ageMs: z.int().min(0).describe("The list has every change that is older than this."),
+});

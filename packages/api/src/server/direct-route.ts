@@ -9,10 +9,12 @@ export interface DirectAnswer {
   readonly json: string;
   /** The length of `json` in UTF-8. Cached answers know it, and computing it would take half the time of sending. */
   readonly bytes: number;
+  /** Names and values in turn. */
+  readonly headers?: readonly string[];
 }
 
 /** Gets a GET's path and query as sent. Returns undefined or throws to leave the request to the normal route. */
-export type DirectRoute = (url: string) => DirectAnswer | undefined;
+export type DirectRoute = (url: string, request: IncomingMessage) => DirectAnswer | undefined;
 
 type Listener = (request: IncomingMessage, response: ServerResponse) => void;
 type Framework = (request: IncomingMessage, response: ServerResponse) => Promise<void>;
@@ -27,15 +29,16 @@ export function inFront(
 ): Listener {
   return (request, response) => {
     const isDirect = isPlain(request) && isReader(request);
-    const answer = isDirect ? attempt(direct, request.url ?? "/") : undefined;
+    const answer = isDirect ? attempt(direct, request) : undefined;
     if (answer === undefined) return void framework(request, response);
     send(response, answer);
   };
 }
 
 /** Headers and body are sent as one string, which needs the length in advance, and the same encoding. */
-function send(response: ServerResponse, { status, json, bytes }: DirectAnswer): void {
-  response.writeHead(status, ["Content-Type", "application/json", "Content-Length", String(bytes)]);
+function send(response: ServerResponse, { status, json, bytes, headers = [] }: DirectAnswer): void {
+  if (status === 304) return void response.writeHead(status, [...headers]).end();
+  response.writeHead(status, ["Content-Type", "application/json", "Content-Length", String(bytes), ...headers]);
   response.end(json, bytes === json.length ? "latin1" : "utf8");
 }
 
@@ -55,9 +58,9 @@ function isPlain({ method, httpVersion, rawHeaders }: IncomingMessage): boolean 
   return true;
 }
 
-function attempt(direct: DirectRoute, url: string): DirectAnswer | undefined {
+function attempt(direct: DirectRoute, request: IncomingMessage): DirectAnswer | undefined {
   try {
-    return direct(url);
+    return direct(request.url ?? "/", request);
   } catch {
     return undefined; // The normal route fails the same way, and reports the error.
   }

@@ -20,9 +20,9 @@ export interface ApiSocket {
   onClose(listener: () => void): void;
 }
 
-export type SocketHandler = (socket: ApiSocket) => void;
+export type SocketHandler = ((socket: ApiSocket) => void) & { readonly messageBytesMax?: number };
 
-/** A request names an app and little more. */
+/** By default: a request names an app and little more. */
 const MESSAGE_BYTES_MAX = 4096;
 const LOOK_EVERY_MS = 10;
 
@@ -35,11 +35,18 @@ export function serveSockets(
 ): () => void {
   // Without a listener Node ignores upgrade offers, and answers such requests normally.
   if (handlers.size === 0) return () => undefined;
-  const sockets = new WebSocketServer({ noServer: true, maxPayload: MESSAGE_BYTES_MAX });
+  // Each path has the limits for itself, so that the links of workers leave room for watches.
+  const servers = new Map(
+    [...handlers].map(([path, { messageBytesMax: maxPayload = MESSAGE_BYTES_MAX }]) => [
+      path,
+      new WebSocketServer({ noServer: true, maxPayload }),
+    ]),
+  );
   const closeWaiting = takeUpgrades(server, upgradeWaitMs, async (request, stream, head) => {
     const [path = "/"] = (request.url ?? "/").split("?");
-    const handler = handlers.get(path);
-    if (handler === undefined || !isOfWebSocket(request)) return answerWithoutUpgrade(server, request, stream);
+    const [handler, sockets] = [handlers.get(path), servers.get(path)];
+    if (handler === undefined || sockets === undefined || !isOfWebSocket(request))
+      return answerWithoutUpgrade(server, request, stream);
     try {
       await admit(request);
       if (sockets.clients.size >= socketsMax) throw tooMany(socketsMax);
@@ -49,9 +56,11 @@ export function serveSockets(
     }
   });
   return () => {
-    for (const socket of sockets.clients) socket.terminate();
     closeWaiting();
-    sockets.close();
+    for (const sockets of servers.values()) {
+      for (const socket of sockets.clients) socket.terminate();
+      sockets.close();
+    }
   };
 }
 

@@ -3,6 +3,7 @@ import { hostname } from "node:os";
 import { type AccessPort, Guard, nameIn, useIdentity } from "@patina/api";
 import { AppError } from "@patina/base";
 import { authoritiesIn, type Credentials } from "@patina/security";
+import { TOKENS } from "@patina/store";
 import { isLoopback, parseAddress, systemNow } from "@patina/system";
 import type { AgentMetrics, Logger } from "@patina/telemetry";
 import type { AgentDriver } from "../agent-driver.js";
@@ -13,7 +14,7 @@ import { Tokens } from "./tokens.js";
 
 export interface AccessParts {
   readonly config: DaemonConfig;
-  readonly driver: Pick<AgentDriver, "store" | "write">;
+  readonly driver: Pick<AgentDriver, "store" | "write" | "onEvent">;
   /** This member's certificate; undefined for plaintext. */
   readonly security:
     | { readonly credentials: Credentials; follow(onRenewed: (credentials: Credentials) => void): void }
@@ -37,6 +38,9 @@ export class Access implements AccessPort {
     const { config, driver, metrics, log } = parts;
     const { access = "open" } = config.api;
     this.tokens = new Tokens(driver.store, async (write) => driver.write(write));
+    driver.onEvent((event) => {
+      if (event.kind === "changed" && event.rows.some(({ table }) => table === TOKENS.table)) this.tokens.outdate();
+    });
     this.guard = new Guard({
       mode: access,
       names: namesOf(config),

@@ -2,11 +2,17 @@
 import { hashOf, type StoredToken, type TokensPort } from "@patina/api";
 import type { RowWrite, Write, WriteOutcome } from "@patina/base";
 import { type SqliteStore, TOKENS } from "@patina/store";
-import { newBytes, systemNow } from "@patina/system";
+import { monotonicMs, newBytes, systemNow } from "@patina/system";
+
+/** A stored token is read again after this time, even if no change of the table was reported. */
+const FOUND_FOR_MS = 1000;
 
 export class Tokens implements TokensPort {
   readonly #store: Pick<SqliteStore, "read">;
   readonly #write: (write: Write) => Promise<WriteOutcome>;
+  /** Only tokens that exist, so the table limits it. */
+  readonly #found = new Map<string, StoredToken>();
+  #foundSinceMs = -Infinity;
 
   constructor(store: Pick<SqliteStore, "read">, write: (write: Write) => Promise<WriteOutcome>) {
     this.#store = store;
@@ -14,7 +20,16 @@ export class Tokens implements TokensPort {
   }
 
   find(id: string): StoredToken | undefined {
-    return this.#read("WHERE id = ?", [id])[0];
+    if (monotonicMs() - this.#foundSinceMs > FOUND_FOR_MS) this.outdate();
+    const found = this.#found.get(id) ?? this.#read("WHERE id = ?", [id])[0];
+    if (found !== undefined) this.#found.set(id, found);
+    return found;
+  }
+
+  /** Call it when the table has changed. */
+  outdate(): void {
+    this.#found.clear();
+    this.#foundSinceMs = monotonicMs();
   }
 
   /** The latest to expire first. Expired ones stay in the list until they are revoked. */

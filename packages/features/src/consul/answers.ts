@@ -4,7 +4,7 @@
  */
 import { EventEmitter, once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
-import type { Catalog } from "@patina/catalog";
+import type { Catalog } from "@patina/view";
 import { ConsulError } from "@patina/consul-protocol";
 import { LRUCache } from "lru-cache";
 

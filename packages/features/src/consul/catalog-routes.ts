@@ -1,5 +1,5 @@
 /** Consul's catalog and health routes, read-only. A request without `dc` means every region that this agent follows. */
-import { type Catalog, tagsOf } from "@patina/catalog";
+import { type Catalog, tagsOf } from "@patina/view";
 import {
   addIdentityRoutes,
   consulApp,

@@ -1,5 +1,5 @@
 /** Machines in Consul's shapes: an app is a service, a worker a node, a region a datacenter. Clients crash on a missing field, so all are there. */
-import { metaOf, tagsOf } from "@patina/catalog";
+import { metaOf, tagsOf } from "@patina/view";
 import { checkOf, INDEXES, nodeId, registered, type Service, tagged } from "@patina/consul-protocol";
 import type { ListedMachine } from "@patina/endpoints";
 

@@ -24,7 +24,7 @@ export const consul: Feature<RegionalContext, typeof sections> = {
   async start({ daemon, followCatalog }, config) {
     if (config.consul === undefined) return;
     const { catalogRoutes } = await import("./catalog-routes.js");
-    const { catalog, source } = await followCatalog();
+    const { catalog, source } = followCatalog();
     const { cluster, worker = daemon.nodeId } = daemon.config;
     const host = new URL(daemon.apiUrl).hostname.replaceAll(/[[\]]/g, "");
     const api = {

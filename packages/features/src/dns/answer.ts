@@ -88,11 +88,8 @@ export function nameOfAddress(
   return `ip-${bytes.map((byte) => byte.toString(16).padStart(2, "0")).join("")}.${domain}`;
 }
 
-export function optionsFor(
-  { region }: { readonly region: string | undefined },
-  { ttlSeconds }: DnsConfig,
-): ResolveOptions {
-  return { cachedMs: ttlSeconds * 1000, ...(region === undefined ? {} : { regions: [region] }) };
+export function optionsFor({ region }: { readonly region: string | undefined }): ResolveOptions {
+  return region === undefined ? {} : { regions: [region] };
 }
 
 /** The endpoints of the first region that has any, or of all regions. Empty if no machine has an address. */

@@ -190,7 +190,7 @@ export class DnsServer {
 
   async #replyOfApp(question: dns.Question, asked: Extract<Asked, { kind: "app" }>, arrival: Arrival): Promise<Reply> {
     const { config, resolve, names } = this.#options;
-    const placement = await resolve(asked.app, optionsFor(asked, config));
+    const placement = await resolve(asked.app, optionsFor(asked));
     // The named region has answered that it does not have the app, whether or not others do.
     const elsewhere = asked.region !== undefined && placement.missing.every(({ region }) => region !== asked.region);
     // Names exist below a region's name, so it exists as well, without records (RFC 8020).

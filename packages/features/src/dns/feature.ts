@@ -1,9 +1,10 @@
 /** Answers DNS queries for apps. Manual: ops/guide/placement.md. */
 import { messageOf } from "@patina/base";
 import { addressSchema, type Feature } from "@patina/daemon";
+import { settled } from "@patina/resolver";
 import { Counter } from "prom-client";
 import { z } from "zod";
-import type { GlobalContext } from "../context.js";
+import type { RegionalContext } from "../context.js";
 
 /** More addresses would not fit into a datagram, and clients try only a few. */
 const RECORDS_MAX = 16;
@@ -27,9 +28,9 @@ const sections = {
     .optional(),
 };
 
-export const dns: Feature<GlobalContext, typeof sections> = {
+export const dns: Feature<RegionalContext, typeof sections> = {
   sections,
-  async start({ daemon, rib, resolve, endpointRules, isSwitchedOff }, config) {
+  async start({ daemon, view, endpointRules, isSwitchedOff }, config) {
     const leftOut = new Counter({
       name: "patina_dns_left_out_total",
       help: "Machines for which DNS answers had no room.",
@@ -42,8 +43,14 @@ export const dns: Feature<GlobalContext, typeof sections> = {
     const server = await DnsServer.start({
       address,
       config: { domain, ttlSeconds, rules: { addressColumn, only }, recordsMax: RECORDS_MAX },
-      resolve,
-      names: { hasRegion: (region) => rib.regions.has(region), spellingOf: (lower) => rib.fib.spellingOf(lower) },
+      resolve: async (app, { regions }) => {
+        await settled(view, app.toLowerCase());
+        const { placement } = await settled(view, view.appNamed(app) ?? app);
+        if (regions === undefined || placement.result !== "found") return placement;
+        const wanted = placement.regions.filter(({ region }) => regions.includes(region));
+        return { ...placement, regions: wanted, result: wanted.length > 0 ? "found" : "unknown" };
+      },
+      names: { hasRegion: (region) => view.regions.has(region), spellingOf: (lower) => lower },
       isOff: () => isSwitchedOff("dns"),
       onLeftOut: (machines) => leftOut.inc(machines),
       onFault: (thrown) => daemon.log.error({ reason: messageOf(thrown) }, "a DNS query was not answered"),

@@ -3,8 +3,7 @@ import { setImmediate } from "node:timers/promises";
 import { AppError } from "@patina/base";
 import type { Feature } from "@patina/daemon";
 import { z } from "zod";
-import type { RegionalContext } from "../context.js";
-import type { FollowedCatalog } from "../followed-catalog.js";
+import type { FollowedCatalog, RegionalContext } from "../context.js";
 import { notConfigured } from "../on-demand.js";
 import { prometheusTargets } from "./targets.js";
 
@@ -26,8 +25,8 @@ export const prometheus: Feature<RegionalContext, typeof sections> = {
       },
     },
   },
-  async start({ routes, followCatalog }, config) {
-    const followed = config.prometheus.discovery ? await followCatalog() : undefined;
+  start({ routes, followCatalog }, config) {
+    const followed = config.prometheus.discovery ? followCatalog() : undefined;
     routes.get("/v1/discovery/prometheus", async (c) => {
       if (followed === undefined) throw notConfigured("discovery for Prometheus", "prometheus.discovery");
       const json = await targetsJson(followed, new URL(c.req.url).searchParams);

@@ -1,6 +1,6 @@
 /** The answer to Prometheus' `http_sd`. Prometheus keeps its last list after an error, so an error is safer than a short list. */
 import { AppError } from "@patina/base";
-import { type Catalog, defaultCatalogLimits, metaOf, scalarsOf, tagsOf } from "@patina/catalog";
+import { type Catalog, defaultCatalogLimits, metaOf, scalarsOf, tagsOf } from "@patina/view";
 import { formatAddress, type ListedMachine } from "@patina/endpoints";
 
 export interface TargetQuery {

@@ -12,11 +12,12 @@
  *   T9  a border that lost sight of its region removes only a few rows                   always (brake-watch.ts)
  *   T10 machine updates that keep an app's class write no row of the index               quiet (run-tier-seed.ts)
  *   T11 a machine that moves between regions is never listed twice                       every resolution (tier-clients.ts)
+ *   T12 the view of every router and worker lists exactly the started machines            quiet (view-watch.ts)
+ *   T13 an answer of a view has every change that is older than its age                  every answer (view-watch.ts)
  */
 import { compareStamps, type Stamp } from "@patina/base";
 import { testBorderConfig } from "@patina/summary";
 import type { GlobalAgent } from "../global/global-agent.js";
-import { TIER_ROUTER_CONFIG } from "../global/global-agent.js";
 import { idOf, type IndexTable } from "../global/index-table.js";
 import type { RegionSite } from "../region/region-site.js";
 import type { TierWorld } from "../world/tier-world.js";
@@ -61,8 +62,8 @@ export class TierChecks {
     }
   }
 
-  #checkMap({ index, table, rib, answers }: GlobalAgent): void {
-    if (rib === undefined || answers === undefined) return;
+  #checkMap({ index, table, rib }: GlobalAgent): void {
+    if (rib === undefined) return;
     const { findings } = this.#world;
     const aside = new Map(rib.quarantine.list().map((row) => [`${row.app}/${row.region}`, row]));
     for (const { app, region, class: cls } of table.placements()) {
@@ -81,7 +82,6 @@ export class TierChecks {
         );
       }
     }
-    if (answers.size > TIER_ROUTER_CONFIG.answersMax) findings.violated("T7", `${answers.size} answers are kept`);
     if (rib.quarantine.size > QUARANTINED_MAX) findings.violated("T7", `${rib.quarantine.size} rows are in quarantine`);
   }
 

@@ -22,6 +22,8 @@ export const TIER_PATHS = [
   "nobody could say where an app is",
   "a route was denied by its region",
   "a router alone found an app",
+  "a worker answered from its view",
+  "a worker answered as last known",
   "an app was found while all whom borders publish to were down",
   "the tier came back with nothing and was filled by its regions",
   "an app was handed over to another region",

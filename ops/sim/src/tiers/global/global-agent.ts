@@ -4,36 +4,33 @@
  */
 import { type ChangedRow, type Now, type RowWrite } from "@patina/base";
 import {
-  AnswerCache,
   Admission,
   defaultAdmissionConfig,
+  type Correction,
   heartbeatWrite,
   type Placement,
   placementWrites,
-  planResolve,
   type PublishedRow,
+  NOTHING_OFF,
   Quarantine,
   type QuarantinedRow,
   type Refusal,
   type RegionBeat,
-  RegionHealth,
-  Resolution,
   Rib,
   type RouterConfig,
   defaultRouterConfig,
 } from "@patina/router";
+import { type Clock, type Connect, type RegionPart, type Router, startRouter } from "@patina/view";
+import { TIER_LINK_CONFIG, TIER_VIEW_CONFIG } from "../links/settings.js";
 import { changedRowOf, type IndexState, IndexTable } from "./index-table.js";
 import { judgePublication, type Publication } from "./judge-publication.js";
 
-/** The production settings, but with shorter ages to match the borders' shorter times, and with few cached answers. */
+/** The production settings, but with shorter ages to match the borders' shorter times. */
 export const TIER_ROUTER_CONFIG: RouterConfig = {
   ...defaultRouterConfig,
   freshMs: 3000,
   staleMs: 60_000,
-  askTimeoutMs: 400,
-  answersMax: 24,
-  answerMaxMs: 5000,
-  breakerOpenMs: 600,
+  silentKeepMs: 5000,
 };
 const ADMISSION_CONFIG = { ...defaultAdmissionConfig, rowsPerSecond: 8, rowsBurst: 12, rowsMax: 256 };
 /** After this time without a peer, an agent considers itself synchronized. */
@@ -46,6 +43,9 @@ export interface GlobalHost {
   /** Called after rows have changed. `isOwn` is true for rows from a border, and false for those from a peer. */
   onTaken(states: readonly IndexState[], isOwn: boolean): void;
   onQuarantined(row: QuarantinedRow): void;
+  onCorrection(correction: Correction): void;
+  /** The clock and the connections of a process, which end with it. */
+  process(isRunning: () => boolean): { readonly clock: Clock; readonly connect: Connect<RegionPart> };
 }
 
 export class GlobalAgent {
@@ -53,9 +53,7 @@ export class GlobalAgent {
   readonly #host: GlobalHost;
   table: IndexTable;
   /** The state of the running process. Everything else is on disk. */
-  #running:
-    | { readonly rib: Rib; readonly admission: Admission; readonly health: RegionHealth; readonly answers: AnswerCache }
-    | undefined;
+  #running: { readonly rib: Rib; readonly admission: Admission; readonly router: Router } | undefined;
   #quarantined: readonly QuarantinedRow[] = [];
   #startedMs = 0;
   #hasCompared = false;
@@ -76,8 +74,8 @@ export class GlobalAgent {
     return this.#running?.rib;
   }
 
-  get answers(): AnswerCache | undefined {
-    return this.#running?.answers;
+  get router(): Router | undefined {
+    return this.#running?.router;
   }
 
   /** True after a comparison with a peer, or after some time without any peer. */
@@ -98,27 +96,32 @@ export class GlobalAgent {
       rows: this.table,
       journal: { interrupted: [], during: (_states, take) => take() },
       quarantine,
-      switches: () => ({ tables: [], origins: [], features: [] }),
+      switches: () => NOTHING_OFF,
       wallMs: () => this.#host.now().wallMs,
       onQuarantined: (row) => {
         this.#quarantined = quarantine.list();
         this.#host.onQuarantined(row);
       },
     });
-    const answers = new AnswerCache(TIER_ROUTER_CONFIG);
-    rib.follow((app) => answers.outdate(app));
-    this.#running = {
-      rib,
-      admission: new Admission(ADMISSION_CONFIG),
-      health: new RegionHealth(TIER_ROUTER_CONFIG),
-      answers,
-    };
+    const { life } = this;
+    const router = startRouter({
+      ...this.#host.process(() => this.life === life),
+      config: TIER_ROUTER_CONFIG,
+      linkConfig: TIER_LINK_CONFIG,
+      viewConfig: TIER_VIEW_CONFIG,
+      map: () => ({ fib: rib.fib, regions: rib.regions, complete: this.hasSynced, expected: this.#host.regions }),
+      switches: () => NOTHING_OFF,
+      onCorrection: (correction) => this.#host.onCorrection(correction),
+    });
+    rib.follow((app) => router.source.onRoutes(app));
+    this.#running = { rib, admission: new Admission(ADMISSION_CONFIG), router };
     rib.reload();
   }
 
   stop(losesDisk: boolean): void {
     this.life++;
     this.#quarantined = this.rib?.quarantine.list() ?? this.#quarantined;
+    this.router?.feed.close();
     this.#running = undefined;
     if (!losesDisk) return;
     this.#quarantined = [];
@@ -147,16 +150,6 @@ export class GlobalAgent {
   /** Updates the map after a fault has changed these rows. */
   touched(states: readonly IndexState[]): void {
     this.rib?.onChanged(states.map(changedRowOf));
-  }
-
-  resolve(app: string, maxAgeMs: number | undefined): Resolution | undefined {
-    if (this.#running === undefined) return undefined;
-    const { rib, health, answers } = this.#running;
-    const rttMs = (region: string): number | undefined => health.rttMs(region);
-    const view = { fib: rib.fib, regions: rib.regions, complete: this.hasSynced, expected: this.#host.regions, rttMs };
-    const options = maxAgeMs === undefined ? {} : { maxAgeMs };
-    const plan = planResolve(view, app, options, this.#host.now(), TIER_ROUTER_CONFIG);
-    return new Resolution(plan, { health, answers, config: TIER_ROUTER_CONFIG });
   }
 
   #judge(what: Publication, rows: readonly { readonly highWater: bigint }[]): Refusal | undefined {

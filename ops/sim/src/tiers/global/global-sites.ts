@@ -5,6 +5,9 @@
 import { must, rendezvous } from "@patina/base";
 import type { Heartbeat, IndexedRow, PublishedHeartbeat, SummaryRow } from "@patina/summary";
 import { gradeOf, type Refusal } from "@patina/router";
+import type { Connect, RegionPart } from "@patina/view";
+import { connect } from "../links/connection.js";
+import { processClock } from "../links/process-clock.js";
 import type { DiskFate } from "../plan/tier-fault.js";
 import type { TierWorld } from "../world/tier-world.js";
 import type { Site } from "../world/fleet-network.js";
@@ -30,12 +33,28 @@ export class GlobalSites {
         regions: world.regions.map(({ name }) => name),
         now: () => world.now(undefined),
         onTaken: (states, isOwn) => this.#onTaken(index, states, isOwn),
+        onCorrection: ({ region, app }) => this.doubt(index, region, app),
+        process: (isRunning) => ({
+          clock: processClock(world, isRunning),
+          connect: this.#connectFrom(index, isRunning),
+        }),
         onQuarantined: ({ table, region, app }) => {
           world.findings.tookPath("a row was put into quarantine");
           this.doubt(index, region, table === "regions" ? null : (app ?? null));
         },
       });
     });
+  }
+
+  #connectFrom(index: number, isCalling: () => boolean): Connect<RegionPart> {
+    return (api, events) => {
+      const region = this.#world.regions.find(({ agents }) => agents.some((it) => it.api === api));
+      const agent = region?.agents.find((it) => it.api === api);
+      // A forged row may name an address at which nothing answers.
+      if (region === undefined || agent === undefined) return { send: () => undefined, close: () => undefined };
+      const sites = { from: this.site(index), to: region.site(agent) };
+      return connect(this.#world, { ...sites, isCalling, feed: () => agent.feed }, events);
+    };
   }
 
   get cores(): GlobalAgent[] {

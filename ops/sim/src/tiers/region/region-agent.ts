@@ -4,6 +4,7 @@
 import { type Hlc, HlcClock } from "@patina/base";
 import type { PlacementClass } from "@patina/router";
 import { Border, type RegionMember, type RegionView, testBorderConfig } from "@patina/summary";
+import { type AppReply, type Clock, Feed, type RegionPart, type View } from "@patina/view";
 import { Detail } from "./detail.js";
 
 /** A peer that was not heard for the first time is suspect, and dead after the second. */
@@ -31,6 +32,10 @@ export class RegionAgent implements RegionView {
   /** Counts the processes. Messages for an earlier process are dropped. */
   life = 0;
   hasSynced = false;
+  /** Of the running process. */
+  feed: Feed | undefined;
+  view: View | undefined;
+  #listeners: ((app: string | undefined) => void)[] = [];
   readonly definition = 1;
   /** Limits the apps whose machines the agent sees; undefined for all. */
   sees: ((app: string) => boolean) | undefined;
@@ -68,11 +73,52 @@ export class RegionAgent implements RegionView {
 
   stop(losesDisk: boolean): void {
     this.life++;
+    this.feed?.close();
+    [this.feed, this.view, this.#listeners] = [undefined, undefined, []];
     this.border = undefined;
     if (!losesDisk) return;
     this.detail = new Detail();
     this.clock = new HlcClock();
     this.#databases++;
+  }
+
+  /** Serves the links of routers until the process ends. */
+  serve(clock: Clock): void {
+    const status = () => ({ generation: 1, lag_ms: 0, ...(this.hasSynced ? {} : { behind: true as const }) });
+    const feed = new Feed({
+      clock,
+      appsMax: Infinity,
+      source: { replyOf: (app) => JSON.stringify(this.replyOf(app)), status },
+    });
+    this.feed = feed;
+    this.onChanged((app) => (app === undefined ? feed.changedAll() : feed.changed(app)));
+  }
+
+  /** Each row names the latest stamp of its app, by which the checkers know the age of an answer. */
+  replyOf(app: string): AppReply<RegionPart> {
+    const moves = this.detail.moves(app);
+    const hasCopy = Object.values(moves).some(({ row }) => row !== undefined);
+    const cls = this.classOf(app) ?? (hasCopy ? "standby" : null);
+    if (cls === null && !this.hasSynced) return { app, failure: "it has not caught up" };
+    if (cls === null) return { app, part: { generation: 1, class: null, machines: [] } };
+    const high = String(this.detail.highWater(app));
+    const machines = this.detail.machines(app).map((row) => ({ ...row, address: "10.0.0.1:80", high }));
+    return { app, part: { generation: 1, class: cls, machines, moves, ...(this.hasSynced ? {} : { age_ms: 1 }) } };
+  }
+
+  onChanged(listener: (app: string | undefined) => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Undefined stands for all apps. */
+  changed(app: string | undefined): void {
+    for (const listener of this.#listeners) listener(app);
+  }
+
+  noteSynced(): void {
+    if (this.hasSynced) return;
+    this.hasSynced = true;
+    this.changed(undefined);
   }
 
   heard(peer: number): void {
@@ -123,8 +169,4 @@ export class RegionAgent implements RegionView {
 
 function apiOf(region: string, agent: number): string {
   return `http://agent-${agent}.${region}`;
-}
-
-export function agentOfApi(api: string): number {
-  return Number(/agent-(\d+)\./.exec(api)?.[1] ?? -1);
 }

@@ -4,13 +4,14 @@
  */
 import { must, unreachable } from "@patina/base";
 import type { BorderEffect, BorderInput } from "@patina/summary";
-import type { GivenAnswer } from "@patina/router";
 import type { Publication } from "../global/judge-publication.js";
+import { processClock } from "../links/process-clock.js";
 import type { DiskFate } from "../plan/tier-fault.js";
 import type { TierWorld } from "../world/tier-world.js";
 import type { Site } from "../world/fleet-network.js";
 import type { DetailEntry, MachineRow } from "./detail.js";
-import { agentOfApi, RegionAgent } from "./region-agent.js";
+import { RegionAgent } from "./region-agent.js";
+import { startWorkerView } from "./worker.js";
 
 /** How often agents hear from each other and compare their data. */
 const ROUND_MS = 250;
@@ -58,6 +59,9 @@ export class RegionSite {
     if (agent.isUp) return;
     this.#startedMs.set(agent, this.#world.nowMs);
     agent.start();
+    const { life } = agent;
+    agent.serve(processClock(this.#world, () => agent.life === life));
+    if (agent.index === 0) agent.view = startWorkerView(this.#world, this, agent);
     this.step(agent, { kind: "start" });
   }
 
@@ -77,6 +81,7 @@ export class RegionSite {
   see(agent: RegionAgent, sees: ((app: string) => boolean) | undefined): void {
     const isChanged = agent.sees !== sees;
     agent.sees = sees;
+    if (isChanged) agent.changed(undefined);
     if (isChanged && agent.isUp) this.step(agent, { kind: "touched", apps: [...agent.detail.apps()] });
   }
 
@@ -89,19 +94,6 @@ export class RegionSite {
     const entry: DetailEntry = { origin, version: agent.detail.head(origin) + 1, hlc, row };
     this.#take(agent, [entry]);
     for (const peer of this.agents) if (peer !== agent) this.#push(agent, peer, entry);
-  }
-
-  /** An agent's answer to a router about an app. Undefined if it is down or does not know yet. */
-  answer(api: string, app: string, instancesMax: number): GivenAnswer | undefined {
-    const agent = this.agents[agentOfApi(api)];
-    if (agent?.isUp !== true) return undefined;
-    const moves = agent.detail.moves(app);
-    const isHere = agent.classOf(app) !== undefined || Object.values(moves).some(({ row }) => row !== undefined);
-    if (!isHere && !agent.hasSynced) return undefined;
-    const said = { region: this.name, generation: 1 };
-    if (!isHere) return { ...said, outcome: "not-here" };
-    const machines = agent.detail.machines(app).slice(0, instancesMax);
-    return { ...said, outcome: "here", machines: machines.map(withAddress), moves, ageMs: 0 };
   }
 
   step(agent: RegionAgent, input: BorderInput): void {
@@ -215,6 +207,7 @@ export class RegionSite {
   #take(agent: RegionAgent, entries: readonly DetailEntry[]): void {
     const taken = entries.filter((entry) => agent.detail.take(entry));
     for (const { hlc } of taken) agent.clock.observe(hlc);
+    for (const { row } of taken) agent.changed(row.app);
     if (taken.length > 0) this.step(agent, { kind: "touched", apps: taken.map(({ row }) => row.app) });
   }
 
@@ -226,15 +219,11 @@ export class RegionSite {
       const peer = rng.pick(peers);
       if (peer !== undefined && agent.lagMs === 0) {
         if (!agent.detail.holdsAs(peer.detail)) this.#take(agent, [...peer.detail.entries()]);
-        agent.hasSynced = true;
+        agent.noteSynced();
       } else if (agent.isAlone && this.#world.nowMs - (this.#startedMs.get(agent) ?? 0) > ALONE_AFTER_MS) {
-        agent.hasSynced = true;
+        agent.noteSynced();
       }
     }
     this.#world.after(ROUND_MS, `${this.name} round`, () => this.#round());
   }
-}
-
-function withAddress(row: MachineRow): Readonly<Record<string, unknown>> {
-  return { ...row, address: "10.0.0.1:80" };
 }

@@ -6,6 +6,7 @@ import { assert } from "@patina/base";
 import { checkTiersQuiet, TierChecks } from "../checkers/check-tiers.js";
 import type { TierPath } from "../checkers/findings.js";
 import { type TierPlan, tierPlanOf } from "../plan/tier-plan.js";
+import { APPS } from "../world/tier-clients.js";
 import { TIER_LOOK_EVERY_MS, TierWorld } from "../world/tier-world.js";
 
 /** After healing, the index may be wrong for this long. */
@@ -52,6 +53,7 @@ function play(world: TierWorld): number {
       world.truth.look();
       checks.checkNow();
       world.brakes.check();
+      world.views.look();
       assert(world.steps < STEPS_MAX, "a run comes to an end");
     }
   };
@@ -103,6 +105,7 @@ function updateQuietly(world: TierWorld, runFor: (forMs: number) => void): void 
     for (const region of world.regions) world.clients.updateQuietly(region);
     runFor(QUIET_UPDATES_MS / QUIET_UPDATES);
   }
+  world.views.expectRight(APPS);
   runFor(QUIET_UPDATES_MS);
   if (sent() !== before)
     world.findings.violated("T10", `updates without a transition sent ${sent() - before} rows across the tiers`);

@@ -3,15 +3,15 @@
  * runs.
  */
 import { must, type Rng } from "@patina/base";
-import type { Placement, ResolutionEffect, ResolutionInput } from "@patina/router";
+import type { Placement } from "@patina/router";
+import type { Resolved } from "@patina/view";
 import { type GlobalAgent, placementText } from "../global/global-agent.js";
 import type { MachineState } from "../region/detail.js";
-import { agentOfApi } from "../region/region-agent.js";
 import type { RegionSite } from "../region/region-site.js";
 import { MOVED_APP } from "./movers.js";
 import type { TierWorld } from "./tier-world.js";
 
-const APPS = Array.from({ length: 12 }, (_, i) => `app-${i}`);
+export const APPS = Array.from({ length: 12 }, (_, i) => `app-${i}`);
 /** Asked for as often as others, but only movers write it. */
 const ASKED = [...APPS, MOVED_APP];
 /** An app that does not exist, but is asked for now and then. */
@@ -41,6 +41,7 @@ export class TierClients {
     };
     spread(plan.updates, "update", () => this.update());
     spread(plan.resolves, "resolve", () => this.#ask());
+    spread(plan.resolves, "look up", () => this.#lookUp());
   }
 
   /** Writes a machine's row at some running agent of the region, if there is one. */
@@ -70,6 +71,14 @@ export class TierClients {
     if (agent !== undefined) this.resolve(agent, app, this.#rng.chance(0.3) ? KEPT_MAX_MS : undefined);
   }
 
+  /** Asks the view of a router or a worker, as `/endpoints` and the DNS do. */
+  #lookUp(): void {
+    const { views } = this.#world;
+    const asked = this.#rng.pick(views.all());
+    const app = this.#rng.chance(0.2) ? `${MISSING_APP}-${this.#rng.below(5)}` : must(this.#rng.pick(ASKED), "an app");
+    if (asked !== undefined) views.ask(asked, app);
+  }
+
   /** Asks the router for every app. */
   resolveAll(agent: GlobalAgent, onPlaced: (placement: Placement) => void): void {
     for (const app of APPS) this.resolve(agent, app, undefined, onPlaced);
@@ -82,46 +91,15 @@ export class TierClients {
     onPlaced?: (placement: Placement) => void,
   ): void {
     const { truth } = this.#world;
-    const resolution = agent.resolve(app, maxAgeMs);
-    if (resolution === undefined) return;
+    const { router } = agent;
+    if (router === undefined) return;
     const settled = truth.settledIn(app);
     const routes = new Set(agent.rib?.fib.lookup(app).map(({ region }) => region));
     const known = maxAgeMs === undefined ? settled.filter((region) => routes.has(region)) : [];
-    const { life } = agent;
-    const perform = (effects: readonly ResolutionEffect[]): void => {
-      for (const effect of effects) {
-        if (effect.kind === "done") {
-          this.#judge(agent, effect, { settled, known });
-          onPlaced?.(effect.placement);
-        } else this.#carryOut(agent, app, effect, step);
-      }
-    };
-    const step = (input: ResolutionInput): void => {
-      if (agent.life === life) perform(resolution.handle(input, this.#world.now(undefined)));
-    };
     this.#noteFallback(agent, app);
-    perform(resolution.start(this.#world.now(undefined)));
-  }
-
-  #carryOut(
-    agent: GlobalAgent,
-    app: string,
-    effect: Exclude<ResolutionEffect, { kind: "done" }>,
-    step: (input: ResolutionInput) => void,
-  ): void {
-    const { region, kind } = effect;
-    if (kind === "wake") return this.#world.after(effect.afterMs, "hedge", () => step({ kind, region }));
-    const { api } = effect;
-    const site = this.#world.regions.find(({ name }) => name === region);
-    const asked = site?.agents[agentOfApi(api)];
-    if (site === undefined || asked === undefined) return;
-    const serve = () => site.answer(api, app, 100);
-    this.#world.call(this.#world.globals.site(agent.index), site.site(asked), `${region} asked`, serve, (answer) => {
-      step(
-        answer === undefined
-          ? { kind: "failed", region, api, reason: "silent", isSilent: true }
-          : { kind: "answered", api, answer },
-      );
+    router.resolver.resolve(app, maxAgeMs === undefined ? {} : { maxAgeMs }, (resolved) => {
+      this.#judge(agent, resolved, { settled, known });
+      onPlaced?.(resolved.placement);
     });
   }
 
@@ -135,7 +113,7 @@ export class TierClients {
   /** Checks rules T5 and T6. */
   #judge(
     agent: GlobalAgent,
-    { placement, corrections }: Extract<ResolutionEffect, { kind: "done" }>,
+    { placement, corrections }: Resolved,
     before: { readonly settled: readonly string[]; readonly known: readonly string[] },
   ): void {
     const { truth, findings, globals } = this.#world;

@@ -1,14 +1,15 @@
 /**
  * Several regions with the global tier and its routers in one virtual time, from one seed. All decisions are made by production
- * code: border, summary, admission, map, quarantine, plan and resolution. The data of a region and the index table are models.
+ * code: border, summary, admission, map, quarantine, plan, links and views. The data of a region and the index table are models.
  *
- *   clients ─► RegionSite ─► Border ─► network ─► GlobalAgent: Admission, Rib ─► GlobalAgent ─► Resolution ─► RegionSite
+ *   clients ─► RegionSite ─► Border ─► network ─► GlobalAgent: Admission, Rib ─► GlobalAgent ─► Link ─► RegionSite
  *                 plan ─► inject (faults)                                     └► checkers
  */
 import { hash32, must, type Now, Rng } from "@patina/base";
 import { BrakeWatch } from "../checkers/brake-watch.js";
 import { TierFindings } from "../checkers/findings.js";
 import { Truth } from "../checkers/truth.js";
+import { ViewWatch } from "../checkers/view-watch.js";
 import { GlobalSites } from "../global/global-sites.js";
 import { TIER_WARM_UP_MS, type TierPlan } from "../plan/tier-plan.js";
 import { RegionSite } from "../region/region-site.js";
@@ -39,6 +40,7 @@ export class TierWorld {
   readonly globals: GlobalSites;
   readonly truth: Truth;
   readonly brakes: BrakeWatch;
+  readonly views: ViewWatch;
   readonly clients: TierClients;
   readonly movers: Movers;
   readonly #queue = new EventQueue<Event>();
@@ -60,6 +62,7 @@ export class TierWorld {
     this.globals = new GlobalSites(this);
     this.truth = new Truth(this);
     this.brakes = new BrakeWatch(this);
+    this.views = new ViewWatch(this);
     this.clients = new TierClients(this, this.rng.fork());
     this.movers = new Movers(this);
     this.after(TIER_WARM_UP_MS, "weather", () => (this.network.lossProbability = plan.lossProbability));

@@ -1,0 +1,61 @@
+/** Runs a router's view on real time and sockets, and reports what it finds: to the metrics, and to regions with wrong routes. */
+import { connectToRegions, systemClock } from "@patina/resolver";
+import type { Correction, Placement, ResolveOptions, RouterConfig, RouterView, Switches } from "@patina/router";
+import type { RouterMetrics } from "@patina/telemetry";
+import { defaultLinkConfig, defaultViewConfig, type Router, startRouter } from "@patina/view";
+import type { Doubt } from "../regions/doubts.js";
+
+export interface ResolvingOptions {
+  readonly config: RouterConfig;
+  readonly map: () => Omit<RouterView, "rttMs">;
+  readonly switches: () => Switches;
+  readonly metrics: RouterMetrics;
+  readonly onDoubt: (doubt: Doubt) => void;
+  readonly onUpdate: () => void;
+}
+
+export class Resolving {
+  readonly config: RouterConfig;
+  readonly router: Router;
+  readonly #options: ResolvingOptions;
+
+  constructor(options: ResolvingOptions) {
+    this.#options = options;
+    this.config = options.config;
+    this.router = startRouter({
+      ...options,
+      clock: systemClock,
+      linkConfig: defaultLinkConfig,
+      viewConfig: defaultViewConfig,
+      connect: connectToRegions,
+      onAsked: (outcome, tookMs) => options.metrics.onAsk(outcome, tookMs / 1000),
+      onCorrection: (correction) => this.#correct(correction),
+    });
+  }
+
+  /** Throws `too-many`. */
+  async resolve(app: string, options: ResolveOptions): Promise<Placement> {
+    return new Promise((resolve) => {
+      this.router.resolver.resolve(app, options, ({ placement, corrections }) => {
+        for (const correction of corrections) this.#correct(correction);
+        this.count(placement.result);
+        resolve(placement);
+      });
+    });
+  }
+
+  count(result: Placement["result"]): void {
+    this.#options.metrics.onResolved(result);
+  }
+
+  /** `circuit` is `open` while no agent of the region answers. */
+  healthOf(region: string): { readonly rttMs: number | null; readonly circuit: "open" | "closed" } {
+    const link = this.router.links.find(region);
+    return { rttMs: link?.rttMs ?? null, circuit: link?.failure === undefined ? "closed" : "open" };
+  }
+
+  #correct({ region, app, generation }: Correction): void {
+    this.#options.metrics.onCorrection();
+    this.#options.onDoubt({ region, app, reason: `generation ${generation} of the region denies it` });
+  }
+}

@@ -1,0 +1,19 @@
+/** Sends a request to some agent of a region, as the region's link chooses it. */
+import { PatinaClient } from "@patina/api";
+import { AppError } from "@patina/base";
+import type { RegionRequests } from "@patina/features";
+import { requestAny } from "@patina/resolver";
+import type { RegionLinks } from "@patina/view";
+
+const TIMEOUT_MS = 2000;
+
+export function regionRequests(links: RegionLinks): RegionRequests {
+  return {
+    async ask(region, request, isWhole = () => true) {
+      const link = links.find(region);
+      if (link === undefined)
+        throw new AppError("region-unreachable", `no agent address is known for region ${region}`);
+      return requestAny(link, async (api) => request(new PatinaClient(api, { timeoutMs: TIMEOUT_MS })), { isWhole });
+    },
+  };
+}

@@ -1,0 +1,41 @@
+/** Routers and workers of the release b5eda3d resolve apps beside those of this checkout, in both directions. */
+import { agentCommand, buildRelease, DEFAULT_APP, type Host, hasRelease, Observer } from "@patina/testkit";
+import { expect, onTestFinished, test } from "vitest";
+import { startQuietFleet, untilConsistent } from "../testing/fleets.js";
+
+test.skipIf(!hasRelease("b5eda3d"))(
+  "every interface that a host has is right, whichever release its routers and regions run",
+  async () => {
+    const release = buildRelease("b5eda3d");
+    const fleet = await startQuietFleet({ global: 0, iad: 0, fra: 0 });
+    onTestFinished(async () => fleet.stop());
+    const router = await fleet.add("global", { release });
+    await fleet.add("iad");
+    const oldWorker = await fleet.add("fra", { release });
+    const old = new Set<Host>([router, oldWorker]);
+
+    async function expectAllRight(): Promise<void> {
+      await fleet.machines.spread(DEFAULT_APP, 4, fleet.workers);
+      await untilConsistent(fleet);
+      const observers = [
+        await Observer.start(fleet, { at: (host) => !old.has(host) }),
+        await Observer.start(fleet, { at: (host) => host === oldWorker, interfaces: ["placement", "consul"] }),
+        await Observer.start(fleet, {
+          at: (host) => host === router,
+          interfaces: ["placement", "watch", "dns", "consul", "prometheus"],
+        }),
+      ];
+      await fleet.machines.stop(fleet.machines.running().slice(0, 3));
+      await fleet.machines.spread(DEFAULT_APP, 2, fleet.workers);
+      for (const observer of observers) await observer.untilRight();
+      for (const observer of observers) expect(await observer.stop()).toMatchObject({ silentSeconds: 0 });
+    }
+
+    await expectAllRight();
+    router.command = agentCommand("global", router.config);
+    old.delete(router);
+    await router.restart();
+    await expectAllRight();
+  },
+  600_000,
+);

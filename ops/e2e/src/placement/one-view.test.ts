@@ -1,0 +1,64 @@
+/** All interfaces of all hosts list the same endpoints: after any changes, and while an agent is frozen. */
+import { must } from "@patina/base";
+import { sized } from "@patina/base/testing";
+import { DEFAULT_APP, Fleet, FLAWLESS, Observer } from "@patina/testkit";
+import fc from "fast-check";
+import { afterAll, beforeAll, expect, test } from "vitest";
+
+const APPS = [DEFAULT_APP, "Api.v2"];
+let fleet: Fleet;
+
+beforeAll(async () => {
+  fleet = await Fleet.start({
+    hosts: { global: 1, iad: 3, fra: 1 },
+    machines: 4,
+    settings: () => ({ "dns.ttl_seconds": 0 }),
+  });
+}, 120_000);
+afterAll(async () => fleet.stop());
+
+test(
+  "after any starts and stops of machines, every interface lists exactly those that run",
+  { timeout: 300_000 },
+  async () => {
+    const step = fc.record({
+      app: fc.constantFrom(...APPS),
+      worker: fc.nat(3),
+      change: fc.integer({ min: -6, max: 6 }),
+    });
+    const observer = await Observer.start(fleet, { apps: APPS, everyMs: 200 });
+    const property = fc.asyncProperty(fc.array(step, { minLength: 1, maxLength: 6 }), async (steps) => {
+      for (const { app, worker, change } of steps) {
+        if (change > 0) await fleet.machines.spread(app, change, [must(fleet.workers[worker], "a worker")]);
+        else await fleet.machines.stop(fleet.machines.running(app).slice(change || -Infinity));
+      }
+      await observer.untilRight();
+    });
+    await fc.assert(property, { numRuns: sized(5, 30), endOnFailure: true });
+    await observer.stop();
+  },
+);
+
+test("a frozen agent holds up no interface, and no query across regions", { timeout: 120_000 }, async () => {
+  await fleet.machines.stop(fleet.machines.running().filter(({ worker }) => worker.cluster === "iad"));
+  // The router follows one of the three, and moves on to another each time.
+  for (const frozen of fleet.hosts("iad")) {
+    const writer = must(
+      fleet.hosts("iad").find((host) => host !== frozen),
+      "another agent",
+    );
+    // `link.test.ts` holds the link to its times. This limit leaves room for a busy machine.
+    const observer = await Observer.start(fleet, { at: (host) => host !== frozen, lagMs: 5000 });
+    frozen.freeze();
+    try {
+      const machines = await fleet.machines.spread(DEFAULT_APP, 1, [writer]);
+      const { stdout } = await fleet.patina("query", "--all", `SELECT id FROM machines WHERE app = '${DEFAULT_APP}'`);
+      expect(stdout).toContain(machines[0]?.id);
+      await observer.untilRight();
+      await fleet.machines.stop(machines);
+    } finally {
+      frozen.thaw();
+    }
+    expect(await observer.stop()).toEqual(FLAWLESS);
+  }
+});

@@ -1,0 +1,41 @@
+/** The view of one worker of a simulated region: the production classes, on the data of the region's first agent. */
+import { rendezvous } from "@patina/base";
+import { defaultEndpointRules } from "@patina/endpoints";
+import { View, WorkerSource } from "@patina/view";
+import { connect } from "../links/connection.js";
+import { processClock } from "../links/process-clock.js";
+import { TIER_ROUTER_LINK_CONFIG, TIER_VIEW_CONFIG } from "../links/settings.js";
+import type { TierWorld } from "../world/tier-world.js";
+import type { RegionAgent } from "./region-agent.js";
+import type { RegionSite } from "./region-site.js";
+
+export function startWorkerView(world: TierWorld, region: RegionSite, agent: RegionAgent): View {
+  const { life } = agent;
+  const isRunning = (): boolean => agent.life === life;
+  const clock = processClock(world, isRunning);
+  const routers = rendezvous(
+    region.name,
+    world.globals.agents.map(({ index }) => String(index)),
+  );
+  const source = new WorkerSource({
+    clock,
+    viewConfig: TIER_VIEW_CONFIG,
+    linkConfig: TIER_ROUTER_LINK_CONFIG,
+    routers: () => routers,
+    connect: (api, events) => {
+      const router = world.globals.agent(Number(api));
+      const sites = { from: region.site(agent), to: world.globals.site(router.index) };
+      return connect(world, { ...sites, isCalling: isRunning, feed: () => router.router?.feed }, events);
+    },
+    own: {
+      name: region.name,
+      replyOf: (app) => agent.replyOf(app),
+      spellingsOf: () => undefined,
+      onChanged: (listener) => agent.onChanged(listener),
+    },
+    rules: defaultEndpointRules,
+    keepMs: 60_000,
+    silentKeepMs: 5000,
+  });
+  return new View({ clock, config: TIER_VIEW_CONFIG, source });
+}

@@ -1,0 +1,136 @@
+/**
+ * Serves `GET /v1/apps/:app/endpoints` from the view. The first request for a URL goes through the framework and prepares its text. Later
+ * ones are answered in front of it, with only the age filled in, until the app changes.
+ */
+import { createHash } from "node:crypto";
+import type { IncomingMessage } from "node:http";
+import { type DirectAnswer, type DirectRoute, endpointsDocument, type Operation } from "@patina/api";
+import { monotonicMs } from "@patina/system";
+import type { Seen, View } from "@patina/view";
+import type { Hono } from "hono";
+import { LRUCache } from "lru-cache";
+import { type EndpointList, endpointList, endpointsQuery, type ListParts } from "./endpoint-list.js";
+import { PLACEMENT_STATUS } from "./resolve-options.js";
+import { settled } from "./settled.js";
+
+export const endpointsOperation: Operation = {
+  right: "read",
+  summary: "Lists where to connect to an app, in all regions, from memory.",
+  query: {
+    near: "A region, or latitude,longitude: the nearest goes first. At a worker, its own region by default.",
+    regions: "Only these, by commas.",
+    tag: "Only machines with this tag; may be repeated.",
+    nearest: "Only so many machines, the nearest first.",
+    max_age: "Answers `unknown` instead of data that is older than so many seconds.",
+  },
+  answer: endpointsDocument,
+  answers: {
+    304: "The list has the ETag of If-None-Match. Patina-Age-Ms has its age.",
+    404: "The app runs nowhere.",
+    503: "No region could answer for the app. Keep the last list, and retry.",
+  },
+};
+
+export interface EndpointsParts extends Omit<ListParts, "locationOf"> {
+  readonly view: View;
+  readonly onAnswered?: (result: EndpointList["result"]) => void;
+}
+
+interface Prepared {
+  readonly seen: Seen;
+  readonly app: string;
+  readonly result: EndpointList["result"];
+  readonly maxAgeMs: number;
+  /** The text up to the age, which comes last. */
+  readonly head: string;
+  readonly headBytes: number;
+  readonly etag: string;
+}
+
+/** Prepared texts. Those that were used longest ago are dropped, and prepared again. */
+const PREPARED_BYTES_MAX = 64 << 20;
+/** An entry also keeps its key, and an outdated one its machines. */
+const ENTRY_BYTES = 200;
+const AGE_HEADER = "Patina-Age-Ms";
+
+/** Returns the direct route. */
+export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute {
+  const { view, onAnswered } = parts;
+  const byUrl = new LRUCache<string, Prepared>({
+    maxSize: PREPARED_BYTES_MAX,
+    sizeCalculation: ({ headBytes }, url) => headBytes + url.length + ENTRY_BYTES,
+  });
+  app.get("/v1/apps/:app/endpoints", async (c) => {
+    const { pathname, search, searchParams } = new URL(c.req.url);
+    const query = endpointsQuery(searchParams);
+    const seen = await settled(view, c.req.param("app"));
+    const list = endpointList(seen.placement, query, { ...parts, locationOf: (region) => view.regions.get(region) });
+    const prepared = prepare(seen, list, query.maxAgeMs);
+    // Any number of unknown names would otherwise displace the texts of apps.
+    if (list.result === "found") byUrl.set(pathname + search, prepared);
+    const { status, json, headers = [] } = answerOf(prepared, monotonicMs(), c.req.header("if-none-match"));
+    onAnswered?.(status === PLACEMENT_STATUS.unknown ? "unknown" : list.result);
+    const named = headers.flatMap((name, at): [string, string][] =>
+      at % 2 === 0 ? [[name, headers[at + 1] ?? ""]] : [],
+    );
+    return new Response(status === 304 ? null : json, {
+      status,
+      headers: [["content-type", "application/json"], ...named],
+    });
+  });
+  return (url, request) => {
+    const prepared = byUrl.get(url);
+    if (prepared === undefined) return undefined;
+    const nowMs = monotonicMs();
+    if (!prepared.seen.isCurrent(nowMs)) return void byUrl.delete(url);
+    const answer = answerOf(prepared, nowMs, ifNoneMatch(request));
+    onAnswered?.(answer.status === PLACEMENT_STATUS.unknown ? "unknown" : prepared.result);
+    return answer;
+  };
+}
+
+function prepare(seen: Seen, list: EndpointList, maxAgeMs: number): Prepared {
+  const head = `${JSON.stringify(list).slice(0, -1)},"ageMs":`;
+  // Weak, since the age differs. Equal lists have equal tags at every agent, whatever the reasons for missing regions.
+  const hash = createHash("sha1")
+    .update(JSON.stringify([list.complete, list.endpoints]))
+    .digest("base64url");
+  return {
+    seen,
+    app: list.app,
+    result: list.result,
+    maxAgeMs,
+    head,
+    headBytes: Buffer.byteLength(head),
+    etag: `W/"${hash}"`,
+  };
+}
+
+function answerOf(
+  { seen, app, result, maxAgeMs, head, headBytes, etag }: Prepared,
+  nowMs: number,
+  known: string | undefined,
+): DirectAnswer {
+  const ageMs = seen.ageMs(nowMs);
+  const age = String(ageMs);
+  if (ageMs > maxAgeMs && result !== "unknown") {
+    const missing = [{ region: "(some)", reason: `the last word is ${age} ms old` }];
+    const json = JSON.stringify({ app, result: "unknown", complete: false, missing, ageMs });
+    return { status: PLACEMENT_STATUS.unknown, json, bytes: Buffer.byteLength(json) };
+  }
+  const json = `${head}${age}}`;
+  const bytes = headBytes + age.length + 1;
+  if (result !== "found") return { status: PLACEMENT_STATUS[result], json, bytes };
+  if (known?.includes(etag.slice(2)) === true || known === "*")
+    return { status: 304, json: "", bytes: 0, headers: ["ETag", etag, AGE_HEADER, age] };
+  return { status: 200, json, bytes, headers: ["ETag", etag] };
+}
+
+/** Reads the raw headers, because creating an object of them would take a tenth of the request's time. */
+function ifNoneMatch({ rawHeaders }: IncomingMessage): string | undefined {
+  for (let i = 0; i < rawHeaders.length; i += 2) {
+    const name = rawHeaders[i] ?? "";
+    if (name.length === 13 && name.toLowerCase() === "if-none-match") return rawHeaders[i + 1];
+  }
+  return undefined;
+}

@@ -1,0 +1,11 @@
+/** Connects a view to the world, in both tiers: its links over WebSockets, and the routes that format it. */
+export { addEndpointsRoute, endpointsOperation } from "./endpoints-route.js";
+export { requestAny } from "./links/any-agent.js";
+export { connectToRegions, connectToRouters } from "./links/connect.js";
+export { LINK_PATH, linkSocket } from "./links/link-socket.js";
+export { PLACEMENT_STATUS, resolveOptions } from "./resolve-options.js";
+export { settled } from "./settled.js";
+export { systemClock } from "./system-clock.js";
+export { streamWatch } from "./watch/watch-routes.js";
+export { watchSocket } from "./watch/watch-socket.js";
+export { Watches } from "./watch/watches.js";

@@ -1,0 +1,104 @@
+/** Opens the connections of links: a WebSocket, or polling if the agent has none to offer. */
+import { socketOptions } from "@patina/api";
+import { messageOf } from "@patina/base";
+import type { Channel, ChannelEvents, Connect, FleetPart, LinkReply, LinkRequest, RegionPart } from "@patina/view";
+import { WebSocket } from "ws";
+import { Frames } from "./frames.js";
+import { LINK_PATH } from "./link-socket.js";
+import { type PolledAgent, PollingChannel } from "./polling-channel.js";
+import { polledRegion, polledRouter } from "./released-routes.js";
+
+/** An agent of an earlier release has no such route, and a full one takes no further socket. */
+const POLLED_STATUSES: ReadonlySet<number> = new Set([404, 429]);
+/** One app in all its regions. */
+const MESSAGE_BYTES_MAX = 256 << 20;
+
+export const connectToRegions: Connect<RegionPart> = (api, events) => new SocketChannel(api, events, polledRegion);
+export const connectToRouters: Connect<FleetPart> = (api, events) => new SocketChannel(api, events, polledRouter);
+
+class SocketChannel<Part> implements Channel {
+  readonly #events: ChannelEvents<Part>;
+  /** Requests from before the handshake has ended. The link closes a connection that stays silent. */
+  #early: LinkRequest[] = [];
+  #send: (request: LinkRequest) => void = (request) => void this.#early.push(request);
+  #close: (() => void) | undefined;
+  #isClosed = false;
+
+  constructor(api: string, events: ChannelEvents<Part>, polled: (api: string) => PolledAgent<Part>) {
+    this.#events = events;
+    this.#open(api, () => new PollingChannel(polled(api), events)).catch((thrown: unknown) =>
+      this.#fail(messageOf(thrown)),
+    );
+  }
+
+  send(request: LinkRequest): void {
+    this.#send(request);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#close?.();
+  }
+
+  async #open(api: string, poll: () => Channel): Promise<void> {
+    const options = await socketOptions(api);
+    if (this.#isClosed) return;
+    const url = api.replace(/^http/, "ws").replace(/\/$/, "") + LINK_PATH;
+    const socket = new WebSocket(url, { ...options, perMessageDeflate: false, maxPayload: MESSAGE_BYTES_MAX });
+    const drop = (): void =>
+      void socket
+        .removeAllListeners()
+        .on("error", () => undefined)
+        .terminate();
+    this.#close = drop;
+    socket.on("error", (error) => this.#fail(`it does not answer: ${error.message}`));
+    socket.on("close", () => this.#fail("it closed the connection"));
+    socket.on("message", (data: Buffer) => this.#onMessage(data.toString()));
+    socket.on("open", () => {
+      const frames = new Frames((text) => socket.send(text));
+      this.#use((request) => frames.add(JSON.stringify(request)));
+    });
+    socket.on("unexpected-response", (_request, response) => {
+      const { statusCode = 0 } = response;
+      if (!POLLED_STATUSES.has(statusCode))
+        return void detailOf(response).then((why) => this.#fail(`it answered ${statusCode}${why}`));
+      drop();
+      const polling = poll();
+      this.#close = () => polling.close();
+      this.#use((request) => polling.send(request));
+    });
+  }
+
+  #use(send: (request: LinkRequest) => void): void {
+    this.#send = send;
+    for (const request of this.#early.splice(0)) send(request);
+  }
+
+  #onMessage(text: string): void {
+    let replies: LinkReply<Part>[];
+    try {
+      replies = JSON.parse(`[${text.replaceAll("\n", ",")}]`) as LinkReply<Part>[];
+    } catch {
+      return this.#fail("it sent text that is not JSON");
+    }
+    if (replies.some((reply) => typeof reply !== "object" || reply === null))
+      return this.#fail("it sent no reply of a link");
+    for (const reply of replies) if (!this.#isClosed) this.#events.onReply(reply);
+  }
+
+  #fail(reason: string): void {
+    if (this.#isClosed) return;
+    this.close();
+    this.#events.onClosed(reason);
+  }
+}
+
+/** The reason in a problem document, such as a refused certificate. */
+async function detailOf(response: AsyncIterable<Buffer>): Promise<string> {
+  try {
+    for await (const first of response) return `: ${(JSON.parse(first.toString()) as { detail: string }).detail}`;
+  } catch {
+    // The status alone has to do.
+  }
+  return "";
+}

@@ -1,0 +1,25 @@
+/** Joins the lines of one moment into one WebSocket message, since each message costs a system call at both ends. */
+
+/** A longer frame is sent at once. */
+const FRAME_CHARS = 64 << 10;
+
+export class Frames {
+  readonly #send: (text: string) => void;
+  #text = "";
+
+  constructor(send: (text: string) => void) {
+    this.#send = send;
+  }
+
+  add(line: string): void {
+    if (this.#text === "") queueMicrotask(() => this.flush());
+    this.#text += this.#text === "" ? line : `\n${line}`;
+    if (this.#text.length >= FRAME_CHARS) this.flush();
+  }
+
+  flush(): void {
+    const text = this.#text;
+    this.#text = "";
+    if (text !== "") this.#send(text);
+  }
+}

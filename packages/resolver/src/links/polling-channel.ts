@@ -1,0 +1,143 @@
+/**
+ * Stands in for the link of an agent that has none: it reads the followed apps over HTTP, in turn. The ages stay true, and changes come
+ * later than on a link.
+ */
+import { asAppError, messageOf } from "@patina/base";
+import { monotonicMs } from "@patina/system";
+import type { AgentStatus, AppReply, Channel, ChannelEvents, LinkReply, LinkRequest, Question } from "@patina/view";
+import pLimit from "p-limit";
+
+/** The routes of an earlier release. Each throws `agent-unreachable`, or the agent's error. */
+export interface PolledAgent<Part> {
+  status(): Promise<Omit<AgentStatus, "lag_ms">>;
+  read(app: string, asked: PolledQuestion): Promise<{ readonly part: Part; readonly waited?: boolean | undefined }>;
+  /** Every app, and then every change. An undefined reply only shows that the stream is alive. */
+  all?(signal: AbortSignal): AsyncIterable<LinkReply<Part> | undefined>;
+}
+
+export interface PolledQuestion extends Pick<Question, "wait" | "wait_ms"> {
+  readonly without?: string | undefined;
+}
+
+interface Polled {
+  readMs: number;
+  text: string | undefined;
+}
+
+/** Requests at a time: for questions, and as many for followed apps. */
+const REQUESTS_MAX = 8;
+/** Apps that are read after each question of the link. Further ones wait for the next. */
+const POLLED_MAX = 128;
+const POLL_EVERY_MS = 250;
+
+export class PollingChannel<Part> implements Channel {
+  readonly #agent: PolledAgent<Part>;
+  readonly #events: ChannelEvents<Part>;
+  readonly #asking = pLimit(REQUESTS_MAX);
+  readonly #polling = pLimit(REQUESTS_MAX);
+  /** The app that was read longest ago comes first. */
+  readonly #followed = new Map<string, Polled>();
+  #all: { readonly over: AbortController; heardMs: number } | undefined;
+  #without: string | undefined;
+  #isClosed = false;
+
+  constructor(agent: PolledAgent<Part>, events: ChannelEvents<Part>) {
+    this.#agent = agent;
+    this.#events = events;
+  }
+
+  send(request: LinkRequest): void {
+    if ("ask" in request) this.#guard(this.#answer(request));
+    else if ("follow" in request) {
+      this.#followed.set(request.follow, { readMs: monotonicMs(), text: undefined });
+      this.#guard(this.#polling(async () => this.#poll(request.follow)));
+    } else if ("drop" in request) this.#followed.delete(request.drop);
+    else if ("all" in request) this.#followAll(request.all);
+    else this.#without = request.without;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#all?.over.abort();
+    for (const limit of [this.#asking, this.#polling]) limit.clearQueue();
+  }
+
+  #guard(work: Promise<unknown>): void {
+    work.catch((thrown: unknown) => {
+      if (this.#isClosed) return;
+      this.close();
+      this.#events.onClosed(messageOf(thrown));
+    });
+  }
+
+  #reply(reply: LinkReply<Part>): void {
+    if (!this.#isClosed) this.#events.onReply(reply);
+  }
+
+  async #answer({ ask, apps = [], ...wait }: Question): Promise<void> {
+    const reading = Promise.all(apps.map(async (app) => this.#asking(async () => this.#read(app, wait))));
+    const [status, read] = await Promise.all([this.#agent.status(), reading]);
+    const nowMs = monotonicMs();
+    const [oldest] = this.#followed.values();
+    const lagMs = Math.ceil(nowMs - Math.min(oldest?.readMs ?? nowMs, this.#all?.heardMs ?? nowMs));
+    const waited = read.find((it) => it.waited !== undefined)?.waited;
+    const replies = read.map(({ reply }) => reply);
+    this.#reply({
+      answered: ask,
+      ...status,
+      lag_ms: lagMs,
+      apps: replies,
+      ...(waited === undefined ? {} : { waited }),
+    });
+    if (this.#polling.activeCount + this.#polling.pendingCount > 0) return;
+    for (const [app, { readMs }] of this.#followed) {
+      if (nowMs - readMs < POLL_EVERY_MS || this.#polling.activeCount + this.#polling.pendingCount >= POLLED_MAX) break;
+      this.#guard(this.#polling(async () => this.#poll(app)));
+    }
+  }
+
+  async #poll(app: string): Promise<void> {
+    const [before, readMs] = [this.#followed.get(app), monotonicMs()];
+    if (before === undefined) return;
+    const { reply } = await this.#read(app, {});
+    if (this.#followed.get(app) !== before) return; // It was dropped meanwhile.
+    const text = JSON.stringify(reply);
+    this.#followed.delete(app);
+    this.#followed.set(app, { readMs, text });
+    if (text !== before.text) this.#reply(reply);
+  }
+
+  /** An error of one app is that app's failure. Throws if the agent does not answer. */
+  async #read(app: string, wait: PolledQuestion): Promise<{ reply: AppReply<Part>; waited?: boolean | undefined }> {
+    try {
+      const { part, waited } = await this.#agent.read(app, { ...wait, without: this.#without });
+      return { reply: { app, part }, waited };
+    } catch (thrown) {
+      const error = asAppError(thrown);
+      if (error.code === "agent-unreachable") throw error;
+      return { reply: { app, failure: error.message } };
+    }
+  }
+
+  #followAll(isAll: boolean): void {
+    this.#all?.over.abort();
+    const all = (this.#all = isAll ? { over: new AbortController(), heardMs: monotonicMs() } : undefined);
+    if (all === undefined) return;
+    const follow = async (): Promise<void> => {
+      for await (const reply of this.#agent.all?.(all.over.signal) ?? []) {
+        all.heardMs = monotonicMs();
+        // Followed apps are polled. Two ways for one app could overtake each other.
+        const polled = reply !== undefined && "app" in reply ? this.#followed.get(reply.app) : undefined;
+        if (reply !== undefined && polled?.text === undefined) this.#reply(reply);
+      }
+      throw new Error("it ended its stream of all apps");
+    };
+    this.#guard(
+      follow().catch((thrown: unknown) => {
+        if (this.#all !== all) return;
+        if (asAppError(thrown).code !== "bad-request") throw thrown;
+        this.#all = undefined; // The first release cannot list all machines. Its followed apps still work.
+      }),
+    );
+  }
+}

@@ -1,0 +1,105 @@
+/** What a link needs, from the HTTP routes that every release has. */
+import { errorOf, PatinaClient } from "@patina/api";
+import type { Placement, RegionState } from "@patina/router";
+import { defaultViewConfig, type FleetPart, type LinkReply, type RegionPart } from "@patina/view";
+import type { PolledAgent } from "./polling-channel.js";
+
+/** Longer than a router takes to ask its regions. */
+const TIMEOUT_MS = 3000;
+/** More would make a large app's every change slow, so those are only read when the usual page is not enough. */
+const PAGE = 1000;
+
+interface InstancesDocument extends RegionPart {
+  readonly waited?: boolean;
+  readonly code?: string;
+}
+
+interface CatalogLine extends Pick<RegionPart, "hosts" | "moves" | "left_out"> {
+  readonly generation?: number;
+  readonly app?: string;
+  readonly instances?: RegionPart["machines"];
+  readonly synced?: true;
+}
+
+export function polledRegion(api: string): PolledAgent<RegionPart> {
+  const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
+  const instances = async (app: string, query: Record<string, string>): Promise<InstancesDocument> =>
+    client.request(`/v1/apps/${encodeURIComponent(app)}/instances?${new URLSearchParams(query).toString()}`, {
+      accept: [404],
+    });
+  return {
+    async status() {
+      const [{ generation }, isReady] = await Promise.all([
+        client.request<{ generation: number }>("/v1/border"),
+        readinessOf(client),
+      ]);
+      return isReady ? { generation } : { generation, behind: true };
+    },
+    async read(app, { wait, wait_ms: waitMs = 0 }) {
+      const waiting = wait === undefined ? {} : { wait, wait_ms: String(waitMs) };
+      const first = await instances(app, { limit: String(PAGE), ...waiting });
+      const document =
+        first.left_out === undefined
+          ? first
+          : await instances(app, { limit: String(defaultViewConfig.appMachinesMax) });
+      const { code, generation, class: cls, machines } = document;
+      if (code === "app-absent") return { part: { generation, class: null, machines: [] }, waited: first.waited };
+      if (code !== undefined) throw errorOf(document, `${api} answered ${code}`);
+      return {
+        part: { generation, class: cls, machines, ...only(document, ["hosts", "moves", "left_out", "age_ms"]) },
+        waited: first.waited,
+      };
+    },
+    async *all(signal): AsyncGenerator<LinkReply<RegionPart> | undefined> {
+      let generation = 0;
+      for await (const line of client.events("/v1/catalog", { timeoutMs: 0, signal }) as AsyncIterable<CatalogLine>) {
+        const { app, instances: machines, synced } = line;
+        generation = line.generation ?? generation;
+        // The stream has no classes. The index has them, so here one only says that the region has the app.
+        const part = { generation, class: machines ? ("serving" as const) : null, machines: machines ?? [] };
+        if (app !== undefined) yield { app, part: { ...part, ...only(line, ["hosts", "moves", "left_out"]) } };
+        else yield synced ? { whole: true } : undefined;
+      }
+    },
+  };
+}
+
+export function polledRouter(api: string): PolledAgent<FleetPart> {
+  const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
+  return {
+    async status() {
+      const listing = client.request<{ regions: readonly RegionState[] }>("/v1/regions");
+      const [listed, isReady] = await Promise.all([listing, readinessOf(client)]);
+      const regions = listed.regions.map(({ region, location }) =>
+        location === undefined ? { region } : { region, location },
+      );
+      return { generation: 0, regions, ...(isReady ? {} : { behind: true }) };
+    },
+    async read(app, { without }) {
+      const path = `/v1/apps/${encodeURIComponent(app)}/placement`;
+      const placement = await client.request<Placement | object>(path, { accept: [404, 503] });
+      if (!("result" in placement)) throw errorOf(placement, `${api} answered without a result or a reason`);
+      const { regions, missing, complete } = placement;
+      const isOther = ({ region }: { readonly region: string }): boolean => region !== without;
+      const isBlind = !complete && missing.length === 0 && regions.every(({ leftOut }) => leftOut === undefined);
+      return {
+        part: {
+          regions: regions.filter(isOther),
+          missing: missing.filter(isOther),
+          ...(isBlind ? { blind: true } : {}),
+        },
+      };
+    },
+  };
+}
+
+async function readinessOf(client: PatinaClient): Promise<boolean> {
+  return (await client.request<{ ready: boolean }>("/readyz", { accept: [503] })).ready;
+}
+
+function only<T extends object, K extends keyof T>(document: T, keys: readonly K[]): Pick<T, K> {
+  return Object.fromEntries(keys.flatMap((key) => (document[key] === undefined ? [] : [[key, document[key]]]))) as Pick<
+    T,
+    K
+  >;
+}

@@ -1,0 +1,62 @@
+/** One agent of a region that serves its feed on a real socket, and a router that follows it. Only the rows are in memory. */
+import { type Port, serveApi } from "@patina/api";
+import { defaultRouterConfig, Fib, type InstanceRow, NOTHING_OFF } from "@patina/router";
+import { systemNow } from "@patina/system";
+import { defaultLinkConfig, defaultViewConfig, Feed, type Router, startRouter } from "@patina/view";
+import { Hono } from "hono";
+import { connectToRegions } from "../links/connect.js";
+import { LINK_PATH, linkSocket } from "../links/link-socket.js";
+import { systemClock as clock } from "../system-clock.js";
+
+export interface ServedRegion {
+  readonly router: Router;
+  readonly server: Port;
+  /** Sets an app's machines, and adds it to the index. */
+  readonly place: (app: string, machines: readonly InstanceRow[]) => void;
+  readonly close: () => Promise<void>;
+}
+
+export async function serveRegion(): Promise<ServedRegion> {
+  const [fib, byApp] = [new Fib(), new Map<string, readonly InstanceRow[]>()];
+  const replyOf = (app: string): string =>
+    JSON.stringify({
+      app,
+      part: { generation: 1, class: byApp.has(app) ? "serving" : null, machines: byApp.get(app) ?? [] },
+    });
+  const feed = new Feed({
+    clock,
+    appsMax: Infinity,
+    source: { replyOf, status: () => ({ generation: 1, lag_ms: 0 }) },
+  });
+  const server = await serveApi(
+    new Hono(),
+    { host: "127.0.0.1", port: 0 },
+    { sockets: new Map([[LINK_PATH, linkSocket(feed)]]) },
+  );
+  const iad = { region: "iad", generation: 1, apps: 0, apis: [`http://127.0.0.1:${server.port}`] };
+  const router = startRouter({
+    clock,
+    config: defaultRouterConfig,
+    linkConfig: defaultLinkConfig,
+    viewConfig: defaultViewConfig,
+    connect: connectToRegions,
+    map: () => ({ fib, regions: new Map([["iad", { ...iad, heartbeatMs: systemNow().wallMs }]]), complete: true }),
+    switches: () => NOTHING_OFF,
+    onCorrection: () => undefined,
+  });
+  return {
+    router,
+    server,
+    place: (app, machines) => {
+      byApp.set(app, machines);
+      feed.changed(app);
+      if (fib.lookup(app).length > 0) return;
+      fib.set(app, [{ region: "iad", class: "serving", generation: 1, highWater: 1n }]);
+      router.source.onRoutes(app);
+    },
+    close: async () => {
+      router.close();
+      await server.close();
+    },
+  };
+}

@@ -1,0 +1,71 @@
+/** The catalog over a change of agents, long silences and its limit. */
+import { defaultEndpointRules as rules } from "@patina/endpoints";
+import { beforeEach, expect, test } from "vitest";
+import { SmallFleet } from "../testing/small-fleet.js";
+import { Catalog } from "./catalog.js";
+
+const KEEP_MS = 20_000;
+let fleet: SmallFleet;
+let catalog: Catalog;
+
+beforeEach(async () => {
+  fleet = new SmallFleet();
+  fleet.addRegion("iad", 2);
+  fleet.addRegion("fra", 1);
+  for (const app of ["a", "b"]) fleet.place("iad", app, app);
+  fleet.place("fra", "c", "c");
+  catalog = new Catalog({ clock: fleet.clock, rules, keepMs: KEEP_MS, machinesMax: 4 });
+  fleet.addRouter().links.onRegion((region, link) => catalog.setRegion(region, link));
+  expect(catalog.regions("loading")).toEqual(["iad", "fra"]);
+  await fleet.clock.run(100);
+});
+
+test("an app that ends while the link changes its agent is removed", async () => {
+  expect([catalog.regions("known"), catalog.apps()]).toEqual([
+    ["iad", "fra"],
+    ["a", "b", "c"],
+  ]);
+  fleet.set("frozen", "iad-1");
+  fleet.place("iad", "a");
+  await fleet.clock.run(2000);
+  expect(catalog.apps()).toEqual(["b", "c"]);
+});
+
+test("a silent region keeps its machines for a while, then counts as lost, and returns whole", async () => {
+  fleet.set("down", "fra-1");
+  await fleet.clock.run(KEEP_MS - 1000);
+  expect([catalog.apps().length, Math.round(catalog.ageMs("c") / 1000), catalog.ageMs("a")]).toEqual([3, 19, 0]);
+  await fleet.clock.run(2000);
+  expect([catalog.apps().length, catalog.gaps(), catalog.regions("lost")]).toEqual([
+    2,
+    ["region fra (fra-1: refused)"],
+    ["fra"],
+  ]);
+  fleet.set("running", "fra-1");
+  await fleet.clock.run(3000);
+  expect([catalog.apps(), catalog.gaps()]).toEqual([["a", "b", "c"], []]);
+});
+
+test("a region beyond the limit is refused, gives its room back, and is tried again later", async () => {
+  fleet.place("fra", "c", "c", "d", "e");
+  await fleet.clock.run(1000);
+  expect(catalog.gaps()).toEqual([expect.stringContaining("takes 4 machines")]);
+  fleet.place("iad", "x", "x", "y");
+  await fleet.clock.run(1000);
+  expect(catalog.apps()).toEqual(["a", "b", "x"]);
+  for (const [region, app] of [
+    ["iad", "x"],
+    ["fra", "c"],
+  ] as const)
+    fleet.place(region, app, app);
+  await fleet.clock.run(60_000);
+  expect(catalog.apps()).toEqual(["a", "b", "c", "x"]);
+});
+
+test("versions grow although the clock goes back", async () => {
+  const before = catalog.version("b");
+  fleet.clock.now = () => ({ wallMs: 1, monotonicMs: fleet.clock.monotonicMs() });
+  fleet.place("iad", "b", "z");
+  await fleet.clock.run(100);
+  expect(catalog.version("b")).toBeGreaterThan(before);
+});

@@ -1,0 +1,229 @@
+/**
+ * Lists the machines of all apps, for tools that ask for everything at once. It lets the links follow every app, and has no machines
+ * of its own.
+ *
+ *   loading ──every app has arrived──► known ──silent for keepMs──► lost        Any state becomes `known` once every app has arrived.
+ *      └──failed──► unknown ──keepMs after the start──┘
+ */
+import { type EndpointRules, type ListedMachine, listMachines, type RegionMachines } from "@patina/endpoints";
+import { appNamed, AppNames } from "@patina/router";
+import type { Cancel, Clock } from "../clock.js";
+import { machinesIn, type RegionLink } from "../sources/region-answers.js";
+
+export const defaultCatalogLimits = {
+  /** A region that would exceed this is refused, and ages like a silent one. */
+  machinesMax: 200_000,
+  /** In one answer to Prometheus. */
+  targetsMax: 50_000,
+} as const;
+
+export interface CatalogOptions {
+  readonly clock: Clock;
+  readonly rules: EndpointRules;
+  /** How long a silent region keeps its machines. */
+  readonly keepMs: number;
+  readonly machinesMax: number;
+}
+
+export type Standing = "loading" | "unknown" | "known" | "lost";
+
+interface Region {
+  readonly link: RegionLink;
+  readonly addedMs: number;
+  /** The machines of each app, and the apps that have more than an agent sends. */
+  readonly sizes: Map<string, number>;
+  readonly cutOff: Set<string>;
+  standing: Standing;
+  /** When it was refused for its size. */
+  refusedMs: number | undefined;
+}
+
+interface App {
+  readonly version: number;
+  /** Computed when it is first read. */
+  machines?: readonly ListedMachine[];
+}
+
+const LOOK_EVERY_MS = 500;
+/** A region that is too large would send all its machines again for nothing. */
+const RETRY_TOO_MANY_MS = 60_000;
+
+export class Catalog {
+  readonly #options: CatalogOptions;
+  readonly #regions = new Map<string, Region>();
+  readonly #apps = new Map<string, App>();
+  readonly #names = new AppNames();
+  readonly #followers = new Set<(app: string) => void>();
+  #cancelLook: Cancel | undefined;
+  #size = 0;
+  #version: number;
+
+  constructor(options: CatalogOptions) {
+    this.#options = options;
+    this.#version = Math.max(1, Math.floor(options.clock.now().wallMs));
+    this.#look();
+  }
+
+  /** Grows with every change, and over a restart, since it follows the clock in milliseconds. */
+  version(app?: string): number {
+    return (app === undefined ? undefined : this.#apps.get(app)?.version) ?? this.#version;
+  }
+
+  /** All regions, or those with these standings. */
+  regions(...standings: readonly Standing[]): string[] {
+    return [...this.#regions]
+      .filter(([, it]) => standings.length === 0 || standings.includes(it.standing))
+      .map(([name]) => name);
+  }
+
+  apps(): string[] {
+    return [...this.#apps.keys()].sort();
+  }
+
+  /** The app for a caller that ignores case. */
+  appNamed(name: string): string {
+    const lower = name.toLowerCase();
+    return appNamed(name, this.#apps.has(lower), this.#names.spellingsOf(lower));
+  }
+
+  /** Sorted by region and id, because Traefik pairs two answers by position. With a region, as if there were no others. */
+  machines(app: string, region?: string): readonly ListedMachine[] {
+    const known = this.#apps.get(app);
+    if (known === undefined) return [];
+    const list = (): ListedMachine[] => {
+      const parts = [...this.#regions].flatMap(([name, it]) =>
+        it.sizes.has(app) ? (partOf(name, it, app) ?? []) : [],
+      );
+      return listMachines(parts, this.#options.rules, region).sort(
+        (a, b) => compare(a.region, b.region) || compare(a.id, b.id),
+      );
+    };
+    return region === undefined ? (known.machines ??= list()) : list();
+  }
+
+  /** The longest silence of a region that has this app, or any app. */
+  ageMs(app?: string): number {
+    let ageMs = 0;
+    for (const { link, sizes } of this.#regions.values()) {
+      if (link.failure === undefined || !(app === undefined ? sizes.size > 0 : sizes.has(app))) continue;
+      ageMs = Math.max(ageMs, Math.ceil(this.#options.clock.monotonicMs() - link.mirror.currentAtMs));
+    }
+    return ageMs;
+  }
+
+  /** What the answers lack, in words. */
+  gaps(): string[] {
+    return [...this.#regions].flatMap(([name, region]) => [
+      ...(isListed(region) ? [] : [`region ${name} (${this.#whyMissing(region)})`]),
+      ...[...region.cutOff].map((app) => `some machines of ${app} in ${name} (too many)`),
+    ]);
+  }
+
+  /** The listener is also called with the name in lower case when an app with capitals changes. */
+  follow(onChanged: (app: string) => void): void {
+    this.#followers.add(onChanged);
+  }
+
+  /** Without a link, the region is removed. */
+  setRegion(name: string, link: RegionLink | undefined): void {
+    const before = this.#regions.get(name);
+    if (before !== undefined) this.#setStanding(name, before, "lost");
+    this.#regions.delete(name);
+    if (link === undefined) return;
+    const addedMs = this.#options.clock.monotonicMs();
+    const region: Region = {
+      link,
+      addedMs,
+      sizes: new Map(),
+      cutOff: new Set(),
+      standing: "loading",
+      refusedMs: undefined,
+    };
+    this.#regions.set(name, region);
+    const isPresent = (): boolean => this.#regions.get(name) === region;
+    link.mirror.onChanged((app) => (isPresent() && isListed(region) ? this.#take(name, region, app) : undefined));
+    link.onStanding(() => (isPresent() ? this.#judge(name, region) : undefined));
+    link.followAll(true);
+  }
+
+  close(): void {
+    this.#cancelLook?.();
+  }
+
+  #look(): void {
+    for (const [name, region] of this.#regions) this.#judge(name, region);
+    this.#cancelLook = this.#options.clock.after(LOOK_EVERY_MS, () => this.#look());
+  }
+
+  #judge(name: string, region: Region): void {
+    const { clock, keepMs } = this.#options;
+    const { link, addedMs, standing, refusedMs } = region;
+    const nowMs = clock.monotonicMs();
+    if (refusedMs !== undefined && nowMs - refusedMs < RETRY_TOO_MANY_MS) return;
+    region.refusedMs = undefined;
+    link.followAll(true);
+    const isLost = link.failure !== undefined && nowMs - Math.max(addedMs, link.mirror.currentAtMs) > keepMs;
+    if (isLost && link.mirror.isWhole) for (const isAll of [false, true]) link.followAll(isAll); // It has to send everything again.
+    if (isLost) this.#setStanding(name, region, "lost");
+    else if (link.mirror.isWhole) this.#setStanding(name, region, "known");
+    else if (standing === "loading" && (link.failure !== undefined || link.isBehind))
+      this.#setStanding(name, region, "unknown");
+  }
+
+  #setStanding(name: string, region: Region, standing: Standing): void {
+    const wasListed = isListed(region);
+    region.standing = standing;
+    if (isListed(region) === wasListed) return;
+    for (const app of [...(wasListed ? region.sizes.keys() : region.link.mirror.apps())]) this.#take(name, region, app);
+  }
+
+  #take(name: string, region: Region, app: string): void {
+    const { clock, machinesMax } = this.#options;
+    const part = isListed(region) ? partOf(name, region, app) : undefined;
+    if (part === undefined && !region.sizes.has(app)) return;
+    this.#size += (part?.instances.length ?? 0) - (region.sizes.get(app) ?? 0);
+    if (part === undefined) region.sizes.delete(app);
+    else region.sizes.set(app, part.instances.length);
+    if (part?.leftOut === undefined) region.cutOff.delete(app);
+    else region.cutOff.add(app);
+    this.#noteChange(app, part !== undefined || [...this.#regions.values()].some(({ sizes }) => sizes.has(app)));
+    if (part === undefined || this.#size <= machinesMax) return;
+    region.refusedMs = clock.monotonicMs();
+    this.#setStanding(name, region, region.refusedMs - region.addedMs > this.#options.keepMs ? "lost" : "unknown");
+    region.link.followAll(false);
+  }
+
+  #noteChange(app: string, isThere: boolean): void {
+    this.#version = Math.max(this.#version + 1, Math.floor(this.#options.clock.now().wallMs));
+    if (isThere !== this.#apps.has(app)) this.#names.set(app, isThere);
+    if (isThere) this.#apps.set(app, { version: this.#version });
+    else this.#apps.delete(app);
+    for (const name of new Set([app, app.toLowerCase()])) for (const onChanged of this.#followers) onChanged(name);
+  }
+
+  #whyMissing({ link, refusedMs }: Region): string {
+    if (refusedMs === undefined) return link.failure ?? "its agents are still catching up";
+    return `the catalog takes ${this.#options.machinesMax} machines: let the tools ask each region's own agents`;
+  }
+}
+
+function isListed({ standing }: Region): boolean {
+  return standing === "known" || standing === "loading";
+}
+
+/** Undefined for an app without machines and moves. */
+function partOf(
+  region: string,
+  { link }: Region,
+  app: string,
+): (RegionMachines & { readonly leftOut?: number }) | undefined {
+  const part = link.mirror.get(app)?.part;
+  if (part === undefined) return undefined;
+  const { machines, ...more } = machinesIn(part);
+  const instances = machines.filter(({ state }) => state !== "destroyed");
+  return instances.length === 0 && more.moves === undefined ? undefined : { ...more, region, instances };
+}
+
+function compare(a: string, b: string): number {
+  return a < b ? -1 : Number(a > b);
+}

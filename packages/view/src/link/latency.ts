@@ -1,0 +1,24 @@
+/** The recent round trips of a link. */
+
+const SAMPLES_MAX = 64;
+/** Fewer make no percentile. */
+const SAMPLES_MIN = 8;
+/** Sorting costs more than the rest of a question. */
+const SORT_EVERY = 8;
+
+export class Latency {
+  readonly #samples: number[] = [];
+  #next = 0;
+  /** The shortest tells the distance, whatever the load. Undefined before the first answer. */
+  shortestMs: number | undefined;
+  p95Ms: number | undefined;
+
+  note(ms: number): void {
+    this.#samples[this.#next] = ms;
+    this.#next = (this.#next + 1) % SAMPLES_MAX;
+    if (this.#next % SORT_EVERY !== 0 && this.#samples.length > SAMPLES_MIN) return;
+    const sorted = this.#samples.toSorted((a, b) => a - b);
+    [this.shortestMs] = sorted;
+    if (sorted.length >= SAMPLES_MIN) this.p95Ms = sorted[Math.ceil(sorted.length * 0.95) - 1];
+  }
+}

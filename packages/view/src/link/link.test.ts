@@ -1,0 +1,161 @@
+/** A router's link to a region whose agents freeze, fail, lag and are replaced. */
+import { must } from "@patina/base";
+import { beforeEach, expect, test } from "vitest";
+import type { Router } from "../sources/router.js";
+import { idsOf, type RegionAgent, SmallFleet } from "../testing/small-fleet.js";
+
+let fleet: SmallFleet;
+let agents: RegionAgent[];
+let router: Router;
+
+beforeEach(async () => {
+  fleet = new SmallFleet();
+  agents = fleet.addRegion("iad", 5);
+  fleet.place("iad", "web", "a");
+  router = fleet.addRouter();
+  await fleet.seen(router.view, "web");
+});
+
+const web = () => router.view.peek("web");
+const agent = (n: number): RegionAgent => must(agents[n - 1], "an agent");
+const ALL = ["iad-1", "iad-2", "iad-3", "iad-4", "iad-5"];
+
+test("a change arrives without a question, within one way's delay", async () => {
+  await fleet.clock.run(100);
+  fleet.place("iad", "web", "a", "b");
+  await fleet.clock.run(6);
+  expect(idsOf(web())).toEqual(["a", "b"]);
+});
+
+test("changes of apps that nobody follows send nothing, also after an app was dropped", async () => {
+  await fleet.clock.run(1_000_000);
+  for (const { sent } of agents) sent.length = 0;
+  for (let n = 0; n < 1000; n++) for (const app of ["web", `other-${n}`]) fleet.place("iad", app, String(n));
+  await fleet.clock.run(1000);
+  expect([
+    router.view.size,
+    agents.flatMap(({ sent }) => sent).filter((line) => !line.startsWith('{"answered"')),
+  ]).toEqual([0, []]);
+});
+
+test.each([0, 100, 200, 299])(
+  "a frozen agent is left within a second and a half, %i ms into a ping's pause",
+  async (ms) => {
+    await fleet.clock.run(3000 + ms);
+    fleet.set("frozen", "iad-1");
+    fleet.place("iad", "web", "b");
+    await fleet.clock.run(1500);
+    expect([idsOf(web()), web().placement.complete]).toEqual([["b"], true]);
+  },
+);
+
+test("a question does not wait for a frozen agent, and a short pause does not move the followed apps", async () => {
+  await fleet.clock.run(5000);
+  fleet.set("frozen", "iad-1");
+  fleet.place("iad", "web", "b");
+  const beganMs = fleet.clock.monotonicMs();
+  expect(await fleet.resolve(router, "web")).toMatchObject({ regions: [{ grade: "live", instances: [{ id: "b" }] }] });
+  expect(fleet.clock.monotonicMs() - beganMs).toBeLessThan(50);
+  fleet.set("running", "iad-1");
+  await fleet.clock.run(5000);
+  expect([idsOf(web()), agent(2).sent.filter((line) => line.startsWith('{"app"'))]).toEqual([["b"], []]);
+});
+
+test("a question brings a change that the agent has held back", async () => {
+  await fleet.clock.run(100);
+  fleet.place("iad", "web", "b");
+  await fleet.clock.run(1);
+  fleet.place("iad", "web", "c"); // The agent rests after the first change.
+  expect(idsOf({ placement: await fleet.resolve(router, "web") })).toEqual(["c"]);
+});
+
+test("the last of five agents is found while the others are frozen", async () => {
+  fleet.set("frozen", ...ALL.slice(0, 4));
+  fleet.place("iad", "web", "b");
+  await fleet.clock.run(4000);
+  expect(idsOf(web())).toEqual(["b"]);
+});
+
+test("a silent region keeps its machines with their age for ten minutes, and is live again when it answers", async () => {
+  fleet.set("frozen", ...ALL);
+  await fleet.clock.run(60_000);
+  expect(web().placement).toMatchObject({ complete: false, regions: [{ source: "kept" }], endpoints: [{ id: "a" }] });
+  expect(web().ageMs(fleet.clock.monotonicMs())).toBeGreaterThan(59_000);
+  await fleet.clock.run(541_000);
+  expect([web().placement.regions[0]?.source, idsOf(web())]).toEqual(["index", undefined]);
+  fleet.set("running", ...ALL);
+  await fleet.clock.run(3000);
+  expect(web().placement).toMatchObject({ complete: true, regions: [{ grade: "live" }] });
+});
+
+test("a silent region is skipped while another one answers, and asked while it is the only one", async () => {
+  fleet.addRegion("fra", 1);
+  for (const region of ["iad", "fra"]) fleet.place(region, "both", region);
+  fleet.set("frozen", ...ALL);
+  await fleet.clock.run(5000);
+  const tookMs = async (app: string): Promise<number> => {
+    const beganMs = fleet.clock.monotonicMs();
+    expect((await fleet.resolve(router, app)).missing).toMatchObject([{ region: "iad" }]);
+    return fleet.clock.monotonicMs() - beganMs;
+  };
+  expect([(await tookMs("both")) < 50, (await tookMs("web")) >= 1000]).toEqual([true, true]);
+});
+
+test("a region that has come back is asked at once, although its link has failed", async () => {
+  fleet.place("iad", "new", "n");
+  fleet.set("down", ...ALL);
+  await fleet.clock.run(30_000);
+  fleet.set("running", ...ALL);
+  await fleet.clock.run(60);
+  expect(idsOf(await fleet.seen(router.view, "new"))).toEqual(["n"]);
+});
+
+test("an agent that has not caught up counts only while no other answers", async () => {
+  agent(1).isBehind = true;
+  expect((await fleet.resolve(router, "web")).regions).toMatchObject([{ grade: "live" }]);
+  fleet.set("down", ...ALL.slice(1));
+  await fleet.clock.run(5000);
+  expect((await fleet.resolve(router, "web")).regions).toMatchObject([{ grade: "stale", instances: [{}] }]);
+  expect(web().placement.regions).toMatchObject([{ grade: "stale", source: "region" }]);
+});
+
+test("agents and machines of a generation that was rolled back are not believed", async () => {
+  fleet.regions.set("iad", { ...must(fleet.regions.get("iad"), "iad"), generation: 2 });
+  expect(await fleet.resolve(router, "web", { maxAgeMs: 60_000 })).toMatchObject({ regions: [{ source: "index" }] });
+  await fleet.clock.run(1000);
+  expect(idsOf(web())).toBeUndefined();
+  agent(3).generation = 2;
+  await fleet.clock.run(5000);
+  expect(idsOf(web())).toEqual(["a"]);
+});
+
+test("an agent that its region no longer names is left", async () => {
+  const state = must(fleet.regions.get("iad"), "iad");
+  fleet.regions.set("iad", { ...state, apis: ["iad-4"] });
+  await fleet.clock.run(1000);
+  fleet.place("iad", "web", "b");
+  await fleet.clock.run(100);
+  expect([idsOf(web()), agent(4).sent.at(-1)]).toEqual([["b"], expect.any(String)]);
+});
+
+test("a write that never arrives leaves the answer unknown, and the link working", async () => {
+  const placement = await fleet.resolve(router, "nobody", { wait: { origin: "o", version: 1 } });
+  expect(placement).toMatchObject({ result: "unknown", hasWaited: false });
+  expect(router.links.to("iad").failure).toBeUndefined();
+});
+
+test("a placement from the view is given again until it changes, or is too old", async () => {
+  await fleet.clock.run(1000);
+  const recall = () => must(router.resolver.recall("web", { maxAgeMs: 500 }), "a placement");
+  const agesOf = ({ agesAt }: ReturnType<typeof recall>) => agesAt(fleet.clock.monotonicMs());
+  const first = recall();
+  await fleet.clock.run(5000);
+  expect(agesOf(first)).toEqual([expect.any(Number)]);
+  fleet.place("iad", "web", "b");
+  await fleet.clock.run(50);
+  const second = recall();
+  fleet.set("frozen", ...ALL);
+  expect([agesOf(first), agesOf(second)?.length]).toEqual([undefined, 1]);
+  await fleet.clock.run(600);
+  expect(agesOf(second)).toBeUndefined();
+});

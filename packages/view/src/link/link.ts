@@ -1,0 +1,354 @@
+/**
+ * The way to one cluster: from a router to a region, or from a worker to the routers. One agent, the primary, sends the followed apps.
+ * Questions go to it first, and to another agent as well if it is late. Their answers are all that the link knows of the agents'
+ * health, so every caller gains from every other's experience.
+ *
+ *   no primary ──an agent answers──► primary ──closed, or silent while another answers──► the next one
+ *        └──a question ends without any answer──► failed, until any agent answers
+ */
+import type { Cancel, Clock } from "../clock.js";
+import type { LinkConfig } from "../config.js";
+import { Latency } from "./latency.js";
+import type { Answer, AppReply, Connect, KnownPlace, LinkReply } from "./messages.js";
+import { type Held, Mirror, type MirrorOptions } from "./mirror.js";
+import { Peer, type PeerEvents } from "./peer.js";
+import { type Caller, Round, type Told } from "./round.js";
+
+export interface LinkOptions<Part> extends Omit<MirrorOptions<Part>, "resumingMax"> {
+  readonly clock: Clock;
+  readonly config: LinkConfig;
+  readonly connect: Connect<Part>;
+  /** The cluster's agents, the preferred one first. */
+  readonly agents: () => readonly string[];
+  /** An agent of an earlier generation has been replaced, and is not believed. */
+  readonly generation?: () => number;
+  /** False if a late agent is waited for. */
+  readonly mayHedge?: () => boolean;
+  /** An app's state has arrived. */
+  readonly onUpdate?: (() => void) | undefined;
+  readonly onRegions?: (regions: readonly KnownPlace[]) => void;
+}
+
+/** The part of a question's deadline that an agent may spend waiting for a write. */
+const WAIT_SHARE = 0.8;
+
+export class Link<Part> {
+  readonly mirror: Mirror<Part>;
+  readonly #options: LinkOptions<Part>;
+  readonly #peers = new Map<string, Peer<Part>>();
+  readonly #rounds = new Map<number, Round<Part>>();
+  readonly #latency = new Latency();
+  readonly #listeners = new Set<() => void>();
+  readonly #events: PeerEvents<Part> = {
+    onReply: (peer, reply) => this.#onReply(peer, reply),
+    onClosed: (peer, reason) => this.#fail(peer, reason),
+  };
+  #primary: Peer<Part> | undefined;
+  #callers: Caller<Part>[] = [];
+  #asked = 0;
+  #cancelPing: Cancel | undefined;
+  #isIdle = true;
+  #isClosed = false;
+  #failure: string | undefined;
+  #failedMs = -Infinity;
+  #isSilent = false;
+
+  constructor(options: LinkOptions<Part>) {
+    this.#options = options;
+    this.mirror = new Mirror({ ...options, resumingMax: options.config.resumingMax });
+  }
+
+  /** Why no agent answers; undefined while one does, and before the first question. */
+  get failure(): string | undefined {
+    return this.#failure;
+  }
+
+  /** The link has failed by timeouts, so a question would take its whole deadline. */
+  get isSilent(): boolean {
+    return this.#failure !== undefined && this.#isSilent;
+  }
+
+  /** Its agent has not caught up, and no other answers. */
+  get isBehind(): boolean {
+    return this.#primary?.isBehind === true;
+  }
+
+  /** Undefined before the first answer. */
+  get rttMs(): number | undefined {
+    return this.#latency.shortestMs;
+  }
+
+  /** Calls the listener when the link fails or recovers, and when all apps have arrived. */
+  onStanding(listener: () => void): void {
+    this.#listeners.add(listener);
+  }
+
+  /** The agents, the most promising first. */
+  agents(): string[] {
+    return this.#inOrder().map(({ api }) => api);
+  }
+
+  follow(app: string, kept?: Parameters<Mirror<Part>["follow"]>[2]): void {
+    this.mirror.follow(app, this.#options.clock.monotonicMs(), kept);
+    this.wake();
+    // The agents may be back, and a refusal takes no time.
+    if (kept === undefined && this.#failure !== undefined && !this.#isSilent)
+      this.ask(undefined, () => this.mirror.tell(app));
+  }
+
+  /** Whether the app's first word may still come. */
+  isAwaited({ part, failure, atMs }: Readonly<Held<Part>>): boolean {
+    const mayAnswer = this.#failure === undefined || (!this.#isSilent && atMs > this.#failedMs);
+    return part === undefined && failure === undefined && mayAnswer;
+  }
+
+  /** Why the app's changes do not arrive; undefined while they do, and during a short move to another agent. */
+  whyStale({ failure, staleSinceMs }: Readonly<Held<Part>>, nowMs: number): string | undefined {
+    const isOverdue = staleSinceMs !== undefined && nowMs - staleSinceMs > this.#options.config.failAfterMs;
+    return this.#failure ?? failure ?? (isOverdue ? "no agent has confirmed it yet" : undefined);
+  }
+
+  followAll(isAll: boolean): void {
+    this.mirror.followAll(isAll);
+    this.wake();
+  }
+
+  /** Connects an idle link, or checks its agent. */
+  wake(): void {
+    if (!this.#isIdle) return;
+    this.#isIdle = false;
+    this.#pingAfter(0);
+  }
+
+  /** Gets the app's state as it is now. `done` is never called before this returns. */
+  ask(app: string | undefined, done: Caller<Part>["done"], wait?: string): void {
+    const { clock, config } = this.#options;
+    this.wake();
+    if (wait !== undefined) {
+      const waiting = { wait, wait_ms: Math.floor(config.askTimeoutMs * WAIT_SHARE) };
+      clock.after(0, () => this.#begin(new Round(++this.#asked, [{ app, done }], waiting)));
+    } else if (this.#callers.push({ app, done }) === 1) clock.after(0, () => this.#askCallers());
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#cancelPing?.();
+    this.#rest();
+    for (const round of this.#rounds.values()) this.#end(round, () => ({ failure: "this agent is stopping" }));
+  }
+
+  #askCallers(): void {
+    const { askAppsMax } = this.#options.config;
+    const callers = this.#callers;
+    this.#callers = [];
+    for (let at = 0; at < callers.length; at += askAppsMax)
+      this.#begin(new Round(++this.#asked, callers.slice(at, at + askAppsMax)));
+  }
+
+  #pingAfter(ms: number): void {
+    this.#cancelPing?.();
+    this.#cancelPing = this.#isClosed ? undefined : this.#options.clock.after(ms, () => this.#ping());
+  }
+
+  #ping(): void {
+    const { clock, config } = this.#options;
+    const nowMs = clock.monotonicMs();
+    for (const peer of this.#peers.values()) {
+      const isDead = peer.owesMs(nowMs) > config.closeAfterMs && nowMs - peer.heardMs > config.closeAfterMs;
+      if (isDead) this.#fail(peer, "it does not answer");
+    }
+    this.#isIdle = !this.mirror.isInUse && this.#rounds.size === 0 && this.#callers.length === 0;
+    const pauseMs = this.#isIdle ? config.idlePingEveryMs : config.pingEveryMs;
+    if (pauseMs === undefined) return this.#rest();
+    this.#pingAfter(pauseMs);
+    this.#begin(new Round(++this.#asked, []));
+  }
+
+  #rest(): void {
+    for (const peer of this.#peers.values()) peer.close();
+    this.#setPrimary(undefined);
+    this.#failure = undefined;
+  }
+
+  #begin(round: Round<Part>): void {
+    const { clock, config } = this.#options;
+    if (this.#isClosed) return this.#end(round, () => ({ failure: "this agent is stopping" }));
+    this.#leaveUnlisted();
+    this.#rounds.set(round.question.ask, round);
+    // A thread that was blocked runs its timers first, although the answer may have arrived.
+    round.cancelDeadline = clock.after(config.askTimeoutMs, () => clock.after(0, () => this.#giveUp(round)));
+    this.#askNext(round);
+  }
+
+  /** An agent that its cluster no longer names may be cut off from it. */
+  #leaveUnlisted(): void {
+    const listed = this.#options.agents();
+    for (const [api, peer] of this.#peers) {
+      if (listed.includes(api)) continue;
+      this.#peers.delete(api);
+      this.#fail(peer, "its cluster no longer names it");
+    }
+  }
+
+  #inOrder(): Peer<Part>[] {
+    const peers = this.#options.agents().map((api) => {
+      const peer = this.#peers.get(api) ?? new Peer<Part>(api);
+      this.#peers.set(api, peer);
+      return peer;
+    });
+    const first = (peer: Peer<Part>): number => Number(peer === this.#primary);
+    return peers.sort((a, b) => first(b) - first(a) || Math.sign(a.failedMs - b.failedMs) || 0);
+  }
+
+  #askNext(round: Round<Part>): void {
+    const { clock, config, connect, mayHedge } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const untried = round.tried.size < config.attemptsMax ? this.#inOrder().filter((it) => !round.tried.has(it)) : [];
+    const peer = untried.find((it) => it.mayBeAsked(nowMs, round.callers.length > 0, config));
+    if (peer === undefined) {
+      if (round.open.size > 0) return;
+      round.reasons.push(...untried.slice(0, config.attemptsMax).map(({ api, failure }) => `${api}: ${failure}`));
+      return this.#giveUp(round);
+    }
+    const hedgeMs = this.#hedgeMs();
+    const isLate = peer.owesMs(nowMs) > hedgeMs && nowMs - peer.heardMs > hedgeMs;
+    round.tried.add(peer);
+    round.open.add(peer);
+    peer.open(connect, this.#events);
+    peer.ask(round.question, nowMs);
+    round.cancelHedge?.();
+    // Without hedging, the link's own questions still find out that an agent is silent.
+    if (round.callers.length > 0 && mayHedge?.() === false) return;
+    round.cancelHedge = clock.after(isLate ? 0 : hedgeMs, () => this.#askNext(round));
+  }
+
+  #hedgeMs(): number {
+    const { hedgeMs, hedgeMinMs, askTimeoutMs } = this.#options.config;
+    const { p95Ms, shortestMs = 0 } = this.#latency;
+    const usualMs = p95Ms === undefined ? hedgeMs + shortestMs : p95Ms * 1.5;
+    return Math.min(Math.max(usualMs, hedgeMinMs), askTimeoutMs / 2);
+  }
+
+  #onReply(peer: Peer<Part>, reply: LinkReply<Part>): void {
+    const nowMs = (peer.heardMs = this.#options.clock.monotonicMs());
+    if ("answered" in reply) return this.#onAnswer(peer, reply, nowMs);
+    if (peer !== this.#primary) return;
+    if ("app" in reply) {
+      this.#options.onUpdate?.();
+      this.mirror.take(reply, nowMs);
+    } else if ("whole" in reply) {
+      this.mirror.takeWhole();
+      this.#tell();
+    }
+  }
+
+  #onAnswer(peer: Peer<Part>, answer: Answer<Part>, nowMs: number): void {
+    const asked = peer.takeAnswered(answer.answered);
+    if (asked === undefined) return;
+    const wanted = this.#options.generation?.() ?? 0;
+    if (answer.generation < wanted) {
+      return this.#fail(peer, `it answered from generation ${answer.generation}, which ${wanted} has replaced`);
+    }
+    const round = this.#rounds.get(answer.answered);
+    // The time of a wait does not show the distance, and a round that has ended may have been one.
+    if (asked.isTypical && round !== undefined && round.question.wait === undefined)
+      this.#latency.note(nowMs - asked.sentMs);
+    if (answer.regions !== undefined) this.#options.onRegions?.(answer.regions);
+    peer.isBehind = answer.behind === true;
+    if (!peer.isBehind) peer.noteFit();
+    if (peer === this.#primary || (!peer.isBehind && this.#wantsAnother(nowMs)))
+      this.#trust(peer, answer, asked.sentMs);
+    if (round?.open.has(peer) !== true) return;
+    if (answer.failure === undefined && !peer.isBehind) return this.#deliver(round, peer, answer);
+    if (answer.failure === undefined) round.secondBest ??= { peer, answer, sentMs: asked.sentMs };
+    round.giveUpOn(peer, answer.failure ?? "it has not caught up");
+    this.#askNext(round);
+  }
+
+  #wantsAnother(nowMs: number): boolean {
+    return this.#primary?.isBehind === true || !this.#isHeard(nowMs, this.#options.config.leaveAfterMs);
+  }
+
+  /** Whether there is a primary that owes nothing, or has spoken within this time and a round trip. */
+  #isHeard(nowMs: number, withinMs: number): boolean {
+    const primary = this.#primary;
+    if (primary === undefined) return false;
+    const patienceMs = withinMs + (this.rttMs ?? 0);
+    // An idle link hears nothing for seconds, so the silence counts from its first open question.
+    const silentMs = Math.min(nowMs - primary.heardMs, primary.owesMs(nowMs) + this.#options.config.pingEveryMs);
+    return silentMs <= patienceMs;
+  }
+
+  #trust(peer: Peer<Part>, { lag_ms: lagMs }: Answer<Part>, sentMs: number): void {
+    if (peer !== this.#primary) {
+      const former = this.#primary;
+      this.#setPrimary(peer);
+      // Closing ends its followed apps.
+      if (former !== undefined) this.#fail(former, former.isBehind ? "it has not caught up" : "it does not answer");
+    }
+    this.mirror.currentAtMs = Math.max(this.mirror.currentAtMs, sentMs - lagMs);
+    if (this.#failure === undefined) return;
+    this.#failure = undefined;
+    this.#tell();
+  }
+
+  #setPrimary(peer: Peer<Part> | undefined): void {
+    if (this.#primary !== undefined) this.mirror.detach();
+    this.#primary = peer;
+    if (peer !== undefined) this.mirror.attach((request) => peer.send(request));
+  }
+
+  #fail(peer: Peer<Part>, reason: string): void {
+    peer.fail(reason, this.#options.clock.monotonicMs());
+    if (peer === this.#primary) {
+      this.#setPrimary(undefined);
+      this.#pingAfter(0);
+    }
+    for (const round of [...this.#rounds.values()]) if (round.giveUpOn(peer, reason)) this.#askNext(round);
+  }
+
+  #deliver(round: Round<Part>, peer: Peer<Part>, answer: Answer<Part>): void {
+    const sent = new Map(answer.apps?.map((reply) => [reply.app, reply]));
+    const replyOf = (app: string): AppReply<Part> | undefined => {
+      const held = peer === this.#primary ? this.mirror.get(app) : undefined;
+      if (sent.has(app) || held === undefined) return sent.get(app);
+      return held.failure === undefined && held.part ? { app, part: held.part } : { app, failure: held.failure ?? "" };
+    };
+    const { api } = peer;
+    this.#end(round, (app) => ({ api, reply: app === undefined ? app : replyOf(app), waited: answer.waited }));
+  }
+
+  #giveUp(round: Round<Part>): void {
+    if (!this.#rounds.has(round.question.ask)) return;
+    const { clock, config } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const isLate = round.open.size > 0;
+    for (const peer of [...round.open]) {
+      peer.failedMs = nowMs;
+      round.giveUpOn(peer, `no answer within ${config.askTimeoutMs} ms`);
+    }
+    const { secondBest } = round;
+    if (secondBest !== undefined) {
+      const { peer, answer, sentMs } = secondBest;
+      if (peer.isOpen && !this.#isHeard(nowMs, config.leaveAfterMs)) this.#trust(peer, answer, sentMs);
+      return this.#deliver(round, peer, answer);
+    }
+    const failure = round.reasons.join("; ") || "no agent address is known for it";
+    const isNews = this.#failure === undefined;
+    if (!this.#isHeard(nowMs, config.failAfterMs))
+      [this.#failure, this.#failedMs, this.#isSilent] = [failure, nowMs, isLate];
+    if (isNews && this.#failure !== undefined) this.#tell();
+    this.#end(round, () => ({ failure }));
+  }
+
+  #end(round: Round<Part>, toldOf: (app: string | undefined) => Told<Part>): void {
+    this.#rounds.delete(round.question.ask);
+    round.stopTimers();
+    round.open.clear();
+    for (const { app, done } of round.callers) done(toldOf(app));
+  }
+
+  #tell(): void {
+    for (const listener of this.#listeners) listener();
+  }
+}

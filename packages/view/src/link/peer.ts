@@ -1,0 +1,86 @@
+/** One agent at the other end of a link: its connection, the questions that it owes, and its last failure. */
+import type { LinkConfig } from "../config.js";
+import type { Channel, Connect, LinkReply, LinkRequest, Question } from "./messages.js";
+
+export interface PeerEvents<Part> {
+  onReply(peer: Peer<Part>, reply: LinkReply<Part>): void;
+  onClosed(peer: Peer<Part>, reason: string): void;
+}
+
+export class Peer<Part> {
+  readonly api: string;
+  /** When each open question was sent, the oldest first. */
+  readonly #sentMs = new Map<number, number>();
+  #channel: Channel | undefined;
+  /** The time of a connection's first answer includes its handshakes. */
+  #hasAnswered = false;
+  #failures = 0;
+  #closedMs = -Infinity;
+  heardMs = -Infinity;
+  /** When it last failed or was late. Agents are tried in this order, so that each gets its turn. */
+  failedMs = -Infinity;
+  failure = "not asked yet";
+  isBehind = false;
+
+  constructor(api: string) {
+    this.api = api;
+  }
+
+  get isOpen(): boolean {
+    return this.#channel !== undefined;
+  }
+
+  /** How long its oldest open question has waited. */
+  owesMs(nowMs: number): number {
+    const [oldestMs = nowMs] = this.#sentMs.values();
+    return nowMs - oldestMs;
+  }
+
+  mayBeAsked(nowMs: number, isUrgent: boolean, { redialMinMs, redialMaxMs }: LinkConfig): boolean {
+    const pauseMs = isUrgent ? redialMinMs : Math.min(redialMaxMs, redialMinMs * 2 ** this.#failures);
+    return this.isOpen || nowMs - this.#closedMs >= pauseMs;
+  }
+
+  open(connect: Connect<Part>, events: PeerEvents<Part>): void {
+    this.#channel ??= connect(this.api, {
+      onReply: (reply) => events.onReply(this, reply),
+      onClosed: (reason) => events.onClosed(this, reason),
+    });
+  }
+
+  send(request: LinkRequest): void {
+    this.#channel?.send(request);
+  }
+
+  ask(question: Question, nowMs: number): void {
+    this.#sentMs.set(question.ask, nowMs);
+    this.send(question);
+  }
+
+  /** Undefined for a question that it was not asked. */
+  takeAnswered(ask: number): { readonly sentMs: number; readonly isTypical: boolean } | undefined {
+    const sentMs = this.#sentMs.get(ask);
+    if (sentMs === undefined) return undefined;
+    const isTypical = this.#hasAnswered;
+    this.#sentMs.delete(ask);
+    this.#hasAnswered = true;
+    return { sentMs, isTypical };
+  }
+
+  noteFit(): void {
+    [this.#failures, this.failedMs] = [0, -Infinity];
+  }
+
+  fail(reason: string, nowMs: number): void {
+    this.close();
+    this.#failures++;
+    [this.failure, this.failedMs, this.#closedMs] = [reason, nowMs, nowMs];
+  }
+
+  close(): void {
+    this.#channel?.close();
+    this.#channel = undefined;
+    this.#hasAnswered = false;
+    this.#sentMs.clear();
+  }
+}

@@ -1,0 +1,157 @@
+/** A router's links, one for each region of its map, and the changes of the map that concern many apps at once. */
+import {
+  gradeOf,
+  isPartial,
+  type Location,
+  type RouterConfig,
+  type RouterView,
+  rttRank,
+  type Switches,
+} from "@patina/router";
+import type { Cancel, Clock } from "../clock.js";
+import type { LinkConfig } from "../config.js";
+import { Link } from "../link/link.js";
+import type { Connect, RegionPart } from "../link/messages.js";
+import { type RegionLink, sizeOfRegionPart } from "./region-answers.js";
+
+export interface RegionLinksOptions {
+  readonly clock: Clock;
+  readonly config: RouterConfig;
+  readonly linkConfig: LinkConfig;
+  readonly connect: Connect<RegionPart>;
+  readonly map: () => Omit<RouterView, "rttMs">;
+  readonly switches: () => Switches;
+  readonly onUpdate?: () => void;
+}
+
+interface Linked {
+  readonly link: RegionLink;
+  /** As texts, to notice changes: where the region is found, and what orders it among the others. */
+  whereabouts: string;
+  rank: string;
+}
+
+const LOOK_EVERY_MS = 250;
+
+export class RegionLinks {
+  readonly #options: RegionLinksOptions;
+  readonly #linked = new Map<string, Linked>();
+  readonly #appListeners = new Set<(app: string | undefined) => void>();
+  readonly #regionListeners = new Set<(region: string, link: RegionLink | undefined) => void>();
+  #doubts = "";
+  #places = "";
+  #cancelLook: Cancel | undefined;
+  /** Grows whenever a plan may come out differently, although the app's routes are the same. */
+  edition = 0;
+  /** The same object until a region comes, goes or moves. */
+  locations: ReadonlyMap<string, Location | undefined> = new Map();
+
+  constructor(options: RegionLinksOptions) {
+    this.#options = options;
+  }
+
+  /** The map, with the links' round trips. */
+  get view(): RouterView {
+    return { ...this.#options.map(), rttMs: (region) => this.#linked.get(region)?.link.rttMs };
+  }
+
+  all(): Map<string, RegionLink> {
+    return new Map([...this.#linked].map(([region, { link }]) => [region, link]));
+  }
+
+  /** For a region of the map. */
+  to(region: string): RegionLink {
+    return (this.#linked.get(region) ?? this.#add(region)).link;
+  }
+
+  /** Undefined for a region that is not in the map. */
+  find(region: string): RegionLink | undefined {
+    return this.#linked.get(region)?.link ?? (this.#options.map().regions.has(region) ? this.to(region) : undefined);
+  }
+
+  /** See `ViewSource.onChanged`. */
+  onChanged(listener: (app: string | undefined) => void): void {
+    this.#appListeners.add(listener);
+  }
+
+  /** Calls the listener for each region that there is or that comes, and without a link when it goes. */
+  onRegion(listener: (region: string, link: RegionLink | undefined) => void): void {
+    this.#regionListeners.add(listener);
+    for (const [region, { link }] of this.#linked) listener(region, link);
+  }
+
+  /** Compares the links with the map: now, and from then on four times a second. */
+  look(): void {
+    const { clock, config, switches } = this.#options;
+    this.#cancelLook?.();
+    this.#cancelLook = clock.after(LOOK_EVERY_MS, () => this.look());
+    const [view, now] = [this.view, clock.now()];
+    const regions = new Set([...view.regions.keys(), ...(view.expected ?? [])]);
+    for (const [region, { link }] of this.#linked) if (!regions.has(region)) this.#remove(region, link);
+    const doubts = [view.complete, switches().features.join()];
+    for (const region of regions) {
+      const state = view.regions.get(region);
+      const { grade } = gradeOf(state, now, config);
+      const linked = this.#linked.get(region) ?? this.#add(region);
+      const whereabouts = JSON.stringify([state?.generation, state?.apis, grade === "fresh"]);
+      if (whereabouts !== linked.whereabouts && state !== undefined) linked.link.ask(undefined, () => undefined);
+      const rank = JSON.stringify([state?.generation, grade, rttRank(linked.link.rttMs)]);
+      if (rank !== linked.rank) this.#outdate(linked.link);
+      Object.assign(linked, { whereabouts, rank });
+      doubts.push(region, state !== undefined, grade === "fresh" && !isPartial(view, region));
+    }
+    this.#noteDoubts(doubts.join());
+    const places = [...view.regions].map(([region, { location }]) => [region, location] as const);
+    if (JSON.stringify(places) === this.#places) return;
+    [this.#places, this.locations] = [JSON.stringify(places), new Map(places)];
+    for (const { link } of this.#linked.values()) this.#outdate(link);
+  }
+
+  close(): void {
+    this.#cancelLook?.();
+    for (const { link } of this.#linked.values()) link.close();
+  }
+
+  #noteDoubts(doubts: string): void {
+    if (doubts === this.#doubts) return;
+    this.#doubts = doubts;
+    this.edition++;
+    this.#tell(undefined);
+  }
+
+  #add(region: string): Linked {
+    const { clock, linkConfig: config, connect, map, switches, onUpdate } = this.#options;
+    const link: RegionLink = new Link({
+      clock,
+      config,
+      connect,
+      onUpdate,
+      sizeOf: sizeOfRegionPart,
+      agents: () => map().regions.get(region)?.apis ?? [],
+      generation: () => map().regions.get(region)?.generation ?? 0,
+      mayHedge: () => !switches().features.includes("hedge"),
+    });
+    link.mirror.onChanged((app) => this.#tell(app));
+    link.onStanding(() => this.#outdate(link));
+    const linked = { link, whereabouts: "", rank: "" };
+    this.#linked.set(region, linked);
+    for (const listener of this.#regionListeners) listener(region, link);
+    return linked;
+  }
+
+  #remove(region: string, link: RegionLink): void {
+    this.#linked.delete(region);
+    for (const listener of this.#regionListeners) listener(region, undefined);
+    this.#outdate(link);
+    link.close();
+  }
+
+  #outdate(link: RegionLink): void {
+    this.edition++;
+    for (const app of link.mirror.apps()) this.#tell(app);
+  }
+
+  #tell(app: string | undefined): void {
+    for (const listener of this.#appListeners) listener(app);
+  }
+}

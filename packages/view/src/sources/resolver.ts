@@ -1,0 +1,153 @@
+/**
+ * Answers `/placement` at a router. Without `max_age` it asks every region of the plan now, which for a followed app is a few bytes each
+ * way. With `max_age` it takes what the view has, as long as that is young enough.
+ */
+import { appNameProblem, asAppError } from "@patina/base";
+import {
+  type Ask,
+  type Correction,
+  correctionsOf,
+  mergeAnswers,
+  type Placement,
+  type Plan,
+  type RegionAnswer,
+  type ResolveOptions,
+  type RouterConfig,
+} from "@patina/router";
+import type { Clock } from "../clock.js";
+import type { Seen, View } from "../view.js";
+import { answerOf, unreachable } from "./region-answers.js";
+import type { RegionLinks } from "./region-links.js";
+import type { RouterSource } from "./router-source.js";
+
+export interface Resolved {
+  readonly placement: Placement;
+  readonly corrections: readonly Correction[];
+}
+
+/** A placement from the view alone. It can be given again with new ages. */
+export interface Recalled {
+  readonly placement: Placement;
+  /** The present ages of its regions; undefined once it is outdated or too old. */
+  readonly agesAt: (nowMs: number) => number[] | undefined;
+}
+
+export interface ResolverOptions {
+  readonly clock: Clock;
+  readonly config: RouterConfig;
+  readonly links: RegionLinks;
+  readonly source: RouterSource;
+  readonly view: View;
+  readonly onAsked?: (outcome: string, tookMs: number) => void;
+}
+
+export class Resolver {
+  readonly #options: ResolverOptions;
+
+  constructor(options: ResolverOptions) {
+    this.#options = options;
+  }
+
+  /** Undefined if a region has to be asked, or the index answers. */
+  recall(app: string, options: ResolveOptions): Recalled | undefined {
+    const { clock, links, source } = this.#options;
+    const plan = source.plan(app, options);
+    const seen = plan.keptMaxMs > 0 && plan.unasked.length === 0 ? this.#follow(plan) : undefined;
+    const answers = plan.asks.flatMap((ask) => this.#recall(plan, ask) ?? []);
+    if (seen === undefined || answers.length < plan.asks.length) return undefined;
+    if (answers.some((answer) => answer.outcome !== "here" || answer.isBehind === true)) return undefined;
+    const placement = mergeAnswers(plan, answers, clock.now());
+    const { edition } = links;
+    const parts = placement.regions
+      .map(({ region }) => links.to(region).mirror)
+      .map((it) => [it, it.get(app)] as const);
+    const agesAt = (nowMs: number): number[] | undefined => {
+      if (!seen.isCurrent(nowMs) || links.edition !== edition) return undefined;
+      const ages = parts.map(([mirror, held]) => (held === undefined ? Infinity : mirror.ageMs(held, nowMs)));
+      return ages.every((ageMs) => ageMs <= plan.keptMaxMs) ? ages : undefined;
+    };
+    return placement.regions.every((it) => it.source === "kept") ? { placement, agesAt } : undefined;
+  }
+
+  /** Throws `too-many`. */
+  resolve(app: string, options: ResolveOptions, done: (resolved: Resolved) => void): void {
+    const { clock, source, view } = this.#options;
+    const plan = source.plan(app, options);
+    const leave = view.admitWaiting();
+    const finish = (answers: readonly RegionAnswer[]): void => {
+      leave();
+      done({ placement: mergeAnswers(plan, answers, clock.now()), corrections: correctionsOf(plan, answers) });
+    };
+    this.#follow(plan);
+    this.#askAll(plan, plan.asks, (answers) => {
+      if (answers.some(({ outcome }) => outcome === "here")) finish(answers);
+      else this.#askAll(plan, plan.fallback, (more) => finish([...answers, ...more]));
+    });
+  }
+
+  /** A followed app keeps its last known machines when its region falls silent. A full view only costs that. */
+  #follow({ app, asks }: Plan): Seen | undefined {
+    if (asks.length === 0 || appNameProblem(app) !== undefined) return undefined;
+    try {
+      return this.#options.view.peek(app);
+    } catch (thrown) {
+      if (asAppError(thrown).code !== "too-many") throw thrown;
+      return undefined;
+    }
+  }
+
+  #recall({ app, keptMaxMs }: Plan, { region, generation }: Ask): RegionAnswer | undefined {
+    const link = this.#options.links.to(region);
+    const [held, nowMs] = [link.mirror.get(app), this.#options.clock.monotonicMs()];
+    if (held?.part === undefined || held.part.generation < generation || link.whyStale(held, nowMs) !== undefined)
+      return undefined;
+    const ageMs = link.mirror.ageMs(held, nowMs);
+    return ageMs <= keptMaxMs ? answerOf(region, held.part, ageMs) : undefined;
+  }
+
+  #askAll(plan: Plan, asks: readonly Ask[], done: (answers: readonly RegionAnswer[]) => void): void {
+    const { links } = this.#options;
+    const answers: RegionAnswer[] = [];
+    const take = (answer: RegionAnswer): void => {
+      if (answers.push(answer) === asks.length) done(answers);
+    };
+    if (asks.length === 0) return done(answers);
+    // A silent region would cost its whole deadline. That is only worth it if the caller would get nothing otherwise.
+    const hasOthers = asks.some(({ region }) => !links.to(region).isSilent);
+    for (const ask of asks) {
+      const recalled = plan.keptMaxMs > 0 ? this.#recall(plan, ask) : undefined;
+      const { isSilent, failure = "" } = links.to(ask.region);
+      const skipped = isSilent ? this.#unreachable(plan, ask, `not asked: ${failure}`) : undefined;
+      const isEnough = plan.keptMaxMs > 0 && skipped?.outcome === "unreachable" && skipped.last !== undefined;
+      if (recalled !== undefined) take(recalled);
+      else if (skipped !== undefined && (hasOthers || isEnough)) take(skipped);
+      else this.#ask(plan, ask, take);
+    }
+  }
+
+  #ask(plan: Plan, ask: Ask, take: (answer: RegionAnswer) => void): void {
+    const { clock, links, onAsked } = this.#options;
+    const beganMs = clock.monotonicMs();
+    const wait = plan.wait && `${plan.wait.origin}:${plan.wait.version}`;
+    links.to(ask.region).ask(
+      plan.app,
+      (told) => {
+        const { part, failure = "its agent sent no state" } =
+          told.api === undefined ? { part: undefined, ...told } : (told.reply ?? {});
+        const waited = told.api === undefined ? undefined : told.waited;
+        const answer =
+          part === undefined ? this.#unreachable(plan, ask, failure) : answerOf(ask.region, part, 0, waited);
+        onAsked?.(part === undefined ? "failed" : answer.outcome, clock.monotonicMs() - beganMs);
+        take(answer);
+      },
+      wait,
+    );
+  }
+
+  #unreachable({ app }: Plan, ask: Ask, reason: string): RegionAnswer {
+    const { clock, config, links } = this.#options;
+    const link = links.find(ask.region);
+    if (link === undefined) return { region: ask.region, outcome: "unreachable", reason };
+    return unreachable(ask, reason, link, { app, nowMs: clock.monotonicMs(), keepMs: config.silentKeepMs });
+  }
+}

@@ -1,0 +1,165 @@
+/** Fills a router's view: follows each app in the regions that the map names for it, and merges what they send. */
+import {
+  type Ask,
+  type Correction,
+  correctionsOf,
+  mergeAnswers,
+  type Plan,
+  planResolve,
+  type RegionAnswer,
+  relatedNames,
+  type ResolveOptions,
+  type RouterConfig,
+  type Switches,
+} from "@patina/router";
+import type { Clock } from "../clock.js";
+import type { ViewConfig } from "../config.js";
+import type { Composed, ViewSource } from "../view.js";
+import { ageAt } from "./ages.js";
+import { answerOf, unreachable } from "./region-answers.js";
+import type { RegionLinks } from "./region-links.js";
+
+export interface RouterSourceOptions {
+  readonly clock: Clock;
+  readonly config: RouterConfig;
+  readonly viewConfig: ViewConfig;
+  readonly links: RegionLinks;
+  readonly switches: () => Switches;
+  /** A region has denied a route of the index. */
+  readonly onCorrection: (correction: Correction) => void;
+}
+
+/** What the regions of one app have said so far. */
+interface Heard {
+  readonly answers: RegionAnswer[];
+  readonly awaited: Set<string>;
+  readonly liveAges: ((nowMs: number) => number)[];
+  expiresAtMs: number;
+}
+
+const AWAITED = "its first answer is on its way";
+
+export class RouterSource implements ViewSource {
+  readonly #options: RouterSourceOptions;
+  /** By app, the regions in which it is followed. */
+  readonly #followedIn = new Map<string, readonly string[]>();
+  readonly #listeners = new Set<(app: string | undefined) => void>();
+
+  constructor(options: RouterSourceOptions) {
+    this.#options = options;
+  }
+
+  get machines(): number {
+    return [...this.#options.links.all().values()].reduce((sum, { mirror }) => sum + mirror.machines, 0);
+  }
+
+  get regions(): ViewSource["regions"] {
+    return this.#options.links.locations;
+  }
+
+  onChanged(listener: (app: string | undefined) => void): void {
+    this.#listeners.add(listener);
+    this.#options.links.onChanged(listener);
+  }
+
+  /** Call it when an app's routes have changed. A followed app is followed in its new regions before anybody asks. */
+  onRoutes(app: string): void {
+    const before = this.#followedIn.get(app);
+    if (before !== undefined) {
+      const routed = this.#options.links.view.fib.lookup(app).map(({ region }) => region);
+      this.#followIn(app, routed);
+    }
+    for (const name of [app, ...relatedNames(app)]) for (const listener of this.#listeners) listener(name);
+  }
+
+  plan(app: string, options: ResolveOptions, more: Partial<RouterConfig> = {}): Plan {
+    const { clock, config, links, switches } = this.#options;
+    const { features } = switches();
+    const probes = features.includes("probe") ? { probesMax: 0 } : {};
+    const plan = planResolve(links.view, app, options, clock.now(), { ...config, ...probes, ...more });
+    return features.includes("kept") ? { ...plan, keptMaxMs: 0 } : plan;
+  }
+
+  isKnown(app: string): boolean {
+    return this.#options.links.view.fib.lookup(app).length > 0;
+  }
+
+  isLastKnown(app: string): boolean {
+    const { clock, config, links } = this.#options;
+    const nowMs = clock.monotonicMs();
+    return (this.#followedIn.get(app) ?? []).some((region) => {
+      const link = links.find(region);
+      const held = link?.mirror.get(app);
+      if (link?.failure === undefined || !held?.part?.class) return false;
+      return link.mirror.ageMs(held, nowMs) <= config.silentKeepMs;
+    });
+  }
+
+  drop(app: string): void {
+    this.#followIn(app, []);
+    this.#followedIn.delete(app);
+  }
+
+  compose(app: string): Composed {
+    const { clock, links, viewConfig, onCorrection } = this.#options;
+    const whole = this.plan(app, {}, { instancesMax: viewConfig.appMachinesMax });
+    const heard: Heard = { answers: [], awaited: new Set(), liveAges: [], expiresAtMs: Infinity };
+    for (const ask of whole.asks) this.#hear(app, ask, heard);
+    const isFound = heard.answers.some((it) => it.outcome === "here" || (it.outcome === "unreachable" && it.last));
+    const fallback = isFound || heard.awaited.size > 0 ? [] : whole.fallback;
+    for (const ask of fallback) this.#hear(app, ask, heard);
+    this.#followIn(
+      app,
+      [...whole.asks, ...fallback].map(({ region }) => region),
+    );
+    // Doubts about other regions come and go with every heartbeat of a large fleet, and must not outdate every app each time.
+    const plan = isFound ? { ...whole, fallback: [], missing: [] } : whole;
+    const isTold = ({ region }: Ask): boolean => !heard.awaited.has(region);
+    const missing = [...plan.missing, ...[...heard.awaited].map((region) => ({ region, reason: AWAITED }))];
+    const told = { ...plan, asks: plan.asks.filter(isTold), fallback: plan.fallback.filter(isTold), missing };
+    const now = clock.now();
+    const placement = mergeAnswers(told, heard.answers, now);
+    for (const correction of correctionsOf(told, heard.answers)) onCorrection(correction);
+    return {
+      placement,
+      isPending: heard.awaited.size > 0,
+      isBlind: !plan.complete,
+      names: links.view.fib.names.spellingsOf(app),
+      expiresAtMs: heard.expiresAtMs,
+      ageMs: ageAt(placement.regions, now.monotonicMs, heard.liveAges),
+    };
+  }
+
+  #hear(app: string, ask: Ask, heard: Heard): void {
+    const { clock, config, links, viewConfig } = this.#options;
+    const link = links.to(ask.region);
+    const { mirror } = link;
+    if (mirror.get(app)?.isFollowed !== true) link.follow(app);
+    const [held, nowMs] = [mirror.get(app), clock.monotonicMs()];
+    if (held === undefined) return;
+    const expire = (atMs: number): void => void (heard.expiresAtMs = Math.min(heard.expiresAtMs, atMs));
+    if (link.isAwaited(held) && nowMs < held.atMs + viewConfig.firstWordMs) {
+      heard.awaited.add(ask.region);
+      return expire(held.atMs + viewConfig.firstWordMs);
+    }
+    const reason = link.whyStale(held, nowMs);
+    if (reason === undefined && held.part !== undefined) {
+      heard.answers.push(answerOf(ask.region, held.part, 0));
+      heard.liveAges.push((atMs) => mirror.ageMs(held, atMs));
+      return;
+    }
+    const answer = unreachable(ask, reason ?? "no answer", link, { app, nowMs, keepMs: config.silentKeepMs });
+    heard.answers.push(answer);
+    if (answer.outcome === "unreachable" && answer.last)
+      expire(nowMs + config.silentKeepMs - mirror.ageMs(held, nowMs) + 1);
+  }
+
+  #followIn(app: string, regions: readonly string[]): void {
+    const { links } = this.#options;
+    for (const region of this.#followedIn.get(app) ?? [])
+      if (!regions.includes(region)) links.find(region)?.mirror.drop(app);
+    for (const link of regions.flatMap((region) => links.find(region) ?? []))
+      if (link.mirror.get(app)?.isFollowed !== true) link.follow(app);
+    this.#followedIn.set(app, regions);
+  }
+}

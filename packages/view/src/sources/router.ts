@@ -1,0 +1,41 @@
+/** Assembles the parts with which a router answers: for the agent, and for the simulator. */
+import type { Correction } from "@patina/router";
+import type { ViewConfig } from "../config.js";
+import type { Feed } from "../link/feed.js";
+import { View } from "../view.js";
+import { RegionLinks, type RegionLinksOptions } from "./region-links.js";
+import { Resolver, type ResolverOptions } from "./resolver.js";
+import { RouterFeed } from "./router-feed.js";
+import { RouterSource } from "./router-source.js";
+
+export interface RouterOptions extends RegionLinksOptions, Pick<ResolverOptions, "onAsked"> {
+  readonly viewConfig: ViewConfig;
+  readonly onCorrection: (correction: Correction) => void;
+}
+
+export interface Router {
+  readonly links: RegionLinks;
+  /** Has to be told when an app's routes change. */
+  readonly source: RouterSource;
+  readonly view: View;
+  readonly resolver: Resolver;
+  /** For the links of workers. */
+  readonly feed: Feed;
+  readonly close: () => void;
+}
+
+export function startRouter(options: RouterOptions): Router {
+  const { clock, viewConfig } = options;
+  const links = new RegionLinks(options);
+  const source = new RouterSource({ ...options, links });
+  const view = new View({ clock, config: viewConfig, source });
+  const resolver = new Resolver({ ...options, links, source, view });
+  const { feed } = new RouterFeed({ clock, view, links, appsMax: viewConfig.appsMax });
+  links.look();
+  const close = (): void => {
+    feed.close();
+    view.close();
+    links.close();
+  };
+  return { links, source, view, resolver, feed, close };
+}

@@ -1,0 +1,208 @@
+/**
+ * Fills a worker's view: its own region from its own rows, and all others through a router. Without a router, followed apps stay as last
+ * known, and no other app counts as absent.
+ */
+import type { EndpointRules } from "@patina/endpoints";
+import {
+  joinSpellings,
+  type Location,
+  type Missing,
+  nearestFirst,
+  type PlacedRegion,
+  type Spellings,
+  withEndpoints,
+} from "@patina/router";
+import type { Clock } from "../clock.js";
+import type { LinkConfig, ViewConfig } from "../config.js";
+import { Link } from "../link/link.js";
+import type { AppReply, Connect, FleetPart, KnownPlace, RegionPart } from "../link/messages.js";
+import type { Held } from "../link/mirror.js";
+import type { Composed, ViewSource } from "../view.js";
+import { ageAt, aged } from "./ages.js";
+import { carryOver, type KeptRegion } from "./carry-over.js";
+import { machinesIn } from "./region-answers.js";
+
+export interface OwnRegion {
+  readonly name: string;
+  replyOf(app: string): AppReply<RegionPart>;
+  spellingsOf(lower: string): Spellings | undefined;
+  /** The listener is called with an app or name that may have changed, or with undefined for all. */
+  onChanged(listener: (app: string | undefined) => void): void;
+}
+
+export interface WorkerSourceOptions {
+  readonly clock: Clock;
+  readonly viewConfig: ViewConfig;
+  readonly linkConfig: LinkConfig;
+  readonly connect: Connect<FleetPart>;
+  readonly routers: () => readonly string[];
+  readonly own: OwnRegion;
+  readonly rules: EndpointRules;
+  /** How long other regions keep their machines without any router. */
+  readonly keepMs: number;
+  /** The same for a region that a router cannot reach. */
+  readonly silentKeepMs: number;
+  readonly onUpdate?: () => void;
+}
+
+/** The other regions' share of a `Composed`. */
+interface Far {
+  readonly regions: readonly PlacedRegion[];
+  readonly missing: readonly Missing[];
+  readonly isPending?: boolean;
+  readonly isWhole?: boolean;
+  readonly expiresAtMs: number;
+  readonly liveAge?: (nowMs: number) => number;
+}
+
+/** Stands for the regions that a worker cannot name. */
+export const ALL_OTHERS = "(all others)";
+
+export class WorkerSource implements ViewSource {
+  readonly link: Link<FleetPart>;
+  readonly #options: WorkerSourceOptions;
+  readonly #listeners = new Set<(app: string | undefined) => void>();
+  readonly #dropListeners = new Set<(app: string) => void>();
+  regions: ReadonlyMap<string, Location | undefined>;
+
+  constructor(options: WorkerSourceOptions) {
+    const { clock, linkConfig: config, connect, routers, own } = options;
+    this.#options = options;
+    this.regions = new Map([[own.name, undefined]]);
+    this.link = new Link({
+      clock,
+      config,
+      agents: routers,
+      onUpdate: options.onUpdate,
+      connect: (api, events) => {
+        const channel = connect(api, events);
+        channel.send({ without: own.name });
+        return channel;
+      },
+      sizeOf: ({ regions }) => regions.reduce((sum, { instances }) => sum + instances.length, 0),
+      merge: (next, before) => carryOver(next, before, options),
+      onRegions: (places) => this.setRegions(places),
+    });
+    this.link.mirror.onChanged((app) => this.#tell(app));
+    this.link.onStanding(() => this.#tellAll());
+    own.onChanged((app) => (app === undefined ? this.#tellAll() : this.#tell(app)));
+  }
+
+  get machines(): number {
+    return this.link.mirror.machines;
+  }
+
+  setRegions(places: readonly KnownPlace[]): void {
+    const regions = new Map<string, Location | undefined>([[this.#options.own.name, undefined]]);
+    for (const { region, location } of places) regions.set(region, location);
+    // A router that is still loading must not make a worker forget the regions of its followed apps.
+    if (places.length === 0 || JSON.stringify([...regions]) === JSON.stringify([...this.regions])) return;
+    this.regions = regions;
+    this.#tellAll();
+  }
+
+  onChanged(listener: (app: string | undefined) => void): void {
+    this.#listeners.add(listener);
+  }
+
+  onDropped(listener: (app: string) => void): void {
+    this.#dropListeners.add(listener);
+  }
+
+  isKnown(app: string): boolean {
+    return (this.link.mirror.get(app)?.part?.regions.length ?? 0) > 0;
+  }
+
+  isLastKnown(app: string): boolean {
+    const { clock, linkConfig, keepMs } = this.#options;
+    const held = this.link.mirror.get(app);
+    if (held?.part === undefined || (held.part.regions.length === 0 && held.part.names === undefined)) return false;
+    const ageMs = this.link.mirror.ageMs(held, clock.monotonicMs());
+    return ageMs > linkConfig.failAfterMs && ageMs <= keepMs;
+  }
+
+  drop(app: string): void {
+    this.link.mirror.drop(app);
+    for (const listener of this.#dropListeners) listener(app);
+  }
+
+  compose(app: string): Composed {
+    const { clock, own, rules } = this.#options;
+    if (this.link.mirror.get(app) === undefined) this.link.follow(app);
+    const [held, nowMs] = [this.link.mirror.get(app), clock.monotonicMs()];
+    const far = this.#far(held, nowMs);
+    const { part, failure = "" } = own.replyOf(app);
+    const here = part && placedHere(own.name, part);
+    const regions = nearestFirst([...(here ? [here] : []), ...far.regions], own.name, (it) => this.regions.get(it));
+    const missing = [...(part === undefined ? [{ region: own.name, reason: failure }] : []), ...far.missing];
+    const complete = far.isWhole === true && missing.length === 0 && regions.every((it) => it.leftOut === undefined);
+    const empty = complete ? "absent" : "unknown";
+    const placement = withEndpoints(
+      { app, result: regions.length > 0 ? "found" : empty, complete, regions, missing },
+      rules,
+    );
+    // The own region's machines are current whatever the routers do.
+    const dependsOnRouter = far.regions.length > 0 || regions.length === 0;
+    return {
+      placement,
+      isPending: far.isPending === true,
+      isBlind: far.isWhole !== true,
+      names: joinSpellings(own.spellingsOf(app), held?.part?.names),
+      expiresAtMs: far.expiresAtMs,
+      ageMs: ageAt(regions, nowMs, far.liveAge && dependsOnRouter ? [far.liveAge] : []),
+    };
+  }
+
+  #far(held: Readonly<Held<FleetPart>> | undefined, nowMs: number): Far {
+    const { keepMs, routers, viewConfig } = this.#options;
+    const { mirror } = this.link;
+    const without = (reason: string): Far => ({
+      regions: [],
+      missing: [{ region: ALL_OTHERS, reason }],
+      expiresAtMs: Infinity,
+    });
+    if (held === undefined || routers().length === 0) return without("no global agent is configured");
+    const reason = this.link.whyStale(held, nowMs);
+    if (held.part === undefined) {
+      const untilMs = held.atMs + 2 * viewConfig.firstWordMs;
+      const isPending = this.link.isAwaited(held) && nowMs < untilMs;
+      return {
+        ...without(reason ?? "no router has answered yet"),
+        isPending,
+        expiresAtMs: isPending ? untilMs : Infinity,
+      };
+    }
+    const silentMs = reason === undefined ? 0 : mirror.ageMs(held, nowMs);
+    if (reason !== undefined && silentMs > keepMs) return without(reason);
+    let expiresAtMs = reason === undefined ? Infinity : nowMs + keepMs - silentMs + 1;
+    const regions = held.part.regions.flatMap(({ ageMaxMs = Infinity, ...told }: KeptRegion): PlacedRegion[] => {
+      const region = aged(told, nowMs - held.atMs);
+      if (region.ageMs > ageMaxMs) return [];
+      expiresAtMs = Math.min(expiresAtMs, nowMs + ageMaxMs - region.ageMs + 1);
+      if (reason === undefined || region.source === "index") return [region];
+      return [{ ...region, grade: "stale", source: "kept", ageMs: Math.max(silentMs, region.ageMs), note: reason }];
+    });
+    if (reason !== undefined) return { ...without(reason), regions, expiresAtMs };
+    const { missing, blind } = held.part;
+    return { regions, missing, isWhole: blind !== true, expiresAtMs, liveAge: (atMs) => mirror.ageMs(held, atMs) };
+  }
+
+  #tellAll(): void {
+    for (const app of this.link.mirror.apps()) this.#tell(app);
+  }
+
+  #tell(app: string): void {
+    for (const listener of this.#listeners) listener(app);
+  }
+}
+
+/** Undefined if the region does not have the app. */
+export function placedHere(region: string, part: RegionPart): PlacedRegion | undefined {
+  if (part.class === null) return undefined;
+  const { machines: instances, ...more } = machinesIn(part);
+  const ageMs = part.age_ms ?? 0;
+  const age = ageMs === 0 ? ({ grade: "live", ageMs } as const) : ({ grade: "stale", ageMs, note: BEHIND } as const);
+  return { region, class: part.class, ...age, source: "region", instances, ...more };
+}
+
+const BEHIND = "this agent has not caught up with its region";

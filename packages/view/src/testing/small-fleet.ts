@@ -1,0 +1,230 @@
+/** Regions, a router and a worker in virtual time: the production classes, joined by connections that a test can freeze or refuse. */
+import { must } from "@patina/base";
+import { defaultEndpointRules } from "@patina/endpoints";
+import {
+  defaultRouterConfig,
+  Fib,
+  NOTHING_OFF,
+  type Placement,
+  type RegionState,
+  type ResolveOptions,
+} from "@patina/router";
+import type { Clock } from "../clock.js";
+import { defaultLinkConfig, defaultViewConfig, routerLinkConfig, type ViewConfig } from "../config.js";
+import { Feed } from "../link/feed.js";
+import type { AppReply, Connect, LinkReply, RegionPart } from "../link/messages.js";
+import { type Router, startRouter } from "../sources/router.js";
+import { WorkerSource } from "../sources/worker-source.js";
+import { type Seen, View } from "../view.js";
+
+export class VirtualClock implements Clock {
+  #nowMs = 1_000_000;
+  #timers: { readonly atMs: number; run: (() => void) | undefined }[] = [];
+
+  now = () => ({ wallMs: this.#nowMs, monotonicMs: this.#nowMs });
+  monotonicMs = (): number => this.#nowMs;
+
+  after(ms: number, run: () => void): () => void {
+    const timer = { atMs: this.#nowMs + ms, run: run as (() => void) | undefined };
+    this.#timers.splice(this.#timers.findLastIndex(({ atMs }) => atMs <= timer.atMs) + 1, 0, timer);
+    return () => void (timer.run = undefined);
+  }
+
+  /** Also runs what waiting promises start. */
+  async run(forMs: number): Promise<void> {
+    const endMs = this.#nowMs + forMs;
+    while ((this.#timers[0]?.atMs ?? Infinity) <= endMs) {
+      const { atMs, run } = must(this.#timers.shift(), "a timer");
+      this.#nowMs = Math.max(this.#nowMs, atMs);
+      run?.();
+      await Promise.resolve();
+    }
+    this.#nowMs = endMs;
+  }
+
+  /** Time passes while nothing runs. */
+  skip(ms: number): void {
+    this.#nowMs += ms;
+  }
+}
+
+/** A process that serves links. */
+export interface Served {
+  feed: Feed;
+  state: "running" | "frozen" | "down";
+  /** The lines that it has sent. */
+  readonly sent: string[];
+}
+
+export interface RegionAgent extends Served {
+  generation: number;
+  isBehind: boolean;
+}
+
+const ONE_WAY_MS = 5;
+
+export class SmallFleet {
+  readonly clock = new VirtualClock();
+  readonly fib = new Fib();
+  readonly regions = new Map<string, RegionState>();
+  readonly served = new Map<string, Served>();
+  readonly routers: Router[] = [];
+  /** By region and app, the ids of the machines. */
+  readonly #machines = new Map<string, readonly string[]>();
+  readonly #ownListeners = new Set<(region: string, app: string) => void>();
+  isMapWhole = true;
+
+  /** Its agents are `NAME-1`, `NAME-2`, … */
+  addRegion(region: string, count: number): RegionAgent[] {
+    const apis = Array.from({ length: count }, (_, i) => `${region}-${i + 1}`);
+    const clock = this.clock;
+    this.regions.set(region, {
+      region,
+      generation: 1,
+      apps: 0,
+      apis,
+      get heartbeatMs() {
+        return clock.now().wallMs;
+      },
+    });
+    return apis.map((api) => {
+      const source = {
+        replyOf: (app: string) => JSON.stringify(this.#replyOf(region, app, agent)),
+        status: () => ({
+          generation: agent.generation,
+          lag_ms: 0,
+          ...(agent.isBehind ? { behind: true as const } : {}),
+        }),
+        apps: async () =>
+          [...this.#machines.keys()].flatMap((key) =>
+            key.startsWith(`${region}/`) ? key.slice(region.length + 1) : [],
+          ),
+        wait: async () => Promise.reject(new Error("the write has not arrived")),
+      };
+      const feed = new Feed({ clock, appsMax: Infinity, source });
+      const agent: RegionAgent = { feed, state: "running", sent: [], generation: 1, isBehind: false };
+      this.served.set(api, agent);
+      return agent;
+    });
+  }
+
+  /** Sets an app's machines in a region, and its route. */
+  place(region: string, app: string, ...ids: readonly string[]): void {
+    if (ids.length === 0) this.#machines.delete(`${region}/${app}`);
+    else this.#machines.set(`${region}/${app}`, ids);
+    for (const api of this.regions.get(region)?.apis ?? []) this.served.get(api)?.feed.changed(app);
+    for (const listener of this.#ownListeners) listener(region, app);
+    const others = this.fib.lookup(app).filter((route) => route.region !== region);
+    if (others.length + Math.sign(ids.length) === this.fib.lookup(app).length) return;
+    this.fib.set(
+      app,
+      ids.length === 0 ? others : [...others, { region, class: "serving", generation: 1, highWater: 1n }],
+    );
+    for (const { source } of this.routers) source.onRoutes(app);
+  }
+
+  /** It is served as `router-1`, `router-2`, … */
+  addRouter(viewConfig: Partial<ViewConfig> = {}): Router {
+    const router = startRouter({
+      clock: this.clock,
+      config: defaultRouterConfig,
+      linkConfig: defaultLinkConfig,
+      viewConfig: { ...defaultViewConfig, ...viewConfig },
+      connect: this.#connect(),
+      map: () => ({ fib: this.fib, regions: this.regions, complete: this.isMapWhole }),
+      switches: () => NOTHING_OFF,
+      onCorrection: () => undefined,
+    });
+    this.served.set(`router-${this.routers.push(router)}`, { feed: router.feed, state: "running", sent: [] });
+    return router;
+  }
+
+  addWorker(region: string, viewConfig: Partial<ViewConfig> = {}, keepMs = 86_400_000): View {
+    const config = { ...defaultViewConfig, ...viewConfig };
+    const source = new WorkerSource({
+      clock: this.clock,
+      viewConfig: config,
+      linkConfig: routerLinkConfig,
+      connect: this.#connect(),
+      routers: () => this.routers.map((_, i) => `router-${i + 1}`),
+      own: {
+        name: region,
+        replyOf: (app) => this.#replyOf(region, app, { generation: 1, isBehind: false }),
+        spellingsOf: () => undefined,
+        onChanged: (listener) => void this.#ownListeners.add((at, app) => (at === region ? listener(app) : undefined)),
+      },
+      rules: defaultEndpointRules,
+      keepMs,
+      silentKeepMs: defaultRouterConfig.silentKeepMs,
+    });
+    return new View({ clock: this.clock, config, source });
+  }
+
+  set(state: Served["state"], ...apis: readonly string[]): void {
+    for (const api of apis) must(this.served.get(api), "a process").state = state;
+  }
+
+  /** Lets time pass until the answer has come. */
+  async seen(view: View, app: string): Promise<Seen> {
+    return this.#await((done) => view.settled(app, done));
+  }
+
+  async resolve({ resolver }: Router, app: string, options: ResolveOptions = {}): Promise<Placement> {
+    return this.#await((done) => resolver.resolve(app, options, ({ placement }) => done(placement)));
+  }
+
+  async #await<T>(begin: (done: (result: T) => void) => void): Promise<T> {
+    const results: T[] = [];
+    begin((result) => results.push(result));
+    for (let ms = 0; results.length === 0 && ms < 10_000; ms++) await this.clock.run(1);
+    return must(results[0], "an answer within ten seconds");
+  }
+
+  #replyOf(
+    region: string,
+    app: string,
+    { generation, isBehind }: Pick<RegionAgent, "generation" | "isBehind">,
+  ): AppReply<RegionPart> {
+    const machines = this.#machines.get(`${region}/${app}`)?.map((id) => ({ id, address: "10.0.0.1:80" }));
+    if (machines === undefined)
+      return isBehind ? { app, failure: "behind" } : { app, part: { generation, class: null, machines: [] } };
+    return { app, part: { generation, class: "serving", machines, ...(isBehind ? { age_ms: 5000 } : {}) } };
+  }
+
+  #connect<Part>(): Connect<Part> {
+    return (api, events) => {
+      const served = must(this.served.get(api), "a process");
+      let isOpen = true;
+      const close = (): void => {
+        isOpen = false;
+        reader.close();
+      };
+      const end = (reason: string): void => {
+        close();
+        events.onClosed(reason);
+      };
+      // A frozen process keeps what it gets, and what it has not sent yet.
+      const carry =
+        (queue: (() => void)[]) =>
+        (arrive: () => void): void => {
+          const pass = (): void => {
+            if (isOpen && served.state === "frozen") return void this.clock.after(100, pass);
+            for (const each of queue.splice(0)) if (isOpen) (served.state === "down" ? () => end("refused") : each)();
+          };
+          if (queue.push(arrive) === 1) this.clock.after(ONE_WAY_MS, pass);
+        };
+      const [out, back] = [carry([]), carry([])];
+      const send = (line: string): void =>
+        back(() => {
+          served.sent.push(line);
+          events.onReply(JSON.parse(line) as LinkReply<Part>);
+        });
+      const reader = served.feed.open({ send, isFull: () => false, end: () => back(() => end("ended")) });
+      return { send: (request) => out(() => reader.handle(request)), close };
+    };
+  }
+}
+
+export function idsOf({ placement }: Pick<Seen, "placement">): string[] | undefined {
+  return placement.endpoints?.map(({ id }) => id);
+}

@@ -1,0 +1,120 @@
+/** An app's state in this region, as links and the worker's own view get it, and the news of its changes. */
+import { appNameProblem, asAppError } from "@patina/base";
+import type { Daemon } from "@patina/daemon";
+import { SCHEMAS_TABLE_NAME } from "@patina/store";
+import { type AppReply, defaultViewConfig, type RegionPart } from "@patina/view";
+import type { Detail } from "./detail.js";
+import { appsOn, machinesOf } from "./machines.js";
+import { ageMsOf } from "./staleness.js";
+import type { Workers } from "./workers.js";
+
+export interface RegionPartsInputs {
+  readonly daemon: Pick<Daemon, "hasSynced" | "onEvent" | "store">;
+  readonly detail: Pick<Detail, "app">;
+  readonly workers: Pick<Workers, "down" | "onChanged">;
+}
+
+/** Beyond so many machines, destroyed ones are left out. */
+const USUAL_MAX = 1000;
+const LOOK_EVERY_MS = 1000;
+/** The copy of a moved machine expires by time alone, so apps with one are read again this often. */
+const COPIES_EVERY_LOOKS = 30;
+
+export class RegionParts {
+  readonly #inputs: RegionPartsInputs;
+  readonly #listeners = new Set<(app: string | undefined) => void>();
+  readonly #withCopies = new Set<string>();
+  /** No app was read yet, so no change matters. */
+  #isUnread = true;
+  #hadSynced = false;
+  #looks = 0;
+  #looking: NodeJS.Timeout | undefined;
+
+  constructor(inputs: RegionPartsInputs) {
+    const { daemon, workers } = inputs;
+    this.#inputs = inputs;
+    workers.onChanged((changed) => {
+      if (!this.#isUnread) for (const app of appsOn(daemon.store, changed)) this.#tell(app);
+    });
+    daemon.onEvent((event) => {
+      if (this.#isUnread) return;
+      this.#noteSynced();
+      if (event.kind !== "changed") return;
+      if (event.rows.some(({ table }) => table === SCHEMAS_TABLE_NAME)) return this.#tell(undefined);
+      const apps = new Set(event.rows.flatMap(({ app, appBefore }) => [app ?? [], appBefore ?? []].flat()));
+      for (const app of apps) this.#tell(app);
+    });
+  }
+
+  /** The listener is called with an app that may have changed, or with undefined for all. */
+  onChanged(listener: (app: string | undefined) => void): void {
+    this.#listeners.add(listener);
+  }
+
+  /** False while this agent may lack apps that others of its region have. From the first call on, changes are told. */
+  hasSynced(): boolean {
+    if (this.#isUnread) {
+      this.#isUnread = false;
+      this.#hadSynced = this.#inputs.daemon.hasSynced;
+      this.#looking = setInterval(() => this.#look(), LOOK_EVERY_MS).unref();
+    }
+    return this.#inputs.daemon.hasSynced;
+  }
+
+  replyOf(app: string): AppReply<RegionPart> {
+    try {
+      return this.#read(app);
+    } catch (thrown) {
+      return { app, failure: asAppError(thrown).message };
+    }
+  }
+
+  close(): void {
+    clearInterval(this.#looking);
+  }
+
+  #read(app: string): AppReply<RegionPart> {
+    const { daemon, detail, workers } = this.#inputs;
+    const { store } = daemon;
+    const { name, generation } = store.cluster;
+    const hasSynced = this.hasSynced();
+    const placement = appNameProblem(app) === undefined ? detail.app(app) : undefined;
+    if (placement === undefined && !hasSynced)
+      return { app, failure: `this agent has not caught up with region ${name} yet` };
+    if (placement === undefined) return { app, part: { generation, class: null, machines: [] } };
+    const {
+      machines: all,
+      leftOut: beyond,
+      hosts,
+      moves,
+    } = machinesOf(store, workers.down, app, { limit: defaultViewConfig.appMachinesMax });
+    const machines =
+      all.length <= USUAL_MAX ? all : all.filter(({ state }, at) => at < USUAL_MAX || state !== "destroyed");
+    if (Object.values(moves ?? {}).some(({ row }) => row !== undefined)) this.#withCopies.add(app);
+    const [leftOut, ageMs] = [beyond + all.length - machines.length, ageMsOf(daemon)];
+    const more = {
+      ...(moves && { moves }),
+      ...(leftOut === 0 ? {} : { left_out: leftOut }),
+      ...(ageMs === 0 ? {} : { age_ms: ageMs }),
+    };
+    return { app, part: { generation, class: placement.class, machines, hosts, ...more } };
+  }
+
+  #look(): void {
+    this.#noteSynced();
+    if (++this.#looks % COPIES_EVERY_LOOKS !== 0) return;
+    const apps = [...this.#withCopies];
+    this.#withCopies.clear();
+    for (const app of apps) this.#tell(app);
+  }
+
+  #noteSynced(): void {
+    if (this.#hadSynced === this.#inputs.daemon.hasSynced) return;
+    this.#hadSynced = !this.#hadSynced;
+    this.#tell(undefined);
+  }
+
+  #tell(app: string | undefined): void {
+    for (const listener of this.#listeners) listener(app);
+  }
+}

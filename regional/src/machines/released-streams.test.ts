@@ -1,0 +1,87 @@
+/** What routers of earlier releases receive, also from an agent that has not caught up. */
+import type { AgentEvent } from "@patina/agent";
+import { systemClock } from "@patina/resolver";
+import { Feed } from "@patina/view";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { openRegionStore, type RegionStore } from "../testing/region-store.js";
+import { Detail } from "./detail.js";
+import { RegionParts } from "./region-parts.js";
+import { ReleasedStreams } from "./released-streams.js";
+
+let region: RegionStore;
+let daemon: {
+  store: RegionStore["store"];
+  hasSynced: boolean;
+  onEvent: (listener: (event: AgentEvent) => void) => void;
+};
+let onEvent: (event: AgentEvent) => void;
+let parts: RegionParts;
+let streams: ReleasedStreams;
+let over: AbortController;
+
+beforeEach(() => {
+  region = openRegionStore();
+  const { store } = region;
+  over = new AbortController();
+  daemon = { store, hasSynced: false, onEvent: (listener) => void (onEvent = listener) };
+  const detail = new Detail(store);
+  parts = new RegionParts({ daemon, detail, workers: { down: new Map(), onChanged: () => undefined } });
+  const source = {
+    replyOf: (app: string) => JSON.stringify(parts.replyOf(app)),
+    status: () => ({ generation: 1, lag_ms: 0 }),
+    apps: async () => detail.named(),
+  };
+  const feed = new Feed({ clock: systemClock, appsMax: 10, source });
+  parts.onChanged((app) => (app === undefined ? feed.changedAll() : feed.changed(app)));
+  streams = new ReleasedStreams({ feed, cluster: store.cluster, hasSynced: () => daemon.hasSynced });
+});
+
+afterEach(() => {
+  over.abort();
+  parts.close();
+  region.close();
+});
+
+const next = async (lines: AsyncGenerator<string, void, void>): Promise<unknown> =>
+  JSON.parse((await lines.next()).value ?? "null");
+
+function put(id: string, state: string): void {
+  region.write({ table: "machines", values: { id, app: "web", state } });
+  onEvent({
+    kind: "changed",
+    source: "remote",
+    rows: [{ table: "machines", key: [], app: "web" }],
+  } as unknown as AgentEvent);
+}
+
+test("the watch ends instead of reporting an app as absent, so that the router asks another agent", async () => {
+  expect(await next(streams.watch("none", 10, over.signal))).toBeNull();
+  daemon.hasSynced = true;
+  expect(await next(streams.watch("none", 10, over.signal))).toEqual({
+    region: "iad",
+    generation: 1,
+    class: null,
+    machines: [],
+  });
+});
+
+test("data is sent with its age until the agent has caught up, and cut at the limit", async () => {
+  put("m1", "started");
+  const lines = streams.watch("web", 1, over.signal);
+  expect(((await next(lines)) as { age_ms: number }).age_ms).toBeGreaterThan(0);
+  daemon.hasSynced = true;
+  put("m2", "stopped");
+  expect(await next(lines)).toMatchObject({ class: "serving", age_ms: 0, machines: [{ id: "m1" }], left_out: 1 });
+});
+
+test("the catalog has the generation, every app without its destroyed machines, the mark, and then changes", async () => {
+  expect(() => streams.catalog(over.signal)).toThrow("not caught up");
+  daemon.hasSynced = true;
+  put("m1", "started");
+  put("m2", "destroyed");
+  const lines = streams.catalog(over.signal);
+  const first = [await next(lines), await next(lines), await next(lines)];
+  expect(first).toMatchObject([{ generation: 1 }, { app: "web", instances: [{ id: "m1" }] }, { synced: true }]);
+  put("m1", "destroyed");
+  expect(await next(lines)).toEqual({ app: "web" });
+});

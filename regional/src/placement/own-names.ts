@@ -1,0 +1,60 @@
+/** Follows the apps of this region whose names have capitals or dots, so that the DNS finds them without a router. */
+import type { Daemon } from "@patina/daemon";
+import { AppNames, relatedNames, type Spellings } from "@patina/router";
+import { appNames } from "../machines/app-list.js";
+import type { Detail } from "../machines/detail.js";
+import type { RegionParts } from "../machines/region-parts.js";
+import { Backlog } from "@patina/view";
+import { systemClock } from "@patina/resolver";
+
+export class OwnNames {
+  readonly #daemon: Daemon;
+  readonly #detail: Detail;
+  readonly #onChanged: (name: string) => void;
+  readonly #names = new AppNames();
+  readonly #apps = new Set<string>();
+  readonly #unchecked = new Backlog({ clock: systemClock, rests: true, work: (app) => this.#check(app) });
+  #isStarted = false;
+
+  /** `onChanged` is called with a name whose spellings have changed. */
+  constructor(daemon: Daemon, detail: Detail, parts: RegionParts, onChanged: (name: string) => void) {
+    this.#daemon = daemon;
+    this.#detail = detail;
+    this.#onChanged = onChanged;
+    parts.onChanged((app) => {
+      if (!this.#isStarted) return;
+      if (app === undefined) this.#load();
+      else if (relatedNames(app).length > 0) this.#unchecked.add(app);
+    });
+    daemon.onStop(() => {
+      this.#isStarted = false;
+      this.#unchecked.clear();
+    });
+  }
+
+  /** The first call begins to load the names. */
+  spellingsOf(lower: string): Spellings | undefined {
+    if (!this.#isStarted) this.#load();
+    return this.#names.spellingsOf(lower);
+  }
+
+  #load(): void {
+    this.#isStarted = true;
+    appNames(this.#daemon, this.#detail).then(
+      (apps) => {
+        for (const app of this.#isStarted ? [...this.#apps, ...apps] : [])
+          if (relatedNames(app).length > 0) this.#unchecked.add(app);
+      },
+      (err: unknown) => this.#daemon.log.warn({ err }, "cannot list the apps whose names have capitals or dots"),
+    );
+  }
+
+  #check(app: string): void {
+    const isThere = this.#detail.classOf(app) !== undefined;
+    if (isThere === this.#apps.has(app)) return;
+    if (isThere) this.#apps.add(app);
+    else this.#apps.delete(app);
+    this.#names.set(app, isThere);
+    for (const name of relatedNames(app)) this.#onChanged(name);
+  }
+}

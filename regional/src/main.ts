@@ -40,7 +40,15 @@ await runProgram({
       const worker = openWorkerView({ daemon, detail, workers, routers, rules: endpointRules, keepMs: keep * 1000 });
       const { routes, handlers } = regionalRoutes({ daemon, border, workers, detail, worker, endpointRules, routers });
       const followCatalog = catalogOnDemand(daemon, worker.catalog);
-      const context = { daemon, routes, endpointRules, view: worker.view, followCatalog, isSwitchedOff: () => false };
+      const context = {
+        daemon,
+        routes,
+        endpointRules,
+        view: worker.view,
+        ownRegion: config.cluster.name,
+        followCatalog,
+        isSwitchedOff: () => false,
+      };
       await finder.start();
       await daemon.serve<RegionalContext>(context, Object.values(features), handlers);
     } catch (thrown) {

@@ -22,8 +22,8 @@ export const PLANTED_ROUTER = [
   {
     name: "the DNS looks up names of its own domain, and waits for itself",
     file: "packages/features/src/dns/host-names.ts",
-    from: "if (name === this.#domain || name.endsWith(",
-    to: "if (name === this.#domain || name.startsWith(",
+    from: "if (name === domain || name.endsWith(",
+    to: "if (name === domain || name.startsWith(",
     test: "packages/features/src/dns/host-names.test.ts",
   },
   {
@@ -92,9 +92,23 @@ export const PLANTED_ROUTER = [
   {
     name: "DNS answers always have the same machines",
     file: "packages/features/src/dns/selection.ts",
-    from: "(priority) => order(",
-    to: "(priority) => (",
-    test: "packages/features/src/dns/answer.test.ts",
+    from: "this.#items[turn % pool.length]",
+    to: "this.#items[0]",
+    test: "packages/features/src/dns/large-answers.test.ts",
+  },
+  {
+    name: "the DNS keeps its records when the app changes",
+    file: "packages/features/src/dns/responder.ts",
+    from: "seen.isCurrent(nowMs)",
+    to: "seen.madeMs <= nowMs",
+    test: "packages/features/src/dns/names.test.ts",
+  },
+  {
+    name: "a worker without a router denies an app in a far region",
+    file: "packages/features/src/dns/names.ts",
+    from: "hasNamedGaps && !missing.some(isAsked)",
+    to: "!missing.some(isAsked)",
+    test: "packages/features/src/dns/names.test.ts",
   },
   {
     name: "a certificate for tomorrow takes the place of today's",

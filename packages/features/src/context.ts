@@ -16,6 +16,8 @@ export interface RegionalContext extends AgentContext {
   readonly endpointRules: EndpointRules;
   /** Any app of the fleet, from the first question on. */
   readonly view: View;
+  /** Only a worker has one. */
+  readonly ownRegion?: string;
   /** All machines of the fleet at a router, and of its region at a worker. The first call begins to follow them. */
   readonly followCatalog: () => FollowedCatalog;
   /** Whether an operator has used `patina switch` on this name. Only routers have switches. */

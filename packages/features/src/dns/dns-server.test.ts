@@ -1,212 +1,139 @@
-/** The DNS server on real sockets: forged queries, stopping, and clients that do not read. */
+/** The DNS server on real sockets: the parts of a reply, bad queries, stopping, and clients that do not read. */
 import { channel } from "node:diagnostics_channel";
-import { createSocket, type Socket as Datagrams } from "node:dgram";
+import type { Socket as Datagrams } from "node:dgram";
 import { EventEmitter, once } from "node:events";
 import { connect, type Socket } from "node:net";
-import { freePorts } from "@patina/security/testing";
-import type { Placement } from "@patina/router";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import * as dns from "dns-packet";
-import { afterEach, expect, test, vi } from "vitest";
-import { DnsServer } from "./dns-server.js";
-
-const NOERROR = 0;
-const NXDOMAIN = 3;
-const config = {
-  domain: "apps.internal",
-  ttlSeconds: 5,
-  rules: { addressColumn: "address", only: {} },
-  recordsMax: 16,
-};
-const placed = (app: string): Placement => {
-  const instances = Array.from({ length: 16 }, (_, i) => ({ address: `10.0.0.${i + 1}:80` }));
-  const region = { region: "iad", class: "serving", grade: "live", ageMs: 0, source: "region", instances } as const;
-  return { app, result: "found", complete: true, missing: [], regions: [region] };
-};
-const absent = (app: string): Placement => ({ app, result: "absent", complete: true, missing: [], regions: [] });
+import { expect, test } from "vitest";
+import type { DnsOptions } from "./dns-server.js";
+import { DOMAIN, machines, questionFor, type Served, Tiers } from "./testing/tiers.js";
 
 /** Gives access to the server's sockets, to cause events that the kernel never causes here. */
 const inside: { datagrams: Datagrams[]; connections: Socket[] } = { datagrams: [], connections: [] };
 channel("udp.socket").subscribe((message) => inside.datagrams.push((message as { socket: Datagrams }).socket));
 channel("net.server.socket").subscribe((message) => inside.connections.push((message as { socket: Socket }).socket));
 
-const faults: unknown[] = [];
-let close: () => Promise<void> = async () => undefined;
-
-afterEach(async () => {
-  await close();
-  inside.datagrams = [];
+async function serve(options: Partial<DnsOptions> = {}): Promise<Served> {
   inside.connections = [];
-  faults.length = 0;
-});
-
-/** Starts a server on its own port. */
-async function start(resolve: (app: string) => Promise<Placement>): Promise<number> {
-  const port = await freePorts();
-  inside.datagrams = [];
-  const server = await DnsServer.start({
-    address: `127.0.0.1:${port}`,
-    config,
-    resolve,
-    names: { hasRegion: (region) => region === "iad", spellingOf: (lower) => (lower === "shop" ? "Shop" : undefined) },
-    isOff: () => false,
-    onLeftOut: () => undefined,
-    onFault: (thrown) => faults.push(thrown),
-  });
-  close = async () => {
-    close = async () => undefined;
-    await server.close();
-  };
-  return port;
+  return new Tiers().run("web", "iad", machines(16)).run("named", "iad", ["host-1"]).atRouter(options);
 }
 
-const question = (name: string, type: "A" | "SRV" = "A"): Buffer =>
-  dns.encode({ type: "query", id: 7, questions: [{ name, type }] });
-
-async function ask(port: number, name: string, message = question(name)): Promise<dns.DecodedPacket> {
-  const asker = createSocket("udp4");
-  asker.send(message, port, "127.0.0.1");
-  const [reply] = (await once(asker, "message")) as [Buffer];
-  asker.close();
-  return dns.decode(reply);
+/** For the server that has just started. */
+function deliver(name: string, port: number): void {
+  inside.datagrams.at(-1)?.emit("message", questionFor(name), { address: "127.0.0.1", port });
 }
 
 test("ignores a query from port 0", async () => {
-  const resolve = vi.fn<(app: string) => Promise<Placement>>(async (app) => absent(app));
-  const port = await start(resolve);
-  inside.datagrams[0]?.emit("message", question("forged.apps.internal"), { address: "127.0.0.1", port: 0 });
-  await ask(port, "web.apps.internal");
-  expect(faults).toEqual([]);
-  expect(resolve.mock.calls.map(([app]) => app)).toEqual(["web"]);
+  const { view } = await serve();
+  deliver("forged", 0);
+  expect(view.size).toBe(0);
 });
 
-test("an internal error costs one answer, and is reported", async () => {
-  const port = await start(async (app) => absent(app));
-  inside.datagrams[0]?.emit("message", question("web.apps.internal"), { address: "127.0.0.1", port: 65_536 });
-  await vi.waitFor(() => expect(faults).toMatchObject([{ code: "ERR_SOCKET_BAD_PORT" }]));
-  await ask(port, "web.apps.internal");
+test.each(["web", "ip-0a000001"])("an internal error costs one answer for %s, and is reported", async (name) => {
+  const faults: unknown[] = [];
+  const served = await serve({ onFault: (thrown) => faults.push(thrown) });
+  deliver(name, 65_536);
+  await expect.poll(() => faults).toMatchObject([{ code: "ERR_SOCKET_BAD_PORT" }]);
+  expect((await served.ask(name)).rcode).toBe("NOERROR");
+});
+
+test("a known app is answered at once", async () => {
+  const faults: unknown[] = [];
+  const served = await serve({ onFault: (thrown) => faults.push(thrown) });
+  const [socket] = inside.datagrams.slice(-1);
+  await served.ask("named");
+  // The attempt to send to this port shows when the reply is ready.
+  socket?.emit("message", questionFor("NAMED"), { address: "127.0.0.1", port: 65_536 });
+  expect(faults).toHaveLength(1);
 });
 
 test("a query in progress gets no answer after the stop", async () => {
-  const onUnhandled = vi.fn<() => void>();
+  const faults: unknown[] = [];
   const steps = new EventEmitter();
-  const port = await start(async (app) => {
+  const lookup = async (): Promise<never[]> => {
     steps.emit("asked");
     await once(steps, "closed");
-    return absent(app);
-  });
-  const asker = createSocket("udp4");
+    return [];
+  };
+  const { server } = await serve({ lookup, onFault: (thrown) => faults.push(thrown) });
   const asked = once(steps, "asked");
-  asker.send(question("web.apps.internal"), port, "127.0.0.1");
+  deliver("named", 65_536);
   await asked;
-  await close();
-  process.on("unhandledRejection", onUnhandled);
+  await server.close();
   steps.emit("closed");
-  await new Promise((resolve) => setImmediate(resolve)); // An answer would have been sent by now.
-  process.off("unhandledRejection", onUnhandled);
-  expect(onUnhandled).not.toHaveBeenCalled();
-  asker.close();
-});
-
-test("a region's own name exists and is empty", async () => {
-  const port = await start(async (app) => absent(app));
-  const codeOf = async (name: string): Promise<number> => ((await ask(port, name)).flags ?? 0) & 15;
-  expect([await codeOf("iad.apps.internal"), await codeOf("mars.apps.internal")]).toEqual([NOERROR, NXDOMAIN]);
-  expect(await codeOf("all.apps.internal")).toBe(NOERROR);
+  await nextTurn(); // An answer would have been tried by now.
+  expect(faults).toEqual([]);
 });
 
 test("only negative answers say how long they may be cached", async () => {
-  const port = await start(async (app) => (app === "web" ? placed(app) : absent(app)));
-  const authorityOf = async (name: string): Promise<unknown[]> =>
-    ((await ask(port, name)).authorities ?? []).map((it) =>
-      it.type === "SOA" ? [it.type, it.name, it.data.minimum] : it,
-    );
-  const soa = ["SOA", "apps.internal", config.ttlSeconds];
-  expect(await authorityOf("none.apps.internal")).toEqual([soa]);
-  expect(await authorityOf("iad.apps.internal")).toEqual([soa]);
-  expect(await authorityOf("web.apps.internal")).toEqual([]);
-  expect(await authorityOf("example.com")).toEqual([]);
+  const served = await serve();
+  const authorityOf = async (name: string, type = "A"): Promise<unknown> => (await served.ask(name, type)).authorities;
+  const soa = [{ type: "SOA", name: DOMAIN, data: { mname: DOMAIN, rname: `hostmaster.${DOMAIN}`, minimum: 5 } }];
+  expect([await authorityOf("none"), await authorityOf("iad")]).toMatchObject([soa, soa]);
+  expect([await authorityOf("web", "TXT"), await authorityOf("named", "SRV")]).toMatchObject([soa, soa]);
+  expect([await authorityOf("web"), await authorityOf("example.com.")]).toEqual([[], []]);
+});
+
+test("a reply has the case of its own question", async () => {
+  const served = await serve();
+  for (const name of [`named.${DOMAIN}`, "nAmEd.PATINA.internal"])
+    expect(await served.ask(`${name}.`)).toMatchObject({ id: 7, questions: [{ name }], answers: [{ name }] });
 });
 
 test("a client that does not read its answers is paused until it does", async () => {
   const questions = 30_000;
   let asked = 0;
-  const port = await start(async (app) => (asked++, placed(app)));
-  const client = connect(port, "127.0.0.1");
-  const message = question("web.apps.internal", "SRV");
+  const served = await serve({ isOff: () => (asked++, false) });
+  await served.ask("web");
+  const client = connect(served.port, "127.0.0.1");
+  const message = questionFor("web", "SRV");
   const head = Buffer.alloc(2);
   head.writeUInt16BE(message.length);
   client.write(Buffer.concat(Array<Buffer[]>(questions).fill([head, message]).flat()));
-  const isPaused = (): boolean => inside.connections[0]?.isPaused() === true;
-  await vi.waitFor(() => expect(isPaused()).toBe(true), { timeout: 15_000 });
+  await expect.poll(() => inside.connections[0]?.isPaused(), { timeout: 15_000 }).toBe(true);
   const askedUnread = asked;
   expect(askedUnread).toBeLessThan(questions / 2);
   client.resume();
-  await vi.waitFor(() => expect(asked).toBeGreaterThan(askedUnread));
+  await expect.poll(() => asked).toBeGreaterThan(askedUnread);
   client.destroy();
 });
 
-const opt = (ednsVersion: number): dns.Answer => {
-  return {
-    type: "OPT",
-    name: ".",
-    udpPayloadSize: 4096,
-    extendedRcode: 0,
-    ednsVersion,
-    flags: 0,
-    flag_do: false,
-    options: [],
-  };
-};
-const packet = (more: dns.Packet): Buffer =>
-  dns.encode({ type: "query", id: 7, questions: [{ name: "web.apps.internal", type: "A" }], ...more });
-
 test("a query with EDNS gets an OPT record back, and its flag for recursion", async () => {
-  const port = await start(async (app) => placed(app));
-  const plain = await ask(port, "", packet({}));
-  expect([plain.additionals, plain.flag_rd]).toEqual([[], false]);
-  const reply = await ask(port, "", packet({ flags: dns.RECURSION_DESIRED, additionals: [opt(0)] }));
-  expect([reply.additionals?.map(({ type }) => type), reply.flag_rd, reply.answers?.length]).toEqual([
-    ["OPT"],
-    true,
-    16,
-  ]);
-  const later = await ask(port, "", packet({ additionals: [opt(1)] }));
-  expect([later.answers, later.additionals]).toMatchObject([[], [{ type: "OPT", extendedRcode: 1 }]]);
+  const served = await serve();
+  expect(await served.ask("web")).toMatchObject({ additionals: [], flag_rd: false, flag_aa: true });
+  const reply = await served.ask("web", "A", { flags: dns.RECURSION_DESIRED, bytes: 4096 });
+  expect(reply).toMatchObject({ additionals: [{ type: "OPT", udpPayloadSize: 1232 }], flag_rd: true });
+  const additionals = [{ type: "OPT", name: ".", ednsVersion: 1 } as dns.OptAnswer];
+  const later = await served.ask("web", "A", { additionals });
+  expect(later).toMatchObject({ answers: [], additionals: [{ type: "OPT", extendedRcode: 1 }] });
 });
 
 test("the domain has a name server, whose address this server knows", async () => {
-  const port = await start(async (app) => absent(app));
-  const of = async (name: string, type: string): Promise<dns.Answer[]> =>
-    (await ask(port, "", packet({ questions: [{ name, type: type as dns.RecordType }] }))).answers ?? [];
-  const [ns] = await of("apps.internal", "NS");
-  expect(ns).toMatchObject({ type: "NS", data: "ip-7f000001.apps.internal" });
-  expect(await of("ip-7f000001.apps.internal", "A")).toMatchObject([{ type: "A", data: "127.0.0.1" }]);
-  expect((await of("apps.internal", "ANY")).map(({ type }) => type)).toEqual(["SOA", "NS"]);
+  const served = await serve();
+  expect((await served.ask(`${DOMAIN}.`, "NS")).answers).toMatchObject([{ type: "NS", data: `ip-7f000001.${DOMAIN}` }]);
+  expect([await served.find("ip-7f000001"), await served.find("ip-7f000001", "AAAA")]).toEqual([
+    "127.0.0.1",
+    "NOERROR",
+  ]);
+  expect((await served.ask(`${DOMAIN}.`, "ANY")).answers).toMatchObject([{ type: "SOA" }, { type: "NS" }]);
 });
 
-test("classes other than the internet's are refused", async () => {
-  const port = await start(async (app) => placed(app));
-  const reply = await ask(port, "", packet({ questions: [{ name: "web.apps.internal", type: "A", class: "CH" }] }));
-  expect((reply.flags ?? 0) & 15).toBe(5);
+const web = { name: `web.${DOMAIN}`, type: "A" } as const;
+
+test.each<[string, dns.Packet, string]>([
+  ["another class", { questions: [{ ...web, class: "CH" }] }, "REFUSED"],
+  ["no question", { questions: [] }, "FORMERR"],
+  ["two questions", { questions: [web, web] }, "FORMERR"],
+  ["an update", { flags: 5 << 11 }, "NOTIMP"],
+])("a message with %s is refused", async (_, packet, rcode) => {
+  expect(await (await serve()).ask("web", "A", packet)).toMatchObject({ id: 7, rcode, answers: [] });
 });
 
-test("an app with capitals in its name is found", async () => {
-  const asked: string[] = [];
-  const port = await start(async (app) => (asked.push(app), placed(app)));
-  await ask(port, "shop.apps.internal");
-  expect(asked).toEqual(["Shop"]);
-});
-
-test("an SRV target that is a host name comes with its address", async () => {
-  const instances = [{ address: "localhost:80" }];
-  const port = await start(async (app) => ({
-    ...placed(app),
-    regions: placed(app).regions.map((it) => ({ ...it, instances })),
-  }));
-  const name = "_http._tcp.web.apps.internal";
-  await vi.waitFor(async () => {
-    const { answers, additionals } = await ask(port, name, question(name, "SRV"));
-    expect(answers).toMatchObject([{ data: { target: "localhost" } }]);
-    expect(additionals).toContainEqual(expect.objectContaining({ name: "localhost", data: "127.0.0.1" }));
-  }, 10_000);
+test("the switch turns prepared answers off as well", async () => {
+  let isOff = false;
+  const served = await serve({ isOff: () => isOff });
+  expect(await served.find("named")).toBe("10.1.0.1");
+  isOff = true;
+  expect(await served.find("named")).toBe("REFUSED");
 });

@@ -1,7 +1,7 @@
 /** Answers DNS queries for apps. Manual: ops/guide/placement.md. */
 import { messageOf } from "@patina/base";
 import { addressSchema, type Feature } from "@patina/daemon";
-import { settled } from "@patina/resolver";
+import { monotonicMs } from "@patina/system";
 import { Counter } from "prom-client";
 import { z } from "zod";
 import type { RegionalContext } from "../context.js";
@@ -17,7 +17,10 @@ const sections = {
       /** The server answers `<app>.<domain>` and `<app>.<region>.<domain>`. */
       domain: z
         .string()
-        .regex(/^[a-z0-9-]+(\.[a-z0-9-]+)*$/, "must be lower-case labels without a dot at the end")
+        .regex(
+          /^[a-z0-9-]{1,63}(\.[a-z0-9-]{1,63})*$/,
+          "must be lower-case labels of up to 63 characters, without a dot at the end",
+        )
         .max(190),
       /** How long resolvers may cache an answer. Short, since apps move. */
       ttl_seconds: z.number().int().min(0).max(3600).default(5),
@@ -30,7 +33,7 @@ const sections = {
 
 export const dns: Feature<RegionalContext, typeof sections> = {
   sections,
-  async start({ daemon, view, endpointRules, isSwitchedOff }, config) {
+  async start({ daemon, view, ownRegion, endpointRules, isSwitchedOff }, config) {
     const leftOut = new Counter({
       name: "patina_dns_left_out_total",
       help: "Machines for which DNS answers had no room.",
@@ -43,14 +46,9 @@ export const dns: Feature<RegionalContext, typeof sections> = {
     const server = await DnsServer.start({
       address,
       config: { domain, ttlSeconds, rules: { addressColumn, only }, recordsMax: RECORDS_MAX },
-      resolve: async (app, { regions }) => {
-        await settled(view, app.toLowerCase());
-        const { placement } = await settled(view, view.appNamed(app) ?? app);
-        if (regions === undefined || placement.result !== "found") return placement;
-        const wanted = placement.regions.filter(({ region }) => regions.includes(region));
-        return { ...placement, regions: wanted, result: wanted.length > 0 ? "found" : "unknown" };
-      },
-      names: { hasRegion: (region) => view.regions.has(region), spellingOf: (lower) => lower },
+      view,
+      nowMs: monotonicMs,
+      ownRegion,
       isOff: () => isSwitchedOff("dns"),
       onLeftOut: (machines) => leftOut.inc(machines),
       onFault: (thrown) => daemon.log.error({ reason: messageOf(thrown) }, "a DNS query was not answered"),

@@ -1,90 +1,134 @@
 /**
- * Addresses of machines that are registered by host name, from this machine's own resolver. Each name is looked up once in a while, and
- * keeps its last addresses while the resolver fails.
+ * Addresses of machines that are registered by host name, from this machine's own resolver. Answers use what is known, and a name that
+ * is in use is looked up again in the background. It keeps its last addresses while the resolver fails.
  */
 import { lookup } from "node:dns/promises";
-import { systemNow } from "@patina/system";
-import type { Endpoint } from "./answer.js";
+import { type Bytes, encodeAddress } from "./wire.js";
 
-export type Lookup = (name: string) => Promise<readonly { readonly address: string; readonly family: number }[]>;
+export type Lookup = (name: string) => Promise<readonly { readonly address: string }[]>;
 
-/** Names that are remembered. Beyond this, the one looked up first is forgotten. */
-const NAMES_MAX = 10_000;
+/** Names that are remembered, and so also names that wait for a lookup. Beyond this, the one that came first is forgotten. */
+const NAMES_MAX = 50_000;
 /** Lookups at a time. The system's resolver runs in few threads, which also read files. */
 const LOOKUPS_MAX = 2;
-/** How long an answer waits for a name. Resolvers ask again after a few seconds. */
+/** How long answers wait for a new name. After that they leave it out until it has an address. */
 const WAIT_MS = 1000;
 const ADDRESSES_MAX = 16;
-
-type Addresses = readonly Pick<Endpoint, "host" | "family">[];
+const NONE: readonly Bytes[] = [];
 
 interface Known {
-  addresses: Addresses;
-  atMs: number;
-  looking: Promise<void> | undefined;
+  readonly name: string;
+  addresses: readonly Bytes[];
+  /** Infinite while a lookup waits or runs. */
+  dueMs: number;
+  /** Set while answers wait for the first lookup. */
+  first: { readonly over: Promise<void>; readonly end: () => void } | undefined;
+}
+
+export interface HostNamesOptions {
+  /** Names in it are not looked up: the resolver would ask this server. */
+  readonly domain: string;
+  readonly keepMs: number;
+  readonly nowMs: () => number;
+  readonly lookup?: Lookup | undefined;
 }
 
 export class HostNames {
-  readonly #keepMs: number;
-  readonly #domain: string;
+  readonly #options: HostNamesOptions;
   readonly #lookup: Lookup;
   readonly #known = new Map<string, Known>();
+  /** The names that wait for a lookup. New ones go first, since answers wait for them. */
+  readonly #new = new Set<Known>();
+  readonly #due = new Set<Known>();
   #lookups = 0;
+  #edition = 0;
 
-  /** Names in `domain` are not looked up: the resolver would ask this server. */
-  constructor(options: { readonly domain: string; readonly keepMs: number; readonly lookup?: Lookup }) {
-    this.#domain = options.domain;
-    this.#keepMs = options.keepMs;
+  constructor(options: HostNamesOptions) {
+    this.#options = options;
     this.#lookup = options.lookup ?? (async (name) => lookup(name, { all: true }));
   }
 
-  /** The endpoints with addresses instead of names. A name without an address is left out. */
-  async addressed(endpoints: readonly Endpoint[]): Promise<readonly Endpoint[]> {
-    if (endpoints.every(({ family }) => family !== "name")) return endpoints;
-    // Few lookups run at a time, so the names that have waited longest go first.
-    const lookedUpMs = (name: string): number => this.#known.get(name)?.atMs ?? Number.MIN_SAFE_INTEGER;
-    const names = [...new Set(endpoints.flatMap(({ host, family }) => (family === "name" ? [host] : [])))];
-    names.sort((a, b) => lookedUpMs(a) - lookedUpMs(b));
-    const found = new Map(await Promise.all(names.map(async (name) => [name, await this.#addressesOf(name)] as const)));
-    return endpoints.flatMap(
-      (endpoint) => found.get(endpoint.host)?.map((address) => ({ ...endpoint, ...address })) ?? [endpoint],
-    );
+  /** Grows whenever the addresses of a name change. */
+  get edition(): number {
+    return this.#edition;
   }
 
-  async #addressesOf(name: string): Promise<Addresses> {
-    if (name === this.#domain || name.endsWith(`.${this.#domain}`)) return [];
-    const known = this.#known.get(name) ?? { addresses: [], atMs: -Infinity, looking: undefined };
-    this.#known.set(name, known);
-    for (const oldest of this.#known.keys()) {
-      if (this.#known.size <= NAMES_MAX) break;
-      this.#known.delete(oldest);
+  /** Whether a machine with this name has been in an answer. */
+  has(name: string): boolean {
+    return this.#known.has(name);
+  }
+
+  /** The same list until the addresses change. Starts a lookup if one is due. */
+  addressesOf(name: string): readonly Bytes[] {
+    const { domain, nowMs } = this.#options;
+    if (name === domain || name.endsWith(`.${domain}`)) return NONE;
+    const known = this.#known.get(name) ?? this.#add(name);
+    if (nowMs() >= known.dueMs) {
+      known.dueMs = Infinity;
+      (known.first === undefined ? this.#due : this.#new).add(known);
+      this.#lookNext();
     }
-    const isFresh = systemNow().monotonicMs - known.atMs < this.#keepMs;
-    if (!isFresh && known.looking === undefined && this.#lookups < LOOKUPS_MAX) known.looking = this.#look(name, known);
-    if (!isFresh && known.addresses.length === 0 && known.looking !== undefined) await within(known.looking, WAIT_MS);
     return known.addresses;
   }
 
-  async #look(name: string, known: Known): Promise<void> {
+  /** Resolves once each of the names has had its first lookup, or its time. Undefined if that is so already. */
+  firstLookups(names: readonly string[]): Promise<unknown> | undefined {
+    const awaited = names.flatMap((name) => this.#known.get(name)?.first?.over ?? []);
+    return awaited.length === 0 ? undefined : Promise.all(awaited);
+  }
+
+  /** Lookups that have not begun are given up. */
+  close(): void {
+    this.#new.clear();
+    this.#due.clear();
+  }
+
+  #add(name: string): Known {
+    const [oldest] = this.#known.size >= NAMES_MAX ? this.#known.values() : [];
+    if (oldest !== undefined) {
+      this.#known.delete(oldest.name);
+      this.#new.delete(oldest);
+      this.#due.delete(oldest);
+    }
+    const known: Known = { name, addresses: NONE, dueMs: -Infinity, first: undefined };
+    let release = (): void => undefined;
+    const over = new Promise<void>((resolve) => (release = resolve));
+    const end = (): void => {
+      clearTimeout(timer);
+      known.first = undefined;
+      release();
+    };
+    const timer = setTimeout(end, WAIT_MS).unref();
+    known.first = { over, end };
+    this.#known.set(name, known);
+    return known;
+  }
+
+  #lookNext(): void {
+    if (this.#lookups >= LOOKUPS_MAX) return;
+    const queue = this.#new.size > 0 ? this.#new : this.#due;
+    const [next] = queue;
+    if (next === undefined) return;
+    queue.delete(next);
+    void this.#look(next);
+  }
+
+  async #look(known: Known): Promise<void> {
     this.#lookups++;
     try {
-      const found = await this.#lookup(name);
-      known.addresses = found.slice(0, ADDRESSES_MAX).map(({ address, family }) => {
-        return { host: address, family: family === 6 ? 6 : 4 };
-      });
+      const found = await this.#lookup(known.name);
+      // Resolvers rotate their answers. That is no change.
+      const addresses = [...new Set(found.map(({ address }) => encodeAddress(address)))].sort().slice(0, ADDRESSES_MAX);
+      if (addresses.join() !== known.addresses.join()) {
+        known.addresses = addresses;
+        this.#edition++;
+      }
     } catch {
       // The last addresses are the best answer while the resolver fails.
-    } finally {
-      known.atMs = systemNow().monotonicMs;
-      known.looking = undefined;
-      this.#lookups--;
     }
+    known.dueMs = this.#options.nowMs() + this.#options.keepMs;
+    known.first?.end();
+    this.#lookups--;
+    this.#lookNext();
   }
-}
-
-async function within(work: Promise<void>, waitMs: number): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<void>((resolve) => (timer = setTimeout(resolve, waitMs)));
-  await Promise.race([work, late]);
-  clearTimeout(timer);
 }

@@ -1,81 +1,82 @@
 /** Apps with more machines than an answer holds, as DNS clients see them. */
 import { execFile } from "node:child_process";
-import { createSocket } from "node:dgram";
-import { once } from "node:events";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { promisify } from "node:util";
 import { needs } from "@patina/base/testing";
-import { freePorts } from "@patina/security/testing";
-import * as dns from "dns-packet";
-import { expect, onTestFinished, test } from "vitest";
-import { DnsServer } from "./dns-server.js";
+import type * as dns from "dns-packet";
+import { expect, test } from "vitest";
+import type { DnsOptions } from "./dns-server.js";
+import { dataOf, DOMAIN, machines, type Served, Tiers } from "./testing/tiers.js";
 
-const NAME = "_http._tcp.hello.patina.internal";
-const machines = (count: number, address = (n: number) => `10.0.0.${n}:80`): string[] =>
-  Array.from({ length: count }, (_, i) => address(i + 1));
+const NAME = "_http._tcp.hello";
+const EDNS = { bytes: 1232 };
 
-/** Starts a server whose every app has these addresses, and returns its port. */
-async function serve(addresses: readonly string[]): Promise<number> {
-  const port = await freePorts();
-  const instances = addresses.map((address) => ({ address }));
-  const region = { region: "iad", class: "serving", grade: "live", ageMs: 0, source: "region", instances } as const;
-  const server = await DnsServer.start({
-    address: `127.0.0.1:${port}`,
-    config: { domain: "patina.internal", ttlSeconds: 5, rules: { addressColumn: "address", only: {} }, recordsMax: 16 },
-    resolve: async (app) => ({ app, result: "found", complete: true, missing: [], regions: [region] }),
-    names: { hasRegion: () => false, spellingOf: () => undefined },
-    lookup: async (name) => [{ address: name.replace("host-", "10.1.0."), family: 4 }],
-    isOff: () => false,
-    onLeftOut: () => undefined,
-    onFault: (thrown) => expect.unreachable(String(thrown)),
-  });
-  onTestFinished(async () => server.close());
-  return port;
+async function serve(addresses: readonly string[], options: Partial<DnsOptions> = {}): Promise<Served> {
+  return new Tiers().run("hello", "iad", addresses).atRouter(options);
 }
 
-async function ask(
-  port: number,
-  type: dns.RecordType,
-  { bytes = 1232, from = "127.0.0.1" } = {},
-): Promise<dns.DecodedPacket> {
-  const client = createSocket("udp4").bind(0, from);
-  const additionals = [{ type: "OPT", name: ".", udpPayloadSize: bytes } as dns.OptAnswer];
-  client.send(dns.encode({ type: "query", questions: [{ name: NAME, type }], additionals }), port, "127.0.0.1");
-  const [reply] = (await once(client, "message")) as [Buffer];
-  client.close();
-  expect(reply.length).toBeLessThanOrEqual(bytes);
-  return dns.decode(reply);
-}
-
-const targetsOf = ({ answers = [] }: dns.Packet): string[] =>
-  answers.flatMap((record) => (record.type === "SRV" ? [record.data.target] : []));
+const targetsOf = ({ answers = [] }: dns.Packet): string[] => answers.map(dataOf);
+const addressedIn = ({ additionals = [] }: dns.Packet): string[] =>
+  additionals.filter(({ type }) => type === "A").map(({ name }) => name);
 
 test.each([15, 16, 40])("one datagram has up to 16 of %i machines, with their addresses", async (count) => {
-  const reply = await ask(await serve(machines(count)), "SRV");
-  expect([reply.flag_tc, targetsOf(reply).length]).toEqual([false, Math.min(count, 16)]);
-  const addressed = reply.additionals?.filter(({ type }) => type === "A").map(({ name }) => name);
-  expect(new Set(addressed)).toEqual(new Set(targetsOf(reply)));
+  let leftOut = 0;
+  const served = await serve(machines(count), { onLeftOut: (more) => (leftOut += more) });
+  const reply = await served.ask(NAME, "SRV", EDNS);
+  expect([reply.flag_tc, targetsOf(reply).length, leftOut]).toEqual([
+    false,
+    Math.min(count, 16),
+    Math.max(0, count - 16),
+  ]);
+  expect(addressedIn(reply)).toEqual(targetsOf(reply));
 });
 
 test("a truncated answer has the records that fit", async () => {
-  const reply = await ask(await serve(machines(16)), "SRV", { bytes: 512 });
+  const reply = await (await serve(machines(16))).ask(NAME, "SRV", { bytes: 512 });
   expect([reply.flag_tc, targetsOf(reply).length]).toEqual([true, 9]);
+  const ofAddresses = await (await serve(machines(16, (n) => `fdaa::${n}`))).ask(`_${"x".repeat(60)}.hello`, "AAAA");
+  expect([ofAddresses.flag_tc, targetsOf(ofAddresses).length]).toEqual([true, 14]);
 });
 
 test.each([512, 1232])("a client gets the same SRV records in %i bytes from every router", async (bytes) => {
   const routers = [await serve(machines(40)), await serve(machines(40).reverse())];
   const answers: string[][] = [];
-  for (const port of routers) for (let n = 0; n < 16; n++) answers.push(targetsOf(await ask(port, "SRV", { bytes })));
+  for (const router of routers)
+    for (let n = 0; n < 16; n++) answers.push(targetsOf(await router.ask(NAME, "SRV", { bytes })));
   const subset = new Set(answers[0]);
   expect(new Set(answers.flat())).toEqual(subset);
   expect(new Set(answers.map(([first]) => first))).toEqual(subset);
 });
 
 test("many clients together get the SRV records of all machines", async () => {
-  const port = await serve(machines(40));
-  const replies = await Promise.all(
-    machines(20, (n) => `127.0.0.${n}`).map(async (from) => ask(port, "SRV", { from })),
-  );
+  const served = await serve(machines(40));
+  const clients = machines(20, (n) => `127.0.0.${n}`);
+  const replies = await Promise.all(clients.map(async (from) => served.ask(NAME, "SRV", { ...EDNS, from })));
   expect(new Set(replies.flatMap(targetsOf)).size).toBe(40);
+});
+
+test("each machine is the first one in turn, whatever else is asked and changes in between", async () => {
+  const tiers = new Tiers().run("hello", "iad", machines(40));
+  const served = await tiers.atRouter();
+  const answers: string[][] = [];
+  for (let n = 0; n < 40; n++) {
+    answers.push(targetsOf(await served.ask(n % 2 === 0 ? "hello" : "hELLo")));
+    await served.ask("hello", "AAAA");
+    tiers.run("hello", "iad", [...machines(40), { address: `10.9.0.${n}`, state: "stopped" }]);
+  }
+  expect(new Set(answers.map(([first]) => first)).size).toBe(40);
+  expect(new Set(answers.flatMap((answer) => answer.slice(1))).size).toBe(40);
+  expect(answers.map((answer) => new Set(answer).size)).toEqual(Array(40).fill(16));
+});
+
+test("a large region leaves room for a small one, and the nearest has the first priority", async () => {
+  const worker = await new Tiers().run("hello", "iad", machines(40)).run("hello", "fra", ["10.0.1.1:81"]).atWorker();
+  expect(targetsOf(await worker.ask("hello.all"))).toContain("10.0.1.1");
+  const { answers = [] } = await worker.ask("hello.all", "SRV", EDNS);
+  expect(answers).toMatchObject([
+    ...Array<unknown>(15).fill({ data: { priority: 0, port: 80 } }),
+    { data: { priority: 1, port: 81 } },
+  ]);
 });
 
 test.each([
@@ -84,19 +85,36 @@ test.each([
   ["addresses without a port", "SRV", machines(40, (n) => `10.0.0.${n}`), 1],
   ["ports of one host", "AAAA", machines(40, (n) => `[fdaa::2]:${n}`), 2],
 ] as const)("40 %s do not displace another machine from %s answers", async (_, type, others, records) => {
-  const port = await serve([...others, "[fdaa::1]:80"]);
-  for (let n = 0; n < 50; n++) expect((await ask(port, type)).answers).toHaveLength(records);
+  const served = await serve([...others, "[fdaa::1]:80"]);
+  for (let n = 0; n < 50; n++) expect((await served.ask(NAME, type)).answers).toHaveLength(records);
 });
 
-test("every host name is looked up in the end", async () => {
-  const port = await serve(machines(16, (n) => `host-${n}:80`));
-  await expect.poll(async () => (await ask(port, "A")).answers, { timeout: 20_000 }).toHaveLength(16);
+test("the first answers have all of 40 machines with host names", async () => {
+  const served = await serve(
+    machines(40, (n) => `host-${n}:80`),
+    { lookup: async (name) => nextTurn([{ address: name.replace("host-", "10.1.0.") }]) },
+  );
+  const replies = await Promise.all(machines(40).map(async () => served.ask("hello")));
+  expect(replies.map((reply) => targetsOf(reply).length)).toEqual(Array(40).fill(16));
+  expect(new Set(replies.map((reply) => targetsOf(reply)[0])).size).toBe(40);
+});
+
+test("every SRV target resolves here, also if its address did not fit, and no other foreign name does", async () => {
+  const served = await serve([...machines(8, (n) => `host-${n}:80`), ...machines(4)]);
+  const reply = await served.ask(NAME, "SRV");
+  expect([reply.flag_tc, targetsOf(reply).length]).toEqual([false, 12]);
+  expect(addressedIn(reply).length).toBeGreaterThan(0);
+  expect(addressedIn(reply).length).toBeLessThan(12);
+  const found = await Promise.all(targetsOf(reply).map(async (target) => served.find(`${target}.`)));
+  expect(found.sort()).toEqual([...machines(4, (n) => `10.0.0.${n}`), ...machines(8, (n) => `10.1.0.${n}`)]);
+  expect([await served.find("host-1.", "AAAA"), await served.find("host-9.")]).toEqual(["NOERROR", "REFUSED"]);
 });
 
 test("dig reads compressed names, and gets the rest of a truncated answer over TCP", needs("dig"), async () => {
-  const port = await serve(machines(40));
+  const { port } = await serve(machines(40));
   const count = async (...flags: string[]): Promise<number | undefined> => {
-    const { stdout } = await promisify(execFile)("dig", ["@127.0.0.1", "-p", String(port), NAME, "SRV", ...flags]);
+    const question = ["@127.0.0.1", "-p", String(port), `${NAME}.${DOMAIN}`, "SRV"];
+    const { stdout } = await promisify(execFile)("dig", [...question, ...flags]);
     expect(stdout).not.toMatch(/malformed|extra bytes/);
     return stdout.match(/^_http\._tcp\.hello\.patina\.internal\.\s.*\sip-0a0000/gm)?.length;
   };

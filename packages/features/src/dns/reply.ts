@@ -1,155 +1,85 @@
-/** Builds DNS replies: the records for endpoints and for the domain itself, and the message around them. */
-import * as dns from "dns-packet";
-import { type DnsConfig, type Endpoint, nameOfAddress } from "./answer.js";
-import { compressNames } from "./compress.js";
-import { addressType, ofType } from "./selection.js";
+/** Puts the message around a reply's records. */
+import type { Query } from "./query.js";
+import { type Bytes, HEADER_BYTES, TYPE, u16, u32 } from "./wire.js";
+
+export const CODE = { NOERROR: 0, FORMERR: 1, SERVFAIL: 2, NXDOMAIN: 3, NOTIMP: 4, REFUSED: 5, BADVERS: 16 } as const;
+export type Code = (typeof CODE)[keyof typeof CODE];
+
+export type Transport = "datagram" | "stream";
+
+export interface Reply {
+  readonly code: Code;
+  readonly answers?: readonly Bytes[];
+  /** Tells resolvers how long to cache a negative answer (RFC 2308). Without it they ask every time. */
+  readonly authority?: Bytes;
+  readonly additionals?: readonly Bytes[];
+  /** Further answers did not fit. Some clients, such as HAProxy, use the reply as it is and never ask over TCP. */
+  readonly isTruncated?: boolean;
+  /** The name lies outside the domain. */
+  readonly isForeign?: boolean;
+}
 
 /** The size of a datagram without EDNS, and with it. */
 const PLAIN_BYTES = 512;
 const EDNS_BYTES_MAX = 1232;
-export const STREAM_BYTES = 65_535;
+const STREAM_BYTES = 65_535;
+const QUESTION_TAIL_BYTES = 4;
+const [IS_REPLY, AUTHORITATIVE, TRUNCATED, RECURSION_DESIRED] = [0x8000, 0x400, 0x200, 0x100];
+const NONE: readonly Bytes[] = [];
+const USUAL_OPT = optRecord(CODE.NOERROR);
 
-export type Code = "NOERROR" | "FORMERR" | "SERVFAIL" | "NXDOMAIN" | "NOTIMP" | "REFUSED" | "BADVERS";
-const CODES: Readonly<Record<Code, number>> = {
-  NOERROR: 0,
-  FORMERR: 1,
-  SERVFAIL: 2,
-  NXDOMAIN: 3,
-  NOTIMP: 4,
-  REFUSED: 5,
-  BADVERS: 16,
-};
-
-export interface Reply {
-  readonly code: Code;
-  readonly answers: readonly dns.Answer[];
-  /** Orders the answers that fit. Without it they keep their order. */
-  readonly reorder?: (answers: readonly dns.Answer[]) => dns.Answer[];
-  readonly additionals?: readonly dns.Answer[];
-  /** Tells resolvers how long to cache a negative answer (RFC 2308). Without it they ask every time. */
-  readonly authority?: dns.SoaAnswer;
+/** Where the first answer begins. */
+export function answersAt({ name }: Query): number {
+  return HEADER_BYTES + name.length + QUESTION_TAIL_BYTES;
 }
 
-export function addresses(
-  { name, type }: dns.Question,
-  endpoints: readonly Endpoint[],
-  { ttlSeconds: ttl }: DnsConfig,
-): dns.Answer[] {
-  return ofType(type, endpoints).map(({ host, family }) => ({ type: addressType(family), name, ttl, data: host }));
+/** The bytes that a reply has for its records. */
+export function roomFor(query: Query, transport: Transport): number {
+  const { edns } = query;
+  const datagramBytes = Math.min(EDNS_BYTES_MAX, Math.max(PLAIN_BYTES, edns?.datagramBytes ?? 0));
+  const optBytes = edns === undefined ? 0 : USUAL_OPT.length;
+  return (transport === "stream" ? STREAM_BYTES : datagramBytes) - answersAt(query) - optBytes;
 }
 
-/** The package's types lack it. */
-function isAny(type: string): boolean {
-  return type === "ANY";
+/** The first items whose records fit into so many bytes. */
+export function fitting<T>(items: readonly T[], room: number, bytesOf: (item: T) => number): readonly T[] {
+  let left = room;
+  const tooMany = items.findIndex((item) => (left -= bytesOf(item)) < 0);
+  return tooMany < 0 ? items : items.slice(0, tooMany);
 }
 
-/** The records of the domain itself. Its name server is this one, named by the address that was asked. */
-export function apex({ type }: dns.Question, config: DnsConfig, self: string | undefined): dns.Answer[] {
-  const { domain, ttlSeconds: ttl } = config;
-  const family = self?.includes(":") === true ? 6 : 4;
-  const ns: dns.Answer[] =
-    self === undefined ? [] : [{ type: "NS", name: domain, ttl, data: nameOfAddress({ host: self, family }, domain) }];
-  return [...(type === "SOA" || isAny(type) ? [soa(config)] : []), ...(type === "NS" || isAny(type) ? ns : [])];
+export function encodeReply(query: Query, reply: Reply): Buffer {
+  const { code, answers = NONE, authority, additionals = NONE } = reply;
+  const hasOpt = query.edns !== undefined;
+  let body = query.name + u16(query.type) + u16(query.class);
+  for (const answer of answers) body += answer;
+  body += authority ?? "";
+  for (const additional of additionals) body += additional;
+  if (hasOpt) body += code === CODE.BADVERS ? optRecord(code) : USUAL_OPT;
+  const flags =
+    (reply.isForeign === true ? 0 : AUTHORITATIVE) |
+    (reply.isTruncated === true ? TRUNCATED : 0) |
+    (query.wantsRecursion ? RECURSION_DESIRED : 0);
+  const message = Buffer.allocUnsafe(HEADER_BYTES + body.length);
+  message.writeUInt16BE(query.id, 0);
+  message.writeUInt16BE(IS_REPLY | flags | (code & 15), 2);
+  message.writeUInt16BE(1, 4);
+  message.writeUInt16BE(answers.length, 6);
+  message.writeUInt16BE(authority === undefined ? 0 : 1, 8);
+  message.writeUInt16BE(additionals.length + (hasOpt ? 1 : 0), 10);
+  message.write(body, HEADER_BYTES, "latin1");
+  return message;
 }
 
-/** Adds the address of each target that has one. */
-export function services(
-  { name }: dns.Question,
-  endpoints: readonly Endpoint[],
-  { domain, ttlSeconds: ttl }: DnsConfig,
-): Reply {
-  return {
-    code: "NOERROR",
-    answers: endpoints.map(({ host, family, port, priority }) => {
-      const target = family === "name" ? host : nameOfAddress({ host, family }, domain);
-      return { type: "SRV", name, ttl, data: { priority, weight: 1, port, target } };
-    }),
-    additionals: endpoints.flatMap(({ host, family }) => {
-      if (family === "name") return []; // The server adds these after a lookup.
-      return [{ type: addressType(family), name: nameOfAddress({ host, family }, domain), ttl, data: host }];
-    }),
-  };
-}
-
-/** For "no such name" and for "no such record". */
-export function withAuthority(reply: Reply, config: DnsConfig): Reply {
-  const isNegative = reply.answers.length === 0 && (reply.code === "NOERROR" || reply.code === "NXDOMAIN");
-  return isNegative ? { ...reply, authority: soa(config) } : reply;
-}
-
-function soa({ domain, ttlSeconds: ttl }: DnsConfig): dns.SoaAnswer {
-  const data = {
-    mname: domain,
-    rname: `hostmaster.${domain}`,
-    serial: 1,
-    refresh: 3600,
-    retry: 600,
-    expire: 86_400,
-    minimum: ttl,
-  };
-  return { type: "SOA", name: domain, ttl, data };
-}
-
-/**
- * Sends what fits: additional records go first, then answers from the end, which marks the reply as truncated. Some clients,
- * such as HAProxy, use a truncated reply and never ask over TCP.
- */
-export function encodeReply(
-  query: Pick<dns.Packet, "id" | "questions" | "additionals" | "flags">,
-  reply: Reply,
-  bytesMax: number,
-): Buffer {
-  const opt = optFor(query, reply.code);
-  const asked = (query.flags ?? 0) & dns.RECURSION_DESIRED;
-  const encode = ({ answers, additionals = [], authority }: Omit<Reply, "code">, flags = 0): Buffer =>
-    compressNames(
-      dns.encode({
-        type: "response",
-        ...(query.id === undefined ? {} : { id: query.id }),
-        flags: dns.AUTHORITATIVE_ANSWER | asked | flags | (CODES[reply.code] & 15),
-        questions: [...(query.questions ?? [])],
-        answers: reply.reorder?.(answers) ?? [...answers],
-        authorities: authority === undefined ? [] : [authority],
-        additionals: [...additionals, ...opt],
-      }),
-    );
-  const whole = encode(reply);
-  if (whole.length <= bytesMax) return whole;
-  let fitting = encode({ answers: reply.answers });
-  for (let count = reply.answers.length - 1; count >= 0 && fitting.length > bytesMax; count--) {
-    fitting = encode({ answers: reply.answers.slice(0, count) }, dns.TRUNCATED_RESPONSE);
-  }
-  return fitting;
-}
-
-export function encodeBare(id: number, code: Code): Buffer {
-  return encodeReply({ id, questions: [] }, { code, answers: [] }, PLAIN_BYTES);
-}
-
-/** The OPT record of the query; undefined without EDNS. */
-export function optIn({ additionals }: Pick<dns.Packet, "additionals">): dns.OptAnswer | undefined {
-  return additionals?.find((record): record is dns.OptAnswer => record.type === "OPT");
-}
-
-/** How long a reply over UDP may be. */
-export function datagramMax(query: dns.Packet): number {
-  return Math.min(EDNS_BYTES_MAX, Math.max(PLAIN_BYTES, optIn(query)?.udpPayloadSize ?? PLAIN_BYTES));
+/** The reply to a message whose question is not understood. It repeats the id and the kind of the request. */
+export function encodeBare(request: Buffer, code: Code): Buffer {
+  const message = Buffer.alloc(HEADER_BYTES);
+  message.writeUInt16BE(request.readUInt16BE(0), 0);
+  message.writeUInt16BE(IS_REPLY | (request.readUInt16BE(2) & 0x7900) | code, 2);
+  return message;
 }
 
 /** A query with EDNS gets an OPT record back (RFC 6891, 6.1.1). It has the upper bits of the code. */
-function optFor(query: Pick<dns.Packet, "additionals">, code: Code): dns.Answer[] {
-  if (optIn(query) === undefined) return [];
-  const extendedRcode = CODES[code] >> 4;
-  return [
-    {
-      type: "OPT",
-      name: ".",
-      udpPayloadSize: EDNS_BYTES_MAX,
-      extendedRcode,
-      ednsVersion: 0,
-      flags: 0,
-      flag_do: false,
-      options: [],
-    },
-  ];
+function optRecord(code: Code): Bytes {
+  return ["\0", u16(TYPE.OPT), u16(EDNS_BYTES_MAX), u32((code >> 4) << 24), u16(0)].join("");
 }

@@ -1,45 +1,58 @@
-/** Chooses the endpoints of an answer when an app has more than an answer holds. */
-import { hash32 } from "@patina/base";
-import type { Endpoint } from "./answer.js";
+/** Chooses and orders the records of an answer. */
+import { hash32, type Rng } from "@patina/base";
 
-/** Orders the endpoints of one region. Those at the end may be left out. */
-export type Order = (endpoints: readonly Endpoint[]) => readonly Endpoint[];
-
-/** The endpoints that give a record of this type, each record once. Others must not take up places in the answer. */
-export function ofType(type: string, endpoints: readonly Endpoint[]): Endpoint[] {
-  const byRecord = new Map<string, Endpoint>();
-  for (const endpoint of endpoints) {
-    const { host, port, family } = endpoint;
-    const isWanted = type === "SRV" ? port > 0 : family !== "name" && (type === "ANY" || type === addressType(family));
-    const record = type === "SRV" ? `${host} ${port}` : host;
-    if (isWanted && !byRecord.has(record)) byRecord.set(record, endpoint);
+/** `byRegion` has the nearest region first. The regions take turns, so that a large one does not fill the answer. */
+export function select<T>(byRegion: readonly (readonly T[])[], recordsMax: number): readonly T[] {
+  const [only] = byRegion;
+  if (byRegion.length === 1 && only !== undefined && only.length <= recordsMax) return only;
+  const selected: T[] = [];
+  for (let place = 0; place < recordsMax && selected.length < recordsMax; place++) {
+    for (const records of byRegion) {
+      const record = records[place];
+      if (record !== undefined && selected.length < recordsMax) selected.push(record);
+    }
   }
-  return [...byRecord.values()];
-}
-
-export function addressType(family: Endpoint["family"]): "A" | "AAAA" {
-  return family === 4 ? "A" : "AAAA";
-}
-
-/** The regions take turns, so that a large one does not fill the answer. */
-export function select(endpoints: readonly Endpoint[], recordsMax: number, order: Order): Endpoint[] {
-  const priorities = [...new Set(endpoints.map(({ priority }) => priority))];
-  return priorities
-    .map((priority) => order(endpoints.filter((endpoint) => endpoint.priority === priority)))
-    .flatMap((ordered) => ordered.slice(0, recordsMax).map((endpoint, place) => ({ endpoint, place })))
-    .sort((a, b) => a.place - b.place)
-    .slice(0, recordsMax)
-    .map(({ endpoint }) => endpoint);
+  return selected;
 }
 
 /**
- * The same order for one client at every router, and another one for the next client (rendezvous hashing). A proxy takes a
+ * The same order for one client at every agent, and another one for the next client (rendezvous hashing). A proxy takes a
  * server down as soon as an answer lacks it, so its share must change only when machines do.
  */
-export function stableOrder(client: string): Order {
-  return (endpoints) =>
-    endpoints
-      .map((endpoint) => ({ endpoint, score: hash32(`${client} ${endpoint.host} ${endpoint.port}`) }))
-      .sort((a, b) => a.score - b.score)
-      .map(({ endpoint }) => endpoint);
+export function stableOrder<T extends { readonly key: string }>(items: readonly T[], client: string): T[] {
+  return items
+    .map((item) => ({ item, score: hash32(`${client} ${item.key}`) }))
+    .sort((a, b) => a.score - b.score)
+    .map(({ item }) => item);
+}
+
+/**
+ * Clients often use the first record only, so the first place goes to each machine in turn: by chance alone, some of 40 machines
+ * would often miss it in 200 answers. All other places are random.
+ */
+export class Rotation<T> {
+  readonly #items: readonly T[];
+  /** Shuffled a little further by each answer, so that an answer costs no more for a large app. */
+  readonly #pool: T[];
+
+  /** The items differ from each other. */
+  constructor(items: readonly T[]) {
+    this.#items = items;
+    this.#pool = [...items];
+  }
+
+  take(count: number, turn: number, rng: Pick<Rng, "u32">): T[] {
+    const pool = this.#pool;
+    const first = this.#items[turn % pool.length];
+    if (first === undefined) return [];
+    const taken: T[] = [first];
+    for (let at = 0; at < pool.length && taken.length < count; at++) {
+      const other = at + (rng.u32() % (pool.length - at));
+      const drawn = pool[other] as T;
+      pool[other] = pool[at] as T;
+      pool[at] = drawn;
+      if (drawn !== first) taken.push(drawn);
+    }
+    return taken;
+  }
 }

@@ -3,6 +3,7 @@
  * kernel choose. So each address of the machine has a socket of its own beside the wildcard's, which serves addresses that are new.
  */
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
+import { lookup } from "node:dns";
 import { networkInterfaces } from "node:os";
 
 export interface UdpSocket {
@@ -59,7 +60,13 @@ export class UdpSockets {
 
   /** `isShared`: the port is used by the sockets of several addresses. */
   async #open(port: number, address: string, isShared: boolean): Promise<void> {
-    const socket = createSocket({ type: address.includes(":") ? "udp6" : "udp4", reuseAddr: isShared });
+    let isBound = false;
+    const socket = createSocket({
+      type: address.includes(":") ? "udp6" : "udp4",
+      reuseAddr: isShared,
+      // Replies go to addresses. Node would still look each one up, and send it in a later turn.
+      lookup: (host, family, done) => (isBound ? done(null, host, 0) : lookup(host, family, done)),
+    });
     await new Promise<void>((resolve, reject) => {
       socket.once("error", (thrown) => {
         socket.close();
@@ -70,6 +77,7 @@ export class UdpSockets {
         resolve();
       });
     });
+    isBound = true;
     if (this.#isClosed) return void socket.close();
     socket.on("error", () => undefined); // A datagram could not be sent; the client asks again.
     this.#sockets.set(address, socket);

@@ -1,0 +1,78 @@
+/** Reads what a reply needs from a query (RFC 1035, 4.1; EDNS: RFC 6891), and skips the rest. */
+import { type Bytes, HEADER_BYTES, LABEL_BYTES_MAX, NAME_BYTES_MAX, TYPE } from "./wire.js";
+
+export interface Query {
+  readonly id: number;
+  readonly wantsRecursion: boolean;
+  /** As it was sent. Resolvers vary its case, and accept only a reply that has the same. */
+  readonly name: Bytes;
+  readonly lowerName: Bytes;
+  readonly type: number;
+  readonly class: number;
+  /** Undefined without an OPT record. */
+  readonly edns: { readonly version: number; readonly datagramBytes: number } | undefined;
+}
+
+const [QUESTIONS_AT, ANSWERS_AT, AUTHORITIES_AT, ADDITIONALS_AT] = [4, 6, 8, 10];
+/** Type and class. */
+const QUESTION_TAIL_BYTES = 4;
+/** Type, class, time to live, and the data's length in the last two. */
+const RECORD_HEAD_BYTES = 10;
+const POINTER_FROM = 0xc0;
+const [CAPITAL_A, CAPITAL_Z, TO_LOWER] = [0x41, 0x5a, 0x20];
+
+const lowered = Buffer.alloc(NAME_BYTES_MAX);
+
+/** `message` has a whole header. Undefined if it is malformed, or has not exactly one question. */
+export function readQuery(message: Buffer): Query | undefined {
+  if (message.readUInt16BE(QUESTIONS_AT) !== 1) return undefined;
+  const nameEnd = endOfLabels(message, HEADER_BYTES) + 1;
+  // Nothing precedes the question, so its name cannot end in a pointer.
+  if (message[nameEnd - 1] !== 0 || nameEnd - HEADER_BYTES > NAME_BYTES_MAX) return undefined;
+  let at = nameEnd + QUESTION_TAIL_BYTES;
+  let edns: Query["edns"];
+  const records =
+    message.readUInt16BE(ANSWERS_AT) + message.readUInt16BE(AUTHORITIES_AT) + message.readUInt16BE(ADDITIONALS_AT);
+  for (let n = 0; n < records; n++) {
+    const last = endOfLabels(message, at);
+    const lastByte = message[last] ?? 0;
+    const head = last + (lastByte === 0 ? 1 : 2);
+    if (head + RECORD_HEAD_BYTES > message.length || (lastByte !== 0 && lastByte < POINTER_FROM)) return undefined;
+    if (message.readUInt16BE(head) === TYPE.OPT) {
+      if (edns !== undefined) return undefined;
+      edns = { version: message.readUInt8(head + 5), datagramBytes: message.readUInt16BE(head + 2) };
+    }
+    at = head + RECORD_HEAD_BYTES + message.readUInt16BE(head + RECORD_HEAD_BYTES - 2);
+  }
+  if (at > message.length) return undefined;
+  const name = message.toString("latin1", HEADER_BYTES, nameEnd);
+  return {
+    id: message.readUInt16BE(0),
+    wantsRecursion: (message.readUInt8(2) & 1) === 1,
+    name,
+    lowerName: inLowerCase(message, nameEnd) ?? name,
+    type: message.readUInt16BE(nameEnd),
+    class: message.readUInt16BE(nameEnd + 2),
+    edns,
+  };
+}
+
+/** The place of the first byte that does not begin a label. It may lie beyond the message. */
+function endOfLabels(message: Buffer, start: number): number {
+  let at = start;
+  for (let length = message[at] ?? 0; length > 0 && length <= LABEL_BYTES_MAX; length = message[at] ?? 0)
+    at += 1 + length;
+  return at;
+}
+
+/** Undefined if the name has no capitals. The length of a label is too small to be taken for one. */
+function inLowerCase(message: Buffer, nameEnd: number): Bytes | undefined {
+  let hasCapitals = false;
+  for (let at = HEADER_BYTES; at < nameEnd; at++) {
+    const byte = message[at] ?? 0;
+    const isCapital = byte >= CAPITAL_A && byte <= CAPITAL_Z;
+    hasCapitals ||= isCapital;
+    lowered[at - HEADER_BYTES] = isCapital ? byte + TO_LOWER : byte;
+  }
+  return hasCapitals ? lowered.toString("latin1", 0, nameEnd - HEADER_BYTES) : undefined;
+}

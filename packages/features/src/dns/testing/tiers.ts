@@ -1,0 +1,223 @@
+/** A router and a worker in one process, each with its real view and a DNS server on a real port. The regions' machines are in memory. */
+import { createSocket } from "node:dgram";
+import { once } from "node:events";
+import { must } from "@patina/base";
+import { defaultEndpointRules } from "@patina/endpoints";
+import { defaultRouterConfig, Fib, type InstanceRow, NOTHING_OFF, relatedNames, type RouterView } from "@patina/router";
+import { freePorts } from "@patina/security/testing";
+import { systemNow } from "@patina/system";
+import {
+  type AppReply,
+  type Clock,
+  type Connect,
+  connectLocally,
+  defaultLinkConfig,
+  defaultViewConfig,
+  Feed,
+  type FleetPart,
+  type RegionPart,
+  type Router,
+  routerLinkConfig,
+  startRouter,
+  View,
+  type ViewConfig,
+  WorkerSource,
+} from "@patina/view";
+import * as dns from "dns-packet";
+import { expect, onTestFinished } from "vitest";
+import { type DnsOptions, DnsServer } from "../dns-server.js";
+
+export const DOMAIN = "patina.internal";
+const HOUR_MS = 3_600_000;
+/** The worker is in the first one. */
+const REGIONS = ["iad", "fra"] as const;
+type Region = (typeof REGIONS)[number];
+
+const clock: Clock = {
+  now: systemNow,
+  monotonicMs: () => systemNow().monotonicMs,
+  after(ms, run) {
+    const timer = setTimeout(run, ms);
+    return () => clearTimeout(timer);
+  },
+};
+
+class Rows {
+  readonly parts = new Map<string, RegionPart>();
+  /** Only for the spellings of its apps. */
+  readonly fib = new Fib();
+  readonly feed = new Feed({
+    clock,
+    appsMax: defaultViewConfig.appsMax,
+    source: { replyOf: (app) => JSON.stringify(this.replyOf(app)), status: () => ({ generation: 1, lag_ms: 0 }) },
+  });
+  onChanged: (app: string) => void = () => undefined;
+
+  replyOf(app: string): AppReply<RegionPart> {
+    return { app, part: this.parts.get(app) ?? { generation: 1, class: null, machines: [] } };
+  }
+}
+
+export class Tiers {
+  readonly #rows = { iad: new Rows(), fra: new Rows() };
+  readonly #fib = new Fib();
+  readonly #router: Router;
+  /** While true, the worker's messages to the router are lost. */
+  isRouterFrozen = false;
+
+  constructor() {
+    this.#router = startRouter({
+      clock,
+      config: defaultRouterConfig,
+      linkConfig: defaultLinkConfig,
+      viewConfig: defaultViewConfig,
+      connect: (api, events) => connectLocally<RegionPart>(this.#rows[api as Region].feed, clock)(api, events),
+      map: () => this.#map(),
+      switches: () => NOTHING_OFF,
+      onCorrection: () => undefined,
+    });
+    onTestFinished(() => this.#router.close());
+  }
+
+  /** Replaces the app's machines in a region. A text is the address of a started machine. */
+  run(app: string, region: Region, machines: readonly (string | InstanceRow)[], more: Partial<RegionPart> = {}): this {
+    const rows = this.#rows[region];
+    const asRow = (it: string | InstanceRow): InstanceRow => (typeof it === "string" ? { address: it } : it);
+    if (machines.length === 0) rows.parts.delete(app);
+    else rows.parts.set(app, { generation: 1, class: "serving", machines: machines.map(asRow), ...more });
+    const routes = REGIONS.filter((it) => this.#rows[it].parts.has(app)).map((it) => {
+      return { region: it, class: "serving", generation: 1, highWater: 1n } as const;
+    });
+    this.#fib.set(app, routes);
+    rows.fib.set(
+      app,
+      routes.filter((route) => route.region === region),
+    );
+    rows.feed.changed(app);
+    for (const name of [app, ...relatedNames(app)]) rows.onChanged(name);
+    this.#router.source.onRoutes(app);
+    return this;
+  }
+
+  async atRouter(options: Partial<DnsOptions> = {}): Promise<Served> {
+    return serve({ view: this.#router.view, ...options });
+  }
+
+  async atWorker(limits: Partial<ViewConfig> = {}): Promise<Served> {
+    const [name] = REGIONS;
+    const rows = this.#rows[name];
+    const viewConfig = { ...defaultViewConfig, ...limits };
+    const source = new WorkerSource({
+      clock,
+      viewConfig,
+      linkConfig: routerLinkConfig,
+      connect: this.#connectToRouter,
+      routers: () => ["router"],
+      own: {
+        name,
+        replyOf: (app) => rows.replyOf(app),
+        spellingsOf: (lower) => rows.fib.names.spellingsOf(lower),
+        onChanged: (listener) => (rows.onChanged = listener),
+      },
+      rules: defaultEndpointRules,
+      keepMs: HOUR_MS,
+      silentKeepMs: HOUR_MS,
+    });
+    const view = new View({ clock, config: viewConfig, source });
+    onTestFinished(() => {
+      view.close();
+      source.link.close();
+    });
+    return serve({ view, ownRegion: name });
+  }
+
+  readonly #connectToRouter: Connect<FleetPart> = (api, events) => {
+    const channel = connectLocally<FleetPart>(this.#router.feed, clock)(api, events);
+    return {
+      send: (request) => (this.isRouterFrozen ? undefined : channel.send(request)),
+      close: () => channel.close(),
+    };
+  };
+
+  #map(): RouterView {
+    const states = REGIONS.map((region) => {
+      const state = { region, generation: 1, heartbeatMs: systemNow().wallMs, apps: 0, apis: [region] };
+      return [region, state] as const;
+    });
+    return { fib: this.#fib, regions: new Map(states), complete: true };
+  }
+}
+
+export interface AskOptions extends dns.Packet {
+  /** The size of a datagram, told with EDNS. */
+  readonly bytes?: number;
+  readonly from?: string;
+}
+
+export type Answered = dns.DecodedPacket & { readonly rcode: string };
+
+export class Served {
+  readonly server: DnsServer;
+  readonly port: number;
+  readonly view: View;
+
+  constructor(server: DnsServer, port: number, view: View) {
+    this.server = server;
+    this.port = port;
+    this.view = view;
+  }
+
+  /** A name without a final dot is one in the domain. */
+  async ask(name: string, type = "A", options: AskOptions = {}): Promise<Answered> {
+    const reply = await this.exchange(questionFor(name, type, options), options.from);
+    expect(reply.length).toBeLessThanOrEqual(options.bytes ?? 512);
+    return dns.decode(reply) as Answered;
+  }
+
+  /** The sorted addresses of the answer, or else its code. */
+  async find(name: string, type = "A"): Promise<string> {
+    const { rcode, answers = [] } = await this.ask(name, type);
+    return answers.length === 0 ? rcode : answers.map(dataOf).sort().join(" ");
+  }
+
+  async exchange(message: Buffer, from = "127.0.0.1"): Promise<Buffer> {
+    const client = createSocket("udp4").bind(0, from);
+    client.send(message, this.port, "127.0.0.1");
+    const [reply] = (await once(client, "message")) as [Buffer];
+    client.close();
+    return reply;
+  }
+}
+
+export function questionFor(name: string, type = "A", { bytes, ...packet }: AskOptions = {}): Buffer {
+  const questions = [{ name: name.endsWith(".") ? name : `${name}.${DOMAIN}`, type: type as dns.RecordType }];
+  const additionals = bytes === undefined ? [] : [{ type: "OPT", name: ".", udpPayloadSize: bytes } as dns.OptAnswer];
+  return dns.encode({ type: "query", id: 7, questions, additionals, ...packet });
+}
+
+/** The address, or the target. */
+export function dataOf(record: dns.Answer): string {
+  if (record.type === "SRV") return record.data.target;
+  return must(record.type === "A" || record.type === "AAAA" ? record.data : undefined, "an address");
+}
+
+/** So many addresses, counted from 1. */
+export function machines(count: number, address = (n: number): string => `10.0.0.${n}:80`): string[] {
+  return Array.from({ length: count }, (_, i) => address(i + 1));
+}
+
+async function serve(options: Partial<DnsOptions> & Pick<DnsOptions, "view">): Promise<Served> {
+  const port = await freePorts();
+  const server = await DnsServer.start({
+    address: `127.0.0.1:${port}`,
+    config: { domain: DOMAIN, ttlSeconds: 5, rules: defaultEndpointRules, recordsMax: 16 },
+    nowMs: () => clock.monotonicMs(),
+    lookup: async (name) => [{ address: name.replace("host-", "10.1.0.") }],
+    isOff: () => false,
+    onLeftOut: () => undefined,
+    onFault: (thrown) => expect.unreachable(String(thrown)),
+    ...options,
+  });
+  onTestFinished(async () => server.close());
+  return new Served(server, port, options.view);
+}

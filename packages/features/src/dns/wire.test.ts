@@ -1,0 +1,43 @@
+/** The encoding of names and addresses, and the reading of queries, against `dns-packet`. */
+import * as dns from "dns-packet";
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { readQuery } from "./query.js";
+import { CODE, encodeReply } from "./reply.js";
+import { questionFor } from "./testing/tiers.js";
+import { addressType, decodeName, encodeAddress, HEADER_BYTES, QUESTION_NAME, record } from "./wire.js";
+
+const canonical = (ip: string): string => new URL(`http://${ip.includes(":") ? `[${ip}]` : ip}`).host;
+
+test("any name and any address arrive as they are", () => {
+  const label = fc.stringMatching(/^[A-Za-z0-9_ä-]{1,20}$/);
+  const labels = fc.array(label, { minLength: 1, maxLength: 5 });
+  const property = fc.property(labels, fc.oneof(fc.ipV4(), fc.ipV6()), (parts, ip) => {
+    const [name, address] = [parts.join("."), encodeAddress(ip)];
+    const query = readQuery(questionFor(`${name}.`));
+    if (query === undefined) throw new Error(`${name} was not understood`);
+    expect([decodeName(query.name), decodeName(query.lowerName)]).toEqual([name, name.toLowerCase()]);
+    const answers = [record(QUESTION_NAME, addressType(address), 5, address)];
+    const [answer] = dns.decode(encodeReply(query, { code: CODE.NOERROR, answers })).answers as dns.StringAnswer[];
+    expect([answer?.name, answer?.ttl, canonical(answer?.data ?? "")]).toEqual([name, 5, canonical(ip)]);
+  });
+  fc.assert(property);
+});
+
+test("a query that is cut short is not understood", () => {
+  const whole = questionFor("web", "A", { bytes: 1232 });
+  for (let length = HEADER_BYTES; length < whole.length; length++)
+    expect(readQuery(whole.subarray(0, length))).toBeUndefined();
+});
+
+test("a damaged query is not understood, or gets a reply that can be read", () => {
+  const whole = questionFor("web", "A", { bytes: 1232 });
+  const property = fc.property(fc.array(fc.tuple(fc.nat(whole.length - 1), fc.nat(255))), (changes) => {
+    const damaged = Buffer.from(whole);
+    for (const [at, byte] of changes) damaged[at] = byte;
+    const query = readQuery(damaged);
+    const reply = query && dns.decode(encodeReply(query, { code: CODE.REFUSED }));
+    expect(reply?.id).toBe(query?.id);
+  });
+  fc.assert(property, { numRuns: 2000 });
+});

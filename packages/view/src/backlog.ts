@@ -17,10 +17,13 @@ export interface BacklogOptions {
 
 const SLICE_MS = 5;
 const BLOCKED_RETRY_MS = 10;
-/** After a round it rests this many times as long as it has worked, within these bounds. A deploy thus sends few states. */
+/**
+ * After a round it rests this many times as long as it has worked, within these bounds. A deploy thus sends few states. A change passes
+ * up to three backlogs, and on a starved host each of them rests for the longest time.
+ */
 const REST_FACTOR = 4;
 const REST_MIN_MS = 10;
-const REST_MAX_MS = 500;
+const REST_MAX_MS = 200;
 
 export class Backlog {
   readonly #options: BacklogOptions;

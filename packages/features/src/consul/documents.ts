@@ -1,7 +1,8 @@
 /** Machines in Consul's shapes: an app is a service, a worker a node, a region a datacenter. Clients crash on a missing field, so all are there. */
+import { hash32 } from "@patina/base";
 import { metaOf, tagsOf } from "@patina/view";
 import { checkOf, INDEXES, nodeId, registered, type Service, tagged } from "@patina/consul-protocol";
-import type { ListedMachine } from "@patina/endpoints";
+import { formatAddress, type ListedMachine } from "@patina/endpoints";
 
 export interface Instance extends ListedMachine {
   readonly app: string;
@@ -70,7 +71,17 @@ export function workerCheck(instance: Instance) {
 
 export function stateCheck(instance: Instance) {
   const service = { id: serviceId(instance), app: instance.app, tags: tagsOf(instance.row) };
-  return checkOf(nodeName(instance), `service:${service.id}`, instance.isStarted ? "passing" : "critical", service);
+  const status = instance.isStarted ? "passing" : "critical";
+  return { ...checkOf(nodeName(instance), `service:${service.id}`, status, service), Output: outputOf(instance) };
+}
+
+/**
+ * Has what the check's other fields lack of an instance. Traefik and Fabio watch only the checks, and read the instances again when
+ * their text differs: a higher index alone does not wake them.
+ */
+function outputOf({ host, port, region, row }: Instance): string {
+  const meta = (hash32(JSON.stringify(metaOf(row))) >>> 0).toString(16);
+  return `${formatAddress(host, port)} in ${region}, meta ${meta}`;
 }
 
 /** A service that registered itself finds its own id again: `patina register` has put a prefix before it. */

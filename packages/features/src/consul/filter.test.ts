@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { parseFilter } from "./filter.js";
 
 const ENTRY = {
-  Service: { Port: 80, Tags: ["v1"], Meta: { env: "prod", "a.b": "x" } },
+  Service: { Port: 80, Tags: ["v1"], Meta: { env: "prod", "a.b": "x" }, Proxy: {}, Connect: {} },
   Checks: [{ Status: "passing" }],
 };
 
@@ -14,6 +14,8 @@ test.each([
   ["v1 in Service.Tags or v2 in Service.Tags and Service.Port == 1", true],
   ["(v1 in Service.Tags or v2 in Service.Tags) and Service.Port == 1", false],
   ["Checks.Status == passing", true],
+  ['Service.Kind=="" and Service.Connect.Native == false and Service.Proxy.Upstreams is empty', true],
+  ['Service.Kind == "connect-proxy" or Service.Proxy.DestinationServiceName != ""', false],
   ["not env not in Service.Meta", true],
   ['Service.Meta.env contains "ro" and Service.Tags is not empty', true],
 ])("%s is %s", (text, result) => expect(parseFilter(text)(ENTRY)).toBe(result));
@@ -21,6 +23,7 @@ test.each([
 test.each([
   "foo",
   "Service.Prot == 80",
+  'Checks.Kind == ""',
   "(Service.Port == 80",
   "Service.Port > 1",
   'Service.Meta.env matches "p"',

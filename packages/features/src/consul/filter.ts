@@ -7,6 +7,32 @@ export type Filter = (item: object) => boolean;
 const TOKENS_MAX = 500;
 const TOKEN = /\s*("(?:[^"\\]|\\.)*"|`[^`]*`|[=!]=|[()]|(?:[\w./:-]|\["[^"]*"\])+)/gy;
 
+const TENANCY = { Namespace: "", Partition: "", PeerName: "" };
+const SERVICE = { ...TENANCY, Kind: "", SocketPath: "" };
+const PROXY = {
+  DestinationServiceName: "",
+  DestinationServiceID: "",
+  LocalServiceAddress: "",
+  LocalServicePort: 0,
+  LocalServiceSocketPath: "",
+  Upstreams: [],
+};
+/** Fields that Consul leaves out of an answer while they are empty, by the field that holds them. A filter still finds them. */
+const LEFT_OUT: ReadonlyMap<string, object> = new Map(
+  Object.entries({
+    "": SERVICE,
+    Node: TENANCY,
+    Checks: TENANCY,
+    Service: SERVICE,
+    Proxy: PROXY,
+    ServiceProxy: PROXY,
+    Connect: { Native: false },
+    ServiceConnect: { Native: false },
+    MeshGateway: { Mode: "" },
+    Expose: { Checks: false, Paths: [] },
+  }),
+);
+
 /** Throws status 500 for an invalid expression, as Consul does. An empty one accepts everything. */
 export function parseFilter(text: string): Filter {
   const matches = [...text.trim().matchAll(TOKEN)];
@@ -51,7 +77,7 @@ function comparison(tokens: string[]): Filter {
   // Of several values, such as the statuses of all checks, one has to match.
   const some = (selector: string, holds: (value: unknown) => boolean, isInverse = isNegated): Filter => {
     const path = [...selector.matchAll(/\["([^"]*)"\]|([^.[]+)/g)].map(([, quoted = "", name]) => name ?? quoted);
-    return (item) => select(item, path, false).some((value) => holds(value) !== isInverse);
+    return (item) => select(item, path, "").some((value) => holds(value) !== isInverse);
   };
   if (isState && operator === "empty") return some(left, (found) => Object.keys(found ?? "").length === 0);
   // `matches` is left out: a caller's regular expression could block the agent for minutes.
@@ -73,14 +99,19 @@ function contains(whole: unknown, part: string): boolean {
 }
 
 /** Only maps may lack a key. A misspelt field is an error, since an empty answer would take all servers from a proxy. */
-function select(at: unknown, path: readonly string[], isInMap: boolean): unknown[] {
+function select(at: unknown, path: readonly string[], holder: string): unknown[] {
   const [name, ...rest] = path;
   if (name === undefined) return [at];
-  if (Array.isArray(at)) return at.flatMap((each) => select(each, path, false));
-  const isThere = typeof at === "object" && at !== null && Object.hasOwn(at, name);
-  if (isThere) return select((at as Record<string, unknown>)[name], rest, /(Meta|TaggedAddresses)$/.test(name));
-  if (isInMap) return [undefined];
+  if (Array.isArray(at)) return at.flatMap((each) => select(each, path, holder));
+  const found = fieldOf(at, name) ?? fieldOf(LEFT_OUT.get(holder), name);
+  if (found !== undefined) return select(found, rest, name);
+  if (/(Meta|TaggedAddresses)$/.test(holder)) return [undefined];
   throw invalid(`there is no field ${name}`);
+}
+
+function fieldOf(at: unknown, name: string): unknown {
+  const isThere = typeof at === "object" && at !== null && Object.hasOwn(at, name);
+  return isThere ? (at as Record<string, unknown>)[name] : undefined;
 }
 
 function literal(token: string): string {

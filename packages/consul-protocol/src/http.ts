@@ -56,8 +56,8 @@ export function jsonText(c: Context, body: string, headers: Readonly<Record<stri
   return new Response(shown, { headers: { "content-type": "application/json", ...USUAL, ...headers } });
 }
 
-export function empty(headers: Readonly<Record<string, string>> = {}): Response {
-  return new Response(null, { headers: { ...USUAL, ...headers } });
+export function empty(headers: Readonly<Record<string, string>> = {}, status = 200): Response {
+  return new Response(null, { status, headers: { ...USUAL, ...headers } });
 }
 
 function text(status: number, body: string, headers: Readonly<Record<string, string>> = {}): Response {

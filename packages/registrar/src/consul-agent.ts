@@ -1,20 +1,20 @@
 /** Stands in for Consul's local agent: services register themselves here. A file keeps them, because they register only once. */
 import { existsSync, readFileSync } from "node:fs";
 import { foreignProblem, type Port, isSafeName, serveApi } from "@patina/api";
-import { trustingFetch } from "@patina/api/client";
 import { AppError, messageOf } from "@patina/base";
-import { type CheckStatus, type Service } from "@patina/consul-protocol";
+import type { CheckStatus } from "@patina/consul-protocol";
 import { isLoopback, listenError, parseAddress, writeSecret } from "@patina/system";
+import type { CatalogRelay } from "./catalog-relay.js";
 import { type Registrations, registrationRoutes } from "./registration-routes.js";
-import type { Listing, Registrar, Source } from "./registrar.js";
+import type { Found, Listing, Registrar, Source } from "./registrar.js";
 
 /** Further registrations get status 429. */
 const SERVICES_MAX = 1000;
 
 export interface ConsulAgentOptions {
   readonly address: string;
-  /** The `[consul]` listener of an agent, which answers the catalog's routes. */
-  readonly catalog: string | undefined;
+  /** Answers every read that is not about this worker's registrations. */
+  readonly catalog: CatalogRelay;
   readonly file: string;
   readonly self: Parameters<typeof registrationRoutes>[1];
   readonly say: (text: string) => void;
@@ -22,12 +22,12 @@ export interface ConsulAgentOptions {
 
 export class ConsulAgent implements Source {
   readonly #options: ConsulAgentOptions;
-  #services: readonly Service[];
+  #services: readonly Found[];
   #onChanged = (): void => undefined;
 
   /** Throws `bad-request` and `config-invalid`. */
   constructor(options: ConsulAgentOptions) {
-    const { address, file, catalog } = (this.#options = options);
+    const { address, file } = (this.#options = options);
     if (!isLoopback(parseAddress(address).host)) {
       throw new AppError(
         "bad-request",
@@ -35,10 +35,8 @@ export class ConsulAgent implements Source {
         { hint: "Use 127.0.0.1:8500." },
       );
     }
-    if (catalog !== undefined && !/^https?:\/\//.test(catalog))
-      throw new AppError("bad-request", `--consul-catalog ${catalog} is not a URL`);
     try {
-      this.#services = existsSync(file) ? [...(JSON.parse(readFileSync(file, "utf8")) as Service[])] : [];
+      this.#services = existsSync(file) ? [...(JSON.parse(readFileSync(file, "utf8")) as Found[])] : [];
     } catch (cause) {
       throw new AppError("config-invalid", `${file}: ${messageOf(cause)}`, {
         cause,
@@ -72,20 +70,9 @@ export class ConsulAgent implements Source {
       );
       if (problem !== undefined) throw new AppError("origin-refused", problem);
     });
-    app.on("GET", ["/v1/catalog/*", "/v1/health/*"], async ({ req }) => {
-      if (catalog === undefined)
-        throw new AppError("switched-off", "this registrar has no catalog", {
-          hint: "Start it with --consul-catalog URL.",
-        });
-      const { pathname, search } = new URL(req.url);
-      const headers = Object.entries(req.header()).filter(([name]) =>
-        ["authorization", "x-consul-token"].includes(name),
-      );
-      const answer = await trustingFetch(new URL(pathname + search, catalog).href, { headers, signal: req.raw.signal });
-      return new Response(await answer.text(), {
-        status: answer.status,
-        headers: [...answer.headers].filter(([name]) => /^(x-|content-type)/.test(name)),
-      });
+    app.get("/v1/*", async ({ req }) => {
+      const { status, headers, body } = await catalog(req.raw);
+      return new Response(body === "" ? null : body, { status, headers });
     });
     return serveApi(app, parseAddress(address)).catch((thrown: unknown) => {
       throw listenError(thrown as NodeJS.ErrnoException, "registrations", address);
@@ -93,9 +80,16 @@ export class ConsulAgent implements Source {
   }
 
   #registrations(registrar: Registrar): Registrations {
+    const find = (id: string): Found | undefined => this.#services.find((service) => service.id === id);
     return {
       list: () => this.#services,
-      register: (service) => void this.#replace(service.id, [service]),
+      // As in Consul, a service that registers again stays in maintenance.
+      register: (service) =>
+        void this.#replace(service.id, [{ ...service, maintenance: find(service.id)?.maintenance }]),
+      maintain: (id, maintenance) => {
+        const service = find(id);
+        return service !== undefined && this.#replace(id, [{ ...service, maintenance }]);
+      },
       deregister: (id) => this.#replace(id, []),
       statusOf: (id, check) =>
         registrar.checks().find(({ service, running }) => service === id && running.check.id === check)?.running
@@ -109,7 +103,7 @@ export class ConsulAgent implements Source {
   }
 
   /** Returns whether the id was known. Nothing changes if the file cannot be written. */
-  #replace(id: string, by: readonly Service[]): boolean {
+  #replace(id: string, by: readonly Found[]): boolean {
     const others = this.#services.filter((service) => service.id !== id);
     const wasKnown = others.length < this.#services.length;
     if (others.length + by.length > SERVICES_MAX)

@@ -10,6 +10,8 @@ import { RunningCheck } from "./running-check.js";
 export interface Found extends Service {
   /** What the source itself knows. A failing check turns `started` into `stopped`. */
   readonly state?: "created" | "started" | "stopped";
+  /** The reason why it is to get no traffic for now. Its checks run on. */
+  readonly maintenance?: string | undefined;
   /** Nothing outside its worker can connect to it. */
   readonly isUnreachable?: boolean;
 }
@@ -114,7 +116,8 @@ export class Registrar {
     return new Map(
       [...this.#running].map(([id, { service, checks }]) => {
         const { app, host, port, tags, meta, isUnreachable = false } = service;
-        const state = checks.some(({ status }) => status === "critical") ? "stopped" : (service.state ?? "started");
+        const isOut = service.maintenance !== undefined || checks.some(({ status }) => status === "critical");
+        const state = isOut ? "stopped" : (service.state ?? "started");
         return [
           id,
           {

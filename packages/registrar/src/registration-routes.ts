@@ -18,19 +18,26 @@ import {
 } from "@patina/consul-protocol";
 import type { Context, Hono } from "hono";
 import { bodyLimit } from "hono/body-limit";
+import type { Found } from "./registrar.js";
 
 export interface Registrations {
-  list(): readonly Service[];
+  list(): readonly Found[];
   statusOf(service: string, check: string): CheckStatus;
   /** Replaces a service with the same id. */
   register(service: Service): void;
   /** False for an unknown id. */
   deregister(id: string): boolean;
+  /** Without a reason, the maintenance ends. False for an unknown id. */
+  maintain(id: string, reason: string | undefined): boolean;
   /** False unless a TTL check has this id. */
   report(check: string, status: CheckStatus): boolean;
 }
 
 const BODY_BYTES_MAX = 64 << 10;
+/** The rest of a longer reason is dropped. */
+const REASON_CHARS_MAX = 1000;
+const NO_REASON =
+  "Maintenance mode is enabled for this service, but no reason was provided. This is a default message.";
 
 /** `admit` throws for a caller that is refused. */
 export function registrationRoutes(registrations: Registrations, self: Self, admit: (c: Context) => void): Hono {
@@ -47,15 +54,8 @@ export function registrationRoutes(registrations: Registrations, self: Self, adm
     );
   });
   route(app, "GET", "/v1/agent/checks", (c) => {
-    const checks = registrations
-      .list()
-      .flatMap((service) =>
-        service.checks.map(
-          ({ id, kind }) =>
-            [id, { ...checkOf(self.node, id, registrations.statusOf(service.id, id), service), Type: kind }] as const,
-        ),
-      );
-    return json(c, Object.fromEntries(checks));
+    const checks = registrations.list().flatMap((service) => checksOf(service, registrations, self));
+    return json(c, Object.fromEntries(checks.map((check) => [check.CheckID, check])));
   });
   route(app, "PUT", "/v1/agent/service/register", async (c) => {
     registrations.register(parseService(await bodyOf(c)));
@@ -63,6 +63,9 @@ export function registrationRoutes(registrations: Registrations, self: Self, adm
   });
   route(app, "PUT", "/v1/agent/service/deregister/:id{.+}", (c) =>
     withId(c, "service", (id) => registrations.deregister(id)),
+  );
+  route(app, "PUT", "/v1/agent/service/maintenance/:id{.+}", (c) =>
+    withId(c, "service", (id) => registrations.maintain(id, reasonIn(c))),
   );
   for (const [verb, status] of [
     ["pass", "passing"],
@@ -80,6 +83,25 @@ export function registrationRoutes(registrations: Registrations, self: Self, adm
     return withId(c, "check", (id) => registrations.report(id, status));
   });
   return app;
+}
+
+function checksOf(service: Found, registrations: Registrations, { node }: Self): ReturnType<typeof checkOf>[] {
+  const checks = service.checks.map(({ id, kind }) => ({
+    ...checkOf(node, id, registrations.statusOf(service.id, id), service),
+    Type: kind,
+  }));
+  if (service.maintenance === undefined) return checks;
+  const check = checkOf(node, `_service_maintenance:${service.id}`, "critical", service);
+  return [...checks, { ...check, Name: "Service Maintenance Mode", Notes: service.maintenance, Type: "maintenance" }];
+}
+
+/** Undefined if the request ends the maintenance. */
+function reasonIn({ req }: Context): string | undefined {
+  const enable = req.query("enable");
+  if (enable === undefined) throw new ConsulError(400, "Missing value for enable");
+  if (/^(0|f|false)$/i.test(enable)) return undefined;
+  if (!/^(1|t|true)$/i.test(enable)) throw new ConsulError(400, `Invalid value for enable: "${enable}"`);
+  return req.query("reason")?.slice(0, REASON_CHARS_MAX) || NO_REASON;
 }
 
 function withId(c: Context, noun: string, change: (id: string) => boolean): Response {

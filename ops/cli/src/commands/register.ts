@@ -8,7 +8,9 @@ import { hasLocalFleet, learnApi, readFleet, useCaller } from "@patina/fleet";
 import { USUAL } from "@patina/provisioning";
 import {
   ConsulAgent,
+  consulListener,
   Docker,
+  ownAgent,
   OwnRows,
   Registrar,
   ServiceFiles,
@@ -40,7 +42,7 @@ export function addRegister(program: Command): void {
     .option("--internal", "register the containers' own addresses instead of published ports")
     .option("--services <dir>", "follow the TOML and JSON files in this directory")
     .addOption(new Option("--consul [address]", "accept Consul's registration requests").preset("127.0.0.1:8500"))
-    .option("--consul-catalog <url>", "pass Consul's catalog requests on to this [consul] listener")
+    .option("--consul-catalog <url>", "look services up at this [consul] listener (default: in this worker's region)")
     .addOption(
       new Option("--state <dir>", "where Consul's registrations are kept (default: ~/.config/patina)").env(
         "STATE_DIRECTORY",
@@ -83,7 +85,7 @@ async function register(flags: RegisterFlags): Promise<void> {
   if (flags.consul !== undefined) {
     const agent = new ConsulAgent({
       address: flags.consul,
-      catalog: flags.consulCatalog,
+      catalog: flags.consulCatalog === undefined ? ownAgent(client) : consulListener(flags.consulCatalog),
       file,
       self: { datacenter: region, node: worker, host },
       say: note,

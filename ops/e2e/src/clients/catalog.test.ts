@@ -78,6 +78,36 @@ test("a blocking query returns for its own changes only", async () => {
   expect(await waiting).toBe("db-1,db-2");
 });
 
+test.each([
+  "address = '127.0.0.9:81'",
+  "address = '127.0.0.8:81'",
+  `meta = '{"colour":"blue"}'`,
+  "tags = 'v3'",
+  "state = 'stopped'",
+])("a client that watches only the checks sees %s", async (change) => {
+  const withoutIndexes = async (response: Response): Promise<string> =>
+    (await response.text()).replaceAll(/"ModifyIndex":\d+/g, "");
+  const path = `${router}/v1/health/state/any`;
+  await fleet
+    .client("iad-1")
+    .transact([
+      "INSERT OR IGNORE INTO machines (id, app, worker, state, address) VALUES ('x-1', 'x', 'iad-1', 'started', '127.0.0.9:80')",
+    ]);
+  await expect.poll(async () => ids("x"), SOON).toBe("x-1");
+  const before = await fetch(path);
+  const waiting = fetch(`${path}?index=${before.headers.get("x-consul-index")}&wait=20s`);
+  await fleet.client("iad-1").transact([`UPDATE machines SET ${change} WHERE id = 'x-1'`]);
+  expect(await withoutIndexes(await waiting)).not.toBe(await withoutIndexes(before));
+});
+
+test("a read of a key waits like a blocking query, and a write is refused", async () => {
+  const beganMs = performance.now();
+  const key = await fetch(`${router}/v1/kv/app/colour?index=1&wait=300ms`);
+  expect(performance.now() - beganMs).toBeGreaterThan(290);
+  expect([key.status, key.headers.get("x-consul-index"), await key.text()]).toEqual([404, "1", ""]);
+  expect((await fetch(`${router}/v1/kv/app/colour`, { method: "PUT", body: "blue" })).status).toBe(404);
+});
+
 test("the listener asks for a token, and refuses pages of other sites", async () => {
   const base = withoutTls(fleet.host("iad-3").consul);
   const { token } = await fleet

@@ -148,6 +148,46 @@ test("Consul's client registers, finds itself, and stays registered over kill -9
   await expectRows("api", "");
 });
 
+test("without a flag it answers reads from its own agent, and maintenance outlasts a restart", async () => {
+  const address = `127.0.0.1:${await freePorts(1)}`;
+  const first = await register("--consul", address);
+  const get = async (path: string): Promise<Response> => fetch(`http://${address}/v1/${path}`);
+  const put = async (path: string, body = {}): Promise<number> =>
+    (await fetch(`http://${address}/v1/agent/${path}`, { method: "PUT", body: JSON.stringify(body) })).status;
+  const none = await get("health/service/cart?passing");
+  expect(await none.json()).toEqual([]);
+  const waiting = get(`health/service/cart?passing&index=${none.headers.get("x-consul-index")}`);
+  const cart = { Name: "cart", Port: 82, Check: { TTL: "5m", Status: "passing" } };
+  await put("service/register", cart);
+  expect(await (await waiting).json()).toMatchObject([{ Service: { ID: "cart", Port: 82 } }]);
+  const key = await get("kv/config/cart?index=1&wait=10ms");
+  expect([key.status, key.headers.get("x-consul-index")]).toEqual([404, "1"]);
+
+  expect(await put("service/maintenance/cart?enable=true&reason=deploy")).toBe(200);
+  await expectRows("cart", `stopped ${ip}:82`);
+  await first.stop();
+  await register("--consul", address);
+  expect([await put("service/register", cart), await put("check/pass/service:cart")]).toEqual([200, 200]);
+  expect(await (await get("agent/checks")).json()).toMatchObject({ "_service_maintenance:cart": { Notes: "deploy" } });
+  await expectRows("cart", `stopped ${ip}:82`);
+  expect(await put("service/maintenance/cart?enable=false")).toBe(200);
+  await expectRows("cart", `started ${ip}:82`);
+});
+
+test("a worker without a listener for Consul's clients answers the registrar's very first read", async () => {
+  await fleet.host("iad-1").restart({ consul: undefined, prometheus: undefined });
+  const address = `127.0.0.1:${await freePorts(1)}`;
+  await register("--consul", address);
+  expect(await (await fetch(`http://${address}/v1/catalog/services`)).json()).toHaveProperty("cart");
+  await expect(fleet.client("iad-1").request("/v1/consul?request=x")).rejects.toMatchObject({ code: "bad-request" });
+});
+
+test("no reader can make a router without that listener fetch all machines", async () => {
+  await fleet.host("global-1").restart({ consul: undefined });
+  const asking = fleet.client("global-1").request("/v1/consul?request=/v1/catalog/services");
+  await expect(asking).rejects.toMatchObject({ code: "switched-off" });
+});
+
 test("registrations are answered like Consul's", NEEDS_EXAMPLES, async () => {
   const address = `127.0.0.1:${await freePorts(1)}`;
   await register("--consul", address);

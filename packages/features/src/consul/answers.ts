@@ -55,6 +55,7 @@ export class Answers {
     sizeCalculation: ({ text }, key) => text.length + key.length + 200,
   });
   #waiting = 0;
+  #waits = 0;
 
   constructor(catalog: Catalog, monotonicMs: () => number) {
     this.#catalog = catalog;
@@ -70,19 +71,31 @@ export class Answers {
     let answer = this.#now(question);
     const first = answer.index;
     if (index < first) return answer;
+    await this.#waitFor(waitMs, gone, async (over) => {
+      while (answer.index === first && !over.aborted) {
+        await this.#outdated(question, answer, over).catch(() => undefined); // The time is over, or the client is gone.
+        answer = this.#now(question);
+      }
+    });
+    return answer;
+  }
+
+  /** For a blocking query whose answer never changes. */
+  async waitOut(waitMs: number, gone: AbortSignal): Promise<void> {
+    await this.#waitFor(waitMs, gone, async (over) => once(over, "abort"));
+  }
+
+  async #waitFor(waitMs: number, gone: AbortSignal, work: (over: AbortSignal) => Promise<unknown>): Promise<void> {
+    if (gone.aborted) return;
     if (this.#waiting >= defaultConsulLimits.waitingMax)
       throw new ConsulError(429, `${this.#waiting} queries are waiting: ask another agent`);
     const over = new AbortController();
-    const { signal } = over;
-    const timer = setTimeout(() => over.abort(), waitMs);
+    // Up to a sixteenth longer, so that clients that began together do not all return together.
+    const timer = setTimeout(() => over.abort(), waitMs * (1 + (this.#waits++ % 64) / 64 / 16));
     gone.addEventListener("abort", () => over.abort(), { once: true });
     this.#waiting++;
     try {
-      while (answer.index === first && !signal.aborted) {
-        await this.#outdated(question, answer, signal).catch(() => undefined); // The time is over, or the client is gone.
-        answer = this.#now(question);
-      }
-      return answer;
+      await work(over.signal);
     } finally {
       this.#waiting--;
       clearTimeout(timer);

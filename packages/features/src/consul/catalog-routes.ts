@@ -11,7 +11,7 @@ import {
   type Self,
 } from "@patina/consul-protocol";
 import type { Context, Hono } from "hono";
-import { Answers, defaultConsulLimits } from "./answers.js";
+import { type Answers, defaultConsulLimits } from "./answers.js";
 import {
   entryOf,
   flatOf,
@@ -23,18 +23,17 @@ import {
   stateCheck,
   workerCheck,
 } from "./documents.js";
+import { addEmptyRoutes } from "./empty-routes.js";
 import { parseQuery, type Query } from "./query.js";
 
 export interface CatalogApi {
   readonly catalog: Catalog;
+  readonly answers: Answers;
   readonly self: Self;
   /** The nearest first. */
   readonly regions: () => readonly string[];
   /** Whether the index lists the app in this region. */
   readonly mayHave: (region: string, app: string) => boolean;
-  /** Throws if the caller may not read. */
-  readonly admit: (c: Context) => Promise<void>;
-  readonly monotonicMs: () => number;
 }
 
 /** Makes an answer of the selected instances. `name` is the last part of the path. */
@@ -51,11 +50,15 @@ const OF_ALL_APPS: Readonly<Record<string, View>> = {
   "/v1/catalog/services": servicesOf,
   "/v1/catalog/nodes": (instances, query) => filtered(onePerNode(instances).map(nodeOf), query),
   "/v1/catalog/node/:name{.+}": (instances, query, name) => {
-    const own = instances.filter((it) => nodeName(it) === name);
+    const own = onNode(instances, name);
     return own[0] === undefined ? null : { Node: nodeOf(own[0]), Services: byId(filtered(own.map(serviceOf), query)) };
   },
-  "/v1/health/node/:name{.+}": (instances, query, name) =>
-    filtered(checksOf(instances.filter((it) => nodeName(it) === name)), query),
+  "/v1/catalog/node-services/:name{.+}": (instances, query, name) => {
+    const own = onNode(instances, name);
+    if (own[0] === undefined) return { Node: null, Services: null };
+    return { Node: nodeOf(own[0]), Services: filtered(own.map(serviceOf), query) };
+  },
+  "/v1/health/node/:name{.+}": (instances, query, name) => filtered(checksOf(onNode(instances, name)), query),
   "/v1/health/state/:name": (instances, query, name) =>
     filtered(
       checksOf(instances).filter(({ Status }) => name === "any" || Status === name),
@@ -63,19 +66,16 @@ const OF_ALL_APPS: Readonly<Record<string, View>> = {
     ),
 };
 
-export function catalogRoutes(api: CatalogApi): Hono {
-  const { catalog, self } = api;
-  const app = consulApp(api.admit);
-  const answers = new Answers(catalog, api.monotonicMs);
-  let requests = 0;
+/** `admit` throws if the caller may not read. */
+export function catalogRoutes(api: CatalogApi, admit: (c: Context) => Promise<void> | void): Hono {
+  const { catalog, answers, self } = api;
+  const app = consulApp(admit);
   const answer = async (c: Context, view: View, service?: string): Promise<Response> => {
     const asked = parseQuery(new URL(c.req.url));
     const query = asked.dc === self.datacenter ? { ...asked, dc: undefined } : asked;
     const compute = (): unknown => view(select(catalog, query, service), query, c.req.param("name") ?? "");
     const question = { key: query.key, app: service, check: () => checkKnown(api, query, service), compute };
-    // Up to a sixteenth longer, so that clients that began together do not all return together.
-    const waitMs = query.waitMs * (1 + (requests++ % 64) / 64 / 16);
-    const { text, index } = await answers.after(question, query.index, waitMs, c.req.raw.signal);
+    const { text, index } = await answers.after(question, query.index, query.waitMs, c.req.raw.signal);
     return jsonText(c, text, {
       "x-consul-index": String(index),
       "x-consul-knownleader": "true",
@@ -86,6 +86,7 @@ export function catalogRoutes(api: CatalogApi): Hono {
     });
   };
   addIdentityRoutes(app, self);
+  addEmptyRoutes(app, answers);
   route(app, "GET", "/v1/catalog/datacenters", (c) => json(c, api.regions()));
   route(app, "GET", "/v1/agent/services", (c) => {
     const query = parseQuery(new URL(c.req.url));
@@ -156,6 +157,10 @@ function servicesOf(instances: readonly Instance[], { filter }: Query): Record<s
 
 function checksOf(instances: readonly Instance[]): ReturnType<typeof stateCheck>[] {
   return [...onePerNode(instances).map(workerCheck), ...instances.map(stateCheck)];
+}
+
+function onNode(instances: readonly Instance[], name: string): Instance[] {
+  return instances.filter((it) => nodeName(it).toLowerCase() === name.toLowerCase());
 }
 
 function onePerNode(instances: readonly Instance[]): Instance[] {

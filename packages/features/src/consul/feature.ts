@@ -1,11 +1,12 @@
 /** Serves Consul's catalog and health routes at a listener of their own. Manual: ops/guide/from-consul.md. */
-import type { IncomingMessage } from "node:http";
-import { apiRequestOf, httpProtocol } from "@patina/api";
-import { addressSchema, type Feature, type ListenerAuth } from "@patina/daemon";
+import { AppError } from "@patina/base";
+import { addressSchema, type Feature } from "@patina/daemon";
 import { systemNow } from "@patina/system";
-import type { Context } from "hono";
 import { z } from "zod";
-import type { RegionalContext } from "../context.js";
+import type { GlobalContext, RegionalContext } from "../context.js";
+import { lazy } from "../on-demand.js";
+import { Answers } from "./answers.js";
+import type { CatalogApi } from "./catalog-routes.js";
 
 export { defaultConsulLimits } from "./answers.js";
 
@@ -19,32 +20,45 @@ const sections = {
     .optional(),
 };
 
-export const consul: Feature<RegionalContext, typeof sections> = {
+export const consul: Feature<RegionalContext | GlobalContext, typeof sections> = {
   sections,
-  async start({ daemon, followCatalog }, config) {
+  operations: {
+    "GET /v1/consul": {
+      right: "read",
+      summary: "Answers one read of Consul's API, as status, headers and body. `patina register --consul` asks here.",
+      query: { request: "The path and query of Consul's request." },
+    },
+  },
+  async start(context, config) {
+    const open = lazy(async () => openApi(context));
+    const relay = lazy(async () => (await import("./relay.js")).relayTo(await open()));
+    context.routes.get("/v1/consul", async (c) => {
+      // A worker has its region's machines anyway. A router would have to fetch all regions' ones, which is its operator's choice.
+      if ("rib" in context && config.consul === undefined)
+        throw new AppError("switched-off", "this router does not answer Consul's clients", {
+          hint: "Add the section [consul] to its configuration, or ask a regional agent.",
+        });
+      return c.json(await (await relay())(c.req.query("request"), c.req.raw.signal));
+    });
     if (config.consul === undefined) return;
-    const { catalogRoutes } = await import("./catalog-routes.js");
-    const { catalog, source } = followCatalog();
-    const { cluster, worker = daemon.nodeId } = daemon.config;
-    const host = new URL(daemon.apiUrl).hostname.replaceAll(/[[\]]/g, "");
-    const api = {
-      catalog,
-      self: { datacenter: cluster.name, node: worker, host },
-      regions: source.regions,
-      mayHave: source.mayHave,
-      monotonicMs: () => systemNow().monotonicMs,
-    };
-    await daemon.listen({
+    const [api, { consulListener }] = await Promise.all([open(), import("./listener.js")]);
+    await context.daemon.listen({
       name: "consul.address",
       ...config.consul,
-      protocol: (auth) => httpProtocol(catalogRoutes({ ...api, admit: async (c) => admit(auth, c) })),
+      protocol: (auth) => consulListener(api, auth),
     });
   },
 };
 
-/** Consul's clients have two more ways to send a token. */
-async function admit(auth: ListenerAuth, c: Context): Promise<void> {
-  const request = apiRequestOf((c.env as { incoming: IncomingMessage }).incoming, auth.anonymous);
-  const token = c.req.header("x-consul-token") || c.req.query("token");
-  await auth.admit(token ? { ...request, authorization: `Bearer ${token}` } : request, "read", "Consul's API");
+function openApi({ daemon, followCatalog }: RegionalContext): CatalogApi {
+  const { catalog, source } = followCatalog();
+  const { cluster, worker = daemon.nodeId } = daemon.config;
+  const host = new URL(daemon.apiUrl).hostname.replaceAll(/[[\]]/g, "");
+  return {
+    catalog,
+    answers: new Answers(catalog, () => systemNow().monotonicMs),
+    self: { datacenter: cluster.name, node: worker, host },
+    regions: source.regions,
+    mayHave: source.mayHave,
+  };
 }

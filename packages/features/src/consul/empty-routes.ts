@@ -1,0 +1,46 @@
+/**
+ * Reads of what Patina lacks, answered as by a Consul in which nobody has stored any. Clients that only look for an optional key need the
+ * index and the waiting: without them they ask in a loop, or never begin their work. Writes stay unknown routes.
+ */
+import { ConsulError, empty, json, jsonText } from "@patina/consul-protocol";
+import type { Context, Hono } from "hono";
+import type { Answers } from "./answers.js";
+import { parseQuery } from "./query.js";
+
+const INDEX = 1;
+const HEADERS = { "x-consul-index": String(INDEX), "x-consul-knownleader": "true", "x-consul-lastcontact": "0" };
+
+const LISTS = [
+  "/v1/session/list",
+  "/v1/session/node/:name{.+}",
+  "/v1/session/info/:id",
+  "/v1/event/list",
+  "/v1/query",
+  "/v1/coordinate/nodes",
+  "/v1/config/:kind",
+  "/v1/connect/intentions",
+  "/v1/catalog/connect/:name{.+}",
+  "/v1/health/connect/:name{.+}",
+  "/v1/health/ingress/:name{.+}",
+];
+const ITEMS = ["/v1/config/:kind/:name", "/v1/coordinate/node/:name{.+}"];
+
+export function addEmptyRoutes(app: Hono, answers: Answers): void {
+  const answer = async (c: Context, isList: boolean): Promise<Response> => {
+    const { index, waitMs } = parseQuery(new URL(c.req.url));
+    if (index >= INDEX) await answers.waitOut(waitMs, c.req.raw.signal);
+    return isList ? jsonText(c, "[]", HEADERS) : empty(HEADERS, 404);
+  };
+  app.on("GET", LISTS, async (c) => answer(c, true));
+  app.on("GET", ITEMS, async (c) => answer(c, false));
+  app.get("/v1/kv/:key{.+}", async (c) => answer(c, false));
+  app.get("/v1/kv/", async (c) => {
+    const [isKeys, isTree] = [c.req.query("keys") !== undefined, c.req.query("recurse") !== undefined];
+    if (!isKeys && !isTree) throw new ConsulError(400, "Missing key name");
+    return answer(c, isKeys);
+  });
+  app.get("/v1/coordinate/datacenters", (c) => json(c, []));
+  app.get("/v1/query/:name/execute", () => {
+    throw new ConsulError(404, "Query not found");
+  });
+}

@@ -31,6 +31,7 @@ export { runInSandbox, whyNoSandbox } from "./sandbox/sandbox.js";
 export { SmallDisk } from "./sandbox/small-disk.js";
 export { isFakeTimeInstalled, WrongClock } from "./sandbox/wrong-clock.js";
 export { startBrowser } from "./tools/browser.js";
+export { type RunningConsul, startConsul } from "./tools/consul.js";
 export { needsPodman, startPodman } from "./tools/podman.js";
 export { guideBlock, type RunningTool, startTool, TOOLS } from "./tools/proxies.js";
 export { Runbook } from "./tools/runbook.js";

@@ -12,9 +12,17 @@ import { type Started, startProgram } from "../processes/commands.js";
 export interface RunningTool extends Started {
   /** The machines of the app `hello` that it uses now, as sorted hosts. The machines must answer with their host. */
   readonly hosts: () => Promise<string>;
+  /** Where a proxy takes requests for that app. */
+  readonly entrance: Entrance;
 }
 
-export const TOOLS = ["haproxy", "caddy", "nginx", "traefik", "prometheus"] as const;
+export interface Entrance {
+  readonly url: string;
+  readonly headers: { readonly host: string };
+}
+
+export const PROXIES = ["haproxy", "caddy", "nginx", "traefik"] as const;
+export const TOOLS = [...PROXIES, "prometheus"] as const;
 type Tool = (typeof TOOLS)[number];
 
 /** Enough for a proxy that chooses among three machines by chance. */
@@ -65,9 +73,10 @@ export async function startTool(
     prometheus: [`--config.file=${file}`, `--web.listen-address=${listen}`, `--storage.tsdb.path=${dir}/data`],
   }[tool];
   const started = startProgram(tool, args, { HOME: dir, XDG_DATA_HOME: dir, XDG_CONFIG_HOME: dir });
-  const look = async (): Promise<string[]> =>
-    tool === "prometheus" ? targetsOf(listen) : answersOf(listen, tool === "traefik" ? "hello.localhost" : listen);
-  return { ...started, hosts: async () => [...new Set(await look().catch(() => ["failed"]))].sort().join() };
+  const entrance = { url: `http://${listen}/`, headers: { host: tool === "traefik" ? "hello.localhost" : listen } };
+  const look = async (): Promise<string[]> => (tool === "prometheus" ? targetsOf(listen) : answersOf(entrance));
+  const hosts = async (): Promise<string> => [...new Set(await look().catch(() => ["failed"]))].sort().join();
+  return { ...started, entrance, hosts };
 }
 
 async function targetsOf(listen: string): Promise<string[]> {
@@ -79,12 +88,10 @@ async function targetsOf(listen: string): Promise<string[]> {
     .map(({ scrapeUrl }) => new URL(scrapeUrl).hostname);
 }
 
-async function answersOf(listen: string, host: string): Promise<string[]> {
+async function answersOf({ url, headers }: Entrance): Promise<string[]> {
   const answers: string[] = [];
   while (answers.length < REQUESTS) {
-    const [response] = (await once(get(`http://${listen}/`, { headers: { host }, agent: false }), "response")) as [
-      IncomingMessage,
-    ];
+    const [response] = (await once(get(url, { headers, agent: false }), "response")) as [IncomingMessage];
     const body = await text(response);
     if (response.statusCode !== 200) return ["failed"];
     answers.push(body.trim());

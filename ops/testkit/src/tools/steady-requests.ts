@@ -1,0 +1,65 @@
+/** Sends requests through a proxy at a steady rate, as its users would, and repeats none. Machines must answer with their host. */
+import { once } from "node:events";
+import { Agent, type IncomingMessage, request } from "node:http";
+import { text } from "node:stream/consumers";
+import { messageOf } from "@patina/base";
+import type { Entrance } from "./proxies.js";
+
+const EVERY_MS = 20;
+/** A later answer is a failure. */
+const ANSWER_WITHIN_MS = 10_000;
+/** While so many requests are open, no further one is sent. */
+const OPEN_MAX = 100;
+/** Further failures are only counted. */
+const FAILURES_KEPT_MAX = 10;
+
+export class SteadyRequests {
+  answered = 0;
+  failed = 0;
+  readonly failures: string[] = [];
+  /** By machine, when the last request that it answered was sent, by `performance.now`. */
+  readonly lastSentMs = new Map<string, number>();
+  readonly #entrance: Entrance;
+  readonly #agent = new Agent({ keepAlive: true });
+  readonly #open = new Set<Promise<void>>();
+  readonly #timer: NodeJS.Timeout;
+  #sent = 0;
+
+  constructor(entrance: Entrance) {
+    this.#entrance = entrance;
+    this.#timer = setInterval(() => {
+      if (this.#open.size >= OPEN_MAX) return;
+      const sending: Promise<void> = this.#send().finally(() => this.#open.delete(sending));
+      this.#open.add(sending);
+    }, EVERY_MS);
+  }
+
+  /** Waits for the open requests. */
+  async stop(): Promise<void> {
+    clearInterval(this.#timer);
+    await Promise.all(this.#open);
+    this.#agent.destroy();
+  }
+
+  async #send(): Promise<void> {
+    const { url, headers } = this.#entrance;
+    const sentMs = performance.now();
+    // Proxies repeat a GET more readily than a POST.
+    const method = this.#sent++ % 2 === 0 ? "GET" : "POST";
+    try {
+      const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);
+      const sent = request(url, { method, headers, signal, agent: this.#agent }).end();
+      const [response] = (await once(sent, "response")) as [IncomingMessage];
+      const body = await text(response);
+      if (response.statusCode !== 200) return this.#fail(`${method}: ${response.statusCode} ${body}`);
+      this.answered++;
+      this.lastSentMs.set(body, Math.max(sentMs, this.lastSentMs.get(body) ?? 0));
+    } catch (thrown) {
+      this.#fail(`${method}: ${messageOf(thrown)}`);
+    }
+  }
+
+  #fail(why: string): void {
+    if (this.failed++ < FAILURES_KEPT_MAX) this.failures.push(`${new Date().toISOString()} ${why}`);
+  }
+}

@@ -1,7 +1,7 @@
 /** The HTTP API: routes, error responses, server and client. */
 export { ACCESS_MODES, type ApiRequest, Guard, type GuardOptions, type Operated } from "./access/guard.js";
 export { hashOf, type StoredToken } from "./access/identify.js";
-export { apiRequestOf } from "./access/node-request.js";
+export { apiRequestOf, quickRequestOf } from "./access/node-request.js";
 export { foreignProblem, isSafeName, nameIn } from "./access/origin.js";
 export { isLevel, type Level, LEVELS, type Right, RIGHTS, type RouteRight } from "./rights.js";
 export type { AccessPort, TokensPort } from "./routes/access-routes.js";

@@ -2,7 +2,7 @@
 import { asAppError, ERRORS } from "@patina/base";
 import { type Context, Hono } from "hono";
 
-const USUAL = { vary: "Accept-Encoding", "x-consul-default-acl-policy": "allow" };
+export const USUAL_HEADERS = { vary: "Accept-Encoding", "x-consul-default-acl-policy": "allow" };
 const TEXT = { "content-type": "text/plain; charset=utf-8" };
 
 export class ConsulError extends Error {
@@ -53,13 +53,13 @@ export function json(c: Context, value: unknown): Response {
 
 export function jsonText(c: Context, body: string, headers: Readonly<Record<string, string>> = {}): Response {
   const shown = c.req.query("pretty") === undefined ? body : `${JSON.stringify(JSON.parse(body), undefined, 4)}\n`;
-  return new Response(shown, { headers: { "content-type": "application/json", ...USUAL, ...headers } });
+  return new Response(shown, { headers: { "content-type": "application/json", ...USUAL_HEADERS, ...headers } });
 }
 
 export function empty(headers: Readonly<Record<string, string>> = {}, status = 200): Response {
-  return new Response(null, { status, headers: { ...USUAL, ...headers } });
+  return new Response(null, { status, headers: { ...USUAL_HEADERS, ...headers } });
 }
 
 function text(status: number, body: string, headers: Readonly<Record<string, string>> = {}): Response {
-  return new Response(body, { status, headers: { ...TEXT, ...USUAL, ...headers } });
+  return new Response(body, { status, headers: { ...TEXT, ...USUAL_HEADERS, ...headers } });
 }

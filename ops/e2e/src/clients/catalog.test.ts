@@ -100,6 +100,35 @@ test.each([
   expect(await withoutIndexes(await waiting)).not.toBe(await withoutIndexes(before));
 });
 
+test("a name finds the app that differs only in case, unless one is spelt exactly so", async () => {
+  const indexNow = async (): Promise<number> =>
+    Number((await fetch(`${router}/v1/health/service/redis`)).headers.get("x-consul-index"));
+  const changes = [
+    ["Redis-1", async () => add("iad-1", "Redis-1", "started")],
+    ["redis-1", async () => add("iad-1", "redis-1", "started")],
+    ["Redis-1", async () => fleet.client("iad-1").transact(["DELETE FROM machines WHERE id = 'redis-1'"])],
+  ] as const;
+  for (const [id, change] of changes) {
+    const index = await indexNow();
+    const waiting = ids(`redis?index=${index}&wait=20s`);
+    await change();
+    expect([await waiting, await ids("redis"), await ids("Redis")]).toEqual([id, id, "Redis-1"]);
+    expect(await indexNow()).toBeGreaterThan(index);
+  }
+});
+
+test("a prepared answer equals that of the routes, headers included", async () => {
+  await add("iad-1", "text-1", "started", "größe");
+  await expect.poll(async () => ids("text"), SOON).toBe("text-1");
+  const whole = async (path: string): Promise<unknown> => {
+    const response = await fetch(`${router}/v1/${path}`);
+    return [response.status, [...response.headers].filter(([name]) => name !== "date"), await response.text()];
+  };
+  const paths = ["health/service/web?passing", "health/checks/web?cached", "catalog/service/text?stale"];
+  for (const path of [...paths, "health/service/none?passing", "health/service/web?dc=none"])
+    expect(await whole(path)).toEqual(await whole(`${path}&index=0`));
+});
+
 test("a read of a key waits like a blocking query, and a write is refused", async () => {
   const beganMs = performance.now();
   const key = await fetch(`${router}/v1/kv/app/colour?index=1&wait=300ms`);
@@ -110,14 +139,24 @@ test("a read of a key waits like a blocking query, and a write is refused", asyn
 
 test("the listener asks for a token, and refuses pages of other sites", async () => {
   const base = withoutTls(fleet.host("iad-3").consul);
-  const { token } = await fleet
-    .client("iad-3")
-    .request<{ token: string }>("/v1/tokens", { method: "POST", body: { right: "read", expires_in_seconds: 600 } });
-  const status = async (headers: Record<string, string>): Promise<number> =>
-    (await fetch(`${base}/v1/catalog/services`, { headers })).status;
-  await expect.poll(async () => status({ "x-consul-token": token }), SOON).toBe(200);
-  const refused = [{}, { "x-consul-token": "wrong" }, { "x-consul-token": token, origin: "https://example.org" }];
-  expect(await Promise.all(refused.map(status))).toEqual([403, 403, 403]);
+  const { id, token } = await fleet.client("iad-3").request<{ id: string; token: string }>("/v1/tokens", {
+    method: "POST",
+    body: { right: "read", expires_in_seconds: 600 },
+  });
+  // The second path has prepared answers.
+  const statuses = async (headers: Record<string, string>, query = ""): Promise<number[]> =>
+    Promise.all(
+      ["catalog/services", "health/service/web"].map(
+        async (path) => (await fetch(`${base}/v1/${path}${query}`, { headers })).status,
+      ),
+    );
+  const [consul, bearer] = [{ "x-consul-token": token }, { authorization: `Bearer ${token}` }];
+  await expect.poll(async () => statuses(consul), SOON).toEqual([200, 200]);
+  expect([await statuses(bearer), await statuses({}, `?token=${token}`)].flat()).toEqual([200, 200, 200, 200]);
+  for (const refused of [{}, { ...bearer, "x-consul-token": "wrong" }, { ...consul, origin: "https://example.org" }])
+    expect(await statuses(refused)).toEqual([403, 403]);
+  await fleet.client("iad-3").request(`/v1/tokens/${id}`, { method: "DELETE" });
+  await expect.poll(async () => statuses(consul), SOON).toEqual([403, 403]);
 });
 
 test("a dead worker's machines fail, unless they are an app's last ones", async () => {

@@ -28,6 +28,7 @@ const READS = [
     "catalog/service/web",
     "catalog/service/web?tag=v1",
   ],
+  ...["health/service/orders", "health/service/WEB?passing", "catalog/service/ORDERS", "health/checks/orders"],
   ...["health/state/any", "health/state/critical", "health/state/warning", "health/node/iad-1", "health/node/IAD-1"],
   ...["catalog/services", "catalog/datacenters", "catalog/nodes", "catalog/node/iad-1", "catalog/node/none"],
   ...["catalog/node-services/iad-1", "catalog/node-services/none", "health/node/none"],

@@ -59,6 +59,11 @@ export class ListenerAuth {
     return `every host that reaches ${address} is let in: set ${token.key} or api.access, see ops/guide/security.md`;
   }
 
+  /** Like the guard's. False leaves the request to `admit`, as does every request to a listener with a token of its own. */
+  isReader(request: Omit<ApiRequest, "certificate">): boolean {
+    return this.#tokenHash === undefined && this.#parts.guard.isReader(request);
+  }
+
   /** Throws like the API's guard. */
   async admit(request: Omit<ApiRequest, "anonymous">, right: Level, route: string): Promise<void> {
     const shown = this.#hasToken(request.authorization)

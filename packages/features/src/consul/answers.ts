@@ -15,6 +15,8 @@ export const defaultConsulLimits = {
   servicesMax: 10_000,
   /** The texts used longest ago are dropped. Their clients then get one answer without a change. */
   cacheBytesMax: 64 << 20,
+  /** Requests whose path and query need not be read again. Those used longest ago are dropped. */
+  requestsBytesMax: 32 << 20,
 } as const;
 
 /** An answer that was slow to compute is reused for this many times as long, which leaves the agent most of its time. */
@@ -29,19 +31,22 @@ const ANY_APP = Symbol("any app");
 export interface Question {
   /** Equal for queries with equal answers. */
   readonly key: string;
-  /** The only app that the answer depends on. */
-  readonly app: string | undefined;
-  /** Throws if the catalog knows too little for an answer. */
-  readonly check: () => void;
-  readonly compute: () => unknown;
+  /** The only app that the answer depends on, as the client spelt it. */
+  readonly service: string | undefined;
+  /** Throws if the catalog knows too little for an answer. `app` is the service in the catalog's spelling. */
+  readonly check: (app: string | undefined) => void;
+  readonly compute: (app: string | undefined) => unknown;
 }
 
 export interface Answer {
   readonly text: string;
+  /** The length of `text` in UTF-8. */
+  readonly bytes: number;
   readonly index: number;
 }
 
 interface Kept extends Answer {
+  readonly app: string | undefined;
   readonly version: number;
   readonly restsUntilMs: number;
 }
@@ -52,7 +57,7 @@ export class Answers {
   readonly #changes = new EventEmitter().setMaxListeners(0);
   readonly #kept = new LRUCache<string, Kept>({
     maxSize: defaultConsulLimits.cacheBytesMax,
-    sizeCalculation: ({ text }, key) => text.length + key.length + 200,
+    sizeCalculation: ({ bytes }, key) => bytes + key.length + 200,
   });
   #waiting = 0;
   #waits = 0;
@@ -61,20 +66,29 @@ export class Answers {
     this.#catalog = catalog;
     this.#monotonicMs = monotonicMs;
     catalog.follow((app) => {
-      this.#changes.emit(`app ${app}`);
+      this.#changes.emit(eventOf(app));
       this.#changes.emit(ANY_APP);
     });
   }
 
+  /** Consul's names ignore case. Looked up for each answer, since an app of another spelling may come or go. */
+  appOf({ service }: Question): string | undefined {
+    return service === undefined ? undefined : this.#catalog.appNamed(service);
+  }
+
+  now(question: Question): Answer {
+    return this.#current(question);
+  }
+
   /** Answers at once if the client's index is older. An index from the future, as another router may have given it, waits for the next change. */
   async after(question: Question, index: number, waitMs: number, gone: AbortSignal): Promise<Answer> {
-    let answer = this.#now(question);
+    let answer = this.#current(question);
     const first = answer.index;
     if (index < first) return answer;
     await this.#waitFor(waitMs, gone, async (over) => {
       while (answer.index === first && !over.aborted) {
         await this.#outdated(question, answer, over).catch(() => undefined); // The time is over, or the client is gone.
-        answer = this.#now(question);
+        answer = this.#current(question);
       }
     });
     return answer;
@@ -102,26 +116,37 @@ export class Answers {
     }
   }
 
-  async #outdated({ app }: Question, { version, restsUntilMs }: Kept, signal: AbortSignal): Promise<void> {
+  async #outdated({ service }: Question, { app, version, restsUntilMs }: Kept, signal: AbortSignal): Promise<void> {
     if (version === this.#catalog.version(app))
-      await once(this.#changes, app === undefined ? ANY_APP : `app ${app}`, { signal });
+      await once(this.#changes, service === undefined ? ANY_APP : eventOf(service), { signal });
     await delay(Math.max(GATHER_MS, restsUntilMs - this.#monotonicMs()), undefined, { signal });
   }
 
-  #now({ key, app, check, compute }: Question): Kept {
-    check();
-    const [version, beganMs, before] = [this.#catalog.version(app), this.#monotonicMs(), this.#kept.get(key)];
-    if (before !== undefined && (before.version === version || beganMs < before.restsUntilMs)) return before;
-    const bare = JSON.stringify(compute());
-    const withIndex = (index: number): Answer => ({
-      index,
-      text: bare.replaceAll('"ModifyIndex":0', `"ModifyIndex":${index}`),
-    });
-    const answer = before !== undefined && withIndex(before.index).text === before.text ? before : withIndex(version);
+  #current(question: Question): Kept {
+    const app = this.appOf(question);
+    question.check(app);
+    const [version, before] = [this.#catalog.version(app), this.#kept.get(question.key)];
+    if (before?.version === version && before.app === app) return before;
+    const beganMs = this.#monotonicMs();
+    if (before !== undefined && beganMs < before.restsUntilMs) return before;
+    const bare = JSON.stringify(question.compute(app));
+    const withIndex = (index: number): Answer => {
+      const text = bare.replaceAll('"ModifyIndex":0', `"ModifyIndex":${index}`);
+      return { index, text, bytes: Buffer.byteLength(text) };
+    };
+    const isSame = before !== undefined && withIndex(before.index).text === before.text;
+    // A name that passes to an app of another spelling must not take on that app's older version.
+    const answer = isSame
+      ? before
+      : withIndex(before === undefined || before.app === app ? version : this.#catalog.version());
     const tookMs = this.#monotonicMs() - beganMs;
     const restMs = tookMs < SLOW_MS ? -Infinity : Math.min(REST_MAX_MS, tookMs * REST_FACTOR);
-    const kept = { ...answer, version, restsUntilMs: beganMs + restMs };
-    this.#kept.set(key, kept);
+    const kept = { ...answer, app, version, restsUntilMs: beganMs + restMs };
+    this.#kept.set(question.key, kept);
     return kept;
   }
+}
+
+function eventOf(app: string): string {
+  return `app ${app.toLowerCase()}`;
 }

@@ -6,7 +6,7 @@ import { z } from "zod";
 import type { GlobalContext, RegionalContext } from "../context.js";
 import { lazy } from "../on-demand.js";
 import { Answers } from "./answers.js";
-import type { CatalogApi } from "./catalog-routes.js";
+import type { CatalogApi } from "./questions.js";
 
 export { defaultConsulLimits } from "./answers.js";
 

@@ -1,17 +1,36 @@
 /** The listener for Consul's clients, and who may use it. */
 import type { IncomingMessage } from "node:http";
-import { apiRequestOf, httpProtocol, type Protocol } from "@patina/api";
+import { apiRequestOf, httpProtocol, type Protocol, quickRequestOf } from "@patina/api";
 import type { ListenerAuth } from "@patina/daemon";
 import type { Context } from "hono";
-import { type CatalogApi, catalogRoutes } from "./catalog-routes.js";
+import { catalogRoutes } from "./catalog-routes.js";
+import { DirectAnswers } from "./direct-answers.js";
+import type { CatalogApi } from "./questions.js";
+
+const TOKEN_HEADER = "x-consul-token";
 
 export function consulListener(api: CatalogApi, auth: ListenerAuth): Protocol {
-  return httpProtocol(catalogRoutes(api, async (c) => admit(auth, c)));
+  const prepared = new DirectAnswers(api);
+  return httpProtocol(
+    catalogRoutes(api, async (c) => admit(auth, c)),
+    { direct: (url, request) => (isReader(auth, request) ? prepared.answer(url) : undefined) },
+  );
+}
+
+/** False leaves the request to `admit`, which also explains refusals. */
+function isReader(auth: ListenerAuth, incoming: IncomingMessage): boolean {
+  const request = quickRequestOf(incoming, auth.anonymous);
+  const { rawHeaders } = incoming;
+  const at = rawHeaders.findIndex(
+    (name, i) => i % 2 === 0 && name.length === TOKEN_HEADER.length && name.toLowerCase() === TOKEN_HEADER,
+  );
+  const token = at === -1 ? undefined : rawHeaders[at + 1];
+  return auth.isReader(token ? { ...request, authorization: `Bearer ${token}` } : request);
 }
 
 /** Consul's clients have two more ways to send a token. */
 async function admit(auth: ListenerAuth, c: Context): Promise<void> {
   const request = apiRequestOf((c.env as { incoming: IncomingMessage }).incoming, auth.anonymous);
-  const token = c.req.header("x-consul-token") || c.req.query("token");
+  const token = c.req.header(TOKEN_HEADER) || c.req.query("token");
   await auth.admit(token ? { ...request, authorization: `Bearer ${token}` } : request, "read", "Consul's API");
 }

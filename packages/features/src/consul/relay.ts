@@ -2,7 +2,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";
 import { relayed, type RelayedAnswer } from "@patina/consul-protocol";
-import { type CatalogApi, catalogRoutes } from "./catalog-routes.js";
+import { catalogRoutes } from "./catalog-routes.js";
+import type { CatalogApi } from "./questions.js";
 
 /** The first request makes the agent load its catalog. Requests wait this long for that, and then get status 500. */
 const LOADING_MS_MAX = 5000;

@@ -1,0 +1,59 @@
+/** Answers the reads of one service in front of the framework, from prepared text. Whatever waits, fails or is unusual is left to the routes. */
+import type { DirectAnswer } from "@patina/api";
+import { USUAL_HEADERS } from "@patina/consul-protocol";
+import { LRUCache } from "lru-cache";
+import { defaultConsulLimits, type Question } from "./answers.js";
+import { parseQuery, type Query } from "./query.js";
+import { type CatalogApi, headersOf, OF_ONE_APP, questionOf } from "./questions.js";
+
+/** A name that needs no decoding, and no parameter that waits, indents or authorizes. */
+const PLAIN = /^(\/v1\/\w+\/\w+\/)(\w[\w.-]*)(?:\?|$)/;
+const NOT_DIRECT = ["index", "pretty", "token"];
+/** What a read request takes of memory, roughly: its objects, and a filter's functions for each character. */
+const REQUEST_BYTES = 1000;
+const BYTES_PER_CHARACTER = 20;
+
+interface Read {
+  readonly query: Query;
+  readonly question: Question;
+  /** The headers of its last answer, with the two values in them that change. */
+  head?: { readonly index: number; readonly ageMs: number; readonly headers: readonly string[] };
+}
+
+export class DirectAnswers {
+  readonly #api: CatalogApi;
+  readonly #reads = new LRUCache<string, Read>({
+    maxSize: defaultConsulLimits.requestsBytesMax,
+    sizeCalculation: (_read, url) => REQUEST_BYTES + url.length * BYTES_PER_CHARACTER,
+  });
+
+  constructor(api: CatalogApi) {
+    this.#api = api;
+  }
+
+  /** Throws where the routes would. */
+  answer(url: string): DirectAnswer | undefined {
+    const read = this.#reads.get(url) ?? this.#read(url);
+    if (read === undefined) return undefined;
+    const { answers, catalog } = this.#api;
+    const { text, bytes, index } = answers.now(read.question);
+    const ageMs = catalog.ageMs(answers.appOf(read.question));
+    if (read.head?.index !== index || read.head.ageMs !== ageMs) {
+      const headers = Object.entries({ ...USUAL_HEADERS, ...headersOf(read.query, index, ageMs) }).flat();
+      read.head = { index, ageMs, headers };
+    }
+    return { status: 200, json: text, bytes, headers: read.head.headers };
+  }
+
+  #read(url: string): Read | undefined {
+    const [, path = "", name = ""] = PLAIN.exec(url) ?? [];
+    const view = OF_ONE_APP[path];
+    if (view === undefined) return undefined;
+    const whole = new URL(url, "http://localhost");
+    if (NOT_DIRECT.some((parameter) => whole.searchParams.has(parameter))) return undefined;
+    const query = parseQuery(whole);
+    const read = { query, question: questionOf(this.#api, view, query, name, name) };
+    this.#reads.set(url, read);
+    return read;
+  }
+}

@@ -1,0 +1,135 @@
+/** What each of Consul's reads selects from the catalog. A request without `dc` means every region that this agent follows. */
+import { type Catalog, tagsOf } from "@patina/view";
+import { ConsulError, type Self } from "@patina/consul-protocol";
+import { type Answers, defaultConsulLimits, type Question } from "./answers.js";
+import { entryOf, flatOf, type Instance, nodeName, nodeOf, serviceOf, stateCheck, workerCheck } from "./documents.js";
+import type { Query } from "./query.js";
+
+export interface CatalogApi {
+  readonly catalog: Catalog;
+  readonly answers: Answers;
+  readonly self: Self;
+  /** The nearest first. */
+  readonly regions: () => readonly string[];
+  /** Whether the index lists the app in this region. */
+  readonly mayHave: (region: string, app: string) => boolean;
+}
+
+/** Makes an answer of the selected instances. `name` is the last part of the path. */
+export type View = (instances: readonly Instance[], query: Query, name: string) => unknown;
+
+export const OF_ONE_APP: Readonly<Record<string, View>> = {
+  "/v1/catalog/service/": (instances, query) => filtered(instances.map(flatOf), query),
+  "/v1/health/service/": (instances, query) =>
+    filtered(instances.filter((it) => it.isUsed || !query.isPassing).map(entryOf), query),
+  "/v1/health/checks/": (instances, query) => filtered(instances.map(stateCheck), query),
+};
+
+export const OF_ALL_APPS: Readonly<Record<string, View>> = {
+  "/v1/catalog/services": servicesOf,
+  "/v1/catalog/nodes": (instances, query) => filtered(onePerNode(instances).map(nodeOf), query),
+  "/v1/catalog/node/:name{.+}": (instances, query, name) => {
+    const own = onNode(instances, name);
+    return own[0] === undefined ? null : { Node: nodeOf(own[0]), Services: byId(filtered(own.map(serviceOf), query)) };
+  },
+  "/v1/catalog/node-services/:name{.+}": (instances, query, name) => {
+    const own = onNode(instances, name);
+    if (own[0] === undefined) return { Node: null, Services: null };
+    return { Node: nodeOf(own[0]), Services: filtered(own.map(serviceOf), query) };
+  },
+  "/v1/health/node/:name{.+}": (instances, query, name) => filtered(checksOf(onNode(instances, name)), query),
+  "/v1/health/state/:name": (instances, query, name) =>
+    filtered(
+      checksOf(instances).filter(({ Status }) => name === "any" || Status === name),
+      query,
+    ),
+};
+
+/** `name` is the last part of the path. For a view of one app, `service` is that name too. */
+export function questionOf(api: CatalogApi, view: View, asked: Query, name: string, service?: string): Question {
+  const query = asked.dc === api.self.datacenter ? { ...asked, dc: undefined } : asked;
+  return {
+    key: query.key,
+    service,
+    check: (app) => checkKnown(api, query, app),
+    compute: (app) => view(select(api.catalog, query, app), query, name),
+  };
+}
+
+/** The headers of an answer from the catalog. */
+export function headersOf({ consistency, isCached }: Query, index: number, ageMs: number): Record<string, string> {
+  return {
+    "x-consul-index": String(index),
+    "x-consul-knownleader": "true",
+    "x-consul-lastcontact": String(ageMs),
+    "x-consul-effective-consistency": consistency,
+    "x-consul-query-backend": "blocking-query",
+    ...(isCached ? { "x-cache": "MISS" } : {}),
+  };
+}
+
+/** Clients keep their last list after status 500, so "unknown" never shows as "no machines". A dead region does not hide the others. */
+function checkKnown({ catalog, mayHave }: CatalogApi, { dc }: Query, app: string | undefined): void {
+  const regions = catalog.regions();
+  if (regions.length === 0 || (dc !== undefined && !regions.includes(dc)))
+    throw new ConsulError(500, "No path to datacenter");
+  if (catalog.regions("known").length === regions.length) return;
+  const isAsked = (region: string): boolean => (dc ?? region) === region && (app === undefined || mayHave(region, app));
+  const [loading, down] = [
+    catalog.regions("loading").filter(isAsked),
+    catalog.regions("unknown", "lost").filter(isAsked),
+  ];
+  const isEmpty = (): boolean =>
+    app === undefined ? !catalog.regions("known").some(isAsked) : catalog.machines(app, dc).length === 0;
+  if (loading.length > 0 || (down.length > 0 && isEmpty())) {
+    throw new ConsulError(500, `The machines of ${[...loading, ...down].join(", ")} are not known: try again`);
+  }
+}
+
+export function select(catalog: Catalog, { dc, tags, nodeMeta }: Query, service: string | undefined): Instance[] {
+  return (service === undefined ? catalog.apps() : [service]).flatMap((app) =>
+    catalog
+      .machines(app, dc)
+      .filter(({ region }) => nodeMeta.every((pair) => pair === `region:${region}`))
+      .filter(({ row }) => tags.every((wanted) => tagsOf(row).some((tag) => tag.toLowerCase() === wanted)))
+      .map((machine) => ({ ...machine, app })),
+  );
+}
+
+function servicesOf(instances: readonly Instance[], { filter }: Query): Record<string, string[]> {
+  const services = new Map<string, Set<string>>();
+  for (const instance of instances) {
+    if (filter?.(flatOf(instance)) === false) continue;
+    const tags = services.get(instance.app) ?? new Set();
+    services.set(instance.app, tags);
+    for (const tag of tagsOf(instance.row)) tags.add(tag);
+  }
+  if (services.size > defaultConsulLimits.servicesMax) {
+    throw new ConsulError(
+      500,
+      `More than ${defaultConsulLimits.servicesMax} services: name services, or add ?dc= or ?filter=`,
+    );
+  }
+  return Object.fromEntries([...services].map(([name, tags]) => [name, [...tags].sort()]));
+}
+
+function checksOf(instances: readonly Instance[]): ReturnType<typeof stateCheck>[] {
+  return [...onePerNode(instances).map(workerCheck), ...instances.map(stateCheck)];
+}
+
+function onNode(instances: readonly Instance[], name: string): Instance[] {
+  return instances.filter((it) => nodeName(it).toLowerCase() === name.toLowerCase());
+}
+
+function onePerNode(instances: readonly Instance[]): Instance[] {
+  const nodes = new Map(instances.toReversed().map((it) => [`${it.region} ${nodeName(it)}`, it]));
+  return [...nodes].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, instance]) => instance);
+}
+
+export function filtered<T extends object>(items: T[], { filter }: Query): T[] {
+  return filter === undefined ? items : items.filter(filter);
+}
+
+export function byId<T extends { readonly ID: string }>(items: readonly T[]): Record<string, T> {
+  return Object.fromEntries(items.map((item) => [item.ID, item]));
+}

@@ -8,7 +8,7 @@ export const CLASS = { IN: 1, ANY: 255 } as const;
 export const HEADER_BYTES = 12;
 export const LABEL_BYTES_MAX = 63;
 export const NAME_BYTES_MAX = 255;
-export const IPV4_BYTES = 4;
+const IPV4_BYTES = 4;
 const POINTER = 0xc000;
 
 export function u16(value: number): Bytes {

@@ -23,7 +23,7 @@ export async function requestAny<T>(
   const { promise, end } = outcomeOf<T>(running);
   let partial: { readonly answer: T } | undefined;
   let failure: unknown = new AppError("region-unreachable", "no agent address is known for it");
-  const next = (api = link.agents().find((it) => !tried.has(it))): void => {
+  const tryAgent = (api = link.agents().find((it) => !tried.has(it))): void => {
     if (api === undefined || tried.size >= defaultLinkConfig.attemptsMax)
       return running.size > 0 ? undefined : end(partial ?? { failure });
     const own = new AbortController();
@@ -33,17 +33,19 @@ export async function requestAny<T>(
       (answer) => {
         if (!running.delete(own)) return;
         partial ??= { answer };
-        return isWhole(answer) ? end({ answer }) : next();
+        return isWhole(answer) ? end({ answer }) : tryAgent();
       },
       (thrown: unknown) => {
         if (!running.delete(own)) return;
         failure = thrown;
-        return isOfOneAgent(thrown) ? next() : end({ failure });
+        return isOfOneAgent(thrown) ? tryAgent() : end({ failure });
       },
     );
   };
-  next();
-  link.ask(undefined, ({ api }) => (api !== undefined && running.size > 0 && !tried.has(api) ? next(api) : undefined));
+  tryAgent();
+  link.ask(undefined, ({ api }) =>
+    api !== undefined && running.size > 0 && !tried.has(api) ? tryAgent(api) : undefined,
+  );
   return promise;
 }
 
@@ -56,7 +58,7 @@ function outcomeOf<T>(running: Set<AbortController>): { promise: Promise<T>; end
       for (const loser of running) loser.abort();
       running.clear();
       if ("answer" in outcome) resolve(outcome.answer);
-      else reject(outcome.failure as Error);
+      else reject(outcome.failure);
     };
   });
   return { promise, end };

@@ -46,7 +46,7 @@ class SocketChannel<Part> implements Channel {
     const url = api.replace(/^http/, "ws").replace(/\/$/, "") + LINK_PATH;
     const socket = new WebSocket(url, { ...options, perMessageDeflate: false, maxPayload: MESSAGE_BYTES_MAX });
     const drop = (): void =>
-      void socket
+      socket
         .removeAllListeners()
         .on("error", () => undefined)
         .terminate();

@@ -7,6 +7,7 @@ import { Catalog } from "./catalog.js";
 const KEEP_MS = 20_000;
 let fleet: SmallFleet;
 let catalog: Catalog;
+let loadingAtFirst: readonly string[];
 
 beforeEach(async () => {
   fleet = new SmallFleet();
@@ -16,8 +17,12 @@ beforeEach(async () => {
   fleet.place("fra", "c", "c");
   catalog = new Catalog({ clock: fleet.clock, rules, keepMs: KEEP_MS, machinesMax: 4 });
   fleet.addRouter().links.onRegion((region, link) => catalog.setRegion(region, link));
-  expect(catalog.regions("loading")).toEqual(["iad", "fra"]);
+  loadingAtFirst = catalog.regions("loading");
   await fleet.clock.run(100);
+});
+
+test("regions are loading until their first answer", () => {
+  expect([loadingAtFirst, catalog.regions("loading")]).toEqual([["iad", "fra"], []]);
 });
 
 test("an app that ends while the link changes its agent is removed", async () => {

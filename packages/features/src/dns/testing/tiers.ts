@@ -1,7 +1,7 @@
 /** A router and a worker in one process, each with its real view and a DNS server on a real port. The regions' machines are in memory. */
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
-import { must } from "@patina/base";
+import { assert, must } from "@patina/base";
 import { defaultEndpointRules } from "@patina/endpoints";
 import { defaultRouterConfig, Fib, type InstanceRow, NOTHING_OFF, relatedNames, type RouterView } from "@patina/router";
 import { freePorts } from "@patina/security/testing";
@@ -170,7 +170,7 @@ export class Served {
   /** A name without a final dot is one in the domain. */
   async ask(name: string, type = "A", options: AskOptions = {}): Promise<Answered> {
     const reply = await this.exchange(questionFor(name, type, options), options.from);
-    expect(reply.length).toBeLessThanOrEqual(options.bytes ?? 512);
+    assert(reply.length <= (options.bytes ?? 512), "a reply fits the size that was asked for");
     return dns.decode(reply) as Answered;
   }
 

@@ -5,10 +5,10 @@ import { shrinkPlan } from "../../shrink/shrink.js";
 import { parseTierPlan } from "../plan/tier-plan-text.js";
 import { runTierSeed } from "./run-tier-seed.js";
 
-const SEEDS = sized(10, 60);
+const SEEDS = Array.from({ length: sized(10, 60) }, (_, n) => n + 1);
 
-test("the first seeds pass", { timeout: 120_000 }, () => {
-  for (let seed = 1; seed <= SEEDS; seed++) expect(runTierSeed(seed).problems).toEqual([]);
+test.each(SEEDS)("seed %i passes", { timeout: 60_000 }, (seed) => {
+  expect(runTierSeed(seed).problems).toEqual([]);
 });
 
 test("the same seed gives the same trace", { timeout: 60_000 }, () => {

@@ -7,7 +7,7 @@ import { TIER_PATHS } from "../checkers/findings.js";
 import { runTierSeed } from "../run/run-tier-seed.js";
 import { tierFailureText } from "../run/tier-failure.js";
 
-const SEEDS_PER_TEST = 100;
+const SEEDS_PER_TEST = 20;
 
 export function testTierSeeds(from: number, count: number): void {
   const tally = new Tally(TIER_PATHS);

@@ -10,6 +10,7 @@ import { missingPrograms, needs } from "@patina/base/testing";
 import { freePorts } from "@patina/security/testing";
 import {
   type Fleet,
+  guideBlock,
   NO_CREDENTIALS,
   PROXIES,
   type RunningTool,
@@ -30,6 +31,12 @@ const STEP_WITHIN_MS = 40_000;
 /** How many of an app's machines a proxy must use. The DNS names 16 to each client. */
 const MACHINES_USED: Readonly<Record<Proxy, number>> = { haproxy: 16, caddy: 16, nginx: 16, traefik: Infinity };
 
+/** The proxies that ask the DNS run twice: with the routers', and with a worker's own. */
+const SETUPS = PROXIES.flatMap((name) => [
+  { name, isAtWorker: false, title: name },
+  ...(name === "traefik" ? [] : [{ name, isAtWorker: true, title: `${name} with a worker's DNS` }]),
+]);
+
 interface Machine {
   readonly host: string;
   readonly server: Server;
@@ -38,6 +45,7 @@ interface Machine {
 }
 
 interface Running {
+  readonly name: Proxy;
   readonly tool: RunningTool;
   readonly requests: SteadyRequests;
   readonly problems: string[];
@@ -49,7 +57,7 @@ const machines: Machine[] = [];
 /** By the number in the row's id. */
 const listed = new Map<number, Machine>();
 const tools: RunningTool[] = [];
-const proxies = new Map<Proxy, Running>();
+const proxies = new Map<string, Running>();
 
 async function startMachine(): Promise<Machine> {
   const n = machines.length;
@@ -85,10 +93,10 @@ async function write(rows: readonly number[], how: "deploy" | "delete"): Promise
 }
 
 /** Waits at all proxies side by side. One that fails gets a note, and the others go on. */
-async function atEachProxy(step: string, wait: (running: Running, name: Proxy) => Promise<unknown>): Promise<void> {
+async function atEachProxy(step: string, wait: (running: Running) => Promise<unknown>): Promise<void> {
   await Promise.all(
-    [...proxies].map(async ([name, running]) =>
-      wait(running, name).catch((thrown: unknown) => running.problems.push(`${step}: ${String(thrown)}`)),
+    [...proxies.values()].map(async (running) =>
+      wait(running).catch((thrown: unknown) => running.problems.push(`${step}: ${String(thrown)}`)),
     ),
   );
 }
@@ -102,8 +110,8 @@ async function untilAnswered({ requests }: Running, count: number): Promise<void
 async function settle(step: string): Promise<void> {
   const beganMs = performance.now();
   const graceEndsMs = Math.max(0, ...machines.map(({ goneMs }) => (goneMs === Infinity ? 0 : goneMs + GRACE_MS)));
-  await atEachProxy(step, async (running, name) => {
-    const wanted = Math.min(listed.size, MACHINES_USED[name]);
+  await atEachProxy(step, async (running) => {
+    const wanted = Math.min(listed.size, MACHINES_USED[running.name]);
     const used = (): number =>
       [...listed.values()].filter(({ host }) => (running.requests.lastSentMs.get(host) ?? 0) > beganMs).length;
     const isSettled = (): boolean => used() >= wanted && performance.now() > graceEndsMs;
@@ -134,12 +142,18 @@ beforeAll(async () => {
   fleet = await startQuietFleet({ global: 2, iad: 1 }, NO_CREDENTIALS);
   port = await freePorts(1);
   await write([0], "deploy");
-  const starting = PROXIES.filter((name) => missingPrograms([name]).length === 0).map(async (name) => {
-    const tool = await startTool(fleet, name, port);
+  const installed = SETUPS.filter(({ name }) => missingPrograms([name]).length === 0);
+  const starting = installed.map(async ({ name, isAtWorker, title }) => {
+    const replaced = isAtWorker ? fleet.hosts("global") : [];
+    const config = replaced.reduce(
+      (text, { dns }) => text.replaceAll(dns, fleet.host("iad-1").dns),
+      guideBlock(fleet, name),
+    );
+    const tool = await startTool(fleet, name, port, config);
     tools.push(tool);
     const isServing = async (): Promise<boolean> => (await tool.hosts()) === machines[0]?.host;
-    await until(() => `${name} serves the app: ${tool.output()}`, isServing, STEP_WITHIN_MS);
-    proxies.set(name, { tool, requests: new SteadyRequests(tool.entrance), problems: [] });
+    await until(() => `${title} serves the app: ${tool.output()}`, isServing, STEP_WITHIN_MS);
+    proxies.set(title, { name, tool, requests: new SteadyRequests(tool.entrance), problems: [] });
   });
   await Promise.all(starting);
   await deploy();
@@ -153,12 +167,12 @@ afterAll(async () => {
   await fleet.stop();
 }, 60_000);
 
-for (const name of PROXIES) {
-  test(`${name} loses no request while an app grows, changes its addresses and shrinks`, needs(name), () => {
-    const { tool, requests, problems } = must(proxies.get(name), name);
+for (const { name, title } of SETUPS) {
+  test(`${title} loses no request while an app grows, changes its addresses and shrinks`, needs(name), () => {
+    const { tool, requests, problems } = must(proxies.get(title), title);
     const lateMs = Math.max(...machines.map(({ host, goneMs }) => (requests.lastSentMs.get(host) ?? 0) - goneMs));
     console.log(
-      `${name}: ${requests.answered} answers by ${requests.lastSentMs.size} machines, the last one ${seconds(lateMs)} after its row had gone`,
+      `${title}: ${requests.answered} answers by ${requests.lastSentMs.size} machines, the last one ${seconds(lateMs)} after its row had gone`,
     );
     const { failed, failures } = requests;
     expect({ failed, failures, problems }, tool.output().slice(-3000)).toEqual({

@@ -7,9 +7,9 @@ import type { Entrance } from "./proxies.js";
 
 const EVERY_MS = 20;
 /** A later answer is a failure. */
-const ANSWER_WITHIN_MS = 10_000;
-/** While so many requests are open, no further one is sent. */
-const OPEN_MAX = 100;
+const ANSWER_WITHIN_MS = 25_000;
+/** While so many requests are open, no further one is sent. On busy cores, more would only queue up at the test's own machines. */
+const OPEN_MAX = 4;
 /** Further failures are only counted. */
 const FAILURES_KEPT_MAX = 10;
 

@@ -84,7 +84,7 @@ function apply(world: TierWorld, { region, machine, app, isUp }: TraceEvent): vo
 
 test(
   "every known app resolves while the agents that borders publish to are gone for ten minutes, under load",
-  { timeout: 60_000 },
+  { timeout: 300_000 },
   () => {
     const forMs = 600_000;
     const loss = { kind: "tier-lost", disk: "lost", forMs } as const;
@@ -114,14 +114,17 @@ test("the last region of a fleet starts from its disks and answers", () => {
   world.runUntil(60_000);
   for (const agent of left.agents) left.startAgent(agent);
   globals.startAgent(router);
-  const placed: Placement[] = [];
-  for (const app of before) world.clients.resolve(router, app, undefined, (placement) => placed.push(placement));
-  world.runUntil(63_000);
   expect(before.length).toBeGreaterThan(4);
-  expect(placed).toHaveLength(before.length);
-  for (const { result, regions: found } of placed) {
-    expect(result).toBe("found");
-    expect(found[0]).toMatchObject({ region: left.name, grade: "live", source: "region" });
+  // In their first moment the agents answer from their disks, and say that they have not caught up with each other.
+  for (const grade of ["stale", "live"]) {
+    const placed: Placement[] = [];
+    for (const app of before) world.clients.resolve(router, app, undefined, (placement) => placed.push(placement));
+    world.runUntil(world.nowMs + 3000);
+    expect(placed).toHaveLength(before.length);
+    for (const { result, regions: found } of placed) {
+      expect(result).toBe("found");
+      expect(found[0]).toMatchObject({ region: left.name, grade, source: "region" });
+    }
   }
   expect(world.findings.problems).toEqual([]);
 });

@@ -19,15 +19,15 @@ function statOf(pid: number): number[] {
     .map(Number);
 }
 
-function withChildren(pid: number): number[] {
+function withChildren(...pids: readonly number[]): number[] {
   return readdirSync("/proc")
     .map(Number)
-    .filter((other) => other === pid || statOf(other)[1] === pid);
+    .filter((other) => pids.includes(other) || (other > 0 && pids.includes(statOf(other)[1] ?? 0)));
 }
 
 /** Including children that have ended. */
-export function cpuMsOf(pid: number): number {
-  return withChildren(pid)
+export function cpuMsOf(...pids: readonly number[]): number {
+  return withChildren(...pids)
     .flatMap((each) => statOf(each).slice(11, 15))
     .reduce((sum, ticks) => sum + ticks * TICK_MS, 0);
 }

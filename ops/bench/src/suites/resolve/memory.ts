@@ -6,10 +6,11 @@ import { accessTo, FEW, follow, NEAR, startApps } from "./apps.js";
 
 const APPS = 100_000;
 const GOAL_MIB = 300;
+/** For Consul's clients and Prometheus a router holds all machines, followed or not. History and checkpoints only slow the writes. */
+const SETTINGS = { consul: undefined, prometheus: undefined, history: undefined, "checkpoint.schedule": "off" };
 
 export async function memoryFigures(): Promise<Figure[]> {
-  const settings = { "checkpoint.schedule": "off" };
-  const fleet = await Fleet.start({ hosts: { global: 1, [NEAR]: 1 }, machines: 0, settings: () => settings });
+  const fleet = await Fleet.start({ hosts: { global: 1, [NEAR]: 1 }, machines: 0, settings: () => SETTINGS });
   try {
     const router = fleet.host("global-1");
     const access = await accessTo(fleet, router);

@@ -43,10 +43,9 @@ export async function rateFigures(all: readonly Contender[], load: Load, rounds:
 }
 
 async function turnOf({ target, pids }: Contender, load: Load): Promise<Turn> {
-  const cpuMs = (): number => pids.reduce((sum, pid) => sum + cpuMsOf(pid), 0);
-  const beforeMs = cpuMs();
+  const beforeMs = cpuMsOf(...pids);
   const answered = await ("url" in target ? loadHttp(target, load) : loadDns(target, load));
-  return { ...answered, cpuMs: cpuMs() - beforeMs };
+  return { ...answered, cpuMs: cpuMsOf(...pids) - beforeMs };
 }
 
 function measured(results: Results, name: string, unit: string, valueOf: (turn: Turn) => number): Measured {

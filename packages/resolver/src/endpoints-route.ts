@@ -90,7 +90,8 @@ export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute
 }
 
 function prepare(seen: Seen, list: EndpointList, maxAgeMs: number): Prepared {
-  const head = `${JSON.stringify(list).slice(0, -1)},"ageMs":`;
+  // Joined, since a string that is made of parts keeps them all.
+  const head = [JSON.stringify(list).slice(0, -1), ',"ageMs":'].join("");
   // Weak, since the age differs. Equal lists have equal tags at every agent, whatever the reasons for missing regions.
   const hash = createHash("sha1")
     .update(JSON.stringify([list.complete, list.endpoints]))

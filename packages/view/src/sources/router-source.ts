@@ -15,7 +15,7 @@ import {
 import type { Clock } from "../clock.js";
 import type { ViewConfig } from "../config.js";
 import type { Composed, ViewSource } from "../view.js";
-import { ageAt } from "./ages.js";
+import { ageAt, liveAgeOf } from "./ages.js";
 import { answerOf, unreachable } from "./region-answers.js";
 import type { RegionLinks } from "./region-links.js";
 
@@ -145,7 +145,7 @@ export class RouterSource implements ViewSource {
     const reason = link.whyStale(held, nowMs);
     if (reason === undefined && held.part !== undefined) {
       heard.answers.push(answerOf(ask.region, held.part, 0));
-      heard.liveAges.push((atMs) => mirror.ageMs(held, atMs));
+      heard.liveAges.push(liveAgeOf(mirror, held));
       return;
     }
     const answer = unreachable(ask, reason ?? "no answer", link, { app, nowMs, keepMs: config.silentKeepMs });

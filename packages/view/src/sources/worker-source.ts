@@ -18,7 +18,7 @@ import { Link } from "../link/link.js";
 import type { AppReply, Connect, FleetPart, KnownPlace, RegionPart } from "../link/messages.js";
 import type { Held } from "../link/mirror.js";
 import type { Composed, ViewSource } from "../view.js";
-import { ageAt, aged } from "./ages.js";
+import { ageAt, aged, liveAgeOf } from "./ages.js";
 import { carryOver, type KeptRegion } from "./carry-over.js";
 import { machinesIn } from "./region-answers.js";
 
@@ -184,7 +184,7 @@ export class WorkerSource implements ViewSource {
     });
     if (reason !== undefined) return { ...without(reason), regions, expiresAtMs };
     const { missing, blind } = held.part;
-    return { regions, missing, isWhole: blind !== true, expiresAtMs, liveAge: (atMs) => mirror.ageMs(held, atMs) };
+    return { regions, missing, isWhole: blind !== true, expiresAtMs, liveAge: liveAgeOf(mirror, held) };
   }
 
   #tellAll(): void {

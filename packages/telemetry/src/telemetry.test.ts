@@ -181,7 +181,7 @@ test("each event has a log level: routine events are silent, a lost database is 
 test("regions are counted by grade at each scrape", async () => {
   const registry = new Registry();
   const counts = { fresh: 2, stale: 0, expired: 1 };
-  new RouterMetrics(registry, { apps: () => 0, quarantined: () => 0, watchers: () => 0 }).watchRegions(() => counts);
+  new RouterMetrics(registry, { apps: () => 0, quarantined: () => 0 }).watchRegions(() => counts);
   counts.stale = 3;
   const text = await registry.metrics();
   for (const [grade, regions] of Object.entries(counts)) {

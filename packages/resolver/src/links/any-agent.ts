@@ -46,19 +46,23 @@ export async function requestAny<T>(
   link.ask(undefined, ({ api }) =>
     api !== undefined && running.size > 0 && !tried.has(api) ? tryAgent(api) : undefined,
   );
-  return promise;
+  const outcome = await promise;
+  if ("failure" in outcome) throw outcome.failure;
+  return outcome.answer;
 }
 
 type Outcome<T> = { readonly answer: T } | { readonly failure: unknown };
 
-function outcomeOf<T>(running: Set<AbortController>): { promise: Promise<T>; end: (outcome: Outcome<T>) => void } {
+function outcomeOf<T>(running: Set<AbortController>): {
+  promise: Promise<Outcome<T>>;
+  end: (outcome: Outcome<T>) => void;
+} {
   let end: (outcome: Outcome<T>) => void = () => undefined;
-  const promise = new Promise<T>((resolve, reject) => {
+  const promise = new Promise<Outcome<T>>((resolve) => {
     end = (outcome) => {
       for (const loser of running) loser.abort();
       running.clear();
-      if ("answer" in outcome) resolve(outcome.answer);
-      else reject(outcome.failure);
+      resolve(outcome);
     };
   });
   return { promise, end };

@@ -14,6 +14,7 @@ import { disruptionsSuite } from "./suites/disruptions.js";
 import { growthSuite } from "./suites/growth.js";
 import { gossipSuite } from "./suites/gossip/suite.js";
 import { liveSuite } from "./suites/live/suite.js";
+import { viewMemorySuite } from "./suites/resolve/memory.js";
 import { resolveSuite } from "./suites/resolve/suite.js";
 import { restoreSuite } from "./suites/restore.js";
 import { routerSuite } from "./suites/router.js";
@@ -30,6 +31,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["live", liveSuite],
   ["router", routerSuite],
   ["resolve", resolveSuite],
+  ["view-memory", viewMemorySuite],
   ["checkpoint", checkpointSuite],
   ["security", securitySuite],
   ["store-large", storeLargeSuite],
@@ -44,6 +46,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
 /** These take minutes, so they run only when named. */
 const ONLY_WHEN_NAMED = [
   "resolve",
+  "view-memory",
   "store-large",
   "checkpoint-large",
   "undo",

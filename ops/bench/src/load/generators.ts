@@ -39,6 +39,8 @@ export interface DnsTarget {
   readonly address: string;
   /** `NAME TYPE`, asked in turn. */
   readonly questions: readonly string[];
+  /** Ends after the last question, instead of beginning again. */
+  readonly isOnce?: boolean;
 }
 
 const WRK_SCRIPT = `
@@ -78,14 +80,14 @@ export async function loadHttp(
 }
 
 export async function loadDns(
-  { address, questions }: DnsTarget,
+  { address, questions, isOnce = false }: DnsTarget,
   { dir, inFlight, durationMs }: Load,
 ): Promise<Answered> {
   const list = join(dir, "questions");
   writeFileSync(list, `${questions.join("\n")}\n`);
   const [ip = "", port = ""] = address.split(":");
   const limits = ["-q", `${inFlight}`, "-l", `${durationMs / 1000}`, "-t", `${TIMEOUT_SECONDS}`];
-  const { stdout } = await run(DNSPERF, ["-s", ip, "-p", port, "-d", list, ...limits], {
+  const { stdout } = await run(DNSPERF, ["-s", ip, "-p", port, "-d", list, ...limits, ...(isOnce ? ["-n", "1"] : [])], {
     timeout: durationMs + OVERTIME_MS,
   });
   const numberAfter = (label: RegExp): number => Number(label.exec(stdout)?.[1] ?? 0);

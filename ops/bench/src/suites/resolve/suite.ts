@@ -12,9 +12,9 @@ import { Servers } from "../../peers/servers.js";
 import { type Figure, unmeasured } from "../../report.js";
 import type { SuiteOptions } from "../suite.js";
 import { accessTo, endpointsPath, FAR, FEW, follow, MANY, NEAR, startApps } from "./apps.js";
+import { farChangeFigure, frozenFigure } from "./changes.js";
 import { contendersOf, type Stage } from "./contenders.js";
-import { changeFigure, latencyFigures, ROUND_TRIP_MS } from "./far-app.js";
-import { memoryFigures } from "./memory.js";
+import { latencyFigures, ROUND_TRIP_MS } from "./far-app.js";
 import { rateFigures } from "./rates.js";
 
 const FULL = { small: 2000, large: 50, far: 500, rounds: 3, changes: 40 };
@@ -24,10 +24,6 @@ const IN_FLIGHT = 32;
 const TURN_MS = { full: 1000, quick: 400 };
 
 export async function resolveSuite(options: SuiteOptions): Promise<Figure[]> {
-  return [...(await speedFigures(options)), ...(options.isQuick ? [] : await memoryFigures())];
-}
-
-async function speedFigures(options: SuiteOptions): Promise<Figure[]> {
   const { isQuick, dir, rng } = options;
   const { rounds, changes } = isQuick ? QUICK : FULL;
   const load = { dir, inFlight: IN_FLIGHT, durationMs: isQuick ? TURN_MS.quick : TURN_MS.full };
@@ -39,7 +35,8 @@ async function speedFigures(options: SuiteOptions): Promise<Figure[]> {
       ...(await rateFigures(contendersOf(stage), load, { rounds, rng })),
       ...(stage.consul === undefined ? [unmeasured(`not measured: ${CONSUL} is absent`)] : []),
       ...(await latencyFigures(stage, load)),
-      await changeFigure(fleet, stage, changes),
+      await farChangeFigure(fleet, stage, changes),
+      await frozenFigure(fleet, stage),
     ];
   } finally {
     await Promise.all([servers.stop(), fleet.stop()]);

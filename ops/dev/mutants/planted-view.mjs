@@ -9,8 +9,29 @@ export const PLANTED_VIEW = [
   {
     name: "view: a frozen agent keeps the followed apps",
     file: `${VIEW}/link/link.ts`,
-    from: "!this.#isHeard(nowMs, this.#options.config.leaveAfterMs);",
-    to: "!this.#isHeard(nowMs, Infinity);",
+    from: "!this.#isHeard(nowMs, leaveAfterMs))",
+    to: "!this.#isHeard(nowMs, leaveAfterMs * Infinity))",
+    test: LINK,
+  },
+  {
+    name: "view: an agent that is cut off keeps the followed apps",
+    file: `${VIEW}/link/link.ts`,
+    from: "peer.unreached < primary.unreached &&",
+    to: "peer.unreached < 0 &&",
+    test: LINK,
+  },
+  {
+    name: "view: a changed app waits for its turn at a new agent",
+    file: `${VIEW}/link/link.ts`,
+    from: "this.mirror.hurry(recent);",
+    to: "this.mirror.hurry(recent.slice(0, 0));",
+    test: LINK,
+  },
+  {
+    name: "view: workers are not told that their router waits for apps",
+    file: `${VIEW}/sources/router-feed.ts`,
+    from: "mirror.allCurrentAtMs",
+    to: "mirror.currentAtMs",
     test: LINK,
   },
   {

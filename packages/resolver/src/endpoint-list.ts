@@ -25,7 +25,8 @@ export interface EndpointList {
 
 export interface ListParts {
   readonly rules: EndpointRules;
-  readonly locationOf: (region: string) => Location | undefined;
+  /** The known regions. */
+  readonly places: ReadonlyMap<string, Location | undefined>;
   /** Differs between agents, so that they choose different machines as the nearest. */
   readonly seed: string;
 }
@@ -50,11 +51,16 @@ export function endpointsQuery(parameters: URLSearchParams): EndpointsQuery {
 export function endpointList(
   placement: Placement,
   query: EndpointsQuery,
-  { rules, locationOf, seed }: ListParts,
+  { rules, places, seed }: ListParts,
 ): EndpointList {
   const { app, result, complete } = placement;
   const isWanted = (region: string): boolean => query.regions?.includes(region) ?? true;
-  const regions = nearestFirst(placement.regions, query.near, locationOf);
+  const regions = nearestFirst(placement.regions, query.near, (region) => places.get(region));
+  // An empty list would take all servers from a proxy whose configuration has a typo.
+  if (query.regions !== undefined && !query.regions.some((region) => places.has(region))) {
+    const strangers = query.regions.map((region) => ({ region, reason: "no region of this name is known here" }));
+    return { app, result: "unknown", complete: false, missing: strangers };
+  }
   const missing = placement.missing.length === 0 ? {} : { missing: placement.missing };
   // With `regions`, each region is judged by itself: its machines are the last resort if all its workers are down.
   const listed =

@@ -55,7 +55,11 @@ test("lists the started machines, by tags and by number", async () => {
   ]);
   const two = await idsOf("?nearest=2");
   expect([two?.length, await idsOf("?nearest=1")]).toEqual([2, two?.slice(0, 1)]);
-  expect([await idsOf("?regions=iad"), await idsOf("?regions=fra")]).toEqual([["a", "b", "é"], []]);
+  expect([await idsOf("?regions=iad"), await idsOf("?regions=iad,new")]).toEqual([
+    ["a", "b", "é"],
+    ["a", "b", "é"],
+  ]);
+  expect([(await get("web/endpoints?regions=typo")).status, await idsOf("?regions=IAD")]).toEqual([503, undefined]);
 });
 
 test("a repeated question is answered in front of the framework, with the same text and tag, until the app changes", async () => {

@@ -9,7 +9,13 @@ import { monotonicMs } from "@patina/system";
 import type { Seen, View } from "@patina/view";
 import type { Hono } from "hono";
 import { LRUCache } from "lru-cache";
-import { type EndpointList, endpointList, endpointsQuery, type ListParts } from "./endpoint-list.js";
+import {
+  type EndpointList,
+  endpointList,
+  type EndpointsQuery,
+  endpointsQuery,
+  type ListParts,
+} from "./endpoint-list.js";
 import { PLACEMENT_STATUS } from "./resolve-options.js";
 import { settled } from "./settled.js";
 
@@ -31,7 +37,7 @@ export const endpointsOperation: Operation = {
   },
 };
 
-export interface EndpointsParts extends Omit<ListParts, "locationOf"> {
+export interface EndpointsParts extends Omit<ListParts, "places"> {
   readonly view: View;
   readonly onAnswered?: (result: EndpointList["result"]) => void;
 }
@@ -41,6 +47,7 @@ interface Prepared {
   readonly app: string;
   readonly result: EndpointList["result"];
   readonly maxAgeMs: number;
+  readonly regions: readonly string[] | undefined;
   /** The text up to the age, which comes last. */
   readonly head: string;
   readonly headBytes: number;
@@ -64,8 +71,8 @@ export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute
     const { pathname, search, searchParams } = new URL(c.req.url);
     const query = endpointsQuery(searchParams);
     const seen = await settled(view, c.req.param("app"));
-    const list = endpointList(seen.placement, query, { ...parts, locationOf: (region) => view.regions.get(region) });
-    const prepared = prepare(seen, list, query.maxAgeMs);
+    const list = endpointList(seen.placement, query, { ...parts, places: view.regions });
+    const prepared = prepare(seen, list, query);
     // Any number of unknown names would otherwise displace the texts of apps.
     if (list.result === "found") byUrl.set(pathname + search, prepared);
     const { status, json, headers = [] } = answerOf(prepared, monotonicMs(), c.req.header("if-none-match"));
@@ -89,7 +96,7 @@ export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute
   };
 }
 
-function prepare(seen: Seen, list: EndpointList, maxAgeMs: number): Prepared {
+function prepare(seen: Seen, list: EndpointList, { maxAgeMs, regions }: EndpointsQuery): Prepared {
   // Joined, since a string that is made of parts keeps them all.
   const head = [JSON.stringify(list).slice(0, -1), ',"ageMs":'].join("");
   // Weak, since the age differs. Equal lists have equal tags at every agent, whatever the reasons for missing regions.
@@ -101,6 +108,7 @@ function prepare(seen: Seen, list: EndpointList, maxAgeMs: number): Prepared {
     app: list.app,
     result: list.result,
     maxAgeMs,
+    regions,
     head,
     headBytes: Buffer.byteLength(head),
     etag: `W/"${hash}"`,
@@ -108,14 +116,14 @@ function prepare(seen: Seen, list: EndpointList, maxAgeMs: number): Prepared {
 }
 
 function answerOf(
-  { seen, app, result, maxAgeMs, head, headBytes, etag }: Prepared,
+  { seen, app, result, maxAgeMs, regions, head, headBytes, etag }: Prepared,
   nowMs: number,
   known: string | undefined,
 ): DirectAnswer {
-  const ageMs = seen.ageMs(nowMs);
+  const ageMs = seen.ageMs(nowMs, regions);
   const age = String(ageMs);
   if (ageMs > maxAgeMs && result !== "unknown") {
-    const missing = [{ region: "(some)", reason: `the last word is ${age} ms old` }];
+    const missing = [{ region: "(some)", reason: `the list is ${age} ms old, which is more than max_age` }];
     const json = JSON.stringify({ app, result: "unknown", complete: false, missing, ageMs });
     return { status: PLACEMENT_STATUS.unknown, json, bytes: Buffer.byteLength(json) };
   }

@@ -25,6 +25,8 @@ export interface LinkConfig {
   readonly redialMaxMs: number;
   /** Apps that are requested from a new agent and have not arrived. The rest waits, so that a first question can overtake it. */
   readonly resumingMax: number;
+  /** An agent that has been cut off from others for this long is compared with another agent, and then again this often. */
+  readonly compareEveryMs: number;
 }
 
 /** With these times, a change shows within two seconds although the followed agent freezes. */
@@ -42,6 +44,7 @@ export const defaultLinkConfig: LinkConfig = {
   redialMinMs: 50,
   redialMaxMs: 2000,
   resumingMax: 500,
+  compareEveryMs: 600,
 };
 
 /** A router has thousands of workers, so they ask less often, and only while they follow apps. */
@@ -50,6 +53,8 @@ export const routerLinkConfig: LinkConfig = {
   pingEveryMs: 500,
   idlePingEveryMs: undefined,
   askTimeoutMs: 1500,
+  // By then every router has noticed a dead region, so its death does not move all workers.
+  compareEveryMs: 10_000,
 };
 
 export interface ViewConfig {

@@ -164,3 +164,37 @@ test("names are found whatever their case, and above apps with dots, also throug
   await fleet.clock.run(100);
   expect(worker.peek("shop").names).toBeUndefined();
 });
+
+test("a worker leaves a router that cannot reach a region, unless no router can", async () => {
+  fleet.addRouter();
+  fleet.addRouter();
+  const worker = fleet.addWorker("iad");
+  await fleet.seen(worker, "far");
+  fleet.set("down", "fra-1");
+  await fleet.clock.run(30_000);
+  expect(fleet.served.get("router-2")?.sent.filter((line) => line.startsWith('{"app"'))).toEqual([]);
+  fleet.refused.add("router-1>fra-1");
+  fleet.set("running", "fra-1");
+  fleet.place("fra", "far", "y");
+  await fleet.clock.run(20_000);
+  expect([idsOf(worker.peek("far")), worker.peek("far").placement.complete]).toEqual([["y"], true]);
+});
+
+test("without routers, the own region has no age, and an app with capitals is found by its exact name", async () => {
+  fleet.place("fra", "Far", "X");
+  fleet.addRouter();
+  const worker = fleet.addWorker("iad");
+  for (const app of ["web", "Far"]) await fleet.seen(worker, app);
+  fleet.set("down", "router-1");
+  await fleet.clock.run(10_000);
+  const ageIn = (region: string): number => worker.peek("web").ageMs(fleet.clock.monotonicMs(), [region]);
+  expect([ageIn("iad"), ageIn("fra") > 9000]).toEqual([0, true]);
+  await fleet.seen(worker, "far");
+  expect([worker.appNamed("Far"), worker.appNamed("far")]).toEqual(["Far", "far"]);
+});
+
+test("a router knows a region as soon as its map has it", () => {
+  const { view } = fleet.addRouter();
+  fleet.addRegion("syd", 1);
+  expect([...view.regions.keys()]).toEqual(["iad", "fra", "syd"]);
+});

@@ -19,8 +19,8 @@ export interface Composed {
   readonly names: Spellings | undefined;
   /** When it changes by time alone. */
   readonly expiresAtMs: number;
-  /** How old its oldest part may be by now. */
-  readonly ageMs: (nowMs: number) => number;
+  /** How old its oldest part may be by now, of all regions or of these. */
+  readonly ageMs: (nowMs: number, regions?: readonly string[]) => number;
 }
 
 /** A router's regions, or a worker's own region and its routers. */
@@ -58,7 +58,7 @@ export class Seen implements Composed {
   readonly isBlind: boolean;
   readonly names: Spellings | undefined;
   readonly expiresAtMs: number;
-  readonly ageMs: (nowMs: number) => number;
+  readonly ageMs: Composed["ageMs"];
   readonly madeMs: number;
   readonly #entry: Entry;
 
@@ -141,6 +141,9 @@ export class View {
     const lower = name.toLowerCase();
     const { placement, names, isPending } = this.peek(lower);
     const hasLower = placement.regions.length > 0;
+    // Without routers no spellings arrive, but an app that is followed under exactly this name is known.
+    const isFollowed = (): boolean => this.#entries.has(name) && this.peek(name).placement.regions.length > 0;
+    if (name !== lower && placement.result === "unknown" && isFollowed()) return name;
     const isSure = !isPending || (hasLower && name === lower) || names?.others?.includes(name) === true;
     return isSure ? appNamed(name, hasLower, names) : undefined;
   }

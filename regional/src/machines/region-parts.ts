@@ -24,7 +24,7 @@ export class RegionParts {
   readonly #inputs: RegionPartsInputs;
   readonly #listeners = new Set<(app: string | undefined) => void>();
   readonly #withCopies = new Set<string>();
-  /** No app was read yet, so no change matters. */
+  /** No app was read yet. Changed rows are still told, for a router that turns to this agent later. */
   #isUnread = true;
   #hadSynced = false;
   #looks = 0;
@@ -37,8 +37,7 @@ export class RegionParts {
       if (!this.#isUnread) for (const app of appsOn(daemon.store, changed)) this.#tell(app);
     });
     daemon.onEvent((event) => {
-      if (this.#isUnread) return;
-      this.#noteSynced();
+      if (!this.#isUnread) this.#noteSynced();
       if (event.kind !== "changed") return;
       if (event.rows.some(({ table }) => table === SCHEMAS_TABLE_NAME)) return this.#tell(undefined);
       const apps = new Set(event.rows.flatMap(({ app, appBefore }) => [app ?? [], appBefore ?? []].flat()));
@@ -51,7 +50,7 @@ export class RegionParts {
     this.#listeners.add(listener);
   }
 
-  /** False while this agent may lack apps that others of its region have. From the first call on, changes are told. */
+  /** False while this agent may lack apps that others of its region have. From the first call on, all changes are told. */
   hasSynced(): boolean {
     if (this.#isUnread) {
       this.#isUnread = false;

@@ -18,12 +18,16 @@ export interface WorkersInputs extends Pick<Daemon, "nodeId" | "members" | "onEv
 const LOOK_EVERY_MS = 1000;
 /** Between two attempts to name this agent's worker. The first may have to wait until the agent accepts writes. */
 const NAME_EVERY_MS = 10_000;
+/** A cut has usually lasted less than this when the members behind it are suspected. */
+const NOTICED_WITHIN_MS = 5000;
 
 export class Workers {
   readonly #daemon: WorkersInputs;
   readonly #health = new WorkerHealth();
   readonly #listeners = new Set<(workers: readonly string[]) => void>();
   #down: WorkersDown = new Map();
+  readonly #cutListeners = new Set<() => void>();
+  #cutOffSinceMs: number | undefined;
   #looking: NodeJS.Timeout | undefined;
   #namedAtMs = -Infinity;
 
@@ -38,6 +42,16 @@ export class Workers {
   /** Calls the listener with the workers that went down or returned. */
   onChanged(listener: (workers: readonly string[]) => void): void {
     this.#listeners.add(listener);
+  }
+
+  /** While this agent hears less than half of its region: the time from which it may lack changes. */
+  get cutOffSinceMs(): number | undefined {
+    return this.#cutOffSinceMs;
+  }
+
+  /** Calls the listener when such a time begins or ends. */
+  onCutOff(listener: () => void): void {
+    this.#cutListeners.add(listener);
   }
 
   start(): void {
@@ -74,7 +88,15 @@ export class Workers {
       log.info({ workers: changed, down: this.#down.size }, "workers went down or returned");
       for (const listener of this.#listeners) listener(changed);
     }
+    const present = agents.filter(({ isEnlisted, departure, state }) => isEnlisted && !departure && state !== "left");
+    this.#noteCutOff(present.filter(({ state }) => state === "alive").length * 2 < present.length, nowMs);
     if (nowMs - this.#namedAtMs >= NAME_EVERY_MS) this.#nameOwn(nowMs);
+  }
+
+  #noteCutOff(isCutOff: boolean, nowMs: number): void {
+    if (isCutOff === (this.#cutOffSinceMs !== undefined)) return;
+    this.#cutOffSinceMs = isCutOff ? nowMs - NOTICED_WITHIN_MS : undefined;
+    for (const listener of this.#cutListeners) listener();
   }
 
   #nameOwn(nowMs: number): void {

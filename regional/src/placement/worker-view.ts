@@ -78,14 +78,19 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
   return { parts, waiting, feed, source, view, watches, catalog: ownCatalog(options, feed) };
 }
 
-function feedOf({ daemon, detail }: WorkerViewOptions, parts: RegionParts, waiting: Waiting): Feed {
+function feedOf({ daemon, detail, workers }: WorkerViewOptions, parts: RegionParts, waiting: Waiting): Feed {
   const { generation } = daemon.store.cluster;
   const feed = new Feed({
     clock,
     appsMax: viewConfig.appsMax,
     source: {
       replyOf: (app) => JSON.stringify(parts.replyOf(app)),
-      status: () => ({ generation, lag_ms: 0, ...(daemon.hasSynced ? {} : { behind: true }) }),
+      status: () => ({
+        generation,
+        lag_ms: 0,
+        ...(daemon.hasSynced ? {} : { behind: true }),
+        ...(workers.cutOffSinceMs === undefined ? {} : { unreached: 1 }),
+      }),
       apps: () => (parts.hasSynced() ? appNames(daemon, detail) : undefined),
       wait: async (token, withinMs) => waiting.until(parseToken(token), withinMs),
     },
@@ -95,14 +100,16 @@ function feedOf({ daemon, detail }: WorkerViewOptions, parts: RegionParts, waiti
   return feed;
 }
 
-function ownRegion({ daemon, detail }: WorkerViewOptions, parts: RegionParts): OwnRegion {
+function ownRegion({ daemon, detail, workers }: WorkerViewOptions, parts: RegionParts): OwnRegion {
   const listeners = new Set<(name: string) => void>();
   const names = new OwnNames(daemon, detail, parts, (name) => listeners.forEach((listener) => listener(name)));
   return {
     name: daemon.store.cluster.name,
     replyOf: (app) => parts.replyOf(app),
     spellingsOf: (lower) => names.spellingsOf(lower),
+    cutOffSinceMs: () => workers.cutOffSinceMs,
     onChanged: (listener) => {
+      workers.onCutOff(() => listener(undefined));
       listeners.add(listener);
       parts.onChanged(listener);
     },

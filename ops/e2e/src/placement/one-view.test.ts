@@ -1,10 +1,14 @@
-/** All interfaces of all hosts list the same endpoints: after any changes, and while an agent is frozen. */
+/** All interfaces of all hosts list the same endpoints: after any changes, and while an agent is frozen or cut off. */
 import { must } from "@patina/base";
 import { sized } from "@patina/base/testing";
-import { DEFAULT_APP, Fleet, FLAWLESS, Observer } from "@patina/testkit";
+import { DEFAULT_APP, Fleet, FLAWLESS, Observer, until } from "@patina/testkit";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { idsAt, listedAt } from "../testing/lookups.js";
+import { untilOthersDeparted } from "../testing/replicas.js";
 
+/** An agent that was starved lately suspects others more slowly. */
+const NOTICED_WITHIN_MS = 90_000;
 const APPS = [DEFAULT_APP, "Api.v2"];
 let fleet: Fleet;
 
@@ -36,6 +40,34 @@ test(
     });
     await fc.assert(property, { numRuns: sized(5, 30), endOnFailure: true });
     await observer.stop();
+  },
+);
+
+test(
+  "an agent that is cut off from its region says so, and routers turn to the others",
+  { timeout: 180_000 },
+  async () => {
+    const [router, agents] = [fleet.host("global-1"), fleet.hosts("iad")];
+    const cut = must(agents[0], "an agent");
+    await until("it is sure of its region", async () => (await listedAt(cut, "nobody")).result === "absent");
+    await untilOthersDeparted(agents); // All three count, also after a false suspicion.
+    await fleet.cutOff([cut], agents.slice(1));
+    try {
+      const [machine] = await fleet.machines.spread("during-the-cut", 1, agents.slice(1));
+      await until("the router has it", async () => String(await idsAt(router, "during-the-cut")) === machine?.id);
+      await until(
+        "it has noticed the cut",
+        async () => (await listedAt(cut, "during-the-cut")).result === "unknown",
+        NOTICED_WITHIN_MS,
+      );
+      expect((await listedAt(cut, "nobody")).result).toBe("unknown");
+    } finally {
+      await fleet.heal();
+    }
+    await until("it has caught up", async () => {
+      const { complete, endpoints } = await listedAt(cut, "during-the-cut");
+      return complete && endpoints?.length === 1;
+    });
   },
 );
 

@@ -79,7 +79,7 @@ export class Reading {
     const seen = app === lower ? inLowerCase : view.peek(app);
     this.grounds.push(...new Set([inLowerCase, seen]));
     const spellings = (inLowerCase.names?.others?.length ?? 0) + Math.min(1, inLowerCase.placement.regions.length);
-    this.dependsOnCase ||= inLowerCase.isPending || spellings > 1;
+    this.dependsOnCase ||= inLowerCase.isPending || spellings > 1 || (spellings === 0 && app !== lower);
     const places = placesOf(seen, scope, this.#options.rules);
     if (seen.isPending && !this.#isOwn(places, scope)) return { kind: "pending", app };
     if (places.length > 0) return { kind: "exists", places };

@@ -18,6 +18,7 @@ const question = z.object({
   apps: z.array(app).max(ASK_APPS_MAX).optional(),
   wait: z.string().max(128).optional(),
   wait_ms: z.number().min(0).optional(),
+  recent: z.boolean().optional(),
 });
 const request = z.union([
   question,

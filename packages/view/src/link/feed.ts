@@ -3,6 +3,7 @@ import { asAppError } from "@patina/base";
 import { Backlog } from "../backlog.js";
 import type { Clock } from "../clock.js";
 import type { AgentStatus, KnownPlace, LinkRequest, Question } from "./messages.js";
+import { RecentChanges } from "./recent-changes.js";
 
 /** The data of an agent. Its texts are JSON, so that many readers can share them. */
 export interface FeedSource {
@@ -43,10 +44,11 @@ export class Feed {
   readonly #options: FeedOptions;
   readonly #readers = new Set<FeedReader>();
   /** Readers by the apps that they follow, so that a change costs nothing for the others. */
-  readonly #followers: Followers = { byApp: new Map(), ofAll: new Set() };
+  readonly #followers: Followers;
 
   constructor(options: FeedOptions) {
     this.#options = options;
+    this.#followers = { byApp: new Map(), ofAll: new Set(), recent: new RecentChanges(options.clock) };
   }
 
   open(output: FeedOutput): FeedReader {
@@ -58,6 +60,7 @@ export class Feed {
   }
 
   changed(app: string): void {
+    this.#followers.recent.note(app);
     for (const reader of this.#followers.byApp.get(app) ?? []) reader.changed(app);
     for (const reader of this.#followers.ofAll) reader.changed(app);
   }
@@ -74,6 +77,7 @@ export class Feed {
 interface Followers {
   readonly byApp: Map<string, Set<FeedReader>>;
   readonly ofAll: Set<FeedReader>;
+  readonly recent: RecentChanges;
 }
 
 interface Following {
@@ -203,7 +207,7 @@ export class FeedReader {
     );
   }
 
-  #answer({ ask, apps = [] }: Question, more: { readonly waited?: boolean; readonly failure?: string }): void {
+  #answer({ ask, apps = [], recent }: Question, more: { readonly waited?: boolean; readonly failure?: string }): void {
     if (this.#isClosed) return;
     // A reader that asks and does not read would fill this agent's memory. It gets no answer, and turns to another agent.
     if (this.#output.isFull()) return;
@@ -219,7 +223,8 @@ export class FeedReader {
     const news = regions === this.#regions ? {} : { regions };
     this.#regions = regions;
     const lagMs = Math.ceil(status.lag_ms + this.#changed.lagMs);
-    const head = JSON.stringify({ answered: ask, ...status, lag_ms: lagMs, ...news, ...more });
+    const hints = recent === true ? { recent: this.#followers.recent.apps() } : {};
+    const head = JSON.stringify({ answered: ask, ...status, lag_ms: lagMs, ...news, ...hints, ...more });
     const replies = unfollowed.flatMap((app) => source.replyOf(app, this.#without) ?? []);
     this.#output.send(replies.length === 0 ? head : `${head.slice(0, -1)},"apps":[${replies.join()}]}`);
   }

@@ -3,6 +3,7 @@ import { must } from "@patina/base";
 import { beforeEach, expect, test } from "vitest";
 import type { Router } from "../sources/router.js";
 import { idsOf, type RegionAgent, SmallFleet } from "../testing/small-fleet.js";
+import type { View } from "../view.js";
 
 let fleet: SmallFleet;
 let agents: RegionAgent[];
@@ -158,4 +159,50 @@ test("a placement from the view is given again until it changes, or is too old",
   expect([agesOf(first), agesOf(second)?.length]).toEqual([undefined, 1]);
   await fleet.clock.run(600);
   expect(agesOf(second)).toBeUndefined();
+});
+
+const isSending = (n: number): boolean => agent(n).sent.some((line) => line.startsWith('{"app"'));
+
+test("an agent that is cut off from its region is left, although it answers", async () => {
+  [agent(1).isCutOff, agent(2).isCutOff] = [true, true];
+  await fleet.clock.run(2000);
+  expect([1, 2, 3].map(isSending)).toEqual([true, false, true]);
+});
+
+test("the link stays with its agent if all are cut off", async () => {
+  for (const each of agents) each.isCutOff = true;
+  await fleet.clock.run(10_000);
+  expect([1, 2, 3, 4, 5].filter(isSending)).toEqual([1]);
+  expect(web().ageMs(fleet.clock.monotonicMs())).toBeLessThan(400);
+});
+
+/** The link needs seconds to request so many again, since only a few are under way at once. */
+async function followMany(view: View): Promise<void> {
+  const apps = Array.from({ length: 3000 }, (_, n) => `app-${n}`);
+  for (const app of apps) fleet.place("iad", app, "a");
+  for (const app of apps) view.peek(app);
+  await fleet.clock.run(8000);
+}
+
+test("of many followed apps, those that changed while their agent froze arrive first", async () => {
+  router = fleet.addRouter({}, { resumingMax: 5 });
+  await followMany(router.view);
+  fleet.set("frozen", "iad-1");
+  fleet.place("iad", "app-0", "b");
+  await fleet.clock.run(1500);
+  expect(idsOf(router.view.peek("app-0"))).toEqual(["b"]);
+  expect(router.view.peek("app-1").ageMs(fleet.clock.monotonicMs())).toBeGreaterThan(1500);
+});
+
+test("a worker's ages include the time for which its router waits for apps from a new agent", async () => {
+  fleet.addRegion("fra", 1);
+  fleet.addRouter({}, { resumingMax: 5 });
+  fleet.set("down", "router-1");
+  const worker = fleet.addWorker("fra");
+  await followMany(worker);
+  fleet.set("frozen", "iad-1");
+  await fleet.clock.run(3000);
+  expect(worker.peek("app-1").ageMs(fleet.clock.monotonicMs())).toBeGreaterThan(1500);
+  await fleet.clock.run(10_000);
+  expect(worker.peek("app-1").ageMs(fleet.clock.monotonicMs())).toBeLessThan(1000);
 });

@@ -51,6 +51,7 @@ export class Link<Part> {
   #isClosed = false;
   #failure: string | undefined;
   #failedMs = -Infinity;
+  #comparedMs = -Infinity;
   #isSilent = false;
 
   constructor(options: LinkOptions<Part>) {
@@ -161,7 +162,19 @@ export class Link<Part> {
     const pauseMs = this.#isIdle ? config.idlePingEveryMs : config.pingEveryMs;
     if (pauseMs === undefined) return this.#rest();
     this.#pingAfter(pauseMs);
-    this.#begin(new Round(++this.#asked, []));
+    this.#begin(new Round(++this.#asked, [], this.mirror.isResuming ? { recent: true } : {}));
+    this.#compare(nowMs);
+  }
+
+  /** A primary that is cut off still answers in time, so no other question would find a better agent. */
+  #compare(nowMs: number): void {
+    const primary = this.#primary;
+    if (primary === undefined) return;
+    if (nowMs - Math.max(primary.cutOffSinceMs, this.#comparedMs) < this.#options.config.compareEveryMs) return;
+    this.#comparedMs = nowMs;
+    const round = new Round<Part>(++this.#asked, []);
+    round.tried.add(primary);
+    this.#begin(round);
   }
 
   #rest(): void {
@@ -254,10 +267,8 @@ export class Link<Part> {
     if (asked.isTypical && round !== undefined && round.question.wait === undefined)
       this.#latency.note(nowMs - asked.sentMs);
     if (answer.regions !== undefined) this.#options.onRegions?.(answer.regions);
-    peer.isBehind = answer.behind === true;
-    if (!peer.isBehind) peer.noteFit();
-    if (peer === this.#primary || (!peer.isBehind && this.#wantsAnother(nowMs)))
-      this.#trust(peer, answer, asked.sentMs);
+    peer.noteStatus(answer, nowMs);
+    if (peer === this.#primary || this.#isBetter(peer, nowMs)) this.#trust(peer, answer, asked.sentMs);
     if (round?.open.has(peer) !== true) return;
     if (answer.failure === undefined && !peer.isBehind) return this.#deliver(round, peer, answer);
     if (answer.failure === undefined) round.secondBest ??= { peer, answer, sentMs: asked.sentMs };
@@ -265,8 +276,12 @@ export class Link<Part> {
     this.#askNext(round);
   }
 
-  #wantsAnother(nowMs: number): boolean {
-    return this.#primary?.isBehind === true || !this.#isHeard(nowMs, this.#options.config.leaveAfterMs);
+  /** Whether this agent, which has just answered, should replace the primary. */
+  #isBetter(peer: Peer<Part>, nowMs: number): boolean {
+    const [primary, { leaveAfterMs, compareEveryMs }] = [this.#primary, this.#options.config];
+    if (peer.isBehind) return false;
+    if (primary === undefined || primary.isBehind || !this.#isHeard(nowMs, leaveAfterMs)) return true;
+    return peer.unreached < primary.unreached && nowMs - primary.cutOffSinceMs >= compareEveryMs;
   }
 
   /** Whether there is a primary that owes nothing, or has spoken within this time and a round trip. */
@@ -279,13 +294,16 @@ export class Link<Part> {
     return silentMs <= patienceMs;
   }
 
-  #trust(peer: Peer<Part>, { lag_ms: lagMs }: Answer<Part>, sentMs: number): void {
+  #trust(peer: Peer<Part>, { lag_ms: lagMs, recent = [] }: Answer<Part>, sentMs: number): void {
     if (peer !== this.#primary) {
       const former = this.#primary;
       this.#setPrimary(peer);
       // Closing ends its followed apps.
-      if (former !== undefined) this.#fail(former, former.isBehind ? "it has not caught up" : "it does not answer");
+      if (former !== undefined)
+        this.#fail(former, former.isBehind ? "it has not caught up" : "another agent answers better");
+      if (this.mirror.isResuming) this.#pingAfter(0);
     }
+    this.mirror.hurry(recent);
     this.mirror.currentAtMs = Math.max(this.mirror.currentAtMs, sentMs - lagMs);
     if (this.#failure === undefined) return;
     this.#failure = undefined;

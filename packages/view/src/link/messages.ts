@@ -22,6 +22,8 @@ export interface Question {
   /** `ORIGIN:VERSION` of a write that the agent waits for, at most for `wait_ms`. */
   readonly wait?: string | undefined;
   readonly wait_ms?: number | undefined;
+  /** The reader still has apps from another agent, and wants to know which to request first. */
+  readonly recent?: boolean | undefined;
 }
 
 export type LinkReply<Part> =
@@ -41,6 +43,8 @@ export interface AgentStatus {
   readonly generation: number;
   /** The agent has not caught up with its cluster. */
   readonly behind?: true;
+  /** From a router, the regions that it cannot reach. From a worker, 1 if it hears less than half of its region. */
+  readonly unreached?: number;
   /** How old the oldest change is that it has not sent yet. */
   readonly lag_ms: number;
   /** From a router, whenever they have changed. */
@@ -51,6 +55,8 @@ export interface Answer<Part> extends AgentStatus {
   readonly answered: number;
   /** The apps of the question that this connection does not follow. */
   readonly apps?: readonly AppReply<Part>[];
+  /** The apps that have changed in the last seconds, if the question asked for them. */
+  readonly recent?: readonly string[];
   /** Whether the awaited write belongs to this region. */
   readonly waited?: boolean;
   readonly failure?: string;

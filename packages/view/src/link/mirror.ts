@@ -41,6 +41,8 @@ export class Mirror<Part> {
   /** Followed apps that the present agent has not been told of, and those that it has not sent yet. */
   #unsent: string[] = [];
   readonly #resuming = new Set<string>();
+  /** When the apps that the present agent has not sent yet were last known to be current. */
+  #leftAtMs: number | undefined;
   #isAll = false;
   /** The present agent has sent every change up to this time. */
   currentAtMs = -Infinity;
@@ -54,6 +56,16 @@ export class Mirror<Part> {
 
   get isInUse(): boolean {
     return this.#isAll || this.#held.size > 0;
+  }
+
+  /** Some apps still wait to be requested from the present agent. */
+  get isResuming(): boolean {
+    return this.#unsent.length > 0;
+  }
+
+  /** Like `currentAtMs`, but also true for the apps that have not arrived again since the link changed its agent. */
+  get allCurrentAtMs(): number {
+    return this.#leftAtMs ?? this.currentAtMs;
   }
 
   get(app: string): Readonly<Held<Part>> | undefined {
@@ -110,7 +122,17 @@ export class Mirror<Part> {
     if (this.#isAll) send({ all: true });
   }
 
+  /** Requests these apps ahead of their turn, if they have not arrived from the present agent. */
+  hurry(apps: readonly string[]): void {
+    for (const app of apps) {
+      const held = this.#held.get(app);
+      const isWaiting = held?.isFollowed === true && held.staleSinceMs !== undefined && held.failure === undefined;
+      if (isWaiting && !this.#resuming.has(app)) this.#request(app);
+    }
+  }
+
   detach(): void {
+    this.#leftAtMs ??= this.currentAtMs;
     this.#send = undefined;
     this.#unsent = [];
     this.#resuming.clear();
@@ -170,10 +192,14 @@ export class Mirror<Part> {
   #resume(): void {
     while (this.#resuming.size < this.#options.resumingMax) {
       const app = this.#unsent.pop();
-      if (app === undefined) return;
-      if (this.#held.get(app)?.isFollowed !== true) continue;
-      this.#resuming.add(app);
-      this.#send?.({ follow: app });
+      if (app === undefined) break;
+      if (this.#held.get(app)?.isFollowed === true) this.#request(app);
     }
+    if (this.#resuming.size === 0) this.#leftAtMs = undefined;
+  }
+
+  #request(app: string): void {
+    this.#resuming.add(app);
+    this.#send?.({ follow: app });
   }
 }

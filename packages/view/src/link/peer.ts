@@ -1,6 +1,6 @@
 /** One agent at the other end of a link: its connection, the questions that it owes, and its last failure. */
 import type { LinkConfig } from "../config.js";
-import type { Channel, Connect, LinkReply, LinkRequest, Question } from "./messages.js";
+import type { AgentStatus, Channel, Connect, LinkReply, LinkRequest, Question } from "./messages.js";
 
 export interface PeerEvents<Part> {
   onReply(peer: Peer<Part>, reply: LinkReply<Part>): void;
@@ -21,6 +21,9 @@ export class Peer<Part> {
   failedMs = -Infinity;
   failure = "not asked yet";
   isBehind = false;
+  /** As its last answer said, and since when that has been more than 0. */
+  unreached = 0;
+  cutOffSinceMs = Infinity;
 
   constructor(api: string) {
     this.api = api;
@@ -67,8 +70,12 @@ export class Peer<Part> {
     return { sentMs, isTypical };
   }
 
-  noteFit(): void {
-    [this.#failures, this.failedMs] = [0, -Infinity];
+  noteStatus({ behind, unreached = 0 }: AgentStatus, nowMs: number): void {
+    this.isBehind = behind === true;
+    this.unreached = unreached;
+    this.cutOffSinceMs = unreached === 0 ? Infinity : Math.min(this.cutOffSinceMs, nowMs);
+    // An agent that is cut off goes to the end of the order, so that the next comparison is with another one.
+    if (!this.isBehind) [this.#failures, this.failedMs] = [0, unreached === 0 ? -Infinity : nowMs];
   }
 
   fail(reason: string, nowMs: number): void {

@@ -25,9 +25,9 @@ export class Round<Part> {
   cancelHedge: Cancel | undefined;
   cancelDeadline: Cancel | undefined;
 
-  constructor(ask: number, callers: readonly Caller<Part>[], wait?: Pick<Question, "wait" | "wait_ms">) {
+  constructor(ask: number, callers: readonly Caller<Part>[], more?: Omit<Question, "ask" | "apps">) {
     const apps = [...new Set(callers.flatMap(({ app }) => app ?? []))];
-    this.question = { ask, ...(apps.length === 0 ? {} : { apps }), ...wait };
+    this.question = { ask, ...(apps.length === 0 ? {} : { apps }), ...more };
     this.callers = callers;
   }
 

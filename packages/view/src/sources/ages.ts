@@ -1,6 +1,7 @@
 /** The ages in a `Composed`, which grow while its placement stays the same. */
 import type { PlacedRegion } from "@patina/router";
 import type { Held, Mirror } from "../link/mirror.js";
+import type { Composed } from "../view.js";
 
 /** A function of its own, since a closure in the caller would keep all the caller's variables for as long as the app is followed. */
 export function liveAgeOf<Part>(mirror: Mirror<Part>, held: Readonly<Held<Part>>): (nowMs: number) => number {
@@ -12,14 +13,16 @@ export function ageAt(
   regions: readonly PlacedRegion[],
   madeMs: number,
   live: readonly ((nowMs: number) => number)[],
-): (nowMs: number) => number {
-  const oldestMs = Math.max(0, ...regions.map(({ ageMs, source }) => (source === "index" ? 0 : ageMs)));
+): Composed["ageMs"] {
+  const ageing = regions.filter(({ ageMs, source }) => ageMs > 0 && source !== "index");
   const [only] = live;
-  if (oldestMs === 0 && live.length === 1 && only !== undefined) return only;
-  return (nowMs) => {
-    let ageMs = oldestMs === 0 ? 0 : Math.ceil(oldestMs + nowMs - madeMs);
-    for (const ageOf of live) ageMs = Math.max(ageMs, ageOf(nowMs));
-    return ageMs;
+  if (ageing.length === 0 && live.length === 1 && only !== undefined) return only;
+  return (nowMs, wanted) => {
+    let oldestMs = 0;
+    for (const { region, ageMs } of ageing)
+      if (wanted?.includes(region) ?? true) oldestMs = Math.max(oldestMs, Math.ceil(ageMs + nowMs - madeMs));
+    for (const ageOf of live) oldestMs = Math.max(oldestMs, ageOf(nowMs));
+    return oldestMs;
   };
 }
 

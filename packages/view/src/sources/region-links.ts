@@ -40,11 +40,10 @@ export class RegionLinks {
   readonly #regionListeners = new Set<(region: string, link: RegionLink | undefined) => void>();
   #doubts = "";
   #places = "";
+  #locations: ReadonlyMap<string, Location | undefined> = new Map();
   #cancelLook: Cancel | undefined;
   /** Grows whenever a plan may come out differently, although the app's routes are the same. */
   edition = 0;
-  /** The same object until a region comes, goes or moves. */
-  locations: ReadonlyMap<string, Location | undefined> = new Map();
 
   constructor(options: RegionLinksOptions) {
     this.#options = options;
@@ -53,6 +52,14 @@ export class RegionLinks {
   /** The map, with the links' round trips. */
   get view(): RouterView {
     return { ...this.#options.map(), rttMs: (region) => this.#linked.get(region)?.link.rttMs };
+  }
+
+  /** The same object until a region comes, goes or moves. */
+  get locations(): ReadonlyMap<string, Location | undefined> {
+    const { regions } = this.#options.map();
+    // A map that has just been loaded calls apps absent at once, so its regions must not wait for the next look.
+    if (regions.size !== this.#locations.size) this.#locations = new Map(placesOf(regions));
+    return this.#locations;
   }
 
   all(): Map<string, RegionLink> {
@@ -101,9 +108,9 @@ export class RegionLinks {
       doubts.push(region, state !== undefined, grade === "fresh" && !isPartial(view, region));
     }
     this.#noteDoubts(doubts.join());
-    const places = [...view.regions].map(([region, { location }]) => [region, location] as const);
+    const places = placesOf(view.regions);
     if (JSON.stringify(places) === this.#places) return;
-    [this.#places, this.locations] = [JSON.stringify(places), new Map(places)];
+    [this.#places, this.#locations] = [JSON.stringify(places), new Map(places)];
     for (const { link } of this.#linked.values()) this.#outdate(link);
   }
 
@@ -154,4 +161,8 @@ export class RegionLinks {
   #tell(app: string | undefined): void {
     for (const listener of this.#appListeners) listener(app);
   }
+}
+
+function placesOf(regions: RouterView["regions"]): (readonly [string, Location | undefined])[] {
+  return [...regions].map(([region, { location }]) => [region, location] as const);
 }

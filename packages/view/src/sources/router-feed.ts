@@ -53,10 +53,16 @@ export class RouterFeed implements FeedSource {
   /** A followed app is as old as the slowest link that still counts as working. */
   status(): ReturnType<FeedSource["status"]> {
     const { clock, links } = this.#options;
-    const working = [...links.all().values()].filter(({ failure, mirror }) => failure === undefined && mirror.isInUse);
+    const all = [...links.all().values()];
+    const working = all.filter(({ failure, mirror }) => failure === undefined && mirror.isInUse);
+    const unreached = all.filter(({ failure }) => failure !== undefined).length;
     const nowMs = clock.monotonicMs();
-    const ages = working.map(({ mirror }) => nowMs - mirror.currentAtMs).filter(Number.isFinite);
-    return { generation: 0, lag_ms: Math.max(0, ...ages), ...(links.view.complete ? {} : { behind: true }) };
+    const ages = working.map(({ mirror }) => nowMs - mirror.allCurrentAtMs).filter(Number.isFinite);
+    const flaws = {
+      ...(links.view.complete ? {} : { behind: true as const }),
+      ...(unreached === 0 ? {} : { unreached }),
+    };
+    return { generation: 0, lag_ms: Math.max(0, ...ages), ...flaws };
   }
 
   regions(): readonly KnownPlace[] {

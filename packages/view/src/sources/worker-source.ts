@@ -26,6 +26,8 @@ export interface OwnRegion {
   readonly name: string;
   replyOf(app: string): AppReply<RegionPart>;
   spellingsOf(lower: string): Spellings | undefined;
+  /** While this agent hears less than half of its region: the time from which it may lack changes. */
+  cutOffSinceMs?(): number | undefined;
   /** The listener is called with an app or name that may have changed, or with undefined for all. */
   onChanged(listener: (app: string | undefined) => void): void;
 }
@@ -131,10 +133,9 @@ export class WorkerSource implements ViewSource {
     if (this.link.mirror.get(app) === undefined) this.link.follow(app);
     const [held, nowMs] = [this.link.mirror.get(app), clock.monotonicMs()];
     const far = this.#far(held, nowMs);
-    const { part, failure = "" } = own.replyOf(app);
-    const here = part && placedHere(own.name, part);
+    const { here, failure } = this.#own(app, nowMs);
     const regions = nearestFirst([...(here ? [here] : []), ...far.regions], own.name, (it) => this.regions.get(it));
-    const missing = [...(part === undefined ? [{ region: own.name, reason: failure }] : []), ...far.missing];
+    const missing = [...(failure === undefined ? [] : [{ region: own.name, reason: failure }]), ...far.missing];
     const complete = far.isWhole === true && missing.length === 0 && regions.every((it) => it.leftOut === undefined);
     const empty = complete ? "absent" : "unknown";
     const placement = withEndpoints(
@@ -151,6 +152,17 @@ export class WorkerSource implements ViewSource {
       expiresAtMs: far.expiresAtMs,
       ageMs: ageAt(regions, nowMs, far.liveAge && dependsOnRouter ? [far.liveAge] : []),
     };
+  }
+
+  /** With a failure, the region may have machines beyond those of `here`. */
+  #own(app: string, nowMs: number): { readonly here?: PlacedRegion | undefined; readonly failure?: string } {
+    const { own } = this.#options;
+    const { part, failure = "" } = own.replyOf(app);
+    if (part === undefined) return { failure };
+    const [here, sinceMs] = [placedHere(own.name, part), own.cutOffSinceMs?.()];
+    if (sinceMs === undefined) return { here };
+    const ageMs = Math.max(1, here?.ageMs ?? 0, Math.ceil(nowMs - sinceMs));
+    return { here: here && { ...here, grade: "stale", ageMs, note: CUT_OFF }, failure: CUT_OFF };
   }
 
   #far(held: Readonly<Held<FleetPart>> | undefined, nowMs: number): Far {
@@ -205,4 +217,5 @@ export function placedHere(region: string, part: RegionPart): PlacedRegion | und
   return { region, class: part.class, ...age, source: "region", instances, ...more };
 }
 
+const CUT_OFF = "this agent hears less than half of its region";
 const BEHIND = "this agent has not caught up with its region";

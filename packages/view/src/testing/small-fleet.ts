@@ -10,7 +10,7 @@ import {
   type ResolveOptions,
 } from "@patina/router";
 import type { Clock } from "../clock.js";
-import { defaultLinkConfig, defaultViewConfig, routerLinkConfig, type ViewConfig } from "../config.js";
+import { defaultLinkConfig, defaultViewConfig, type LinkConfig, routerLinkConfig, type ViewConfig } from "../config.js";
 import { Feed } from "../link/feed.js";
 import type { AppReply, Connect, LinkReply, RegionPart } from "../link/messages.js";
 import { type Router, startRouter } from "../sources/router.js";
@@ -59,6 +59,7 @@ export interface Served {
 export interface RegionAgent extends Served {
   generation: number;
   isBehind: boolean;
+  isCutOff?: boolean;
 }
 
 const ONE_WAY_MS = 5;
@@ -73,6 +74,8 @@ export class SmallFleet {
   readonly #machines = new Map<string, readonly string[]>();
   readonly #ownListeners = new Set<(region: string, app: string) => void>();
   isMapWhole = true;
+  /** `CALLER>AGENT`: connections that are refused. */
+  readonly refused = new Set<string>();
 
   /** Its agents are `NAME-1`, `NAME-2`, … */
   addRegion(region: string, count: number): RegionAgent[] {
@@ -94,6 +97,7 @@ export class SmallFleet {
           generation: agent.generation,
           lag_ms: 0,
           ...(agent.isBehind ? { behind: true as const } : {}),
+          ...(agent.isCutOff === true ? { unreached: 1 } : {}),
         }),
         apps: async () =>
           [...this.#machines.keys()].flatMap((key) =>
@@ -124,13 +128,13 @@ export class SmallFleet {
   }
 
   /** It is served as `router-1`, `router-2`, … */
-  addRouter(viewConfig: Partial<ViewConfig> = {}): Router {
+  addRouter(viewConfig: Partial<ViewConfig> = {}, linkConfig: Partial<LinkConfig> = {}): Router {
     const router = startRouter({
       clock: this.clock,
       config: defaultRouterConfig,
-      linkConfig: defaultLinkConfig,
+      linkConfig: { ...defaultLinkConfig, ...linkConfig },
       viewConfig: { ...defaultViewConfig, ...viewConfig },
-      connect: this.#connect(),
+      connect: this.#connect(`router-${this.routers.length + 1}`),
       map: () => ({ fib: this.fib, regions: this.regions, complete: this.isMapWhole }),
       switches: () => NOTHING_OFF,
       onCorrection: () => undefined,
@@ -145,7 +149,7 @@ export class SmallFleet {
       clock: this.clock,
       viewConfig: config,
       linkConfig: routerLinkConfig,
-      connect: this.#connect(),
+      connect: this.#connect("worker"),
       routers: () => this.routers.map((_, i) => `router-${i + 1}`),
       own: {
         name: region,
@@ -191,7 +195,7 @@ export class SmallFleet {
     return { app, part: { generation, class: "serving", machines, ...(isBehind ? { age_ms: 5000 } : {}) } };
   }
 
-  #connect<Part>(): Connect<Part> {
+  #connect<Part>(caller: string): Connect<Part> {
     return (api, events) => {
       const served = must(this.served.get(api), "a process");
       let isOpen = true;
@@ -209,7 +213,8 @@ export class SmallFleet {
         (arrive: () => void): void => {
           const pass = (): void => {
             if (isOpen && served.state === "frozen") return void this.clock.after(100, pass);
-            for (const each of queue.splice(0)) if (isOpen) (served.state === "down" ? () => end("refused") : each)();
+            const isRefused = served.state === "down" || this.refused.has(`${caller}>${api}`);
+            for (const each of queue.splice(0)) if (isOpen) (isRefused ? () => end("refused") : each)();
           };
           if (queue.push(arrive) === 1) this.clock.after(ONE_WAY_MS, pass);
         };

@@ -27,6 +27,8 @@ export interface RegionalContext extends AgentContext {
 export interface FollowedCatalog {
   readonly catalog: Catalog;
   readonly source: CatalogSource;
+  /** Lets the first requests wait for the catalog, since an agent is ready a moment before it has listed its machines. */
+  readonly untilLoaded: () => Promise<void>;
 }
 
 export interface CatalogSource {

@@ -1,4 +1,5 @@
 /** Features cost no memory and no traffic until they are switched on and used. */
+import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
@@ -20,6 +21,9 @@ export interface CatalogParts extends CatalogSource {
 
 /** Gaps that `/readyz` names. */
 const NAMED_MAX = 5;
+/** The first requests wait this long for the catalog, and then get the error for missing machines. */
+const LOADING_MS_MAX = 3000;
+const LOOK_EVERY_MS = 20;
 
 export function catalogOnDemand(daemon: Daemon, parts: CatalogParts): () => FollowedCatalog {
   let followed: FollowedCatalog | undefined;
@@ -32,9 +36,18 @@ export function catalogOnDemand(daemon: Daemon, parts: CatalogParts): () => Foll
       const gaps = catalog.gaps().slice(0, NAMED_MAX);
       return gaps.length === 0 ? undefined : `answers for Prometheus and Consul's clients lack ${gaps.join(", ")}`;
     });
-    return { catalog, source: parts };
+    return { catalog, source: parts, untilLoaded: firstLoading(daemon, catalog) };
   };
   return () => (followed ??= follow());
+}
+
+/** It waits only once, so that a silent region does not slow every request. */
+function firstLoading(daemon: Daemon, catalog: Catalog): () => Promise<void> {
+  const isLoading = (): boolean => catalog.regions("loading").length > 0 || catalog.regions("known").length === 0;
+  const loaded = lazy(async () => {
+    for (let ms = 0; ms < LOADING_MS_MAX && isLoading(); ms += LOOK_EVERY_MS) await delay(LOOK_EVERY_MS);
+  });
+  return async () => (daemon.hasSynced ? loaded() : undefined);
 }
 
 /** The error of a route whose feature is not configured. */

@@ -23,6 +23,7 @@ export function catalogRoutes(api: CatalogApi, admit: (c: Context) => Promise<vo
   const answer = async (c: Context, view: View, service?: string): Promise<Response> => {
     const query = parseQuery(new URL(c.req.url));
     const question = questionOf(api, view, query, c.req.param("name") ?? "", service);
+    await api.untilLoaded();
     const { text, index } = await answers.after(question, query.index, query.waitMs, c.req.raw.signal);
     return jsonText(c, text, headersOf(query, index, catalog.ageMs(answers.appOf(question))));
   };

@@ -51,11 +51,12 @@ export const consul: Feature<RegionalContext | GlobalContext, typeof sections> =
 };
 
 function openApi({ daemon, followCatalog }: RegionalContext): CatalogApi {
-  const { catalog, source } = followCatalog();
+  const { catalog, source, untilLoaded } = followCatalog();
   const { cluster, worker = daemon.nodeId } = daemon.config;
   const host = new URL(daemon.apiUrl).hostname.replaceAll(/[[\]]/g, "");
   return {
     catalog,
+    untilLoaded,
     answers: new Answers(catalog, () => systemNow().monotonicMs),
     self: { datacenter: cluster.name, node: worker, host },
     regions: source.regions,

@@ -7,6 +7,7 @@ import type { Query } from "./query.js";
 
 export interface CatalogApi {
   readonly catalog: Catalog;
+  readonly untilLoaded: () => Promise<void>;
   readonly answers: Answers;
   readonly self: Self;
   /** The nearest first. */

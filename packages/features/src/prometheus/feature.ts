@@ -29,6 +29,7 @@ export const prometheus: Feature<RegionalContext, typeof sections> = {
     const followed = config.prometheus.discovery ? followCatalog() : undefined;
     routes.get("/v1/discovery/prometheus", async (c) => {
       if (followed === undefined) throw notConfigured("discovery for Prometheus", "prometheus.discovery");
+      await followed.untilLoaded();
       const json = await targetsJson(followed, new URL(c.req.url).searchParams);
       return c.body(json, 200, { "content-type": "application/json" });
     });

@@ -168,9 +168,10 @@ export class Link<Part> {
 
   /** A primary that is cut off still answers in time, so no other question would find a better agent. */
   #compare(nowMs: number): void {
-    const primary = this.#primary;
+    const [primary, { agents, config }] = [this.#primary, this.#options];
     if (primary === undefined) return;
-    if (nowMs - Math.max(primary.cutOffSinceMs, this.#comparedMs) < this.#options.config.compareEveryMs) return;
+    const isDue = nowMs - Math.max(primary.cutOffSinceMs, this.#comparedMs) >= config.compareEveryMs;
+    if (!isDue || agents().length < 2) return;
     this.#comparedMs = nowMs;
     const round = new Round<Part>(++this.#asked, []);
     round.tried.add(primary);

@@ -19,6 +19,7 @@ beforeEach(async () => {
 
 const web = () => router.view.peek("web");
 const agent = (n: number): RegionAgent => must(agents[n - 1], "an agent");
+const isSending = (n: number): boolean => agent(n).sent.some((line) => line.startsWith('{"app"'));
 const ALL = ["iad-1", "iad-2", "iad-3", "iad-4", "iad-5"];
 
 test("a change arrives without a question, within one way's delay", async () => {
@@ -59,7 +60,7 @@ test("a question does not wait for a frozen agent, and a short pause does not mo
   expect(fleet.clock.monotonicMs() - beganMs).toBeLessThan(50);
   fleet.set("running", "iad-1");
   await fleet.clock.run(5000);
-  expect([idsOf(web()), agent(2).sent.filter((line) => line.startsWith('{"app"'))]).toEqual([["b"], []]);
+  expect([idsOf(web()), [1, 2, 3, 4, 5].filter(isSending)]).toEqual([["b"], [1]]);
 });
 
 test("a question brings a change that the agent has held back", async () => {
@@ -160,8 +161,6 @@ test("a placement from the view is given again until it changes, or is too old",
   await fleet.clock.run(600);
   expect(agesOf(second)).toBeUndefined();
 });
-
-const isSending = (n: number): boolean => agent(n).sent.some((line) => line.startsWith('{"app"'));
 
 test("an agent that is cut off from its region is left, although it answers", async () => {
   [agent(1).isCutOff, agent(2).isCutOff] = [true, true];

@@ -9,7 +9,14 @@ import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
 
 let fleet: Fleet;
 beforeAll(async () => {
-  fleet = await startQuietFleet({ iad: 2 }, { ...SCHEDULED, "checkpoint.retention": "none" });
+  fleet = await startQuietFleet({ iad: 2 }, { "checkpoint.retention": "none" });
+  // An agent that is alone verifies its own base, as the first one is while the second boots. So the schedule begins when they have
+  // met, and by crashes, after which a member still counts as present.
+  for (const agent of agents()) {
+    agent.configure(SCHEDULED);
+    await agent.crash();
+    await agent.ready(1);
+  }
 }, 90_000);
 afterAll(async () => fleet.stop());
 

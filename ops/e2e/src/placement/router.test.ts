@@ -345,6 +345,11 @@ describe("a router", { timeout: 60_000 }, () => {
     const { actor_id: origin, version } = await client("iad", 0).transact([insert("o1", "own-here")]);
     const own = await resolve("own-here", `?wait=${origin}:${version}`, iad);
     expect(own).toMatchObject({ result: "found", hasWaited: true, regions: [{ region: "iad" }] });
+    // `/placement` only begins to follow an app. `/endpoints` is answered from the view, so it shows that the app has arrived there.
+    await until("the worker follows in-fra", async () => {
+      const { result } = await iad.request<Placement>("/v1/apps/in-fra/endpoints", { accept: [404, 503] });
+      return result === "found";
+    });
     await fleet.killAgents("global");
     expect(await resolve("explained", "", iad)).toMatchObject({ result: "found", regions: [{ grade: "live" }] });
     expect(await resolve("explained", "?everywhere=true", iad)).toMatchObject({ result: "found", missing: [{}] });

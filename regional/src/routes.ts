@@ -27,6 +27,7 @@ import type { Routers } from "./routers/routers.js";
 import { appList } from "./machines/app-list.js";
 import type { BorderDriver } from "./border/border-driver.js";
 import { addMoveRoutes } from "./moves/moves.js";
+import { addWorkerRoutes } from "./workers/routes.js";
 import { machinesOf } from "./machines/machines.js";
 import { ageMsOf } from "./machines/staleness.js";
 import type { Detail } from "./machines/detail.js";
@@ -95,7 +96,8 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
   });
   addInstancesRoute(app, parts);
   app.get("/v1/catalog", (c) => streamLines(c, (gone) => streams.catalog(gone)));
-  addMoveRoutes(app, daemon, workers);
+  addWorkerRoutes(app, daemon, workers);
+  addMoveRoutes(app, daemon);
   const sockets = new Map([
     ["/v1/watch", watchSocket(watches)],
     [LINK_PATH, linkSocket(feed)],

@@ -1,7 +1,7 @@
 /** Reads apps from the region's tables for the border and the API: their classes, machines, and high-water marks. */
 import { AppError, type Hlc, type SqlValue } from "@patina/base";
 import { quoteName, sqlError, type SqliteStore } from "@patina/store";
-import { hasMovedAway } from "./machines.js";
+import { hasMovedAway } from "../moves/notes.js";
 import { PLACEMENT_VIEW } from "../tier.js";
 import { ViewDefinition } from "./view-definition.js";
 

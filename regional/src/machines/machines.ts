@@ -2,18 +2,15 @@
  * An app's machines as this region answers for them: the rows, the workers among them that are down, and notes about machines that moved
  * to or from another region.
  */
-import { type DownWorkers, type MoveNote, type Moves, WORKER_COLUMN, type WorkersDown } from "@patina/endpoints";
+import { type DownWorkers, type Moves, WORKER_COLUMN, type WorkersDown } from "@patina/endpoints";
 import { quoteName, type SqliteStore } from "@patina/store";
-import { systemNow } from "@patina/system";
+import { movesOf } from "../moves/notes.js";
 import { type InstancePage, listInstances } from "./instances.js";
 
 export interface Machines extends InstancePage {
   readonly hosts: DownWorkers;
   readonly moves?: Moves;
 }
-
-/** Readers may have an answer of the new region from before the move for this long. */
-const COPY_FOR_MS = 600_000;
 
 /** Reads the app's machines from every table with an app column, started ones first. */
 export function machinesOf(
@@ -33,11 +30,6 @@ export function machinesOf(
   return { ...page, hosts, ...(Object.keys(moves).length === 0 ? {} : { moves }) };
 }
 
-/** Whether a machine of the app moved away so recently that readers may still ask here for it. */
-export function hasMovedAway(store: Pick<SqliteStore, "moves">, app: string): boolean {
-  return Object.values(movesOf(store, app)).some(({ state, row }) => state === "gone" && row !== undefined);
-}
-
 /** Apps with machines on these workers. */
 export function appsOn(store: SqliteStore, workers: readonly string[]): string[] {
   const marks = workers.map(() => "?").join(", ");
@@ -49,17 +41,6 @@ export function appsOn(store: SqliteStore, workers: readonly string[]): string[]
     return store.read(sql, workers).map(([name]) => String(name));
   });
   return [...new Set(apps)];
-}
-
-function movesOf({ moves }: Pick<SqliteStore, "moves">, app: string): Moves {
-  const { wallMs } = systemNow();
-  return Object.fromEntries(
-    moves.of(app).map(({ id, atMs, note }) => {
-      const { row: _, ...rest } = note;
-      const isRecent = wallMs - atMs < COPY_FOR_MS;
-      return [id, isRecent ? note : (rest satisfies MoveNote)];
-    }),
-  );
 }
 
 function workerColumns(store: SqliteStore): string[] {

@@ -2,7 +2,6 @@
  * Moves a machine's row between workers and regions, one step at a time. `patina move` decides the steps (`packages/endpoints/src/moves.ts`) and
  * sends each to one region, where it is a single transaction:
  *
- *   GET  /v1/workers                the workers of this region, with the state of their agents
  *   GET  /v1/moves/:id?table=TABLE  a machine's row and the note of its last move
  *   POST /v1/moves                  one step, on condition that the note has not changed since it was read
  *
@@ -16,7 +15,6 @@ import { systemNow } from "@patina/system";
 import type { Hono } from "hono";
 import { z } from "zod";
 import { workerColumn } from "../machines/machines.js";
-import type { Workers } from "../machines/workers.js";
 
 const MOVES = "_patina_moves";
 const TABLE = "machines";
@@ -46,16 +44,7 @@ const step = z.discriminatedUnion("kind", [
 ]);
 type Step = z.infer<typeof step>;
 
-export function addMoveRoutes(app: Hono, daemon: Daemon, workers: Workers): void {
-  const { store, nodeId, apiUrl } = daemon;
-  const { name: region } = store.cluster;
-  app.get("/v1/workers", (c) => {
-    const apis = new Map([...daemon.members().map((it) => [it.nodeId, it.meta.api] as const), [nodeId, apiUrl]]);
-    const named = [...store.workers.all()].map(([node, worker]) => {
-      return { worker, node, api: apis.get(node) ?? null, state: workers.down.get(worker) ?? "up" };
-    });
-    return c.json({ region, self: store.owners.self.worker, workers: named });
-  });
+export function addMoveRoutes(app: Hono, daemon: Daemon): void {
   app.get("/v1/moves/:id", (c) => c.json(stateOf(daemon, c.req.query("table") ?? TABLE, c.req.param("id"))));
   app.post("/v1/moves", async (c) => {
     const parsed = step.safeParse(await jsonBody(c));

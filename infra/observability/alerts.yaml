@@ -176,34 +176,25 @@ groups:
             Usual causes are an expired certificate (`patina tls show`), a blocked TCP port, or an incompatible release. The logs of
             both sides say which connection was refused, and why.
 
-      # Such an agent is ready, and the fault would be noticed only when a restart, a restore, a lost machine or a client depends on it.
-      - alert: PatinaSetupFault
-        expr: patina_setup_faults{fault!~"open-api|salvaged-rows|rolled-back-rows|failing-checkpoints"} == 1
-        for: 5m
+      # The same findings make `patina status` fail, and the web page red.
+      - alert: PatinaProblem
+        expr: patina_findings{level="problem"} == 1
+        for: 2m
         labels:
           severity: page
         annotations:
-          summary: "An agent has a fault: {{ $labels.fault }}."
-          description: >-
-            `GET /readyz` describes it under `warnings`. shared-address: another agent advertises the same address. silent-seeds: a seed
-            has never answered. separate-store: checkpoints of other members do not arrive in this agent's store. foreign-store: the store
-            is another fleet's, so this agent takes no checkpoints. unusable-api: routers
-            cannot use the agent's api.advertise. unpublishable-apps: the names of some apps are empty, too long or not plain text.
-            unfinished-moves: a move between regions was interrupted; run `patina move` again. quarantined-changes: this agent cannot
-            apply some changes, or quarantined-rows: some rows of the index; `patina quarantine list` shows the reasons.
-            unusable-authorities: a region's file in borders.authorities is invalid. unusable-switches: the file of switches is.
-            partial-catalog: answers for Prometheus and Consul lack a region. schema-file: the files in schema.paths differ from
-            the cluster's schema.
+          summary: "An agent has a problem: {{ $labels.fault }}."
+          description: Run `patina status` for the details and the remedy. ops/guide/workers.md lists all findings.
 
-      # Rows that an operator's own rollback took back have the label rolled-back-rows, and alert nobody.
-      - alert: PatinaSalvagedRows
-        expr: patina_setup_faults{fault="salvaged-rows"} == 1
-        for: 1m
+      # The fault would be noticed only when a restart, a restore, a lost machine or a client depends on it.
+      - alert: PatinaSetupFault
+        expr: patina_findings{level="warning", fault!="open-api"} == 1
+        for: 15m
         labels:
-          severity: page
+          severity: ticket
         annotations:
-          summary: An agent has put rows aside, so acknowledged writes may be missing.
-          description: Run `patina salvage list --region REGION`, then `replay` or `dismiss`. ops/guide/undo.md has the steps.
+          summary: "An agent has a warning: {{ $labels.fault }}."
+          description: Run `patina status` for the details and the remedy. ops/guide/workers.md lists all findings.
 
       # Configurations of the first release have no api.access.
       - alert: PatinaOpenApi

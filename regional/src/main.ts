@@ -11,7 +11,7 @@ import { regionalOperations } from "./operations.js";
 import { openWorkerView } from "./placement/worker-view.js";
 import { regionalRoutes } from "./routes.js";
 import { SCHEMA_FILES, asFirstReleased } from "./tier.js";
-import { Workers } from "./machines/workers.js";
+import { WorkerParts } from "./workers/worker-parts.js";
 
 await runProgram({
   argv: process.argv.slice(2),
@@ -32,12 +32,20 @@ await runProgram({
       holdDownMs: config.summary.hold_down_ms,
       location: config.location,
     });
-    const workers = new Workers(daemon);
+    const workers = new WorkerParts(daemon);
     try {
       const { address_column: addressColumn, only, keep } = config.endpoints;
       const endpointRules = { addressColumn, only };
       const detail = new Detail(daemon.store, (name) => border.advertised(name));
-      const worker = openWorkerView({ daemon, detail, workers, routers, rules: endpointRules, keepMs: keep * 1000 });
+      const worker = openWorkerView({
+        daemon,
+        detail,
+        workers: workers.workers,
+        vouching: workers.vouching,
+        routers,
+        rules: endpointRules,
+        keepMs: keep * 1000,
+      });
       const { routes, handlers } = regionalRoutes({ daemon, border, workers, detail, worker, endpointRules, routers });
       const followCatalog = catalogOnDemand(daemon, worker.catalog);
       const context = {
@@ -49,15 +57,16 @@ await runProgram({
         followCatalog,
         isSwitchedOff: () => false,
       };
+      workers.start();
       await finder.start();
       await daemon.serve<RegionalContext>(context, Object.values(features), handlers);
     } catch (thrown) {
+      workers.stop();
       await daemon.stop();
       throw thrown;
     }
     routers.start(daemon);
     border.start();
-    workers.start();
     return {
       stop: async () => {
         workers.stop();

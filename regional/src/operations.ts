@@ -3,6 +3,9 @@ import { type Operations, placementDocument } from "@patina/api";
 import { endpointsOperation } from "@patina/resolver";
 
 const PLACE = { 404: "It is not here, or nowhere.", 503: "No region could answer for the app. Retry later." };
+const WAIT = {
+  wait_ms: "Waits up to this long, at most 20,000, for the lists. `listing` names the agents that are late.",
+};
 
 export const regionalOperations: Operations = {
   "GET /v1/apps": { right: "read", summary: "Lists the apps of this region." },
@@ -43,7 +46,39 @@ export const regionalOperations: Operations = {
     summary: "Streams the machines of all apps, with every change.",
     gives: "application/x-ndjson",
   },
-  "GET /v1/workers": { right: "read", summary: "Lists the region's workers and the state of their agents." },
+  "GET /v1/workers": {
+    right: "read",
+    summary: "Lists the region's workers and the state of their agents.",
+    query: { details: "true: adds each worker's drain, registrars and number of machines." },
+  },
+  "GET /v1/workers/:name": {
+    right: "read",
+    summary: "Shows whether a worker's machines get traffic.",
+    query: { apps: "true: lists their apps." },
+  },
+  "POST /v1/workers/:name/drain": {
+    right: "operate",
+    summary: "Takes a worker's machines out of all lists.",
+    query: WAIT,
+  },
+  "POST /v1/workers/:name/resume": { right: "operate", summary: "Ends a worker's drain or removal." },
+  "DELETE /v1/workers/:name": { right: "operate", summary: "Evicts a stopped worker's agent, and deletes its rows." },
+  "POST /v1/host/drain": { right: "write", summary: "Drains this agent's worker for a shutdown.", query: WAIT },
+  "POST /v1/host/resume": { right: "write", summary: "Ends the drain of a shutdown. An operator's drain stays." },
+  "GET /v1/region": { right: "read", summary: "Shows whether the region is drained, and when it removes workers." },
+  "POST /v1/region/drain": { right: "operate", summary: "Takes the region's machines out of all lists.", query: WAIT },
+  "POST /v1/region/resume": { right: "operate", summary: "Ends the region's drain." },
+  "PUT /v1/region/auto-remove": {
+    right: "operate",
+    summary: 'Removes workers that stay away: {"after_seconds": N}, from 60, or null for never.',
+    takes: "application/json",
+  },
+  "PUT /v1/registrars/:source": {
+    right: "write",
+    summary: "Renews the lease of this worker's registrar; `patina register` sends it.",
+    takes: "application/json",
+  },
+  "DELETE /v1/registrars/:source": { right: "write", summary: "Forgets a registrar whose rows are deleted." },
   "GET /v1/moves/:id": {
     right: "read",
     summary: "Shows a machine's row and its last move between regions.",

@@ -7,8 +7,8 @@
  *   GET  /v1/apps/:app/instances        an app's machines in this region, in pages with `after=`; `wait=` waits for a write first
  *   GET  /v1/apps/:app/watch            an app's machines, and every change; with `everywhere=true` in all regions
  *   GET  /v1/catalog                    the machines of all apps, and every change
- *   GET  /v1/workers, /v1/moves/:id     workers, and machines that move: see moves.ts
- *   POST /v1/moves                      one step of a move
+ *        /v1/workers, /v1/region, …     drains, removals and registrars: see workers/routes.ts
+ *        /v1/moves                      machines that move: see moves/moves.ts
  *   GET  /v1/explain/:app               what this agent knows about an app
  *   GET  /v1/border                     what this agent has published
  *   POST /v1/border/doubts              reports from a router about wrong or invalid rows of this region
@@ -36,7 +36,7 @@ import { PlacementFinder } from "./placement/placement.js";
 import { parseToken, type Waiting } from "./placement/read-your-writes.js";
 import type { WorkerView } from "./placement/worker-view.js";
 import { ReleasedStreams } from "./machines/released-streams.js";
-import type { Workers } from "./machines/workers.js";
+import type { WorkerParts } from "./workers/worker-parts.js";
 
 const INSTANCES_DEFAULT = 100;
 const INSTANCES_MAX = 10_000;
@@ -52,7 +52,7 @@ const introduction = z.object({ global: z.array(z.string().max(1024)) });
 export interface RegionalParts {
   readonly daemon: Daemon;
   readonly border: BorderDriver;
-  readonly workers: Workers;
+  readonly workers: WorkerParts;
   readonly detail: Detail;
   readonly worker: WorkerView;
   readonly endpointRules: EndpointRules;
@@ -60,7 +60,7 @@ export interface RegionalParts {
 }
 
 export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; readonly handlers: ExtraHandlers } {
-  const { daemon, border, workers, detail, worker, endpointRules: rules, routers } = parts;
+  const { daemon, workers, detail, worker, endpointRules: rules, routers } = parts;
   const { cluster } = daemon.store;
   const { view, feed, watches, waiting, source } = worker;
   const onFailure = (): void => routers.noteFailure();
@@ -76,7 +76,7 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
   const app = new Hono();
 
   app.get("/v1/apps", async () => appList(daemon, detail));
-  app.get("/v1/explain/:app", (c) => c.json(explainApp(daemon, border, detail, c.req.param("app"))));
+  app.get("/v1/explain/:app", (c) => c.json(explainApp({ ...parts, vouching: workers.vouching }, c.req.param("app"))));
   addBorderRoutes(app, parts);
   app.get("/v1/apps/:app/placement", async (c) => {
     const waited = await waitedOf(c, waiting);
@@ -96,7 +96,7 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
   });
   addInstancesRoute(app, parts);
   app.get("/v1/catalog", (c) => streamLines(c, (gone) => streams.catalog(gone)));
-  addWorkerRoutes(app, daemon, workers);
+  addWorkerRoutes(app, parts);
   addMoveRoutes(app, daemon);
   const sockets = new Map([
     ["/v1/watch", watchSocket(watches)],
@@ -125,7 +125,7 @@ function addInstancesRoute(app: Hono, { daemon, detail, workers, worker: { waiti
       });
     }
     const options = { limit, after: c.req.query("after") };
-    const { leftOut, next = null, ...found } = machinesOf(daemon.store, workers.down, name, options);
+    const { leftOut, next = null, ...found } = machinesOf(daemon.store, workers.vouching, name, options);
     const more = leftOut === 0 ? {} : { left_out: leftOut, next };
     return c.json({ region, generation, ...placement, age_ms: ageMsOf(daemon), ...waited, ...more, ...found });
   });

@@ -11,6 +11,7 @@ import { checkpointSuite } from "./suites/checkpoint.js";
 import { checkpointLargeSuite } from "./suites/checkpoint-large.js";
 import { mergeSuite } from "./suites/merge.js";
 import { disruptionsSuite } from "./suites/disruptions.js";
+import { drainSuite } from "./suites/drain.js";
 import { growthSuite } from "./suites/growth.js";
 import { gossipSuite } from "./suites/gossip/suite.js";
 import { liveSuite } from "./suites/live/suite.js";
@@ -39,6 +40,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["undo", undoSuite],
   ["restore", restoreSuite],
   ["tools", toolsSuite],
+  ["drain", drainSuite],
   ["growth", growthSuite],
   ["merge", mergeSuite],
   ["disruptions", disruptionsSuite],
@@ -53,6 +55,7 @@ const ONLY_WHEN_NAMED = [
   "restore",
   "merge",
   "tools",
+  "drain",
   "growth",
   "disruptions",
 ];

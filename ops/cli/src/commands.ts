@@ -27,6 +27,7 @@ const COMMANDS: ReadonlyMap<string, () => Promise<Add>> = new Map([
   ["exec", sql],
   ["import", async () => (await import("./commands/import.js")).addImport],
   ["schema", async () => (await import("./commands/schema.js")).addSchema],
+  ["workers", async () => (await import("./commands/workers.js")).addWorkers],
   ["members", async () => (await import("./commands/members.js")).addMembers],
   ["move", async () => (await import("./commands/move.js")).addMove],
   ["handoff", handoff],

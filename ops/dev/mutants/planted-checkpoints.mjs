@@ -163,8 +163,8 @@ export const PLANTED_CHECKPOINTS = [
   {
     name: "a rollback takes tokens back",
     file: "packages/recovery/src/procedures/opening.ts",
-    from: "witnesses.length === 0 && !isCopy",
-    to: "!isCopy",
+    from: "witnesses.length > 0 || isCopy",
+    to: "isCopy",
     test: HISTORIES,
   },
 ];

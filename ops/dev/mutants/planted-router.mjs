@@ -29,15 +29,22 @@ export const PLANTED_ROUTER = [
   {
     name: "the machines of a dead worker stay in the list",
     file: "packages/endpoints/src/endpoint-list.ts",
-    from: "return passing.length > 0 ? passing : all;",
-    to: "return passing.length > 0 ? all : passing;",
+    from: "return passing.length > 0 ? passing :",
+    to: "return passing.length > 0 ? started :",
     test: "packages/endpoints/src/endpoint-list.test.ts",
+  },
+  {
+    name: "a drained machine is the last resort",
+    file: "packages/endpoints/src/endpoint-list.ts",
+    from: "started.filter(({ reason }) => isLastResort(reason))",
+    to: "started",
+    test: "packages/endpoints/src/out.test.ts",
   },
   {
     name: "an isolated agent declares the machines of its whole region unreachable",
     file: "packages/endpoints/src/worker-health.ts",
-    from: "enlisted.filter(isVisible).length * 2 < enlisted.length ? NONE : down",
-    to: "enlisted.filter(isVisible).length === 0 ? NONE : down",
+    from: "enlisted.filter(isVisible).length * 2 < enlisted.length",
+    to: "enlisted.filter(isVisible).length === 0",
     test: "packages/endpoints/src/worker-health.test.ts",
   },
   {

@@ -29,7 +29,8 @@ import { Integrity } from "./maintenance/integrity.js";
 import { type Lag, watchLag } from "./readiness/lag.js";
 import { startAbove } from "./replaced-errors.js";
 import { SchemaWatch } from "./schema/schema-watch.js";
-import { SETUP_FAULTS, type SetupFaults, watchSetup } from "./setup-faults/setup-faults.js";
+import { FINDINGS } from "./setup-faults/findings.js";
+import { type SetupFaults, watchSetup } from "./setup-faults/setup-faults.js";
 import { openTransport, watchSecurity } from "./security/transport.js";
 
 export interface Tier {
@@ -116,9 +117,10 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   setupFaults.watch("open-api", () => access.fault);
   const listeners = new Listeners({ config, guard: access.guard, security: watch, metrics, log, closing });
   setupFaults.watch("open-listener", () => listeners.fault);
+  setupFaults.watch("expiring-certificate", () => watch?.fault);
   setupFaults.watch("schema-file", () => schemas.fileFault());
   closing.add(() => setupFaults.close());
-  metrics.watchSetup(SETUP_FAULTS, () => setupFaults.found);
+  metrics.watchSetup(FINDINGS, () => setupFaults.found);
   return {
     config,
     log,

@@ -18,7 +18,8 @@ import type { DaemonConfig } from "./config/config.js";
 import { refuseDerived } from "./schema/derived-tables.js";
 import { withoutDroppedIndexes } from "./schema/dropped-indexes.js";
 import { readinessOf } from "./readiness/readiness.js";
-import type { FaultText, SetupFault } from "./setup-faults/setup-faults.js";
+import type { SetupFault } from "./setup-faults/findings.js";
+import type { FaultText } from "./setup-faults/setup-faults.js";
 import { digestReport, ownersPort } from "./store-ports.js";
 
 export class Daemon {
@@ -31,6 +32,8 @@ export class Daemon {
   /** Writes and reads as the API makes them, with its checks. */
   readonly agent: AgentPort;
   readonly liveQueries: LiveQueriesHost;
+  /** Members that were dead when this agent last ran. */
+  readonly deadAtLastStop: ReadonlySet<string>;
   readonly #driver: AgentDriver;
   readonly #dataDir: DataDir;
   readonly #parts: DaemonParts;
@@ -47,6 +50,8 @@ export class Daemon {
     this.access = parts.access;
     this.#driver = parts.driver;
     this.#dataDir = parts.dataDir;
+    const dead = parts.dataDir.rememberedPeers().filter(({ state }) => state === "dead");
+    this.deadAtLastStop = new Set(dead.map(({ nodeId }) => nodeId));
     this.liveQueries = parts.liveQueries;
     this.agent = this.#agentPort();
   }
@@ -92,7 +97,7 @@ export class Daemon {
     this.#driver.onEvent(listener);
   }
 
-  /** Shows a further fault in `/readyz` and the metrics while `text` returns one. */
+  /** Shows a further fault in `/readyz`, `patina status`, the page and the metrics while `text` returns one. */
   watchFault(fault: SetupFault, text: FaultText): void {
     this.#parts.setupFaults.watch(fault, text);
   }

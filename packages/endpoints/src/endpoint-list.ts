@@ -4,6 +4,7 @@
  */
 import { type Address, parseAddress } from "./address.js";
 import { type Moves, placesOf } from "./moves.js";
+import { failedCheck, isLastResort, type Out, type Reason, REASON_TEXTS, reasonOf } from "./out.js";
 
 /** One machine as its region stores it. */
 export type MachineRow = Readonly<Record<string, unknown>>;
@@ -18,6 +19,7 @@ export interface RegionMachines {
   /** Missing from agents of an earlier release. */
   readonly hosts?: DownWorkers;
   readonly moves?: Moves;
+  readonly out?: Out;
 }
 
 export interface EndpointRules {
@@ -37,7 +39,7 @@ export interface Endpoint {
   readonly host: string;
   readonly port?: number;
   readonly worker?: string;
-  /** `critical`: the machine's worker is down. */
+  /** `critical`: nothing vouches for the machine, for example because its worker is down. */
   readonly health: "passing" | "critical";
 }
 
@@ -45,21 +47,16 @@ export interface Endpoint {
 export const WORKER_COLUMN = "worker";
 
 /**
- * The endpoints to use, in the regions' order. Critical ones are left out, unless all are critical: a wrong address costs one failed
- * connection, an empty list an outage.
+ * The endpoints to use, in the regions' order. Critical ones are left out. If none passes, those of silent workers and registrars are used:
+ * a wrong address costs one failed connection, an empty list an outage.
  */
 export function endpointsToUse(regions: readonly RegionMachines[], rules: EndpointRules): readonly Endpoint[] {
-  return toUse(listEndpoints(regions, rules));
+  return toUse(judgeAll(regions, rules).filter((it) => it.isStarted)).map(({ endpoint }) => endpoint);
 }
 
-function toUse<T extends Endpoint>(all: readonly T[]): readonly T[] {
-  const passing = all.filter(({ health }) => health === "passing");
-  return passing.length > 0 ? passing : all;
-}
-
-/** Every endpoint with its health. A machine that moves between regions is listed once. */
+/** Every started endpoint with its health. A machine that moves between regions is listed once. */
 export function listEndpoints(regions: readonly RegionMachines[], rules: EndpointRules): readonly Endpoint[] {
-  return placesOf(regions).flatMap((place) => (isStarted(place.row, rules) ? (endpointOf(place, rules) ?? []) : []));
+  return judgeAll(regions, rules).flatMap((it) => (it.isStarted ? it.endpoint : []));
 }
 
 export interface ListedMachine extends Endpoint {
@@ -68,46 +65,96 @@ export interface ListedMachine extends Endpoint {
   readonly isStarted: boolean;
   /** `endpointsToUse` has it. */
   readonly isUsed: boolean;
+  /** Why it is critical. */
+  readonly reason?: Reason;
+  /** The output of the check for which its registrar has stopped it. */
+  readonly check?: string;
 }
 
 /** Every machine with an address, in all regions or in one, for tools that also show those that get no traffic. */
 export function listMachines(regions: readonly RegionMachines[], rules: EndpointRules, only?: string): ListedMachine[] {
-  const all = placesOf(regions).flatMap((place) => {
-    const endpoint = (only ?? place.region) === place.region ? endpointOf(place, rules) : undefined;
-    return endpoint === undefined
-      ? []
-      : [{ ...endpoint, row: place.row, isStarted: isStarted(place.row, rules), isUsed: false }];
+  const all = judgeAll(regions, rules).filter(({ endpoint }) => (only ?? endpoint.region) === endpoint.region);
+  const used = new Set(toUse(all.filter((it) => it.isStarted)));
+  return all.map((it) => {
+    const { endpoint, row, reason, check } = it;
+    const why = { ...(reason && { reason }), ...(check === undefined ? {} : { check }) };
+    return { ...endpoint, row, isStarted: it.isStarted, isUsed: used.has(it), ...why };
   });
-  for (const machine of toUse(all.filter((it) => it.isStarted))) machine.isUsed = true;
-  return all;
 }
 
-function isStarted(row: MachineRow, { only }: EndpointRules): boolean {
-  return Object.entries(only).every(([column, value]) => !(column in row) || row[column] === value);
+/** Why nothing vouches for a row of this region's answer, whatever its state. */
+export function reasonFor(region: RegionMachines, row: MachineRow): Reason | undefined {
+  return standingOf({ region: region.region, row, hosts: region.hosts }, region.out, defaultEndpointRules).reason;
 }
 
-export interface PlacedMachine {
+/** In words, why a row of this region's answer does not pass. Undefined if it does. */
+export function whyOut(region: RegionMachines, row: MachineRow, rules: EndpointRules): string | undefined {
+  const { id, reason } = standingOf({ ...region, row, hosts: region.hosts }, region.out, rules);
+  const unmet = unmetIn(row, rules);
+  if (unmet !== undefined) return failedCheck(id, region.out) ?? `its ${unmet} is ${String(row[unmet])}`;
+  if (reason !== undefined) return REASON_TEXTS[reason];
+  return addressOf(row, rules) === undefined ? `its ${rules.addressColumn} is empty or invalid` : undefined;
+}
+
+interface PlacedMachine {
   readonly region: string;
   readonly row: MachineRow;
   readonly hosts: DownWorkers | undefined;
 }
 
-function endpointOf({ region, row, hosts }: PlacedMachine, rules: EndpointRules): Endpoint | undefined {
-  const text = row[rules.addressColumn];
-  const address: Address | undefined = typeof text === "string" ? parseAddress(text) : undefined;
+interface Judged {
+  readonly endpoint: Endpoint;
+  readonly row: MachineRow;
+  readonly isStarted: boolean;
+  readonly reason: Reason | undefined;
+  readonly check: string | undefined;
+}
+
+function toUse(started: readonly Judged[]): readonly Judged[] {
+  const passing = started.filter(({ reason }) => reason === undefined);
+  return passing.length > 0 ? passing : started.filter(({ reason }) => isLastResort(reason));
+}
+
+function judgeAll(regions: readonly RegionMachines[], rules: EndpointRules): Judged[] {
+  const outs = new Map(regions.map(({ region, out }) => [region, out]));
+  return placesOf(regions).flatMap((place) => judge(place, outs.get(place.region), rules) ?? []);
+}
+
+function judge(place: PlacedMachine, out: Out | undefined, rules: EndpointRules): Judged | undefined {
+  const { region, row } = place;
+  const address = addressOf(row, rules);
   if (address === undefined) return undefined;
   const { host, port } = address;
-  const columns = hosts === undefined ? [WORKER_COLUMN] : Object.keys(hosts);
-  const column = columns.find((name) => typeof row[name] === "string" && row[name] !== "");
-  const worker = column === undefined ? undefined : String(row[column]);
-  const isDown = column !== undefined && worker !== undefined && Object.hasOwn(hosts?.[column] ?? {}, worker);
-  const { id } = row;
-  return {
-    id: typeof id === "string" || typeof id === "number" || typeof id === "bigint" ? String(id) : String(text),
+  const { id, worker, reason } = standingOf(place, out, rules);
+  const endpoint: Endpoint = {
+    id,
     region,
     host,
     ...(port === undefined ? {} : { port }),
     ...(worker === undefined ? {} : { worker }),
-    health: isDown ? "critical" : "passing",
+    health: reason === undefined ? "passing" : "critical",
   };
+  const isStarted = unmetIn(row, rules) === undefined;
+  return { endpoint, row, isStarted, reason, check: isStarted ? undefined : failedCheck(id, out) };
+}
+
+function standingOf({ row, hosts }: PlacedMachine, out: Out | undefined, rules: EndpointRules) {
+  const columns = hosts === undefined ? [WORKER_COLUMN] : Object.keys(hosts);
+  const column = columns.find((name) => typeof row[name] === "string" && row[name] !== "");
+  const worker = column === undefined ? undefined : String(row[column]);
+  const isWorkerDown = column !== undefined && worker !== undefined && Object.hasOwn(hosts?.[column] ?? {}, worker);
+  const { id: key } = row;
+  const hasId = typeof key === "string" || typeof key === "number" || typeof key === "bigint";
+  const id = String(hasId ? key : row[rules.addressColumn]);
+  return { id, worker, reason: reasonOf({ id, worker, isWorkerDown }, out) };
+}
+
+/** The first column without the value that the rules ask for. */
+function unmetIn(row: MachineRow, { only }: EndpointRules): string | undefined {
+  return Object.keys(only).find((column) => column in row && row[column] !== only[column]);
+}
+
+function addressOf(row: MachineRow, { addressColumn }: EndpointRules): Address | undefined {
+  const text = row[addressColumn];
+  return typeof text === "string" ? parseAddress(text) : undefined;
 }

@@ -11,6 +11,8 @@ export {
   listMachines,
   type MachineRow,
   type RegionMachines,
+  reasonFor,
+  whyOut,
   WORKER_COLUMN,
 } from "./endpoint-list.js";
 export {
@@ -31,4 +33,15 @@ export {
   type MoveStep,
   planMove,
 } from "./moves.js";
+export { type Bar, failedCheck, type Out, REASON_TEXTS } from "./out.js";
+export { RegistrarLeases, type RegistrarReport, type RegistrarState } from "./registrar-leases.js";
 export { type AgentSeen, WorkerHealth, type WorkersDown } from "./worker-health.js";
+export {
+  type AwayWorker,
+  type Order,
+  orderedBar,
+  type OrderKind,
+  type Orders,
+  overdueWorkers,
+  WHOLE_REGION,
+} from "./worker-orders.js";

@@ -9,7 +9,7 @@ beforeEach(() => (health = new WorkerHealth()));
 const seen = (...states: AgentSeen["state"][]): AgentSeen[] =>
   states.map((state, i) => ({ node: "abcdef"[i] ?? "", worker: "ABCDEF"[i], state, isEnlisted: true }));
 const downAt = (nowMs: number, agents: AgentSeen[]): string[] =>
-  [...health.look(agents, nowMs)].map(([worker, why]) => `${worker} ${why}`);
+  [...health.look(agents, nowMs)].map(([worker, { state }]) => `${worker} ${state}`);
 
 describe("a worker", () => {
   test("is down while its agent is dead, and up again at once", () => {
@@ -28,7 +28,7 @@ describe("a worker", () => {
 
   test("is down if nobody has heard of its agent for a while", () => {
     expect(downAt(0, seen("alive", "alive", undefined))).toEqual([]);
-    expect(downAt(60_000, seen("alive", "alive", undefined))).toEqual(["C dead"]);
+    expect(downAt(20_000, seen("alive", "alive", undefined))).toEqual(["C dead"]);
   });
 
   test("is up if one of its agents is, as after a replacement of the node", () => {
@@ -61,4 +61,23 @@ test("an evicted agent's worker is down at once, also for an agent that has just
 
 test("a death is noticed after most of the region has left in order", () => {
   expect(downAt(0, seen("left", "left", "left", "alive", "alive", "dead"))).toEqual(["F dead"]);
+});
+
+test("an agent that may be cut off still knows the departures and evictions that its region has recorded", () => {
+  const more: Partial<AgentSeen>[] = [{}, {}, {}, { departure: { how: "left", agoMs: 60_000 } }, { isEnlisted: false }];
+  const agents = seen("alive", "dead", "dead", undefined, undefined).map((agent, i) => ({ ...agent, ...more[i] }));
+  expect([...health.look(agents, 0)].map(([worker, { bar }]) => `${worker} ${bar}`)).toEqual(["D left", "E evicted"]);
+});
+
+test("a worker that was dead before this agent's restart stays down until it is heard", () => {
+  const wasDead = (agents: AgentSeen[]): AgentSeen[] => agents.map((agent) => ({ ...agent, wasDead: true }));
+  expect(downAt(0, wasDead(seen("alive", undefined)))).toEqual(["B dead"]);
+  expect(downAt(1, wasDead(seen("alive", "alive")))).toEqual([]);
+});
+
+test("a former name is down, until another agent takes it", () => {
+  const former: AgentSeen = { node: "a/B", worker: "B", state: undefined, isEnlisted: false, isFormerName: true };
+  expect(health.look([...seen("alive"), former], 0).get("B")?.bar).toBe("renamed");
+  expect(downAt(0, [...seen("alive", "alive"), former])).toEqual([]);
+  expect(health.look([...seen("alive", "dead"), former], 0).get("B")).toMatchObject({ bar: undefined });
 });

@@ -2,6 +2,7 @@
  * Decides which workers of a region are down, from what one agent sees of the others. Nothing is written to the database: when a worker's
  * agent returns, its machines count again at once.
  */
+import type { Bar } from "./out.js";
 
 /** An agent of the region, as another one sees it. */
 export interface AgentSeen {
@@ -12,6 +13,10 @@ export interface AgentSeen {
   readonly state: "alive" | "suspect" | "dead" | "left" | undefined;
   /** False once the agent was evicted. */
   readonly isEnlisted: boolean;
+  /** It was dead when this agent last ran. */
+  readonly wasDead?: boolean;
+  /** The agent has given its worker another name since. */
+  readonly isFormerName?: boolean;
   /** The departure that the region has recorded. It outlasts restarts, and membership's memory. */
   readonly departure?: { readonly how: "left" | "dead"; readonly agoMs: number } | undefined;
 }
@@ -23,12 +28,22 @@ export interface WorkerHealthConfig {
   readonly unheardForMs: number;
 }
 
-const defaultWorkerHealthConfig: WorkerHealthConfig = { leftForMs: 60_000, unheardForMs: 60_000 };
+const defaultWorkerHealthConfig: WorkerHealthConfig = { leftForMs: 60_000, unheardForMs: 20_000 };
+
+export interface Absence {
+  /** How its agent went, as earlier releases are told. */
+  readonly state: "dead" | "left";
+  /** Undefined while the agent is only silent. */
+  readonly bar: Extract<Bar, "evicted" | "left" | "renamed"> | undefined;
+  /** The region has recorded it, so the absence is not only this agent's view. */
+  readonly isRecorded: boolean;
+}
 
 /** Workers without a running agent. */
-export type WorkersDown = ReadonlyMap<string, "dead" | "left">;
+export type WorkersDown = ReadonlyMap<string, Absence>;
 
-const NONE: WorkersDown = new Map();
+/** Of several agents with one worker's name, the likeliest to return speaks for it. */
+const LIKELIEST_FIRST: readonly Absence["bar"][] = [undefined, "left", "renamed", "evicted"];
 
 export class WorkerHealth {
   readonly #config: WorkerHealthConfig;
@@ -41,25 +56,27 @@ export class WorkerHealth {
 
   /** `agents` includes this agent. Call it every second: the answer also changes with time. */
   look(agents: readonly AgentSeen[], nowMs: number): WorkersDown {
-    const down = new Map<string, "dead" | "left">();
-    const up = new Set<string>();
-    for (const agent of agents) {
-      const { worker, departure, state = departure?.how } = agent;
-      const isUp = this.#isUp(agent, nowMs);
-      if (worker === undefined) continue;
-      if (isUp) up.add(worker);
-      else if (down.get(worker) !== "dead") down.set(worker, state === "left" ? "left" : "dead");
-    }
-    for (const worker of up) down.delete(worker);
     // An agent that sees fewer than half of its region may be the isolated one. Agents that have departed say nothing about that.
     const enlisted = agents.filter(
       (it) => it.isEnlisted && it.state !== "left" && (it.departure === undefined || isVisible(it)),
     );
-    return enlisted.filter(isVisible).length * 2 < enlisted.length ? NONE : down;
+    const isInDoubt = enlisted.filter(isVisible).length * 2 < enlisted.length;
+    const down = new Map<string, Absence>();
+    const up = new Set<string>();
+    for (const agent of agents) {
+      const { worker } = agent;
+      const absence = this.#isUp(agent, nowMs) ? undefined : absenceOf(agent);
+      if (worker === undefined) continue;
+      if (absence === undefined || (isInDoubt && !absence.isRecorded)) up.add(worker);
+      else if (isLikelier(absence, down.get(worker))) down.set(worker, absence);
+    }
+    for (const worker of up) down.delete(worker);
+    return down;
   }
 
   #isUp(agent: AgentSeen, nowMs: number): boolean {
-    const { node, isEnlisted, departure, state = departure?.how } = agent;
+    const { node, isEnlisted, departure } = agent;
+    const state = lastState(agent);
     // Nobody expects an evicted agent back, so it gets no time.
     if (!isEnlisted || (state !== "left" && state !== undefined)) {
       this.#awaySince.delete(node);
@@ -70,6 +87,23 @@ export class WorkerHealth {
     this.#awaySince.set(node, sinceMs);
     return nowMs - sinceMs < (state === "left" ? this.#config.leftForMs : this.#config.unheardForMs);
   }
+}
+
+function lastState({ state, departure, wasDead }: AgentSeen): AgentSeen["state"] {
+  return state ?? departure?.how ?? (wasDead === true ? "dead" : undefined);
+}
+
+function absenceOf(agent: AgentSeen): Absence {
+  const state = lastState(agent) === "left" ? "left" : "dead";
+  if (!agent.isEnlisted) return { state, bar: agent.isFormerName === true ? "renamed" : "evicted", isRecorded: true };
+  if (state === "left") return { state, bar: "left", isRecorded: true };
+  return { state, bar: undefined, isRecorded: agent.departure !== undefined };
+}
+
+function isLikelier(one: Absence, other: Absence | undefined): boolean {
+  if (other === undefined) return true;
+  if (one.bar === other.bar) return !one.isRecorded;
+  return LIKELIEST_FIRST.indexOf(one.bar) < LIKELIEST_FIRST.indexOf(other.bar);
 }
 
 function isVisible({ state }: AgentSeen): boolean {

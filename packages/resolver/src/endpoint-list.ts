@@ -78,7 +78,7 @@ export function endpointList(
   const place = new Map(regions.map(({ region }, at) => [region, at]));
   const turn = (it: Endpoint): number => (query.nearest === undefined ? 0 : hash32(`${seed} ${it.id}`));
   const endpoints = used
-    .map(({ row, isStarted: _started, isUsed: _used, ...endpoint }) => ({
+    .map(({ row, isStarted: _started, isUsed: _used, reason: _reason, check: _check, ...endpoint }) => ({
       endpoint,
       tags: tagsOf(row),
       turn: turn(endpoint),

@@ -19,7 +19,7 @@ import type { Ask, Missing, Plan } from "./plan.js";
 export type InstanceRow = Readonly<Record<string, unknown>>;
 
 /** What a region says about an app's machines, apart from its rows. */
-type Circumstances = Pick<RegionMachines, "hosts" | "moves"> & {
+type Circumstances = Pick<RegionMachines, "hosts" | "moves" | "out"> & {
   /** Further machines of the region. */
   readonly leftOut?: number;
 };
@@ -155,8 +155,8 @@ function partOf(plan: Plan, ask: Ask, answer: RegionAnswer | undefined, elapsedM
   };
 }
 
-function circumstancesOf({ hosts, moves }: Circumstances): Pick<Circumstances, "hosts" | "moves"> {
-  return { ...(hosts === undefined ? {} : { hosts }), ...(moves === undefined ? {} : { moves }) };
+function circumstancesOf({ hosts, moves, out }: Circumstances): Omit<Circumstances, "leftOut"> {
+  return { ...(hosts && { hosts }), ...(moves && { moves }), ...(out && { out }) };
 }
 
 function saidBy(ageMs: number, isBehind: boolean): Pick<PlacedRegion, "grade" | "source" | "note"> {

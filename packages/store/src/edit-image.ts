@@ -8,6 +8,7 @@ import {
   type RowWrite,
   type SqlValue,
 } from "@patina/base";
+import type { OrderKind } from "@patina/endpoints";
 import { Database } from "@patina/sqlite";
 import { NO_DB, NOBODY } from "./adopt-image.js";
 import { type ImageFacts, readFacts } from "./files/image.js";
@@ -17,6 +18,7 @@ import { defaultStoreLimits } from "./sqlite/limits.js";
 import { CHECKPOINTS_TABLE } from "./tables/checkpoint-notes.js";
 import { rowsTable } from "./tables/layout.js";
 import { MEMBERS_TABLE } from "./tables/members.js";
+import { ORDERS } from "./tables/orders.js";
 import { TOKENS } from "./tables/tokens.js";
 
 const PART_BYTES = 1 << 20;
@@ -118,12 +120,15 @@ export interface Succession extends Editor {
   readonly members: ReadonlySet<string>;
   /** The rows of all valid tokens; undefined to keep those of the image. */
   readonly tokens: readonly RowWrite["values"][] | undefined;
+  /** The rows of today's drains and removals; undefined to keep those of the image. */
+  readonly orders?: readonly RowWrite["values"][] | undefined;
   /** The image goes to another store, which lacks the checkpoints that it remembers. */
   readonly isCopy: boolean;
 }
 
 /** Replaces what must not go back in time with the data. Returns the origin of these writes. */
-export function prepareSuccession(path: string, { members, tokens, isCopy, node: editor, wallMs }: Succession): string {
+export function prepareSuccession(path: string, succession: Succession): string {
+  const { members, tokens, orders, isCopy, node: editor, wallMs } = succession;
   const edit = (store: SqliteStore): string => {
     const had = new Set(keysIn(store, TOKENS.table, "id"));
     const valid = tokens === undefined ? had : new Set(tokens.map((token) => String(token["id"])));
@@ -133,6 +138,8 @@ export function prepareSuccession(path: string, { members, tokens, isCopy, node:
       ...deletions(store, CHECKPOINTS_TABLE.name, "level", () => isCopy),
       ...deletions(store, TOKENS.table, "id", (id) => !valid.has(id)),
       ...added.map((values) => ({ table: TOKENS.table, values })),
+      ...(orders === undefined ? [] : liftings(store, wallMs)),
+      ...(orders ?? []).map((values) => ({ table: ORDERS.table, values })),
     ]);
     return store.origin;
   };
@@ -149,6 +156,12 @@ export function revokeIn(path: string, tokens: ReadonlySet<string>, { node, wall
   const isRevoked = (id: string): boolean => tokens.has(id);
   const edit = (store: SqliteStore): void => commit(store, wallMs, deletions(store, TOKENS.table, "id", isRevoked));
   if (tokens.size > 0) withStore(path, edit, node);
+}
+
+function liftings({ orders }: SqliteStore, wallMs: number): RowWrite[] {
+  return [...orders.all()].flatMap(([worker, given]) =>
+    (Object.keys(given) as OrderKind[]).map((kind) => orders.lifting(worker, kind, wallMs)),
+  );
 }
 
 function keysIn(store: SqliteStore, table: string, key: string): string[] {

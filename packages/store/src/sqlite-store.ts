@@ -45,6 +45,8 @@ import { countSync, createEngineTables, readMeta } from "./tables/layout.js";
 import { defaultStoreLimits } from "./sqlite/limits.js";
 import { Members, MEMBERS_TABLE } from "./tables/members.js";
 import { MoveNotes, MOVES_TABLE } from "./tables/moves.js";
+import { ORDERS, WorkerOrders } from "./tables/orders.js";
+import { Registrars } from "./tables/registrars.js";
 import { Workers } from "./tables/workers.js";
 import { Chains } from "./log/kept-links.js";
 import { ActiveSchema } from "./active-schema.js";
@@ -84,6 +86,8 @@ export class SqliteStore {
   readonly chains: Chains;
   readonly checkpoints: CheckpointNotes;
   readonly workers: Workers;
+  readonly orders: WorkerOrders;
+  readonly registrars: Registrars;
   /** Machines that moved to or from another region. */
   readonly moves: MoveNotes;
   readonly #active: ActiveSchema;
@@ -115,6 +119,8 @@ export class SqliteStore {
       this.members = new Members(plain, { node: options.node, db });
       this.checkpoints = new CheckpointNotes(plain);
       this.workers = new Workers(plain);
+      this.orders = new WorkerOrders(plain);
+      this.registrars = new Registrars(plain);
       this.moves = new MoveNotes(plain);
       const sync = { isDurable: false };
       const origins = new Origins(sql);
@@ -295,6 +301,7 @@ export class SqliteStore {
   /** Reacts to changes of the engine's own replicated tables. Returns rows that a new schema made visible. */
   #onSystemRows(rows: readonly ChangedRow[]): readonly ChangedRow[] {
     if (rows.some(({ table }) => table === MEMBERS_TABLE.name)) this.members.reload();
+    if (rows.some(({ table }) => table === ORDERS.table)) this.orders.reload();
     if (rows.some(({ table }) => table === MOVES_TABLE.name)) this.moves.reload();
     return rows.some(({ table }) => table === SCHEMAS_TABLE.name) ? this.#active.adoptLatest() : [];
   }

@@ -193,15 +193,25 @@ export class AgentMetrics {
     });
   }
 
-  /** `found` has the present faults. */
-  watchSetup(faults: readonly string[], found: () => { has(fault: string): boolean }): void {
+  /** `severities` has all faults, and `found` the present ones. */
+  watchSetup(severities: Readonly<Record<string, string>>, found: () => { has(fault: string): boolean }): void {
     new Gauge({
       name: "patina_setup_faults",
       help: "1 while this agent has this fault. GET /readyz describes it.",
       labelNames: ["fault"],
       registers: [this.registry],
       collect() {
-        for (const fault of faults) this.set({ fault }, found().has(fault) ? 1 : 0);
+        for (const fault of Object.keys(severities)) this.set({ fault }, found().has(fault) ? 1 : 0);
+      },
+    });
+    new Gauge({
+      name: "patina_findings",
+      help: "The present faults of patina_setup_faults. Their level is problem, warning or note.",
+      labelNames: ["fault", "level"],
+      registers: [this.registry],
+      collect() {
+        this.reset();
+        for (const [fault, level] of Object.entries(severities)) if (found().has(fault)) this.set({ fault, level }, 1);
       },
     });
   }

@@ -1,20 +1,37 @@
 /** What this agent knows about an app, and how reliable that is, for `patina explain`. */
 import type { Daemon } from "@patina/daemon";
+import { type EndpointRules, whyOut } from "@patina/endpoints";
 import type { BorderDriver } from "./border-driver.js";
 import type { Detail } from "../machines/detail.js";
-import { listInstances } from "../machines/instances.js";
+import { machinesOf } from "../machines/machines.js";
+import type { Vouching } from "../machines/vouching.js";
+
+export interface ExplainParts {
+  readonly daemon: Daemon;
+  readonly border: BorderDriver;
+  readonly detail: Detail;
+  readonly vouching: Vouching;
+  readonly endpointRules: EndpointRules;
+}
+
+/** Machines that are examined, started ones first. */
+const EXAMINED_MAX = 10_000;
+const NAMED_MAX = 100;
 
 export function explainApp(
-  daemon: Daemon,
-  border: BorderDriver,
-  detail: Detail,
+  { daemon, border, detail, vouching, endpointRules }: ExplainParts,
   app: string,
 ): Readonly<Record<string, unknown>> {
   const { store, nodeId, hasSynced } = daemon;
   const { name: region, generation } = store.cluster;
   const { isPublishing, doubts } = border.counts;
   const problem = border.problemOf(app);
-  const { machines, leftOut } = listInstances(store, app, 1);
+  const { machines, leftOut, ...about } = machinesOf(store, vouching, app, { limit: EXAMINED_MAX });
+  const out = machines.flatMap((row) => {
+    const why =
+      row["state"] === "destroyed" ? undefined : whyOut({ ...about, region, instances: machines }, row, endpointRules);
+    return why === undefined ? [] : [{ id: String(row["id"] ?? row[endpointRules.addressColumn]), why }];
+  });
   let gaps = 0;
   for (const holding of store.holdings().values()) gaps += holding.gaps.size;
   return {
@@ -23,6 +40,8 @@ export function explainApp(
     node: nodeId,
     class: detail.classOf(app) ?? null,
     machines: machines.length + leftOut,
+    not_passing: out.length,
+    not_passing_machines: out.slice(0, NAMED_MAX),
     high_water: String(detail.highWater(app)),
     advertised: border.advertised(app) ?? null,
     ...(problem === undefined ? {} : { problem }),

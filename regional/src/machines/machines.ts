@@ -1,33 +1,31 @@
 /**
- * An app's machines as this region answers for them: the rows, the workers among them that are down, and notes about machines that moved
+ * An app's machines as this region answers for them: the rows, which of them nothing vouches for, and notes about machines that moved
  * to or from another region.
  */
-import { type DownWorkers, type Moves, WORKER_COLUMN, type WorkersDown } from "@patina/endpoints";
+import { type Moves, WORKER_COLUMN } from "@patina/endpoints";
 import { quoteName, type SqliteStore } from "@patina/store";
 import { movesOf } from "../moves/notes.js";
+import type { Vouched, Vouching } from "./vouching.js";
 import { type InstancePage, listInstances } from "./instances.js";
 
-export interface Machines extends InstancePage {
-  readonly hosts: DownWorkers;
+export interface Machines extends InstancePage, Vouched {
   readonly moves?: Moves;
 }
 
 /** Reads the app's machines from every table with an app column, started ones first. */
 export function machinesOf(
   store: SqliteStore,
-  down: WorkersDown,
+  vouching: Pick<Vouching, "about">,
   app: string,
   { limit, after }: { readonly limit: number; readonly after?: string | undefined },
 ): Machines {
   const page = listInstances(store, app, limit, after);
-  const hosts = Object.fromEntries(
-    workerColumns(store).map((column) => {
-      const names = new Set(page.machines.map((row) => String(row[column])));
-      return [column, Object.fromEntries([...down].filter(([worker]) => names.has(worker)))];
-    }),
-  );
   const moves = movesOf(store, app);
-  return { ...page, hosts, ...(Object.keys(moves).length === 0 ? {} : { moves }) };
+  return {
+    ...page,
+    ...vouching.about(page.machines, workerColumns(store)),
+    ...(Object.keys(moves).length === 0 ? {} : { moves }),
+  };
 }
 
 /** Apps with machines on these workers. */

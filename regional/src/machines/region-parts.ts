@@ -6,12 +6,12 @@ import { type AppReply, defaultViewConfig, type RegionPart } from "@patina/view"
 import type { Detail } from "./detail.js";
 import { appsOn, machinesOf } from "./machines.js";
 import { ageMsOf } from "./staleness.js";
-import type { Workers } from "./workers.js";
+import type { Vouching } from "./vouching.js";
 
 export interface RegionPartsInputs {
   readonly daemon: Pick<Daemon, "hasSynced" | "onEvent" | "store">;
   readonly detail: Pick<Detail, "app">;
-  readonly workers: Pick<Workers, "down" | "onChanged">;
+  readonly vouching: Pick<Vouching, "about" | "onChanged">;
 }
 
 /** Beyond so many machines, destroyed ones are left out. */
@@ -31,10 +31,12 @@ export class RegionParts {
   #looking: NodeJS.Timeout | undefined;
 
   constructor(inputs: RegionPartsInputs) {
-    const { daemon, workers } = inputs;
+    const { daemon, vouching } = inputs;
     this.#inputs = inputs;
-    workers.onChanged((changed) => {
-      if (!this.#isUnread) for (const app of appsOn(daemon.store, changed)) this.#tell(app);
+    vouching.onChanged((changed) => {
+      if (this.#isUnread) return;
+      if (changed === undefined) this.#tell(undefined);
+      else for (const app of appsOn(daemon.store, changed)) this.#tell(app);
     });
     daemon.onEvent((event) => {
       if (!this.#isUnread) this.#noteSynced();
@@ -73,7 +75,7 @@ export class RegionParts {
   }
 
   #read(app: string): AppReply<RegionPart> {
-    const { daemon, detail, workers } = this.#inputs;
+    const { daemon, detail, vouching } = this.#inputs;
     const { store } = daemon;
     const { name, generation } = store.cluster;
     const hasSynced = this.hasSynced();
@@ -86,13 +88,15 @@ export class RegionParts {
       leftOut: beyond,
       hosts,
       moves,
-    } = machinesOf(store, workers.down, app, { limit: defaultViewConfig.appMachinesMax });
+      out,
+    } = machinesOf(store, vouching, app, { limit: defaultViewConfig.appMachinesMax });
     const machines =
       all.length <= USUAL_MAX ? all : all.filter(({ state }, at) => at < USUAL_MAX || state !== "destroyed");
     if (Object.values(moves ?? {}).some(({ row }) => row !== undefined)) this.#withCopies.add(app);
     const [leftOut, ageMs] = [beyond + all.length - machines.length, ageMsOf(daemon)];
     const more = {
       ...(moves && { moves }),
+      ...(out && { out }),
       ...(leftOut === 0 ? {} : { left_out: leftOut }),
       ...(ageMs === 0 ? {} : { age_ms: ageMs }),
     };

@@ -25,7 +25,11 @@ beforeEach(() => {
   over = new AbortController();
   daemon = { store, hasSynced: false, onEvent: (listener) => void (onEvent = listener) };
   const detail = new Detail(store);
-  parts = new RegionParts({ daemon, detail, workers: { down: new Map(), onChanged: () => undefined } });
+  parts = new RegionParts({
+    daemon,
+    detail,
+    vouching: { about: () => ({ hosts: { worker: {} } }), onChanged: () => undefined },
+  });
   const source = {
     replyOf: (app: string) => JSON.stringify(parts.replyOf(app)),
     status: () => ({ generation: 1, lag_ms: 0 }),

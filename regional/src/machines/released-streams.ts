@@ -115,9 +115,19 @@ function firstOf(part: RegionPart, limit: number): RegionPart {
   return { age_ms: 0, ...part, machines, ...(leftOut === 0 ? {} : { left_out: leftOut }) };
 }
 
-function catalogLineOf(app: string, { class: cls, machines, hosts, moves, left_out: leftOut }: RegionPart): object {
+function catalogLineOf(
+  app: string,
+  { class: cls, machines, hosts, moves, out, left_out: leftOut }: RegionPart,
+): object {
   if (cls === null) return { app };
-  return { app, instances: machines.filter(({ state }) => state !== "destroyed"), hosts, moves, left_out: leftOut };
+  return {
+    app,
+    instances: machines.filter(({ state }) => state !== "destroyed"),
+    hosts,
+    moves,
+    out,
+    left_out: leftOut,
+  };
 }
 
 function lineOf(document: object): string {

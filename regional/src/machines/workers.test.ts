@@ -5,6 +5,7 @@ import type { Member } from "@patina/membership";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { appsOn, machinesOf } from "./machines.js";
 import { openRegionStore, type RegionStore } from "../testing/region-store.js";
+import { Vouching } from "./vouching.js";
 import { Workers } from "./workers.js";
 
 const log = { debug: () => undefined, info: () => undefined };
@@ -26,6 +27,7 @@ beforeEach(() => {
     nodeId,
     store,
     log,
+    deadAtLastStop: new Set(),
     members: () => members,
     onEvent: (listener) => void (onEvent = listener),
     write: async (write) => must(store.commit([write], 1)[0], "an outcome"),
@@ -33,7 +35,6 @@ beforeEach(() => {
 });
 
 afterEach(() => {
-  workers.stop();
   region.close();
 });
 
@@ -56,12 +57,12 @@ test("machines of a worker that goes down are named until it returns, and only r
     ["a", "w-1"],
     ["b", "w-2"],
   ] as const) {
-    const naming = store.workers.naming(node, worker);
-    if (naming !== undefined) write(naming);
+    write(...store.workers.naming(node, worker));
   }
   const told: (readonly string[])[] = [];
   workers.onChanged((changed) => told.push(changed));
-  const hosts = (): unknown => machinesOf(store, workers.down, "web", { limit: 10 }).hosts;
+  const vouching = new Vouching({ store, onEvent: () => undefined }, workers);
+  const hosts = (): unknown => machinesOf(store, vouching, "web", { limit: 10 }).hosts;
   members = [member("a", "alive"), member("b", "alive")];
   workers.start();
   expect([hosts(), told]).toEqual([{ worker: {} }, []]);

@@ -2,22 +2,20 @@
  * Follows which workers of the region run, so that answers can say which machines are unreachable. This agent names its own worker in a
  * replicated row.
  */
+import { isDeepStrictEqual } from "node:util";
 import { hlcToMs } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
-import { WorkerHealth, type WorkersDown } from "@patina/endpoints";
+import { type AgentSeen, WorkerHealth, type WorkersDown } from "@patina/endpoints";
 import { systemNow } from "@patina/system";
 
 /** The parts of a daemon that this reads. */
-export interface WorkersInputs extends Pick<Daemon, "nodeId" | "members" | "onEvent" | "write"> {
+export interface WorkersInputs extends Pick<Daemon, "nodeId" | "members" | "onEvent" | "write" | "deadAtLastStop"> {
   readonly store: Pick<Daemon["store"], "members" | "workers"> & {
     readonly owners: { readonly self: { readonly worker: string } };
   };
   readonly log: Pick<Daemon["log"], "debug" | "info">;
 }
 
-const LOOK_EVERY_MS = 1000;
-/** Between two attempts to name this agent's worker. The first may have to wait until the agent accepts writes. */
-const NAME_EVERY_MS = 10_000;
 /** A cut has usually lasted less than this when the members behind it are suspected. */
 const NOTICED_WITHIN_MS = 5000;
 
@@ -26,10 +24,10 @@ export class Workers {
   readonly #health = new WorkerHealth();
   readonly #listeners = new Set<(workers: readonly string[]) => void>();
   #down: WorkersDown = new Map();
+  #byWorker = new Map<string, readonly AgentSeen[]>();
   readonly #cutListeners = new Set<() => void>();
   #cutOffSinceMs: number | undefined;
-  #looking: NodeJS.Timeout | undefined;
-  #namedAtMs = -Infinity;
+  #isNaming = false;
 
   constructor(daemon: WorkersInputs) {
     this.#daemon = daemon;
@@ -37,6 +35,21 @@ export class Workers {
 
   get down(): WorkersDown {
     return this.#down;
+  }
+
+  /** Every name that an agent has or had. */
+  names(): string[] {
+    return [...this.#byWorker.keys()];
+  }
+
+  /** The agents that have or had this worker's name. */
+  agentsOf(worker: string): readonly AgentSeen[] {
+    return this.#byWorker.get(worker) ?? [];
+  }
+
+  /** The nodes that have this worker's name now. */
+  nodesOf(worker: string): string[] {
+    return this.agentsOf(worker).flatMap(({ node, isFormerName }) => (isFormerName === true ? [] : node));
   }
 
   /** Calls the listener with the workers that went down or returned. */
@@ -58,31 +71,21 @@ export class Workers {
     this.#daemon.onEvent((event) => {
       if (event.kind === "member") this.look();
     });
-    this.#looking = setInterval(() => this.look(), LOOK_EVERY_MS);
     this.look();
   }
 
-  stop(): void {
-    clearInterval(this.#looking);
-  }
-
-  /** Runs every second, and whenever a member's state changes. */
+  /** Call it every second. It also runs whenever a member's state changes. */
   look(): void {
-    const { store, nodeId, log } = this.#daemon;
+    const { log } = this.#daemon;
     const { monotonicMs: nowMs, wallMs } = systemNow();
-    const workers = store.workers.all();
-    const enlisted = new Set([...store.members.roster(), nodeId]);
-    const states = new Map(this.#daemon.members().map(({ nodeId: node, state }) => [node, state]));
-    const agents = [...new Set([...enlisted, ...workers.keys()])].map((node) => {
-      const state = node === nodeId ? "alive" : states.get(node);
-      const gone = store.members.departure(node);
-      const departure = gone && { how: gone.how, agoMs: wallMs - hlcToMs(gone.hlc) };
-      return { node, worker: workers.get(node), state, departure, isEnlisted: enlisted.has(node) };
-    });
+    const agents = this.#agentsAt(wallMs);
+    this.#byWorker = new Map();
+    for (const agent of agents)
+      if (agent.worker !== undefined) this.#byWorker.set(agent.worker, [...this.agentsOf(agent.worker), agent]);
     const before = this.#down;
     this.#down = this.#health.look(agents, nowMs);
     const changed = [...new Set([...before.keys(), ...this.#down.keys()])].filter(
-      (worker) => before.get(worker) !== this.#down.get(worker),
+      (worker) => !isDeepStrictEqual(before.get(worker), this.#down.get(worker)),
     );
     if (changed.length > 0) {
       log.info({ workers: changed, down: this.#down.size }, "workers went down or returned");
@@ -90,7 +93,25 @@ export class Workers {
     }
     const present = agents.filter(({ isEnlisted, departure, state }) => isEnlisted && !departure && state !== "left");
     this.#noteCutOff(present.filter(({ state }) => state === "alive").length * 2 < present.length, nowMs);
-    if (nowMs - this.#namedAtMs >= NAME_EVERY_MS) this.#nameOwn(nowMs);
+    if (!this.#isNaming) this.#nameOwn();
+  }
+
+  #agentsAt(wallMs: number): AgentSeen[] {
+    const { store, nodeId, deadAtLastStop } = this.#daemon;
+    const workers = store.workers.all();
+    const enlisted = new Set([...store.members.roster(), nodeId]);
+    const states = new Map(this.#daemon.members().map(({ nodeId: node, state }) => [node, state]));
+    const present = [...new Set([...enlisted, ...workers.keys()])].map((node): AgentSeen => {
+      const state = node === nodeId ? "alive" : states.get(node);
+      const gone = store.members.departure(node);
+      const departure = gone && { how: gone.how, agoMs: wallMs - hlcToMs(gone.hlc) };
+      const wasDead = deadAtLastStop.has(node);
+      return { node, worker: workers.get(node), state, departure, wasDead, isEnlisted: enlisted.has(node) };
+    });
+    const former = store.workers.formerNames().map(({ node, worker }): AgentSeen => {
+      return { node: `${node}/${worker}`, worker, state: undefined, isEnlisted: false, isFormerName: true };
+    });
+    return [...present, ...former];
   }
 
   #noteCutOff(isCutOff: boolean, nowMs: number): void {
@@ -99,13 +120,15 @@ export class Workers {
     for (const listener of this.#cutListeners) listener();
   }
 
-  #nameOwn(nowMs: number): void {
+  /** Fails until the agent accepts writes. */
+  #nameOwn(): void {
     const { store, nodeId, log } = this.#daemon;
     const naming = store.workers.naming(nodeId, store.owners.self.worker);
-    if (naming === undefined) return;
-    this.#namedAtMs = nowMs;
+    if (naming.length === 0) return;
+    this.#isNaming = true;
     this.#daemon
-      .write({ kind: "rows", rows: [naming] })
-      .catch((err: unknown) => log.debug({ err }, "cannot name this agent's worker yet"));
+      .write({ kind: "rows", rows: naming })
+      .catch((err: unknown) => log.debug({ err }, "cannot name this agent's worker yet"))
+      .finally(() => (this.#isNaming = false));
   }
 }

@@ -32,7 +32,7 @@ const daemon = { store, hasSynced: true, onEvent: () => undefined };
 const parts = new RegionParts({
   daemon,
   detail: new Detail(store),
-  workers: { down: new Map(), onChanged: () => undefined },
+  vouching: { about: () => ({ hosts: { worker: {} } }), onChanged: () => undefined },
 });
 afterAll(() => parts.close());
 

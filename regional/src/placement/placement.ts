@@ -45,7 +45,9 @@ export class PlacementFinder {
     const { part } = isEverywhere ? { part: undefined } : parts.replyOf(app);
     const here = part && placedHere(region, part);
     // It is not complete, because the other regions have not been asked.
-    if (here !== undefined) return this.#placement(app, [here], { complete: false, missing: [] });
+    const own = here && this.#placement(app, [here], { complete: false, missing: [] });
+    // A drain sends the traffic to other regions.
+    if (own !== undefined && (here?.out === undefined || own.endpoints?.length !== 0)) return own;
     const options = resolveOptions((name) => query.get(name) ?? undefined);
     const recalled = this.#recall(this.#follow(app), options);
     if (recalled !== undefined) return recalled;

@@ -22,6 +22,7 @@ import {
 import { appNames } from "../machines/app-list.js";
 import type { Detail } from "../machines/detail.js";
 import { RegionParts } from "../machines/region-parts.js";
+import type { Vouching } from "../machines/vouching.js";
 import type { Workers } from "../machines/workers.js";
 import type { Routers } from "../routers/routers.js";
 import { FollowedFile } from "./followed-file.js";
@@ -32,6 +33,7 @@ export interface WorkerViewOptions {
   readonly daemon: Daemon;
   readonly detail: Detail;
   readonly workers: Workers;
+  readonly vouching: Vouching;
   readonly routers: Routers;
   readonly rules: EndpointRules;
   /** How long other regions keep their machines without any router. */
@@ -49,6 +51,9 @@ export interface WorkerView {
   /** All machines of the own region, for the features that list them. */
   readonly catalog: CatalogParts;
 }
+
+/** Faults are looked for every second. A restart of all routers takes less. */
+const FAILING_LOOKS = 30;
 
 /** Everything ends when the agent stops. */
 export function openWorkerView(options: WorkerViewOptions): WorkerView {
@@ -69,6 +74,7 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
     onUpdate: watchView(daemon.metrics.registry, { followed: () => view.size, watchers: () => watches.watchers }),
   });
   source.link.onStanding(() => (source.link.failure === undefined ? undefined : routers.noteFailure()));
+  daemon.watchFault("unreachable-routers", lastingFailure(source.link));
   const view: View = new View({ clock, config: viewConfig, source });
   const watches: Watches = new Watches({ view, rules, isOff: () => false });
   const file = new FollowedFile({ dir: daemon.config.node_dir, log: daemon.log, source, view, keepMs });
@@ -76,6 +82,17 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
     for (const part of [watches, file, view, source.link, parts]) part.close();
   });
   return { parts, waiting, feed, source, view, watches, catalog: ownCatalog(options, feed) };
+}
+
+/** Other workers may reach the routers, and then nothing else shows that this worker's lists of far machines get old. */
+function lastingFailure(link: WorkerSource["link"]): () => string | undefined {
+  let looks = 0;
+  return () => {
+    looks = link.failure === undefined ? 0 : looks + 1;
+    return looks < FAILING_LOOKS
+      ? undefined
+      : `this worker reaches no router, so it lists other regions' machines as last known: ${link.failure}`;
+  };
 }
 
 function feedOf({ daemon, detail, workers }: WorkerViewOptions, parts: RegionParts, waiting: Waiting): Feed {

@@ -2,7 +2,7 @@
 import { authorizedFetch, PatinaClient } from "@patina/api/client";
 import { AppError, type ErrorCode, messageOf, EXIT, printable } from "@patina/base";
 import { connect, PatinaError } from "@patina/client";
-import { formatAddress } from "@patina/endpoints";
+import { type DownWorkers, formatAddress, type MachineRow, type Out, reasonFor } from "@patina/endpoints";
 import { agentsOf, findRouter } from "@patina/fleet";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
@@ -31,7 +31,8 @@ interface PlacementDocument {
     readonly source: string;
     readonly instances: readonly Record<string, unknown>[];
     /** By column, the workers that are down. */
-    readonly hosts?: Readonly<Record<string, Readonly<Record<string, string>>>>;
+    readonly hosts?: DownWorkers;
+    readonly out?: Out;
     readonly note?: string;
   }[];
   readonly missing: readonly { readonly region: string; readonly reason: string }[];
@@ -176,12 +177,16 @@ function placementText(app: string, { result, complete, regions, missing }: Plac
 }
 
 function instancesText(regions: PlacementDocument["regions"]): string {
-  const rows = regions.flatMap(({ region, instances, hosts }) => {
-    const shown = (worker: unknown): unknown =>
-      typeof worker === "string" && Object.hasOwn(hosts?.["worker"] ?? {}, worker) ? `${worker} (down)` : worker;
+  const rows = regions.flatMap((of) => {
+    const { region, instances } = of;
+    const shown = (row: MachineRow): unknown => {
+      const reason = reasonFor(of, row)?.replace("worker-", "").replace("-", " ");
+      const { worker } = row;
+      return reason === undefined ? worker : `${typeof worker === "string" ? worker : ""} (${reason})`;
+    };
     return instances
       .slice(0, INSTANCES_SHOWN)
-      .map((row) => [region, row["id"], row["state"], shown(row["worker"]), row["address"]]);
+      .map((row) => [region, row["id"], row["state"], shown(row), row["address"]]);
   });
   return rows.length === 0 ? "" : `\n${renderTable(["region", "machine", "state", "worker", "address"], rows)}`;
 }

@@ -53,6 +53,9 @@ interface Explained {
       readonly quarantined: number;
       /** Why changes of this app's rows are in quarantine there. */
       readonly quarantine_reasons?: readonly string[];
+      /** These two are missing from agents of an earlier release. */
+      readonly not_passing?: number;
+      readonly not_passing_machines?: readonly { readonly id: string; readonly why: string }[];
       /** Why the app is not published. */
       readonly problem?: string;
     } | null;
@@ -88,6 +91,7 @@ function text({ app, verdict, router, regions }: Explained): string {
     indexText(router),
     pc.bold("regions"),
     regionsText(regions),
+    ...notPassingText(regions),
   ];
   for (const { region, app: of, reason } of router.quarantine) {
     lines.push(`${pc.red("quarantined")} ${printable(of ?? "(heartbeat)")} in ${region}: ${reason}`);
@@ -98,6 +102,17 @@ function text({ app, verdict, router, regions }: Explained): string {
     }
   }
   return `${lines.join("\n")}\n`;
+}
+
+function notPassingText(regions: Explained["regions"]): string[] {
+  const rows = regions.flatMap(({ region, says }) => {
+    const named = says?.not_passing_machines ?? [];
+    const more = (says?.not_passing ?? 0) - named.length;
+    return [...named.map(({ id, why }) => [region, id, why]), ...(more > 0 ? [[region, `${more} more`, ""]] : [])];
+  });
+  return rows.length === 0
+    ? []
+    : [pc.bold("machines that do not pass"), renderTable(["region", "machine", "because"], rows)];
 }
 
 function indexText({ index, map }: Explained["router"]): string {

@@ -6,6 +6,7 @@ import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { counted, note, print } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { addRegionDrain } from "./region-drain.js";
 
 interface SplitFlags extends CommonOptions {
   readonly table: string;
@@ -17,6 +18,7 @@ interface SplitFlags extends CommonOptions {
 const RETIRE_TIMEOUT_MS = 600_000;
 
 export function addRegionLife(region: Command): void {
+  addRegionDrain(region);
   withCommon(region.command("split").description("move the machines of workers that have joined another region"))
     .argument("<region>", "the workers' old region")
     .argument("<new-region>")

@@ -39,7 +39,7 @@ const WHICH = "a checkpoint id, a time (all that was checkpointed until then), o
 const REASON = new Option("--reason <text>", "why, for the record and the logs").default("rollback");
 
 export function addRegion(program: Command): void {
-  const region = program.command("region").description("restore, roll back, split or retire a region");
+  const region = program.command("region").description("drain, restore, roll back, split or retire a region");
   restoring(region.command("restore").argument("<region>"))
     .option("--source <url>", "copy the region's data from another fleet's store, without its members and tokens")
     .option("--source-key-file <file>", "the key of that store, if it is signed or encrypted")

@@ -48,8 +48,8 @@ export function addStatus(program: Command): void {
 }
 
 /**
- * Exits with 7 if an agent is down, is not ready or has put rows aside, or if a cluster is divided, does not publish, cannot take checkpoints, or waits for
- * a member that nobody knows. Warnings alone change nothing.
+ * Exits with 7 if an agent is down, is not ready or has found a problem, or if a cluster is divided, does not publish, or waits for a
+ * member that nobody knows. Warnings alone change nothing.
  */
 async function status(options: CommonOptions): Promise<void> {
   const fleet = await fleetOf(options);
@@ -168,7 +168,8 @@ function unheardIn(cluster: string, { unheard = [] }: MembersDocument): string[]
   const where = cluster === GLOBAL_CLUSTER ? "--global" : `--region ${cluster}`;
   return unheard.map(({ nodeId, worker }) => {
     const node = nodeId.slice(0, 8);
-    return `${cluster} waits for ${worker ?? node}, which it has not heard from. If that host is gone: patina members evict ${node} ${where}`;
+    const remedy = worker === null ? `members evict ${node}` : `workers remove ${worker}`;
+    return `${cluster} waits for ${worker ?? node}, which it has not heard from. If that host is gone: patina ${remedy} ${where}`;
   });
 }
 

@@ -87,6 +87,12 @@ export class Machines {
       life.endedMs = Math.min(life.endedMs, performance.now());
   }
 
+  /** Lets ended machines count as running again, without a word to any agent: their worker's drain has ended. */
+  revive(machines: readonly Machine[]): void {
+    for (const machine of machines)
+      this.#lives.set(machine, { machine, registeredMs: performance.now(), endedMs: Infinity });
+  }
+
   #create({ app, worker, id }: NewMachine): Machine {
     const n = this.#lives.size + 1;
     assert(n <= MACHINES_MAX, "every machine has an address of its own");

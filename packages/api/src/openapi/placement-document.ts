@@ -31,7 +31,19 @@ const placedRegion = z.strictObject({
   hosts: z
     .record(z.string(), z.record(z.string(), z.enum(["dead", "left"])))
     .optional()
-    .describe("By column, the workers in it without a running agent. `endpoints` takes them into account."),
+    .describe("By column, the workers in it that are down or drained. `endpoints` takes them into account."),
+  out: z
+    .strictObject({
+      drained: z.literal(true).optional().describe("The whole region is drained."),
+      workers: z
+        .record(z.string(), z.enum(["removed", "drained", "shut-down", "evicted", "left", "renamed"]))
+        .optional()
+        .describe("Workers whose machines are in no list."),
+      registrars: z.array(z.string()).optional().describe("Silent registrars, as the beginnings of their rows' ids."),
+      checks: z.record(z.string(), z.string()).optional().describe("By id, the failed check of a stopped machine."),
+    })
+    .optional()
+    .describe("Why machines get no traffic. `endpoints` takes it into account."),
   moves: z
     .record(z.string(), z.record(z.string(), z.unknown()))
     .optional()
@@ -45,7 +57,7 @@ const endpoint = z.strictObject({
   host: z.string().describe("An IP address or a host name."),
   port: z.number().int().optional(),
   worker: z.string().optional(),
-  health: z.enum(["passing", "critical"]).describe("`critical`: the agent of the machine's worker does not run."),
+  health: z.enum(["passing", "critical"]).describe("`critical`: the machine's worker or registrar is silent."),
 });
 
 export const placementDocument = z.strictObject({

@@ -3,13 +3,11 @@ import type { Readiness } from "@patina/api";
 import type { SqliteStore } from "@patina/store";
 import type { AgentDriver } from "../agent-driver.js";
 import type { Lag } from "./lag.js";
+import { FINDINGS } from "../setup-faults/findings.js";
 import type { SetupFaults } from "../setup-faults/setup-faults.js";
 
 const JOINING =
   "this agent is new, and waits for a member of its cluster. If that lasts, check gossip.seeds and their port. To found a new cluster, start another of its seeds, or make this agent its only seed";
-
-/** Rows are missing at an agent or in the store while these last, so `patina status` fails. */
-const PROBLEMS = ["salvaged-rows", "quarantined-changes", "divided-region", "failing-checkpoints"] as const;
 
 export function readinessOf(
   driver: Pick<AgentDriver, "agent" | "doubled">,
@@ -30,7 +28,7 @@ export function readinessOf(
   const reasons = [...unsynced, ...joining, ...behind, ...lag.reasons()];
   const isUnconfirmed = driver.agent.isUnconfirmed;
   const warnings = [...setup.found.values()];
-  const problems = PROBLEMS.flatMap((fault) => setup.found.get(fault) ?? []);
+  const problems = [...setup.found].flatMap(([fault, text]) => (FINDINGS[fault] === "problem" ? text : []));
   return {
     ready: reasons.length === 0,
     reasons,

@@ -31,6 +31,9 @@ export interface SecurityWatchOptions {
 /** Comparing four small files is cheap, and also works for symbolic links. */
 const LOOK_EVERY_MS = 2000;
 const WARN_BEFORE_MS = 30 * 86_400_000;
+/** As the alert PatinaCertificateExpires, or this share of a short life. */
+const URGENT_MS = 14 * 86_400_000;
+const URGENT_SHARE = 0.1;
 const WARN_EVERY_MS = 86_400_000;
 
 export class SecurityWatch {
@@ -71,6 +74,18 @@ export class SecurityWatch {
       newestEpoch: newestEpoch(keyring),
       areFilesGood: this.#problem === undefined,
     };
+  }
+
+  /** A certificate whose end is near, in words. Certificates that last only days are renewed later than that. */
+  get fault(): string | undefined {
+    const { validFromMs, expiresMs, authorityExpiresMs } = this.#security.credentials;
+    const { wallMs } = this.#options.now();
+    const ending = (atMs: number): string =>
+      `${atMs < wallMs ? "expired" : "expires"} at ${new Date(atMs).toISOString()}`;
+    if (authorityExpiresMs - wallMs < URGENT_MS)
+      return `an authority of this cluster ${ending(authorityExpiresMs)}: replace it with \`patina fleet rotate\``;
+    if (expiresMs - wallMs >= Math.min(URGENT_MS, (expiresMs - validFromMs) * URGENT_SHARE)) return undefined;
+    return `this agent's certificate ${ending(expiresMs)}: renew it with \`patina fleet renew\``;
   }
 
   close(): void {

@@ -9,31 +9,8 @@ import { systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import type { AgentDriver } from "../agent-driver.js";
 import type { DaemonConfig } from "../config/config.js";
+import type { SetupFault } from "./findings.js";
 import { SharedAddress } from "./shared-address.js";
-
-/** Labels of the metric, so they stay. */
-export const SETUP_FAULTS = [
-  "shared-address",
-  "silent-seeds",
-  "divided-region",
-  "separate-store",
-  "foreign-store",
-  "failing-checkpoints",
-  "unusable-api",
-  "unpublishable-apps",
-  "unfinished-moves",
-  "partial-catalog",
-  "quarantined-changes",
-  "quarantined-rows",
-  "salvaged-rows",
-  "rolled-back-rows",
-  "unusable-authorities",
-  "unusable-switches",
-  "open-api",
-  "open-listener",
-  "schema-file",
-] as const;
-export type SetupFault = (typeof SETUP_FAULTS)[number];
 
 export type FaultText = () => string | undefined;
 

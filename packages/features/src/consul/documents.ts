@@ -2,7 +2,7 @@
 import { hash32 } from "@patina/base";
 import { metaOf, tagsOf } from "@patina/view";
 import { checkOf, INDEXES, nodeId, registered, type Service, tagged } from "@patina/consul-protocol";
-import { formatAddress, type ListedMachine } from "@patina/endpoints";
+import { formatAddress, type ListedMachine, REASON_TEXTS } from "@patina/endpoints";
 
 export interface Instance extends ListedMachine {
   readonly app: string;
@@ -56,23 +56,37 @@ export function flatOf(instance: Instance): object {
   return { ...node, NodeMeta, ...Object.fromEntries(fields.map(([name, value]) => [`Service${name}`, value])) };
 }
 
-/** An element of `/v1/health/service/:name`. A machine that is used although its worker is down has a warning, which proxies accept. */
+/** An element of `/v1/health/service/:name`. A machine that is used as the last resort has a warning, which proxies accept. */
 export function entryOf(instance: Instance): object {
-  const worker = workerCheck(instance);
-  const isLastResort = instance.isUsed && instance.health === "critical";
-  const first = isLastResort ? { ...worker, Status: "warning", Output: "All workers of this app are down" } : worker;
-  return { Node: nodeOf(instance), Service: serviceOf(instance), Checks: [first, stateCheck(instance)] };
+  const [worker, state] = [workerCheck(instance), stateCheck(instance)];
+  const Checks =
+    instance.isUsed && instance.reason === "worker-down"
+      ? [{ ...worker, Status: "warning", Output: "All workers of this app are down" }, state]
+      : [worker, state];
+  return { Node: nodeOf(instance), Service: serviceOf(instance), Checks };
 }
 
 export function workerCheck(instance: Instance) {
-  const Output = instance.health === "passing" ? "Agent alive and reachable" : "Agent not live or unreachable";
-  return { ...checkOf(nodeName(instance), "serfHealth", instance.health), Name: "Serf Health Status", Output };
+  const { reason } = instance;
+  const isUp = reason === undefined || reason === "registrar-down";
+  const down = isUp || reason === "worker-down" ? "Agent not live or unreachable" : `Out: ${REASON_TEXTS[reason]}`;
+  const check = checkOf(nodeName(instance), "serfHealth", isUp ? "passing" : "critical");
+  return { ...check, Name: "Serf Health Status", Output: isUp ? "Agent alive and reachable" : down };
 }
 
 export function stateCheck(instance: Instance) {
+  const { isStarted, isUsed, reason } = instance;
   const service = { id: serviceId(instance), app: instance.app, tags: tagsOf(instance.row) };
-  const status = instance.isStarted ? "passing" : "critical";
-  return { ...checkOf(nodeName(instance), `service:${service.id}`, status, service), Output: outputOf(instance) };
+  const isSilent = reason === "registrar-down";
+  const check = checkOf(
+    nodeName(instance),
+    `service:${service.id}`,
+    isStarted && !isSilent ? "passing" : "critical",
+    service,
+  );
+  const why = instance.check ?? (isSilent ? REASON_TEXTS[reason] : undefined);
+  const Output = outputOf(instance) + (why === undefined ? "" : `: ${why}`);
+  return { ...check, ...(isSilent && isUsed ? { Status: "warning" } : {}), Output };
 }
 
 /**

@@ -53,10 +53,14 @@ export class ClusterReporter {
     });
     const workers: Partial<Record<WorkerState, number>> = {};
     for (const [, state] of tiles) workers[state] = (workers[state] ?? 0) + 1;
-    const said = [...this.#readiness].flatMap(([node, { reasons = [], warnings = [] }]) =>
-      [...reasons, ...warnings].map((text) => [text, node] as const),
+    const said = [...this.#readiness].flatMap(([node, { reasons = [], warnings = [], problems = [] }]) =>
+      [...reasons, ...warnings].map(
+        (text) => [text, { worker: nameOf(node), text, isProblem: problems.includes(text) }] as const,
+      ),
     );
-    const notices = [...new Map(said)].slice(0, NOTICES_MAX).map(([text, node]) => ({ worker: nameOf(node), text }));
+    const notices = [...new Map(said).values()]
+      .sort((a, b) => Number(b.isProblem) - Number(a.isProblem))
+      .slice(0, NOTICES_MAX);
     const summary = { by: nameOf(nodeId), workers, notices, checkpoints: this.#checkpoints() };
     if (!isDetailed) return summary;
     const length = Math.min(SECONDS_KEPT, second() - this.#firstSecond);

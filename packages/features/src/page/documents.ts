@@ -6,6 +6,8 @@ export type WorkerState = "alive" | "suspect" | "behind" | "differs" | "stopped"
 export interface Notice {
   readonly worker: string;
   readonly text: string;
+  /** It makes `patina status` fail. Missing from agents of an earlier release. */
+  readonly isProblem?: boolean;
 }
 
 /** A cluster as one of its agents sees it. */

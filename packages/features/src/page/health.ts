@@ -106,12 +106,9 @@ function clusterFindings(region: string | undefined, { workers, notices, checkpo
   }
   return [
     ...findings,
-    ...notices.map(({ worker, text }): Finding => ({
-      region,
-      tone: "warn",
-      word: "warning",
-      title: `${worker} in ${place} has a warning`,
-      detail: text,
-    })),
-  ];
+    ...notices.map(({ worker, text, isProblem = false }): Finding => {
+      const [tone, word] = isProblem ? (["bad", "problem"] as const) : (["warn", "warning"] as const);
+      return { region, tone, word, title: `${worker} in ${place} has a ${word}`, detail: text };
+    }),
+  ].sort((a, b) => TONE_ORDER.indexOf(a.tone) - TONE_ORDER.indexOf(b.tone));
 }

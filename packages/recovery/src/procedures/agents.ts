@@ -4,7 +4,7 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, messageOf } from "@patina/base";
 import { claimStore, foreignStore, newestGeneration, type ObjectStore, standingOf } from "@patina/checkpoint";
 import { agentsOfCluster, type Fleet, type FleetAgent, isUnreachable, mapLimited } from "@patina/fleet";
-import { TOKENS } from "@patina/store";
+import { ORDERS, TOKENS } from "@patina/store";
 import { systemNow } from "@patina/system";
 import { quarantineOf, refuseLocalData } from "./local-agents.js";
 import type { RestoreCluster, RestoredAgent, RestorePlan } from "./request.js";
@@ -13,8 +13,8 @@ import { answersRouters } from "./routers.js";
 export interface AskedAgent extends FleetAgent {
   readonly node: string;
   readonly generation: number;
-  /** Equal at agents with the same tokens. */
-  readonly tokensDigest: string;
+  /** Equal at agents with the same tokens and drains. */
+  readonly lastingDigest: string;
 }
 
 interface DigestReport {
@@ -42,7 +42,12 @@ async function ask(agent: FleetAgent, name: string): Promise<AskedAgent | undefi
     const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
     const { node, cluster, tables } = await client.request<DigestReport>("/v1/digest");
     if (cluster.name !== name) return undefined;
-    return { ...agent, node, generation: cluster.generation, tokensDigest: tables[TOKENS.table] ?? "" };
+    return {
+      ...agent,
+      node,
+      generation: cluster.generation,
+      lastingDigest: [tables[TOKENS.table], tables[ORDERS.table]].join(),
+    };
   } catch (thrown) {
     if (isUnreachable(thrown)) return undefined;
     throw thrown;

@@ -1,5 +1,5 @@
 /**
- * An opening is the state that the next generation starts from: the restored data, with today's tokens, and without members that are gone.
+ * An opening is the state that the next generation starts from: the restored data, with today's tokens and drains, and without members that are gone.
  * It is built once, on the operator's machine, and stored like any checkpoint. So all agents get the same, whatever their release.
  */
 import { mkdtemp, rm } from "node:fs/promises";
@@ -27,7 +27,7 @@ import type { AskedAgent } from "./agents.js";
 import { readOnly, testRestorePrefix } from "./checkpoint-store.js";
 import { createFreshIndex } from "./fresh-index.js";
 import type { RestoreCluster } from "./request.js";
-import { type TokenWitness, validTokens, witnessAt, witnessIn } from "./tokens.js";
+import { presentOrders, type TokenWitness, validTokens, witnessAt, witnessIn } from "./tokens.js";
 
 interface Data {
   /** A temporary file. */
@@ -56,11 +56,19 @@ export async function withOpening<T>(
   const isCopy = restore.source !== undefined;
   return withData(restore, objects, async (data) => {
     const witnesses = await tokenWitnesses(restore, objects, running, data);
-    const tokens = witnesses.length === 0 && !isCopy ? undefined : validTokens(witnesses);
+    const isKnown = witnesses.length > 0 || isCopy;
+    const [tokens, orders] = isKnown ? [validTokens(witnesses), presentOrders(witnesses)] : [];
     // Running agents are back in seconds, and their machines must not count as down meanwhile.
     const members = new Set(running.map(({ node }) => node));
     const atMs = Math.floor(await objects.now());
-    const origin = prepareSuccession(data.database, { members, tokens, isCopy, node: newNodeId(), wallMs: atMs });
+    const origin = prepareSuccession(data.database, {
+      members,
+      tokens,
+      orders,
+      isCopy,
+      node: newNodeId(),
+      wallMs: atMs,
+    });
     return use({ ...data, parent: isCopy ? undefined : data.branches[0]?.at(-1), origin, atMs });
   });
 }
@@ -105,7 +113,7 @@ async function tokenWitnesses(
   const stored = await newestGeneration(objects, cluster);
   const newest = Math.max(stored, ...running.map(({ generation }) => generation));
   const distinct = new Map(
-    running.filter(({ generation }) => generation === newest).map((it) => [it.tokensDigest, it.api]),
+    running.filter(({ generation }) => generation === newest).map((it) => [it.lastingDigest, it.api]),
   );
   const witnesses = (await mapLimited([...distinct.values()], witnessAt)).flat();
   if (stored < newest || stored === 0) return witnesses;

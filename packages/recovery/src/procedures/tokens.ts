@@ -1,7 +1,7 @@
-/** Finds the tokens that are valid now, because access must not go back in time with the data. */
+/** Finds the tokens that are valid now, and the drains and removals: they must not go back in time with the data. */
 import { PatinaClient } from "@patina/api/client";
 import { asAppError, Ranges, type RowWrite } from "@patina/base";
-import { queryImage, TOKENS } from "@patina/store";
+import { ORDERS, queryImage, TOKENS } from "@patina/store";
 
 /** What one copy of the present generation knows. */
 export interface TokenWitness {
@@ -12,6 +12,8 @@ export interface TokenWitness {
     string,
     { readonly values: RowWrite["values"]; readonly origin: string; readonly version: number }
   >;
+  /** As `ORDER_ROWS` gives them. */
+  readonly orders?: Rows;
 }
 
 type Rows = readonly (readonly unknown[])[];
@@ -19,6 +21,8 @@ type Rows = readonly (readonly unknown[])[];
 const HOLDINGS = "SELECT origin, head, gaps FROM _patina_origins";
 const TOKEN_ROWS = `SELECT id, name, scope, hash, expires, origin, _patina_version FROM ${TOKENS.rows} JOIN _patina_origins ON idx = _patina_origin`;
 const HAS_TOKENS = `SELECT 1 FROM sqlite_schema WHERE name = '${TOKENS.rows}'`;
+const ORDER_ROWS = `SELECT worker, kind, active, detail, CAST(_patina_hlc AS TEXT), at FROM ${ORDERS.rows}`;
+const HAS_ORDERS = `SELECT 1 FROM sqlite_schema WHERE name = '${ORDERS.rows}'`;
 
 /** A token is written once. So a copy that holds that version, and lacks the token, has seen its revocation. */
 export function validTokens(witnesses: readonly TokenWitness[]): RowWrite["values"][] {
@@ -31,10 +35,21 @@ export function validTokens(witnesses: readonly TokenWitness[]): RowWrite["value
   });
 }
 
+/** The orders in force. Of two copies of an order, the later one counts. */
+export function presentOrders(witnesses: readonly TokenWitness[]): RowWrite["values"][] {
+  const rows = witnesses.flatMap(({ orders = [] }) => orders.map((row) => row.map(String)));
+  const oldestFirst = rows.toSorted((a, b) => Number(BigInt(a[4] ?? 0) - BigInt(b[4] ?? 0)));
+  const latest = new Map(oldestFirst.map((row) => [JSON.stringify(row.slice(0, 2)), row]));
+  return [...latest.values()].flatMap(([worker = "", kind = "", active, detail = "", , at = "0"]) =>
+    active === "0" ? [] : [{ worker, kind, active: 1n, detail, at: BigInt(at) }],
+  );
+}
+
 /** Nothing for a database of the first release, which has no tokens. */
 export function witnessIn(database: string): TokenWitness[] {
   if (queryImage(database, HAS_TOKENS).length === 0) return [];
-  return [witnessOf(queryImage(database, HOLDINGS), queryImage(database, TOKEN_ROWS))];
+  const orders = queryImage(database, HAS_ORDERS).length === 0 ? [] : queryImage(database, ORDER_ROWS);
+  return [{ ...witnessOf(queryImage(database, HOLDINGS), queryImage(database, TOKEN_ROWS)), orders }];
 }
 
 /** Nothing for an agent of the first release, or one that has stopped meanwhile. */
@@ -43,7 +58,8 @@ export async function witnessAt(api: string): Promise<TokenWitness[]> {
   try {
     if ((await query(HAS_TOKENS)).length === 0) return [];
     // Holdings first: otherwise a token that arrives in between would look revoked.
-    return [witnessOf(await query(HOLDINGS), await query(TOKEN_ROWS))];
+    const witness = witnessOf(await query(HOLDINGS), await query(TOKEN_ROWS));
+    return [{ ...witness, orders: (await query(HAS_ORDERS)).length === 0 ? [] : await query(ORDER_ROWS) }];
   } catch (thrown) {
     if (asAppError(thrown).code === "agent-unreachable") return [];
     throw thrown;

@@ -14,7 +14,7 @@ interface InstancesDocument extends RegionPart {
   readonly code?: string;
 }
 
-interface CatalogLine extends Pick<RegionPart, "hosts" | "moves" | "left_out"> {
+interface CatalogLine extends Pick<RegionPart, "hosts" | "moves" | "out" | "left_out"> {
   readonly generation?: number;
   readonly app?: string;
   readonly instances?: RegionPart["machines"];
@@ -46,7 +46,7 @@ export function polledRegion(api: string): PolledAgent<RegionPart> {
       if (code === "app-absent") return { part: { generation, class: null, machines: [] }, waited: first.waited };
       if (code !== undefined) throw errorOf(document, `${api} answered ${code}`);
       return {
-        part: { generation, class: cls, machines, ...only(document, ["hosts", "moves", "left_out", "age_ms"]) },
+        part: { generation, class: cls, machines, ...only(document, ["hosts", "moves", "out", "left_out", "age_ms"]) },
         waited: first.waited,
       };
     },
@@ -57,7 +57,7 @@ export function polledRegion(api: string): PolledAgent<RegionPart> {
         generation = line.generation ?? generation;
         // The stream has no classes. The index has them, so here one only says that the region has the app.
         const part = { generation, class: machines ? ("serving" as const) : null, machines: machines ?? [] };
-        if (app !== undefined) yield { app, part: { ...part, ...only(line, ["hosts", "moves", "left_out"]) } };
+        if (app !== undefined) yield { app, part: { ...part, ...only(line, ["hosts", "moves", "out", "left_out"]) } };
         else yield synced ? { whole: true } : undefined;
       }
     },

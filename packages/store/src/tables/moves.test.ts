@@ -65,9 +65,7 @@ test("a claim deletes another worker's row, and that worker's late writes lose",
 test("a database of a release without these tables has their rows after the upgrade", () => {
   const path = scratch.newPath();
   const before = openStore(path, 1, SCHEMA);
-  const naming = before.workers.naming("a", "w-1");
-  if (naming === undefined) throw new Error("the name is known already");
-  before.commit([{ kind: "rows", rows: [naming] }], 1_800_000_000_000);
+  before.commit([{ kind: "rows", rows: before.workers.naming("a", "w-1") }], 1_800_000_000_000);
   const digest = before.digest();
   before.close();
   const db = new Database(path); // That release keeps rows of unknown tables as they came.

@@ -2,6 +2,8 @@
 import { CHECKPOINTS_TABLE } from "./checkpoint-notes.js";
 import { MEMBERS_TABLE } from "./members.js";
 import { MOVES_TABLE } from "./moves.js";
+import { ORDERS_TABLE } from "./orders.js";
+import { REGISTRARS_TABLE } from "./registrars.js";
 import type { TableSchema } from "./schema.js";
 import { SCHEMAS_TABLE } from "./schema-history.js";
 import { TOKENS_TABLE } from "./tokens.js";
@@ -14,4 +16,6 @@ export const SYSTEM_TABLES: readonly TableSchema[] = [
   WORKERS_TABLE,
   MOVES_TABLE,
   TOKENS_TABLE,
+  ORDERS_TABLE,
+  REGISTRARS_TABLE,
 ];

@@ -1,6 +1,8 @@
 /**
  * The worker of each node, in a replicated row that the node writes itself. Members of the region find out from it whether a machine's
  * worker runs. Membership datagrams have no room for the name.
+ *
+ * The row `NODE/NAME` keeps a name that the node had before. Earlier releases take it for an evicted agent, whose worker is down.
  */
 import { must, type NodeId, type RowWrite } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -23,11 +25,25 @@ export class Workers {
 
   /** By node. */
   all(): ReadonlyMap<NodeId, string> {
-    return new Map(this.#read.all() as [NodeId, string][]);
+    return new Map(this.#rows().filter(([node]) => !node.includes("/")));
   }
 
-  /** The write that names a node's worker; undefined if it is known already. */
-  naming(node: NodeId, worker: string): RowWrite | undefined {
-    return this.all().get(node) === worker ? undefined : { table: WORKERS_TABLE.name, values: { node, worker } };
+  /** The names that nodes had before their present ones. */
+  formerNames(): { readonly node: NodeId; readonly worker: string }[] {
+    return this.#rows().flatMap(([key, worker]) =>
+      key.includes("/") ? [{ node: key.slice(0, key.indexOf("/")), worker }] : [],
+    );
+  }
+
+  /** The writes that name a node's worker; none if it is known already. */
+  naming(node: NodeId, worker: string): RowWrite[] {
+    const before = this.all().get(node);
+    if (before === worker) return [];
+    const former = before === undefined ? [] : [{ node: `${node}/${before}`, worker: before }];
+    return [{ node, worker }, ...former].map((values) => ({ table: WORKERS_TABLE.name, values }));
+  }
+
+  #rows(): [string, string][] {
+    return this.#read.all() as [string, string][];
   }
 }

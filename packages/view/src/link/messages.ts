@@ -2,7 +2,7 @@
  * The messages of a link: from a router to an agent of a region, and from a worker to a router. Each is one line of JSON.
  * `ops/decisions/0046-one-link-and-one-view.md` describes their order.
  */
-import type { DownWorkers, Moves } from "@patina/endpoints";
+import type { DownWorkers, Moves, Out } from "@patina/endpoints";
 import type { InstanceRow, Location, Missing, PlacedRegion, PlacementClass, Spellings } from "@patina/router";
 
 export type LinkRequest =
@@ -75,6 +75,7 @@ export interface RegionPart {
   readonly machines: readonly InstanceRow[];
   readonly hosts?: DownWorkers;
   readonly moves?: Moves;
+  readonly out?: Out;
   readonly left_out?: number;
   /** More than 0 while the agent has not caught up with its region. */
   readonly age_ms?: number;

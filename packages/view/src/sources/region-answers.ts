@@ -33,11 +33,12 @@ export function unreachable(
   return { ...answer, last: { ...machinesIn(held.part), ageMs: silentMs + (held.part.age_ms ?? 0) } };
 }
 
-export function machinesIn({ machines, hosts, moves, left_out: leftOut }: RegionPart) {
+export function machinesIn({ machines, hosts, moves, out, left_out: leftOut }: RegionPart) {
   return {
     machines,
     ...(leftOut === undefined ? {} : { leftOut }),
     ...(hosts === undefined ? {} : { hosts }),
     ...(moves === undefined ? {} : { moves }),
+    ...(out === undefined ? {} : { out }),
   };
 }

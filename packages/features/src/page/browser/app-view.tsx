@@ -1,6 +1,6 @@
 /** An app: where does it run, and who says so? */
 import type { PlacedRegion, Placement } from "@patina/client";
-import type { DownWorkers } from "@patina/endpoints";
+import { failedCheck, REASON_TEXTS, reasonFor, type RegionMachines } from "@patina/endpoints";
 import type { JSX } from "preact";
 import type { FleetOverview } from "../documents.js";
 import { type Tone, TONE_ORDER } from "../health.js";
@@ -10,7 +10,7 @@ import { usePolled } from "./data.js";
 import { regionPath } from "./navigation.js";
 import { Badge, Facts, Headline, Panel, Share, Table, Tiles, Waiting } from "./parts.js";
 
-type Region = PlacedRegion & { readonly hosts?: DownWorkers; readonly leftOut?: number };
+type Region = PlacedRegion & RegionMachines & { readonly leftOut?: number };
 type Answer = Pick<Placement, "endpoints"> & {
   readonly result: "found" | "absent" | "unknown";
   readonly regions: readonly Region[];
@@ -21,6 +21,8 @@ interface Machine {
   readonly cells: readonly [id: string, region: string, worker: string, address: string];
   readonly tone: Tone;
   readonly word: string;
+  /** Why it gets no traffic. */
+  readonly why?: string | undefined;
 }
 
 const SOURCES = { region: "the region", kept: "this router's memory", index: "the index alone" };
@@ -39,11 +41,13 @@ export function AppView({ app, fleet }: { app: string; fleet: FleetOverview }): 
     unknown: `No region can say where ${app} runs`,
   };
   const down = machines.filter(({ tone }) => tone === "bad").length;
+  const reasons = [...new Set(machines.flatMap(({ tone, why }) => (tone === "bad" ? (why ?? []) : [])))];
   return (
     <>
       <Headline tone={missing.length + down > 0 ? "warn" : serving.length > 0 ? "good" : "idle"} title={titles[result]}>
         {endpoints !== undefined && `Proxies get ${count(endpoints.length, "endpoint")}. `}
-        {down > 0 && `${count(down, "machine")} cannot be reached, because a worker is down. `}
+        {down > 0 &&
+          `${count(down, "started machine")} ${down === 1 ? "does" : "do"} not pass: ${reasons.join("; ")}. `}
         {missing.length > 0 && `No answer from ${missing.map(({ region }) => region).join(", ")}.`}
       </Headline>
       {regions.length > 0 && (
@@ -57,14 +61,15 @@ export function AppView({ app, fleet }: { app: string; fleet: FleetOverview }): 
       <Panel title="Machines now" aside="the worst first">
         <Table
           label="Machines"
-          head={["Machine", "State", "Region", "Worker", "Address"]}
+          head={["Machine", "State", "Region", "Worker", "Address", "Left out, because"]}
           rows={machines}
-          cells={({ cells: [id, region, worker, address], ...state }) => [
+          cells={({ cells: [id, region, worker, address], why = "", ...state }) => [
             id,
             <Badge {...state} />,
             region,
             worker,
             <code>{address}</code>,
+            why,
           ]}
         />
       </Panel>
@@ -106,15 +111,16 @@ function RegionCard({ of, fleet }: { of: Region; fleet: FleetOverview }): JSX.El
   );
 }
 
-function machinesIn({ region, instances, hosts = {}, source }: Region): Machine[] {
+function machinesIn(of: Region): Machine[] {
+  const { region, instances, hosts = {}, source } = of;
   return instances.map((row): Machine => {
     const text = (column: string): string =>
       typeof row[column] === "string" ? row[column] : (JSON.stringify(row[column]) ?? "");
     const cells = [text("id"), region, text(Object.keys(hosts)[0] ?? "worker"), text("address")] as const;
     const word = text("state") || "started";
-    if (word !== "started") return { cells, tone: "idle", word };
-    if (Object.entries(hosts).some(([column, down]) => Object.hasOwn(down, text(column))))
-      return { cells, tone: "bad", word: "worker down" };
+    if (word !== "started") return { cells, tone: "idle", word, why: failedCheck(text("id"), of.out) };
+    const reason = reasonFor(of, row);
+    if (reason !== undefined) return { cells, tone: "bad", word: reason.replace("-", " "), why: REASON_TEXTS[reason] };
     return source === "region" ? { cells, tone: "good", word } : { cells, tone: "warn", word: "last seen started" };
   });
 }

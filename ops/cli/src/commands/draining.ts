@@ -1,0 +1,99 @@
+/** What the drains of a worker and of a region share: waiting for the lists, and naming the apps that lose their last machines. */
+import { setTimeout as delay } from "node:timers/promises";
+import type { PatinaClient } from "@patina/api/client";
+import { AppError, appNameProblem, durationMs } from "@patina/base";
+import type { Endpoint } from "@patina/endpoints";
+import { findRouter, type Fleet, isUnreachable, mapLimited } from "@patina/fleet";
+import { monotonicMs } from "@patina/system";
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { pc } from "../colours.js";
+import { counted, note } from "../output.js";
+
+export interface WaitFlags {
+  readonly wait?: boolean;
+  readonly grace: number;
+  readonly timeout: number;
+}
+
+interface Progress {
+  readonly listing?: readonly string[];
+  readonly unasked?: readonly string[];
+}
+
+/** The agent waits at most this long for one request. */
+const ROUND_MS = 20_000;
+const ANSWER_WITHIN_MS = 15_000;
+/** Longer than the DNS's records and the guides' proxies keep an endpoint. */
+const GRACE_MS = 10_000;
+const TIMEOUT_MS = 60_000;
+const NAMED_MAX = 20;
+
+export function duration(text: string): number {
+  const ms = durationMs(text);
+  if (ms === undefined) throw new InvalidArgumentError("Write a time such as 30s or 10m.");
+  return ms;
+}
+
+export function withWait(command: Command): Command {
+  const time = (flags: string, help: string, ms: number): Option =>
+    new Option(flags, help).argParser(duration).default(ms, `${ms / 1000}s`);
+  return command
+    .option("--wait", "return when no list has the machines, and the grace time is over")
+    .addOption(time("--grace <time>", "with --wait: the time for DNS caches and proxies to follow", GRACE_MS))
+    .addOption(time("--timeout <time>", "with --wait: give up on the lists after this time", TIMEOUT_MS));
+}
+
+/** Orders the drain at `path`. Throws `not-ready` if a list still has the machines after the timeout. */
+export async function drainAt<T extends object>(client: PatinaClient, path: string, flags: WaitFlags): Promise<T> {
+  if (flags.wait !== true) return client.request<T>(path, { method: "POST" });
+  const deadlineMs = monotonicMs() + flags.timeout;
+  for (;;) {
+    const waitMs = Math.ceil(Math.max(1, Math.min(ROUND_MS, deadlineMs - monotonicMs())));
+    const options = { method: "POST", timeoutMs: waitMs + ANSWER_WITHIN_MS } as const;
+    const answer = await client.request<T & Progress>(`${path}?wait_ms=${waitMs}`, options);
+    const { listing = [], unasked = [] } = answer;
+    if (listing.length === 0) {
+      for (const reason of unasked) note(`${pc.yellow("not confirmed")} ${reason}`);
+      await delay(flags.grace);
+      return answer;
+    }
+    if (monotonicMs() < deadlineMs) continue;
+    throw new AppError(
+      "not-ready",
+      `the drain is ordered, but these agents still list the machines: ${listing.join(", ")}`,
+      {
+        hint: "Run `patina status`. Agents of earlier releases do not follow drains, and need an upgrade.",
+      },
+    );
+  }
+}
+
+/** The apps whose endpoints are all drained. Undefined if no router can tell. */
+export async function strandedApps(
+  fleet: Fleet,
+  apps: readonly string[],
+  isDrained: (endpoint: Endpoint) => boolean,
+): Promise<string[] | undefined> {
+  try {
+    const router = await findRouter(fleet);
+    const stranded = await mapLimited(
+      apps.filter((app) => appNameProblem(app) === undefined),
+      async (app) => {
+        const path = `/v1/apps/${encodeURIComponent(app)}/placement`;
+        const { endpoints = [] } = await router.request<{ endpoints?: Endpoint[] }>(path, { accept: [404, 503] });
+        return endpoints.length > 0 && endpoints.every(isDrained) ? [app] : [];
+      },
+    );
+    return stranded.flat().sort();
+  } catch (thrown) {
+    if (isUnreachable(thrown)) return undefined;
+    throw thrown;
+  }
+}
+
+export function strandedText(apps: readonly string[] | undefined): string {
+  if (apps === undefined) return "no router can tell which apps run nowhere else";
+  const more = apps.length > NAMED_MAX ? ", …" : "";
+  const verb = apps.length === 1 ? "runs" : "run";
+  return `${counted(apps.length, "app")} ${verb} nowhere else: ${apps.slice(0, NAMED_MAX).join(", ")}${more}`;
+}

@@ -1,0 +1,221 @@
+/** `patina workers`: lists, drains, resumes and removes workers. */
+import { setTimeout as delay } from "node:timers/promises";
+import { PatinaClient } from "@patina/api/client";
+import { AppError, asAppError, ERRORS, EXIT, messageOf, printable } from "@patina/base";
+import { findRegionAgent, type Fleet, isUnreachable, learnApi, useCaller } from "@patina/fleet";
+import { monotonicMs } from "@patina/system";
+import { type Command, Option } from "commander";
+import { pc } from "../colours.js";
+import { localAgent } from "../contexts/local-agent.js";
+import { counted, note, print, renderTable } from "../output.js";
+import { drainAt, duration, strandedApps, strandedText, type WaitFlags, withWait } from "./draining.js";
+import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+
+interface Flags extends CommonOptions {
+  readonly region?: string;
+  readonly self?: boolean;
+  readonly agent?: string;
+}
+
+interface WorkerState {
+  readonly region: string;
+  readonly worker: string;
+  readonly agent: string;
+  /** Why its machines get no traffic. */
+  readonly out: string | null;
+  readonly registrars: Readonly<Record<string, string>>;
+}
+
+interface RegionWorkers {
+  readonly region: string;
+  readonly drained?: boolean;
+  readonly auto_remove_seconds?: number | null;
+  /** Missing from agents of an earlier release. */
+  readonly details?: readonly (WorkerState & { readonly machines: number })[];
+}
+
+/** After a boot the agent may first have to catch up, or to restore its region. */
+const AGENT_UP_WITHIN_MS = 120_000;
+const RETRY_AFTER_MS = 500;
+const REMOVE_TIMEOUT_MS = 120_000;
+
+export function addWorkers(program: Command): void {
+  const workers = program.command("workers").description("list, drain, resume and remove workers");
+  const add = (name: string, help: string): Command =>
+    withCommon(workers.command(name).description(help)).option("--region <region>", "in this region (default: any)");
+  const orSelf = (command: Command): Command =>
+    command
+      .argument("[name]", "the worker")
+      .addOption(
+        new Option("--self", "this host, for its shutdown and boot; an operator's drain stays").conflicts("region"),
+      )
+      .addOption(
+        new Option("--agent <url>", "with --self: this host's agent, as for `register`").implies({ self: true }),
+      );
+  add("list", "list the workers, and whether their machines get traffic")
+    .option("--all", "also workers that are gone and have no rows")
+    .action(list);
+  withWait(orSelf(add("drain", "take a worker's machines out of all lists"))).action(drain);
+  orSelf(add("resume", "give a drained or removed worker traffic again")).action(resume);
+  add("remove", "evict a stopped worker's agent, and delete its rows").argument("<name...>").action(remove);
+  withCommon(workers.command("auto-remove").description("let a region remove workers that stay away"))
+    .argument("<region>")
+    .argument("<time>", "such as 10m; at least 1m, or `never`", (text) =>
+      text === "never" ? Infinity : duration(text),
+    )
+    .action(autoRemove);
+}
+
+async function list(options: Flags & { readonly all?: boolean }): Promise<void> {
+  const answers = await askRegions<RegionWorkers>(await fleetOf(options), options, "/v1/workers?details=true");
+  if (answers.isAnyMissing) process.exitCode = EXIT.unreachable;
+  const isShown = ({ agent, out, machines }: WorkerState & { readonly machines: number }): boolean =>
+    options.all === true ||
+    machines > 0 ||
+    agent === "running" ||
+    !["removed", "evicted", "renamed"].includes(out ?? "");
+  const regions = answers.found.map(({ answer: { region, drained = false, auto_remove_seconds = null, details } }) => {
+    if (details === undefined) note(`left out ${region}: its agent runs an earlier release`);
+    return { region, drained, auto_remove_seconds, workers: (details ?? []).filter(isShown) };
+  });
+  const rows = regions.flatMap(({ region, drained, workers }) =>
+    workers.map(({ worker, agent, out, machines, registrars }) => {
+      const why = out ?? (drained ? "region drained" : undefined);
+      const sources = Object.entries(registrars).map(([name, is]) =>
+        is === "running" ? name : pc.red(`${name} (${is})`),
+      );
+      return [
+        region,
+        worker,
+        agent,
+        why === undefined ? pc.green("yes") : pc.yellow(`no: ${why}`),
+        machines,
+        sources.join(" "),
+      ];
+    }),
+  );
+  print(options.output, regions, () =>
+    renderTable(["region", "worker", "agent", "traffic", "machines", "registrars"], rows),
+  );
+  for (const { region, auto_remove_seconds: seconds } of regions)
+    if (seconds !== null) note(pc.dim(`${region} removes workers that stay away for ${seconds} s`));
+}
+
+async function drain(name: string | undefined, options: Flags & WaitFlags): Promise<void> {
+  const worker = nameOrSelf(name, options);
+  if (worker === undefined) {
+    const state = await drainAt<WorkerState>(await ownAgent(options), "/v1/host/drain", options);
+    return print(options.output, state, () => `${printable(state.worker)} is drained for its shutdown\n`);
+  }
+  const fleet = await fleetOf(options);
+  const { client, path, region, apps = [] } = await find(fleet, worker, options);
+  const stranded = await strandedApps(fleet, apps, (it) => it.region === region && it.worker === worker);
+  if (stranded?.length !== 0) note(`${pc.yellow("warning")} ${strandedText(stranded)}`);
+  const state = await drainAt<WorkerState>(client, `${path}/drain`, options);
+  print(
+    options.output,
+    { ...state, only_here: stranded ?? null },
+    () => `${printable(worker)} in ${region} is drained\n`,
+  );
+}
+
+async function resume(name: string | undefined, options: Flags): Promise<void> {
+  const worker = nameOrSelf(name, options);
+  const found = worker === undefined ? undefined : await find(await fleetOf(options), worker, options);
+  const state = await (found?.client.request<WorkerState>(`${found.path}/resume`, { method: "POST" }) ??
+    resumeSelf(options));
+  const result = state.out === null ? "gets traffic again" : `still gets no traffic: ${state.out}`;
+  print(options.output, state, () => `${printable(state.worker)} in ${state.region} ${result}\n`);
+}
+
+async function resumeSelf(options: Flags): Promise<WorkerState> {
+  for (const deadlineMs = monotonicMs() + AGENT_UP_WITHIN_MS; ; await delay(RETRY_AFTER_MS)) {
+    try {
+      return await (await ownAgent(options)).request<WorkerState>("/v1/host/resume", { method: "POST" });
+    } catch (thrown) {
+      const { code } = asAppError(thrown);
+      const isStarting = code === "fleet-unknown" || isUnreachable(thrown) || ERRORS[code].http === 503;
+      if (!isStarting || monotonicMs() > deadlineMs) throw thrown;
+    }
+  }
+}
+
+/** Finds all workers first, so that a typo removes none. */
+async function remove(names: readonly string[], options: Flags): Promise<void> {
+  const fleet = await fleetOf(options);
+  const found = [];
+  for (const name of names) found.push(await find(fleet, name, options));
+  const removed: (WorkerState & { readonly rows: number })[] = [];
+  try {
+    for (const { client, path } of found)
+      removed.push(await client.request(path, { method: "DELETE", timeoutMs: REMOVE_TIMEOUT_MS }));
+  } finally {
+    const lines = removed.map(
+      (it) => `${printable(it.worker)} in ${it.region} is removed, with ${counted(it.rows, "row")}\n`,
+    );
+    if (removed.length > 0) print(options.output, removed, () => lines.join(""));
+  }
+}
+
+async function autoRemove(region: string, afterMs: number, options: CommonOptions): Promise<void> {
+  const agent = await findRegionAgent(await fleetOf(options), region);
+  const seconds = afterMs === Infinity ? null : Math.ceil(afterMs / 1000);
+  const state = await agent.request<object>("/v1/region/auto-remove", {
+    method: "PUT",
+    body: { after_seconds: seconds },
+  });
+  const what = seconds === null ? "keeps workers that stay away" : `removes workers that stay away for ${seconds} s`;
+  print(options.output, state, () => `${region} ${what}\n`);
+}
+
+/** Undefined for this host. */
+function nameOrSelf(name: string | undefined, { self = false }: Flags): string | undefined {
+  if (self === (name === undefined) && name !== "") return name;
+  throw new AppError("bad-request", "the command needs either a worker's name or --self", {
+    hint: "`patina workers list` shows the names.",
+  });
+}
+
+async function ownAgent({ agent }: Flags): Promise<PatinaClient> {
+  useCaller({ regions: {}, global: [] }, process.env);
+  const client = new PatinaClient(agent ?? localAgent());
+  const { cluster = "" } = await client.request<{ cluster?: string }>("/livez");
+  learnApi(client.url, cluster); // Chooses the credential.
+  return client;
+}
+
+/** Throws `member-unknown`, and `bad-request` for a name that several regions have. */
+async function find(fleet: Fleet, worker: string, options: Flags) {
+  const path = `/v1/workers/${encodeURIComponent(worker)}`;
+  const answers = await askRegions<Partial<WorkerState> & { apps?: string[] }>(fleet, options, `${path}?apps=true`);
+  const all = answers.found.filter(({ answer }) => answer.worker !== undefined);
+  const [first] = all;
+  if (first !== undefined && all.length === 1)
+    return { ...first.answer, client: first.client, region: first.region, path };
+  if (first !== undefined) {
+    const regions = all.map(({ region }) => region).join(" and ");
+    throw new AppError("bad-request", `${regions} each have a worker ${worker}`, { hint: "Add --region." });
+  }
+  throw new AppError(
+    answers.isAnyMissing ? "region-unreachable" : "member-unknown",
+    `no region that answers has a worker ${worker}`,
+    {
+      hint: "`patina workers list` shows the names. Agents of earlier releases need an upgrade for this command.",
+    },
+  );
+}
+
+async function askRegions<T>(fleet: Fleet, { region: only }: Flags, path: string) {
+  const asked = (only === undefined ? Object.keys(fleet.regions) : [only]).map(async (region) => {
+    try {
+      const client = await findRegionAgent(fleet, region);
+      return { region, client, answer: await client.request<T>(path, { accept: [404] }) };
+    } catch (thrown) {
+      if (!isUnreachable(thrown)) throw thrown;
+      note(`missing ${region}: ${messageOf(thrown)}`);
+      return undefined;
+    }
+  });
+  const answers = await Promise.all(asked);
+  return { found: answers.filter((it) => it !== undefined), isAnyMissing: answers.includes(undefined) };
+}

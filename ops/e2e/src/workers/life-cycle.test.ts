@@ -1,0 +1,198 @@
+/** Drains, removals, registrars and renamed workers, as every interface of a secured fleet shows them. */
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { EXIT, must } from "@patina/base";
+import { Fleet, type Host, type Machine, Observer, outputOf, PATINA, startProgram, until } from "@patina/testkit";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+
+/** The lists must be right without the time that `--wait` leaves to caches. */
+const WAIT = ["--wait", "--grace", "0"];
+const SOON_MS = 40_000;
+let fleet: Fleet;
+
+beforeAll(async () => {
+  fleet = await Fleet.start({ hosts: { global: 1, iad: 3, fra: 1 }, machines: 8 });
+}, 90_000);
+
+afterAll(async () => fleet.stop());
+
+const patina = async (...args: string[]): Promise<string> => outputOf(fleet.patina(...args));
+const machinesOn = (...hosts: Host[]): Machine[] =>
+  fleet.machines.running().filter(({ worker }) => hosts.includes(worker));
+const observe = async (...apps: string[]): Promise<Observer> =>
+  Observer.start(fleet, { apps: ["web", ...apps], at: ({ isWanted }) => isWanted, everyMs: 1000 });
+
+/** Every list gets right, and lists no dead machine during the work. */
+async function staysRight(apps: string[], work: () => Promise<unknown> = async () => undefined): Promise<void> {
+  const observer = await observe(...apps);
+  await work();
+  await observer.untilRight();
+  expect(await observer.stop()).toMatchObject({ dead: 0 });
+}
+
+async function listed(app: string, at = "global-1"): Promise<string[]> {
+  const path = `/v1/apps/${app}/endpoints`;
+  const { endpoints = [] } = await fleet
+    .client(at)
+    .request<{ endpoints?: { id: string }[] }>(path, { accept: [404, 503] });
+  return endpoints.map(({ id }) => id);
+}
+
+/** The same finding is in `status`, in the page's data and in the metric of the alert. */
+async function expectProblem(host: Host, fault: string, text: string): Promise<void> {
+  const metric = `patina_findings{fault="${fault}",level="problem"} 1`;
+  await until(metric, async () => (await host.client.text("/metrics")).includes(metric), SOON_MS);
+  const { status, stdout } = await fleet.patina("status");
+  expect([status, stdout]).toEqual([EXIT.findings, expect.stringMatching(new RegExp(`problem .*${text}`))]);
+  const onPage = new RegExp(`${text}[^"]*","isProblem":true`);
+  await until("the page has it", async () => onPage.test(await fleet.client("global-1").text("/v1/overview")), SOON_MS);
+}
+
+async function untilGreen(): Promise<void> {
+  let said = "";
+  const isGreen = async (): Promise<boolean> => {
+    const { status, stdout } = await fleet.patina("status");
+    said = stdout;
+    return status === EXIT.ok;
+  };
+  await until(() => `status is green: ${said}`, isGreen, SOON_MS);
+}
+
+describe("a worker", { timeout: 150_000 }, () => {
+  test("that is drained is in no list, not even for its own app, also after restarts and a rollback", async () => {
+    const host = fleet.host("iad-2");
+    await fleet.machines.spread("lone", 1, [host]);
+    await until("the app is found", async () => (await listed("lone")).length === 1, SOON_MS);
+    await fleet.untilEqual("iad");
+    await patina("checkpoint", "create", "--region", "iad");
+    const before = new Date(fleet.nowMs()).toISOString();
+    const drained = machinesOn(host);
+    const { stderr } = await fleet.patina("workers", "drain", "iad-2", ...WAIT);
+    expect(stderr).toContain("1 app runs nowhere else: lone");
+    for (const at of ["global-1", "iad-1", "iad-2", "iad-3"]) expect(await listed("lone", at)).toEqual([]);
+    fleet.machines.die(drained);
+    expect(await patina("explain", "lone")).toMatch(/lone-\d+ +its worker is drained/);
+    expect(await patina("workers", "list")).toMatch(/iad +iad-2 +running +no: drained +3/);
+    // A host that boots ends only its own drain.
+    expect(await patina("workers", "resume", "--agent", `unix:${host.socket}`)).toContain(
+      "still gets no traffic: drained",
+    );
+    await staysRight(["lone"], async () => {
+      await host.restart();
+      await patina("region", "rollback", "iad", "--to", before);
+    });
+    await patina("workers", "resume", "iad-2");
+    fleet.machines.revive(drained);
+    await staysRight(["lone"]);
+  });
+
+  test("drains itself for a shutdown, with the rights of its local socket", async () => {
+    const host = fleet.host("iad-3");
+    const [self, drained] = [["--agent", `unix:${host.socket}`], machinesOn(host)];
+    await patina("workers", "drain", ...self, ...WAIT);
+    expect(await listed("web")).not.toContain(drained[0]?.id);
+    await fleet.powerOff(host);
+    await Promise.all([patina("workers", "resume", ...self), host.start()]);
+    fleet.machines.revive(drained);
+    await staysRight([]);
+  });
+
+  test("lists a registered machine only while its registrar runs, and writes nothing meanwhile", async () => {
+    const [host, dir] = [fleet.host("iad-1"), join(fleet.dir, "services")];
+    const machine = must((await fleet.machines.start([{ app: "web", worker: host, id: "iad-1/file/a" }]))[0], "one");
+    const [address, port] = machine.address.split(":");
+    mkdirSync(dir);
+    writeFileSync(
+      join(dir, "a.json"),
+      JSON.stringify({ service: { id: "a", name: "web", address, port: Number(port) } }),
+    );
+    const check = { tcp: `${host.ip}:1`, interval: "1s" };
+    writeFileSync(join(dir, "b.json"), JSON.stringify({ service: { id: "b", name: "web", port: 1, check } }));
+    const register = () => {
+      const started = startProgram(process.execPath, [
+        PATINA,
+        "register",
+        "--agent",
+        `unix:${host.socket}`,
+        "--services",
+        dir,
+      ]);
+      onTestFinished(async () => started.stop());
+      return started;
+    };
+    const first = register();
+    const isExplained = async (): Promise<boolean> =>
+      /file\/b.*ECONNREFUSED/.test(await host.client.text("/v1/explain/web"));
+    await until("the failed check is explained", isExplained, SOON_MS);
+    expect(await patina("explain", "web")).toMatch(/iad-1\/file\/b +.*ECONNREFUSED/);
+    const written = async (): Promise<unknown> =>
+      (await host.client.query("SELECT _patina_version FROM _patina_rows__patina_registrars")).rows;
+    const before = await written();
+    await staysRight([]);
+    expect(await written()).toEqual(before);
+
+    await first.stop();
+    fleet.machines.die([machine]);
+    await expectProblem(host, "silent-registrar", "no registrar vouches");
+    await staysRight([]);
+    const second = register();
+    fleet.machines.revive([machine]);
+    await until("the machine is back", async () => (await listed("web")).includes(machine.id), SOON_MS);
+    await second.stop();
+    await patina("register", "--agent", `unix:${host.socket}`, "--leave");
+    fleet.machines.die([machine]);
+  });
+
+  test("that is renamed leaves no machine behind under its former name", async () => {
+    const host = fleet.host("iad-3");
+    fleet.machines.die(machinesOn(host));
+    await host.restart({ worker: "third" });
+    await expectProblem(host, "renamed-worker", "patina workers remove iad-3");
+    await staysRight([]);
+    expect(await patina("workers", "remove", "iad-3")).toBe("iad-3 in iad is removed, with 2 rows\n");
+    await host.restart({ worker: "iad-3" });
+    await untilGreen();
+    const [again] = await fleet.machines.spread("web", 1, [host]);
+    await until("the name counts again", async () => (await listed("web")).includes(again?.id ?? ""), SOON_MS);
+  });
+
+  test("is removed only while it is down, and no restart brings its machines back", async () => {
+    const host = fleet.host("iad-2");
+    const removed = machinesOn(host);
+    expect(await fleet.patina("workers", "remove", "iad-2")).toMatchObject({ status: EXIT.usage });
+    expect(await fleet.patina("workers", "drain", "iad-9")).toMatchObject({ status: EXIT.absent });
+    fleet.machines.die(removed);
+    await host.stop();
+    await until("it is removed", async () => (await fleet.patina("workers", "remove", "iad-2")).status === 0, SOON_MS);
+    expect((await fleet.client("iad-1").query("SELECT id FROM machines WHERE worker = 'iad-2'")).rows).toEqual([]);
+    await untilGreen();
+    await staysRight([], async () => {
+      await Promise.all([fleet.host("iad-1").restart(), host.start()]);
+      await fleet.untilEqual("iad");
+      await fleet.machines.register(removed);
+    });
+    await expectProblem(host, "removed-worker", "this worker was removed");
+    await patina("workers", "resume", "iad-2");
+    fleet.machines.revive(removed);
+    await staysRight(["lone"]);
+  });
+});
+
+test("a region is drained only with --force while apps run nowhere else, and its workers then answer with other regions", async () => {
+  const refused = await fleet.patina("region", "drain", "iad");
+  expect([refused.status, refused.stderr]).toEqual([
+    EXIT.usage,
+    expect.stringContaining("1 app runs nowhere else: lone"),
+  ]);
+  expect(await listed("lone")).toHaveLength(1);
+  const drained = machinesOn(...fleet.hosts("iad"));
+  await patina("region", "drain", "iad", "--force", ...WAIT);
+  expect(await listed("lone")).toEqual([]);
+  fleet.machines.die(drained);
+  await staysRight(["lone"]);
+  const { endpoints } = await fleet.client("iad-1").request<{ endpoints: object[] }>("/v1/apps/web/placement");
+  expect(endpoints).toMatchObject([{ region: "fra" }, { region: "fra" }]);
+  await patina("region", "resume", "iad");
+  fleet.machines.revive(drained);
+  await staysRight(["lone"]);
+}, 150_000);

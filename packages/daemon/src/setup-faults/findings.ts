@@ -1,0 +1,42 @@
+/**
+ * Everything that an agent can find wrong while it stays ready. `patina status`, the web page and the alerts all take the severity from here.
+ *
+ *   problem   traffic or data is affected: `status` fails, the page is red, and an alert pages
+ *   warning   it will matter at the next restart or accident: the alert is a ticket
+ *   note      an operator's own doing, which is easy to forget: no alert
+ */
+export type Severity = "problem" | "warning" | "note";
+
+/** The names are labels of metrics, so they stay. */
+export const FINDINGS = {
+  "shared-address": "problem",
+  "silent-seeds": "warning",
+  "divided-region": "problem",
+  "separate-store": "problem",
+  "foreign-store": "problem",
+  "failing-checkpoints": "problem",
+  "unusable-api": "warning",
+  "unpublishable-apps": "problem",
+  "unfinished-moves": "problem",
+  "partial-catalog": "problem",
+  "quarantined-changes": "problem",
+  "quarantined-rows": "problem",
+  "salvaged-rows": "problem",
+  "rolled-back-rows": "note",
+  "unusable-authorities": "problem",
+  "unusable-switches": "problem",
+  "open-api": "warning",
+  "open-listener": "warning",
+  "schema-file": "warning",
+  "expiring-certificate": "problem",
+  "unreachable-routers": "problem",
+  "silent-registrar": "problem",
+  "registrar-problems": "warning",
+  "removed-worker": "problem",
+  "renamed-worker": "problem",
+  "unfinished-shutdown": "problem",
+  "abandoned-rows": "warning",
+  drained: "note",
+} as const satisfies Record<string, Severity>;
+
+export type SetupFault = keyof typeof FINDINGS;

@@ -1,0 +1,50 @@
+/** Which machines are the last resort, and which are in no list. */
+import { expect, test } from "vitest";
+import { defaultEndpointRules as rules, endpointsToUse, type RegionMachines, whyOut } from "./endpoint-list.js";
+import type { Out } from "./out.js";
+
+const row = { id: "w/file/a", worker: "w", state: "started", address: "10.0.0.1:80" };
+const region = (out: Out, isDown = false): RegionMachines => {
+  return { region: "iad", instances: [row], hosts: { worker: isDown ? { w: "dead" } : {} }, out };
+};
+const used = (...regions: RegionMachines[]): string[] =>
+  endpointsToUse(regions, rules).map(({ id, health }) => `${id} ${health}`);
+
+test.each(["removed", "drained", "shut-down", "evicted", "left", "renamed"] as const)(
+  "the only machine of an app is in no list if its worker is %s",
+  (bar) => expect(used(region({ workers: { w: bar } }, true))).toEqual([]),
+);
+
+test("a drained region has no endpoints, not even those without a worker", () => {
+  expect(used({ region: "iad", instances: [row, { address: "10.0.0.2" }], out: { drained: true } })).toEqual([]);
+});
+
+test("the machine of a silent worker or registrar is used only while none passes", () => {
+  const far = { region: "fra", instances: [{ id: "far", address: "10.0.0.2" }] };
+  for (const silent of [region({}, true), region({ registrars: ["w/file/"] })]) {
+    expect(used(silent)).toEqual(["w/file/a critical"]);
+    expect(used(silent, far)).toEqual(["far passing"]);
+    expect(used(silent, { ...far, out: { drained: true } })).toEqual(["w/file/a critical"]);
+  }
+});
+
+test("a silent registrar concerns only its own rows", () => {
+  expect(used(region({ registrars: ["w/docker/", "v/file/"] }))).toEqual(["w/file/a passing"]);
+});
+
+test("each machine that does not pass has a reason", () => {
+  const stopped = { ...row, state: "stopped" };
+  expect([
+    whyOut(region({}), row, rules),
+    whyOut(region({ workers: { w: "drained" } }, true), row, rules),
+    whyOut(region({}), stopped, rules),
+    whyOut(region({ checks: { [row.id]: "GET /health: 503" } }), stopped, rules),
+    whyOut(region({}), { ...row, address: "" }, rules),
+  ]).toEqual([
+    undefined,
+    "its worker is drained",
+    "its state is stopped",
+    "GET /health: 503",
+    "its address is empty or invalid",
+  ]);
+});

@@ -1,0 +1,55 @@
+/** Why a machine gets no traffic although its row says that it is started, and why a registrar has stopped one. */
+
+/** Facts about a worker. Its machines are in no list, not even as the last resort. */
+export type Bar = "removed" | "drained" | "shut-down" | "evicted" | "left" | "renamed";
+
+/** What a region says about the machines of one answer. Missing while all is well, and from agents of an earlier release. */
+export interface Out {
+  /** The whole region is drained. */
+  readonly drained?: true;
+  readonly workers?: Readonly<Record<string, Bar>>;
+  /** Registrars that have fallen silent, as the beginnings of their rows' ids: `WORKER/SOURCE/`. */
+  readonly registrars?: readonly string[];
+  /** By id, the failed check for which a registrar has stopped a machine. */
+  readonly checks?: Readonly<Record<string, string>>;
+}
+
+export type Reason = Bar | "region-drained" | "worker-down" | "registrar-down";
+
+export const REASON_TEXTS: Readonly<Record<Reason, string>> = {
+  "region-drained": "its region is drained",
+  removed: "its worker was removed",
+  drained: "its worker is drained",
+  "shut-down": "its worker has shut down",
+  evicted: "its worker's agent was evicted",
+  left: "its worker's agent has been stopped for over a minute",
+  renamed: "its worker has another name now",
+  "worker-down": "its worker's agent does not answer",
+  "registrar-down": "its registrar does not run",
+};
+
+export interface MachineOnWorker {
+  readonly id: string;
+  readonly worker: string | undefined;
+  readonly isWorkerDown: boolean;
+}
+
+/** Undefined for a machine that its worker and its registrar vouch for. */
+export function reasonOf({ id, worker, isWorkerDown }: MachineOnWorker, out: Out | undefined): Reason | undefined {
+  if (worker !== undefined && out?.workers !== undefined && Object.hasOwn(out.workers, worker))
+    return out.workers[worker];
+  if (out?.drained === true) return "region-drained";
+  if (isWorkerDown) return "worker-down";
+  const isSilent = (prefix: string): boolean => id.startsWith(prefix) && prefix.startsWith(`${worker}/`);
+  return out?.registrars?.some(isSilent) === true ? "registrar-down" : undefined;
+}
+
+/** Silence is no proof that a machine has ended, so such a machine is still better than an empty list. */
+export function isLastResort(reason: Reason | undefined): boolean {
+  return reason === "worker-down" || reason === "registrar-down";
+}
+
+/** The output of the check for which a registrar has stopped this machine. */
+export function failedCheck(id: string, out: Out | undefined): string | undefined {
+  return out?.checks !== undefined && Object.hasOwn(out.checks, id) ? out.checks[id] : undefined;
+}

@@ -1,0 +1,63 @@
+/** Drains and removals, in a replicated table: any agent takes an order, also for a worker that is down. */
+import { must, type RowWrite } from "@patina/base";
+import type { Order, OrderKind, Orders } from "@patina/endpoints";
+import type { Database, PreparedStatement } from "@patina/sqlite";
+import { rowsTable } from "./layout.js";
+import { parseSchema, type TableSchema } from "./schema.js";
+
+/**
+ * Only the engine writes these rows. A lifted order keeps its row, and `at` makes each write differ from the last. So an agent can also lift
+ * an order that it has not received yet.
+ */
+export const ORDERS_TABLE: TableSchema = must(
+  parseSchema(
+    `CREATE TABLE _patina_orders (
+      worker TEXT NOT NULL,
+      kind TEXT NOT NULL,
+      active INTEGER NOT NULL DEFAULT 0,
+      detail TEXT NOT NULL DEFAULT '',
+      at INTEGER NOT NULL DEFAULT 0,
+      PRIMARY KEY (worker, kind))`,
+    true,
+  ).tables[0],
+  "a table",
+);
+
+/** Where the rows are written, and where they are read. */
+export const ORDERS = { table: ORDERS_TABLE.name, rows: rowsTable(ORDERS_TABLE.name) } as const;
+
+export class WorkerOrders {
+  readonly #read: PreparedStatement;
+  #byWorker: ReadonlyMap<string, Orders> = new Map();
+
+  constructor(db: Database) {
+    const sql = `SELECT worker, kind, detail, at FROM ${ORDERS.rows} WHERE active <> 0`;
+    this.#read = db.prepare(sql).raw();
+    this.reload();
+  }
+
+  /** Call it after rows of the table have changed. */
+  reload(): void {
+    const byWorker = new Map<string, Partial<Record<OrderKind, Order>>>();
+    for (const [worker, kind, detail, at] of this.#read.all() as [string, OrderKind, string, number][])
+      byWorker.set(worker, { ...byWorker.get(worker), [kind]: { detail, atMs: Number(at) } });
+    this.#byWorker = byWorker;
+  }
+
+  /** The orders in force, by worker. */
+  all(): ReadonlyMap<string, Orders> {
+    return this.#byWorker;
+  }
+
+  of(worker: string): Orders {
+    return this.#byWorker.get(worker) ?? {};
+  }
+
+  ordering(worker: string, kind: OrderKind, atMs: number, detail = ""): RowWrite {
+    return { table: ORDERS.table, values: { worker, kind, active: 1n, detail, at: BigInt(Math.floor(atMs)) } };
+  }
+
+  lifting(worker: string, kind: OrderKind, atMs: number): RowWrite {
+    return { table: ORDERS.table, values: { worker, kind, active: 0n, detail: "", at: BigInt(Math.floor(atMs)) } };
+  }
+}

@@ -1,0 +1,130 @@
+/** Tells answers which machines nothing vouches for: those of workers that are down or drained, and of registrars that are silent. */
+import type { Daemon } from "@patina/daemon";
+import {
+  type Bar,
+  type DownWorkers,
+  type MachineRow,
+  orderedBar,
+  type Out,
+  type RegistrarReport,
+  WHOLE_REGION,
+} from "@patina/endpoints";
+import { ORDERS } from "@patina/store";
+import type { Workers } from "./workers.js";
+
+export interface Vouched {
+  readonly hosts: DownWorkers;
+  readonly out?: Out;
+}
+
+interface Registered {
+  /** The beginnings of the ids of silent registrars' rows. */
+  readonly silent: readonly string[];
+  readonly failing: ReadonlyMap<string, string>;
+}
+
+/** Rows may name any number of workers. Beyond this, their registrars are read again. */
+const WORKERS_KEPT_MAX = 20_000;
+
+export class Vouching {
+  readonly #store: Daemon["store"];
+  readonly #workers: Pick<Workers, "down" | "nodesOf" | "onChanged">;
+  /** By worker, for those that an answer has named. */
+  readonly #registered = new Map<string, Registered>();
+  readonly #listeners = new Set<(workers: readonly string[] | undefined) => void>();
+
+  constructor(daemon: Pick<Daemon, "store" | "onEvent">, workers: Pick<Workers, "down" | "nodesOf" | "onChanged">) {
+    this.#store = daemon.store;
+    this.#workers = workers;
+    workers.onChanged((changed) => this.#tell(changed));
+    daemon.onEvent((event) => {
+      if (event.kind !== "changed") return;
+      const rows = event.rows.filter(({ table }) => table === ORDERS.table || table === this.#store.registrars.table);
+      const changed = [...new Set(rows.map(({ key }) => String(key[0])))];
+      for (const worker of changed) this.#registered.delete(worker);
+      if (changed.length > 0) this.#tell(changed.includes(WHOLE_REGION) ? undefined : changed);
+    });
+  }
+
+  /** The listener is called with the workers whose machines may have changed their health, or with undefined for all. */
+  onChanged(listener: (workers: readonly string[] | undefined) => void): void {
+    this.#listeners.add(listener);
+  }
+
+  get isRegionDrained(): boolean {
+    return this.#store.orders.of(WHOLE_REGION).drain !== undefined;
+  }
+
+  /** What an operator or the host itself has ordered. */
+  orderFor(worker: string): Bar | undefined {
+    return orderedBar(this.#store.orders.of(worker), this.#workers.nodesOf(worker));
+  }
+
+  barOf(worker: string): Bar | undefined {
+    return this.orderFor(worker) ?? this.#workers.down.get(worker)?.bar;
+  }
+
+  /** `columns` name the machines' workers. */
+  about(machines: readonly MachineRow[], columns: readonly string[]): Vouched {
+    const drained = this.isRegionDrained;
+    const namesIn = (column: string): string[] => [
+      ...new Set(machines.flatMap((row) => (typeof row[column] === "string" && row[column] !== "" ? row[column] : []))),
+    ];
+    const names = new Map(columns.map((column) => [column, namesIn(column)]));
+    const all = [...new Set([...names.values()].flat())];
+    const bars = new Map(entriesOf(all, (worker) => this.barOf(worker)));
+    // Readers of earlier releases know only `hosts`, so a drained worker is down for them.
+    const stateOf = (worker: string): "dead" | "left" | undefined =>
+      this.#workers.down.get(worker)?.state ?? (drained || bars.has(worker) ? "left" : undefined);
+    const hosts = Object.fromEntries(
+      [...names].map(([column, workers]) => [column, Object.fromEntries(entriesOf(workers, stateOf))]),
+    );
+    const out = {
+      ...(drained && { drained }),
+      ...(bars.size > 0 && { workers: Object.fromEntries(bars) }),
+      ...this.#ofRegistrars(machines, all),
+    };
+    return Object.keys(out).length === 0 ? { hosts } : { hosts, out };
+  }
+
+  #ofRegistrars(machines: readonly MachineRow[], workers: readonly string[]): Pick<Out, "registrars" | "checks"> {
+    const registered = workers.map((worker) => this.#registeredAt(worker));
+    const [silent, failing] = [registered.flatMap((it) => it.silent), registered.flatMap((it) => [...it.failing])];
+    if (silent.length + failing.length === 0) return {};
+    const ids = new Set(machines.map(({ id }) => String(id)));
+    const registrars = silent.filter((prefix) => [...ids].some((id) => id.startsWith(prefix)));
+    const checks = failing.filter(([id]) => ids.has(id));
+    return {
+      ...(registrars.length > 0 && { registrars }),
+      ...(checks.length > 0 && { checks: Object.fromEntries(checks) }),
+    };
+  }
+
+  #registeredAt(worker: string): Registered {
+    const known = this.#registered.get(worker);
+    if (known !== undefined) return known;
+    const states = this.#store.registrars.of(worker);
+    const registered = {
+      silent: states.flatMap(({ source, isLapsed }) => (isLapsed ? `${worker}/${source}/` : [])),
+      failing: new Map(states.flatMap(({ report }) => Object.entries(reportIn(report).failing))),
+    };
+    if (this.#registered.size >= WORKERS_KEPT_MAX) this.#registered.clear();
+    this.#registered.set(worker, registered);
+    return registered;
+  }
+
+  #tell(workers: readonly string[] | undefined): void {
+    for (const listener of this.#listeners) listener(workers);
+  }
+}
+
+export function reportIn(text: string): RegistrarReport {
+  return { failing: {}, problems: [], ...(JSON.parse(text || "{}") as Partial<RegistrarReport>) };
+}
+
+function entriesOf<T>(keys: readonly string[], valueOf: (key: string) => T | undefined): (readonly [string, T])[] {
+  return keys.flatMap((key) => {
+    const value = valueOf(key);
+    return value === undefined ? [] : [[key, value] as const];
+  });
+}

@@ -1,0 +1,84 @@
+/** Waits until a drain has reached the other agents of this region, and the lists of all routers. */
+import { setTimeout as delay } from "node:timers/promises";
+import { PatinaClient } from "@patina/api";
+import { asAppError } from "@patina/base";
+import type { Daemon } from "@patina/daemon";
+import { type Endpoint, WHOLE_REGION } from "@patina/endpoints";
+import { monotonicMs } from "@patina/system";
+
+export interface DrainProgress {
+  /** Agents that still list machines. */
+  readonly listing: readonly string[];
+  /** Agents that cannot be asked, each with the reason. */
+  readonly unasked: readonly string[];
+}
+
+export interface DrainWait {
+  readonly daemon: Daemon;
+  readonly routers: readonly string[];
+  /** A name, or `WHOLE_REGION`. */
+  readonly worker: string;
+  readonly apps: readonly string[];
+  readonly withinMs: number;
+  readonly signal: AbortSignal;
+}
+
+const TIMEOUT_MS = 3000;
+const LOOK_EVERY_MS = 100;
+/** Routers are asked for so many apps. One link carries the changes of all apps, so the others arrive with them. */
+const APPS_MAX = 200;
+const AT_ONCE_MAX = 32;
+
+interface Question {
+  readonly api: string;
+  readonly isListing: (client: PatinaClient) => Promise<boolean>;
+}
+
+export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
+  const deadlineMs = monotonicMs() + wait.withinMs;
+  const unasked = new Map<string, string>();
+  let open = [...ofMembers(wait), ...ofRouters(wait)];
+  const isOpen = async ({ api, isListing }: Question): Promise<boolean> => {
+    if (unasked.has(api)) return false;
+    if (monotonicMs() > deadlineMs) return true;
+    return isListing(new PatinaClient(api, { timeoutMs: TIMEOUT_MS })).catch((thrown: unknown) => {
+      unasked.set(api, asAppError(thrown).message);
+      return false;
+    });
+  };
+  for (;;) {
+    const still: Question[] = [];
+    for (let at = 0; at < open.length; at += AT_ONCE_MAX) {
+      const some = open.slice(at, at + AT_ONCE_MAX);
+      const answers = await Promise.all(some.map(isOpen));
+      still.push(...some.filter((_, i) => answers[i]));
+    }
+    open = still;
+    if (open.length === 0 || monotonicMs() > deadlineMs || wait.signal.aborted) break;
+    await delay(LOOK_EVERY_MS);
+  }
+  return { listing: [...new Set(open.map(({ api }) => api))], unasked: [...unasked.values()] };
+}
+
+/** An agent's own lists follow its database at once, so its copy of the order is enough. */
+function ofMembers({ daemon, worker }: DrainWait): Question[] {
+  const path = worker === WHOLE_REGION ? "/v1/region" : `/v1/workers/${encodeURIComponent(worker)}`;
+  const isListing = async (client: PatinaClient): Promise<boolean> =>
+    (await client.request<{ drained?: boolean }>(path, { accept: [404] })).drained !== true;
+  const running = daemon.members().filter(({ state }) => state === "alive" || state === "suspect");
+  return running.map(({ meta }) => ({ api: meta.api, isListing }));
+}
+
+function ofRouters({ daemon, routers, worker, apps }: DrainWait): Question[] {
+  const region = daemon.store.cluster.name;
+  const isDrained = (it: Endpoint): boolean =>
+    it.region === region && (worker === WHOLE_REGION || it.worker === worker);
+  return apps.slice(0, APPS_MAX).flatMap((app) => {
+    const path = `/v1/apps/${encodeURIComponent(app)}/endpoints`;
+    const isListing = async (client: PatinaClient): Promise<boolean> => {
+      const { endpoints = [] } = await client.request<{ endpoints?: Endpoint[] }>(path, { accept: [400, 404, 503] });
+      return endpoints.some(isDrained);
+    };
+    return routers.map((api) => ({ api, isListing }));
+  });
+}

@@ -1,0 +1,94 @@
+/** What can be wrong with workers and registrars, for `patina status`, the page and the alerts. */
+import type { Daemon } from "@patina/daemon";
+import { monotonicMs, systemNow } from "@patina/system";
+import type { LifeCycle } from "./life-cycle.js";
+import { reportIn, type Vouching } from "../machines/vouching.js";
+import { withMachines } from "./worker-rows.js";
+import type { Workers } from "../machines/workers.js";
+
+const NAMED_MAX = 5;
+/** A host has gone down after this time, or has booted and resumed. */
+const SHUTDOWN_MS_MAX = 180_000;
+/** A table without an index on its worker column is read whole. */
+const READ_EVERY_MS = 30_000;
+
+export function watchWorkers(daemon: Daemon, workers: Workers, vouching: Vouching, lifeCycle: LifeCycle): void {
+  const { store, nodeId } = daemon;
+  const { worker: self } = store.owners.self;
+  const startedMs = systemNow().wallMs;
+  const region = store.cluster.name;
+  const [renamed, abandoned] = [new WithMachines(daemon, vouching), new WithMachines(daemon, vouching)];
+  daemon.watchFault("silent-registrar", () => silentRegistrars(daemon));
+  daemon.watchFault("registrar-problems", () => {
+    const problems = store.registrars.of(self).flatMap((it) => (it.isLapsed ? [] : reportIn(it.report).problems));
+    return problems.length === 0 ? undefined : `its registrar reports: ${named([...new Set(problems)], "; ")}`;
+  });
+  daemon.watchFault("removed-worker", () =>
+    vouching.orderFor(self) === "removed"
+      ? `this worker was removed, so its machines get no traffic. Stop the host, or take it back: patina workers resume ${self}`
+      : undefined,
+  );
+  daemon.watchFault("renamed-worker", () => {
+    const former = store.workers.formerNames().flatMap(({ node, worker }) => (node === nodeId ? worker : []));
+    const [name] = renamed.among(former.filter((worker) => workers.down.has(worker)));
+    return name === undefined
+      ? undefined
+      : `machines still have this worker's former name, and get no traffic. Register them again, then: patina workers remove ${name}`;
+  });
+  daemon.watchFault("abandoned-rows", () => {
+    if (!lifeCycle.isInCharge) return undefined;
+    const isGone = (worker: string): boolean => ["evicted", "removed"].includes(vouching.barOf(worker) ?? "");
+    const names = abandoned.among([...workers.down.keys()].filter(isGone));
+    return names.length === 0
+      ? undefined
+      : `workers that are gone still have rows, which get no traffic: ${named(names, ", ")}. Delete them with \`patina workers remove NAME\``;
+  });
+  daemon.watchFault("unfinished-shutdown", () => {
+    const sinceMs = Math.max(startedMs, store.orders.of(self).shutdown?.atMs ?? Infinity);
+    return systemNow().wallMs - sinceMs < SHUTDOWN_MS_MAX
+      ? undefined
+      : `this worker drained itself for a shutdown, and still runs without traffic: patina workers resume ${self}`;
+  });
+  daemon.watchFault("drained", () => {
+    if (vouching.orderFor(self) === "drained")
+      return `this worker is drained. To give it traffic again: patina workers resume ${self}`;
+    return vouching.isRegionDrained && lifeCycle.isInCharge
+      ? `this region is drained. To give it traffic again: patina region resume ${region}`
+      : undefined;
+  });
+}
+
+function silentRegistrars({ store }: Daemon): string | undefined {
+  const { worker } = store.owners.self;
+  const silent = store.registrars
+    .of(worker)
+    .filter(({ source, isLapsed }) => isLapsed && withMachines(store, [worker], `${worker}/${source}/`).length > 0);
+  if (silent.length === 0) return undefined;
+  const sources = silent.map(({ source }) => source).join(" and ");
+  return `no registrar vouches for this worker's ${sources} machines, so they do not pass. Start \`patina register\` and read its log, or delete its rows with \`patina register --leave\``;
+}
+
+function named(names: readonly string[], separator: string): string {
+  const more = names.length - NAMED_MAX;
+  return names.slice(0, NAMED_MAX).join(separator) + (more > 0 ? `, and ${more} more` : "");
+}
+
+/** Finds out which workers have machines: when the workers or their orders change, and otherwise now and then. */
+class WithMachines {
+  readonly #store: Daemon["store"];
+  #last: { readonly key: string; readonly atMs: number; readonly found: readonly string[] } | undefined;
+
+  constructor({ store }: Daemon, vouching: Vouching) {
+    this.#store = store;
+    vouching.onChanged((changed) => {
+      if (this.#last?.found.some((worker) => changed?.includes(worker)) === true) this.#last = undefined;
+    });
+  }
+
+  among(workers: readonly string[]): readonly string[] {
+    const [key, nowMs] = [JSON.stringify(workers), monotonicMs()];
+    if (this.#last?.key !== key || nowMs - this.#last.atMs >= READ_EVERY_MS)
+      this.#last = { key, atMs: nowMs, found: withMachines(this.#store, workers) };
+    return this.#last.found;
+  }
+}

@@ -1,11 +1,10 @@
 /** `patina register`: keeps rows for this worker's containers and services, until it is stopped. */
-import { existsSync, readdirSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { parseAddress } from "@patina/endpoints";
-import { hasLocalFleet, learnApi, readFleet, useCaller } from "@patina/fleet";
-import { USUAL } from "@patina/provisioning";
+import { learnApi, useCaller } from "@patina/fleet";
 import {
   ConsulAgent,
   consulListener,
@@ -20,6 +19,7 @@ import {
 } from "@patina/registrar";
 import { type Command, Option } from "commander";
 import { configDir } from "../contexts/contexts.js";
+import { localAgent } from "../contexts/local-agent.js";
 import { note } from "../output.js";
 
 interface RegisterFlags {
@@ -122,17 +122,4 @@ async function identify(
   const host = parseAddress(text)?.host;
   if (host === undefined) throw new AppError("bad-request", `--address ${text}: must be a name or an address`);
   return { region, worker, host };
-}
-
-/** Never that of a context, which may be another worker's. */
-function localAgent(): string {
-  const sockets = (existsSync(USUAL.data) ? readdirSync(USUAL.data) : [])
-    .map((name) => join(USUAL.data, name, "api.sock"))
-    .filter((path) => existsSync(path));
-  if (sockets.length === 1) return `unix:${sockets[0]}`;
-  const api = hasLocalFleet() ? Object.values(readFleet().regions)[0]?.[0]?.api : undefined;
-  if (api !== undefined) return api;
-  throw new AppError("fleet-unknown", "cannot tell which agent is this worker's", {
-    hint: "Run this as root, or name it: --agent URL.",
-  });
 }

@@ -1,4 +1,4 @@
-/** Finds the agent of the worker that a command runs on. */
+/** Finds the agent of the worker on which a command runs. */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { AppError } from "@patina/base";

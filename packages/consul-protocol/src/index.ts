@@ -2,5 +2,14 @@
 export { consulApp, ConsulError, empty, json, jsonText, route, USUAL_HEADERS } from "./http.js";
 export { addIdentityRoutes, type Self } from "./identity-routes.js";
 export { RELAY_PATH, relayed, type RelayedAnswer } from "./relay.js";
-export { type Check, CHECK_STATUSES, type CheckStatus, parseService, plainKeys, type Service } from "./service.js";
+export {
+  type Check,
+  CHECK_STATUSES,
+  type CheckStatus,
+  completeCheck,
+  readSeparateCheck,
+  type SeparateCheck,
+} from "./check.js";
+export { type Dialect, isRecord, plainKey, plainKeys } from "./fields.js";
+export { readService, type Service } from "./service.js";
 export { checkOf, INDEXES, nodeId, registered, tagged } from "./shapes.js";

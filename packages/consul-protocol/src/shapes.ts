@@ -1,7 +1,8 @@
 /** Nodes, services and checks in Consul's shapes. Clients crash on a missing field, so all are there. */
 import { hash32 } from "@patina/base";
 import { isIpv4, isIpv6 } from "@patina/endpoints";
-import type { CheckStatus, Service } from "./service.js";
+import type { CheckStatus } from "./check.js";
+import type { Service } from "./service.js";
 
 /** A blocking query replaces the 0 by the index of the answer. */
 export const INDEXES = { CreateIndex: 1, ModifyIndex: 0 } as const;

@@ -1,7 +1,9 @@
-/** Keeps a worker's rows equal to its containers and services, and runs their health checks. */
-export { consulListener, ownAgent } from "./catalog-relay.js";
-export { ConsulAgent } from "./consul-agent.js";
-export { Docker } from "./docker.js";
-export { OwnRows, type SourceName, SOURCES } from "./own-rows.js";
-export { Registrar, type Source } from "./registrar.js";
-export { ServiceFiles } from "./service-files.js";
+/**
+ * Keeps a worker's rows equal to its containers and services, runs their health checks, and vouches for the rows at the worker's agent.
+ *
+ *   containers/   Docker and Podman
+ *   files/        a directory of service files
+ *   consul/       services that register themselves
+ *   checks/       the health checks of all three
+ */
+export { keepRegistered, leave, type Worker } from "./registering.js";

@@ -1,11 +1,11 @@
 /** The rows that one source of one worker has registered. Their ids begin with `WORKER/SOURCE/`, and no other row is touched. */
 import type { PatinaClient } from "@patina/api/client";
 import { asAppError, ERRORS } from "@patina/base";
-
-export const SOURCES = ["docker", "file", "consul"] as const;
-export type SourceName = (typeof SOURCES)[number];
+import type { SourceName } from "./listing.js";
 
 export type Row = Readonly<Record<"app" | "state" | "address" | "tags" | "meta", string>>;
+/** By the id without its prefix. */
+export type StoredRows = ReadonlyMap<string, Readonly<Record<string, unknown>>>;
 
 /** Regions of the first release lack these columns. */
 const OPTIONAL = ["tags", "meta"];
@@ -21,8 +21,11 @@ export class OwnRows {
     this.#prefix = `${worker}/${source}/`;
   }
 
-  /** By the id without its prefix. */
-  async read(): Promise<{ columns: string[]; rows: Map<string, Record<string, unknown>> }> {
+  idOf(service: string): string {
+    return this.#prefix + service;
+  }
+
+  async read(): Promise<{ columns: string[]; rows: StoredRows }> {
     const sql = "SELECT * FROM machines WHERE worker = ? AND instr(id, ?) = 1";
     const { columns, rows } = await this.#client.query([sql, [this.#worker, this.#prefix]]);
     const objects = rows.map((cells) => Object.fromEntries(columns.map((name, at) => [name, cells[at]])));
@@ -30,10 +33,10 @@ export class OwnRows {
   }
 
   /**
-   * Writes what differs, and deletes the other rows if the list `isWhole`. A refused row holds up no other: it is returned as a problem.
+   * Writes what differs, and deletes the other rows. A refused row holds up no other: it is returned as a problem.
    * Throws if the agent is unavailable.
    */
-  async write(wanted: ReadonlyMap<string, Row>, isWhole: boolean, say: (text: string) => void): Promise<string[]> {
+  async write(wanted: ReadonlyMap<string, Row>, say: (text: string) => void): Promise<string[]> {
     const { columns, rows } = await this.read();
     const problems: string[] = [];
     const run = async (id: string, done: string, sql: string, values: readonly string[] = []): Promise<void> => {
@@ -61,7 +64,7 @@ export class OwnRows {
         cells.map(([, value]) => value),
       );
     }
-    for (const id of isWhole ? rows.keys() : [])
+    for (const id of rows.keys())
       if (!wanted.has(id)) await run(id, "removed", "DELETE FROM machines WHERE id = ? AND worker = ?");
     return problems;
   }

@@ -1,39 +1,28 @@
-/** Keeps the rows of one source equal to its services and their health. While the source or the agent is down, the rows stay. */
+/**
+ * Keeps the rows of one source equal to its services and their health, and vouches for them. While the source or the agent is down, the
+ * rows stay, and nothing vouches for them.
+ */
 import { setTimeout as delay } from "node:timers/promises";
-import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "@patina/base";
-import type { Service } from "@patina/consul-protocol";
 import { formatAddress } from "@patina/endpoints";
-import type { OwnRows, Row } from "./own-rows.js";
-import { RunningCheck } from "./running-check.js";
-
-export interface Found extends Service {
-  /** What the source itself knows. A failing check turns `started` into `stopped`. */
-  readonly state?: "created" | "started" | "stopped";
-  /** The reason why it is to get no traffic for now. Its checks run on. */
-  readonly maintenance?: string | undefined;
-  /** Nothing outside its worker can connect to it. */
-  readonly isUnreachable?: boolean;
-}
-
-export interface Listing {
-  readonly services: readonly Found[];
-  readonly problems: readonly string[];
-  /** False if services may be missing from the list. Then no row is deleted. */
-  readonly isWhole: boolean;
-}
-
-export interface Source {
-  list(): Promise<Listing>;
-  /** A service has failed a check for too long. */
-  giveUp?(id: string): void;
-}
+import { countsFor, type Health, type Watched } from "./checks/health.js";
+import { type Lease, shortLine, statementOf } from "./lease.js";
+import { type Found, type Listing, type Source, type SourceName, WHOLE_WORKER } from "./listing.js";
+import type { OwnRows, Row, StoredRows } from "./own-rows.js";
+import { serviceOfRow } from "./unlisted-row.js";
+import { type Reason, reasonText, steadyReason, type Verdict, verdictOn } from "./verdict.js";
 
 export interface RegistrarOptions {
+  readonly name: SourceName;
   readonly source: Source;
   readonly rows: OwnRows;
+  /** The rows at the start. */
+  readonly earlier: StoredRows;
+  readonly health: Health;
+  readonly lease: Lease;
   /** The worker's address. */
   readonly host: string;
+  readonly isOnlyPassing: boolean;
   readonly say: (text: string) => void;
 }
 
@@ -44,91 +33,97 @@ const RETRY_AFTER_MS = 1000;
 
 export class Registrar {
   readonly #options: RegistrarOptions;
-  readonly #running = new Map<string, { readonly service: Found; readonly checks: readonly RunningCheck[] }>();
-  /** Services whose rows said `started` at the start. Their checks begin as passing, so that a restart takes nothing down. */
-  readonly #wereStarted: Set<string>;
+  /** The earlier rows that the source has neither listed nor disowned yet. */
+  readonly #unlisted: Set<string>;
+  #reasons = new Map<string, Reason>();
+  #hasListed = false;
   #woken = new AbortController();
 
-  private constructor(options: RegistrarOptions, wereStarted: Set<string>) {
+  constructor(options: RegistrarOptions) {
     this.#options = options;
-    this.#wereStarted = wereStarted;
-  }
-
-  static async open(options: RegistrarOptions): Promise<Registrar> {
-    const { rows } = await options.rows.read();
-    return new Registrar(options, new Set([...rows].filter(([, { state }]) => state === "started").map(([id]) => id)));
+    this.#unlisted = new Set(options.earlier.keys());
+    options.health.onChanged(this.wake);
   }
 
   readonly wake = (): void => this.#woken.abort();
 
-  checks(): { readonly service: string; readonly running: RunningCheck }[] {
-    return [...this.#running].flatMap(([service, { checks }]) => checks.map((running) => ({ service, running })));
-  }
-
-  /** Starts and stops checks. A service that changes keeps the results of its checks while its address stays. */
-  follow(services: readonly Found[]): void {
-    const before = new Map(this.#running);
-    this.#running.clear();
-    for (const service of services) {
-      const { id, host, port, state = "started" } = service;
-      const known = before.get(id);
-      if (known !== undefined && isDeepStrictEqual(known.service, service)) {
-        before.delete(id);
-        this.#running.set(id, known);
-        continue;
-      }
-      const earlier = known?.service.host === host && known.service.port === port ? known.checks : [];
-      const wasStarted = this.#wereStarted.delete(id);
-      const events = { onChanged: this.wake, onGivenUp: () => this.#options.source.giveUp?.(id) };
-      const checks = (state === "started" ? service.checks : []).map((check) => {
-        const first =
-          earlier.find((it) => it.check.id === check.id)?.status ??
-          (wasStarted ? "passing" : (check.initial ?? "critical"));
-        return new RunningCheck(check, { host: host || this.#options.host, port }, first, events);
-      });
-      this.#running.set(id, { service, checks });
-    }
-    for (const { checks } of before.values()) for (const check of checks) check.stop();
-  }
-
   async run(stop: AbortSignal): Promise<void> {
-    const { source, rows, say } = this.#options;
+    const { lease, name, say } = this.#options;
     stop.addEventListener("abort", this.wake);
+    let failed: string | undefined;
+    const renewing = lease.run(stop, (failure) => {
+      if (failure !== undefined && failure !== failed) say(`cannot vouch for the rows of ${name}: ${failure}`);
+      if (failure !== undefined) this.wake(); // An agent that was away may come back with other rows.
+      failed = failure;
+    });
     for (let said = new Set<string>(); !stop.aborted; await delay(GATHER_MS)) {
       const { signal } = (this.#woken = new AbortController());
       let [problems, pauseMs] = [new Set<string>(), FULL_PASS_EVERY_MS];
       try {
-        const listing = await source.list();
-        this.follow(listing.services);
-        problems = new Set([...listing.problems, ...(await rows.write(this.#wanted(), listing.isWhole, say))]);
+        problems = new Set(await this.#pass(stop));
       } catch (thrown) {
-        [problems, pauseMs] = [new Set([`the rows stay as they are: ${messageOf(thrown)}`]), RETRY_AFTER_MS];
+        lease.vouch(undefined);
+        const problem = `the rows stay as they are, and nothing vouches for them: ${messageOf(thrown)}`;
+        [problems, pauseMs] = [new Set([problem]), RETRY_AFTER_MS];
       }
       for (const problem of problems) if (!said.has(problem)) say(problem);
       said = problems;
       await delay(pauseMs, undefined, { signal }).catch(() => undefined); // Something has changed.
     }
-    this.follow([]);
+    await renewing;
   }
 
-  #wanted(): Map<string, Row> {
-    const json = (value: object): string => (Object.keys(value).length === 0 ? "" : JSON.stringify(value));
-    return new Map(
-      [...this.#running].map(([id, { service, checks }]) => {
-        const { app, host, port, tags, meta, isUnreachable = false } = service;
-        const isOut = service.maintenance !== undefined || checks.some(({ status }) => status === "critical");
-        const state = isOut ? "stopped" : (service.state ?? "started");
-        return [
-          id,
-          {
-            app,
-            state,
-            address: isUnreachable ? "" : formatAddress(host || this.#options.host, port),
-            tags: json(tags),
-            meta: json(meta),
-          },
-        ];
-      }),
+  /** Returns the problems. */
+  async #pass(stop: AbortSignal): Promise<string[]> {
+    const { name, source, rows, health, lease, say } = this.#options;
+    const listing = this.#withUnlisted(await source.list());
+    health.follow(name, listing);
+    if (!this.#hasListed) await health.untilFirstResults(name, stop);
+    this.#hasListed = true;
+    if (stop.aborted) return [];
+    const checks = health.checks();
+    const judged = health.services(name).map((service) => ({ service, ...this.#judge(service, checks) }));
+    const wanted = new Map(judged.map(({ service, state }) => [service.id, this.#rowOf(service, state)]));
+    const warnings = judged.flatMap(({ service, warning }) =>
+      warning ? [`${rows.idOf(service.id)}: ${warning}`] : [],
     );
+    const problems = [...listing.problems, ...warnings, ...(await rows.write(wanted, say))];
+    const before = this.#reasons;
+    this.#reasons = new Map();
+    for (const { service, reason } of judged) {
+      const id = rows.idOf(service.id);
+      if (reason === undefined) continue;
+      this.#reasons.set(id, steadyReason(before.get(id), reason));
+      if (before.get(id)?.cause !== reason.cause) say(`${id}: ${shortLine(reasonText(reason))}`);
+    }
+    lease.vouch(statementOf(new Map([...this.#reasons].map(([id, reason]) => [id, reasonText(reason)])), problems));
+    return problems;
+  }
+
+  #withUnlisted(listing: Listing): Listing {
+    for (const { id } of listing.services) this.#unlisted.delete(id);
+    for (const id of this.#unlisted) if (listing.mayHave?.(id) !== true) this.#unlisted.delete(id);
+    const kept = [...this.#unlisted].flatMap((id) => serviceOfRow(id, this.#options.earlier.get(id) ?? {}) ?? []);
+    return { ...listing, services: [...listing.services, ...kept] };
+  }
+
+  #judge(service: Found, all: readonly Watched[]): Verdict {
+    const { name, health, earlier, isOnlyPassing } = this.#options;
+    const checks = all
+      .filter((it) => countsFor(it, name, service.id))
+      .map(({ isOld, running }) => ({
+        ...running.result,
+        name: running.check.name || running.check.id,
+        isAwaited: isOld && !running.hasResult,
+      }));
+    const maintenance = health.maintenanceOf(service.id) ?? health.maintenanceOf(WHOLE_WORKER);
+    const state = earlier.get(service.id)?.["state"];
+    return verdictOn({ service, maintenance, checks, earlier: state as string | undefined, isOnlyPassing });
+  }
+
+  #rowOf({ app, host, port, tags, meta, isUnreachable = false }: Found, state: string): Row {
+    const json = (value: object): string => (Object.keys(value).length === 0 ? "" : JSON.stringify(value));
+    const address = isUnreachable ? "" : formatAddress(host || this.#options.host, port);
+    return { app, state, address, tags: json(tags), meta: json(meta) };
   }
 }

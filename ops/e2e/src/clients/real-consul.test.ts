@@ -1,8 +1,11 @@
 /** The same services register at a real Consul and at `patina register`. Then both get the same requests, and must answer alike. */
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { missingPrograms, needs } from "@patina/base/testing";
 import { freePorts } from "@patina/security/testing";
 import { type Fleet, PATINA, type Started, startConsul, startProgram, withoutTls } from "@patina/testkit";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { startHealthPages } from "../testing/health-pages.js";
 import { startQuietFleet } from "../testing/fleets.js";
 
 const SOON = { timeout: 30_000 };
@@ -131,15 +134,64 @@ async function untilPassing(ids: readonly string[]): Promise<void> {
   }
 }
 
+function filesFor(http: (path: string) => string, grpc: string): Record<string, string> {
+  const service = (id: string): object => ({ id, name: "checked", port: 1 });
+  return {
+    "agent.json": '{"datacenter": "iad"}',
+    "both.json": JSON.stringify({ service: service("one"), services: [service("other")] }),
+    "beside.json": JSON.stringify({
+      service: service("beside"),
+      check: { id: "b", name: "b", service_id: "beside", http: http("500"), interval: "1s" },
+    }),
+    "web.hcl": `# As Consul's guides write it.
+        service {
+          id = "hcl", name = "checked"
+          "port" = 1
+          meta { a = "b" }
+          check {
+            http = "${http("order")}"
+            method = "POST"
+            body = "ping"
+            header { X-Key = ["k"] }
+            interval = "1s"
+          }
+        }
+        services {
+          id = "hcl-down"
+          name = "checked"
+          checks = [{ grpc = "${grpc}/down", interval = "1s" }]
+        }`,
+  };
+}
+
+/** Each check has run, and the same instances of `checked` pass. */
+async function untilChecked(all: readonly string[], passing: readonly string[]): Promise<void> {
+  const ids = async (base: string, query: string): Promise<unknown> =>
+    ((await ask(base, `health/service/checked${query}`)).body as Item[])
+      .map(({ Service }) => Service?.ID?.replace("iad-1/file/", "") ?? "")
+      .sort();
+  for (const base of [at.consul, at.registrar]) {
+    const waiting = async (): Promise<unknown> => {
+      const checks = (await (await fetch(`${base}/v1/agent/checks`)).json()) as Record<string, Record<string, string>>;
+      return Object.values(checks).filter(({ Type = "", Output }) => /http|tcp|grpc/.test(Type) && Output === "");
+    };
+    await expect.poll(async () => ids(base, ""), SOON).toEqual(all.toSorted());
+    await expect.poll(waiting, SOON).toEqual([]);
+    await expect.poll(async () => ids(base, "?passing"), SOON).toEqual(passing.toSorted());
+  }
+}
+
 describe("beside a real Consul", () => {
   beforeAll(async () => {
     if (missingPrograms(["consul"]).length > 0) return;
     fleet = await startQuietFleet({ global: 1, iad: 1 }, { "consul.anonymous": "read" });
     const [worker, address] = [fleet.host("iad-1"), `127.0.0.1:${await freePorts(1)}`];
     const args = ["register", "--agent", `unix:${worker.socket}`, "--state", fleet.dir, "--consul", address];
-    const registrar = startProgram(process.execPath, [PATINA, ...args]);
+    const dir = join(fleet.dir, "consul.d");
+    mkdirSync(dir);
+    const registrar = startProgram(process.execPath, [PATINA, ...args, "--services", dir, "--only-passing"]);
     programs.push(registrar);
-    const consul = await startConsul(fleet.dir, "iad", "iad-1");
+    const consul = await startConsul(fleet.dir, "iad", "iad-1", dir);
     programs.push(consul);
     at.consul = consul.url;
     at.registrar = `http://${address}`;
@@ -177,5 +229,68 @@ describe("beside a real Consul", () => {
     await putAtBoth("agent/service/maintenance/web-1?enable=false");
     await untilPassing(["web-1", "web-2"]);
     await expectAlike("agent/checks", [at.registrar]);
+  });
+
+  test("the node's maintenance takes all services out", needs("consul"), async () => {
+    await putAtBoth("agent/maintenance?enable=true");
+    await untilPassing([]);
+    await expectAlike("agent/checks", [at.registrar]);
+    await putAtBoth("agent/maintenance?enable=false");
+    await untilPassing(["web-1", "web-2"]);
+  });
+
+  test("a separate check counts for its service", needs("consul"), async () => {
+    await putAtBoth("agent/check/register", { ID: "mem", Name: "Memory", Notes: "n", ServiceID: "web-1", TTL: "30m" });
+    await untilPassing(["web-2"]);
+    await expectAlike("agent/checks", [at.registrar]);
+    await putAtBoth("agent/check/deregister/mem");
+    await untilPassing(["web-1", "web-2"]);
+  });
+
+  test("the same registrations and files give the same passing instances", needs("consul"), async () => {
+    const { web, grpc, closed, stop } = await startHealthPages();
+    onTestFinished(stop);
+    const http = (path: string): string => `http://${web}/${path}`;
+    const good = {
+      plain: { HTTP: http("200") },
+      slow: { HTTP: http("slow") },
+      redirected: { HTTP: http("to/200") },
+      posted: { HTTP: http("order"), Method: "POST", Body: "ping", Header: { "X-Key": ["k"] } },
+      patient: { HTTP: http("200"), SuccessBeforePassing: 1000 },
+      tcp: { TCP: web },
+      grpc: { GRPC: grpc },
+      named: { GRPC: `${grpc}/up` },
+    };
+    const bad = {
+      failing: { HTTP: http("500"), Status: "passing", FailuresBeforeCritical: 1000 },
+      busy: { HTTP: http("429") },
+      misled: { HTTP: http("to/503") },
+      unchanged: { HTTP: http("304") },
+      bodiless: { HTTP: http("order"), Method: "POST", Header: { "X-Key": ["k"] } },
+      closed: { TCP: closed },
+      down: { GRPC: `${grpc}/down` },
+      unknown: { GRPC: `${grpc}/none` },
+    };
+    for (const [ID, check] of Object.entries({ ...good, ...bad }))
+      await putAtBoth("agent/service/register", { ID, Name: "checked", Port: 1, Check: { ...check, Interval: "1s" } });
+
+    const dir = join(fleet?.dir ?? "", "consul.d");
+    const files = filesFor(http, grpc);
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(dir, name), text);
+    const reload = async (): Promise<void> =>
+      expect((await ask(at.consul, "agent/reload", { method: "PUT" })).status).toBe(200);
+    await reload();
+    const passing = [...Object.keys(good), "one", "other", "hcl"];
+    const all = [...passing, ...Object.keys(bad), "beside", "hcl-down"];
+    await untilChecked(all, passing);
+    expect(programs[0]?.output()).toMatch(/agent\.json is ignored/);
+
+    rmSync(join(dir, "both.json"));
+    writeFileSync(join(dir, "node.json"), JSON.stringify({ check: { name: "node", tcp: closed, interval: "1s" } }));
+    await reload();
+    await untilChecked(
+      all.filter((id) => id !== "one" && id !== "other"),
+      [],
+    );
   });
 });

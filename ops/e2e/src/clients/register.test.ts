@@ -18,6 +18,7 @@ import {
 import Consul from "consul";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { NEEDS_EXAMPLES, replay } from "../testing/consul-replay.js";
+import { listenToLeases, type SentLease } from "../testing/leases.js";
 import { startQuietFleet } from "../testing/fleets.js";
 
 /** Shorter than the registrar's full pass, so that only events can meet it. */
@@ -54,8 +55,12 @@ test("Podman's containers come and go", { ...needsPodman(), timeout: 120_000 }, 
   await register("--docker", podman.socket);
   await podman.serve("shop", ip, port);
   await expectRows("shop", `started ${ip}:${port}`);
-  await podman.run("stop", "--time=0", ip);
+  // As the first process of its container, the server ignores the signal. So it is still stopping when its row changes.
+  const stopping = podman.run("stop", "--time=100", ip).catch(() => undefined);
   await expectRows("shop", `stopped ${ip}:${port}`);
+  expect((await fetch(`http://${ip}:${port}/`)).status).toBe(200);
+  await podman.run("kill", ip);
+  await stopping;
   await podman.run("rm", ip);
   await expectRows("shop", "");
 });
@@ -65,26 +70,37 @@ test("Docker's health and stop signals count, a bad label stops no other contain
   const web = {
     Id: "web",
     State: { Status: "running", Health: { Status: "starting" } },
-    Config: { Labels: { "traefik.enable": "true" }, Env: ["SERVICE_NAME=web"] },
+    Config: { Labels: { "traefik.enable": "true" }, Env: ["SERVICE_NAME=web"], StopSignal: "SIGWINCH" },
     NetworkSettings: { Ports: { "22/tcp": null, "80/tcp": [{ HostIp: "0.0.0.0", HostPort: "32768" }] } },
   };
   const all = [{ ...web, Id: "bad", Config: { Labels: { "patina.app": "web", "patina.check": "ping" } } }, web];
   let events: ServerResponse | undefined;
+  const asked: string[] = [];
   const docker = createServer(({ url = "" }, response) => {
+    asked.push(url);
     if (url.startsWith("/events")) (events = response).flushHeaders();
     else response.end(JSON.stringify(all.find(({ Id }) => url.includes(Id)) ?? all));
   });
   await once(docker.listen(join(fleet.dir, "docker.sock")), "listening");
-  const send = (Action: string): unknown =>
-    events?.write(`${JSON.stringify({ Action, Actor: { ID: "web", Attributes: { signal: "15" } } })}\n`);
+  const send = (Action: string, signal = ""): unknown =>
+    events?.write(`${JSON.stringify({ Action, Actor: { ID: "web", Attributes: { signal } } })}\n`);
   const { output } = await register("--docker", join(fleet.dir, "docker.sock"));
   const rest = `${ip}:32768 ["traefik.enable=true"]`;
   await expectRows("web", `created ${rest}`);
-  web.State.Health.Status = "healthy";
-  send("health_status: healthy");
-  await expectRows("web", `started ${rest}`);
-  send("kill");
+  await expect.poll(() => events, SOON).toBeDefined();
+  send("kill", "3"); // Asks a JVM for its threads.
+  for (const [health, state] of [
+    ["unhealthy", "stopped"],
+    ["healthy", "started"],
+  ] as const) {
+    web.State.Health.Status = health;
+    send(`health_status: ${health}`);
+    await expectRows("web", `${state} ${rest}`);
+  }
+  asked.length = 0;
+  send("kill", "28");
   await expectRows("web", `stopped ${rest}`);
+  expect(asked).not.toContain("/containers/bad/json");
   docker.close().closeAllConnections();
   await expect.poll(output, SOON).toMatch(/container bad is left out[^]*the rows stay/);
   await expectRows("web", `stopped ${rest}`);
@@ -111,6 +127,10 @@ test("a service in a file follows its check, and outlasts a mistake in the file"
   expect(output()).not.toMatch(/stopped|removed/);
   status = 500;
   await expectRows("billing", `stopped ${ip}:${port} ["v2"]`);
+  await expect.poll(output, SOON).toMatch(/billing: check service:billing fails: HTTP GET \S+healthz: 500/);
+  rmSync(join(dir, "billing.toml"));
+  await expectRows("billing", "");
+  await expectRows("db", `started ${ip}:${port}`);
   rmSync(join(dir, "db.json"));
   await expectRows("db", "");
 });
@@ -131,20 +151,23 @@ test("Consul's client registers, finds itself, and stays registered over kill -9
   await expect
     .poll(async () => consul.health.service({ service: "api", passing: true }), SOON)
     .toMatchObject([{ Service: { ID: "api-1" } }]);
+  await consul.agent.check.register({ name: "disk", ttl: "10m", status: "passing", timeout: "1s" });
+  await consul.agent.check.fail({ id: "disk", note: "full" });
   await first.stop();
   await register(...args);
-  expect(await consul.agent.check.list()).toMatchObject({ "service:api-1": { Status: "passing" } });
+  expect(await consul.agent.check.list()).toMatchObject({
+    "service:api-1": { Status: "passing" },
+    disk: { Status: "critical", Output: "full" },
+  });
+  await expectRows("api", `stopped ${ip}:81`);
+  await consul.agent.check.deregister("disk");
+  await expectRows("api", `started ${ip}:81`);
   const fromPage = await fetch(`http://127.0.0.1:${port}/v1/agent/service/deregister/api-1`, {
     method: "PUT",
     headers: { origin: "https://example.org" },
   });
   expect(fromPage.status).toBe(403);
-  await consul.agent.service.register({
-    id: "api-1",
-    name: "api",
-    port: 81,
-    check: { name: "alive", ttl: "200ms", timeout: "1s", deregistercriticalserviceafter: "200ms" },
-  });
+  await consul.agent.service.deregister("api-1");
   await expectRows("api", "");
 });
 
@@ -174,6 +197,57 @@ test("without a flag it answers reads from its own agent, and maintenance outlas
   await expectRows("cart", `started ${ip}:82`);
 });
 
+test("it vouches only for rows that it has checked, with a steady reason, and not while it cannot read its source", async () => {
+  const [dir, port] = [join(fleet.dir, "vouched"), await freePorts(1)];
+  const seen = { status: 200, probes: 0 };
+  const service = createServer((_request, response) => response.writeHead(seen.status).end(`probe ${++seen.probes}`));
+  service.listen(port, ip);
+  onTestFinished(() => void service.close());
+  const agent = await listenToLeases(fleet.host("iad-1").socket, join(fleet.dir, "between.sock"));
+  onTestFinished(agent.stop);
+  mkdirSync(dir);
+  writeFileSync(
+    join(dir, "pay.toml"),
+    `name = "pay"\nport = ${port}\nprot = 1\n[check]\nhttp = "/"\ninterval = "100ms"\ntimeout = "20s"`,
+  );
+  const args = ["--services", dir, "--agent", agent.url];
+  const problems = [`${dir}/pay.toml: service pay: "prot" is ignored: there is no such field`];
+  const first = await register(...args);
+  await expectRows("pay", `started ${ip}:${port}`);
+  await expect
+    .poll(() => agent.sent.at(-1), SOON)
+    .toEqual({ request: "PUT /v1/registrars/file", failing: {}, problems });
+  await first.stop("SIGTERM");
+  expect(agent.sent.filter(({ request }) => !request.startsWith("PUT"))).toEqual([]);
+
+  // As after a reboot: the row says `started`, and the service fails.
+  const again = await listenToLeases(fleet.host("iad-1").socket, join(fleet.dir, "again.sock"));
+  onTestFinished(again.stop);
+  seen.status = 503;
+  const { output } = await register(
+    "--services",
+    dir,
+    "--agent",
+    again.url,
+    "--consul",
+    `127.0.0.1:${await freePorts(1)}`,
+  );
+  const of = (source: string): SentLease[] => again.sent.filter(({ request }) => request.endsWith(source));
+  await expect.poll(() => of("file").length, SOON).toBeGreaterThan(1);
+  expect(of("file")[0]?.failing).toEqual({
+    "iad-1/file/pay": expect.stringMatching(/503 Service Unavailable Output: probe/),
+  });
+  expect(of("file")[1]).toEqual(of("file")[0]);
+  await expectRows("pay", `stopped ${ip}:${port}`);
+
+  rmSync(dir, { recursive: true });
+  await expect.poll(output, SOON).toContain("nothing vouches for them");
+  // The other source's renewals show that time passes. One of the files' may still be on its way.
+  const [files, others] = [of("file").length, of("consul").length];
+  await expect.poll(() => of("consul").length, SOON).toBeGreaterThan(others + 2);
+  expect(of("file").length).toBeLessThanOrEqual(files + 1);
+});
+
 test("a worker without a listener for Consul's clients answers the registrar's very first read", async () => {
   await fleet.host("iad-1").restart({ consul: undefined, prometheus: undefined });
   const address = `127.0.0.1:${await freePorts(1)}`;
@@ -196,6 +270,9 @@ test("registrations are answered like Consul's", NEEDS_EXAMPLES, async () => {
 
 test("--leave removes the registered rows and no others", async () => {
   expect((await runPatina([...command, "--consul", "0.0.0.0:8500"])).status).toBe(2);
-  expect((await runPatina([...command, "--leave"])).status).toBe(0);
+  const agent = await listenToLeases(fleet.host("iad-1").socket, join(fleet.dir, "leaving.sock"));
+  onTestFinished(agent.stop);
+  expect((await runPatina([...command, "--leave", "--agent", agent.url])).status).toBe(0);
+  expect(agent.sent).toEqual(["docker", "file", "consul"].map((it) => ({ request: `DELETE /v1/registrars/${it}` })));
   expect((await fleet.client("iad-1").query("SELECT id FROM machines")).rows).toEqual([["by-hand"]]);
 });

@@ -12,7 +12,12 @@ export interface RunningConsul extends Started {
 const READY_WITHIN_MS = 60_000;
 
 /** Not in Consul's mode for developers, which indents every answer and logs every request. */
-export async function startConsul(parentDir: string, datacenter: string, node: string): Promise<RunningConsul> {
+export async function startConsul(
+  parentDir: string,
+  datacenter: string,
+  node: string,
+  configDir?: string,
+): Promise<RunningConsul> {
   const [dir, port] = [mkdtempSync(join(parentDir, "consul")), await freePorts(3)];
   const config = {
     datacenter,
@@ -29,7 +34,8 @@ export async function startConsul(parentDir: string, datacenter: string, node: s
   };
   const file = join(dir, "config.json");
   writeFileSync(file, JSON.stringify(config));
-  const started = startProgram("consul", ["agent", "-config-file", file], { CHECKPOINT_DISABLE: "1" });
+  const more = configDir === undefined ? [] : ["-config-dir", configDir];
+  const started = startProgram("consul", ["agent", "-config-file", file, ...more], { CHECKPOINT_DISABLE: "1" });
   const url = `http://127.0.0.1:${port}`;
   const listsItself = async (): Promise<boolean> =>
     (await (await fetch(`${url}/v1/catalog/services`)).text()).includes('"consul"');

@@ -1,0 +1,132 @@
+/**
+ * Every field of Consul's definitions of services and checks, and what Patina does with it. Consul ignores case and underscores in the
+ * names of fields, and so does this.
+ */
+import { quoted } from "@patina/base";
+import { ConsulError } from "./http.js";
+
+/** Who wrote a definition. Patina's own files and labels have its own defaults; requests and Consul's files have Consul's. */
+export type Dialect = "request" | "consul-file" | "patina";
+
+type Handling =
+  | { readonly kind: "followed" }
+  /** The definition is used without the field, and the field is reported. A value in `usual` changes nothing. */
+  | { readonly kind: "reported"; readonly why: string; readonly usual?: RegExp; readonly only?: readonly Dialect[] }
+  /** Without the field, a dead service would pass. */
+  | { readonly kind: "refused"; readonly why: string };
+
+export type Fields = Readonly<Record<string, Handling>>;
+
+const FOLLOWED: Handling = { kind: "followed" };
+const NO_MESH: Handling = { kind: "reported", why: "Patina has no service mesh" };
+const NO_TOKEN: Handling = { kind: "reported", why: "the registrar writes with its own credential" };
+const ONE_SPACE: Handling = { kind: "reported", why: "a region has one space of names", usual: /^"default"$/ };
+const NO_PROGRAMS: Handling = { kind: "refused", why: "Patina runs no programs as checks" };
+const NO_SUCH_CHECK: Handling = { kind: "refused", why: "Patina has no such check" };
+
+export const SERVICE_FIELDS: Fields = {
+  id: FOLLOWED,
+  name: FOLLOWED,
+  address: FOLLOWED,
+  port: FOLLOWED,
+  tags: FOLLOWED,
+  meta: FOLLOWED,
+  check: FOLLOWED,
+  checks: FOLLOWED,
+  weights: { kind: "reported", why: "all weights are 1", usual: /^\{("\w+":1,?)*\}$/ },
+  taggedaddresses: { kind: "reported", why: "a machine has one address" },
+  ports: { kind: "reported", why: "a machine has one port, so define a service for each" },
+  socketpath: { kind: "reported", why: "a machine has an address and a port" },
+  enabletagoverride: { kind: "reported", why: "only the registrar sets the tags" },
+  locality: { kind: "reported", why: "a machine is in its worker's region" },
+  kind: NO_MESH,
+  proxy: NO_MESH,
+  connect: { ...NO_MESH, usual: /^\{"native":false\}$/i },
+  token: NO_TOKEN,
+  namespace: ONE_SPACE,
+  partition: ONE_SPACE,
+};
+
+export const CHECK_FIELDS: Fields = {
+  checkid: FOLLOWED,
+  id: { kind: "reported", why: "in a registration, it is called CheckID", only: ["request"] },
+  serviceid: { kind: "reported", why: "a check inside a service belongs to that service" },
+  name: FOLLOWED,
+  notes: FOLLOWED,
+  status: FOLLOWED,
+  interval: FOLLOWED,
+  timeout: FOLLOWED,
+  http: FOLLOWED,
+  method: FOLLOWED,
+  header: FOLLOWED,
+  body: FOLLOWED,
+  disableredirects: FOLLOWED,
+  tcp: FOLLOWED,
+  tcpusetls: FOLLOWED,
+  grpc: FOLLOWED,
+  grpcusetls: FOLLOWED,
+  tlsservername: FOLLOWED,
+  tlsskipverify: FOLLOWED,
+  ttl: FOLLOWED,
+  successbeforepassing: FOLLOWED,
+  failuresbeforewarning: FOLLOWED,
+  failuresbeforecritical: FOLLOWED,
+  outputmaxsize: FOLLOWED,
+  deregistercriticalserviceafter: {
+    kind: "reported",
+    why: "a service stays for as long as its file or container",
+    only: ["consul-file", "patina"],
+  },
+  args: NO_PROGRAMS,
+  scriptargs: NO_PROGRAMS,
+  script: NO_PROGRAMS,
+  dockercontainerid: NO_PROGRAMS,
+  shell: { kind: "reported", why: "Patina runs no programs as checks" },
+  udp: NO_SUCH_CHECK,
+  h2ping: NO_SUCH_CHECK,
+  h2pingusetls: { kind: "reported", why: "Patina has no such check" },
+  osservice: NO_SUCH_CHECK,
+  aliasnode: NO_SUCH_CHECK,
+  aliasservice: NO_SUCH_CHECK,
+  token: NO_TOKEN,
+  namespace: ONE_SPACE,
+  partition: ONE_SPACE,
+};
+
+/** A check that is defined outside a service has its own id, and may name a service. */
+export const SEPARATE_CHECK_FIELDS: Fields = { ...CHECK_FIELDS, id: FOLLOWED, serviceid: FOLLOWED };
+
+/** Go clients send unset fields as null, "", "0s" or {}. */
+const UNSET = ["null", '""', '"0s"', "{}"];
+/** With these values, a field that Patina lacks asks for nothing. */
+const IDLE = [...UNSET, "false", "0", "[]"];
+
+/** One sentence for each field that is not followed, without its value, which may be secret. Throws status 400 for a refused one. */
+export function unfollowedFields(document: unknown, fields: Fields, dialect: Dialect): string[] {
+  if (!isRecord(document)) return [];
+  return Object.entries(document).flatMap(([name, value]) => {
+    const text = JSON.stringify(value) ?? "null";
+    if (IDLE.includes(text)) return [];
+    const handling = Object.hasOwn(fields, plainKey(name)) ? fields[plainKey(name)] : undefined;
+    if (handling === undefined) return [`${quoted(name)} is ignored: there is no such field`];
+    if (handling.kind === "refused")
+      throw new ConsulError(400, `Invalid check: ${quoted(name)}: ${handling.why}. Use HTTP, TCP, GRPC or TTL`);
+    if (handling.kind === "followed" || handling.usual?.test(text) || handling.only?.includes(dialect) === false)
+      return [];
+    return [`${quoted(name)} is ignored: ${handling.why}`];
+  });
+}
+
+export function plainKeys(value: unknown): unknown {
+  if (!isRecord(value)) return value;
+  const set = Object.entries(value).filter(([, field]) => !UNSET.includes(JSON.stringify(field)));
+  return Object.fromEntries(set.map(([name, field]) => [plainKey(name), field]));
+}
+
+export function plainKey(name: string): string {
+  return name.toLowerCase().replaceAll("_", "");
+}
+
+export function isRecord(value: unknown): value is Record<string, unknown> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}

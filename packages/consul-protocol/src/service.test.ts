@@ -1,0 +1,63 @@
+/** Each field of a definition is followed with the default of its dialect, reported, or refused by name. */
+import { expect, test } from "vitest";
+import { completeCheck, readSeparateCheck } from "./check.js";
+import type { Dialect } from "./fields.js";
+import { readService } from "./service.js";
+
+const HTTP = "http://127.0.0.1/";
+const checkOf = (check: object, dialect: Dialect = "request"): unknown =>
+  readService({ name: "web", check }, dialect).service.checks[0];
+
+test("Consul's definitions have Consul's defaults, and Patina's own keep theirs", () => {
+  for (const dialect of ["request", "consul-file"] as const)
+    expect(checkOf({ HTTP }, dialect)).toMatchObject({ timeoutMs: 10_000, failuresToFail: 1, redirects: "follow" });
+  expect(checkOf({ HTTP }, "patina")).toMatchObject({ timeoutMs: 2000, failuresToFail: 3, redirects: "pass" });
+  const set = { HTTP, failures_before_critical: 2, success_before_passing: 4, disable_redirects: true, body: "b" };
+  expect(checkOf(set, "patina")).toMatchObject({ failuresToFail: 2, successesToPass: 4, redirects: "fail", body: "b" });
+});
+
+test("a failing service is removed after a minute at the soonest, also one that an earlier release saved", () => {
+  expect(checkOf({ HTTP, DeregisterCriticalServiceAfter: "5s" })).toMatchObject({ removeAfterMs: 60_000 });
+  expect(checkOf({ HTTP, DeregisterCriticalServiceAfter: "90m" })).toMatchObject({ removeAfterMs: 5_400_000 });
+  const saved = { id: "a", kind: "http", removeAfterMs: 5000 } as const;
+  expect(completeCheck(saved)).toMatchObject({ kind: "http", body: "", removeAfterMs: 60_000 });
+});
+
+test("what Go and .NET send for unset fields asks for nothing", () => {
+  const Check = { TTL: 5e9, Interval: "", Timeout: 0, Args: null, H2PingUseTLS: false, Header: {} };
+  const sent = { Name: "web", Kind: "", EnableTagOverride: false, Weights: { Passing: 1, Warning: 1 }, Check };
+  expect(readService({ ...sent, Checks: [{ HTTP: null }] }, "request")).toMatchObject({
+    service: { checks: [{ id: "service:web", kind: "ttl", intervalMs: 5000 }] },
+    unfollowed: [],
+  });
+});
+
+test("fields without effect are named, without their values", () => {
+  const check = { id: "c", tcp: ":80", intervall: "1s", deregister_critical_service_after: "5m" };
+  const document = { name: "web", prot: 9000, token: "secret", weights: { passing: 5 }, constructor: 1, check };
+  const { service, unfollowed } = readService(document, "consul-file");
+  expect(service.checks).toMatchObject([{ id: "c", target: "localhost:80", removeAfterMs: undefined }]);
+  expect(unfollowed.map((text) => /"(\w+)" is ignored/.exec(text)?.[1])).toEqual([
+    "prot",
+    "token",
+    "weights",
+    "constructor",
+    "intervall",
+    "deregister_critical_service_after",
+  ]);
+  expect(unfollowed.join()).not.toContain("secret");
+});
+
+test.each(["Args", "Script", "DockerContainerID", "UDP", "H2PING", "OSService", "alias_service"])(
+  "a check with %s is refused by that name",
+  (name) => expect(() => checkOf({ [name]: "x", Interval: "1s" })).toThrow(`"${name}"`),
+);
+
+test("a separate check needs a name and a whole target", () => {
+  expect(readSeparateCheck({ Name: "disk", TTL: "1m" }, "request")).toMatchObject({
+    serviceId: "",
+    check: { id: "disk" },
+  });
+  expect(() => readSeparateCheck({ TTL: "1m" }, "request")).toThrow("Missing check name");
+  expect(() => readSeparateCheck({ Name: "a", HTTP: "/x" }, "request")).toThrow("whole URL");
+});

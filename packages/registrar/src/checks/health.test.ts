@@ -1,0 +1,73 @@
+/** TTL checks over a restart, and the removal of a service that fails for too long. */
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { readService } from "@patina/consul-protocol";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { Health } from "./health.js";
+import { TtlReports } from "./ttl-reports.js";
+
+const MINUTE_MS = 60_000;
+const Check = { TTL: "10m", Status: "passing", DeregisterCriticalServiceAfter: "5s" };
+const { service } = readService({ Name: "web", Check }, "request");
+let dir: string;
+
+beforeEach(() => {
+  dir = mkdtempSync(join(tmpdir(), "patina-health-"));
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+});
+afterEach(() => {
+  vi.useRealTimers();
+  rmSync(dir, { recursive: true });
+});
+
+function start(rowState = "started"): Health {
+  const earlier = new Map([["consul" as const, new Map([["web", rowState]])]]);
+  const health = new Health({
+    host: "127.0.0.1",
+    earlier,
+    reports: new TtlReports({ dir, worker: "w" }, () => undefined),
+  });
+  health.follow("consul", { services: [service], problems: [] });
+  return health;
+}
+
+const resultOf = (health: Health): unknown => health.checks()[0]?.running.result;
+
+/** Changes the saved reports, as time or a reboot would. */
+function edit(pattern: RegExp, by: string): void {
+  const path = join(dir, "reports-w.json");
+  writeFileSync(path, readFileSync(path, "utf8").replace(pattern, by));
+}
+
+test("a failure is on disk at once, whatever the row and the registration say", () => {
+  start().report("service:web", { status: "critical", output: "no database" });
+  expect(resultOf(start())).toEqual({ status: "critical", output: "no database" });
+});
+
+test("a restart does not move the deadline", () => {
+  start().stop();
+  edit(/"untilMs":\d+/, `"untilMs":${Date.now() + 5 * MINUTE_MS}`);
+  const health = start();
+  expect(resultOf(health)).toMatchObject({ status: "passing" });
+  vi.advanceTimersByTime(5 * MINUTE_MS);
+  expect(resultOf(health)).toEqual({ status: "critical", output: "TTL expired" });
+});
+
+test.each([
+  ["its deadline", /"untilMs":\d+/, '"untilMs":1'],
+  ["a reboot", /"boot":"/, '"boot":"other'],
+])("a report ends with %s, also while the registrar is down", (_, pattern, by) => {
+  start().stop();
+  edit(pattern, by);
+  expect(resultOf(start())).toMatchObject({ status: "critical" });
+});
+
+test("without saved reports the row tells, and a service is given up after a minute of failure", () => {
+  const [health, givenUp] = [start("stopped"), new Set<string>()];
+  health.onGivenUp((id) => givenUp.add(id));
+  vi.advanceTimersByTime(MINUTE_MS - 1);
+  expect([...givenUp]).toEqual([]);
+  vi.advanceTimersByTime(1);
+  expect([...givenUp]).toEqual(["web"]);
+});

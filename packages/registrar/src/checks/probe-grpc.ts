@@ -1,0 +1,53 @@
+/** A check by gRPC's health protocol. Its question and its answer have one field each, so they need no library. */
+import { once } from "node:events";
+import { connect, type IncomingHttpHeaders } from "node:http2";
+import type { Check } from "@patina/consul-protocol";
+import { parseAddress } from "@patina/endpoints";
+import { connectTo } from "./connection.js";
+import type { Result } from "./tally.js";
+
+const STATUSES = ["UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"];
+/** A flag for compression, and the length. */
+const PREFIX_BYTES = 5;
+/** A longer answer fails the check. */
+const ANSWER_BYTES_MAX = 4096;
+const [TAG_OF_SERVICE, TAG_OF_STATUS] = [0x0a, 0x08];
+
+export async function probeGrpc(check: Check, target: string, signal: AbortSignal): Promise<Result> {
+  const [authority = "", ...service] = target.split("/");
+  const socket = connectTo(check, parseAddress(authority), signal);
+  await once(socket, check.usesTls ? "secureConnect" : "connect");
+  const session = connect(`${check.usesTls ? "https" : "http"}://${authority}`, { createConnection: () => socket });
+  session.on("error", () => undefined); // The stream gets it too.
+  signal.addEventListener("abort", () => session.destroy());
+  const stream = session.request({
+    ":method": "POST",
+    ":path": "/grpc.health.v1.Health/Check",
+    "content-type": "application/grpc",
+    te: "trailers",
+  });
+  const headers: IncomingHttpHeaders = {};
+  for (const event of ["response", "trailers"]) stream.on(event, (more: object) => Object.assign(headers, more));
+  let answer = Buffer.alloc(0);
+  for await (const piece of stream.end(questionFor(service.join("/")))) {
+    answer = Buffer.concat([answer, piece as Buffer]);
+    if (answer.length > ANSWER_BYTES_MAX) throw new Error("the answer is too long");
+  }
+  const { "grpc-status": code, "grpc-message": message = "" } = headers;
+  if (code === undefined) throw new Error("the answer is not gRPC");
+  if (code !== "0") throw new Error(`status ${String(code)} ${String(message)}`.trim());
+  const status = STATUSES[answer[PREFIX_BYTES] === TAG_OF_STATUS ? (answer[PREFIX_BYTES + 1] ?? 0) : 0] ?? "UNKNOWN";
+  return { status: status === "SERVING" ? "passing" : "critical", output: status };
+}
+
+function questionFor(service: string): Buffer {
+  const name = Buffer.from(service);
+  const message = name.length === 0 ? name : Buffer.from([TAG_OF_SERVICE, ...varint(name.length), ...name]);
+  const prefix = Buffer.alloc(PREFIX_BYTES);
+  prefix.writeUInt32BE(message.length, 1);
+  return Buffer.concat([prefix, message]);
+}
+
+function varint(value: number): number[] {
+  return value < 0x80 ? [value] : [(value & 0x7f) | 0x80, ...varint(value >>> 7)];
+}

@@ -1,0 +1,68 @@
+/** An HTTP check, with the redirects that Consul's client follows. */
+import { once } from "node:events";
+import { type IncomingMessage, request as plainRequest } from "node:http";
+import { request as secureRequest } from "node:https";
+import type { Check } from "@patina/consul-protocol";
+import type { Result } from "./tally.js";
+
+/** A check that needs more requests fails. */
+const REQUESTS_MAX = 10;
+const REDIRECTS = new Set([301, 302, 303, 307, 308]);
+const USUAL_HEADERS = { "user-agent": "Consul Health Check", accept: "text/plain, text/*, */*" };
+/** A redirect to another host does not get these. */
+const PRIVATE_HEADERS = new Set(["authorization", "www-authenticate", "cookie", "cookie2", "host"]);
+
+interface Question {
+  readonly url: URL;
+  readonly method: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: string;
+}
+
+export async function probeHttp(check: Check, target: string, signal: AbortSignal): Promise<Result> {
+  const own = Object.entries(check.headers).map(([name, values]) => [name.toLowerCase(), values.join(", ")] as const);
+  const headers = { ...USUAL_HEADERS, ...Object.fromEntries(own) };
+  let question: Question = { url: new URL(target), method: check.method, headers, body: check.body };
+  for (let count = 0; count < REQUESTS_MAX; count++) {
+    const response = await ask(check, question, signal);
+    const { statusCode: code = 0, statusMessage = "", headers: answered } = response;
+    if (check.redirects === "follow" && REDIRECTS.has(code) && answered.location !== undefined) {
+      response.destroy();
+      question = redirected(question, code, answered.location);
+      continue;
+    }
+    const line = `${code} ${statusMessage}`.trim();
+    if (code >= 200 && code < (check.redirects === "pass" ? 400 : 300)) return { status: "passing", output: line };
+    const text = await beginningOf(response, check.outputCharsMax);
+    return { status: code === 429 ? "warning" : "critical", output: text === "" ? line : `${line} Output: ${text}` };
+  }
+  return { status: "critical", output: `stopped after ${REQUESTS_MAX} redirects` };
+}
+
+async function ask(check: Check, question: Question, signal: AbortSignal): Promise<IncomingMessage> {
+  const { url, method, body } = question;
+  const headers = { ...question.headers, ...(body === "" ? {} : { "content-length": Buffer.byteLength(body) }) };
+  const tls = { rejectUnauthorized: check.isTlsVerified, ...(check.tlsName ? { servername: check.tlsName } : {}) };
+  const send = url.protocol === "https:" ? secureRequest : plainRequest;
+  const request = send(url, { method, headers, signal, agent: false, ...tls });
+  request.on("error", () => undefined).end(body); // Closing the connection raises an error.
+  return ((await once(request, "response")) as [IncomingMessage])[0];
+}
+
+function redirected(before: Question, code: number, location: string): Question {
+  const url = new URL(location, before.url);
+  const isSameHost = url.hostname === before.url.hostname;
+  const headers = Object.entries(before.headers).filter(([name]) => isSameHost || !PRIVATE_HEADERS.has(name));
+  const asked = code >= 307 || before.method === "HEAD" ? before : { method: "GET", body: "" };
+  return { url, method: asked.method, body: asked.body, headers: Object.fromEntries(headers) };
+}
+
+async function beginningOf(response: IncomingMessage, charsMax: number): Promise<string> {
+  let text = "";
+  try {
+    for await (const piece of response.setEncoding("utf8")) if ((text += String(piece)).length >= charsMax) break;
+  } catch {
+    // The status is known, so a body that breaks off changes nothing.
+  }
+  return text.trim();
+}

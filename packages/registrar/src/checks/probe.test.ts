@@ -1,0 +1,57 @@
+/** Probes against real servers. The comparison with a real Consul, which also has gRPC, is in `ops/e2e`. */
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { must } from "@patina/base";
+import { type Dialect, readService } from "@patina/consul-protocol";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { probe } from "./probe.js";
+
+const server = createServer((request, response) => {
+  const [, code = "", ...next] = (request.url ?? "").split(/[/?]/);
+  let body = "";
+  request.on("data", (piece) => (body += String(piece)));
+  request.on("end", () => {
+    if (code === "never") return;
+    if (code === "loop") response.writeHead(302, { location: "/loop" }).end();
+    else response.writeHead(Number(code), { location: `/${next.join("/")}` }).end(`${request.method} ${body}`);
+  });
+});
+const own = { host: "127.0.0.1", port: 0 };
+
+beforeAll(async () => {
+  await once(server.listen(0, own.host), "listening");
+  own.port = (server.address() as AddressInfo).port;
+});
+afterAll(() => server.close().closeAllConnections());
+
+async function run(check: object, dialect: Dialect = "request"): Promise<string> {
+  const [first] = readService({ name: "a", check: { timeout: "50s", ...check } }, dialect).service.checks;
+  const { status, output } = await probe(must(first, "a check"), own, new AbortController().signal);
+  return `${status} ${output.replace(`127.0.0.1:${own.port}`, "OWN")}`;
+}
+
+test.each([
+  [{ http: "/204" }, "passing HTTP GET http://OWN/204: 204 No Content"],
+  [{ http: "/429" }, "warning HTTP GET http://OWN/429: 429 Too Many Requests Output: GET"],
+  [{ http: "/302/503", method: "PUT", body: "b" }, /^critical .* 503 Service Unavailable Output: GET$/],
+  [{ http: "/307/503", method: "PUT", body: "b" }, /^critical .* 503 Service Unavailable Output: PUT b$/],
+  [{ http: "/302/200", disable_redirects: true }, /^critical .* 302 Found/],
+  [{ http: "/loop" }, /^critical .* stopped after 10 redirects/],
+  [{ http: "/never", timeout: "100ms" }, /^critical .* no answer within 0.1 s/],
+  [{ http: "/500", output_max_size: 4 }, /^critical HTTP$/],
+  [{ tcp: true }, "passing TCP connect OWN: Success"],
+  [{ tcp: true, tcp_use_tls: true }, /^critical TCP connect OWN: ./],
+])("%j", async (check, wanted) => expect(await run(check)).toMatch(wanted));
+
+test("in Patina's own files, a redirect passes", async () => {
+  expect(await run({ http: "/302/503" }, "patina")).toMatch(/^passing/);
+});
+
+test("an output has neither the password nor the query of its URL", async () => {
+  expect(await run({ http: `http://a:secret@127.0.0.1:${own.port}/500?token=secret` })).not.toContain("secret");
+});
+
+test("a gRPC check of a server that speaks something else fails", async () => {
+  expect(await run({ grpc: `127.0.0.1:${own.port}` })).toMatch(/^critical gRPC check OWN: ./);
+});

@@ -1,0 +1,50 @@
+/** Runs one HTTP, TCP or gRPC check. */
+import { once } from "node:events";
+import { messageOf } from "@patina/base";
+import type { Check } from "@patina/consul-protocol";
+import { type Address, formatAddress, parseAddress } from "@patina/endpoints";
+import { connectTo } from "./connection.js";
+import { probeGrpc } from "./probe-grpc.js";
+import { probeHttp } from "./probe-http.js";
+import type { Result } from "./tally.js";
+
+/** `own` is the service's address. */
+export async function probe(check: Check, own: Address, stop: AbortSignal): Promise<Result> {
+  const over = new AbortController();
+  const end = (): void => over.abort();
+  const timer = setTimeout(end, check.timeoutMs);
+  stop.addEventListener("abort", end);
+  const ownAddress = formatAddress(own.host, own.port);
+  const target = check.target.startsWith("/") ? `http://${ownAddress}${check.target}` : check.target || ownAddress;
+  const said = ({ status, output }: Result): Result => ({
+    status,
+    output: `${titleOf(check, target)}: ${output}`.slice(0, check.outputCharsMax),
+  });
+  try {
+    const run = check.kind === "http" ? probeHttp : check.kind === "grpc" ? probeGrpc : probeTcp;
+    return said(await run(check, target, over.signal));
+  } catch (thrown) {
+    const output = over.signal.aborted ? `no answer within ${check.timeoutMs / 1000} s` : reasonOf(thrown);
+    return said({ status: "critical", output });
+  } finally {
+    clearTimeout(timer);
+    stop.removeEventListener("abort", end);
+    end();
+  }
+}
+
+async function probeTcp(check: Check, target: string, signal: AbortSignal): Promise<Result> {
+  await once(connectTo(check, parseAddress(target), signal), check.usesTls ? "secureConnect" : "connect");
+  return { status: "passing", output: "Success" };
+}
+
+/** Every reader of the region sees an output, so it lacks the password and the query of a URL. */
+function titleOf({ kind, method }: Check, target: string): string {
+  if (kind !== "http") return `${kind === "tcp" ? "TCP connect" : "gRPC check"} ${target}`;
+  return `HTTP ${method} ${target.replace(/[?#].*/s, "").replace(/\/\/[^/]*@/, "//")}`;
+}
+
+/** A name with several addresses fails with one error for each, and no message. */
+function reasonOf(thrown: unknown): string {
+  return messageOf(thrown instanceof AggregateError ? thrown.errors[0] : thrown);
+}

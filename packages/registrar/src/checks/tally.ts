@@ -1,0 +1,31 @@
+/** Turns the results of a check into its status, as Consul does: only so many results in a row change it. */
+import type { Check, CheckStatus } from "@patina/consul-protocol";
+
+export interface Result {
+  readonly status: CheckStatus;
+  readonly output: string;
+}
+
+export interface Tally extends Result {
+  readonly successes: number;
+  readonly failures: number;
+}
+
+type Thresholds = Pick<Check, "successesToPass" | "failuresToWarn" | "failuresToFail">;
+
+/** With `isNextFinal`, the next result alone sets the status. */
+export function firstTally(check: Thresholds, { status, output }: Result, isNextFinal: boolean): Tally {
+  const [successes, failures] = isNextFinal ? [check.successesToPass, check.failuresToFail] : [0, 0];
+  return { status, output, successes, failures };
+}
+
+export function counted(check: Thresholds, before: Tally, result: Result): Tally {
+  if (result.status !== "critical") {
+    const successes = before.successes + 1;
+    return { ...(successes >= check.successesToPass ? result : before), successes, failures: 0 };
+  }
+  const failures = before.failures + 1;
+  if (failures >= check.failuresToFail) return { ...result, successes: 0, failures };
+  const isWarning = failures >= check.failuresToWarn;
+  return { ...(isWarning ? { ...result, status: "warning" } : before), successes: 0, failures };
+}

@@ -1,0 +1,72 @@
+/** Stands in for Consul's local agent: services register themselves here. */
+import { foreignProblem, type Port, isSafeName, serveApi } from "@patina/api";
+import { AppError, messageOf } from "@patina/base";
+import type { Self } from "@patina/consul-protocol";
+import { isLoopback, listenError, parseAddress } from "@patina/system";
+import type { Health } from "../checks/health.js";
+import type { Listing, Source } from "../listing.js";
+import type { StatePlace } from "../state-file.js";
+import type { CatalogRelay } from "./catalog-relay.js";
+import { registrationRoutes } from "./registration-routes.js";
+import { Registrations } from "./registrations.js";
+
+export interface ConsulAgentOptions {
+  readonly address: string;
+  /** Answers every read that is not about this worker's registrations. */
+  readonly catalog: CatalogRelay;
+  readonly place: StatePlace;
+  readonly self: Self;
+  readonly say: (text: string) => void;
+}
+
+export class ConsulAgent implements Source {
+  readonly #options: ConsulAgentOptions;
+  readonly #registrations: Registrations;
+
+  /** Throws `bad-request` and `config-invalid`. */
+  constructor(options: ConsulAgentOptions) {
+    const { address, place } = (this.#options = options);
+    if (!isLoopback(parseAddress(address).host)) {
+      throw new AppError(
+        "bad-request",
+        `--consul ${address}: other machines could register services without a credential`,
+        { hint: "Use 127.0.0.1:8500." },
+      );
+    }
+    this.#registrations = new Registrations(place);
+  }
+
+  async list(): Promise<Listing> {
+    return this.#registrations.listing();
+  }
+
+  async serve(health: Health, wake: () => void): Promise<Port> {
+    const { address, catalog, self, say } = this.#options;
+    const registrations = this.#registrations;
+    // Checks start at once, since a service may report its health in its very next request.
+    const onChanged = (): void => (health.follow("consul", registrations.listing()), wake());
+    onChanged();
+    health.onGivenUp((id) => {
+      try {
+        if (registrations.deregister(id)) onChanged();
+      } catch (thrown) {
+        say(`${id} stays registered: ${messageOf(thrown)}`);
+      }
+    });
+    const app = registrationRoutes({ registrations, health, self, onChanged }, ({ req }) => {
+      const problem = foreignProblem(
+        { host: req.header("host"), origin: req.header("origin"), userAgent: req.header("user-agent") },
+        isSafeName,
+        false,
+      );
+      if (problem !== undefined) throw new AppError("origin-refused", problem);
+    });
+    app.get("/v1/*", async ({ req }) => {
+      const { status, headers, body } = await catalog(req.raw);
+      return new Response(body === "" ? null : body, { status, headers });
+    });
+    return serveApi(app, parseAddress(address)).catch((thrown: unknown) => {
+      throw listenError(thrown as NodeJS.ErrnoException, "registrations", address);
+    });
+  }
+}

@@ -1,0 +1,31 @@
+/** The services and checks of this worker, as Consul's local agent lists them. */
+import { checkOf } from "@patina/consul-protocol";
+import type { Health } from "../checks/health.js";
+import { type Found, WHOLE_WORKER } from "../listing.js";
+
+type ListedCheck = ReturnType<typeof checkOf>;
+
+/** As in Consul, those of files are among them. */
+export function localServices(health: Health): Found[] {
+  return [...health.services("file"), ...health.services("consul")];
+}
+
+export function localChecks(health: Health, node: string): ListedCheck[] {
+  const services = new Map(localServices(health).map((it) => [it.id, it]));
+  const checks = health
+    .checks()
+    .filter(({ source }) => source !== "docker")
+    .map(({ serviceId, running: { check, result } }) => {
+      const listed = checkOf(node, check.id, result.status, services.get(serviceId));
+      const Name = check.name || (serviceId === WHOLE_WORKER ? check.id : listed.Name);
+      return { ...listed, Name, Notes: check.notes, Output: result.output, Type: check.kind };
+    });
+  const maintained = [WHOLE_WORKER, ...services.keys()].flatMap((id) => {
+    const Notes = health.maintenanceOf(id);
+    const [checkId, noun] =
+      id === WHOLE_WORKER ? ["_node_maintenance", "Node"] : [`_service_maintenance:${id}`, "Service"];
+    const listed = checkOf(node, checkId, "critical", services.get(id));
+    return Notes === undefined ? [] : [{ ...listed, Name: `${noun} Maintenance Mode`, Notes, Type: "maintenance" }];
+  });
+  return [...checks, ...maintained];
+}

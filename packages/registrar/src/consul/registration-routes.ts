@@ -1,0 +1,135 @@
+/** The routes with which services register themselves at Consul's local agent, and report their health. */
+import { messageOf } from "@patina/base";
+import {
+  addIdentityRoutes,
+  CHECK_STATUSES,
+  consulApp,
+  ConsulError,
+  empty,
+  json,
+  plainKeys,
+  readSeparateCheck,
+  readService,
+  registered,
+  route,
+  type Self,
+} from "@patina/consul-protocol";
+import type { Context, Hono } from "hono";
+import { bodyLimit } from "hono/body-limit";
+import type { Health } from "../checks/health.js";
+import { WHOLE_WORKER } from "../listing.js";
+import { localChecks, localServices } from "./local-checks.js";
+import type { Registrations } from "./registrations.js";
+
+export interface Parts {
+  readonly registrations: Registrations;
+  readonly health: Health;
+  readonly self: Self;
+  /** The registrations may have changed. */
+  readonly onChanged: () => void;
+}
+
+const BODY_BYTES_MAX = 64 << 10;
+/** The rest of a longer reason is dropped. */
+const REASON_CHARS_MAX = 1000;
+
+/** `admit` throws for a caller that is refused. */
+export function registrationRoutes(parts: Parts, admit: (c: Context) => void): Hono {
+  const { health, self } = parts;
+  const app = consulApp(admit);
+  app.put(
+    "*",
+    bodyLimit({ maxSize: BODY_BYTES_MAX, onError: (c) => c.text(`Request body over ${BODY_BYTES_MAX} bytes`, 413) }),
+  );
+  addIdentityRoutes(app, self);
+  route(app, "GET", "/v1/agent/services", (c) => {
+    const services = localServices(health).map((it) => [it.id, { ...registered(it), Datacenter: self.datacenter }]);
+    return json(c, Object.fromEntries(services));
+  });
+  route(app, "GET", "/v1/agent/checks", (c) =>
+    json(c, Object.fromEntries(localChecks(health, self.node).map((check) => [check.CheckID, check]))),
+  );
+  addChanges(app, parts);
+  addReports(app, health);
+  return app;
+}
+
+function addChanges(app: Hono, { registrations, health, onChanged }: Parts): void {
+  const put = (path: string, change: (c: Context, id: string) => Promise<void> | void): void =>
+    route(app, "PUT", `/v1/agent/${path}`, async (c) => {
+      try {
+        await change(c, c.req.param("id") ?? "");
+        return empty();
+      } finally {
+        onChanged();
+      }
+    });
+  const has = (id: string): boolean => localServices(health).some((it) => it.id === id);
+  put("service/register", async (c) => {
+    const { service, unfollowed } = readService(await bodyOf(c), "request");
+    registrations.register(
+      { ...service, unfollowed },
+      /^(|true)$/.test(c.req.query("replace-existing-checks") ?? "no"),
+    );
+  });
+  put("service/deregister/:id{.+}", (_, id) => {
+    if (registrations.deregister(id)) return;
+    throw has(id)
+      ? new ConsulError(400, `Service "${id}" is defined in a file. Remove it there.`)
+      : unknown("service", id);
+  });
+  put("service/maintenance/:id{.+}", (c, id) => {
+    const reason = reasonIn(c, "service");
+    if (!has(id) && health.maintenanceOf(id) === undefined) throw unknown("service", id);
+    registrations.maintain(id, reason);
+  });
+  put("maintenance", (c) => registrations.maintain(WHOLE_WORKER, reasonIn(c, "node")));
+  put("check/register", async (c) => {
+    const check = readSeparateCheck(await bodyOf(c), "request");
+    if (check.serviceId !== WHOLE_WORKER && !has(check.serviceId)) throw unknown("service", check.serviceId);
+    registrations.registerCheck(check);
+  });
+  put("check/deregister/:id{.+}", (_, id) => {
+    if (!registrations.deregisterCheck(id)) throw unknown("check", id);
+  });
+}
+
+function addReports(app: Hono, health: Health): void {
+  const report = (c: Context, sent: unknown, output: unknown): Response => {
+    const [id, status] = [c.req.param("id") ?? "", CHECK_STATUSES.find((known) => known === sent)];
+    if (status === undefined) throw new ConsulError(400, `Invalid check status: '${String(sent)}'`);
+    if (!health.report(id, { status, output: typeof output === "string" ? output : "" })) throw unknown("check", id);
+    return empty();
+  };
+  for (const [verb, status] of Object.entries({ pass: "passing", warn: "warning", fail: "critical" }))
+    route(app, "PUT", `/v1/agent/check/${verb}/:id{.+}`, (c) => report(c, status, c.req.query("note")));
+  route(app, "PUT", "/v1/agent/check/update/:id{.+}", async (c) => {
+    const { status = "", output } = (plainKeys(await bodyOf(c)) ?? {}) as { status?: unknown; output?: unknown };
+    return report(c, status, output);
+  });
+}
+
+/** Undefined if the request ends the maintenance. */
+function reasonIn({ req }: Context, noun: "service" | "node"): string | undefined {
+  const enable = req.query("enable");
+  if (enable === undefined) throw new ConsulError(400, "Missing value for enable");
+  if (/^(0|f|false)$/i.test(enable)) return undefined;
+  if (!/^(1|t|true)$/i.test(enable)) throw new ConsulError(400, `Invalid value for enable: "${enable}"`);
+  const usual = `Maintenance mode is enabled for this ${noun}, but no reason was provided. This is a default message.`;
+  return req.query("reason")?.slice(0, REASON_CHARS_MAX) || usual;
+}
+
+function unknown(noun: string, id: string): ConsulError {
+  return new ConsulError(
+    404,
+    `Unknown ${noun} ID "${id}". Ensure that the ${noun} ID is passed, not the ${noun} name.`,
+  );
+}
+
+async function bodyOf(c: Context): Promise<unknown> {
+  try {
+    return await c.req.json();
+  } catch (thrown) {
+    throw new ConsulError(400, `Request decode failed: ${messageOf(thrown)}`);
+  }
+}

@@ -1,0 +1,107 @@
+/** What programs have registered: services, separate checks, and maintenance. Files keep them, because programs register only once. */
+import { AppError } from "@patina/base";
+import { completeCheck, type SeparateCheck, type Service } from "@patina/consul-protocol";
+import type { Listing } from "../listing.js";
+import { StateFile, type StatePlace } from "../state-file.js";
+
+/** Further registrations get status 429. */
+const [SERVICES_MAX, SEPARATE_CHECKS_MAX] = [1000, 1000];
+
+interface Reported {
+  /** A sentence for each field that has no effect. */
+  readonly unfollowed?: readonly string[];
+}
+
+interface Additions {
+  readonly checks: readonly (SeparateCheck & Reported)[];
+  /** Pairs of a service's id and a reason. */
+  readonly maintenance: readonly (readonly [string, string])[];
+}
+
+/** A change whose file cannot be written throws, and does not happen. */
+export class Registrations {
+  readonly #servicesFile: StateFile<readonly (Service & Reported)[]>;
+  readonly #additionsFile: StateFile<Additions>;
+  #services: readonly (Service & Reported)[];
+  #additions: Additions;
+
+  /** Throws `config-invalid`. */
+  constructor(place: StatePlace) {
+    this.#servicesFile = new StateFile(place, "registered");
+    this.#additionsFile = new StateFile(place, "additions");
+    this.#services = (this.#servicesFile.read() ?? []).map((it) => ({ ...it, checks: it.checks.map(completeCheck) }));
+    this.#additions = this.#additionsFile.read() ?? { checks: [], maintenance: [] };
+  }
+
+  listing(): Listing {
+    const { checks, maintenance } = this.#additions;
+    const problems = [
+      ...this.#services.flatMap(({ id, unfollowed = [] }) => unfollowed.map((text) => `service ${id}: ${text}`)),
+      ...checks.flatMap(({ check, unfollowed = [] }) => unfollowed.map((text) => `check ${check.id}: ${text}`)),
+    ];
+    return { services: this.#services, checks, maintenance: new Map(maintenance), problems };
+  }
+
+  /** Replaces a service with the same id. As in Consul, its maintenance stays, and so do its separate checks unless `isAlone`. */
+  register(service: Service & Reported, isAlone: boolean): void {
+    const others = this.#services.filter(({ id }) => id !== service.id);
+    if (others.length >= SERVICES_MAX) throw new AppError("too-many", `this worker has ${SERVICES_MAX} services`);
+    this.#setServices([...others, service]);
+    const isReplaced = ({ serviceId, check }: SeparateCheck): boolean =>
+      (isAlone && serviceId === service.id) || service.checks.some(({ id }) => id === check.id);
+    this.#add({ checks: this.#additions.checks.filter((it) => !isReplaced(it)) });
+  }
+
+  /** False for an unknown id. */
+  deregister(id: string): boolean {
+    if (!this.#services.some((it) => it.id === id)) return false;
+    this.#setServices(this.#services.filter((it) => it.id !== id));
+    const { checks, maintenance } = this.#additions;
+    this.#add({
+      checks: checks.filter(({ serviceId }) => serviceId !== id),
+      maintenance: maintenance.filter(([other]) => other !== id),
+    });
+    return true;
+  }
+
+  /** Replaces a check with the same id. */
+  registerCheck(added: SeparateCheck & Reported): void {
+    const others = this.#additions.checks.filter(({ check }) => check.id !== added.check.id);
+    if (others.length >= SEPARATE_CHECKS_MAX)
+      throw new AppError("too-many", `this worker has ${SEPARATE_CHECKS_MAX} checks outside services`);
+    this.#add({ checks: [...others, added] });
+    this.#dropOwnCheck(added.check.id);
+  }
+
+  /** False for an unknown id. */
+  deregisterCheck(id: string): boolean {
+    const { checks } = this.#additions;
+    this.#add({ checks: checks.filter(({ check }) => check.id !== id) });
+    return this.#dropOwnCheck(id) || this.#additions.checks.length < checks.length;
+  }
+
+  /** Without a reason, the maintenance ends. As in Consul, the first reason stays. */
+  maintain(id: string, reason: string | undefined): void {
+    const reasons = new Map(this.#additions.maintenance);
+    if (reason === undefined) reasons.delete(id);
+    else reasons.set(id, reasons.get(id) ?? reason);
+    this.#add({ maintenance: [...reasons] });
+  }
+
+  #dropOwnCheck(id: string): boolean {
+    if (!this.#services.some(({ checks }) => checks.some((it) => it.id === id))) return false;
+    this.#setServices(this.#services.map((it) => ({ ...it, checks: it.checks.filter((check) => check.id !== id) })));
+    return true;
+  }
+
+  #setServices(services: readonly (Service & Reported)[]): void {
+    this.#servicesFile.write(services);
+    this.#services = services;
+  }
+
+  #add(changed: Partial<Additions>): void {
+    const additions = { ...this.#additions, ...changed };
+    this.#additionsFile.write(additions);
+    this.#additions = additions;
+  }
+}

@@ -1,0 +1,80 @@
+/** Reads a container's labels: Patina's, and Registrator's `SERVICE_*`, which may also be variables and may name a port. */
+import { type Address, formatAddress } from "@patina/endpoints";
+import type { Container } from "./container.js";
+
+export type Labels = Readonly<Record<string, string | undefined>>;
+
+const OF_PATINA = /^patina\.(app|port|network|check|tags|ignore|meta\..+)$/;
+const CHECK_KEYS = "HTTPS?|HTTPS?_METHOD|TCP|GRPC|GRPC_USE_TLS|TLS_SKIP_VERIFY|INTERVAL|TIMEOUT|INITIAL_STATUS";
+const OF_REGISTRATOR = new RegExp(`^SERVICE_(\\d+_)?(NAME|TAGS|IGNORE|CHECK_(${CHECK_KEYS}))$`);
+/** Programs have variables such as `SERVICE_URL` for themselves. Only these are surely meant for a registrar. */
+const MEANT_VARIABLE = /^SERVICE_(\d+_|CHECK_|ID$)/;
+
+export function labelsOf({ Config }: Container): Labels {
+  const variables = (Config.Env ?? []).flatMap((text) => [...text.matchAll(/^(SERVICE_\w+)=(.*)$/g)]);
+  return { ...Object.fromEntries(variables.map(([, name = "", value]) => [name, value])), ...Config.Labels };
+}
+
+/** The names of labels and variables that look like settings for a registrar, and have no effect. */
+export function unknownLabels(container: Container): string[] {
+  const isMeant = (name: string): boolean =>
+    Object.hasOwn(container.Config.Labels ?? {}, name) ? /^(patina\.|SERVICE_)/.test(name) : MEANT_VARIABLE.test(name);
+  return Object.keys(labelsOf(container))
+    .filter((name) => isMeant(name) && !OF_PATINA.test(name) && !OF_REGISTRATOR.test(name))
+    .sort();
+}
+
+export function isOn(value: string | undefined): boolean {
+  return !["", "false"].includes(value ?? "");
+}
+
+/** The ports for which `SERVICE_PORT_KEY` is set. `key` is a pattern. */
+export function portsWith(labels: Labels, key: string): number[] {
+  const pattern = new RegExp(`^SERVICE_(\\d+)_${key}$`);
+  const ports = Object.entries(labels).flatMap(([name, value]) => (isOn(value) && pattern.exec(name)?.[1]) || []);
+  return [...new Set(ports.map(Number))].sort((a, b) => a - b);
+}
+
+/** Registrator's value for one port: its own, or else the container's. */
+export function valueFor(labels: Labels, port: number | undefined, key: string): string | undefined {
+  return labels[`SERVICE_${port}_${key}`] ?? labels[`SERVICE_${key}`];
+}
+
+export function withPrefix(labels: Labels, prefix: string): [string, string][] {
+  return Object.entries(labels).flatMap(([name, value = ""]) => (name.startsWith(prefix) ? [[name, value]] : []));
+}
+
+/** The definition of the check in `patina.check`. Throws for a mistake. */
+export function ownCheck(label: string | undefined): object | undefined {
+  if (label === undefined) return undefined;
+  const [whole, path] = /^(?:tcp|http:(\/\S*))(?: +(?:every|timeout)=\S+)*$/.exec(label.trim()) ?? [];
+  if (whole === undefined)
+    throw new Error(`patina.check=${label}: write "tcp" or "http:/healthz every=10s timeout=2s"`);
+  return {
+    ...(path === undefined ? { tcp: true } : { http: path }),
+    interval: / every=(\S+)/.exec(label)?.[1],
+    timeout: / timeout=(\S+)/.exec(label)?.[1],
+  };
+}
+
+/** The definitions of the checks in `SERVICE_CHECK_*`, for a container's port that is reached at `address`. */
+export function registratorChecks(labels: Labels, port: number | undefined, address: Address): object[] {
+  const value = (key: string): string | undefined => valueFor(labels, port, `CHECK_${key}`) || undefined;
+  const target = formatAddress(address.host, address.port);
+  const web = ["HTTP", "HTTPS"].flatMap((scheme) => {
+    const path = value(scheme)?.replace(/^\/?/, "/");
+    const method = value(`${scheme}_METHOD`);
+    return path === undefined ? [] : [{ http: `${scheme.toLowerCase()}://${target}${path}`, method }];
+  });
+  return [
+    ...web,
+    ...(isOn(value("TCP")) ? [{ tcp: target }] : []),
+    ...(isOn(value("GRPC")) ? [{ grpc: target, grpc_use_tls: isOn(value("GRPC_USE_TLS")) }] : []),
+  ].map((kind) => ({
+    ...kind,
+    interval: value("INTERVAL"),
+    timeout: value("TIMEOUT"),
+    status: value("INITIAL_STATUS"),
+    tls_skip_verify: isOn(value("TLS_SKIP_VERIFY")),
+  }));
+}

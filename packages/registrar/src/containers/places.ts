@@ -1,0 +1,70 @@
+/** Decides at which address other machines reach a port of a container. */
+import { isLoopback } from "@patina/system";
+import type { Container, ContainerSettings } from "./container.js";
+
+export interface Place {
+  /** Empty for the worker's. */
+  readonly address: string;
+  /** 0 for none. */
+  readonly port: number;
+}
+
+export interface Placed {
+  /** Undefined if no other machine can connect. */
+  readonly place?: Place;
+  readonly problem?: string;
+}
+
+/** The ports that may be a service's, the lowest first. UDP counts only where there is no TCP. */
+export function usablePorts(container: Container, settings: ContainerSettings, unwanted: readonly number[]): number[] {
+  const { Config, NetworkSettings } = container;
+  const all = Object.keys({ ...Config.ExposedPorts, ...NetworkSettings?.Ports })
+    .filter((key) => !unwanted.includes(parseInt(key, 10)))
+    .filter((key) => isDirect(container, settings) || (NetworkSettings?.Ports?.[key] ?? []).length > 0);
+  const reached = preferring(all, (key) => placeOf(container, parseInt(key, 10), settings).place !== undefined);
+  const best = preferring(reached, (key) => !/\/(udp|sctp)$/.test(key));
+  return [...new Set(best.map((key) => parseInt(key, 10)))].sort((a, b) => a - b);
+}
+
+export function placeOf(container: Container, port: number | undefined, settings: ContainerSettings): Placed {
+  const { HostConfig, NetworkSettings } = container;
+  if (HostConfig?.NetworkMode === "host") return { place: { address: "", port: port ?? 0 } };
+  if (settings.isInternal) return inNetwork(container, port ?? 0, settings);
+  const bindings = ["tcp", "udp", "sctp"].map((protocol) => NetworkSettings?.Ports?.[`${port}/${protocol}`] ?? []);
+  const published = bindings.find(({ length }) => length > 0) ?? [];
+  const open = published.find(({ HostIp }) => HostIp === "" || !isLoopback(HostIp) || isLoopback(settings.host));
+  if (open !== undefined) {
+    const address = ["0.0.0.0", "::"].includes(open.HostIp) ? "" : open.HostIp;
+    return { place: { address, port: Number(open.HostPort) } };
+  }
+  if (published.length === 0) return { problem: "has no address: publish its port, or use --internal" };
+  return { problem: `has no address: port ${port} is published only on loopback, which no other machine reaches` };
+}
+
+function inNetwork({ Config, NetworkSettings }: Container, port: number, settings: ContainerSettings): Placed {
+  const addresses = new Map(
+    Object.entries(NetworkSettings?.Networks ?? {}).flatMap(([name, { IPAddress, GlobalIPv6Address }]) => {
+      const address = IPAddress || GlobalIPv6Address;
+      return address ? [[name, address] as const] : [];
+    }),
+  );
+  const usual = addresses.has(settings.network ?? "") ? settings.network : undefined;
+  const named = Config.Labels?.["patina.network"] ?? usual;
+  const names = [...addresses.keys()];
+  const chosen = named ?? preferring(names, (name) => addresses.get(name)?.includes(":") === false)[0];
+  const address = addresses.get(chosen ?? "");
+  if (address === undefined)
+    return { problem: `has no address in ${named === undefined ? "any network" : `the network ${named}`}` };
+  if (named !== undefined || names.length === 1) return { place: { address, port } };
+  const problem = `is in the networks ${names.join(", ")}, and ${chosen} is used: choose with patina.network or --network`;
+  return { place: { address, port }, problem };
+}
+
+function isDirect({ HostConfig }: Container, { isInternal }: ContainerSettings): boolean {
+  return isInternal || HostConfig?.NetworkMode === "host";
+}
+
+/** The good ones, or all if none is good. */
+function preferring<T>(all: readonly T[], isGood: (it: T) => boolean): readonly T[] {
+  return all.some(isGood) ? all.filter(isGood) : all;
+}

@@ -1,0 +1,136 @@
+/** Containers get the right name and address, or a message. */
+import { formatAddress } from "@patina/endpoints";
+import { expect, test } from "vitest";
+import type { Container, ContainerSettings } from "./container.js";
+import { servicesOf } from "./services.js";
+import { isEnding } from "./stop-signal.js";
+
+const USUAL: ContainerSettings = { host: "w.example", isInternal: false, network: undefined, composeNames: undefined };
+const APP = { "patina.app": "web" };
+
+/** Ports as in `docker run -p`, with a host. */
+function container(
+  Labels: Record<string, string>,
+  ports: readonly string[] = [],
+  more: Partial<Container> = {},
+): Container {
+  const Ports = Object.fromEntries(
+    ports.map((text) => {
+      const [HostIp = "", HostPort = "", own = ""] = text.split(":");
+      return [own.includes("/") ? own : `${own}/tcp`, [{ HostIp, HostPort }]];
+    }),
+  );
+  return { Id: "c", State: { Status: "running" }, Config: { Labels }, NetworkSettings: { Ports }, ...more };
+}
+
+function expectFound(
+  all: Container | Container[],
+  rows: string[],
+  said: string[] = [],
+  settings: Partial<ContainerSettings> = {},
+): void {
+  const { services, problems } = servicesOf([all].flat(), { ...USUAL, ...settings });
+  const found = services.map((it) => `${it.app} ${it.isUnreachable ? "-" : formatAddress(it.host || "w", it.port)}`);
+  expect([found, problems]).toEqual([rows, said.map((text) => expect.stringContaining(text))]);
+}
+
+test("Compose projects that share a name are reported until a setting decides", () => {
+  const both = ["shop", "blog"].map((project, at) =>
+    container({ "com.docker.compose.project": project, "com.docker.compose.service": "db" }, [`:${at + 1}:5432`]),
+  );
+  expectFound(both, ["db w:1", "db w:2"], ["projects blog, shop share the app db"]);
+  expectFound(both, ["db w:1", "db w:2"], [], { composeNames: "service" });
+  expectFound(both, ["shop-db w:1", "blog-db w:2"], [], { composeNames: "project" });
+});
+
+test("a port on loopback is no address, unless the worker's is on loopback too", () => {
+  expectFound(container(APP, ["127.0.0.1:8080:80"]), ["web -"], ["only on loopback"]);
+  expectFound(container(APP, ["127.0.0.1:8080:80", "0.0.0.0:8443:443"]), ["web w:8443"]);
+  expectFound(container(APP, ["127.0.0.1:8080:80"]), ["web 127.0.0.1:8080"], [], { host: "127.0.0.1" });
+});
+
+test("TCP comes before UDP, and a choice among ports is reported", () => {
+  expectFound(container(APP, [":53:53/udp", ":8080:80"]), ["web w:8080"]);
+  expectFound(container(APP, [":5353:53/udp"]), ["web w:5353"]);
+  expectFound(container(APP, [":8443:443", ":8080:80"]), ["web w:8080"], ["has the ports 80, 443"]);
+  expectFound(container({ ...APP, "patina.port": "443" }, [":8443:443", ":8080:80"]), ["web w:8443"]);
+  expectFound(container(APP, [], { HostConfig: { NetworkMode: "host" } }), ["web w"], ["has no port"]);
+});
+
+test("Traefik's port becomes the published one", () => {
+  const label = "traefik.http.services.web.loadbalancer.server.port";
+  expect(servicesOf([container({ ...APP, [label]: "80" }, [":8080:80"])], USUAL).services[0]?.tags).toEqual([
+    `${label}=8080`,
+  ]);
+  expectFound(container({ ...APP, [label]: "8080" }, [":8080:80"]), ["web w:8080"]);
+  expectFound(
+    container({ ...APP, [label]: "81" }, [":8080:80"]),
+    ["web w:8080"],
+    ["no other machine reaches that port"],
+  );
+});
+
+test("a network can be chosen, and may have only IPv6", () => {
+  const Networks = { a: { GlobalIPv6Address: "2001:db8::2" }, b: { IPAddress: "192.0.2.2" } };
+  const inBoth = (more = {}): Container =>
+    container({ ...APP, "patina.port": "80", ...more }, [], { NetworkSettings: { Networks } });
+  const isInternal = true;
+  expectFound(inBoth(), ["web 192.0.2.2:80"], ["is in the networks a, b"], { isInternal });
+  expectFound(inBoth(), ["web [2001:db8::2]:80"], [], { isInternal, network: "a" });
+  expectFound(inBoth({ "patina.network": "b" }), ["web 192.0.2.2:80"], [], { isInternal, network: "a" });
+  expectFound(inBoth({ "patina.network": "c" }), ["web -"], ["no address in the network c"], { isInternal });
+});
+
+test("each named port is a service, and an ignored one is none", () => {
+  const ports = [":2222:22", ":8080:80", ":9090:90"];
+  expectFound(container({ SERVICE_80_NAME: "web", SERVICE_90_NAME: "admin" }, ports), ["web w:8080", "admin w:9090"]);
+  const labels = { SERVICE_NAME: "web", SERVICE_22_IGNORE: "true", SERVICE_90_NAME: "admin" };
+  expectFound(container(labels, ports), ["web w:8080", "admin w:9090"]);
+  expectFound(container(labels, [":2222:22"]), ["admin -"], ["has no address"]);
+});
+
+test("Registrator's checks and tags count for their port", () => {
+  const Env = [
+    "SERVICE_NAME=web",
+    "SERVICE_90_NAME=admin",
+    "SERVICE_90_TAGS=a",
+    "SERVICE_CHECK_HTTP=/up",
+    "SERVICE_90_CHECK_HTTP=/ok",
+    "SERVICE_90_CHECK_INTERVAL=3s",
+    "SERVICE_URL=its own",
+  ];
+  expect(servicesOf([container({}, [":8080:80", ":9090:90"], { Config: { Env } })], USUAL)).toMatchObject({
+    services: [
+      { id: "c", tags: [], checks: [{ target: "http://w.example:8080/up", intervalMs: 10_000, timeoutMs: 10_000 }] },
+      { id: "c-90", tags: ["a"], checks: [{ target: "http://w.example:9090/ok", intervalMs: 3000 }] },
+    ],
+    problems: [],
+  });
+});
+
+test.each([
+  [{ ...APP, "patina.prot": "80", SERVICE_CHECK_SCRIPT: "true" }, "ignores: SERVICE_CHECK_SCRIPT, patina.prot"],
+  [{ ...APP, SERVICE_81_CHECK_TCP: "true" }, "add SERVICE_81_NAME"],
+  [{ ...APP, SERVICE_CHECK_TCP: "true", SERVICE_CHECK_INTERVAL: "often" }, "is not checked"],
+])("%j is reported, and the service stays", (labels, problem) => {
+  expectFound(container(labels, [":8080:80"]), ["web w:8080"], [problem]);
+});
+
+test("labels without a name are reported", () => {
+  expectFound(container({ "patina.check": "tcp" }, [":8080:80"]), [], ["names no app"]);
+  expectFound(container({}, [":8080:80"]), []);
+});
+
+test.each([
+  [undefined, "15", true],
+  [undefined, "3", false],
+  ["SIGWINCH", "28", true],
+  ["USR1", "10", true],
+  ["SIGUSR1", "15", false],
+  ["SIGRTMIN+3", "37", true],
+  [3, "3", true],
+  ["SIGQUIT", "9", true],
+])("with the stop signal %s, signal %s ends it: %s", (StopSignal, signal, isEnd) => {
+  const it = container({}, [], { Config: StopSignal === undefined ? {} : { StopSignal } });
+  expect([isEnding(it, signal, 0), isEnding(it, signal, 121_000)]).toEqual([isEnd, false]);
+});

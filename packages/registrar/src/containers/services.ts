@@ -1,0 +1,183 @@
+/** Decides which services the containers are: one for a container's name, and one for each named port. */
+import { messageOf } from "@patina/base";
+import { type Check, readService } from "@patina/consul-protocol";
+import type { Found, Listing } from "../listing.js";
+import { type Container, type ContainerSettings, shortId } from "./container.js";
+import {
+  isOn,
+  type Labels,
+  labelsOf,
+  ownCheck,
+  portsWith,
+  registratorChecks,
+  unknownLabels,
+  valueFor,
+  withPrefix,
+} from "./labels.js";
+import { placeOf, usablePorts } from "./places.js";
+
+const [COMPOSE_SERVICE, COMPOSE_PROJECT] = ["com.docker.compose.service", "com.docker.compose.project"];
+const TRAEFIK_PORT = /^traefik\.\w+\.services\..+\.loadbalancer\.server\.port$/i;
+
+interface Reading {
+  readonly container: Container;
+  readonly labels: Labels;
+  readonly settings: ContainerSettings;
+  readonly say: (problem: string) => void;
+}
+
+interface Named {
+  readonly id: string;
+  readonly name: string;
+  /** The container's own. */
+  readonly port: number | undefined;
+  /** It has the container's name, and not that of one port. */
+  readonly isMain: boolean;
+}
+
+/** A container with an invalid label is left out. Only running containers have problems. */
+export function servicesOf(containers: readonly Container[], settings: ContainerSettings): Listing {
+  const [services, problems]: [Found[], string[]] = [[], []];
+  const wanted = containers.filter((it) => !isLeftOut(labelsOf(it)));
+  for (const container of wanted) {
+    const say = (problem: string): void => {
+      if (container.State.Status === "running") problems.push(`container ${shortId(container)} ${problem}`);
+    };
+    const reading = { container, labels: labelsOf(container), settings, say };
+    try {
+      services.push(...namesIn(reading).map((named, at) => serviceOf(named, reading, at === 0)));
+    } catch (thrown) {
+      say(`is left out: ${messageOf(thrown)}`);
+    }
+  }
+  return { services, problems: [...problems, ...(settings.composeNames === undefined ? sharedNames(wanted) : [])] };
+}
+
+/** `compose run` makes containers with the labels of a service, which do not serve. */
+function isLeftOut(labels: Labels): boolean {
+  return isOn(labels["patina.ignore"] ?? labels["SERVICE_IGNORE"]) || labels["com.docker.compose.oneoff"] === "True";
+}
+
+function namesIn(reading: Reading): Named[] {
+  const { container, labels, settings, say } = reading;
+  const [id, ignored] = [shortId(container), portsWith(labels, "IGNORE")];
+  const named = portsWith(labels, "NAME").filter((port) => !ignored.includes(port));
+  const all = named.map((port): Named => ({
+    id: `${id}-${port}`,
+    name: valueFor(labels, port, "NAME") ?? "",
+    port,
+    isMain: false,
+  }));
+  const project = settings.composeNames === "project" ? labels[COMPOSE_PROJECT] : undefined;
+  const composed = labels[COMPOSE_SERVICE] && [project, labels[COMPOSE_SERVICE]].filter(Boolean).join("-");
+  const name = labels["patina.app"] ?? labels["SERVICE_NAME"] ?? composed;
+  const main = name === undefined ? undefined : mainPort(reading, name, named, ignored);
+  if (name !== undefined && main !== undefined) all.unshift({ id, name, port: main.port, isMain: true });
+
+  const unknown = unknownLabels(container);
+  if (unknown.length > 0) say(`has settings that Patina ignores: ${unknown.join(", ")}`);
+  const idle = portsWith(labels, "\\w+").filter(
+    (port) => !ignored.includes(port) && !all.some((it) => it.port === port),
+  );
+  for (const port of idle) say(`has settings for port ${port}, which is no service: add SERVICE_${port}_NAME`);
+  const unused = Object.keys(labels).filter(
+    (key) =>
+      /^patina\.(port|check)$/.test(key) ||
+      (all.length === 0 && /^(patina\.(?!ignore)|SERVICE_(TAGS|CHECK_))/.test(key)),
+  );
+  if (name === undefined && unused.length > 0) say(`names no app for ${unused.join(", ")}: add patina.app`);
+  return all;
+}
+
+/** The lowest port that has no name of its own, unless a label chooses one. Undefined if all its ports are ignored. */
+function mainPort(
+  { container, labels, settings, say }: Reading,
+  name: string,
+  named: readonly number[],
+  ignored: readonly number[],
+): { readonly port: number | undefined } | undefined {
+  const wanted = labels["patina.port"];
+  if (wanted !== undefined && !/^\d+$/.test(wanted)) throw new Error(`patina.port=${wanted} is not a port`);
+  if (wanted !== undefined) return { port: Number(wanted) };
+  const free = usablePorts(container, settings, [...named, ...ignored]);
+  if (free.length > 1)
+    say(`of ${name} has the ports ${free.join(", ")}, and the first is used: choose with patina.port`);
+  const port = free[0] ?? usablePorts(container, settings, ignored)[0];
+  return port === undefined && usablePorts(container, settings, []).length > 0 ? undefined : { port };
+}
+
+/** Only the first service of a container gets its labels for Traefik, which refuses a router that two services define. */
+function serviceOf({ id, name, port, isMain }: Named, reading: Reading, isFirst: boolean): Found {
+  const { container, labels, settings } = reading;
+  const say = (problem: string): void => reading.say(`of ${name} ${problem}`);
+  const { place, problem } = placeOf(container, port, settings);
+  if (problem !== undefined) say(problem);
+  if (place?.port === 0) say("has no port: name it with patina.port");
+  const listed = labels[`SERVICE_${port}_TAGS`] ?? labels["patina.tags"] ?? labels["SERVICE_TAGS"] ?? "";
+  const tags = [
+    ...listed
+      .split(",")
+      .map((tag) => tag.trim())
+      .filter((tag) => tag !== ""),
+    ...(isFirst ? traefikTags(reading) : []),
+  ];
+  const meta = Object.fromEntries(
+    withPrefix(labels, "patina.meta.").map(([label, value]) => [label.slice("patina.meta.".length), value]),
+  );
+  const check = place && isMain ? ownCheck(labels["patina.check"]) : undefined;
+  const { service } = readService({ id, name, tags, meta, ...place, check }, "patina");
+  let more: readonly Check[] = [];
+  try {
+    const address = { host: service.host || settings.host, port: service.port };
+    const checks = place === undefined ? [] : registratorChecks(labels, port, address);
+    more = readService({ id, name, checks }, "consul-file").service.checks.map((it) => ({
+      ...it,
+      id: `${it.id}:${it.kind}`,
+    }));
+  } catch (thrown) {
+    say(`is not checked by SERVICE_CHECK_*: ${messageOf(thrown)}`);
+  }
+  return {
+    ...service,
+    checks: [...service.checks, ...more],
+    ...stateOf(container),
+    isUnreachable: place === undefined,
+  };
+}
+
+/** A label that names a port for Traefik means the container's. Traefik joins it with the row's host, so it becomes the published one. */
+function traefikTags({ container, labels, settings, say }: Reading): string[] {
+  const published = Object.values(container.NetworkSettings?.Ports ?? {}).flatMap((it) => it ?? []);
+  return withPrefix(labels, "traefik.")
+    .map(([label, value]) => {
+      if (!TRAEFIK_PORT.test(label)) return `${label}=${value}`;
+      const port = placeOf(container, Number(value), settings).place?.port;
+      if (port === undefined && !published.some(({ HostPort }) => HostPort === value))
+        say(`has ${label}=${value}, and no other machine reaches that port`);
+      return `${label}=${port || value}`;
+    })
+    .sort();
+}
+
+function stateOf({ State: { Status, Health } }: Container): Pick<Found, "state" | "failure"> {
+  if (Status !== "running") return { state: Status === "created" ? "created" : "stopped" };
+  if (Health?.Status === "unhealthy") return { state: "stopped", failure: Health.Log?.at(-1)?.Output ?? "" };
+  return { state: Health?.Status === "starting" ? "created" : "started" };
+}
+
+/** Two projects that each have a `db` hardly mean the same one. */
+function sharedNames(containers: readonly Container[]): string[] {
+  const projects = new Map<string, Set<string>>();
+  for (const labels of containers.filter(({ State }) => State.Status === "running").map(labelsOf)) {
+    const { [COMPOSE_SERVICE]: name, [COMPOSE_PROJECT]: project } = labels;
+    if (name === undefined || project === undefined || (labels["patina.app"] ?? labels["SERVICE_NAME"]) !== undefined)
+      continue;
+    projects.set(name, (projects.get(name) ?? new Set<string>()).add(project));
+  }
+  return [...projects]
+    .filter(([, { size }]) => size > 1)
+    .map(
+      ([name, some]) =>
+        `the Compose projects ${[...some].sort().join(", ")} share the app ${name}: set patina.app, or choose with --compose-names`,
+    );
+}

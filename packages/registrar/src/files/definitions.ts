@@ -1,0 +1,94 @@
+/** Finds the services and checks of one file. A file in Consul's form has Consul's defaults; TOML, and JSON with one bare service, have Patina's. */
+import { messageOf, quoted } from "@patina/base";
+import {
+  type Dialect,
+  isRecord,
+  plainKey,
+  readSeparateCheck,
+  readService,
+  type SeparateCheck,
+  type Service,
+} from "@patina/consul-protocol";
+import type { Format } from "./formats.js";
+
+export interface Definitions {
+  readonly services: readonly Service[];
+  readonly checks: readonly SeparateCheck[];
+  readonly problems: readonly string[];
+}
+
+const [SERVICE_KEYS, CHECK_KEYS] = [
+  ["service", "services"],
+  ["check", "checks"],
+];
+/** One of these at the top makes the whole file one service. */
+const OF_A_BARE_SERVICE = ["name", "id", "port", "address", "tags"];
+
+/** Undefined if it has neither services nor checks, as the file with the settings of Consul's agent. Throws for a mistake. */
+export function definitionsIn(document: unknown, format: Format): Definitions | undefined {
+  if (Array.isArray(document)) return servicesOf(document, "patina");
+  if (!isRecord(document)) throw new Error("it must be an object with a service");
+  const named = (keys: readonly string[]): string[] =>
+    Object.keys(document).filter((name) => keys.includes(plainKey(name)));
+  const under = (keys: readonly string[]): unknown[] => named(keys).flatMap((name) => document[name] ?? []);
+  const dialect = format === "toml" ? "patina" : "consul-file";
+  if (named(SERVICE_KEYS).length === 0) {
+    if (named(OF_A_BARE_SERVICE).length > 0) return servicesOf([document], format === "hcl" ? dialect : "patina");
+    if (named(CHECK_KEYS).length === 0 || format === "toml") return undefined;
+  }
+  const { services, problems } = servicesOf(under(SERVICE_KEYS), dialect);
+  // In TOML, `[check]` below `[service]` is far more likely a slip than a check of the whole worker.
+  const known = named(format === "toml" ? SERVICE_KEYS : [...SERVICE_KEYS, ...CHECK_KEYS]);
+  const separate = checksOf(format === "toml" ? [] : under(CHECK_KEYS));
+  const others = Object.keys(document).filter((name) => !known.includes(name));
+  const unused =
+    others.length === 0 ? [] : [`keys outside a service are ignored: ${others.map((it) => quoted(it)).join(", ")}`];
+  return { services, checks: separate.checks, problems: [...problems, ...separate.problems, ...unused] };
+}
+
+function servicesOf(documents: readonly unknown[], dialect: Dialect): Definitions {
+  const read = documents.map((it) => readService(it, dialect));
+  const problems = read.flatMap(({ service, unfollowed }) =>
+    unfollowed.map((text) => `service ${service.id}: ${text}`),
+  );
+  return { services: read.map(({ service }) => service), checks: [], problems };
+}
+
+/** A check that Patina cannot run does not hold up the services of its file. */
+function checksOf(documents: readonly unknown[]): Omit<Definitions, "services"> {
+  const [checks, problems]: [SeparateCheck[], string[]] = [[], []];
+  for (const [at, document] of documents.entries()) {
+    try {
+      const { unfollowed, ...check } = readSeparateCheck(document, "consul-file");
+      checks.push(check);
+      problems.push(...unfollowed.map((text) => `check ${check.check.id}: ${text}`));
+    } catch (thrown) {
+      problems.push(`check ${at + 1} outside a service does not run: ${messageOf(thrown)}`);
+    }
+  }
+  return { checks, problems };
+}
+
+/** Joins the definitions of all files, by their paths. Without `takesReports`, nothing can report to a TTL check. */
+export function joined(files: ReadonlyMap<string, Definitions>, takesReports: boolean): Definitions {
+  const [services, checks] = [new Map<string, Service>(), new Map<string, SeparateCheck>()];
+  const problems: string[] = [];
+  const ids = new Set([...files.values()].flatMap((file) => file.services.map(({ id }) => id)));
+  for (const [path, file] of files) {
+    const say = (text: string): unknown => problems.push(`${path}: ${text}`);
+    file.problems.forEach(say);
+    for (const service of file.services) {
+      if (services.has(service.id)) say(`an earlier service has the id ${service.id}: give this one its own`);
+      else services.set(service.id, service);
+    }
+    for (const it of file.checks) {
+      if (checks.has(it.check.id)) say(`an earlier check has the id ${it.check.id}: give this one its own`);
+      else if (it.serviceId === "" || ids.has(it.serviceId)) checks.set(it.check.id, it);
+      else say(`check ${it.check.id} does not run: no file has the service ${it.serviceId}`);
+    }
+    const all = [...file.services.flatMap((it) => it.checks), ...file.checks.map(({ check }) => check)];
+    for (const { id } of takesReports ? [] : all.filter(({ kind }) => kind === "ttl"))
+      say(`nothing can report to the TTL check ${id}: add --consul`);
+  }
+  return { services: [...services.values()], checks: [...checks.values()], problems };
+}

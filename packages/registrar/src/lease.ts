@@ -1,0 +1,74 @@
+/** Tells the agent again and again that one source's rows are true. Without that, its machines stop passing after ten seconds. */
+import { setTimeout as delay } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
+import type { PatinaClient } from "@patina/api/client";
+import { messageOf, printable } from "@patina/base";
+import type { SourceName } from "./listing.js";
+
+const RENEW_EVERY_MS = 2000;
+const ANSWER_WITHIN_MS = 4000;
+/** The agent takes no more. Further failing rows have no reason, further problems are counted, and longer texts are cut. */
+const [FAILING_MAX, PROBLEMS_MAX, TEXT_CHARS_MAX] = [100, 20, 300];
+/** An agent of an earlier release has no leases. */
+const UNKNOWN_ROUTE = [404];
+
+export interface Statement {
+  /** By the id of a row, why it is stopped. */
+  readonly failing: Readonly<Record<string, string>>;
+  readonly problems: readonly string[];
+}
+
+/** The same facts give the same statement, in whichever order they come. */
+export function statementOf(failing: ReadonlyMap<string, string>, problems: Iterable<string>): Statement {
+  const ids = [...failing.keys()].sort().slice(0, FAILING_MAX);
+  const all = [...new Set([...problems].map(shortLine))].sort();
+  const more = `${all.length - PROBLEMS_MAX + 1} more problems are in the log of patina register`;
+  return {
+    failing: Object.fromEntries(ids.map((id) => [id, shortLine(failing.get(id) ?? "")])),
+    problems: all.length > PROBLEMS_MAX ? [...all.slice(0, PROBLEMS_MAX - 1), more] : all,
+  };
+}
+
+export function shortLine(text: string): string {
+  const line = printable(text.replaceAll(/\s+/g, " ").trim());
+  return line.length <= TEXT_CHARS_MAX ? line : `${line.slice(0, TEXT_CHARS_MAX - 1).replace(/[\uD800-\uDBFF]$/, "")}…`;
+}
+
+export class Lease {
+  readonly #client: PatinaClient;
+  readonly #path: string;
+  #statement: Statement | undefined;
+  #woken = new AbortController();
+
+  constructor(client: PatinaClient, source: SourceName) {
+    this.#client = client;
+    this.#path = `/v1/registrars/${source}`;
+  }
+
+  /** Undefined while nobody knows whether the rows are true. */
+  vouch(statement: Statement | undefined): void {
+    if (isDeepStrictEqual(statement, this.#statement)) return;
+    this.#statement = statement;
+    this.#woken.abort();
+  }
+
+  /** Sends nothing at its end, so that a restart drops no traffic. `onRenewal` gets the reason of a failure. */
+  async run(stop: AbortSignal, onRenewal: (failure: string | undefined) => void): Promise<void> {
+    stop.addEventListener("abort", () => this.#woken.abort());
+    while (!stop.aborted) {
+      const { signal } = (this.#woken = new AbortController());
+      const pause = delay(RENEW_EVERY_MS, undefined, { signal }).catch(() => undefined); // There is news.
+      if (this.#statement !== undefined) {
+        const request = { body: this.#statement, accept: UNKNOWN_ROUTE, timeoutMs: ANSWER_WITHIN_MS };
+        onRenewal(
+          await this.#client.request(this.#path, { method: "PUT", ...request }).then(() => undefined, messageOf),
+        );
+      }
+      await pause;
+    }
+  }
+
+  async end(): Promise<void> {
+    await this.#client.request(this.#path, { method: "DELETE", accept: UNKNOWN_ROUTE });
+  }
+}

@@ -1,0 +1,91 @@
+/** Puts the parts together: one registrar for each source, and the checks that they share. */
+import type { PatinaClient } from "@patina/api/client";
+import { AppError } from "@patina/base";
+import type { Self } from "@patina/consul-protocol";
+import { Health } from "./checks/health.js";
+import { TtlReports } from "./checks/ttl-reports.js";
+import { consulListener, ownAgent } from "./consul/catalog-relay.js";
+import { ConsulAgent } from "./consul/consul-agent.js";
+import type { ContainerSettings } from "./containers/container.js";
+import { Docker } from "./containers/docker.js";
+import { ServiceFiles } from "./files/service-files.js";
+import { Lease } from "./lease.js";
+import { type Source, type SourceName, SOURCES } from "./listing.js";
+import { OwnRows, type StoredRows } from "./own-rows.js";
+import { Registrar } from "./registrar.js";
+import { forgetState } from "./state-file.js";
+
+export interface Worker {
+  /** Of the worker's own agent. */
+  readonly client: PatinaClient;
+  readonly self: Self;
+  readonly stateDir: string;
+  readonly say: (text: string) => void;
+}
+
+export interface Sources {
+  readonly docker: ({ readonly socket: string } & Omit<ContainerSettings, "host">) | undefined;
+  readonly servicesDir: string | undefined;
+  readonly consul: { readonly address: string; readonly catalog: string | undefined } | undefined;
+  /** A check with the status `warning` stops its service. */
+  readonly isOnlyPassing: boolean;
+}
+
+interface WatchedSource extends Source {
+  watch?(onChanged: () => void, signal: AbortSignal): Promise<void>;
+}
+
+/** Runs until `stop`. */
+export async function keepRegistered(worker: Worker, wanted: Sources, stop: AbortSignal): Promise<void> {
+  const { client, self, stateDir, say } = worker;
+  const { docker, servicesDir, consul, isOnlyPassing } = wanted;
+  const { host, node } = self;
+  const place = { dir: stateDir, worker: node };
+  const sources = new Map<SourceName, WatchedSource>();
+  if (docker !== undefined) sources.set("docker", new Docker(docker.socket, { ...docker, host }));
+  if (servicesDir !== undefined) sources.set("file", new ServiceFiles(servicesDir, place, consul !== undefined));
+  const catalog = consul?.catalog === undefined ? ownAgent(client) : consulListener(consul.catalog);
+  const agent = consul && new ConsulAgent({ address: consul.address, catalog, place, self, say });
+  if (agent !== undefined) sources.set("consul", agent);
+
+  const stored = new Map<SourceName, StoredRows>();
+  for (const name of sources.keys()) stored.set(name, (await new OwnRows(client, node, name).read()).rows);
+  const statesIn = (rows: StoredRows): Map<string, string> =>
+    new Map([...rows].map(([id, { state }]) => [id, String(state)]));
+  const earlier = new Map([...stored].map(([name, rows]) => [name, statesIn(rows)]));
+  const health = new Health({ host, earlier, reports: new TtlReports(place, say) });
+  const registrars = [...sources].map(([name, source]) => {
+    const parts = { rows: new OwnRows(client, node, name), lease: new Lease(client, name), health };
+    const options = { name, source, earlier: stored.get(name) ?? new Map(), host, isOnlyPassing, say };
+    return { name, source, registrar: new Registrar({ ...options, ...parts }) };
+  });
+  try {
+    const wakeAll = (): void => registrars.forEach(({ registrar }) => registrar.wake());
+    // Requests may name the services of files, so these are known before the first one.
+    const files = await sources
+      .get("file")
+      ?.list()
+      .catch(() => undefined);
+    if (files !== undefined) health.follow("file", files);
+    const server = await agent?.serve(health, wakeAll);
+    say(`registering for ${node} in ${self.datacenter}, at ${host}. The rows stay when this command ends.`);
+    await Promise.all(
+      registrars.flatMap(({ source, registrar }) => [
+        registrar.run(stop),
+        source.watch?.(registrar.wake, stop) ?? Promise.resolve(),
+      ]),
+    ).finally(() => void server?.close());
+  } finally {
+    health.stop();
+  }
+}
+
+/** Removes the worker's registered rows, their leases, and all that the registrar remembers. */
+export async function leave({ client, self, stateDir, say }: Worker): Promise<void> {
+  for (const name of SOURCES) {
+    const [problem] = await new OwnRows(client, self.node, name).write(new Map(), say);
+    if (problem !== undefined) throw new AppError("sql-error", problem);
+    await new Lease(client, name).end();
+  }
+  forgetState({ dir: stateDir, worker: self.node });
+}

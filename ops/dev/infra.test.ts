@@ -3,9 +3,18 @@
  * exists.
  */
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { needs } from "@patina/base/testing";
 import { parse as parseToml, type TomlTable } from "smol-toml";
@@ -128,9 +137,19 @@ describe("infra names only things that exist", () => {
 
 describe("systemd units", () => {
   test("take all arguments from their own names", () => {
-    expect(units).toEqual(["infra/systemd/patina-global.service", "infra/systemd/patina-regional@.service"]);
+    expect(units).toEqual(
+      ["drain@", "global", "regional@", "register@"].map((it) => `infra/systemd/patina-${it}.service`),
+    );
     expect(read("infra/systemd/patina-regional@.service")).toContain("--config /etc/patina/%i.toml");
     expect(read("infra/systemd/patina-global.service")).not.toContain("%i");
+  });
+
+  test("drain before anything else stops, and only at a shutdown", () => {
+    const drain = read("infra/systemd/patina-drain@.service");
+    expect([...drain.matchAll(/^After=(.*)/gm)].flatMap(([, names = ""]) => names.split(" "))).toEqual(
+      expect.arrayContaining(["patina-regional@%i.service", "patina-register@%i.service", "multi-user.target"]),
+    );
+    expect(drain).not.toMatch(/^(Requires|Requisite|PartOf|BindsTo)=/m);
   });
 
   test("pass systemd's verification", needs("systemd-analyze"), () => {
@@ -142,9 +161,17 @@ describe("systemd units", () => {
         writeFileSync(copy, read(path).replaceAll("/usr/bin/node", process.execPath));
         return copy;
       });
+      // As after `systemctl enable`, so that it finds a cycle in the order of the boot.
+      const wants = join(directory, "multi-user.target.wants");
+      mkdirSync(wants);
+      for (const path of paths) symlinkSync(path, join(wants, basename(path)));
       // It exits with 0 on an unknown directive, and reports it on stderr.
-      const { stderr, status } = spawnSync("systemd-analyze", ["verify", "--man=no", ...paths], { encoding: "utf8" });
-      expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
+      const { stderr, status } = spawnSync("systemd-analyze", ["verify", "--man=no", ...paths, "multi-user.target"], {
+        encoding: "utf8",
+      });
+      // The target also brings in this machine's own units, whose faults do not count.
+      expect(stderr.split("\n").filter((line) => /patina|cycle/.test(line))).toEqual([]);
+      expect(status, stderr).toBe(0);
     } finally {
       rmSync(directory, { recursive: true });
     }

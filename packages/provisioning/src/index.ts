@@ -10,7 +10,7 @@ export { apiOf, CLUSTER_NAME, FleetDir, type Machine } from "./hosts/fleet-dir.j
 export { installMachine } from "./hosts/install.js";
 export { machineFileOf, readMachineFile } from "./hosts/machine-file.js";
 export { beginRound, machinesBehind, machinesIn, nextRound, type Round, ROUNDS } from "./hosts/rotation.js";
-export { hasSystemd, startService, unitOf, USUAL } from "./hosts/systemd.js";
+export { hasSystemd, installRegisterFlags, startService, unitsOf, USUAL } from "./hosts/systemd.js";
 export { home, PROGRAMS } from "./programs.js";
 export { type AuthorityDir, createAuthorityDir, isAuthorityDir, openAuthorityDir } from "./tls/authority-dir.js";
 export { issueClient } from "./tls/client-dir.js";

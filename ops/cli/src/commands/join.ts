@@ -1,17 +1,28 @@
 /** `patina join FILE`: makes this machine a member: writes its files, checks them, and starts the agent. */
 import { resolve } from "node:path";
-import { asAppError } from "@patina/base";
+import { AppError, asAppError } from "@patina/base";
 import { DataDir } from "@patina/data-dir";
-import { checkAgent, hasSystemd, installMachine, readMachineFile, startService, USUAL } from "@patina/provisioning";
+import { GLOBAL_CLUSTER } from "@patina/fleet";
+import {
+  checkAgent,
+  hasSystemd,
+  installMachine,
+  installRegisterFlags,
+  readMachineFile,
+  startService,
+  USUAL,
+} from "@patina/provisioning";
 import type { Command } from "commander";
 import { note } from "../output.js";
 import { runAgent } from "./agent.js";
 import { EXIT_CONFIG, findingsText } from "./check.js";
+import { checkRegisterFlags } from "./register.js";
 
 interface JoinFlags {
   readonly etc: string;
   readonly data: string;
   readonly start: boolean;
+  readonly register?: string;
 }
 
 export function addJoin(program: Command): void {
@@ -21,12 +32,17 @@ export function addJoin(program: Command): void {
     .argument("<file>", "the machine's file, or - for standard input")
     .option("--etc <dir>", "the directory for configuration and keys", USUAL.etc)
     .option("--data <dir>", "the directory for the database", USUAL.data)
+    .option(
+      "--register <flags>",
+      "also run `patina register` with these flags from a unit, such as '--docker --consul'",
+    )
     .option("--no-start", "only write and check the files")
     .action(join);
 }
 
-async function join(file: string, { etc, data, start }: JoinFlags): Promise<void> {
+async function join(file: string, { etc, data, start, register }: JoinFlags): Promise<void> {
   const machine = await readMachineFile(file);
+  const words = register === undefined ? undefined : registerWords(register, machine.cluster);
   const { config, isKept, isNew } = installMachine(machine, { etc, data });
   if (isKept) note(`${config} was changed by hand, and stays as it is`);
   const findings = await checkAgent(config, process.env);
@@ -35,11 +51,15 @@ async function join(file: string, { etc, data, start }: JoinFlags): Promise<void
     process.exitCode = EXIT_CONFIG;
     return;
   }
+  const registrar = installRegisterFlags(machine.cluster, etc, words);
   if (!start) return;
   if (hasSystemd()) {
-    note(`${startService(machine.cluster, { etc, data }, isNew)} runs. /readyz says when it has the cluster's data.`);
+    const service = startService(machine.cluster, { etc, data }, { isNew, registrar });
+    note(`${service} runs. /readyz says when it has the cluster's data.`);
+    if (registrar !== "none") note(`\`journalctl -u patina-register@${machine.cluster}\` has the registrar's log.`);
     return;
   }
+  if (words !== undefined) note(`There is no systemd here, so run this yourself: patina register ${words.join(" ")}`);
   if (isRunning(resolve(data, machine.cluster, "node"))) {
     note(
       isNew
@@ -50,6 +70,18 @@ async function join(file: string, { etc, data, start }: JoinFlags): Promise<void
   }
   note("There is no systemd here, so the agent runs until this command ends.");
   await runAgent(config);
+}
+
+function registerWords(flags: string, cluster: string): string[] {
+  if (cluster === GLOBAL_CLUSTER)
+    throw new AppError("bad-request", "--register: a global machine has no services", { hint: "Use it on workers." });
+  if (/["'\\$`]/.test(flags)) {
+    const hint = "Use paths without spaces, or write a unit of your own.";
+    throw new AppError("bad-request", "--register: the flags cannot have quotes, backslashes or $", { hint });
+  }
+  const words = flags.split(/\s+/).filter((word) => word !== "");
+  checkRegisterFlags(words);
+  return words;
 }
 
 function isRunning(nodeDir: string): boolean {

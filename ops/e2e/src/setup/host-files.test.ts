@@ -2,7 +2,7 @@
 import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { home, PROGRAMS, unitOf } from "@patina/provisioning";
+import { home, PROGRAMS, unitsOf } from "@patina/provisioning";
 import { type CommandResult, runPatina } from "@patina/testkit";
 import { afterAll, expect, test } from "vitest";
 
@@ -27,7 +27,7 @@ test(
       (await patina("fleet", "add", "iad", "a", "--address", "127.0.0.1", "--out", file)).status;
     expect(await add()).toBe(0);
     expect(statSync(file).mode & 0o077).toBe(0);
-    const first = await patina("join", file, ...places);
+    const first = await patina("join", file, ...places, "--register", "--docker  --consul");
     expect([first.status, first.stderr]).toEqual([0, expect.stringContaining("is good")]);
     const config = join(dir, "etc/iad.toml");
     expect(readFileSync(config, "utf8")).toContain('apis = [ "https://127.0.0.2:8080" ]');
@@ -48,6 +48,7 @@ test(
     const last = await patina("join", file, ...places);
     expect([last.status, last.stderr]).toEqual([0, expect.stringContaining("was changed by hand")]);
     expect(readFileSync(config, "utf8")).toMatch(/127\.0\.0\.3[^]*level = "debug"/);
+    expect(readFileSync(join(dir, "etc/iad.register.env"), "utf8")).toBe('REGISTER_FLAGS="--docker --consul"\n');
   },
 );
 
@@ -62,6 +63,8 @@ test("mistakes are named, and change nothing", { timeout: 60_000 }, async () => 
     [["fleet", "add", "iad", "a/b", "--address", "127.0.0.9"], 2, "letters, digits"],
     [["fleet", "remove", "iad", "nobody"], 3, "no machine nobody"],
     [["fleet", "list", "--dir", join(dir, "none")], 5, "patina fleet init"],
+    [["join", file, ...places, "--register", "--dokcer"], 2, "unknown option '--dokcer'"],
+    [["join", join(dir, "g"), ...places, "--register", "--docker"], 2, "a global machine has no services"],
     [["join", join(dir, "none")], 1, "patina fleet add"],
     [["join", join(fleet, "authorities/iad/keyring.json")], 1, "is no machine's file"],
   ];
@@ -77,7 +80,7 @@ test("the units run the programs of this installation", () => {
     ["iad", "patina-regional@iad"],
     ["global", "patina-global"],
   ] as const) {
-    const unit = unitOf(cluster);
+    const [unit] = unitsOf(cluster, { isNew: false, registrar: "none" });
     const program = PROGRAMS[cluster === "global" ? "global" : "regional"];
     expect([unit.service, unit.text]).toEqual([
       service,
@@ -86,4 +89,16 @@ test("the units run the programs of this installation", () => {
     expect(unit.text).toContain(`WorkingDirectory=${home}\n`);
     expect(unit.text).not.toContain("/opt/patina");
   }
+});
+
+test("a worker gets its drain, which no join restarts, and a registrar if it has flags for one", () => {
+  const units = unitsOf("iad", { isNew: true, registrar: "same" });
+  expect(units.map(({ start }) => start.join(" "))).toEqual([
+    "restart patina-regional@iad",
+    "start patina-register@iad",
+    "start --no-block patina-drain@iad",
+  ]);
+  expect(units[2]?.text).toContain(`ExecStop=-${process.execPath} ${home}/ops/cli/bin/patina.js workers drain --self`);
+  expect(unitsOf("iad", { isNew: false, registrar: "none" })).toHaveLength(2);
+  expect(unitsOf("global", { isNew: false, registrar: "none" })).toHaveLength(1);
 });

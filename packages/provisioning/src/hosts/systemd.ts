@@ -1,11 +1,11 @@
-/** Starts an agent with systemd, by the units that come with Patina. They run the programs of this installation with this Node. */
+/** Starts an agent and its companions with systemd, by the units that come with Patina. They run the programs of this installation with this Node. */
 import { execFileSync } from "node:child_process";
 import { chmodSync, chownSync, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
 import { GLOBAL_CLUSTER } from "@patina/fleet";
-import { writePublic } from "@patina/system";
-import { home, PROGRAMS } from "../programs.js";
+import { writePublic, writeSecret } from "@patina/system";
+import { home } from "../programs.js";
 import type { Directories } from "./install.js";
 
 const UNITS = "/etc/systemd/system";
@@ -19,43 +19,88 @@ export function hasSystemd(): boolean {
   return existsSync("/run/systemd/system");
 }
 
-/** The text of a cluster's unit for this installation. */
-export function unitOf(cluster: string): { readonly file: string; readonly service: string; readonly text: string } {
-  const isGlobal = cluster === GLOBAL_CLUSTER;
-  const file = isGlobal ? "patina-global.service" : "patina-regional@.service";
-  const text = readFileSync(join(home, "infra/systemd", file), "utf8")
-    .replace(
-      /\/usr\/bin\/node \/opt\/patina\/(regional|global)\/bundle\/main\.js/,
-      (_, tier: keyof typeof PROGRAMS) => {
-        return `${process.execPath} ${PROGRAMS[tier]}`;
-      },
-    )
-    .replaceAll("/opt/patina", home);
-  return { file, service: isGlobal ? "patina-global" : `patina-regional@${cluster}`, text };
+/** Whether the machine runs a registrar, and whether its flags have just changed. */
+export type RegistrarFlags = "none" | "same" | "new";
+
+export interface Changes {
+  /** The agent's configuration has changed. */
+  readonly isNew: boolean;
+  readonly registrar: RegistrarFlags;
 }
 
-/** Starts the agent, now and after each boot. A running agent loads new keys itself, so only a new configuration restarts it. Needs root. */
-export function startService(cluster: string, { etc, data }: Directories, isNew: boolean): string {
+export interface Unit {
+  readonly file: string;
+  readonly service: string;
+  /** For this installation. */
+  readonly text: string;
+  /** The arguments of `systemctl` that start it. */
+  readonly start: readonly string[];
+}
+
+/** Keeps the flags that the registrar's unit reads. Without `words`, those of an earlier `join` stay. */
+export function installRegisterFlags(
+  cluster: string,
+  etc: string,
+  words: readonly string[] | undefined,
+): RegistrarFlags {
+  const path = join(etc, `${cluster}.register.env`);
+  const before = existsSync(path) ? readFileSync(path, "utf8") : undefined;
+  if (words === undefined) return before === undefined ? "none" : "same";
+  // The file may also have a token.
+  const others = (before ?? "").split("\n").filter((line) => line !== "" && !line.startsWith("REGISTER_FLAGS="));
+  const text = [`REGISTER_FLAGS="${words.join(" ")}"`, ...others, ""].join("\n");
+  writeSecret(path, text);
+  return text === before ? "same" : "new";
+}
+
+/** The units of a machine, in the order of their start: the agent's is the first. */
+export function unitsOf(cluster: string, { isNew, registrar }: Changes): [Unit, ...Unit[]] {
+  const start = isNew ? "restart" : "start";
+  if (cluster === GLOBAL_CLUSTER) return [unitOf("patina-global", "", [start])];
+  return [
+    unitOf("patina-regional@", cluster, [start]),
+    ...(registrar === "none" ? [] : [unitOf("patina-register@", cluster, [registrar === "new" ? "restart" : "start"])]),
+    // A restart would drain the worker. It starts after the boot, which may be waiting for this very command.
+    unitOf("patina-drain@", cluster, ["start", "--no-block"]),
+  ];
+}
+
+function unitOf(name: string, instance: string, start: readonly string[]): Unit {
+  const [file, service] = [`${name}.service`, name + instance];
+  const text = readFileSync(join(home, "infra/systemd", file), "utf8").replaceAll(
+    /\/usr\/bin\/node|\/opt\/patina/g,
+    (path) => (path === "/opt/patina" ? home : process.execPath),
+  );
+  return { file, service, text, start: [...start, service] };
+}
+
+/** Starts the machine's units, now and after each boot. A running agent loads new keys itself, so only a new configuration restarts it. Needs root. */
+export function startService(cluster: string, { etc, data }: Directories, changes: Changes): string {
   if (etc !== USUAL.etc || data !== USUAL.data) {
     throw new AppError("bad-request", `Patina's units use ${USUAL.etc} and ${USUAL.data}`, {
       hint: "For other directories add --no-start, and run `patina agent --config FILE` from a unit of your own.",
     });
   }
-  const { file, service, text } = unitOf(cluster);
+  const units = unitsOf(cluster, changes);
+  let [{ service }] = units;
   try {
     if (!hasUser()) execFileSync("useradd", ["--system", USER]);
     giveToGroup(etc, Number(execFileSync("id", ["--group", USER], { encoding: "utf8" })));
-    if (!existsSync(join(PACKAGED_UNITS, file))) writePublic(join(UNITS, file), text);
+    for (const { file, text } of units)
+      if (!existsSync(join(PACKAGED_UNITS, file))) writePublic(join(UNITS, file), text);
     execFileSync("systemctl", ["daemon-reload"]);
-    execFileSync("systemctl", ["enable", service], { stdio: "ignore" });
-    execFileSync("systemctl", [isNew ? "restart" : "start", service]);
+    for (const unit of units) {
+      ({ service } = unit);
+      execFileSync("systemctl", ["enable", service], { stdio: "ignore" });
+      execFileSync("systemctl", unit.start);
+    }
   } catch (cause) {
     throw new AppError("config-invalid", `cannot start ${service}: ${messageOf(cause)}`, {
       cause,
-      hint: `Run this as root. \`journalctl -u ${service}\` has the agent's log.`,
+      hint: `Run this as root. \`journalctl -u ${service}\` has its log.`,
     });
   }
-  return service;
+  return units[0].service;
 }
 
 function hasUser(): boolean {

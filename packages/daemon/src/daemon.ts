@@ -98,8 +98,8 @@ export class Daemon {
   }
 
   /** Shows a further fault in `/readyz`, `patina status`, the page and the metrics while `text` returns one. */
-  watchFault(fault: SetupFault, text: FaultText): void {
-    this.#parts.setupFaults.watch(fault, text);
+  watchFault(fault: SetupFault, text: FaultText, afterSeconds?: number): void {
+    this.#parts.setupFaults.watch(fault, text, afterSeconds);
   }
 
   /** One durable transaction; see `AgentDriver.write`. */

@@ -24,6 +24,8 @@ const NAMED_MAX = 5;
 /** The first requests wait this long for the catalog, and then get the error for missing machines. */
 const LOADING_MS_MAX = 3000;
 const LOOK_EVERY_MS = 20;
+/** A region that starts has caught up after this time. */
+const PARTIAL_SECONDS = 10;
 
 export function catalogOnDemand(daemon: Daemon, parts: CatalogParts): () => FollowedCatalog {
   let followed: FollowedCatalog | undefined;
@@ -32,10 +34,11 @@ export function catalogOnDemand(daemon: Daemon, parts: CatalogParts): () => Foll
     const catalog = new Catalog({ clock: systemClock, rules, keepMs, machinesMax: defaultCatalogLimits.machinesMax });
     parts.onRegion((region, link) => catalog.setRegion(region, link));
     daemon.onStop(() => catalog.close());
-    daemon.watchFault("partial-catalog", () => {
+    const fault = (): string | undefined => {
       const gaps = catalog.gaps().slice(0, NAMED_MAX);
       return gaps.length === 0 ? undefined : `answers for Prometheus and Consul's clients lack ${gaps.join(", ")}`;
-    });
+    };
+    daemon.watchFault("partial-catalog", fault, PARTIAL_SECONDS);
     return { catalog, source: parts, untilLoaded: firstLoading(daemon, catalog) };
   };
   return () => (followed ??= follow());

@@ -52,8 +52,8 @@ export interface WorkerView {
   readonly catalog: CatalogParts;
 }
 
-/** Faults are looked for every second. A restart of all routers takes less. */
-const FAILING_LOOKS = 30;
+/** A restart of all routers takes less. */
+const FAILING_SECONDS = 30;
 
 /** Everything ends when the agent stops. */
 export function openWorkerView(options: WorkerViewOptions): WorkerView {
@@ -74,7 +74,7 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
     onUpdate: watchView(daemon.metrics.registry, { followed: () => view.size, watchers: () => watches.watchers }),
   });
   source.link.onStanding(() => (source.link.failure === undefined ? undefined : routers.noteFailure()));
-  daemon.watchFault("unreachable-routers", lastingFailure(source.link));
+  daemon.watchFault("unreachable-routers", () => linkFault(source.link), FAILING_SECONDS);
   const view: View = new View({ clock, config: viewConfig, source });
   const watches: Watches = new Watches({ view, rules, isOff: () => false });
   const file = new FollowedFile({ dir: daemon.config.node_dir, log: daemon.log, source, view, keepMs });
@@ -85,14 +85,10 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
 }
 
 /** Other workers may reach the routers, and then nothing else shows that this worker's lists of far machines get old. */
-function lastingFailure(link: WorkerSource["link"]): () => string | undefined {
-  let looks = 0;
-  return () => {
-    looks = link.failure === undefined ? 0 : looks + 1;
-    return looks < FAILING_LOOKS
-      ? undefined
-      : `this worker reaches no router, so it lists other regions' machines as last known: ${link.failure}`;
-  };
+function linkFault({ failure }: WorkerSource["link"]): string | undefined {
+  return failure === undefined
+    ? undefined
+    : `this worker reaches no router, so it lists other regions' machines as last known: ${failure}`;
 }
 
 function feedOf({ daemon, detail, workers }: WorkerViewOptions, parts: RegionParts, waiting: Waiting): Feed {

@@ -6,6 +6,9 @@ import { expect } from "vitest";
 
 export const WITHIN_MS = 90_000;
 
+/** After an eviction, the repair of a lost writer may take 30 s, and each of two rounds of stability 40 s. */
+const FORGOTTEN_WITHIN_MS = 150_000;
+
 export const idsOf = (prefix: string, count: number): string[] =>
   Array.from({ length: count }, (_, i) => `${prefix}-${i}`);
 
@@ -50,7 +53,7 @@ export async function untilOthersDeparted(hosts: readonly Host[]): Promise<void>
 
 export async function untilForgotten(hosts: readonly Host[]): Promise<void> {
   const isDone = (host: Host): boolean => count(host, "_patina_tombstones WHERE tbl NOT GLOB '_patina_*'") === 0;
-  await until("the deletions are forgotten", () => hosts.every(isDone), WITHIN_MS);
+  await until("the deletions are forgotten", () => hosts.every(isDone), FORGOTTEN_WITHIN_MS);
 }
 
 export async function untilEnlisted(hosts: readonly Host[]): Promise<void> {

@@ -53,8 +53,14 @@ export class SetupFaults {
     return this.#found;
   }
 
-  watch(fault: SetupFault, text: FaultText): void {
-    this.#texts.set(fault, text);
+  /** A fault that every restart causes for a moment counts only after so many seconds. They are counted in looks, which a stall delays. */
+  watch(fault: SetupFault, text: FaultText, afterSeconds = 0): void {
+    let looks = 0;
+    this.#texts.set(fault, () => {
+      const found = text();
+      looks = found === undefined ? 0 : looks + 1;
+      return looks > afterSeconds ? found : undefined;
+    });
   }
 
   /** Runs every second. */

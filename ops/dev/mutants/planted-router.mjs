@@ -15,8 +15,8 @@ export const PLANTED_ROUTER = [
   {
     name: "two moves with one number end in two regions",
     file: "packages/endpoints/src/moves.ts",
-    from: "return byRank === 0 ? a.region < b.region : byRank > 0;",
-    to: "return byRank > 0;",
+    from: "(a.region < b.region ? -1 : 1)",
+    to: "0",
     test: "packages/endpoints/src/moves.test.ts",
   },
   {
@@ -71,8 +71,8 @@ export const PLANTED_ROUTER = [
   {
     name: "a machine that moves is listed in both regions",
     file: "packages/endpoints/src/moves.ts",
-    from: "return counts === region ? [{ region, row, hosts }] : [];",
-    to: "return counts !== undefined ? [{ region, row, hosts }] : [];",
+    from: "return latest === undefined || homeOf(latest) === region;",
+    to: "return true;",
     test: "packages/endpoints/src/moves.test.ts",
   },
   {

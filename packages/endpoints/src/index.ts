@@ -25,14 +25,23 @@ export {
   type PastMachines,
 } from "./history.js";
 export {
+  isAsRead,
+  isExpired,
+  isNews,
+  isUnfinished,
+  keepsOut,
+  type KeptNote,
   type MachineAt,
+  MOVE_COPY_FOR_MS,
+  MOVE_INDEXED_AFTER_MS,
   MOVE_NOTES_FOR_MS,
-  type MoveNote,
-  type MovePlan,
-  type Moves,
-  type MoveStep,
-  planMove,
-} from "./moves.js";
+  toldNote,
+  toldUntilMs,
+} from "./moves-in-region.js";
+export { type MovePlan, planMove } from "./moves-plan.js";
+export { planSettling, type Settling } from "./moves-settle.js";
+export type { MoveStep } from "./moves-survey.js";
+export { type MoveNote, type Moves, placesOf, withTrustedCopies } from "./moves.js";
 export { type Bar, failedCheck, type Out, REASON_TEXTS } from "./out.js";
 export { RegistrarLeases, type RegistrarReport, type RegistrarState } from "./registrar-leases.js";
 export { type AgentSeen, WorkerHealth, type WorkersDown } from "./worker-health.js";

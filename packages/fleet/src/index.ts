@@ -26,3 +26,4 @@ export {
 } from "./fleet-file.js";
 export { mapLimited } from "./map-limited.js";
 export { moveMachine } from "./move-machine.js";
+export { lastingOpenMoves, type MovesFound, settleMoves } from "./open-moves.js";

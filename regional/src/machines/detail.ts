@@ -1,7 +1,7 @@
 /** Reads apps from the region's tables for the border and the API: their classes, machines, and high-water marks. */
 import { AppError, type Hlc, type SqlValue } from "@patina/base";
 import { quoteName, sqlError, type SqliteStore } from "@patina/store";
-import { hasMovedAway } from "../moves/notes.js";
+import { hasMovedLately } from "../moves/notes.js";
 import { PLACEMENT_VIEW } from "../tier.js";
 import { ViewDefinition } from "./view-definition.js";
 
@@ -72,7 +72,7 @@ export class Detail {
   app(app: string): AppPlacement | undefined {
     const read = this.classOf(app);
     // Readers learn from this region where a machine went, until the other region's answers have reached them.
-    if (read === undefined) return hasMovedAway(this.#store, app) ? { app, class: "standby" } : undefined;
+    if (read === undefined) return hasMovedLately(this.#store, app) ? { app, class: "standby" } : undefined;
     const known = read === "unreadable" ? this.#lastClass(app) : read;
     if (known !== undefined) return { app, class: known };
     throw new AppError("not-ready", `${PLACEMENT_VIEW} fails on the rows of app ${app}`, {

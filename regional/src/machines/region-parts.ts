@@ -3,6 +3,7 @@ import { appNameProblem, asAppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { SCHEMAS_TABLE_NAME } from "@patina/store";
 import { type AppReply, defaultViewConfig, type RegionPart } from "@patina/view";
+import { AgingNotes } from "../moves/notes.js";
 import type { Detail } from "./detail.js";
 import { appsOn, machinesOf } from "./machines.js";
 import { ageMsOf } from "./staleness.js";
@@ -17,17 +18,14 @@ export interface RegionPartsInputs {
 /** Beyond so many machines, destroyed ones are left out. */
 const USUAL_MAX = 1000;
 const LOOK_EVERY_MS = 1000;
-/** The copy of a moved machine expires by time alone, so apps with one are read again this often. */
-const COPIES_EVERY_LOOKS = 30;
 
 export class RegionParts {
   readonly #inputs: RegionPartsInputs;
   readonly #listeners = new Set<(app: string | undefined) => void>();
-  readonly #withCopies = new Set<string>();
+  readonly #aging = new AgingNotes();
   /** No app was read yet. Changed rows are still told, for a router that turns to this agent later. */
   #isUnread = true;
   #hadSynced = false;
-  #looks = 0;
   #looking: NodeJS.Timeout | undefined;
 
   constructor(inputs: RegionPartsInputs) {
@@ -79,6 +77,7 @@ export class RegionParts {
     const { store } = daemon;
     const { name, generation } = store.cluster;
     const hasSynced = this.hasSynced();
+    this.#aging.watch(store, app);
     const placement = appNameProblem(app) === undefined ? detail.app(app) : undefined;
     if (placement === undefined && !hasSynced)
       return { app, failure: `this agent has not caught up with region ${name} yet` };
@@ -92,7 +91,6 @@ export class RegionParts {
     } = machinesOf(store, vouching, app, { limit: defaultViewConfig.appMachinesMax });
     const machines =
       all.length <= USUAL_MAX ? all : all.filter(({ state }, at) => at < USUAL_MAX || state !== "destroyed");
-    if (Object.values(moves ?? {}).some(({ row }) => row !== undefined)) this.#withCopies.add(app);
     const [leftOut, ageMs] = [beyond + all.length - machines.length, ageMsOf(daemon)];
     const more = {
       ...(moves && { moves }),
@@ -105,10 +103,7 @@ export class RegionParts {
 
   #look(): void {
     this.#noteSynced();
-    if (++this.#looks % COPIES_EVERY_LOOKS !== 0) return;
-    const apps = [...this.#withCopies];
-    this.#withCopies.clear();
-    for (const app of apps) this.#tell(app);
+    for (const app of this.#aging.takeDue()) this.#tell(app);
   }
 
   #noteSynced(): void {

@@ -1,20 +1,20 @@
 /**
- * Moves a machine's row between workers and regions, one step at a time. `patina move` decides the steps (`packages/endpoints/src/moves.ts`) and
+ * Moves a machine's row between workers and regions, one step at a time. `patina move` decides the steps (`packages/endpoints/src/moves-plan.ts`) and
  * sends each to one region, where it is a single transaction:
  *
  *   GET  /v1/moves/:id?table=TABLE  a machine's row and the note of its last move
- *   POST /v1/moves                  one step, on condition that the note has not changed since it was read
+ *   POST /v1/moves                  one step, on condition that the note and the row have not changed since they were read
  *
  * The step that gives the machine to a worker must be sent to that worker's agent, which then owns the row.
  */
 import { jsonBody, toValues } from "@patina/api";
-import { AppError, type RowCondition, type RowWrite, type SqlValue, valueToJson } from "@patina/base";
+import { AppError, hlcToMs, type RowCondition, type RowWrite, type SqlValue, valueToJson } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
-import { MOVE_NOTES_FOR_MS, type MoveNote } from "@patina/endpoints";
+import { isAsRead, isExpired, isUnfinished, type MachineAt, type MoveNote, WORKER_COLUMN } from "@patina/endpoints";
+import { quoteName, rowsTable } from "@patina/store";
 import { systemNow } from "@patina/system";
 import type { Hono } from "hono";
 import { z } from "zod";
-import { workerColumn } from "../machines/machines.js";
 
 const MOVES = "_patina_moves";
 const TABLE = "machines";
@@ -29,20 +29,34 @@ const note = z.strictObject({
   state: z.enum(["leaving", "gone", "here"]),
   region: z.string().min(1),
   row: object.optional(),
+  life: z.number().int().optional(),
+  origin: z.string().min(1).optional(),
+  open: z.literal(true).optional(),
+  copied: z.number().int().optional(),
 });
-const seen = z.string().nullable();
 const place = { id: z.string().min(1), table: z.string().min(1).default(TABLE) };
+const noted = {
+  ...place,
+  note,
+  seen: z.string().nullable(),
+  /** The note's app, and the row that the mover has read. Earlier releases send neither. */
+  app: z.string().optional(),
+  read: z.strictObject({ app: z.string(), written_at: z.number().optional() }).nullable().optional(),
+};
 const step = z.discriminatedUnion("kind", [
   /** Changes the note only. */
-  z.strictObject({ ...place, kind: z.enum(["leave", "stay"]), note, seen }),
+  z.strictObject({ ...noted, kind: z.enum(["leave", "stay"]) }),
   /** Writes the row for the worker of this agent. */
-  z.strictObject({ ...place, kind: z.literal("arrive"), note, seen, row: object }),
+  z.strictObject({ ...noted, kind: z.literal("arrive"), row: object }),
   /** Deletes the row. */
-  z.strictObject({ ...place, kind: z.literal("depart"), note, seen }),
+  z.strictObject({ ...noted, kind: z.literal("depart") }),
   /** Gives a machine of this region to the worker of this agent. */
   z.strictObject({ ...place, kind: z.literal("take"), set: object.default({}) }),
 ]);
 type Step = z.infer<typeof step>;
+type NotedStep = Exclude<Step, { kind: "take" }>;
+type Store = Daemon["store"];
+type Values = Readonly<Record<string, SqlValue>>;
 
 export function addMoveRoutes(app: Hono, daemon: Daemon): void {
   app.get("/v1/moves/:id", (c) => c.json(stateOf(daemon, c.req.query("table") ?? TABLE, c.req.param("id"))));
@@ -60,53 +74,91 @@ export function addMoveRoutes(app: Hono, daemon: Daemon): void {
 }
 
 function stateOf({ store }: Daemon, table: string, id: string): object {
-  assertMovable(store, table);
-  const found = store.readObject(table, { id });
-  const stored = store.readObject(MOVES, { tbl: table, id });
-  const column = workerColumn(store, table);
+  const { region, row, note, app, writtenMs, noteApp, notedMs, nowMs } = machineAt(store, table, id);
+  const column = store.apps.worker(table, WORKER_COLUMN);
   return {
-    region: store.cluster.name,
-    row: found === undefined ? null : toJson(found.values),
-    worker: (column !== undefined && found?.values[column]) || null,
-    note: stored === undefined ? null : (JSON.parse(String(stored.values["note"])) as MoveNote),
-    seen: stored?.tag ?? null,
+    region,
+    row: row ?? null,
+    worker: (column !== undefined && row?.[column]) || null,
+    note: note ?? null,
+    seen: store.readObject(MOVES, { tbl: table, id })?.tag ?? null,
+    app,
+    written_at: writtenMs,
+    note_app: noteApp,
+    noted_at: notedMs,
+    now: nowMs,
+    worker_column: column,
   };
 }
 
-function writesOf(daemon: Daemon, wanted: Step): RowWrite[] {
-  const { store } = daemon;
-  const { table, id, kind } = wanted;
+function machineAt(store: Store, table: string, id: string): MachineAt {
   assertMovable(store, table);
+  const values = store.readObject(table, { id })?.values;
+  const stored = store.readObject(MOVES, { tbl: table, id })?.values;
+  const [[hlc] = []] = store.read(`SELECT _patina_hlc FROM ${quoteName(rowsTable(table))} WHERE id = ?`, [id]);
+  return {
+    region: store.cluster.name,
+    row: values && toJson(values),
+    app: values && appOf(store, table, values),
+    writtenMs: typeof hlc === "bigint" ? hlcToMs(hlc) : undefined,
+    note: stored && (JSON.parse(String(stored["note"])) as MoveNote),
+    noteApp: stored && String(stored["app"]),
+    notedMs: stored && Number(stored["at"]),
+    nowMs: Math.floor(systemNow().wallMs),
+  };
+}
+
+function appOf({ apps }: Store, table: string, values: Readonly<Record<string, unknown>>): string {
+  const named = values[apps.column(table) ?? ""];
+  return typeof named === "string" || typeof named === "number" || typeof named === "bigint" ? String(named) : "";
+}
+
+function writesOf({ store }: Daemon, wanted: Step): RowWrite[] {
+  const { table, id } = wanted;
+  const at = machineAt(store, table, id);
   const current = store.readObject(table, { id });
-  const column = workerColumn(store, table);
+  const column = store.apps.worker(table, WORKER_COLUMN);
   const own = column === undefined ? {} : { [column]: store.owners.self.worker };
-  if (kind === "take") {
+  const claiming = (values: Values): RowWrite => {
+    if (current === undefined) return { table, values, claim: true, condition: { kind: "absent" } };
+    if (current.tag === undefined) return { table, values, claim: true };
+    return { table, values, claim: true, condition: { kind: "at", tags: [current.tag] } };
+  };
+  if (wanted.kind === "take") {
     if (current === undefined) throw new AppError("row-absent", `${table} has no machine ${id}`);
-    const condition: RowCondition | undefined =
-      current.tag === undefined ? undefined : { kind: "at", tags: [current.tag] };
-    const values = { ...current.values, ...toValues(wanted.set), ...own };
-    return [{ table, values, claim: true, ...(condition === undefined ? {} : { condition }) }];
+    return [claiming({ ...current.values, ...toValues(wanted.set), ...own })];
   }
-  const values = wanted.kind === "arrive" ? toValues(wanted.row) : (current?.values ?? {});
-  const named = values[store.apps.column(table) ?? ""];
-  const app = named === null || named === undefined || named instanceof Uint8Array ? "" : String(named);
+  assertAsRead(store, wanted, at);
+  const app = wanted.kind === "arrive" ? appOf(store, table, wanted.row) : (wanted.app ?? at.app ?? at.noteApp ?? "");
+  const notes = noteWrites(store, wanted, app);
+  if (wanted.kind === "arrive") return [claiming({ ...toValues(wanted.row), ...own }), ...notes];
+  return wanted.kind === "depart" ? [{ ...claiming({ id }), deleted: true }, ...notes] : notes;
+}
+
+/** Stores the step's note, and deletes some that have expired. */
+function noteWrites({ moves }: Store, { table, id, note, seen }: NotedStep, app: string): RowWrite[] {
   const { wallMs: atMs } = systemNow();
-  const kept = store.moves.writing({ table, id, app, atMs, note: noteOf(wanted.note) });
-  const condition: RowCondition = wanted.seen === null ? { kind: "absent" } : { kind: "at", tags: [wanted.seen] };
-  const old = store.moves
-    .all()
-    .filter((move) => atMs - move.atMs > MOVE_NOTES_FOR_MS && !(move.id === id && move.table === table));
-  const writes = [{ ...kept, condition }, ...old.slice(0, FORGOTTEN_MAX).map((move) => store.moves.forgetting(move))];
-  if (kind === "arrive") return [{ table, values: { ...values, ...own }, claim: true }, ...writes];
-  if (kind === "depart") return [{ table, values: { id }, deleted: true, claim: true }, ...writes];
-  return writes;
+  const kept = moves.writing({ table, id, app, atMs, note: note as MoveNote });
+  const condition: RowCondition = seen === null ? { kind: "absent" } : { kind: "at", tags: [seen] };
+  const old = moves.all().filter((move) => isExpired(move, atMs) && !(move.id === id && move.table === table));
+  return [{ ...kept, condition }, ...old.slice(0, FORGOTTEN_MAX).map((move) => moves.forgetting(move))];
 }
 
-function noteOf({ number, state, region, row }: z.infer<typeof note>): MoveNote {
-  return { number, state, region, ...(row === undefined ? {} : { row }) };
+function assertAsRead(store: Store, { kind, table, id, note, read }: NotedStep, at: MachineAt): void {
+  if (read !== undefined) {
+    if (isAsRead(read && { app: read.app, writtenMs: read.written_at }, at)) return;
+    throw new AppError("version-mismatch", `the row of ${id} has changed since it was read`, { hint: "Try again." });
+  }
+  // The command of an earlier release deletes every other row of the id. Its copy shows which successor it has read.
+  if (kind !== "depart" || at.row === undefined) return;
+  const isLeaving = at.note?.state === "leaving" && at.note.number === note.number;
+  if (note.row !== undefined && (isLeaving || appOf(store, table, note.row) === at.app)) return;
+  throw new AppError("bad-request", `${id} stays in ${at.region}, since ${note.region} has no row that succeeds it`, {
+    hint: "Use `patina move` of this agent's release.",
+  });
 }
 
-function assertMovable({ apps }: Daemon["store"], table: string): void {
+function assertMovable({ apps }: Store, table: string): void {
   const key = apps.key(table).join();
   if (key === "id" && apps.column(table) !== undefined) return;
   throw new AppError("bad-request", `machines cannot move in table ${table}`, {
@@ -114,18 +166,18 @@ function assertMovable({ apps }: Daemon["store"], table: string): void {
   });
 }
 
-function toJson(values: Readonly<Record<string, SqlValue>>): Record<string, unknown> {
+function toJson(values: Values): Record<string, unknown> {
   return Object.fromEntries(Object.entries(values).map(([column, value]) => [column, valueToJson(value)]));
 }
 
-/** An interrupted move harms no reader, but its machine has a row too many. */
+/** An interrupted move harms no reader, but its machine may have a row too many. */
 function unfinishedText({ store }: Daemon): string | undefined {
   const { wallMs } = systemNow();
-  const open = store.moves
-    .all()
-    .filter((move) => move.note.state === "leaving" && wallMs - move.atMs > UNFINISHED_AFTER_MS);
+  const open = store.moves.all().filter((move) => isUnfinished(move.note) && wallMs - move.atMs > UNFINISHED_AFTER_MS);
   if (open.length === 0) return undefined;
-  const named = open.slice(0, NAMED_MAX).map((move) => `${move.id} to ${move.note.region}`);
+  const named = open
+    .slice(0, NAMED_MAX)
+    .map((move) => `${move.id} ${move.note.state === "here" ? "from" : "to"} ${move.note.region}`);
   const more = open.length > NAMED_MAX ? ` and ${open.length - NAMED_MAX} more` : "";
-  return `machines have not finished their move: ${named.join(", ")}${more}. Run \`patina move\` again for each`;
+  return `machines have not finished their move: ${named.join(", ")}${more}. Run \`patina move\` again for each, or \`patina move --settle\``;
 }

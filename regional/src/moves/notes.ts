@@ -1,23 +1,41 @@
 /** The notes about an app's moves, as readers get them. */
-import type { MoveNote, Moves } from "@patina/endpoints";
+import { isNews, type Moves, toldNote, toldUntilMs } from "@patina/endpoints";
 import type { SqliteStore } from "@patina/store";
 import { systemNow } from "@patina/system";
 
-/** Readers may have an answer of the new region from before the move for this long. */
-const COPY_FOR_MS = 600_000;
+type Store = Pick<SqliteStore, "moves">;
 
-/** Whether a machine of the app moved away so recently that readers may still ask here for it. */
-export function hasMovedAway(store: Pick<SqliteStore, "moves">, app: string): boolean {
-  return Object.values(movesOf(store, app)).some(({ state, row }) => state === "gone" && row !== undefined);
+/** Whether a machine of the app moved from or to this region so recently that readers may still ask here for it. */
+export function hasMovedLately({ moves }: Store, app: string): boolean {
+  const { wallMs } = systemNow();
+  return moves.of(app).some((move) => isNews(move, wallMs));
 }
 
-export function movesOf({ moves }: Pick<SqliteStore, "moves">, app: string): Moves {
+export function movesOf({ moves }: Store, app: string): Moves {
   const { wallMs } = systemNow();
-  return Object.fromEntries(
-    moves.of(app).map(({ id, atMs, note }) => {
-      const { row: _, ...rest } = note;
-      const isRecent = wallMs - atMs < COPY_FOR_MS;
-      return [id, isRecent ? note : (rest satisfies MoveNote)];
-    }),
-  );
+  const told = moves.of(app).flatMap((move) => {
+    const note = toldNote(move, wallMs);
+    return note === undefined ? [] : [[move.id, note] as const];
+  });
+  return Object.fromEntries(told);
+}
+
+/** Notes change by time alone. This knows when an app that was read has to be read again. */
+export class AgingNotes {
+  readonly #untilMs = new Map<string, number>();
+
+  /** Call it before the app is read. */
+  watch({ moves }: Store, app: string): void {
+    const { wallMs } = systemNow();
+    const untilMs = moves.of(app).reduce((ms, move) => Math.min(ms, toldUntilMs(move, wallMs)), Infinity);
+    if (untilMs < (this.#untilMs.get(app) ?? Infinity)) this.#untilMs.set(app, untilMs);
+  }
+
+  /** Returns each app once. */
+  takeDue(): string[] {
+    const { wallMs } = systemNow();
+    const due = [...this.#untilMs].flatMap(([app, untilMs]) => (untilMs <= wallMs ? [app] : []));
+    for (const app of due) this.#untilMs.delete(app);
+    return due;
+  }
 }

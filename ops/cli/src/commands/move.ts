@@ -1,13 +1,17 @@
-/** `patina move` gives a machine to another worker, also in another region. */
-import { AppError } from "@patina/base";
-import { moveMachine } from "@patina/fleet";
-import type { Command } from "commander";
+/** `patina move` gives a machine to another worker, also in another region, and settles moves that were left open. */
+import { AppError, EXIT } from "@patina/base";
+import { moveMachine, settleMoves } from "@patina/fleet";
+import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { note, print } from "../output.js";
+import { movesText } from "./moves-text.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
 interface MoveFlags extends CommonOptions {
-  readonly to: string;
+  readonly to?: string;
+  readonly app?: string;
+  readonly settle?: boolean;
+  readonly abandon?: boolean;
   readonly region?: string;
   readonly set: readonly string[];
   readonly table: string;
@@ -17,20 +21,46 @@ export function addMove(program: Command): void {
   const command = program
     .command("move")
     .description("give a machine to another worker, in its region or in another one")
-    .argument("<machine>", "the machine's id")
-    .requiredOption("--to <worker>", "the worker that receives it")
+    .argument("[machine]", "the machine's id")
+    .option("--to <worker>", "the worker that receives it")
     .option("--region <region>", "the worker's region, if several have a worker of that name")
     .option("--set <column=value...>", "columns that change with the move, such as address=10.0.0.8:80", [])
-    .option("--table <table>", "the table of the machine", "machines");
+    .option("--table <table>", "the table of the machine", "machines")
+    .option("--app <app>", "the machine's app, if several have a machine of that id")
+    .addOption(
+      new Option("--settle", "end the open moves of all machines, or of this one").conflicts([
+        "to",
+        "region",
+        "app",
+        "set",
+      ]),
+    )
+    .addOption(
+      new Option("--abandon", "with --settle: give up machines without a row whose worker is down").conflicts("to"),
+    );
   withCommon(command).action(move);
 }
 
-async function move(id: string, options: MoveFlags): Promise<void> {
-  const { to, region, table, output } = options;
+async function move(id: string | undefined, options: MoveFlags): Promise<void> {
+  if (options.settle === true) return settle(id, options);
+  const { to, region, app, table, output } = options;
+  if (id === undefined || to === undefined) {
+    const hint = "Write `patina move MACHINE --to WORKER`, or `patina move --settle`.";
+    throw new AppError("bad-request", `a move needs ${id === undefined ? "a machine" : "--to"}`, { hint });
+  }
   const set = Object.fromEntries(options.set.map(assignmentIn));
   const fleet = await fleetOf(options);
-  const moved = await moveMachine({ fleet, id, table, to, region, set, say: (text) => note(pc.dim(text)) });
+  const moved = await moveMachine({ fleet, id, table, to, region, app, set, say: (text) => note(pc.dim(text)) });
   print(output, moved, () => `${id} runs on ${moved.worker} in ${moved.region}. Stop it on its old worker.\n`);
+}
+
+async function settle(id: string | undefined, options: MoveFlags): Promise<void> {
+  const { table, abandon: abandons, output } = options;
+  const only = id === undefined ? undefined : [{ table, id }];
+  const moves = await settleMoves({ fleet: await fleetOf(options), mayWrite: true, only, abandons });
+  print(output, moves, () => movesText(moves) || "no move is open\n");
+  if (moves.unread.length > 0) process.exitCode = EXIT.unreachable;
+  else if (moves.open.length > 0) process.exitCode = EXIT.findings;
 }
 
 function assignmentIn(text: string): [string, string] {

@@ -2,7 +2,8 @@
  * `patina region restore|rollback` and `patina global restore|rollback|rebuild`: start a new generation of a cluster from a
  * checkpoint, or from nothing.
  */
-import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { MOVE_NOTES_FOR_MS } from "@patina/endpoints";
+import { GLOBAL_CLUSTER, type MovesFound, settleMoves } from "@patina/fleet";
 import { openStore, readmitRegion, type RestoreCluster, restoreCluster, type RestoredCluster } from "@patina/recovery";
 import { systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
@@ -11,6 +12,7 @@ import { operatorClaimant } from "../contexts/claimant.js";
 import { note, print, seconds } from "../output.js";
 import { restoreProgress } from "../restore-progress.js";
 import { noteGhosts } from "./ghosts.js";
+import { movesText } from "./moves-text.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { realDate } from "./real-date.js";
 import { addRegionLife } from "./region-life.js";
@@ -81,12 +83,18 @@ async function restore(cluster: string, options: RestoreFlags): Promise<void> {
   const { from, replace, dryRun, output } = options;
   const source = options.source === undefined ? undefined : await openStore(options.source, options.sourceKeyFile);
   const mode = replace === true ? "replace" : "restore";
-  const { result, took } = await run(cluster, options, async (common) =>
+  const { result, took, moves } = await run(cluster, options, async (common) =>
     restoreCluster({ ...common, from, source, mode, reason: "restore" }),
   );
-  print(output, result, () => (dryRun === true ? planText(result, source !== undefined) : restoredText(result, took)));
+  print(output, { ...result, moves }, () =>
+    dryRun === true
+      ? planText(result, source !== undefined)
+      : restoredText(result, took) + (moves ? movesText(moves) : ""),
+  );
   if (dryRun !== true && !result.started)
     note("No agent answers. Each one restores itself when it starts (`npm start`, or your service manager).");
+  if (dryRun !== true && !result.started && cluster !== GLOBAL_CLUSTER)
+    note("Once they run, `patina move --settle` ends the moves that came after the checkpoint.");
 }
 
 async function rollback(cluster: string, options: RollbackFlags): Promise<void> {
@@ -104,6 +112,8 @@ async function readmit(region: string, options: CommonOptions): Promise<void> {
 interface Ran {
   readonly result: RestoredCluster;
   readonly took: string;
+  /** Only for a region whose agents run. */
+  readonly moves: MovesFound | undefined;
 }
 
 async function run(
@@ -132,13 +142,21 @@ async function run(
       `These routers have not followed yet: ${result.routersBehind.join(", ")}. \`patina verify --all\` shows what they lack.`,
     );
   }
-  if (result.started && cluster !== GLOBAL_CLUSTER) await noteGhosts(fleet, cluster);
-  return { result, took: seconds(systemNow().monotonicMs - began) };
+  const isRunningRegion = result.started && cluster !== GLOBAL_CLUSTER;
+  // The checkpoint lacks this region's half of every later move.
+  const moves = isRunningRegion ? await settleMoves({ fleet, mayWrite: true }) : undefined;
+  const isOld = result.lostSeconds * 1000 > MOVE_NOTES_FOR_MS && Object.keys(fleet.regions).length > 1;
+  if (isOld && cluster !== GLOBAL_CLUSTER)
+    note(
+      "Regions remember moves for a week. A machine that moved between the checkpoint and then may have no row, or two.",
+    );
+  if (isRunningRegion) await noteGhosts(fleet, cluster);
+  return { result, moves, took: seconds(systemNow().monotonicMs - began) };
 }
 
 /** In the JSON of a rollback, `rows` are those that change. */
-function printRolledBack({ output, dryRun }: Flags, { result, took }: Ran): void {
-  print(output, { ...result, rows: result.changed }, () =>
-    dryRun === true ? rollbackPlanText(result) : rolledBackText(result, took),
+function printRolledBack({ output, dryRun }: Flags, { result, took, moves }: Ran): void {
+  print(output, { ...result, rows: result.changed, moves }, () =>
+    dryRun === true ? rollbackPlanText(result) : rolledBackText(result, took) + (moves ? movesText(moves) : ""),
   );
 }

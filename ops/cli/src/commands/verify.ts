@@ -1,6 +1,6 @@
 /**
  * `patina verify`: checks that all agents of a cluster hold the same data and that the index matches the regions, and names the
- * table and bucket of each difference. `--scrub` makes every agent recompute its digests from its rows; `--repair` also repairs
+ * table and bucket of each difference. It also names moves between regions that were left open. `--scrub` makes every agent recompute its digests from its rows; `--repair` also repairs
  * what differs.
  */
 import type { RepairReport } from "@patina/api";
@@ -21,12 +21,15 @@ import {
   isUnreachable,
   lastingDifferences,
   lastingIndexErrors,
+  lastingOpenMoves,
+  type MovesFound,
 } from "@patina/fleet";
 import type { ScrubFinding } from "@patina/store";
 import { type Command, InvalidArgumentError } from "commander";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
 import { ghostRemedies } from "./ghosts.js";
+import { movesText } from "./moves-text.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
 interface VerifyFlags extends CommonOptions {
@@ -63,7 +66,9 @@ const REMEDY =
 
 export function addVerify(program: Command): void {
   withCommon(
-    program.command("verify").description("compare the digests of a region's agents, and the index with the regions"),
+    program
+      .command("verify")
+      .description("compare the digests of a region's agents, and the index with the regions; find open moves"),
   )
     .option("--region <region>", "only this region")
     .option("--all", "every region and the global tier (the default)")
@@ -91,8 +96,9 @@ async function verify(options: VerifyFlags): Promise<void> {
   for (const region of regions) clusters.push(await check(region, agentsOf(fleet, region), options));
   if (options.region === undefined) clusters.push(await check("global", fleet.global, options));
   const index = options.region === undefined ? await indexOf(fleet, options) : undefined;
+  const moves = options.region === undefined ? await lastingOpenMoves(fleet, options.within * 1000) : undefined;
 
-  print(options.output, { clusters, index }, () => {
+  print(options.output, { clusters, index, moves }, () => {
     const rows = clusters.flatMap(({ cluster, differences, agents }) =>
       agents.map(({ agent, digest, gaps, quarantined }) => {
         const compared = differences === undefined ? pc.green("equal") : pc.red("differs");
@@ -102,9 +108,10 @@ async function verify(options: VerifyFlags): Promise<void> {
     );
     const table = renderTable(["cluster", "agent", "state", "digest", "gaps", "quarantined"], rows);
     const found = clusters.flatMap((cluster) => [...differenceTexts(cluster), ...scrubTexts(cluster)]).join("");
-    return table + (found === "" ? "" : `\n${found}`) + (index === undefined ? "" : `\n${indexText(index)}`);
+    const parts = [table, found, index && indexText(index), moves && movesText(moves)];
+    return parts.filter((part) => part !== undefined && part !== "").join("\n");
   });
-  process.exitCode = exitStatusOf(clusters, index);
+  process.exitCode = exitStatusOf(clusters, index, moves);
 }
 
 /** Undefined if no router answers. The line of the global tier reports that already. */
@@ -163,12 +170,19 @@ async function scrub({ name, api }: FleetAgent): Promise<AgentScrub> {
   }
 }
 
-function exitStatusOf(clusters: readonly ClusterCheck[], index: IndexCheck | undefined): number {
+function exitStatusOf(
+  clusters: readonly ClusterCheck[],
+  index: IndexCheck | undefined,
+  moves: MovesFound | undefined,
+): number {
   const differs = clusters.some(({ differences }) => differences !== undefined);
   const isWrong = index !== undefined && !isIndexCorrect(index);
   const scrubs = clusters.flatMap((cluster) => cluster.scrubs ?? []);
   if (differs || isWrong || scrubs.some(({ findings }) => findings.length > 0)) return EXIT.findings;
-  const isPartial = clusters.some(({ equal }) => !equal) || scrubs.some(({ error }) => error !== undefined);
+  const { open = [], unread = [] } = moves ?? {};
+  if (open.length > 0) return EXIT.findings;
+  const isPartial =
+    unread.length > 0 || clusters.some(({ equal }) => !equal) || scrubs.some(({ error }) => error !== undefined);
   return isPartial ? EXIT.unreachable : EXIT.ok;
 }
 

@@ -1,6 +1,7 @@
 /** Notes about machines that moved to another region, and the engine's newer tables in older databases. */
 import { afterAll, beforeEach, expect, test } from "vitest";
 import type { WriteOutcome } from "@patina/base";
+import { MOVE_NOTES_FOR_MS } from "@patina/endpoints";
 import { Database } from "@patina/sqlite";
 import type { SqliteStore } from "../sqlite-store.js";
 import { moveTableOut } from "../migration/move-data.js";
@@ -23,7 +24,13 @@ beforeEach(() => (store = openStore(scratch.newPath(), 1, SCHEMA)));
 const sql = (text: string): WriteOutcome | undefined =>
   store.commit([{ kind: "statements", statements: [{ sql: text, params: [] }] }], 1_800_000_000_000 + ++tick)[0];
 const move = (state: "gone" | "here"): ReturnType<SqliteStore["moves"]["writing"]> =>
-  store.moves.writing({ table: "machines", id: "m-1", app: "web", atMs: 1, note: { number: 1, state, region: "lhr" } });
+  store.moves.writing({
+    table: "machines",
+    id: "m-1",
+    app: "web",
+    atMs: 1_800_000_000_000,
+    note: { number: 1, state, region: "lhr" },
+  });
 
 test("a machine that moved away can only be created again by a claim", () => {
   const self = store.owners.self.worker;
@@ -42,6 +49,15 @@ test("a machine that moved away can only be created again by a claim", () => {
   expect(store.moves.of("web")).toMatchObject([{ id: "m-1", note: { state: "here" } }]);
   expect(sql("DELETE FROM machines WHERE id = 'm-1'")?.ok).toBe(true);
   expect(sql(create)?.ok).toBe(true);
+});
+
+test("a note keeps out only its own app, and for a week", () => {
+  store.commit([{ kind: "rows", rows: [move("gone")] }], 1_800_000_000_000);
+  const create = (app: string): string =>
+    `INSERT INTO machines VALUES ('m-1', '${app}', '${store.owners.self.worker}')`;
+  expect([sql(create("db"))?.ok, sql("DELETE FROM machines")?.ok, sql(create("web"))?.ok]).toEqual([true, true, false]);
+  const statements = [{ sql: create("web"), params: [] }];
+  expect(store.commit([{ kind: "statements", statements }], 1_800_000_000_000 + MOVE_NOTES_FOR_MS)[0]?.ok).toBe(true);
 });
 
 test("a claim deletes another worker's row, and that worker's late writes lose", () => {

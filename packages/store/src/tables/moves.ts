@@ -3,7 +3,7 @@
  * and keep a worker from creating the row of a machine again that has moved away.
  */
 import { AppError, must, type RowWrite, type SqlValue } from "@patina/base";
-import type { MoveNote } from "@patina/endpoints";
+import { keepsOut, type KeptNote, type MoveNote } from "@patina/endpoints";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { rowsTable } from "./layout.js";
 import { parseSchema, type TableSchema } from "./schema.js";
@@ -23,21 +23,17 @@ export const MOVES_TABLE: TableSchema = must(
   "a table",
 );
 
-export interface StoredMove {
+export interface StoredMove extends KeptNote {
   readonly table: string;
   /** The machine's key as text. */
   readonly id: string;
-  readonly app: string;
-  /** When this state of the move began, by the clock of the agent that wrote it. */
-  readonly atMs: number;
-  readonly note: MoveNote;
 }
 
 export class MoveNotes {
   readonly #read: PreparedStatement;
   #byApp: ReadonlyMap<string, readonly StoredMove[]> = new Map();
-  /** Of machines that moved away, by table and id. */
-  #gone: ReadonlyMap<string, StoredMove> = new Map();
+  /** By table and id. */
+  #byName: ReadonlyMap<string, StoredMove> = new Map();
 
   constructor(db: Database) {
     this.#read = db.prepare(`SELECT tbl, id, app, at, note FROM ${rowsTable(MOVES_TABLE.name)} ORDER BY at`).raw();
@@ -46,13 +42,13 @@ export class MoveNotes {
 
   /** Call it after rows of the table have changed. */
   reload(): void {
-    const [byApp, gone] = [new Map<string, StoredMove[]>(), new Map<string, StoredMove>()];
+    const [byApp, byName] = [new Map<string, StoredMove[]>(), new Map<string, StoredMove>()];
     for (const [table, id, app, atMs, text] of this.#read.all() as [string, string, string, number, string][]) {
       const move = { table, id, app, atMs, note: JSON.parse(text) as MoveNote };
       byApp.set(app, [...(byApp.get(app) ?? []), move]);
-      if (move.note.state === "gone") gone.set(nameOf(table, id), move);
+      byName.set(nameOf(table, id), move);
     }
-    [this.#byApp, this.#gone] = [byApp, gone];
+    [this.#byApp, this.#byName] = [byApp, byName];
   }
 
   of(app: string): readonly StoredMove[] {
@@ -75,13 +71,15 @@ export class MoveNotes {
   }
 
   /** Throws `not-owner` for a machine that has moved to another region: its old worker may still write its state from time to time. */
-  assertHere(table: string, key: readonly SqlValue[]): void {
-    if (this.#gone.size === 0) return;
-    const move = this.#gone.get(nameOf(table, String(key[0])));
-    if (move === undefined || key.length > 1) return;
-    throw new AppError("not-owner", `${table} (${move.id}) has moved to region ${move.note.region}`, {
-      hint: "Stop the machine here. To bring it back, run `patina move`.",
-      details: { table, key: move.id, region: move.note.region },
+  assertHere(table: string, key: readonly SqlValue[], app: string, nowMs: number): void {
+    if (this.#byName.size === 0) return;
+    const move = this.#byName.get(nameOf(table, String(key[0])));
+    if (move === undefined || key.length > 1 || !keepsOut(move, app, nowMs)) return;
+    const { state, region } = move.note;
+    const has = state === "gone" ? "has moved" : "is moving";
+    throw new AppError("not-owner", `${table} (${move.id}) ${has} to region ${region}`, {
+      hint: "Stop the machine here. `patina move` to a worker of this region brings it back, or frees its id if it has ended.",
+      details: { table, key: move.id, region },
     });
   }
 }

@@ -115,7 +115,7 @@ export class LocalWriter {
     const pending = wanted.map((row) => {
       const isForOther = row.isClaim === true && (row.rows.ownerOf(row.values) ?? worker) !== worker;
       const isCreated = row.before === undefined && row.state !== undefined && (row.isClaim !== true || isForOther);
-      if (isCreated) moves.assertHere(row.rows.table.name, row.key);
+      if (isCreated) moves.assertHere(row.rows.table.name, row.key, row.rows.appOf(row.key, row.values) ?? "", wallMs);
       const kept = dropped.removeFrom(row);
       return isForOther ? claimForOther(owners, db, kept) : owners.authorize(db, kept);
     });

@@ -94,9 +94,9 @@ export class Catalog {
       const parts = [...this.#regions].flatMap(([name, it]) =>
         it.sizes.has(app) ? (partOf(name, it, app) ?? []) : [],
       );
-      return listMachines(parts, this.#options.rules, region).sort(
-        (a, b) => compare(a.region, b.region) || compare(a.id, b.id),
-      );
+      return listMachines(parts, this.#options.rules, region)
+        .filter((it) => this.#regions.has(it.region)) // The copy of a moved machine may name any region.
+        .sort((a, b) => compare(a.region, b.region) || compare(a.id, b.id));
     };
     return region === undefined ? (known.machines ??= list()) : list();
   }

@@ -2,7 +2,7 @@
  * Fills a worker's view: its own region from its own rows, and all others through a router. Without a router, followed apps stay as last
  * known, and no other app counts as absent.
  */
-import type { EndpointRules } from "@patina/endpoints";
+import { type EndpointRules, withTrustedCopies } from "@patina/endpoints";
 import {
   joinSpellings,
   type Location,
@@ -134,7 +134,8 @@ export class WorkerSource implements ViewSource {
     const [held, nowMs] = [this.link.mirror.get(app), clock.monotonicMs()];
     const far = this.#far(held, nowMs);
     const { here, failure } = this.#own(app, nowMs);
-    const regions = nearestFirst([...(here ? [here] : []), ...far.regions], own.name, (it) => this.regions.get(it));
+    const told = nearestFirst([...(here ? [here] : []), ...far.regions], own.name, (it) => this.regions.get(it));
+    const regions = far.liveAge === undefined ? told.map(withTrustedCopies) : told;
     const missing = [...(failure === undefined ? [] : [{ region: own.name, reason: failure }]), ...far.missing];
     const complete = far.isWhole === true && missing.length === 0 && regions.every((it) => it.leftOut === undefined);
     const empty = complete ? "absent" : "unknown";

@@ -42,7 +42,11 @@ export class Movers {
     for (const region of regions) {
       const [agent] = region.up; // Always the first, so that its conditions exclude rivals.
       if (agent === undefined) continue;
-      const read = (): Read => ({ place: placeIn(region, agent), agent, seen: agent.detail.entryOf(ID) });
+      const read = (): Read => ({
+        place: placeIn(region, agent, this.#world.now(undefined).wallMs),
+        agent,
+        seen: agent.detail.entryOf(ID),
+      });
       this.#world.call(OPERATOR, region.site(agent), "move read", read, (answer) => {
         if (answer !== undefined) reads.set(region.name, answer);
       });
@@ -53,7 +57,7 @@ export class Movers {
       const plan = isWhole
         ? planMove(
             [...reads.values()].map(({ place }) => place),
-            to.name,
+            { to: to.name, isWhole },
           )
         : undefined;
       if (plan?.kind === "step") this.#perform(plan.step, reads);
@@ -68,7 +72,7 @@ export class Movers {
     const region = this.#world.regions.find(({ name }) => name === step.region);
     if (read === undefined || region === undefined) return;
     const { agent, seen } = read;
-    const state = step.kind === "depart" ? "destroyed" : "started";
+    const state = step.kind === "depart" || (step.kind !== "arrive" && step.read === null) ? "destroyed" : "started";
     const write = (): boolean => {
       const isUnchanged = agent.isUp && agent.detail.entryOf(ID) === seen;
       if (isUnchanged) region.write(agent, { id: ID, app: MOVED_APP, state, note: step.note });
@@ -78,7 +82,7 @@ export class Movers {
   }
 }
 
-function placeIn({ name: region }: RegionSite, { detail }: RegionAgent): MachineAt {
+function placeIn({ name: region }: RegionSite, { detail }: RegionAgent, nowMs: number): MachineAt {
   const row = detail.entryOf(ID)?.row;
-  return { region, row: row?.state === "started" ? { ...row } : undefined, note: row?.note };
+  return { region, row: row?.state === "started" ? { ...row } : undefined, note: row?.note, nowMs, notedMs: nowMs };
 }

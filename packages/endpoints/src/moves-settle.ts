@@ -1,0 +1,158 @@
+/**
+ * Ends moves that an interruption or a restore has left open. A row is deleted only after its successor was read in the successor's own
+ * region: the new row, or the note of a finished move whose row was deleted there. Every other doubt is left to the operator.
+ */
+import { isUnfinished, type MachineAt } from "./moves-in-region.js";
+import {
+  appOfNote,
+  firstNote,
+  hasNotedRow,
+  hasToldRow,
+  isNoted,
+  isOneLife,
+  isOver,
+  isRowOf,
+  isSameApp,
+  type MoveStep,
+  type NotedAt,
+  noteOf,
+  stepAt,
+  Survey,
+  told,
+} from "./moves-survey.js";
+import { homeOf, originOf } from "./moves.js";
+
+interface Stepping {
+  readonly kind: "step";
+  readonly step: MoveStep;
+}
+
+export type Settling =
+  | Stepping
+  /** Regions have different machines of this id. */
+  | { readonly kind: "ambiguous"; readonly regions: readonly string[] }
+  /** The region has another app's machine of this id, or needs its note. */
+  | { readonly kind: "occupied"; readonly region: string }
+  /** `region` has an old row, and the new one was deleted in `home` before the move had ended. `revival` makes the old row count again. */
+  | { readonly kind: "orphaned"; readonly region: string; readonly home: string; readonly revival: MoveStep }
+  /** The next step depends on a region that has not answered. */
+  | { readonly kind: "unread" };
+
+/** The next step, else what keeps a move open. Undefined if all moves of this id have ended. */
+export function planSettling(places: readonly MachineAt[], isWhole: boolean): Settling | undefined {
+  const survey = new Survey(places, isWhole);
+  const moved = survey.machines().filter(hasToldRow);
+  // A machine may have moved twice from one row, if that returned with a restore.
+  const twins = moved.filter((one) => moved.some((other) => other !== one && other.app === one.app));
+  const regions = twins.map(({ region }) => region);
+  return settleLives(survey, survey.heads()) ?? (twins.length > 0 ? { kind: "ambiguous", regions } : undefined);
+}
+
+export function settleLives(survey: Survey, heads: readonly NotedAt[]): Settling | undefined {
+  const settlers = { leaving: cancel, gone: rescue, here: tidy };
+  const all = heads.flatMap((head) => settlers[head.note.state](survey, head) ?? []);
+  return all.find(({ kind }) => kind === "step") ?? all[0];
+}
+
+export function step(next: MoveStep): Stepping {
+  return { kind: "step", step: next };
+}
+
+/** The machine has not arrived, so it stays. */
+function cancel(survey: Survey, head: NotedAt): Settling {
+  return survey.at(head.note.region) === undefined ? { kind: "unread" } : stay(survey, head, head, head.note.region);
+}
+
+/** Makes the row of `place` the one that counts. */
+export function stay(survey: Survey, head: NotedAt, place: MachineAt, from: string): Stepping {
+  const note = { ...noteOf(head, survey.nextNumber, "here", from), open: true } as const;
+  return step({ ...stepAt(place, appOfNote(head)), kind: "stay", note });
+}
+
+/** The new region may have lost the arrival, by a restore or with the disk of the only agent that had it. The old one has a copy. */
+function rescue(survey: Survey, head: NotedAt): Settling | undefined {
+  const { number, region, row } = head.note;
+  const [home, app] = [survey.at(region), appOfNote(head)];
+  if (home === undefined || !survey.isLost(head)) return undefined;
+  if (isOver(head) && !(isNoted(home) && isOneLife(home, head) && isUnfinished(home.note))) return undefined;
+  const note = { ...noteOf(head, number, "here", head.region), open: true } as const;
+  if (home.row === undefined || isRowOf(home, head)) {
+    const isCopied = row !== undefined && !isOver(head);
+    return step({
+      ...stepAt(home, app),
+      ...(isCopied ? { kind: "arrive", row, note: { ...note, copied: home.nowMs ?? 0 } } : { kind: "stay", note }),
+    });
+  }
+  if (!isSameApp(home.app, app)) return row === undefined ? undefined : { kind: "occupied", region };
+  // Its worker has written the row again, which is newer than the copy.
+  return step({ ...stepAt(home, app), kind: "stay", note });
+}
+
+/** The machine has arrived. Other regions lose their old rows and note where it went; then the move is closed. */
+function tidy(survey: Survey, head: NotedAt): Settling | undefined {
+  const others = survey.places.filter((place) => place !== head);
+  const old = others.find((place) => isRowOf(place, head));
+  const isSure = head.note.life !== undefined && head.note.open !== true;
+  if (old !== undefined && !hasNotedRow(head) && !isSure)
+    return {
+      kind: "orphaned",
+      region: old.region,
+      home: head.region,
+      revival: stay(survey, head, old, head.region).step,
+    };
+  // Rivals may have given one number to two moves. Their notes would contradict each other.
+  const rival = survey.notes.find(
+    (it) =>
+      it.note.number === head.note.number &&
+      isOneLife(it, head) &&
+      it.note.state !== "leaving" &&
+      homeOf(it) !== head.region,
+  );
+  if (rival !== undefined) return stay(survey, head, head, head.note.region);
+  if (old !== undefined) return depart(head, old, "depart");
+  const unaware = others.find((place) => isUnaware(survey, place, head));
+  if (unaware !== undefined) return depart(head, unaware, "stay");
+  const hidden = others.find((place) => isMistaken(place, head));
+  if (hidden !== undefined && hasNotedRow(head)) return { kind: "ambiguous", regions: [hidden.region, head.region] };
+  if (hidden !== undefined) {
+    const note = firstNote(hidden, survey.nextNumber, "here", hidden.region);
+    return step({ ...stepAt(hidden, hidden.app), kind: "stay", note });
+  }
+  const { open, ...closed } = head.note;
+  if (open !== true) return undefined;
+  return survey.isWhole ? step({ ...stepAt(head, appOfNote(head)), kind: "stay", note: closed }) : { kind: "unread" };
+}
+
+/** A copy is handed out only while the move is open. So the new region's note outlives it, and its absence means a loss. */
+function depart(head: NotedAt, place: MachineAt, kind: "depart" | "stay"): Settling {
+  const row = hasNotedRow(head) ? head.row : undefined;
+  if (row !== undefined && head.note.open !== true && head.nowMs !== undefined)
+    return step({ ...stepAt(head, head.app), kind: "stay", note: { ...head.note, open: true } });
+  const app = kind === "depart" ? place.app : appOfNote(head);
+  const copy = row !== undefined && isSameApp(app, head.app) && { row };
+  return step({
+    ...stepAt(place, app),
+    kind,
+    note: { ...noteOf(head, head.note.number, "gone", head.region), ...copy },
+  });
+}
+
+/** Whether a region without a row of the machine lacks the note that keeps an old worker, or a late mover, from creating one. */
+function isUnaware(survey: Survey, place: MachineAt, head: NotedAt): boolean {
+  if (isNoted(place) && isOneLife(place, head) && isUnfinished(place.note)) return true;
+  if (place.row !== undefined && isSameApp(place.app, appOfNote(head))) return false;
+  if (isOver(head) || hasNotedRow(place) || survey.isReserved(place, appOfNote(head))) return false;
+  if (place.region === head.note.region) return (place.note?.number ?? 0) < head.note.number;
+  return place.region === toldOrigin(head) && (!isNoted(place) || isOver(place));
+}
+
+/** Whether readers take a newer row for the old one of this life. */
+function isMistaken(place: MachineAt, head: NotedAt): boolean {
+  const isAtOrigin = place.region === toldOrigin(head) && isSameApp(place.app, appOfNote(head));
+  return isAtOrigin && place.row !== undefined && !hasToldRow(place);
+}
+
+function toldOrigin(head: NotedAt): string | undefined {
+  const note = told(head);
+  return note && originOf({ region: head.region, note });
+}

@@ -1,0 +1,149 @@
+/** What a mover has read of one id in the regions: which notes and rows belong to one life, and the steps that it can ask for. */
+import type { MachineRow } from "./endpoint-list.js";
+import {
+  isExpired,
+  isNews,
+  isUnfinished,
+  type KeptNote,
+  type MachineAt,
+  type RowRead,
+  toldNote,
+} from "./moves-in-region.js";
+import { homeOf, isSameLife, latestFirst, type MoveNote, type Noted, originOf } from "./moves.js";
+
+/** One transaction in `region`. It is refused if that region's row or note has changed since it was read. */
+export type MoveStep = {
+  readonly region: string;
+  readonly note: MoveNote;
+  readonly app: string | undefined;
+  readonly read: RowRead;
+} & (
+  | { /** These change the note only. */ readonly kind: "leave" | "stay" }
+  | { readonly kind: "arrive"; readonly row: MachineRow }
+  | { /** Deletes the row. */ readonly kind: "depart" }
+);
+
+export type NotedAt = MachineAt & Noted;
+
+export class Survey {
+  readonly places: readonly MachineAt[];
+  /** Every region of the fleet has answered. */
+  readonly isWhole: boolean;
+  /** The latest first. */
+  readonly notes: readonly NotedAt[];
+
+  constructor(places: readonly MachineAt[], isWhole: boolean) {
+    this.places = places;
+    this.isWhole = isWhole;
+    this.notes = places.filter(isNoted).sort(latestFirst);
+  }
+
+  at(region: string | undefined): MachineAt | undefined {
+    return this.places.find((place) => place.region === region);
+  }
+
+  get nextNumber(): number {
+    return (this.notes[0]?.note.number ?? 0) + 1;
+  }
+
+  /** The latest note of each life, the oldest life first. */
+  heads(): NotedAt[] {
+    return this.notes.filter((noted) => this.notes.find((it) => isOneLife(noted, it)) === noted).reverse();
+  }
+
+  /** The rows that no move has left behind. */
+  machines(): MachineAt[] {
+    return this.places.filter((place) => {
+      const latest = this.notes.find((noted) => isRowOf(place, noted));
+      return place.row !== undefined && (latest === undefined || homeOf(latest) === place.region);
+    });
+  }
+
+  /** Whether the region to which a machine has gone has no note of its arrival. */
+  isLost({ note }: Noted): boolean {
+    const home = this.at(note.region);
+    return note.state === "gone" && home !== undefined && (home.note?.number ?? 0) < note.number;
+  }
+
+  /** A region has one note for an id. Another app may take its place only if no reader and no open move would miss it. */
+  isReserved(place: MachineAt, app: string | undefined): boolean {
+    const isOthers = (noted: NotedAt): boolean => !isSameApp(appOfNote(noted), app) && !isOver(noted);
+    const lost = this.heads().filter((head) => isOthers(head) && this.isLost(head));
+    if (lost.some((head) => head === place || head.note.region === place.region)) return true;
+    if (!isNoted(place) || !isOthers(place)) return false;
+    if (isUnfinished(place.note) || isNews(keptAt(place), place.nowMs ?? Infinity)) return true;
+    return this.notes.some((it) => told(it)?.origin === place.region);
+  }
+}
+
+export function isNoted(place: MachineAt): place is NotedAt {
+  return place.note !== undefined;
+}
+
+export function isSameApp(a: string | undefined, b: string | undefined): boolean {
+  return a === undefined || b === undefined || a === b;
+}
+
+export function appOfNote({ noteApp, app }: MachineAt): string | undefined {
+  return noteApp === undefined || noteApp === "" ? app : noteApp;
+}
+
+function keptAt({ note, noteApp = "", notedMs = 0 }: NotedAt): KeptNote {
+  return { note, app: noteApp, atMs: notedMs };
+}
+
+export function isOver(noted: NotedAt): boolean {
+  return isExpired(keptAt(noted), noted.nowMs ?? 0);
+}
+
+/** The note as readers get it now. */
+export function told(noted: NotedAt): MoveNote | undefined {
+  return toldNote(keptAt(noted), noted.nowMs ?? 0);
+}
+
+/** Notes of earlier releases are matched by their app, or as the two halves of one move. */
+export function isOneLife(a: NotedAt, b: NotedAt): boolean {
+  if (a.note.life !== undefined && b.note.life !== undefined)
+    return isSameLife(a.note, b.note) && a.note.origin === b.note.origin;
+  const isPair = a.note.number === b.note.number && a.note.region === b.region && b.note.region === a.region;
+  return isPair || isSameApp(appOfNote(a), appOfNote(b));
+}
+
+/** Whether the region's note is about the row that it has now. */
+export function hasNotedRow(place: MachineAt): boolean {
+  if (place.row === undefined || !isNoted(place) || !isSameApp(appOfNote(place), place.app)) return false;
+  return place.note.state !== "gone" || !isOver(place);
+}
+
+/** The same, as readers see it. Once the note has expired, the row's next move begins a new life. */
+export function hasToldRow(place: MachineAt): boolean {
+  return isNoted(place) && hasNotedRow(place) && !isOver(place);
+}
+
+/** Whether the region has a row of this note's life. One without a note is that only if it is older than the first move. */
+export function isRowOf(place: MachineAt, noted: NotedAt): boolean {
+  if (isNoted(place) && hasNotedRow(place) && isOneLife(place, noted)) return true;
+  if (hasToldRow(place)) return false;
+  const isOlder = (place.writtenMs ?? 0) <= (noted.note.life ?? noted.notedMs ?? Infinity);
+  const isAtOrigin = originOf(noted) === place.region && isSameApp(place.app, appOfNote(noted));
+  return place.row !== undefined && isAtOrigin && isOlder;
+}
+
+/** A further note of the same life. */
+export function noteOf(noted: Noted, number: number, state: MoveNote["state"], region: string): MoveNote {
+  const { life, origin } = noted.note;
+  return { number, state, region, ...(life !== undefined && { life }), ...(origin !== undefined && { origin }) };
+}
+
+/** The first note of a life. */
+export function firstNote(place: MachineAt, number: number, state: MoveNote["state"], region: string): MoveNote {
+  const life = place.nowMs === undefined ? {} : { life: Math.max(place.nowMs, place.writtenMs ?? 0) };
+  return { number, state, region, ...life, ...(state === "leaving" && "life" in life && { origin: place.region }) };
+}
+
+/** The part of a step that says where it is taken, and on which row it depends. Workers may update a row while it moves. */
+export function stepAt(place: MachineAt, app: string | undefined, mayChange = hasNotedRow(place)) {
+  const { region, row, writtenMs } = place;
+  const read: RowRead = row === undefined ? null : { app: place.app ?? "", ...(!mayChange && { writtenMs }) };
+  return { region, app, read };
+}

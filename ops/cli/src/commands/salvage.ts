@@ -49,6 +49,7 @@ export function addSalvage(program: Command): void {
     .description("write salvaged rows again, unless they have a newer write")
     .requiredOption(...REGION)
     .option("--dry-run", "show the difference without changing anything")
+    .option("--ignore-old-moves", "write although the region may have forgotten moves since the rows were written")
     .action(replay);
   atAgents(salvage.command("dismiss").description("stop reporting the salvaged rows; their files stay on the hosts"))
     .requiredOption(...REGION)
@@ -110,7 +111,7 @@ async function list(files: readonly string[], flags: SalvageFlags): Promise<void
 
 async function replay(
   files: readonly string[],
-  flags: RegionFlags & RewriteFlags & { dryRun?: boolean },
+  flags: RegionFlags & RewriteFlags & { dryRun?: boolean; ignoreOldMoves?: boolean },
 ): Promise<void> {
   const { region, dryRun = false } = flags;
   const fleet = await fleetOf(flags);
@@ -121,6 +122,7 @@ async function replay(
     cluster: region,
     sources,
     filter,
+    ignoresOldMoves: flags.ignoreOldMoves === true,
     ...rewriteOptions(flags, !dryRun),
   });
   const changed = dryRun ? 0 : result.changes;

@@ -62,6 +62,12 @@ export async function moveNotes(client: PatinaClient, table: TableSchema): Promi
   return new Map((await selectMoves(client, ["id", "note"], "WHERE tbl = ?", [table.name])) as [string, string][]);
 }
 
+/** When each of these notes was written, in Unix ms. */
+export async function moveTimes(client: PatinaClient, table: TableSchema): Promise<Map<string, number>> {
+  const rows = await selectMoves(client, ["id", "at"], "WHERE tbl = ?", [table.name]);
+  return new Map(rows.map(([id, at]) => [String(id), Number(at)]));
+}
+
 /** When a machine last moved from or to this region, in Unix ms; 0 if none ever did. */
 export async function lastMoveMs(client: PatinaClient): Promise<number> {
   const [row] = await selectMoves(client, ["at"], "ORDER BY at DESC LIMIT 1", []);

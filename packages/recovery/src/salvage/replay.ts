@@ -1,13 +1,14 @@
 /** Counts salvaged rows, and writes them again. Members save the same rows, so a temporary database keeps one of each. */
 import { toValues } from "@patina/api";
 import { AppError, originNode } from "@patina/base";
+import { MOVE_NOTES_FOR_MS, type MoveNote } from "@patina/endpoints";
 import type { Fleet } from "@patina/fleet";
 import { Database } from "@patina/sqlite";
 import type { SalvagedRow, TableSchema } from "@patina/store";
 import type { WantedRow, WantedTable } from "../rewrite/compare.js";
 import { ACTIONS, endOfMs } from "../rewrite/decide.js";
 import { type LiveCluster, openLiveCluster } from "../rewrite/live-cluster.js";
-import { columnsOf } from "../rewrite/live-rows.js";
+import { columnsOf, lastMoveMs, moveNotes, moveTimes } from "../rewrite/live-rows.js";
 import type { Difference } from "../rewrite/plan.js";
 import { rewrite, type RewriteOptions } from "../rewrite/rewrite.js";
 import type { RowFilter } from "./filter.js";
@@ -25,6 +26,7 @@ export interface Replay extends RewriteOptions {
   readonly cluster: string;
   readonly sources: readonly Source[];
   readonly filter: RowFilter;
+  readonly ignoresOldMoves?: boolean;
 }
 
 export interface Replayed extends Difference {
@@ -33,6 +35,9 @@ export interface Replayed extends Difference {
   /** The files that have nothing more to give: each row is in the cluster, or has lost to a newer write. */
   readonly finished: readonly Source[];
 }
+
+/** A row returns from its copy before its move is closed, and within this time after that was decided. */
+const COPIED_WITHIN_MS = 30_000;
 
 export async function countSalvage(sources: readonly Source[], filter: RowFilter): Promise<SalvageCount[]> {
   const db = new Database("").exec("BEGIN; CREATE TABLE rows (id PRIMARY KEY, tbl, node, deleted, at) WITHOUT ROWID");
@@ -56,15 +61,8 @@ export async function replaySalvage(replay: Replay): Promise<Replayed> {
     const whole = await gather(db, cluster, replay);
     const counts = new Map(db.prepare<[], [string, number]>("SELECT tbl, count(*) FROM rows GROUP BY 1").raw().all());
     const tables = cluster.schema.tables.filter(({ name }) => counts.has(name));
-    const wanted = tables.map((table): WantedTable => {
-      return {
-        table,
-        rows: latestRows(db, table),
-        actions: ACTIONS,
-        mayHandOver: true,
-        isLaterMove: (_, note) => isGone(note),
-      };
-    });
+    await checkMovesKnown(db, cluster, replay);
+    const wanted = await Promise.all(tables.map(async (table) => wantedOf(db, cluster, table)));
     const difference = await rewrite(cluster, wanted, { ...replay, acceptsOlderAgents: true });
     const rows = [...counts.values()].reduce((a, b) => a + b, 0);
     return { rows, ...difference, finished: replay.mayWrite && difference.unwritten === 0 ? whole : [] };
@@ -130,15 +128,43 @@ async function readAll(
   return sources.filter((source) => isWhole.get(idOf(source)) === true);
 }
 
-function* latestRows(db: Database, table: TableSchema): Generator<WantedRow> {
+/** Without its note, a machine that has moved away since would be written again. */
+async function checkMovesKnown(db: Database, { name, reader, schema }: LiveCluster, replay: Replay): Promise<void> {
+  if (replay.ignoresOldMoves === true) return;
+  const knownSinceMs = (await lastMoveMs(reader)) - MOVE_NOTES_FOR_MS;
+  const older = db.prepare("SELECT 1 FROM rows WHERE tbl = ? AND at < ? AND NOT (row ->> 'deleted')");
+  const movable = schema.tables.filter(({ key, appColumn }) => key.join() === "id" && appColumn !== undefined);
+  if (movable.every((table) => older.get(table.name, knownSinceMs) === undefined)) return;
+  const why = `${name} may have forgotten moves of machines between regions from before ${new Date(knownSinceMs).toISOString()}`;
+  const hint =
+    "A replay would list such a machine twice. Check the rows to insert with --dry-run, and add --ignore-old-moves.";
+  if (replay.mayWrite) throw new AppError("moves-forgotten", why, { hint });
+  replay.say(`${why}. ${hint}`);
+}
+
+async function wantedOf(db: Database, { name, reader }: LiveCluster, table: TableSchema): Promise<WantedTable> {
+  const [texts, times] = await Promise.all([moveNotes(reader, table), moveTimes(reader, table)]);
+  const copies = new Map<string, number>();
+  for (const [id, text] of texts) {
+    const { copied } = JSON.parse(text) as MoveNote;
+    if (copied !== undefined) copies.set(id, Math.min(times.get(id) ?? 0, copied + COPIED_WITHIN_MS));
+  }
+  const salvagedMs = db.prepare<[string, string], number>("SELECT at FROM rows WHERE tbl = ? AND key = ?").pluck();
+  const isLaterMove = (id: string, text: string): boolean => {
+    const { state, region, life = 0 } = JSON.parse(text) as MoveNote;
+    // A note that names its own region has freed the id, after the machine had moved away and ended.
+    return state === "gone" || (region === name && life > (salvagedMs.get(table.name, JSON.stringify([id])) ?? life));
+  };
+  return { table, rows: latestRows(db, table, copies), actions: ACTIONS, mayHandOver: true, isLaterMove };
+}
+
+/** `copies`: when a restore wrote a row from the copy of its move. That write is late, but its values are older than the salvaged ones. */
+function* latestRows(db: Database, table: TableSchema, copies: ReadonlyMap<string, number>): Generator<WantedRow> {
   for (const text of db.prepare<[string], string>("SELECT row FROM rows WHERE tbl = ?").pluck().iterate(table.name)) {
     const { values: json, deleted, at, epoch } = JSON.parse(text) as SalvagedRow;
     const values = toValues(json);
-    const bounds = { until: endOfMs(Date.parse(at)), epoch };
-    yield { key: table.key.map((name) => values[name] ?? null), values: deleted ? undefined : values, bounds };
+    const key = table.key.map((name) => values[name] ?? null);
+    const bounds = { until: endOfMs(Math.max(Date.parse(at), copies.get(String(key[0])) ?? 0)), epoch };
+    yield { key, values: deleted ? undefined : values, bounds };
   }
-}
-
-function isGone(note: string): boolean {
-  return (JSON.parse(note) as { state?: string }).state === "gone";
 }

@@ -7,6 +7,7 @@ import { PLANTED_CHECKPOINTS } from "./planted-checkpoints.mjs";
 import { PLANTED_IN_CLUSTERS } from "./planted-in-clusters.mjs";
 import { PLANTED_IN_OLD_COPIES } from "./planted-in-old-copies.mjs";
 import { PLANTED_MEMBERSHIP } from "./planted-membership.mjs";
+import { PLANTED_MOVES } from "./planted-moves.mjs";
 import { PLANTED_ROUTER } from "./planted-router.mjs";
 import { PLANTED_TIERS } from "./planted-tiers.mjs";
 import { PLANTED_VIEW } from "./planted-view.mjs";
@@ -243,4 +244,5 @@ export const PLANTED = [
   ...PLANTED_IN_CLUSTERS,
   ...PLANTED_IN_OLD_COPIES,
   ...PLANTED_MEMBERSHIP,
+  ...PLANTED_MOVES,
 ];

@@ -1,5 +1,5 @@
 /**
- * `npm run explore`: tries every short history of a few real agents of one cluster, or of regions and the global tier.
+ * `npm run explore`: tries every short history of a few real agents of one cluster, of regions and the global tier, or of moves.
  *
  *   SCOPE… [--seconds N]           explores each of these scopes for so long; without a name, lists them
  *   SCOPE… --random SEED           plays long random histories of these scopes on SQLite; for one cluster only
@@ -7,6 +7,7 @@
  *          [--in-memory]           …on the store in memory instead
  *   --replay "3 | write 0 a · …"   plays one history of a cluster on SQLite, step by step
  *   --replay "views | hide a · …"  plays one history between the tiers, after the first steps of that scope
+ *   --replay "reused | move web fra · …"  plays one history of moves
  *
  * Exits with 1 if it found a problem, and with 2 for invalid arguments.
  */
@@ -15,6 +16,8 @@ import { messageOf } from "@patina/base";
 import { exploreCheckpoints } from "./checkpoints/explore-checkpoints.js";
 import { CHECKPOINT_SCOPES, isCheckpointScope } from "./checkpoints/model.js";
 import { exploredCluster } from "./explored-cluster.js";
+import { exploredMoves, replayMoves } from "./moves/explored-moves.js";
+import { isMoveScope, MOVE_SCOPES, type MoveScopeName } from "./moves/scopes.js";
 import { replay } from "./replay.js";
 import { isScope, type ScopeName, SCOPES } from "./scopes.js";
 import { explore, type Explored, type SearchOptions } from "./search.js";
@@ -23,6 +26,9 @@ import { exploredTiers, replayTiers } from "./tiers/explored-tiers.js";
 import { isTierScope, TIER_SCOPES, type TierScopeName } from "./tiers/scopes.js";
 
 const USAGE = `usage: npm run explore -- SCOPE… [--seconds N] | --replay "MEMBERS or SCOPE | step · step · …"`;
+
+type SearchedName = ScopeName | TierScopeName | MoveScopeName;
+const SEARCHED = { ...SCOPES, ...TIER_SCOPES, ...MOVE_SCOPES };
 
 function say(text: string): void {
   process.stdout.write(`${text}\n`);
@@ -51,12 +57,9 @@ function parseOrder() {
 function playOne(history: string): boolean {
   try {
     const [scope = "", steps = ""] = history.split("|").map((part) => part.trim());
-    const { lines, problems } = isTierScope(scope)
-      ? replayTiers(
-          TIER_SCOPES[scope],
-          steps.split("·").map((step) => step.trim()),
-        )
-      : replay(history);
+    const each = steps.split("·").map((step) => step.trim());
+    const inTiers = isTierScope(scope) ? replayTiers(TIER_SCOPES[scope], each) : undefined;
+    const { lines, problems } = inTiers ?? (isMoveScope(scope) ? replayMoves(each) : replay(history));
     say([...lines, ...(problems.length === 0 ? ["every check holds"] : problems)].join("\n"));
     return problems.length === 0;
   } catch (thrown) {
@@ -66,7 +69,7 @@ function playOne(history: string): boolean {
   }
 }
 
-function exploreOne(name: ScopeName | TierScopeName, seconds: number): boolean {
+function exploreOne(name: SearchedName, seconds: number): boolean {
   const begunMs = performance.now();
   const secondsSince = (): number => (performance.now() - begunMs) / 1000;
   const options: SearchOptions = {
@@ -77,12 +80,16 @@ function exploreOne(name: ScopeName | TierScopeName, seconds: number): boolean {
       say(`\n  ${kind}\n    ${replayOf(name, history)}\n    ${problems.join("\n    ")}`);
     },
   };
-  say(`${name}: ${isTierScope(name) ? TIER_SCOPES[name].about : SCOPES[name].about}`);
-  const explored = isTierScope(name)
-    ? explore(exploredTiers(TIER_SCOPES[name]), options)
-    : explore(exploredCluster(SCOPES[name]), options);
+  say(`${name}: ${SEARCHED[name].about}`);
+  const explored = search(name, options);
   say(summaryOf(explored, secondsSince()));
   return explored.findings.length === 0;
+}
+
+function search(name: SearchedName, options: SearchOptions): Explored {
+  if (isMoveScope(name)) return explore(exploredMoves(MOVE_SCOPES[name]), options);
+  if (isTierScope(name)) return explore(exploredTiers(TIER_SCOPES[name]), options);
+  return explore(exploredCluster(SCOPES[name]), options);
 }
 
 function playRandomly(name: ScopeName, seconds: number, seed: number): boolean {
@@ -113,7 +120,7 @@ async function exploreStore(name: keyof typeof CHECKPOINT_SCOPES, seconds: numbe
 }
 
 /** The history for `--replay`. */
-function replayOf(name: ScopeName | TierScopeName, history: readonly string[]): string {
+function replayOf(name: SearchedName, history: readonly string[]): string {
   return `${name} | ${history.join(" · ")}`;
 }
 
@@ -129,16 +136,18 @@ const seconds = Number(values.seconds);
 if (!(seconds > 0)) fail(`--seconds ${values.seconds} is no time`);
 const names = positionals
   .filter((name) => !isCheckpointScope(name))
-  .map((name) => (isScope(name) || isTierScope(name) ? name : fail(`there is no scope "${name}"`)));
+  .map((name) =>
+    isScope(name) || isTierScope(name) || isMoveScope(name) ? name : fail(`there is no scope "${name}"`),
+  );
 if (values.replay !== undefined) process.exitCode = playOne(values.replay) ? 0 : 1;
 else if (positionals.length === 0) {
-  for (const [name, { about }] of Object.entries({ ...SCOPES, ...TIER_SCOPES, ...CHECKPOINT_SCOPES }))
+  for (const [name, { about }] of Object.entries({ ...SEARCHED, ...CHECKPOINT_SCOPES }))
     say(`${name.padEnd(14)}${about}`);
 } else {
   const seed = values.random === undefined ? undefined : Number(values.random);
   const results = names.map((name) => {
     if (seed === undefined) return exploreOne(name, seconds);
-    return isTierScope(name) ? fail("--random is for scopes of one cluster") : playRandomly(name, seconds, seed);
+    return isScope(name) ? playRandomly(name, seconds, seed) : fail("--random is for scopes of one cluster");
   });
   for (const name of positionals.filter(isCheckpointScope)) results.push(await exploreStore(name, seconds));
   process.exitCode = results.every(Boolean) ? 0 : 1;

@@ -1,7 +1,9 @@
-/** Routers and workers of the release b5eda3d resolve apps beside those of this checkout, in both directions. */
+/** Routers and workers of the release b5eda3d resolve apps beside those of this checkout, in both directions, also after moves between them. */
+import { must } from "@patina/base";
+import { lastingOpenMoves, moveMachine } from "@patina/fleet";
 import { agentCommand, buildRelease, DEFAULT_APP, type Host, hasRelease, Observer } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet, untilConsistent } from "../testing/fleets.js";
+import { agentsIn, startQuietFleet, untilConsistent } from "../testing/fleets.js";
 
 test.skipIf(!hasRelease("b5eda3d"))(
   "every interface that a host has is right, whichever release its routers and regions run",
@@ -10,7 +12,7 @@ test.skipIf(!hasRelease("b5eda3d"))(
     const fleet = await startQuietFleet({ global: 0, iad: 0, fra: 0 });
     onTestFinished(async () => fleet.stop());
     const router = await fleet.add("global", { release });
-    await fleet.add("iad");
+    const newWorker = await fleet.add("iad");
     const oldWorker = await fleet.add("fra", { release });
     const old = new Set<Host>([router, oldWorker]);
 
@@ -27,6 +29,20 @@ test.skipIf(!hasRelease("b5eda3d"))(
       ];
       await fleet.machines.stop(fleet.machines.running().slice(0, 3));
       await fleet.machines.spread(DEFAULT_APP, 2, fleet.workers);
+      let [machine] = await fleet.machines.start([{ app: DEFAULT_APP, worker: newWorker }]);
+      for (const worker of [oldWorker, newWorker, oldWorker]) {
+        machine = await fleet.machines.move(must(machine, "a machine"), worker, async ({ id, address }) =>
+          moveMachine({
+            fleet: agentsIn(fleet),
+            table: "machines",
+            id,
+            to: worker.name,
+            set: { address },
+            say: () => undefined,
+          }),
+        );
+      }
+      expect(await lastingOpenMoves(agentsIn(fleet), 0)).toEqual({ settled: [], open: [], unread: [] });
       for (const observer of observers) await observer.untilRight();
       for (const observer of observers) expect(await observer.stop()).toMatchObject({ silentSeconds: 0 });
     }

@@ -70,6 +70,15 @@ export class Machines {
     });
   }
 
+  /** Starts the machine again on another worker, lets `moveRow` move its row there, and ends it on the old one. */
+  async move(machine: Machine, worker: Host, moveRow: (moved: Machine) => Promise<unknown>): Promise<Machine> {
+    const moved = this.#create({ ...machine, worker });
+    await moveRow(moved);
+    this.#lifeOf(moved).registeredMs = performance.now();
+    this.die([machine]);
+    return moved;
+  }
+
   /** Ends machines, and lets their workers delete the rows. */
   async stop(machines: readonly Machine[]): Promise<void> {
     await inBatches(machines, async (worker, batch) => {

@@ -57,7 +57,7 @@ export function keepsOut(kept: KeptNote, app: string, nowMs: number): boolean {
   return kept.note.state !== "here" && !isExpired(kept, nowMs) && (kept.app === "" || kept.app === app);
 }
 
-/** What a region has of an id. Agents of earlier releases tell only the row and the note. */
+/** What a region has of an id. */
 export interface MachineAt {
   readonly region: string;
   readonly row: MachineRow | undefined;
@@ -69,6 +69,8 @@ export interface MachineAt {
   readonly notedMs?: number | undefined;
   /** The region's clock. */
   readonly nowMs?: number | undefined;
+  /** Its agent is of an earlier release, whose notes have no life, are never open, and bind it until they are deleted. */
+  readonly isEarlier?: boolean;
 }
 
 /** The row that a step was decided on; null if there was none. Without a time, the row may have been updated since. */

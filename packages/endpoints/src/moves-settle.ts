@@ -60,7 +60,8 @@ export function step(next: MoveStep): Stepping {
 
 /** The machine has not arrived, so it stays. */
 function cancel(survey: Survey, head: NotedAt): Settling {
-  return survey.at(head.note.region) === undefined ? { kind: "unread" } : stay(survey, head, head, head.note.region);
+  const isUnread = survey.at(head.note.region) === undefined && !survey.isWhole;
+  return isUnread ? { kind: "unread" } : stay(survey, head, head, head.note.region);
 }
 
 /** Makes the row of `place` the one that counts. */
@@ -126,7 +127,7 @@ function tidy(survey: Survey, head: NotedAt): Settling | undefined {
 /** A copy is handed out only while the move is open. So the new region's note outlives it, and its absence means a loss. */
 function depart(head: NotedAt, place: MachineAt, kind: "depart" | "stay"): Settling {
   const row = hasNotedRow(head) ? head.row : undefined;
-  if (row !== undefined && head.note.open !== true && head.nowMs !== undefined)
+  if (row !== undefined && head.note.open !== true && head.isEarlier !== true)
     return step({ ...stepAt(head, head.app), kind: "stay", note: { ...head.note, open: true } });
   const app = kind === "depart" ? place.app : appOfNote(head);
   const copy = row !== undefined && isSameApp(app, head.app) && { row };

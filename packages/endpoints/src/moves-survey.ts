@@ -137,7 +137,7 @@ export function noteOf(noted: Noted, number: number, state: MoveNote["state"], r
 
 /** The first note of a life. */
 export function firstNote(place: MachineAt, number: number, state: MoveNote["state"], region: string): MoveNote {
-  const life = place.nowMs === undefined ? {} : { life: Math.max(place.nowMs, place.writtenMs ?? 0) };
+  const life = place.isEarlier === true ? {} : { life: Math.max(place.nowMs ?? 0, place.writtenMs ?? 0) };
   return { number, state, region, ...life, ...(state === "leaving" && "life" in life && { origin: place.region }) };
 }
 

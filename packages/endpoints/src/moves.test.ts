@@ -1,7 +1,13 @@
 /** Single rules of moves, and the notes of release b5eda3d. `ops/sim/src/explore/moves/` plays whole histories. */
 import { describe, expect, test } from "vitest";
 import type { MachineRow, RegionMachines } from "./endpoint-list.js";
-import { type MachineAt, MOVE_COPY_FOR_MS, MOVE_INDEXED_AFTER_MS, toldNote } from "./moves-in-region.js";
+import {
+  type MachineAt,
+  MOVE_COPY_FOR_MS,
+  MOVE_INDEXED_AFTER_MS,
+  MOVE_NOTES_FOR_MS,
+  toldNote,
+} from "./moves-in-region.js";
 import { planMove } from "./moves-plan.js";
 import { planSettling } from "./moves-settle.js";
 import { type MoveNote, placesOf, withTrustedCopies } from "./moves.js";
@@ -10,7 +16,7 @@ const rowIn = (region: string, app = "web"): MachineRow => ({ id: "m", app, addr
 
 /** As an agent of release b5eda3d tells it. */
 function at(region: string, app: string | undefined, note?: MoveNote): MachineAt {
-  return { region, row: app === undefined ? undefined : rowIn(region, app), app, note };
+  return { region, row: app === undefined ? undefined : rowIn(region, app), app, note, isEarlier: true };
 }
 
 function answerOf({ region, row, note }: MachineAt): RegionMachines {
@@ -41,6 +47,11 @@ describe("notes of release b5eda3d", () => {
   test("bring back a row that the new region has lost, and none that it has deleted", () => {
     expect(plan("fra", gone, at("fra", undefined))).toMatchObject({ step: { kind: "arrive", row: rowIn("fra") } });
     expect(plan("fra", gone, ended)).toEqual({ kind: "absent" });
+  });
+
+  test("bring back nothing after a week, when the new region may have deleted its note", () => {
+    const old = { ...gone, notedMs: 0, nowMs: MOVE_NOTES_FOR_MS };
+    expect(planSettling([old, at("fra", undefined)], true)).toBeUndefined();
   });
 
   test("neither hide nor delete a row in a third region", () => {

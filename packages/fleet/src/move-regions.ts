@@ -2,6 +2,7 @@
 import { PatinaClient } from "@patina/api/client";
 import { asAppError, must } from "@patina/base";
 import type { MachineAt, MachineRow, MoveNote, MoveStep } from "@patina/endpoints";
+import { systemNow } from "@patina/system";
 import { learnApi } from "./caller.js";
 import { findRegionAgent } from "./find-agent.js";
 import type { Fleet } from "./fleet-file.js";
@@ -43,6 +44,8 @@ export interface Found {
 /** Four steps, and some more for rivals and for earlier moves that were interrupted. */
 export const STEPS_MAX = 30;
 const PAUSE_MS = 100;
+/** The stored table, which queries may read at agents of every release that moves machines. */
+export const NOTES = "_patina_rows__patina_moves";
 
 export async function openRegion(fleet: Fleet, name: string): Promise<Region> {
   const client = await findRegionAgent(fleet, name);
@@ -64,13 +67,18 @@ export async function atOwner(region: Region, key: MachineKey): Promise<Region> 
 }
 
 export async function read({ client }: Region, { id, table }: MachineKey): Promise<Found> {
-  return client.request<Found>(`/v1/moves/${encodeURIComponent(id)}?table=${encodeURIComponent(table)}`);
+  const found = await client.request<Found>(`/v1/moves/${encodeURIComponent(id)}?table=${encodeURIComponent(table)}`);
+  if (found.now !== undefined || found.note === null) return found;
+  // Without its age, a note that has outlived its other half would look like a lost arrival.
+  const [stored] = (await client.query([`SELECT app, at FROM ${NOTES} WHERE tbl = ? AND id = ?`, [table, id]])).rows;
+  return stored === undefined ? found : { ...found, note_app: String(stored[0]), noted_at: Number(stored[1]) };
 }
 
 export function placeOf(found: Found): MachineAt {
-  const { region, row, note, written_at: writtenMs, note_app: noteApp, noted_at: notedMs, now: nowMs } = found;
+  const { region, row, note, written_at: writtenMs, note_app: noteApp, noted_at: notedMs, now } = found;
+  const clock = { nowMs: now ?? systemNow().wallMs, isEarlier: now === undefined };
   const app = found.app ?? (typeof row?.["app"] === "string" ? row["app"] : undefined);
-  return { region, row: row ?? undefined, note: note ?? undefined, app, writtenMs, noteApp, notedMs, nowMs };
+  return { region, row: row ?? undefined, note: note ?? undefined, app, writtenMs, noteApp, notedMs, ...clock };
 }
 
 /** False if the step came too late. Then nothing has changed, and the next one is decided anew. */

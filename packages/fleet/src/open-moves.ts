@@ -10,6 +10,7 @@ import {
   effectOf,
   type Found,
   type MachineKey,
+  NOTES,
   openRegion,
   perform,
   placeOf,
@@ -45,7 +46,6 @@ export interface SettleMoves {
 
 type Doubt = Pick<OpenMove, "problem" | "remedy">;
 
-const NOTES = "_patina_rows__patina_moves";
 const LOOK_EVERY_MS = 500;
 const SETTLE = "Run `patina move --settle`.";
 
@@ -88,7 +88,7 @@ export async function lastingOpenMoves(fleet: Fleet, withinMs: number): Promise<
   return found;
 }
 
-/** A query, which agents of every release answer. Those of the first one have no notes, and the notes of a dropped table mean nothing. */
+/** Agents of the first release have no notes, and the notes of a dropped table mean nothing. */
 async function notedIn({ client }: Region): Promise<MachineKey[]> {
   if ((await client.query(["SELECT 1 FROM sqlite_schema WHERE name = ?", [NOTES]])).rows.length === 0) return [];
   const { rows } = await client.query(`SELECT tbl, id FROM ${NOTES} WHERE tbl IN (SELECT name FROM sqlite_schema)`);

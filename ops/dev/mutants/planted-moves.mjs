@@ -30,7 +30,7 @@ export const PLANTED_MOVES = [
     file: `${MOVES}-in-region.ts`,
     from: "(note.life ?? 0) < MOVE_NOTES_FOR_MS",
     to: "(note.life ?? 0) < Infinity",
-    test: HISTORIES,
+    test: RULES,
   },
   {
     name: "moves: a step overwrites a row that it has not read",

@@ -50,7 +50,9 @@ export function planSettling(places: readonly MachineAt[], isWhole: boolean): Se
 
 export function settleLives(survey: Survey, heads: readonly NotedAt[]): Settling | undefined {
   const settlers = { leaving: cancel, gone: rescue, here: tidy };
-  const all = heads.flatMap((head) => settlers[head.note.state](survey, head) ?? []);
+  // Lost arrivals come first, since any new note of their region would hide the loss.
+  const ordered = heads.toSorted((a, b) => Number(survey.isLost(b)) - Number(survey.isLost(a)));
+  const all = ordered.flatMap((head) => settlers[head.note.state](survey, head) ?? []);
   return all.find(({ kind }) => kind === "step") ?? all[0];
 }
 
@@ -77,7 +79,9 @@ function rescue(survey: Survey, head: NotedAt): Settling | undefined {
   if (home === undefined || !survey.isLost(head)) return undefined;
   if (isOver(head) && !(isNoted(home) && isOneLife(home, head) && isUnfinished(home.note))) return undefined;
   const note = { ...noteOf(head, number, "here", head.region), open: true } as const;
-  if (home.row === undefined || isRowOf(home, head)) {
+  // The region had no row when the machine arrived, so one from before then has returned with the restore.
+  const isStale = isSameApp(home.app, app) && (home.writtenMs ?? Infinity) < (head.notedMs ?? 0);
+  if (home.row === undefined || isStale || isRowOf(home, head)) {
     const isCopied = row !== undefined && !isOver(head);
     return step({
       ...stepAt(home, app),

@@ -88,3 +88,10 @@ test("a row without a note is deleted only if it is older than the move", () => 
   expect(settling(5)).toMatchObject({ step: { kind: "depart", region: "iad", read: { writtenMs: 5 } } });
   expect(settling(6)).toEqual({ kind: "ambiguous", regions: ["iad", "fra"] });
 });
+
+test("a machine that keeps moving lets go of its first region after a week", () => {
+  const note = { number: 3, state: "here", region: "fra", life: 0, origin: "iad" } as const;
+  const listedAt = (ms: number): string[] =>
+    listed(at("iad", "web"), at("syd", "web", toldNote({ note, app: "web", atMs: ms }, ms)));
+  expect([listedAt(MOVE_NOTES_FOR_MS - 1), listedAt(MOVE_NOTES_FOR_MS)]).toEqual([["syd"], ["iad", "syd"]]);
+});

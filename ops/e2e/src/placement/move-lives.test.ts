@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
-import { lastingOpenMoves, moveMachine } from "@patina/fleet";
+import { lastingOpenMoves, moveMachine, settleMoves } from "@patina/fleet";
 import { type Fleet, type Machine, Observer, outputOf, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { agentsIn, startQuietFleet } from "../testing/fleets.js";
@@ -128,6 +128,17 @@ describe("moves", { timeout: 180_000 }, () => {
       stdout: expect.stringMatching(/the move of open is open: .*patina move --settle/),
     });
     expect(await outputOf(fleet.patina("move", "--settle"))).toBe("the move of open is settled\n");
+    await expectRight();
+  });
+
+  test("a lost row does not return to a worker that is gone, and can be given up", async () => {
+    const row = { id: "lost", app: "web", address: "10.0.0.1:80", state: "started", worker: "fra-9" };
+    await releasedStep("syd", "lost", { kind: "depart", note: { number: 1, state: "gone", region: "fra", row } });
+    const settle = { fleet: agentsIn(fleet), mayWrite: true };
+    expect((await settleMoves(settle)).open).toMatchObject([
+      { id: "lost", remedy: expect.stringContaining("--abandon") },
+    ]);
+    expect(await settleMoves({ ...settle, abandons: true })).toMatchObject({ settled: [{ id: "lost" }], open: [] });
     await expectRight();
   });
 

@@ -22,6 +22,8 @@ test.each([
   "checkpoint fra · move web fra · rollback",
   "move web fra · week · checkpoint fra · move web syd · rollback",
   "create fra db · plan web syd · move db syd",
+  "step web fra · delete iad · create fra web · checkpoint iad · move web iad · rollback",
+  "checkpoint iad · delete iad · create fra web · move web iad · rollback",
   "checkpoint fra · create syd db · move db fra · rollback · move web fra",
   "checkpoint iad · move web fra · rollback · blind web syd fra",
   "checkpoint iad · move web fra · rollback · checkpoint syd · move web syd · rollback",

@@ -38,6 +38,7 @@ export class Daemon {
   readonly #dataDir: DataDir;
   readonly #parts: DaemonParts;
   readonly #closing: Closing;
+  #assertMayWrite = (): void => undefined;
 
   private constructor(parts: DaemonParts) {
     this.#parts = parts;
@@ -104,7 +105,13 @@ export class Daemon {
 
   /** One durable transaction; see `AgentDriver.write`. */
   async write(write: Write): Promise<WriteOutcome> {
+    this.#assertMayWrite();
     return this.#driver.write(write);
+  }
+
+  /** `assert` throws while the tier allows this agent no write. */
+  guardWrites(assert: () => void): void {
+    this.#assertMayWrite = assert;
   }
 
   /** For reads that would hold up the main thread; see `ReaderPool.query`. */
@@ -207,6 +214,7 @@ export class Daemon {
       },
       write: (write) => {
         refuseDerived(write, derivedTables);
+        this.#assertMayWrite();
         return driver.write(write);
       },
       object: (table, key) => store.readObject(table, key),

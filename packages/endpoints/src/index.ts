@@ -52,5 +52,7 @@ export {
   type OrderKind,
   type Orders,
   overdueWorkers,
+  removedNodes,
+  replacedNodes,
   WHOLE_REGION,
 } from "./worker-orders.js";

@@ -1,6 +1,6 @@
 /** What follows from drains and removals. */
 import { expect, test } from "vitest";
-import { type AwayWorker, orderedBar, overdueWorkers } from "./worker-orders.js";
+import { type AwayWorker, orderedBar, overdueWorkers, replacedNodes } from "./worker-orders.js";
 
 const order = (detail = "") => ({ detail, atMs: 0 });
 
@@ -27,4 +27,15 @@ test.each<[string, Partial<AwayWorker> & { isRecorded?: boolean }, boolean]>([
   const down = new Map([["w", { state: "dead", bar: undefined, isRecorded } as const]]);
   const away = { awayMs: 600_000, missedMs: 600_000, ordered: undefined, ...more };
   expect(overdueWorkers(down, 600_000, () => away)).toEqual(isOverdue ? ["w"] : []);
+});
+
+test("a removed node speaks for its name until a new host takes it", () => {
+  const replaced = (workers: Record<string, string>): string[] => [
+    ...replacedNodes(new Map(Object.entries(workers)), (worker) => (worker === "w" ? { removal: order("a") } : {})),
+  ];
+  expect([replaced({ a: "w", b: "v" }), replaced({ a: "w", b: "w" }), replaced({ a: "v", b: "w" })]).toEqual([
+    [],
+    ["a"],
+    [],
+  ]);
 });

@@ -24,11 +24,22 @@ export interface Order {
 export type Orders = Readonly<Partial<Record<OrderKind, Order>>>;
 
 /** `nodes` have the worker's name. A removal does not hold for a new host with that name, which autoscaling may start any day. */
-export function orderedBar({ removal, drain, shutdown }: Orders, nodes: readonly string[]): Bar | undefined {
-  const removed = removal?.detail.split(",");
-  if (removed !== undefined && nodes.every((node) => removed.includes(node))) return "removed";
+export function orderedBar(orders: Orders, nodes: readonly string[]): Bar | undefined {
+  const { removal, drain, shutdown } = orders;
+  if (removal !== undefined && nodes.every((node) => removedNodes(orders).includes(node))) return "removed";
   if (drain !== undefined) return "drained";
   return shutdown === undefined ? undefined : "shut-down";
+}
+
+export function removedNodes({ removal }: Orders): string[] {
+  return removal === undefined || removal.detail === "" ? [] : removal.detail.split(",");
+}
+
+/** The removed nodes whose names new hosts have taken. They no longer speak for those names. `workers` is by node. */
+export function replacedNodes(workers: ReadonlyMap<string, string>, ordersOf: (worker: string) => Orders): Set<string> {
+  const isRemoved = ([node, worker]: [string, string]): boolean => removedNodes(ordersOf(worker)).includes(node);
+  const taken = new Set([...workers].flatMap((it) => (isRemoved(it) ? [] : it[1])));
+  return new Set([...workers].flatMap((it) => (isRemoved(it) && taken.has(it[1]) ? it[0] : [])));
 }
 
 export interface AwayWorker {

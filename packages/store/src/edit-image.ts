@@ -20,6 +20,7 @@ import { rowsTable } from "./tables/layout.js";
 import { MEMBERS_TABLE } from "./tables/members.js";
 import { ORDERS } from "./tables/orders.js";
 import { TOKENS } from "./tables/tokens.js";
+import { workerDeletions } from "./worker-deletions.js";
 
 const PART_BYTES = 1 << 20;
 const ROWS_AT_ONCE = 5000;
@@ -141,6 +142,7 @@ export function prepareSuccession(path: string, succession: Succession): string 
       ...(orders === undefined ? [] : liftings(store, wallMs)),
       ...(orders ?? []).map((values) => ({ table: ORDERS.table, values })),
     ]);
+    commit(store, wallMs, rowsOfRemoved(store));
     return store.origin;
   };
   return withStore(path, edit, editor);
@@ -156,6 +158,15 @@ export function revokeIn(path: string, tokens: ReadonlySet<string>, { node, wall
   const isRevoked = (id: string): boolean => tokens.has(id);
   const edit = (store: SqliteStore): void => commit(store, wallMs, deletions(store, TOKENS.table, "id", isRevoked));
   if (tokens.size > 0) withStore(path, edit, node);
+}
+
+/** These rows would otherwise pass again once a new host has the worker's name. */
+function rowsOfRemoved(store: SqliteStore): RowWrite[] {
+  return [...store.orders.all()].flatMap(([worker, { removal }]) =>
+    removal === undefined
+      ? []
+      : workerDeletions(store, { worker, rowsMax: Number.MAX_SAFE_INTEGER, writtenUntilMs: removal.atMs }),
+  );
 }
 
 function liftings({ orders }: SqliteStore, wallMs: number): RowWrite[] {

@@ -49,6 +49,8 @@ export { SCHEMAS_TABLE_NAME, type SchemaVersion } from "./tables/schema-history.
 export { isSameValue } from "./tables/affinity.js";
 export { rowsTable } from "./tables/layout.js";
 export { ownerName } from "./rows/rows.js";
+export { workerDeletions } from "./worker-deletions.js";
+export { WORKERS_TABLE_NAME } from "./tables/workers.js";
 export { ORDERS } from "./tables/orders.js";
 export { TOKENS } from "./tables/tokens.js";
 export type { SchemaPlan } from "./tables/schema-plan.js";

@@ -1,4 +1,5 @@
 /** Tells answers which machines nothing vouches for: those of workers that are down or drained, and of registrars that are silent. */
+import type { ChangedRow } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import {
   type Bar,
@@ -9,7 +10,7 @@ import {
   type RegistrarReport,
   WHOLE_REGION,
 } from "@patina/endpoints";
-import { ORDERS } from "@patina/store";
+import { ORDERS, WORKERS_TABLE_NAME } from "@patina/store";
 import type { Workers } from "./workers.js";
 
 export interface Vouched {
@@ -40,7 +41,7 @@ export class Vouching {
     daemon.onEvent((event) => {
       if (event.kind !== "changed") return;
       const rows = event.rows.filter(({ table }) => table === ORDERS.table || table === this.#store.registrars.table);
-      const changed = [...new Set(rows.map(({ key }) => String(key[0])))];
+      const changed = [...new Set([...rows.map(({ key }) => String(key[0])), ...this.#retaken(event.rows)])];
       for (const worker of changed) this.#registered.delete(worker);
       if (changed.length > 0) this.#tell(changed.includes(WHOLE_REGION) ? undefined : changed);
     });
@@ -85,6 +86,16 @@ export class Vouching {
       ...this.#ofRegistrars(machines, all),
     };
     return Object.keys(out).length === 0 ? { hosts } : { hosts, out };
+  }
+
+  /** Removed workers whose names these rows give to an agent. */
+  #retaken(rows: readonly ChangedRow[]): string[] {
+    const nodes = rows.flatMap(({ table, key }) => (table === WORKERS_TABLE_NAME ? String(key[0]) : []));
+    if (nodes.length === 0) return [];
+    const names = this.#store.workers.all();
+    return nodes
+      .flatMap((node) => names.get(node) ?? [])
+      .filter((it) => this.#store.orders.of(it).removal !== undefined);
   }
 
   #ofRegistrars(machines: readonly MachineRow[], workers: readonly string[]): Pick<Out, "registrars" | "checks"> {

@@ -3,14 +3,15 @@
  * replicated row.
  */
 import { isDeepStrictEqual } from "node:util";
-import { hlcToMs } from "@patina/base";
+import { type ChangedRow, hlcToMs } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
-import { type AgentSeen, WorkerHealth, type WorkersDown } from "@patina/endpoints";
+import { type AgentSeen, replacedNodes, WorkerHealth, type WorkersDown } from "@patina/endpoints";
+import { ORDERS, WORKERS_TABLE_NAME } from "@patina/store";
 import { systemNow } from "@patina/system";
 
 /** The parts of a daemon that this reads. */
 export interface WorkersInputs extends Pick<Daemon, "nodeId" | "members" | "onEvent" | "write" | "deadAtLastStop"> {
-  readonly store: Pick<Daemon["store"], "members" | "workers"> & {
+  readonly store: Pick<Daemon["store"], "members" | "workers" | "orders"> & {
     readonly owners: { readonly self: { readonly worker: string } };
   };
   readonly log: Pick<Daemon["log"], "debug" | "info">;
@@ -18,6 +19,11 @@ export interface WorkersInputs extends Pick<Daemon, "nodeId" | "members" | "onEv
 
 /** A cut has usually lasted less than this when the members behind it are suspected. */
 const NOTICED_WITHIN_MS = 5000;
+
+/** Names and removals decide which agent speaks for a worker. */
+function isOfNames({ table, key }: ChangedRow): boolean {
+  return table === WORKERS_TABLE_NAME || (table === ORDERS.table && key[1] === "removal");
+}
 
 export class Workers {
   readonly #daemon: WorkersInputs;
@@ -28,6 +34,7 @@ export class Workers {
   readonly #cutListeners = new Set<() => void>();
   #cutOffSinceMs: number | undefined;
   #isNaming = false;
+  #isReplaced = false;
 
   constructor(daemon: WorkersInputs) {
     this.#daemon = daemon;
@@ -35,6 +42,11 @@ export class Workers {
 
   get down(): WorkersDown {
     return this.#down;
+  }
+
+  /** This agent was removed, and a new host has its worker's name. */
+  get isReplaced(): boolean {
+    return this.#isReplaced;
   }
 
   /** Every name that an agent has or had. */
@@ -69,12 +81,12 @@ export class Workers {
 
   start(): void {
     this.#daemon.onEvent((event) => {
-      if (event.kind === "member") this.look();
+      if (event.kind === "member" || (event.kind === "changed" && event.rows.some(isOfNames))) this.look();
     });
     this.look();
   }
 
-  /** Call it every second. It also runs whenever a member's state changes. */
+  /** Call it every second. It also runs whenever a member's state or name changes. */
   look(): void {
     const { log } = this.#daemon;
     const { monotonicMs: nowMs, wallMs } = systemNow();
@@ -99,6 +111,8 @@ export class Workers {
   #agentsAt(wallMs: number): AgentSeen[] {
     const { store, nodeId, deadAtLastStop } = this.#daemon;
     const workers = store.workers.all();
+    const replaced = replacedNodes(workers, (worker) => store.orders.of(worker));
+    this.#isReplaced = replaced.has(nodeId) && workers.get(nodeId) === store.owners.self.worker;
     const enlisted = new Set([...store.members.roster(), nodeId]);
     const states = new Map(this.#daemon.members().map(({ nodeId: node, state }) => [node, state]));
     const present = [...new Set([...enlisted, ...workers.keys()])].map((node): AgentSeen => {
@@ -106,7 +120,8 @@ export class Workers {
       const gone = store.members.departure(node);
       const departure = gone && { how: gone.how, agoMs: wallMs - hlcToMs(gone.hlc) };
       const wasDead = deadAtLastStop.has(node);
-      return { node, worker: workers.get(node), state, departure, wasDead, isEnlisted: enlisted.has(node) };
+      const worker = replaced.has(node) ? undefined : workers.get(node);
+      return { node, worker, state, departure, wasDead, isEnlisted: enlisted.has(node) };
     });
     const former = store.workers.formerNames().map(({ node, worker }): AgentSeen => {
       return { node: `${node}/${worker}`, worker, state: undefined, isEnlisted: false, isFormerName: true };

@@ -11,6 +11,8 @@ export interface DrainProgress {
   readonly listing: readonly string[];
   /** Agents that cannot be asked, each with the reason. */
   readonly unasked: readonly string[];
+  /** Members that count as dead. They may run behind a cut, where the caller may reach them. `path` tells whether they have the order. */
+  readonly silent: { readonly apis: readonly string[]; readonly path: string };
 }
 
 export interface DrainWait {
@@ -57,12 +59,21 @@ export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
     if (open.length === 0 || monotonicMs() > deadlineMs || wait.signal.aborted) break;
     await delay(LOOK_EVERY_MS);
   }
-  return { listing: [...new Set(open.map(({ api }) => api))], unasked: [...unasked.values()] };
+  const { store } = wait.daemon;
+  const dead = wait.daemon
+    .members()
+    .filter(({ state, nodeId }) => state === "dead" && !store.members.isNodeEvicted(nodeId));
+  const silent = { apis: dead.map(({ meta }) => meta.api), path: pathOf(wait.worker) };
+  return { listing: [...new Set(open.map(({ api }) => api))], unasked: [...unasked.values()], silent };
+}
+
+function pathOf(worker: string): string {
+  return worker === WHOLE_REGION ? "/v1/region" : `/v1/workers/${encodeURIComponent(worker)}`;
 }
 
 /** An agent's own lists follow its database at once, so its copy of the order is enough. */
 function ofMembers({ daemon, worker }: DrainWait): Question[] {
-  const path = worker === WHOLE_REGION ? "/v1/region" : `/v1/workers/${encodeURIComponent(worker)}`;
+  const path = pathOf(worker);
   const isListing = async (client: PatinaClient): Promise<boolean> =>
     (await client.request<{ drained?: boolean }>(path, { accept: [404] })).drained !== true;
   const running = daemon.members().filter(({ state }) => state === "alive" || state === "suspect");

@@ -6,7 +6,12 @@ import { reportIn, type Vouching } from "../machines/vouching.js";
 import { withMachines } from "./worker-rows.js";
 import type { Workers } from "../machines/workers.js";
 
+export const REPLACED = "this worker was removed, and a new host has its name, so this agent takes no writes";
+export const REPLACED_REMEDY = "Stop this host, or give its worker another name.";
+
 const NAMED_MAX = 5;
+/** The registrar's log has all of them. */
+const PROBLEMS_NAMED_MAX = 2;
 /** A host has gone down after this time, or has booted and resumed. */
 const SHUTDOWN_MS_MAX = 180_000;
 /** A table without an index on its worker column is read whole. */
@@ -16,24 +21,28 @@ export function watchWorkers(daemon: Daemon, workers: Workers, vouching: Vouchin
   const { store, nodeId } = daemon;
   const { worker: self } = store.owners.self;
   const startedMs = systemNow().wallMs;
+  const resume = `patina workers resume ${quoted(self)}`;
   const region = store.cluster.name;
   const [renamed, abandoned] = [new WithMachines(daemon, vouching), new WithMachines(daemon, vouching)];
   daemon.watchFault("silent-registrar", () => silentRegistrars(daemon));
   daemon.watchFault("registrar-problems", () => {
     const problems = store.registrars.of(self).flatMap((it) => (it.isLapsed ? [] : reportIn(it.report).problems));
-    return problems.length === 0 ? undefined : `its registrar reports: ${named([...new Set(problems)], "; ")}`;
+    return problems.length === 0
+      ? undefined
+      : `its registrar reports: ${named([...new Set(problems)], "; ", PROBLEMS_NAMED_MAX)}`;
   });
-  daemon.watchFault("removed-worker", () =>
-    vouching.orderFor(self) === "removed"
-      ? `this worker was removed, so its machines get no traffic. Stop the host, or take it back: patina workers resume ${self}`
-      : undefined,
-  );
+  daemon.watchFault("removed-worker", () => {
+    if (workers.isReplaced) return `${REPLACED}. ${REPLACED_REMEDY}`;
+    return vouching.orderFor(self) === "removed"
+      ? `this worker was removed, so its machines get no traffic. Stop the host, or take it back: ${resume}`
+      : undefined;
+  });
   daemon.watchFault("renamed-worker", () => {
     const former = store.workers.formerNames().flatMap(({ node, worker }) => (node === nodeId ? worker : []));
     const [name] = renamed.among(former.filter((worker) => workers.down.has(worker)));
     return name === undefined
       ? undefined
-      : `machines still have this worker's former name, and get no traffic. Register them again, then: patina workers remove ${name}`;
+      : `machines still have this worker's former name, and get no traffic. Register them again, then: patina workers remove ${quoted(name)}`;
   });
   daemon.watchFault("abandoned-rows", () => {
     if (!lifeCycle.isInCharge) return undefined;
@@ -47,15 +56,19 @@ export function watchWorkers(daemon: Daemon, workers: Workers, vouching: Vouchin
     const sinceMs = Math.max(startedMs, store.orders.of(self).shutdown?.atMs ?? Infinity);
     return systemNow().wallMs - sinceMs < SHUTDOWN_MS_MAX
       ? undefined
-      : `this worker drained itself for a shutdown, and still runs without traffic: patina workers resume ${self}`;
+      : `this worker drained itself for a shutdown, and still runs without traffic: ${resume}`;
   });
   daemon.watchFault("drained", () => {
-    if (vouching.orderFor(self) === "drained")
-      return `this worker is drained. To give it traffic again: patina workers resume ${self}`;
-    return vouching.isRegionDrained && lifeCycle.isInCharge
-      ? `this region is drained. To give it traffic again: patina region resume ${region}`
-      : undefined;
+    const own = vouching.orderFor(self) === "drained" ? [`this worker is drained, until: ${resume}`] : [];
+    const isTold = vouching.isRegionDrained && lifeCycle.isInCharge;
+    const whole = isTold ? [`this region is drained, until: patina region resume ${region}`] : [];
+    return [...whole, ...own].join("; ") || undefined;
   });
+}
+
+/** As a shell takes it. */
+function quoted(name: string): string {
+  return /^[\w.:-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`;
 }
 
 function silentRegistrars({ store }: Daemon): string | undefined {
@@ -68,9 +81,9 @@ function silentRegistrars({ store }: Daemon): string | undefined {
   return `no registrar vouches for this worker's ${sources} machines, so they do not pass. Start \`patina register\` and read its log, or delete its rows with \`patina register --leave\``;
 }
 
-function named(names: readonly string[], separator: string): string {
-  const more = names.length - NAMED_MAX;
-  return names.slice(0, NAMED_MAX).join(separator) + (more > 0 ? `, and ${more} more` : "");
+function named(names: readonly string[], separator: string, max = NAMED_MAX): string {
+  const more = names.length - max;
+  return names.slice(0, max).join(separator) + (more > 0 ? `, and ${more} more` : "");
 }
 
 /** Finds out which workers have machines: when the workers or their orders change, and otherwise now and then. */

@@ -1,10 +1,11 @@
 /** Drains, resumes and removes workers. Each order is one replicated write, which any agent of the region can make. */
 import { AppError, type RowWrite } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
-import { type AwayWorker, type OrderKind, overdueWorkers, WHOLE_REGION } from "@patina/endpoints";
+import { type AwayWorker, type OrderKind, overdueWorkers, removedNodes, WHOLE_REGION } from "@patina/endpoints";
+import { workerDeletions } from "@patina/store";
 import { systemNow } from "@patina/system";
 import type { Vouching } from "../machines/vouching.js";
-import { deletionsOf, withMachines } from "./worker-rows.js";
+import { withMachines } from "./worker-rows.js";
 import type { Workers } from "../machines/workers.js";
 
 /** Rows of one transaction. A worker with more is out of all lists after the first one. */
@@ -49,6 +50,12 @@ export class LifeCycle {
     await this.#write(this.#liftings(worker, kinds));
   }
 
+  /** The removal of an earlier host with this name stays. */
+  async resume(worker: string): Promise<void> {
+    const isRemoved = this.#vouching.orderFor(worker) === "removed";
+    await this.lift(worker, ["drain", "shutdown", ...(isRemoved ? (["removal"] as const) : [])]);
+  }
+
   /** Evicts the worker's agents and deletes its rows. Throws `bad-request` while its agent runs. */
   async remove(worker: string): Promise<{ readonly evicted: number; readonly rows: number }> {
     const { store } = this.#daemon;
@@ -60,17 +67,22 @@ export class LifeCycle {
     }
     const nodes = this.#workers.nodesOf(worker);
     const evictions = nodes.flatMap((node) => store.members.eviction(node) ?? []);
-    let deletions = deletionsOf(store, worker, DELETED_MAX);
+    let deletions = workerDeletions(store, { worker, rowsMax: DELETED_MAX });
     let rows = deletions.length;
     await this.#write([
-      store.orders.ordering(worker, "removal", systemNow().wallMs, nodes.join()),
+      store.orders.ordering(
+        worker,
+        "removal",
+        systemNow().wallMs,
+        [...new Set([...removedNodes(store.orders.of(worker)), ...nodes])].join(),
+      ),
       ...this.#liftings(worker, ["drain", "shutdown"]),
       ...store.registrars.of(worker).map(({ source }) => store.registrars.forgetting(worker, source)),
       ...evictions,
       ...deletions,
     ]);
     while (deletions.length === DELETED_MAX) {
-      deletions = deletionsOf(store, worker, DELETED_MAX);
+      deletions = workerDeletions(store, { worker, rowsMax: DELETED_MAX });
       rows += deletions.length;
       if (deletions.length > 0) await this.#write(deletions);
     }

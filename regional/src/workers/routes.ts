@@ -59,7 +59,7 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
   app.post("/v1/workers/:name/drain", async (c) => c.json(await drain(c, parts, named(c), "drain")));
   app.post("/v1/workers/:name/resume", async (c) => {
     const worker = named(c);
-    await lifeCycle.lift(worker, ["drain", "shutdown", "removal"]);
+    await lifeCycle.resume(worker);
     return c.json(workerState(parts, worker));
   });
   app.delete("/v1/workers/:name", async (c) => {
@@ -84,7 +84,10 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
 
 function addRegionRoutes(app: Hono, parts: WorkerRouteParts): void {
   const { lifeCycle } = parts.workers;
-  app.get("/v1/region", (c) => c.json(regionState(parts)));
+  app.get("/v1/region", (c) => {
+    const isCutOff = parts.workers.workers.cutOffSinceMs !== undefined || !parts.daemon.hasSynced;
+    return c.json({ ...regionState(parts), cut_off: isCutOff });
+  });
   app.post("/v1/region/drain", async (c) => c.json(await drain(c, parts, WHOLE_REGION, "drain")));
   app.post("/v1/region/resume", async (c) => {
     await lifeCycle.lift(WHOLE_REGION, ["drain"]);
@@ -128,13 +131,14 @@ function regionState({ daemon: { store }, workers }: WorkerRouteParts): object {
 function workerState({ daemon: { store }, workers: { workers, vouching } }: WorkerRouteParts, worker: string): object {
   const states = workers.agentsOf(worker).map(({ state }) => state);
   const isRunning = states.includes("alive") || states.includes("suspect");
+  const isDown = workers.down.has(worker);
   const away = workers.down.get(worker)?.state ?? (states.includes("left") ? "left" : "unheard");
   return {
     region: store.cluster.name,
     worker,
     agent: states.length === 0 ? "none" : isRunning ? "running" : away,
     drained: vouching.orderFor(worker) !== undefined,
-    out: vouching.barOf(worker) ?? (workers.down.has(worker) ? "down" : null),
+    out: vouching.barOf(worker) ?? (vouching.isRegionDrained ? "region-drained" : isDown ? "down" : null),
     registrars: Object.fromEntries(
       store.registrars.of(worker).map((it) => [it.source, it.isLapsed ? "silent" : "running"]),
     ),

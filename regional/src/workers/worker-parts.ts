@@ -1,6 +1,7 @@
 /** Assembles what an agent knows and does about the workers of its region. */
+import { AppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
-import { watchWorkers } from "./findings.js";
+import { REPLACED, REPLACED_REMEDY, watchWorkers } from "./findings.js";
 import { LifeCycle } from "./life-cycle.js";
 import { OwnRegistrars } from "./own-registrars.js";
 import { Vouching } from "../machines/vouching.js";
@@ -20,6 +21,10 @@ export class WorkerParts {
     this.vouching = new Vouching(daemon, this.workers);
     this.lifeCycle = new LifeCycle(daemon, this.workers, this.vouching);
     this.registrars = new OwnRegistrars(daemon);
+    // Its registrar would otherwise overwrite and delete the new host's rows.
+    daemon.guardWrites(() => {
+      if (this.workers.isReplaced) throw new AppError("not-owner", REPLACED, { hint: REPLACED_REMEDY });
+    });
     watchWorkers(daemon, this.workers, this.vouching, this.lifeCycle);
   }
 

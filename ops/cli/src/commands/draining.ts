@@ -1,9 +1,9 @@
 /** What the drains of a worker and of a region share: waiting for the lists, and naming the apps that lose their last machines. */
 import { setTimeout as delay } from "node:timers/promises";
-import type { PatinaClient } from "@patina/api/client";
-import { AppError, appNameProblem, durationMs } from "@patina/base";
+import { PatinaClient } from "@patina/api/client";
+import { AppError, appNameProblem, durationMs, messageOf } from "@patina/base";
 import type { Endpoint } from "@patina/endpoints";
-import { findRouter, type Fleet, isUnreachable, mapLimited } from "@patina/fleet";
+import { agentsOf, findRegionAgent, findRouter, type Fleet, isUnreachable, mapLimited } from "@patina/fleet";
 import { monotonicMs } from "@patina/system";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { pc } from "../colours.js";
@@ -18,6 +18,7 @@ export interface WaitFlags {
 interface Progress {
   readonly listing?: readonly string[];
   readonly unasked?: readonly string[];
+  readonly silent?: { readonly apis: readonly string[]; readonly path: string };
 }
 
 /** The agent waits at most this long for one request. */
@@ -27,6 +28,8 @@ const ANSWER_WITHIN_MS = 15_000;
 const GRACE_MS = 10_000;
 const TIMEOUT_MS = 60_000;
 const NAMED_MAX = 20;
+const PROBE_TIMEOUT_MS = 2000;
+const AGAIN_AFTER_MS = 1000;
 
 export function duration(text: string): number {
   const ms = durationMs(text);
@@ -43,6 +46,33 @@ export function withWait(command: Command): Command {
     .addOption(time("--timeout <time>", "with --wait: give up on the lists after this time", TIMEOUT_MS));
 }
 
+/** An agent that reaches most of its region, so that its order gets everywhere. The worker's own agent comes last: it may be about to fail. */
+export async function orderingAgent(fleet: Fleet, region: string, worker?: string): Promise<PatinaClient> {
+  const agents = agentsOf(fleet, region).toSorted((a, b) => Number(a.name === worker) - Number(b.name === worker));
+  for (const { api } of agents) {
+    const client = new PatinaClient(api);
+    const state = await client
+      .request<{ cut_off: boolean }>("/v1/region", { timeoutMs: PROBE_TIMEOUT_MS })
+      .catch(() => undefined); // If no agent is right, the request below meets the error again.
+    if (state?.cut_off === false) return client;
+  }
+  return findRegionAgent(fleet, region);
+}
+
+async function askSilent({ silent }: Progress): Promise<{ listing: string[]; unasked: string[] }> {
+  const found = { listing: [] as string[], unasked: [] as string[] };
+  await mapLimited(silent?.apis ?? [], async (api) => {
+    try {
+      const client = new PatinaClient(api, { timeoutMs: PROBE_TIMEOUT_MS });
+      const { drained } = await client.request<{ drained?: boolean }>(silent?.path ?? "", { accept: [404] });
+      if (drained !== true) found.listing.push(api);
+    } catch (thrown) {
+      found.unasked.push(messageOf(thrown));
+    }
+  });
+  return found;
+}
+
 /** Orders the drain at `path`. Throws `not-ready` if a list still has the machines after the timeout. */
 export async function drainAt<T extends object>(client: PatinaClient, path: string, flags: WaitFlags): Promise<T> {
   if (flags.wait !== true) return client.request<T>(path, { method: "POST" });
@@ -51,18 +81,23 @@ export async function drainAt<T extends object>(client: PatinaClient, path: stri
     const waitMs = Math.ceil(Math.max(1, Math.min(ROUND_MS, deadlineMs - monotonicMs())));
     const options = { method: "POST", timeoutMs: waitMs + ANSWER_WITHIN_MS } as const;
     const answer = await client.request<T & Progress>(`${path}?wait_ms=${waitMs}`, options);
-    const { listing = [], unasked = [] } = answer;
+    const behindCut = await askSilent(answer);
+    const [listing, unasked] = [
+      [...(answer.listing ?? []), ...behindCut.listing],
+      [...(answer.unasked ?? []), ...behindCut.unasked],
+    ];
     if (listing.length === 0) {
       for (const reason of unasked) note(`${pc.yellow("not confirmed")} ${reason}`);
       await delay(flags.grace);
       return answer;
     }
+    await delay(AGAIN_AFTER_MS);
     if (monotonicMs() < deadlineMs) continue;
     throw new AppError(
       "not-ready",
       `the drain is ordered, but these agents still list the machines: ${listing.join(", ")}`,
       {
-        hint: "Run `patina status`. Agents of earlier releases do not follow drains, and need an upgrade.",
+        hint: "Run `patina status`: they may be cut off. Agents of earlier releases do not follow drains, and need an upgrade.",
       },
     );
   }
@@ -92,7 +127,7 @@ export async function strandedApps(
 }
 
 export function strandedText(apps: readonly string[] | undefined): string {
-  if (apps === undefined) return "no router can tell which apps run nowhere else";
+  if (apps === undefined) return "no router answers this caller, so it is unknown which apps run nowhere else";
   const more = apps.length > NAMED_MAX ? ", …" : "";
   const verb = apps.length === 1 ? "runs" : "run";
   return `${counted(apps.length, "app")} ${verb} nowhere else: ${apps.slice(0, NAMED_MAX).join(", ")}${more}`;

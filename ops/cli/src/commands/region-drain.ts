@@ -1,10 +1,9 @@
 /** `patina region drain|resume`: sends a region's traffic to the other regions, and back. */
 import { AppError } from "@patina/base";
-import { findRegionAgent } from "@patina/fleet";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { note, print } from "../output.js";
-import { drainAt, strandedApps, strandedText, type WaitFlags, withWait } from "./draining.js";
+import { drainAt, orderingAgent, strandedApps, strandedText, type WaitFlags, withWait } from "./draining.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
 interface DrainFlags extends CommonOptions, WaitFlags {
@@ -28,7 +27,7 @@ export function addRegionDrain(region: Command): void {
 
 async function drain(region: string, options: DrainFlags): Promise<void> {
   const fleet = await fleetOf(options);
-  const agent = await findRegionAgent(fleet, region);
+  const agent = await orderingAgent(fleet, region);
   const { apps } = await agent.request<{ apps: { app: string }[] }>("/v1/apps", { timeoutMs: LIST_TIMEOUT_MS });
   const names = apps.map(({ app }) => app);
   const stranded = await strandedApps(fleet, names, (endpoint) => endpoint.region === region);
@@ -40,7 +39,10 @@ async function drain(region: string, options: DrainFlags): Promise<void> {
   if (stranded?.length !== 0) {
     if (options.force !== true) {
       throw new AppError("bad-request", `${region} is not drained: ${strandedText(stranded)}`, {
-        hint: "Start such apps in another region first, or add --force to leave them without endpoints.",
+        hint:
+          stranded === undefined
+            ? "Check `patina status`, and that you have a credential for the global tier. Or add --force."
+            : "Start such apps in another region first, or add --force to leave them without endpoints.",
       });
     }
     note(`${pc.yellow("warning")} ${strandedText(stranded)}`);
@@ -50,7 +52,7 @@ async function drain(region: string, options: DrainFlags): Promise<void> {
 }
 
 async function resume(region: string, options: CommonOptions): Promise<void> {
-  const agent = await findRegionAgent(await fleetOf(options), region);
+  const agent = await orderingAgent(await fleetOf(options), region);
   const state = await agent.request<object>("/v1/region/resume", { method: "POST" });
   print(options.output, state, () => `${region} gets traffic again\n`);
 }

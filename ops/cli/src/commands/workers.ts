@@ -2,13 +2,13 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, ERRORS, EXIT, messageOf, printable } from "@patina/base";
-import { findRegionAgent, type Fleet, isUnreachable, learnApi, useCaller } from "@patina/fleet";
+import { type Fleet, isUnreachable, learnApi, useCaller } from "@patina/fleet";
 import { monotonicMs } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { localAgent } from "../contexts/local-agent.js";
 import { counted, note, print, renderTable } from "../output.js";
-import { drainAt, duration, strandedApps, strandedText, type WaitFlags, withWait } from "./draining.js";
+import { drainAt, duration, orderingAgent, strandedApps, strandedText, type WaitFlags, withWait } from "./draining.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
 interface Flags extends CommonOptions {
@@ -36,6 +36,7 @@ interface RegionWorkers {
 
 /** After a boot the agent may first have to catch up, or to restore its region. */
 const AGENT_UP_WITHIN_MS = 120_000;
+const [AWAY_MS_MIN, AWAY_MS_MAX] = [60_000, 365 * 86_400_000];
 const RETRY_AFTER_MS = 500;
 const REMOVE_TIMEOUT_MS = 120_000;
 
@@ -78,9 +79,9 @@ async function list(options: Flags & { readonly all?: boolean }): Promise<void> 
     if (details === undefined) note(`left out ${region}: its agent runs an earlier release`);
     return { region, drained, auto_remove_seconds, workers: (details ?? []).filter(isShown) };
   });
-  const rows = regions.flatMap(({ region, drained, workers }) =>
+  const rows = regions.flatMap(({ region, workers }) =>
     workers.map(({ worker, agent, out, machines, registrars }) => {
-      const why = out ?? (drained ? "region drained" : undefined);
+      const why = out ?? undefined;
       const sources = Object.entries(registrars).map(([name, is]) =>
         is === "running" ? name : pc.red(`${name} (${is})`),
       );
@@ -158,7 +159,12 @@ async function remove(names: readonly string[], options: Flags): Promise<void> {
 }
 
 async function autoRemove(region: string, afterMs: number, options: CommonOptions): Promise<void> {
-  const agent = await findRegionAgent(await fleetOf(options), region);
+  if (afterMs !== Infinity && (afterMs < AWAY_MS_MIN || afterMs > AWAY_MS_MAX)) {
+    throw new AppError("bad-request", "the time must be from 1m to 365d, or `never`", {
+      hint: "A shorter time would remove a worker whose agent is only restarted.",
+    });
+  }
+  const agent = await orderingAgent(await fleetOf(options), region);
   const seconds = afterMs === Infinity ? null : Math.ceil(afterMs / 1000);
   const state = await agent.request<object>("/v1/region/auto-remove", {
     method: "PUT",
@@ -187,7 +193,12 @@ async function ownAgent({ agent }: Flags): Promise<PatinaClient> {
 /** Throws `member-unknown`, and `bad-request` for a name that several regions have. */
 async function find(fleet: Fleet, worker: string, options: Flags) {
   const path = `/v1/workers/${encodeURIComponent(worker)}`;
-  const answers = await askRegions<Partial<WorkerState> & { apps?: string[] }>(fleet, options, `${path}?apps=true`);
+  const answers = await askRegions<Partial<WorkerState> & { apps?: string[] }>(
+    fleet,
+    options,
+    `${path}?apps=true`,
+    worker,
+  );
   const all = answers.found.filter(({ answer }) => answer.worker !== undefined);
   const [first] = all;
   if (first !== undefined && all.length === 1)
@@ -205,10 +216,10 @@ async function find(fleet: Fleet, worker: string, options: Flags) {
   );
 }
 
-async function askRegions<T>(fleet: Fleet, { region: only }: Flags, path: string) {
+async function askRegions<T>(fleet: Fleet, { region: only }: Flags, path: string, worker?: string) {
   const asked = (only === undefined ? Object.keys(fleet.regions) : [only]).map(async (region) => {
     try {
-      const client = await findRegionAgent(fleet, region);
+      const client = await orderingAgent(fleet, region, worker);
       return { region, client, answer: await client.request<T>(path, { accept: [404] }) };
     } catch (thrown) {
       if (!isUnreachable(thrown)) throw thrown;

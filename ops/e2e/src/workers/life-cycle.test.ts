@@ -196,3 +196,42 @@ test("a region is drained only with --force while apps run nowhere else, and its
   fleet.machines.revive(drained);
   await staysRight(["lone"]);
 }, 150_000);
+
+test("a drain of a worker behind a cut reaches the others, and the wait names that worker", async () => {
+  const host = fleet.host("iad-1");
+  await fleet.cutOff([host]);
+  const isDead = async (at: Host): Promise<boolean> => (await at.members()).some(({ state }) => state === "dead");
+  for (const at of fleet.hosts("iad")) await until("the cut is noticed", async () => isDead(at), SOON_MS);
+  const { status, stderr } = await fleet.patina("workers", "drain", "iad-1", ...WAIT, "--timeout", "2s");
+  expect([status, stderr]).toEqual([EXIT.unreachable, expect.stringMatching(`still list the machines: .*${host.api}`)]);
+  const isDrained = async (): Promise<boolean> =>
+    (await fleet.client("iad-3").text("/v1/workers/iad-1")).includes('"out":"drained"');
+  await until("the others have the drain", isDrained);
+  await fleet.heal();
+  await fleet.untilEqual("iad", SOON_MS);
+  await patina("workers", "resume", "iad-1");
+}, 150_000);
+
+test("a removed host stays out after a new one has taken its name, also over a rollback", async () => {
+  const old = fleet.host("iad-2");
+  await until(
+    "a checkpoint is taken",
+    async () => (await fleet.patina("checkpoint", "create", "--region", "iad")).status === 0,
+    SOON_MS,
+  );
+  const before = new Date(fleet.nowMs()).toISOString();
+  const removed = machinesOn(old);
+  await old.stop();
+  await until("it is removed", async () => (await fleet.patina("workers", "remove", "iad-2")).status === 0, SOON_MS);
+  await fleet.add("iad", { settings: { worker: "iad-2" } });
+  const isTaken = async (): Promise<boolean> =>
+    (await fleet.client("iad-1").text("/v1/workers/iad-2")).includes('"out":null');
+  await until("the name counts again", isTaken, SOON_MS);
+  await patina("workers", "resume", "iad-2");
+  await old.start();
+  await expectProblem(old, "removed-worker", "a new host has its name");
+  await expect(fleet.machines.register(removed)).rejects.toMatchObject({ code: "not-owner" });
+  await old.stop();
+  await patina("region", "rollback", "iad", "--to", before);
+  expect((await fleet.client("iad-1").query("SELECT id FROM machines WHERE worker = 'iad-2'")).rows).toEqual([]);
+}, 150_000);

@@ -16,6 +16,8 @@ export const WORKERS_TABLE: TableSchema = must(
   "a table",
 );
 
+export const WORKERS_TABLE_NAME = WORKERS_TABLE.name;
+
 export class Workers {
   readonly #read: PreparedStatement;
 

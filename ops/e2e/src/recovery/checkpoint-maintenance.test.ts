@@ -3,20 +3,13 @@ import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { must } from "@patina/base";
-import { type CommandResult, type Fleet, until } from "@patina/testkit";
+import { type CommandResult, type Fleet, type Host, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
 
 let fleet: Fleet;
 beforeAll(async () => {
   fleet = await startQuietFleet({ iad: 2 }, { "checkpoint.retention": "none" });
-  // An agent that is alone verifies its own base, as the first one is while the second boots. So the schedule begins when they have
-  // met, and by crashes, after which a member still counts as present.
-  for (const agent of agents()) {
-    agent.configure(SCHEDULED);
-    await agent.crash();
-    await agent.ready(1);
-  }
 }, 90_000);
 afterAll(async () => fleet.stop());
 
@@ -54,6 +47,11 @@ test(
   { timeout: 90_000 },
   async () => {
     await client().transact(["INSERT INTO machines (id, app, state) VALUES ('m-1', 'hello', 'started')"]);
+    // An agent that is alone verifies its own base, as each is for a moment in a restart. So the taker's schedule begins last.
+    const [taker, other] = agents() as [Host, Host];
+    await taker.client.request("/v1/checkpoints", { method: "POST", body: {}, timeoutMs: 30_000 });
+    await fleet.untilEqual("iad");
+    await other.restart(SCHEDULED);
     await until("a base is verified", async () => (await info()).verified !== null, 60_000);
     const { verified, restoreSeconds, lost } = await info();
     expect(restoreSeconds).toBeGreaterThan(0);
@@ -71,6 +69,7 @@ test(
     expect(proofs.filter((name) => !name.includes(base.by.node))).not.toEqual([]);
     const beside = readdirSync(dirname(String(agents()[0]?.nodeDir)));
     expect(beside.filter((name) => name.includes(".drill-"))).toEqual([]);
+    await taker.restart(SCHEDULED);
   },
 );
 

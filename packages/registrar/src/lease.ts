@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { PatinaClient } from "@patina/api/client";
 import { messageOf, printable } from "@patina/base";
 import type { SourceName } from "./listing.js";
+import { isRefusal } from "./refusal.js";
 
 const RENEW_EVERY_MS = 2000;
 const ANSWER_WITHIN_MS = 4000;
@@ -38,11 +39,26 @@ export class Lease {
   readonly #client: PatinaClient;
   readonly #path: string;
   #statement: Statement | undefined;
+  #hasAsked = false;
   #woken = new AbortController();
 
   constructor(client: PatinaClient, source: SourceName) {
     this.#client = client;
     this.#path = `/v1/registrars/${source}`;
+  }
+
+  /**
+   * Like `vouch`, but the first call waits for the agent: rows that never had a lease would pass for ever. Throws if the agent is
+   * unavailable.
+   */
+  async take(statement: Statement): Promise<void> {
+    if (!this.#hasAsked) {
+      await this.#send(statement).catch((thrown: unknown) => {
+        if (!isRefusal(thrown)) throw thrown; // The next renewal reports a refusal.
+      });
+    }
+    this.#hasAsked = true;
+    this.vouch(statement);
   }
 
   /** Undefined while nobody knows whether the rows are true. */
@@ -58,14 +74,13 @@ export class Lease {
     while (!stop.aborted) {
       const { signal } = (this.#woken = new AbortController());
       const pause = delay(RENEW_EVERY_MS, undefined, { signal }).catch(() => undefined); // There is news.
-      if (this.#statement !== undefined) {
-        const request = { body: this.#statement, accept: UNKNOWN_ROUTE, timeoutMs: ANSWER_WITHIN_MS };
-        onRenewal(
-          await this.#client.request(this.#path, { method: "PUT", ...request }).then(() => undefined, messageOf),
-        );
-      }
+      if (this.#statement !== undefined) onRenewal(await this.#send(this.#statement).then(() => undefined, messageOf));
       await pause;
     }
+  }
+
+  async #send(body: Statement): Promise<void> {
+    await this.#client.request(this.#path, { method: "PUT", body, accept: UNKNOWN_ROUTE, timeoutMs: ANSWER_WITHIN_MS });
   }
 
   async end(): Promise<void> {

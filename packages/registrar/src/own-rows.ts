@@ -1,7 +1,8 @@
 /** The rows that one source of one worker has registered. Their ids begin with `WORKER/SOURCE/`, and no other row is touched. */
 import type { PatinaClient } from "@patina/api/client";
-import { asAppError, ERRORS } from "@patina/base";
+import { asAppError } from "@patina/base";
 import type { SourceName } from "./listing.js";
+import { isRefusal } from "./refusal.js";
 
 export type Row = Readonly<Record<"app" | "state" | "address" | "tags" | "meta", string>>;
 /** By the id without its prefix. */
@@ -9,6 +10,18 @@ export type StoredRows = ReadonlyMap<string, Readonly<Record<string, unknown>>>;
 
 /** Regions of the first release lack these columns. */
 const OPTIONAL = ["tags", "meta"];
+/** More changes take further transactions. One that is refused is repeated row by row. */
+const ROWS_PER_TRANSACTION = 100;
+const DELETE = "DELETE FROM machines WHERE id = ? AND worker = ?";
+
+interface Change {
+  readonly id: string;
+  /** For the log. */
+  readonly done: string;
+  /** Its parameters are the row's id, the worker, and `values`. */
+  readonly sql: string;
+  readonly values: readonly string[];
+}
 
 export class OwnRows {
   readonly #client: PatinaClient;
@@ -33,39 +46,59 @@ export class OwnRows {
   }
 
   /**
-   * Writes what differs, and deletes the other rows. A refused row holds up no other: it is returned as a problem.
-   * Throws if the agent is unavailable.
+   * Writes what differs, and deletes the other rows. It awaits `onNoneStale` as soon as no started row misleads a client, and before it
+   * writes any other. A refused row holds up no other: it is returned as a problem. Throws if the agent is unavailable.
    */
-  async write(wanted: ReadonlyMap<string, Row>, say: (text: string) => void): Promise<string[]> {
+  async write(
+    wanted: ReadonlyMap<string, Row>,
+    say: (text: string) => void,
+    onNoneStale?: () => Promise<void>,
+  ): Promise<string[]> {
     const { columns, rows } = await this.read();
-    const problems: string[] = [];
-    const run = async (id: string, done: string, sql: string, values: readonly string[] = []): Promise<void> => {
-      try {
-        const { results } = await this.#client.transact([[sql, [this.#prefix + id, this.#worker, ...values]]]);
-        if (results[0]?.rows_affected !== 0) say(`${this.#prefix}${id}: ${done}`);
-      } catch (thrown) {
-        const { code, message } = asAppError(thrown);
-        if (ERRORS[code].http >= 429) throw thrown;
-        problems.push(`${this.#prefix}${id} is refused: ${code}: ${message}`);
-      }
-    };
+    const [ending, moving, others]: [Change[], Change[], Change[]] = [[], [], []];
     for (const [id, row] of wanted) {
+      const stored = rows.get(id);
       const cells = Object.entries(row).filter(([name]) => columns.includes(name) || !OPTIONAL.includes(name));
-      if (row.tags !== "" && !columns.includes("tags"))
-        problems.push("tags are left out, because machines has no such column: see ops/guide/register.md");
-      if (cells.every(([name, value]) => rows.get(id)?.[name] === value)) continue;
-      const names = cells.map(([name]) => name);
-      const sql = `INSERT INTO machines (id, worker, ${names.join()}) VALUES (?, ?${", ?".repeat(names.length)})
-        ON CONFLICT (id) DO UPDATE SET ${names.map((name) => `${name} = excluded.${name}`).join()} WHERE worker = excluded.worker`;
-      await run(
-        id,
-        `${row.app} is ${row.state} ${row.address}`,
-        sql,
-        cells.map(([, value]) => value),
-      );
+      if (cells.every(([name, value]) => stored?.[name] === value)) continue;
+      const change = { id, done: `${row.app} is ${row.state} ${row.address}`, ...upsertOf(cells) };
+      if (stored?.["state"] !== "started") others.push(change);
+      else if (row.state !== "started") ending.push(change);
+      else (stored["address"] === row.address && stored["app"] === row.app ? others : moving).push(change);
     }
-    for (const id of rows.keys())
-      if (!wanted.has(id)) await run(id, "removed", "DELETE FROM machines WHERE id = ? AND worker = ?");
+    for (const id of rows.keys()) if (!wanted.has(id)) ending.push({ id, done: "removed", sql: DELETE, values: [] });
+    const problems = await this.#inBatches([...ending, ...moving], ROWS_PER_TRANSACTION, say);
+    await onNoneStale?.();
+    problems.push(...(await this.#inBatches(others, ROWS_PER_TRANSACTION, say)));
+    if (!columns.includes("tags") && [...wanted.values()].some(({ tags }) => tags !== ""))
+      problems.push("tags are left out, because machines has no such column: see ops/guide/register.md");
     return problems;
   }
+
+  /** Returns the problems. */
+  async #inBatches(changes: readonly Change[], size: number, say: (text: string) => void): Promise<string[]> {
+    const problems: string[] = [];
+    for (let at = 0; at < changes.length; at += size) {
+      const batch = changes.slice(at, at + size);
+      try {
+        const { results } = await this.#client.transact(
+          batch.map(({ id, sql, values }) => [sql, [this.idOf(id), this.#worker, ...values]]),
+        );
+        for (const [nth, { id, done }] of batch.entries())
+          if (results[nth]?.rows_affected !== 0) say(`${this.idOf(id)}: ${done}`);
+      } catch (thrown) {
+        if (!isRefusal(thrown)) throw thrown;
+        const { code, message } = asAppError(thrown);
+        if (batch.length > 1) problems.push(...(await this.#inBatches(batch, 1, say)));
+        else problems.push(...batch.map(({ id }) => `${this.idOf(id)} is refused: ${code}: ${message}`));
+      }
+    }
+    return problems;
+  }
+}
+
+function upsertOf(cells: readonly (readonly [string, string])[]): Pick<Change, "sql" | "values"> {
+  const names = cells.map(([name]) => name);
+  const sql = `INSERT INTO machines (id, worker, ${names.join()}) VALUES (?, ?${", ?".repeat(names.length)})
+    ON CONFLICT (id) DO UPDATE SET ${names.map((name) => `${name} = excluded.${name}`).join()} WHERE worker = excluded.worker`;
+  return { sql, values: cells.map(([, value]) => value) };
 }

@@ -36,6 +36,8 @@ export class Registrar {
   /** The earlier rows that the source has neither listed nor disowned yet. */
   readonly #unlisted: Set<string>;
   #reasons = new Map<string, Reason>();
+  /** The problems of the last write. They stand until the next one ends, so that the statement does not change back and forth. */
+  #unwritten: readonly string[] = [];
   #hasListed = false;
   #woken = new AbortController();
 
@@ -87,7 +89,16 @@ export class Registrar {
     const warnings = judged.flatMap(({ service, warning }) =>
       warning ? [`${rows.idOf(service.id)}: ${warning}`] : [],
     );
-    const problems = [...listing.problems, ...warnings, ...(await rows.write(wanted, say))];
+    const failing = this.#failing(judged);
+    const problems = (): string[] => [...listing.problems, ...warnings, ...this.#unwritten];
+    this.#unwritten = await rows.write(wanted, say, async () => lease.take(statementOf(failing, problems())));
+    lease.vouch(statementOf(failing, problems()));
+    return problems();
+  }
+
+  /** By the id of a row, why it is stopped. Logs each new cause. */
+  #failing(judged: readonly (Verdict & { readonly service: Found })[]): Map<string, string> {
+    const { rows, say } = this.#options;
     const before = this.#reasons;
     this.#reasons = new Map();
     for (const { service, reason } of judged) {
@@ -96,8 +107,7 @@ export class Registrar {
       this.#reasons.set(id, steadyReason(before.get(id), reason));
       if (before.get(id)?.cause !== reason.cause) say(`${id}: ${shortLine(reasonText(reason))}`);
     }
-    lease.vouch(statementOf(new Map([...this.#reasons].map(([id, reason]) => [id, reasonText(reason)])), problems));
-    return problems;
+    return new Map([...this.#reasons].map(([id, reason]) => [id, reasonText(reason)]));
   }
 
   #withUnlisted(listing: Listing): Listing {

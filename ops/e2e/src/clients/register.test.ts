@@ -248,6 +248,28 @@ test("it vouches only for rows that it has checked, with a steady reason, and no
   expect(of("file").length).toBeLessThanOrEqual(files + 1);
 });
 
+test("it writes in batches, and vouches after the stale rows and before the others", async () => {
+  const [dir, client] = [join(fleet.dir, "many"), fleet.client("iad-1")];
+  mkdirSync(dir);
+  const run = async (count: number, tag: string): Promise<string> => {
+    const services = Array.from({ length: count }, (_, at) => ({ id: `m${at}`, name: "many", port: 1, tags: [tag] }));
+    writeFileSync(join(dir, "many.json"), JSON.stringify({ services }));
+    const agent = await listenToLeases(fleet.host("iad-1").socket, join(fleet.dir, `${tag}.sock`));
+    onTestFinished(agent.stop);
+    const registrar = await register("--services", dir, "--agent", agent.url);
+    await expect.poll(registrar.output, SOON).toContain(`m${count - 1}: many is started`);
+    await registrar.stop();
+    const sql = "SELECT count(*), min(tags) FROM machines WHERE app = 'many'";
+    expect((await client.query(sql)).rows).toEqual([[count, `["${tag}"]`]]);
+    const steps: Record<string, string> = { "POST /v1/transactions": "w", "PUT /v1/registrars/file": "L" };
+    return agent.requests.map((it) => steps[it] ?? "").join("");
+  };
+  await client.transact(["DELETE FROM machines WHERE id LIKE 'iad-1/file/%'"]);
+  expect(await run(150, "first")).toMatch(/^(L+)w(L*)w(L*)$/);
+  expect(await run(120, "second")).toMatch(/^w(L+)w(L*)w(L*)$/);
+  await client.transact(["DELETE FROM machines WHERE app = 'many'"]);
+});
+
 test("a worker without a listener for Consul's clients answers the registrar's very first read", async () => {
   await fleet.host("iad-1").restart({ consul: undefined, prometheus: undefined });
   const address = `127.0.0.1:${await freePorts(1)}`;

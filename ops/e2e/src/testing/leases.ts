@@ -1,4 +1,4 @@
-/** Stands between a registrar and its agent's socket, passes everything on, and notes the requests about leases. */
+/** Stands between a registrar and its agent's socket, passes everything on, and notes all requests, and the bodies of those about leases. */
 import { once } from "node:events";
 import { createServer, request as send } from "node:http";
 import { buffer } from "node:stream/consumers";
@@ -13,12 +13,14 @@ export interface SentLease {
 export async function listenToLeases(
   socketPath: string,
   ownPath: string,
-): Promise<{ url: string; sent: readonly SentLease[]; stop: () => void }> {
+): Promise<{ url: string; sent: readonly SentLease[]; requests: readonly string[]; stop: () => void }> {
+  const requests: string[] = [];
   const sent: SentLease[] = [];
   const server = createServer((request, response) => {
     const { method, url: path = "", headers } = request;
     const cut = (): void => void response.destroy();
     buffer(request).then((body) => {
+      requests.push(`${method} ${path}`);
       if (path.startsWith("/v1/registrars/"))
         sent.push({ request: `${method} ${path}`, ...(JSON.parse(body.toString() || "{}") as object) });
       send({ socketPath, method, path, headers, agent: false }, (answer) => {
@@ -29,5 +31,5 @@ export async function listenToLeases(
     }, cut);
   });
   await once(server.listen(ownPath), "listening");
-  return { url: `unix:${ownPath}`, sent, stop: () => server.close().closeAllConnections() };
+  return { url: `unix:${ownPath}`, sent, requests, stop: () => server.close().closeAllConnections() };
 }

@@ -15,6 +15,9 @@ type Handling =
   /** Without the field, a dead service would pass. */
   | { readonly kind: "refused"; readonly why: string };
 
+/** The check may be right for Consul, but Patina cannot run its kind. */
+export class UnsupportedCheck extends ConsulError {}
+
 export type Fields = Readonly<Record<string, Handling>>;
 
 const FOLLOWED: Handling = { kind: "followed" };
@@ -110,7 +113,7 @@ export function unfollowedFields(document: unknown, fields: Fields, dialect: Dia
     const handling = Object.hasOwn(fields, plainKey(name)) ? fields[plainKey(name)] : undefined;
     if (handling === undefined) return [`${quoted(name)} is ignored: there is no such field`];
     if (handling.kind === "refused")
-      throw new ConsulError(400, `Invalid check: ${quoted(name)}: ${handling.why}. Use HTTP, TCP, GRPC or TTL`);
+      throw new UnsupportedCheck(400, `Invalid check: ${quoted(name)}: ${handling.why}. Use HTTP, TCP, GRPC or TTL`);
     if (handling.kind === "followed" || handling.usual?.test(text) || handling.only?.includes(dialect) === false)
       return [];
     return [`${quoted(name)} is ignored: ${handling.why}`];

@@ -10,6 +10,6 @@ export {
   readSeparateCheck,
   type SeparateCheck,
 } from "./check.js";
-export { type Dialect, isRecord, plainKey, plainKeys } from "./fields.js";
+export { type Dialect, isRecord, plainKey, plainKeys, UnsupportedCheck } from "./fields.js";
 export { readService, type Service } from "./service.js";
 export { checkOf, INDEXES, nodeId, registered, tagged } from "./shapes.js";

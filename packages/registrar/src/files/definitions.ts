@@ -8,6 +8,7 @@ import {
   readService,
   type SeparateCheck,
   type Service,
+  UnsupportedCheck,
 } from "@patina/consul-protocol";
 import type { Format } from "./formats.js";
 
@@ -54,7 +55,7 @@ function servicesOf(documents: readonly unknown[], dialect: Dialect): Definition
   return { services: read.map(({ service }) => service), checks: [], problems };
 }
 
-/** A check that Patina cannot run does not hold up the services of its file. */
+/** A kind of check that Patina lacks is left out. Throws for a mistake, since a failing service would start without its check. */
 function checksOf(documents: readonly unknown[]): Omit<Definitions, "services"> {
   const [checks, problems]: [SeparateCheck[], string[]] = [[], []];
   for (const [at, document] of documents.entries()) {
@@ -63,6 +64,8 @@ function checksOf(documents: readonly unknown[]): Omit<Definitions, "services"> 
       checks.push(check);
       problems.push(...unfollowed.map((text) => `check ${check.check.id}: ${text}`));
     } catch (thrown) {
+      if (!(thrown instanceof UnsupportedCheck))
+        throw new Error(`check ${at + 1} outside a service: ${messageOf(thrown)}`, { cause: thrown });
       problems.push(`check ${at + 1} outside a service does not run: ${messageOf(thrown)}`);
     }
   }

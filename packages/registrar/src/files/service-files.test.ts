@@ -45,6 +45,15 @@ test("a file keeps its last good services over a restart", async () => {
   }
 });
 
+test("a mistake in a check outside a service keeps the last good check", async () => {
+  const check = { name: "c", service_id: "a", tcp: ":1", interval: "2s" };
+  await listWith({ "a.json": { service: { name: "a" }, check } });
+  expect(await listWith({ "a.json": { service: { name: "a" }, check: { ...check, interval: "2" } } })).toMatchObject({
+    checks: [{ check: { id: "c", intervalMs: 2000 } }],
+    problems: [expect.stringMatching(/a.json is ignored.* check 1 outside a service: .*interval/)],
+  });
+});
+
 test("only a file that was broken before the first start may own unknown rows", async () => {
   expect((await listWith({ "consul.json": { datacenter: "dc1" } })).mayHave?.("db")).toBe(false);
   rmSync(join(state, "files-w.json"));

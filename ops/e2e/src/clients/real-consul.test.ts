@@ -212,6 +212,13 @@ describe("beside a real Consul", () => {
     await expect.poll(async () => (await ask(at.router, "catalog/services")).body, SOON).toHaveProperty("Orders");
     await expectAlike("agent/services", [at.registrar]);
     await expectAlike("agent/checks", [at.registrar]);
+    for (const path of [
+      "service/none",
+      "health/service/id/none",
+      "health/service/name/none",
+      "health/service/id/web-1",
+    ])
+      await expectAlike(`agent/${path}`, [at.registrar]);
   });
 
   for (const path of READS) {

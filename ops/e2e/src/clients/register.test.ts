@@ -186,7 +186,15 @@ test("without a flag it answers reads from its own agent, and maintenance outlas
   const key = await get("kv/config/cart?index=1&wait=10ms");
   expect([key.status, key.headers.get("x-consul-index")]).toEqual([404, "1"]);
 
+  expect(await (await get("agent/service/cart")).json()).toMatchObject({ ID: "cart", Port: 82 });
+  expect(await (await get("agent/health/service/name/cart")).json()).toMatchObject([
+    { AggregatedStatus: "passing", Service: { ID: "cart" }, Checks: [{ CheckID: "service:cart" }] },
+  ]);
+  for (const list of ["services", "checks"]) expect((await get(`agent/${list}?filter=Port==1`)).status).toBe(400);
+
   expect(await put("service/maintenance/cart?enable=true&reason=deploy")).toBe(200);
+  const health = await get("agent/health/service/id/cart?format=text");
+  expect([health.status, await health.text()]).toEqual([503, "maintenance"]);
   await expectRows("cart", `stopped ${ip}:82`);
   await first.stop();
   await register("--consul", address);

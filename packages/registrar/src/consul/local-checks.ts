@@ -3,7 +3,7 @@ import { checkOf } from "@patina/consul-protocol";
 import type { Health } from "../checks/health.js";
 import { type Found, WHOLE_WORKER } from "../listing.js";
 
-type ListedCheck = ReturnType<typeof checkOf>;
+export type ListedCheck = ReturnType<typeof checkOf>;
 
 /** As in Consul, those of files are among them. */
 export function localServices(health: Health): Found[] {

@@ -6,11 +6,9 @@ import {
   consulApp,
   ConsulError,
   empty,
-  json,
   plainKeys,
   readSeparateCheck,
   readService,
-  registered,
   route,
   type Self,
 } from "@patina/consul-protocol";
@@ -18,7 +16,8 @@ import type { Context, Hono } from "hono";
 import { bodyLimit } from "hono/body-limit";
 import type { Health } from "../checks/health.js";
 import { WHOLE_WORKER } from "../listing.js";
-import { localChecks, localServices } from "./local-checks.js";
+import { localServices } from "./local-checks.js";
+import { addLocalReads } from "./local-reads.js";
 import type { Registrations } from "./registrations.js";
 
 export interface Parts {
@@ -42,15 +41,9 @@ export function registrationRoutes(parts: Parts, admit: (c: Context) => void): H
     bodyLimit({ maxSize: BODY_BYTES_MAX, onError: (c) => c.text(`Request body over ${BODY_BYTES_MAX} bytes`, 413) }),
   );
   addIdentityRoutes(app, self);
-  route(app, "GET", "/v1/agent/services", (c) => {
-    const services = localServices(health).map((it) => [it.id, { ...registered(it), Datacenter: self.datacenter }]);
-    return json(c, Object.fromEntries(services));
-  });
-  route(app, "GET", "/v1/agent/checks", (c) =>
-    json(c, Object.fromEntries(localChecks(health, self.node).map((check) => [check.CheckID, check]))),
-  );
   addChanges(app, parts);
   addReports(app, health);
+  addLocalReads(app, health, self); // Last, since `service/ID` matches the paths of changes too.
   return app;
 }
 

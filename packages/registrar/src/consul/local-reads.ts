@@ -1,0 +1,67 @@
+/** The routes with which programs read this worker's own services and their health, as at Consul's local agent. */
+import { hash32 } from "@patina/base";
+import { ConsulError, json, registered, route, type Self, USUAL_HEADERS } from "@patina/consul-protocol";
+import type { Context, Hono } from "hono";
+import type { Health } from "../checks/health.js";
+import { type Found, WHOLE_WORKER } from "../listing.js";
+import { type ListedCheck, localChecks, localServices } from "./local-checks.js";
+
+const WORST_FIRST = ["maintenance", "critical", "warning", "passing"] as const;
+type Status = (typeof WORST_FIRST)[number];
+const HTTP_STATUS: Readonly<Record<Status, number>> = { maintenance: 503, critical: 503, warning: 429, passing: 200 };
+
+export function addLocalReads(app: Hono, health: Health, self: Self): void {
+  const shown = (service: Found): object => ({ ...registered(service), Datacenter: self.datacenter });
+  route(app, "GET", "/v1/agent/services", (c) => {
+    refuse(c, "filter", "Filter the whole list yourself, or ask /v1/catalog/ or /v1/health/");
+    return json(c, Object.fromEntries(localServices(health).map((it) => [it.id, shown(it)])));
+  });
+  route(app, "GET", "/v1/agent/checks", (c) => {
+    refuse(c, "filter", "Filter the whole list yourself");
+    return json(c, Object.fromEntries(localChecks(health, self.node).map((check) => [check.CheckID, check])));
+  });
+  route(app, "GET", "/v1/agent/service/:id{.+}", (c) => {
+    refuse(c, "hash", "Wait for changes at /v1/health/service/NAME");
+    const service = localServices(health).find(({ id }) => id === c.req.param("id"));
+    if (service === undefined) throw new ConsulError(404, `unknown service ID: ${c.req.param("id")}`);
+    return json(c, { ...shown(service), ContentHash: (hash32(JSON.stringify(shown(service)), 0) >>> 0).toString(16) });
+  });
+  for (const [by, field] of [
+    ["id", "id"],
+    ["name", "app"],
+  ] as const) {
+    route(app, "GET", `/v1/agent/health/service/${by}/:wanted{.+}`, (c) => {
+      const [wanted, all] = [c.req.param("wanted"), localChecks(health, self.node)];
+      const found = localServices(health)
+        .filter((service) => service[field] === wanted)
+        .map((service) => {
+          const Checks = all.filter(({ ServiceID }) => ServiceID === service.id || ServiceID === WHOLE_WORKER);
+          return { AggregatedStatus: worstOf(Checks.map(statusOf)), Service: shown(service), Checks };
+        });
+      if (found.length === 0) throw new ConsulError(404, `No service of this worker has the ${by} ${wanted}`);
+      return healthAnswer(c, worstOf(found.map((it) => it.AggregatedStatus)), by === "id" ? found[0] : found);
+    });
+  }
+}
+
+/** A caller would act on the wrong services, or ask without a pause, if the parameter were ignored. */
+function refuse({ req }: Context, parameter: string, advice: string): void {
+  if (req.queries(parameter)?.some((value) => value !== "") === true)
+    throw new ConsulError(400, `patina register does not take the parameter "${parameter}" at ${req.path}. ${advice}`);
+}
+
+function statusOf({ Type, Status }: ListedCheck): Status {
+  return Type === "maintenance" ? Type : Status;
+}
+
+function worstOf(statuses: readonly Status[]): Status {
+  return WORST_FIRST.find((it) => statuses.includes(it)) ?? "passing";
+}
+
+function healthAnswer(c: Context, worst: Status, value: unknown): Response {
+  const status = HTTP_STATUS[worst];
+  const isText = c.req.query("format") === "text" || c.req.header("accept")?.startsWith("text/plain") === true;
+  if (isText) return new Response(worst, { status, headers: { "content-type": "text/plain", ...USUAL_HEADERS } });
+  const { body, headers } = json(c, value);
+  return new Response(body, { status, headers });
+}

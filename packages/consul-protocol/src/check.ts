@@ -53,14 +53,15 @@ const PATINA_DEFAULTS = { timeoutMs: 2000, failuresToFail: 3, redirects: "pass" 
 /** As in Consul, a shorter time counts as this one, so that a service that starts slowly is not lost. */
 const REMOVE_AFTER_MIN_MS = 60_000;
 const OUTPUT_CHARS_MAX = 4096;
-const [DURATION_MIN_MS, DURATION_MAX_MS] = [100, 14 * 86_400_000];
+/** The longest is Go's, about 292 years. */
+const [DURATION_MIN_MS, DURATION_MAX_MS] = [100, 2 ** 63 / 1e6];
 
 /** Go clients may send a number of nanoseconds, and 0 for none. */
 const duration = z
   .union([z.string().transform((text) => durationMs(text) ?? -1), z.number().transform((ns) => ns / 1e6)])
   .refine(
     (ms) => ms === 0 || (ms >= DURATION_MIN_MS && ms <= DURATION_MAX_MS),
-    "must be a duration from 100ms to 336h, such as 10s",
+    "must be a duration from 100ms to 2562047h, such as 10s",
   )
   .transform((ms) => ms || undefined)
   .optional();

@@ -21,14 +21,14 @@ afterEach(() => {
   rmSync(dir, { recursive: true });
 });
 
-function start(rowState = "started"): Health {
+function start(rowState = "started", web = service): Health {
   const earlier = new Map([["consul" as const, new Map([["web", rowState]])]]);
   const health = new Health({
     host: "127.0.0.1",
     earlier,
     reports: new TtlReports({ dir, worker: "w" }, () => undefined),
   });
-  health.follow("consul", { services: [service], problems: [] });
+  health.follow("consul", { services: [web], problems: [] });
   return health;
 }
 
@@ -70,4 +70,17 @@ test("without saved reports the row tells, and a service is given up after a min
   expect([...givenUp]).toEqual([]);
   vi.advanceTimersByTime(1);
   expect([...givenUp]).toEqual(["web"]);
+});
+
+test("a TTL of a year and a removal after a month take that long", () => {
+  const long = { ...Check, TTL: "8760h", DeregisterCriticalServiceAfter: "720h" };
+  const health = start("started", readService({ Name: "web", Check: long }, "request").service);
+  const givenUp: string[] = [];
+  health.onGivenUp((id) => givenUp.push(id));
+  vi.advanceTimersByTime(8759 * 60 * MINUTE_MS);
+  expect(resultOf(health)).toMatchObject({ status: "passing" });
+  vi.advanceTimersByTime(720 * 60 * MINUTE_MS);
+  expect([resultOf(health), givenUp]).toMatchObject([{ status: "critical" }, []]);
+  vi.advanceTimersByTime(60 * MINUTE_MS);
+  expect(givenUp).toEqual(["web"]);
 });

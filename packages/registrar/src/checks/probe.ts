@@ -4,6 +4,7 @@ import { messageOf } from "@patina/base";
 import type { Check } from "@patina/consul-protocol";
 import { type Address, formatAddress, parseAddress } from "@patina/endpoints";
 import { connectTo } from "./connection.js";
+import { LongTimer } from "./long-timer.js";
 import { probeGrpc } from "./probe-grpc.js";
 import { probeHttp } from "./probe-http.js";
 import type { Result } from "./tally.js";
@@ -12,7 +13,7 @@ import type { Result } from "./tally.js";
 export async function probe(check: Check, own: Address, stop: AbortSignal): Promise<Result> {
   const over = new AbortController();
   const end = (): void => over.abort();
-  const timer = setTimeout(end, check.timeoutMs);
+  const timer = new LongTimer(end, check.timeoutMs);
   stop.addEventListener("abort", end);
   const ownAddress = formatAddress(own.host, own.port);
   const target = check.target.startsWith("/") ? `http://${ownAddress}${check.target}` : check.target || ownAddress;
@@ -27,7 +28,7 @@ export async function probe(check: Check, own: Address, stop: AbortSignal): Prom
     const output = over.signal.aborted ? `no answer within ${check.timeoutMs / 1000} s` : reasonOf(thrown);
     return said({ status: "critical", output });
   } finally {
-    clearTimeout(timer);
+    timer.cancel();
     stop.removeEventListener("abort", end);
     end();
   }

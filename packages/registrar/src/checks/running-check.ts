@@ -1,6 +1,7 @@
 /** Repeats one health check, or waits for the reports of a TTL check. */
 import type { Check } from "@patina/consul-protocol";
 import type { Address } from "@patina/endpoints";
+import { LongTimer } from "./long-timer.js";
 import { probe } from "./probe.js";
 import { counted, firstTally, type Result, type Tally } from "./tally.js";
 
@@ -32,8 +33,8 @@ export class RunningCheck {
   readonly #stopped = new AbortController();
   #tally: Tally;
   #hasResult: boolean;
-  #next: NodeJS.Timeout | undefined;
-  #givingUp: NodeJS.Timeout | undefined;
+  #next: LongTimer | undefined;
+  #givingUp: LongTimer | undefined;
 
   constructor(check: Check, address: Address, beginning: Beginning, events: CheckEvents) {
     this.check = check;
@@ -57,15 +58,15 @@ export class RunningCheck {
 
   /** For a TTL check. */
   report(result: Result): void {
-    clearTimeout(this.#next);
+    this.#next?.cancel();
     if (result.status !== "critical") this.#later(() => this.report(EXPIRED), this.check.intervalMs);
     this.#take({ ...this.#tally, ...result }, true);
   }
 
   stop(): void {
     this.#stopped.abort();
-    clearTimeout(this.#next);
-    clearTimeout(this.#givingUp);
+    this.#next?.cancel();
+    this.#givingUp?.cancel();
   }
 
   #take(tally: Tally, hasResult: boolean): void {
@@ -74,10 +75,10 @@ export class RunningCheck {
       tally.status !== status || hasResult !== this.#hasResult || (output === "" && tally.output !== "");
     [this.#tally, this.#hasResult] = [tally, hasResult];
     if (tally.status !== "critical") {
-      clearTimeout(this.#givingUp);
+      this.#givingUp?.cancel();
       this.#givingUp = undefined;
     } else if (this.check.removeAfterMs !== undefined)
-      this.#givingUp ??= setTimeout(this.#events.onGivenUp, this.check.removeAfterMs);
+      this.#givingUp ??= new LongTimer(this.#events.onGivenUp, this.check.removeAfterMs);
     if (isChanged) this.#events.onChanged();
   }
 
@@ -92,7 +93,7 @@ export class RunningCheck {
   }
 
   #later(work: () => void, afterMs: number): void {
-    clearTimeout(this.#next);
-    this.#next = setTimeout(work, afterMs);
+    this.#next?.cancel();
+    this.#next = new LongTimer(work, afterMs);
   }
 }

@@ -1,0 +1,21 @@
+/** A timer for any duration. */
+
+/** `setTimeout` fires at once when it gets more, so a longer wait takes several steps. */
+const STEP_MAX_MS = 2 ** 31 - 1;
+
+export class LongTimer {
+  #step: NodeJS.Timeout | undefined;
+
+  constructor(work: () => void, afterMs: number) {
+    this.#wait(work, afterMs);
+  }
+
+  cancel(): void {
+    clearTimeout(this.#step);
+  }
+
+  #wait(work: () => void, leftMs: number): void {
+    const next = leftMs > STEP_MAX_MS ? (): void => this.#wait(work, leftMs - STEP_MAX_MS) : work;
+    this.#step = setTimeout(next, Math.min(leftMs, STEP_MAX_MS));
+  }
+}

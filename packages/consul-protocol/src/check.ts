@@ -69,48 +69,43 @@ const count = z.number().int().min(0).optional();
 const hasPort = (text: string): boolean => parseAddress(text)?.port !== undefined;
 export const identifier = z.string().regex(/^[^\p{C}\uFFFD]{1,200}$/u);
 
-const schema = z
-  .object({
-    checkid: z.string().optional(),
-    id: z.string().optional(),
-    serviceid: z.string().default(""),
-    name: z.string().default(""),
-    notes: z.string().default(""),
-    http: z
-      .string()
-      .refine((url) => url.startsWith("/") || (/^https?:/.test(url) && URL.canParse(url)), "must be a URL or a path")
-      .optional(),
-    tcp: z.union([z.literal(true), z.string().transform(withHost).refine(hasPort, "must be HOST:PORT")]).optional(),
-    grpc: z
-      .string()
-      .transform(withHost)
-      .refine((text) => hasPort(text.split("/", 1)[0] ?? ""), "must be HOST:PORT or HOST:PORT/SERVICE")
-      .optional(),
-    ttl: duration,
-    interval: duration,
-    timeout: duration,
-    method: z
-      .string()
-      .regex(/^[A-Za-z]+$/)
-      .default("GET"),
-    header: z.record(z.string(), z.array(z.string())).default({}),
-    body: z.string().default(""),
-    disableredirects: z.boolean().optional(),
-    tcpusetls: z.boolean().default(false),
-    grpcusetls: z.boolean().default(false),
-    tlsservername: z.string().default(""),
-    tlsskipverify: z.boolean().default(false),
-    status: z.enum(CHECK_STATUSES).optional(),
-    successbeforepassing: count,
-    failuresbeforewarning: count,
-    failuresbeforecritical: count,
-    outputmaxsize: count,
-    deregistercriticalserviceafter: duration,
-  })
-  .refine(
-    ({ http, tcp, grpc, ttl }) => [http, tcp, grpc, ttl].filter((it) => it !== undefined).length === 1,
-    "needs one of HTTP, TCP, GRPC and TTL",
-  );
+const schema = z.object({
+  checkid: z.string().optional(),
+  id: z.string().optional(),
+  serviceid: z.string().default(""),
+  name: z.string().default(""),
+  notes: z.string().default(""),
+  http: z
+    .string()
+    .refine((url) => url.startsWith("/") || (/^https?:/.test(url) && URL.canParse(url)), "must be a URL or a path")
+    .optional(),
+  tcp: z.union([z.literal(true), z.string().transform(withHost).refine(hasPort, "must be HOST:PORT")]).optional(),
+  grpc: z
+    .string()
+    .transform(withHost)
+    .refine((text) => hasPort(text.split("/", 1)[0] ?? ""), "must be HOST:PORT or HOST:PORT/SERVICE")
+    .optional(),
+  ttl: duration,
+  interval: duration,
+  timeout: duration,
+  method: z
+    .string()
+    .regex(/^[A-Za-z]+$/)
+    .default("GET"),
+  header: z.record(z.string(), z.array(z.string())).default({}),
+  body: z.string().default(""),
+  disableredirects: z.boolean().optional(),
+  tcpusetls: z.boolean().default(false),
+  grpcusetls: z.boolean().default(false),
+  tlsservername: z.string().default(""),
+  tlsskipverify: z.boolean().default(false),
+  status: z.enum(CHECK_STATUSES).optional(),
+  successbeforepassing: count,
+  failuresbeforewarning: count,
+  failuresbeforecritical: count,
+  outputmaxsize: count,
+  deregistercriticalserviceafter: duration,
+});
 
 /** A check inside a service. Throws an error with status 400. */
 export function readCheck(
@@ -119,7 +114,7 @@ export function readCheck(
   dialect: Dialect,
 ): { check: Check; unfollowed: string[] } {
   const unfollowed = unfollowedFields(document, CHECK_FIELDS, dialect);
-  const fields = parsed(schema, document, "check");
+  const fields = checkFields(document, unfollowed);
   const id = fields.checkid ?? (dialect === "request" ? undefined : fields.id) ?? usualId;
   return { check: checkFrom(fields, id, dialect), unfollowed };
 }
@@ -127,7 +122,7 @@ export function readCheck(
 /** Throws an error with status 400. */
 export function readSeparateCheck(document: unknown, dialect: Dialect): SeparateCheck & { unfollowed: string[] } {
   const unfollowed = unfollowedFields(document, SEPARATE_CHECK_FIELDS, dialect);
-  const fields = parsed(schema, document, "check");
+  const fields = checkFields(document, unfollowed);
   const check = checkFrom(fields, fields.id ?? fields.checkid ?? fields.name, dialect);
   if (!identifier.safeParse(check.id).success) throw new ConsulError(400, "Missing check name");
   if (check.kind !== "ttl" && /^(\/|$)/.test(check.target))
@@ -147,6 +142,15 @@ export function parsed<T>(shape: z.ZodType<T>, document: unknown, noun: string):
   if (result.success) return result.data;
   const issues = result.error.issues.map(({ path, message }) => [path.join("."), message].filter(Boolean).join(": "));
   throw new ConsulError(400, `Invalid ${noun}: ${issues.join("; ")}`);
+}
+
+/** Throws an error with status 400. A check without a kind has often misspelt it, so that error has the unfollowed fields. */
+function checkFields(document: unknown, unfollowed: readonly string[]): z.output<typeof schema> {
+  const fields = parsed(schema, document, "check");
+  const kinds = (["http", "tcp", "grpc", "ttl"] as const).filter((kind) => fields[kind] !== undefined);
+  if (kinds.length === 1) return fields;
+  const found = kinds.length === 0 ? unfollowed : [`It has ${kinds.join(" and ").toUpperCase()}`];
+  throw new ConsulError(400, ["Invalid check: needs exactly one of HTTP, TCP, GRPC and TTL", ...found].join(". "));
 }
 
 function checkFrom(it: z.output<typeof schema>, id: string, dialect: Dialect): Check {

@@ -10,6 +10,8 @@ export type Dialect = "request" | "consul-file" | "patina";
 
 type Handling =
   | { readonly kind: "followed" }
+  /** Followed in one kind of check, and reported in the others. */
+  | { readonly kind: "of-kind"; readonly check: "http" | "tcp" | "grpc" }
   /** The definition is used without the field, and the field is reported. A value in `usual` changes nothing. */
   | { readonly kind: "reported"; readonly why: string; readonly usual?: RegExp; readonly only?: readonly Dialect[] }
   /** Without the field, a dead service would pass. */
@@ -21,6 +23,7 @@ export class UnsupportedCheck extends ConsulError {}
 export type Fields = Readonly<Record<string, Handling>>;
 
 const FOLLOWED: Handling = { kind: "followed" };
+const OF_HTTP: Handling = { kind: "of-kind", check: "http" };
 const NO_MESH: Handling = { kind: "reported", why: "Patina has no service mesh" };
 const NO_TOKEN: Handling = { kind: "reported", why: "the registrar writes with its own credential" };
 const ONE_SPACE: Handling = { kind: "reported", why: "a region has one space of names", usual: /^"default"$/ };
@@ -60,14 +63,14 @@ export const CHECK_FIELDS: Fields = {
   interval: FOLLOWED,
   timeout: FOLLOWED,
   http: FOLLOWED,
-  method: FOLLOWED,
-  header: FOLLOWED,
-  body: FOLLOWED,
-  disableredirects: FOLLOWED,
+  method: OF_HTTP,
+  header: OF_HTTP,
+  body: OF_HTTP,
+  disableredirects: OF_HTTP,
   tcp: FOLLOWED,
-  tcpusetls: FOLLOWED,
+  tcpusetls: { kind: "of-kind", check: "tcp" },
   grpc: FOLLOWED,
-  grpcusetls: FOLLOWED,
+  grpcusetls: { kind: "of-kind", check: "grpc" },
   tlsservername: FOLLOWED,
   tlsskipverify: FOLLOWED,
   ttl: FOLLOWED,
@@ -107,13 +110,20 @@ const IDLE = [...UNSET, "false", "0", "[]"];
 /** One sentence for each field that is not followed, without its value, which may be secret. Throws status 400 for a refused one. */
 export function unfollowedFields(document: unknown, fields: Fields, dialect: Dialect): string[] {
   if (!isRecord(document)) return [];
-  return Object.entries(document).flatMap(([name, value]) => {
-    const text = JSON.stringify(value) ?? "null";
+  const set = Object.keys(document).filter((name) => !UNSET.includes(JSON.stringify(document[name])));
+  const lastOf = new Map(set.map((name) => [plainKey(name), name]));
+  return set.flatMap((name) => {
+    const [text, last = name] = [JSON.stringify(document[name]) ?? "null", lastOf.get(plainKey(name))];
+    if (last !== name) return [`${quoted(name)} is ignored: ${quoted(last)} is the same field, and the last counts`];
     if (IDLE.includes(text)) return [];
     const handling = Object.hasOwn(fields, plainKey(name)) ? fields[plainKey(name)] : undefined;
     if (handling === undefined) return [`${quoted(name)} is ignored: there is no such field`];
     if (handling.kind === "refused")
       throw new UnsupportedCheck(400, `Invalid check: ${quoted(name)}: ${handling.why}. Use HTTP, TCP, GRPC or TTL`);
+    if (handling.kind === "of-kind")
+      return lastOf.has(handling.check)
+        ? []
+        : [`${quoted(name)} is ignored: only a check with "${handling.check}" has it`];
     if (handling.kind === "followed" || handling.usual?.test(text) || handling.only?.includes(dialect) === false)
       return [];
     return [`${quoted(name)} is ignored: ${handling.why}`];

@@ -61,3 +61,17 @@ test("a separate check needs a name and a whole target", () => {
   expect(() => readSeparateCheck({ TTL: "1m" }, "request")).toThrow("Missing check name");
   expect(() => readSeparateCheck({ Name: "a", HTTP: "/x" }, "request")).toThrow("whole URL");
 });
+
+test("a field that is there twice, or belongs to another kind of check, is reported", () => {
+  const check = { tcp: ":80", tcp_use_tls: true, method: "POST", header: { A: ["1"] }, grpc_use_tls: true };
+  const { service, unfollowed } = readService({ name: "web", port: 1, Port: 2, check }, "request");
+  expect([service.port, unfollowed.map((text) => /"(\w+)" is ignored/.exec(text)?.[1])]).toEqual([
+    2,
+    ["port", "method", "header", "grpc_use_tls"],
+  ]);
+});
+
+test("a check with two kinds or with none is refused by what it has", () => {
+  expect(() => checkOf({ HTTP, tcp: ":80" })).toThrow("It has HTTP and TCP");
+  expect(() => checkOf({ htpp: HTTP })).toThrow('"htpp"');
+});

@@ -7,6 +7,10 @@ export type SourceName = (typeof SOURCES)[number];
 /** In place of a service's id: all services of the worker. */
 export const WHOLE_WORKER = "";
 
+export function nameOf(serviceId: string): string {
+  return serviceId === WHOLE_WORKER ? "the worker" : `service ${serviceId}`;
+}
+
 export interface Found extends Service {
   /** What the source itself knows. A failing check turns `started` into `stopped`. */
   readonly state?: "created" | "started" | "stopped";

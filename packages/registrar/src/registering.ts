@@ -6,6 +6,7 @@ import { Health } from "./checks/health.js";
 import { TtlReports } from "./checks/ttl-reports.js";
 import { consulListener, ownAgent } from "./consul/catalog-relay.js";
 import { ConsulAgent } from "./consul/consul-agent.js";
+import { Registrations } from "./consul/registrations.js";
 import type { ContainerSettings } from "./containers/container.js";
 import { Docker } from "./containers/docker.js";
 import { ServiceFiles } from "./files/service-files.js";
@@ -53,7 +54,8 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
   const statesIn = (rows: StoredRows): Map<string, string> =>
     new Map([...rows].map(([id, { state }]) => [id, String(state)]));
   const earlier = new Map([...stored].map(([name, rows]) => [name, statesIn(rows)]));
-  const health = new Health({ host, earlier, reports: new TtlReports(place, say) });
+  const keptMaintenance = agent === undefined ? new Registrations(place).listing().maintenance : undefined;
+  const health = new Health({ host, earlier, keptMaintenance, reports: new TtlReports(place, say) });
   const registrars = [...sources].map(([name, source]) => {
     const parts = { rows: new OwnRows(client, node, name), lease: new Lease(client, name), health };
     const options = { name, source, earlier: stored.get(name) ?? new Map(), host, isOnlyPassing, say };

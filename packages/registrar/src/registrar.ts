@@ -90,7 +90,7 @@ export class Registrar {
       warning ? [`${rows.idOf(service.id)}: ${warning}`] : [],
     );
     const failing = this.#failing(judged);
-    const problems = (): string[] => [...listing.problems, ...warnings, ...this.#unwritten];
+    const problems = (): string[] => [...listing.problems, ...warnings, ...health.sharedIds(name), ...this.#unwritten];
     this.#unwritten = await rows.write(wanted, say, async () => lease.take(statementOf(failing, problems())));
     lease.vouch(statementOf(failing, problems()));
     return problems();

@@ -205,6 +205,19 @@ test("without a flag it answers reads from its own agent, and maintenance outlas
   await expectRows("cart", `started ${ip}:82`);
 });
 
+test("a maintenance outlasts a restart without --consul", async () => {
+  const [dir, address] = [join(fleet.dir, "kept"), `127.0.0.1:${await freePorts(1)}`];
+  mkdirSync(dir);
+  writeFileSync(join(dir, "kept.toml"), 'name = "kept"\nport = 83');
+  const first = await register("--services", dir, "--consul", address);
+  await fetch(`http://${address}/v1/agent/service/maintenance/kept?enable=true&reason=disk`, { method: "PUT" });
+  await expectRows("kept", `stopped ${ip}:83`);
+  await first.stop();
+  const { output } = await register("--services", dir);
+  await expect.poll(output, SOON).toContain("kept: maintenance: (ending it needs --consul) disk");
+  await expectRows("kept", `stopped ${ip}:83`);
+});
+
 test("it vouches only for rows that it has checked, with a steady reason, and not while it cannot read its source", async () => {
   const [dir, port] = [join(fleet.dir, "vouched"), await freePorts(1)];
   const seen = { status: 200, probes: 0 };

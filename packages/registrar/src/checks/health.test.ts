@@ -1,9 +1,10 @@
-/** TTL checks over a restart, and the removal of a service that fails for too long. */
+/** TTL checks over a restart, the removal of a service that fails for too long, and ids that clash. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { readService } from "@patina/consul-protocol";
+import { readSeparateCheck, readService } from "@patina/consul-protocol";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { Registrations } from "../consul/registrations.js";
 import { Health } from "./health.js";
 import { TtlReports } from "./ttl-reports.js";
 
@@ -83,4 +84,19 @@ test("a TTL of a year and a removal after a month take that long", () => {
   expect([resultOf(health), givenUp]).toMatchObject([{ status: "critical" }, []]);
   vi.advanceTimersByTime(60 * MINUTE_MS);
   expect(givenUp).toEqual(["web"]);
+});
+
+test("a check's id that another service has, or had, is reported", () => {
+  const [registrations, health] = [new Registrations({ dir, worker: "w" }), start()];
+  const register = (Name: string): void =>
+    registrations.register(readService({ Name, Check: { CheckID: "c", TTL: "1m" } }, "request").service, false);
+  ["a", "b"].forEach(register);
+  health.follow("consul", registrations.listing());
+  expect(health.sharedIds("consul")).toEqual([
+    expect.stringContaining("service a and service b both have the check c"),
+  ]);
+  registrations.registerCheck(readSeparateCheck({ Name: "c", ServiceID: "b", TTL: "1m" }, "request"));
+  expect(registrations.listing().problems).toEqual(["check c: service a had a check with this id, and has lost it"]);
+  register("a");
+  expect(registrations.listing().problems).toEqual([expect.stringContaining("service a: check c: service b had")]);
 });

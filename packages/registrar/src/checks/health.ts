@@ -3,7 +3,7 @@ import { EventEmitter, once } from "node:events";
 import { isDeepStrictEqual } from "node:util";
 import type { Check } from "@patina/consul-protocol";
 import type { Address } from "@patina/endpoints";
-import { type Found, type Listing, type SourceName, WHOLE_WORKER } from "../listing.js";
+import { type Found, type Listing, nameOf, type SourceName, WHOLE_WORKER } from "../listing.js";
 import { type Beginning, RunningCheck } from "./running-check.js";
 import type { Result } from "./tally.js";
 import type { TtlReports } from "./ttl-reports.js";
@@ -36,6 +36,8 @@ export interface HealthOptions {
   /** By source, the states of its rows at the start. */
   readonly earlier: ReadonlyMap<SourceName, ReadonlyMap<string, string>>;
   readonly reports: TtlReports;
+  /** Without the source `consul`, the maintenance that it has left. */
+  readonly keptMaintenance?: ReadonlyMap<string, string> | undefined;
 }
 
 export class Health {
@@ -67,7 +69,22 @@ export class Health {
   }
 
   maintenanceOf(id: string): string | undefined {
+    const kept = this.#options.keptMaintenance?.get(id);
+    if (kept !== undefined) return `(ending it needs --consul) ${kept}`;
     return this.#listings.get("consul")?.maintenance?.get(id);
+  }
+
+  /** A sentence for each check of the source whose id an earlier check has. */
+  sharedIds(source: SourceName): string[] {
+    const owners = new Map<string, string>();
+    return this.checks().flatMap(({ source: own, serviceId, running: { check } }) => {
+      if (own === "docker") return [];
+      const first = owners.get(check.id);
+      if (first === undefined) owners.set(check.id, serviceId);
+      if (first === undefined || own !== source) return [];
+      const both = `${nameOf(first)} and ${nameOf(serviceId)}`;
+      return [`${both} both have the check ${check.id}, so a report counts for both: give each its own id`];
+    });
   }
 
   /** Starts and stops checks. A check that changes keeps its status while its service's address stays. */

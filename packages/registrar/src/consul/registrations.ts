@@ -1,7 +1,7 @@
 /** What programs have registered: services, separate checks, and maintenance. Files keep them, because programs register only once. */
 import { AppError } from "@patina/base";
 import { completeCheck, type SeparateCheck, type Service } from "@patina/consul-protocol";
-import type { Listing } from "../listing.js";
+import { type Listing, nameOf } from "../listing.js";
 import { StateFile, type StatePlace } from "../state-file.js";
 
 /** Further registrations get status 429. */
@@ -46,7 +46,10 @@ export class Registrations {
   register(service: Service & Reported, isAlone: boolean): void {
     const others = this.#services.filter(({ id }) => id !== service.id);
     if (others.length >= SERVICES_MAX) throw new AppError("too-many", `this worker has ${SERVICES_MAX} services`);
-    this.#setServices([...others, service]);
+    const taken = service.checks.flatMap(({ id }) =>
+      takenFrom(this.#additions.checks, { id, serviceId: service.id }).map((text) => `check ${id}: ${text}`),
+    );
+    this.#setServices([...others, { ...service, unfollowed: [...(service.unfollowed ?? []), ...taken] }]);
     const isReplaced = ({ serviceId, check }: SeparateCheck): boolean =>
       (isAlone && serviceId === service.id) || service.checks.some(({ id }) => id === check.id);
     this.#add({ checks: this.#additions.checks.filter((it) => !isReplaced(it)) });
@@ -69,7 +72,9 @@ export class Registrations {
     const others = this.#additions.checks.filter(({ check }) => check.id !== added.check.id);
     if (others.length >= SEPARATE_CHECKS_MAX)
       throw new AppError("too-many", `this worker has ${SEPARATE_CHECKS_MAX} checks outside services`);
-    this.#add({ checks: [...others, added] });
+    const inside = this.#services.flatMap(({ id, checks }) => checks.map((check) => ({ serviceId: id, check })));
+    const taken = takenFrom([...this.#additions.checks, ...inside], { id: added.check.id, serviceId: added.serviceId });
+    this.#add({ checks: [...others, { ...added, unfollowed: [...(added.unfollowed ?? []), ...taken] }] });
     this.#dropOwnCheck(added.check.id);
   }
 
@@ -104,4 +109,11 @@ export class Registrations {
     this.#additionsFile.write(additions);
     this.#additions = additions;
   }
+}
+
+/** A sentence for each other service that loses its check to a new one with the same id. */
+function takenFrom(known: readonly SeparateCheck[], added: { id: string; serviceId: string }): string[] {
+  return known
+    .filter(({ serviceId, check }) => check.id === added.id && serviceId !== added.serviceId)
+    .map(({ serviceId }) => `${nameOf(serviceId)} had a check with this id, and has lost it`);
 }

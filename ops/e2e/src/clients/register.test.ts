@@ -208,7 +208,7 @@ test("without a flag it answers reads from its own agent, and maintenance outlas
 test("a maintenance outlasts a restart without --consul", async () => {
   const [dir, address] = [join(fleet.dir, "kept"), `127.0.0.1:${await freePorts(1)}`];
   mkdirSync(dir);
-  writeFileSync(join(dir, "kept.toml"), 'name = "kept"\nport = 83');
+  writeFileSync(join(dir, "kept.hcl"), 'service { name = "kept", port = 83 }');
   const first = await register("--services", dir, "--consul", address);
   await fetch(`http://${address}/v1/agent/service/maintenance/kept?enable=true&reason=disk`, { method: "PUT" });
   await expectRows("kept", `stopped ${ip}:83`);

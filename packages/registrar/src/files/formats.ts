@@ -1,6 +1,7 @@
 /** Turns the text of a TOML, JSON or HCL file into plain values. Errors quote no value, since the file may hold tokens. */
+import { quoted } from "@patina/base";
 import { isRecord, plainKey } from "@patina/consul-protocol";
-import { jsonMistake } from "@patina/system";
+import { jsonMistake, RpcWorker } from "@patina/system";
 import { parse as parseToml, TomlError } from "smol-toml";
 
 export const FORMATS = ["toml", "json", "hcl"] as const;
@@ -9,8 +10,20 @@ export type Format = (typeof FORMATS)[number];
 /** HCL gives a list for every block. These are the ones that may be repeated. */
 const LISTS = new Set(["service", "services", "check", "checks"]);
 
-export async function parseText(text: string, format: Format): Promise<{ document: unknown; problems: string[] }> {
-  if (format === "hcl") return { document: await parseHcl(text), problems: [] };
+interface Parsed {
+  readonly document: unknown;
+  readonly problems: string[];
+}
+
+export type HclThread = RpcWorker<string>;
+
+/** A large HCL file takes seconds, in which no lease would be renewed. The thread starts with the first text. Close it. */
+export function hclThread(program = new URL("./hcl.worker.js", import.meta.url)): HclThread {
+  return new RpcWorker(program, undefined, "reading HCL");
+}
+
+export async function parseText(text: string, format: Format, thread: HclThread): Promise<Parsed> {
+  if (format === "hcl") return parseHcl(text, thread);
   if (format === "json") {
     const mistake = jsonMistake(text);
     const problem = mistake && `line ${mistake.line}: ${mistake.reason}`;
@@ -28,23 +41,28 @@ export async function parseText(text: string, format: Format): Promise<{ documen
   }
 }
 
-/** Consul reads version 1 of HCL, and parsers of version 2 refuse some of its files. This is HashiCorp's own, and it is large. */
-async function parseHcl(text: string): Promise<unknown> {
-  const { stackTraceLimit } = Error;
-  // @ts-expect-error The library has no types. `parse` returns JSON, or the text of an error.
-  const { default: hcl } = (await import("js-hcl-parser")) as { default: { parse(text: string): string } };
-  Error.stackTraceLimit = stackTraceLimit; // Loading it changes this.
-  const answer = hcl.parse(text);
+async function parseHcl(text: string, thread: HclThread): Promise<Parsed> {
+  const answer = String(await thread.ask(text));
   if (!answer.startsWith("{")) throw new Error(`it is not HCL: ${answer.replace(/^unable to parse \w+: /, "")}`);
-  return withoutBlocks(JSON.parse(answer));
+  const problems: string[] = [];
+  return { document: withoutBlocks(JSON.parse(answer), problems), problems };
 }
 
-function withoutBlocks(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(withoutBlocks);
+function withoutBlocks(value: unknown, problems: string[]): unknown {
+  if (Array.isArray(value)) return value.map((it) => withoutBlocks(it, problems));
   if (!isRecord(value)) return value;
   const fields = Object.entries(value).map(([name, field]) => {
     const isBlock = Array.isArray(field) && field.length > 0 && field.every(isRecord) && !LISTS.has(plainKey(name));
-    return [name, withoutBlocks(isBlock ? Object.fromEntries(field.flatMap((it) => Object.entries(it))) : field)];
+    return [name, withoutBlocks(isBlock ? merged(name, field, problems) : field, problems)];
   });
   return Object.fromEntries(fields);
+}
+
+function merged(name: string, blocks: readonly Record<string, unknown>[], problems: string[]): object {
+  const all = new Map<string, unknown>();
+  for (const [key, value] of blocks.flatMap((it) => Object.entries(it))) {
+    if (all.has(key)) problems.push(`${quoted(key)} is in two blocks ${quoted(name)}, and the last counts`);
+    all.set(key, value);
+  }
+  return Object.fromEntries(all);
 }

@@ -6,6 +6,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import type { Listing } from "../listing.js";
 import { ServiceFiles } from "./service-files.js";
 
+const HCL_PROGRAM = new URL("../../dist/files/hcl.worker.js", import.meta.url);
 let state: string;
 let dir: string;
 beforeEach(() => {
@@ -18,7 +19,7 @@ afterEach(() => rmSync(state, { recursive: true }));
 async function listWith(files: Readonly<Record<string, string | object>>): Promise<Listing> {
   for (const [name, it] of Object.entries(files))
     writeFileSync(join(dir, name), typeof it === "string" ? it : JSON.stringify(it));
-  return new ServiceFiles(dir, { dir: state, worker: "w" }, false).list();
+  return new ServiceFiles(dir, { dir: state, worker: "w" }, false, HCL_PROGRAM).list();
 }
 const idsIn = ({ services }: Listing): string[] => services.map(({ id }) => id);
 
@@ -95,6 +96,7 @@ test.each([
   ["a.json", '{"check": {"name": "m", "service_id": "b", "tcp": ":1"}}', "no file has the service b", 0],
   ["a.json", '{"service": {"name": "a", "check": {"args": ["x"]}}}', '"args"', 0],
   ["a.hcl", 'service {\n name = "a\n}', "it is not HCL: At 2:", 0],
+  ["a.hcl", 'service { name = "a"\n meta { k = "1" }\n meta { k = "2" } }', '"k" is in two blocks "meta"', 1],
   ["a.yaml", "name: a", "a.yaml is not read", 0],
 ])("%s with %s is reported", async (name, text, problem, count) => {
   const { problems, services } = await listWith({ [name]: text });

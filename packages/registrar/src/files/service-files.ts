@@ -2,12 +2,12 @@
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { messageOf } from "@patina/base";
+import { AppError, messageOf } from "@patina/base";
 import { readTextFile } from "@patina/system";
 import type { Listing, Source } from "../listing.js";
 import { StateFile, type StatePlace } from "../state-file.js";
 import { type Definitions, definitionsIn, joined } from "./definitions.js";
-import { FORMATS, parseText } from "./formats.js";
+import { FORMATS, type HclThread, hclThread, parseText } from "./formats.js";
 
 /** Reading again also notices a directory or a link that was replaced, which a watch of the file system does not. */
 const LOOK_EVERY_MS = 1000;
@@ -29,6 +29,7 @@ interface Reading {
 export class ServiceFiles implements Source {
   readonly #dir: string;
   readonly #takesReports: boolean;
+  readonly #hclProgram: URL | undefined;
   readonly #memory: StateFile<[string, Definitions | null][]>;
   /** The services that were remembered at the start. Their files are known. */
   readonly #remembered: ReadonlySet<string>;
@@ -37,7 +38,8 @@ export class ServiceFiles implements Source {
   #last: Promise<unknown> = Promise.resolve();
 
   /** `takesReports`: services can report to TTL checks. Throws `config-invalid`. */
-  constructor(dir: string, place: StatePlace, takesReports: boolean) {
+  constructor(dir: string, place: StatePlace, takesReports: boolean, hclProgram?: URL) {
+    this.#hclProgram = hclProgram;
     this.#dir = dir;
     this.#takesReports = takesReports;
     this.#memory = new StateFile(place, "files");
@@ -64,7 +66,10 @@ export class ServiceFiles implements Source {
   async #look(): Promise<Listing> {
     const readings = new Map<string, Reading>();
     const names = readdirSync(this.#dir).filter((name) => !name.startsWith("."));
-    for (const name of names.sort()) readings.set(name, await read(join(this.#dir, name), this.#readings.get(name)));
+    const thread = hclThread(this.#hclProgram);
+    for (const name of names.sort())
+      readings.set(name, await read(join(this.#dir, name), this.#readings.get(name), thread));
+    await thread.close();
     const good = new Map([...readings].map(([name, reading]) => [name, lastGood(name, reading, this.#good)]));
     [this.#readings, this.#good] = [readings, good];
     const byPath = new Map([...good].map(([name, file]) => [join(this.#dir, name), file ?? NOTHING]));
@@ -96,7 +101,7 @@ function lastGood(name: string, { definitions, isMistake }: Reading, before: Las
   return last ?? (last === null && isMistake === true ? null : NOTHING);
 }
 
-async function read(path: string, before: Reading | undefined): Promise<Reading> {
+async function read(path: string, before: Reading | undefined, thread: HclThread): Promise<Reading> {
   const format = FORMATS.find((ending) => path.toLowerCase().endsWith(`.${ending}`));
   if (format === undefined) return { problem: `${path} is not read: only files that end in .toml, .json or .hcl are` };
   let text: string | undefined;
@@ -105,7 +110,7 @@ async function read(path: string, before: Reading | undefined): Promise<Reading>
     if (!stats.isFile() || stats.size > FILE_BYTES_MAX) throw new Error("it must be a file of at most 4 MiB");
     text = readTextFile(path, { code: "config-invalid", hint: "Save it as UTF-8." });
     if (text === before?.text) return before;
-    const { document, problems } = await parseText(text, format);
+    const { document, problems } = await parseText(text, format, thread);
     const found = definitionsIn(document, format);
     if (found !== undefined) return { text, definitions: { ...found, problems: [...problems, ...found.problems] } };
     // Consul's users turn a service off by making comments of its lines. An empty file may be half written.
@@ -114,6 +119,7 @@ async function read(path: string, before: Reading | undefined): Promise<Reading>
     return { text, problem: `${path} is ignored, and any rows of it stay: it defines no service` };
   } catch (thrown) {
     const problem = `${path} is ignored, and its rows stay: ${messageOf(thrown)}`;
-    return { ...(text === undefined ? {} : { text }), problem, isMistake: true };
+    const hasThreadDied = thrown instanceof AppError && thrown.code === "internal"; // The next look tries again.
+    return { ...(text === undefined || hasThreadDied ? {} : { text }), problem, isMistake: true };
   }
 }

@@ -149,7 +149,7 @@ function checkFields(document: unknown, unfollowed: readonly string[]): z.output
   const fields = parsed(schema, document, "check");
   const kinds = (["http", "tcp", "grpc", "ttl"] as const).filter((kind) => fields[kind] !== undefined);
   if (kinds.length === 1) return fields;
-  const found = kinds.length === 0 ? unfollowed : [`It has ${kinds.join(" and ").toUpperCase()}`];
+  const found = kinds.length === 0 ? unfollowed : [`It has ${kinds.map((kind) => kind.toUpperCase()).join(" and ")}`];
   throw new ConsulError(400, ["Invalid check: needs exactly one of HTTP, TCP, GRPC and TTL", ...found].join(". "));
 }
 

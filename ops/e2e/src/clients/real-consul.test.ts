@@ -214,6 +214,7 @@ describe("beside a real Consul", () => {
     await expectAlike("agent/checks", [at.registrar]);
     for (const path of [
       "service/none",
+      "health/service/name/web",
       "health/service/id/none",
       "health/service/name/none",
       "health/service/id/web-1",

@@ -9,6 +9,18 @@ import { type ListedCheck, localChecks, localServices } from "./local-checks.js"
 const WORST_FIRST = ["maintenance", "critical", "warning", "passing"] as const;
 type Status = (typeof WORST_FIRST)[number];
 const HTTP_STATUS: Readonly<Record<Status, number>> = { maintenance: 503, critical: 503, warning: 429, passing: 200 };
+/** Consul's answers about a service's health have these fields in each check, without values. */
+const NO_DEFINITION = {
+  HTTP: "",
+  Header: null,
+  Method: "",
+  Body: "",
+  TLSSkipVerify: false,
+  TCP: "",
+  Interval: "0s",
+  Timeout: "0s",
+  DeregisterCriticalServiceAfter: "0s",
+};
 
 export function addLocalReads(app: Hono, health: Health, self: Self): void {
   const shown = (service: Found): object => ({ ...registered(service), Datacenter: self.datacenter });
@@ -35,7 +47,8 @@ export function addLocalReads(app: Hono, health: Health, self: Self): void {
       const found = localServices(health)
         .filter((service) => service[field] === wanted)
         .map((service) => {
-          const Checks = all.filter(({ ServiceID }) => ServiceID === service.id || ServiceID === WHOLE_WORKER);
+          const own = all.filter(({ ServiceID }) => ServiceID === service.id || ServiceID === WHOLE_WORKER);
+          const Checks = own.map((check) => ({ ...check, Definition: NO_DEFINITION }));
           return { AggregatedStatus: worstOf(Checks.map(statusOf)), Service: shown(service), Checks };
         });
       if (found.length === 0) throw new ConsulError(404, `No service of this worker has the ${by} ${wanted}`);

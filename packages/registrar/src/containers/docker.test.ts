@@ -33,3 +33,21 @@ test("only a changed container is inspected, and it keeps its check if that fail
   expect(second.services).toEqual(first.services);
   expect(second.problems).toContainEqual(expect.stringContaining("container web cannot be inspected"));
 });
+
+test("Podman's container that starts and begins to stop between two polls is noticed", async () => {
+  let listed = [{ Id: "web", State: "running" }];
+  const server = createServer(({ url = "" }, response) => {
+    if (url.startsWith("/events")) return;
+    response.writeHead(url.startsWith("/containers/json") ? 200 : 404, { "libpod-api-version": "4" });
+    response.end(JSON.stringify(listed));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => server.close().closeAllConnections());
+  const settings = { host: "127.0.0.1", isInternal: false, network: undefined, composeNames: undefined };
+  const docker = new Docker(`tcp://127.0.0.1:${(server.address() as AddressInfo).port}`, settings);
+  await docker.list();
+  listed = [];
+  const noticed = new AbortController();
+  await docker.watch(() => noticed.abort(), noticed.signal);
+  expect(noticed.signal.aborted).toBe(true);
+});

@@ -42,6 +42,8 @@ export class Docker implements Source {
   readonly #settings: ContainerSettings;
   readonly #known = new Map<string, Known>();
   #isPodman = false;
+  /** The containers that ran in the last list. */
+  #running = "";
 
   /** `place` is the path of a socket, or a `tcp://` URL. */
   constructor(place: string, settings: ContainerSettings) {
@@ -54,6 +56,7 @@ export class Docker implements Source {
     const before = [...this.#known.keys()];
     const listed = await this.#read<Listed[]>("/containers/json?all=true");
     if (!Array.isArray(listed)) throw new Error(`${this.#place} is not Docker's API`);
+    this.#running = runningIn(listed);
     const ids = new Set(listed.map(({ Id }) => Id));
     for (const id of before) if (!ids.has(id)) this.#known.delete(id);
     await mapLimited(listed, async (entry) => this.#inspect(entry));
@@ -104,13 +107,11 @@ export class Docker implements Source {
 
   /** Podman sends no event when it begins to stop a container, but no longer lists it as running. Failed inspections are repeated here too. */
   async #poll(onChanged: () => void, signal: AbortSignal): Promise<void> {
-    for (let before = ""; !signal.aborted; await delay(RETRY_AFTER_MS, undefined, { signal }).catch(() => undefined)) {
+    for (; !signal.aborted; await delay(RETRY_AFTER_MS, undefined, { signal }).catch(() => undefined)) {
       if ([...this.#known.values()].some(({ failure }) => failure !== undefined)) onChanged();
       if (!this.#isPodman) continue;
       const running = await this.#read<Listed[]>("/containers/json").catch(() => undefined); // The list reports it.
-      const now = String(running?.map(({ Id, State }) => Id + State).sort());
-      if (now !== before) onChanged();
-      before = now;
+      if (running === undefined || runningIn(running) !== this.#running) onChanged();
     }
   }
 
@@ -158,4 +159,8 @@ function asItIsNow({ container, signals }: Known): Container[] {
 /** `Status` also has the container's age, which is no change. */
 function outlineOf({ State, Status = "", NetworkSettings }: Listed): string {
   return JSON.stringify([State, /\(.*health.*\)/.exec(Status)?.[0], NetworkSettings?.Networks]);
+}
+
+function runningIn(listed: readonly Listed[]): string {
+  return String(listed.flatMap(({ Id, State }) => (State === "running" ? [Id] : [])).sort());
 }

@@ -9,6 +9,7 @@ import {
   isNoted,
   isOver,
   isSameApp,
+  type MoveStep,
   type NotedAt,
   noteOf,
   stepAt,
@@ -48,9 +49,17 @@ export function planMove(places: readonly MachineAt[], wish: MoveWish): MovePlan
   const settling = settleLives(survey, heads);
   // Whoever moves the machine says that it runs.
   if (settling?.kind === "orphaned") return step(settling.revival);
+  if (settling?.kind === "step" && isCancelledBy(settling.step, to, machine))
+    return stay(survey, to, to, to.note.region);
   if (settling !== undefined && settling.kind !== "unread") return settling;
   if (machine === undefined) return release(survey, to, app);
   return machine === to ? { kind: "done" } : leave(survey, machine, to);
+}
+
+/** Whether the step would delete the old row of an unfinished move in the very region that is wanted. That row counts again instead. */
+function isCancelledBy({ kind, region, note }: MoveStep, to: MachineAt, machine: MachineAt | undefined): to is NotedAt {
+  if (kind !== "depart" || region !== to.region || !isNoted(to) || machine?.region !== note.region) return false;
+  return to.note.state === "leaving" && to.note.number === note.number && to.note.region === note.region;
 }
 
 function leave(survey: Survey, from: MachineAt, to: MachineAt): MovePlan {

@@ -37,6 +37,13 @@ describe("notes of release b5eda3d", () => {
       for (const fra of [at("fra", undefined), here]) expect(listed(iad, fra)).toHaveLength(1);
   });
 
+  test("let a move be cancelled after its arrival, also in several attempts", () => {
+    const note = { number: 2, state: "here", region: "fra" } as const;
+    expect(plan("iad", leaving, here)).toMatchObject({ step: { kind: "stay", region: "iad", note } });
+    expect(listed(at("iad", "web", note), here)).toEqual(["iad"]);
+    expect(plan("iad", at("iad", "web", note), here)).toMatchObject({ step: { kind: "depart", region: "fra" } });
+  });
+
   test("let an interrupted move go on", () => {
     expect(plan("fra", leaving, at("fra", undefined))).toMatchObject({ step: { kind: "arrive", region: "fra" } });
     expect(plan("fra", leaving, here)).toMatchObject({ step: { kind: "depart", region: "iad", note: gone.note } });

@@ -3,22 +3,27 @@
  * have at that moment. So an interrupted move continues when it is started again, and two movers cannot both win.
  */
 import { AppError, must } from "@patina/base";
-import { type MovePlan, planMove } from "@patina/endpoints";
+import { isUnfinished, type MovePlan, type MoveStep, planMove, WORKER_COLUMN } from "@patina/endpoints";
 import { isUnreachable } from "./find-agent.js";
 import type { Fleet } from "./fleet-file.js";
 import {
+  APP_COLUMN,
   atOwner,
   atWorker,
   effectOf,
   type Found,
+  isDenied,
+  isRefusal,
   type MachineKey,
   openRegion,
   perform,
   placeOf,
+  post,
   read,
   type Region,
   STEPS_MAX,
 } from "./move-regions.js";
+import { named, settleMoves } from "./open-moves.js";
 
 export interface MoveMachine extends MachineKey {
   readonly fleet: Fleet;
@@ -38,6 +43,17 @@ export interface MovedMachine {
   readonly worker: string;
   readonly region: string;
   readonly row: Readonly<Record<string, unknown>>;
+  /** If the command has cancelled a move: where the machine was going, and the worker that had it before. */
+  readonly cancelled?: { readonly to: string; readonly worker: string | null };
+  /** Why clients will not find the machine on its new worker. */
+  readonly warnings: readonly string[];
+}
+
+/** How far a move had come when it failed. */
+interface Progress {
+  isOpen: boolean;
+  /** The step that is on its way. */
+  sent?: MoveStep | undefined;
 }
 
 /** `patina register` finds its rows by the worker's name, in the id and in the row. */
@@ -50,20 +66,107 @@ export async function moveMachine(move: MoveMachine): Promise<MovedMachine> {
   const regions = await Promise.all(
     answering.map(async (it) => (it.name === target.name ? target : atOwner(it, move))),
   );
+  const first = await Promise.all(regions.map(async (region) => read(region, move)));
+  refuseRegistered(first, move);
+  refuseFixedColumns(first, move);
+  const progress: Progress = { isOpen: false };
+  const last = await takeSteps(move, { regions, target, first }, progress).catch(async (thrown: unknown) => {
+    throw thrown instanceof AppError ? await afterFailure(thrown, move, progress) : thrown;
+  });
+  const row = await finish(last, target, move);
+  const cancelled = cancelledBy(first, target);
+  const warnings = await warningsOf(target, move.to);
+  return { id: move.id, worker: move.to, region: target.name, row, ...(cancelled && { cancelled }), warnings };
+}
+
+/** Returns what the regions have once the machine is in the target's region. */
+async function takeSteps(
+  move: MoveMachine,
+  { regions, target, first }: { regions: readonly Region[]; target: Region; first: readonly Found[] },
+  progress: Progress,
+): Promise<readonly Found[]> {
   const isWhole = regions.length === Object.keys(move.fleet.regions).length;
   for (let steps = 0; steps < STEPS_MAX; steps++) {
-    const found = await Promise.all(regions.map(async (region) => read(region, move)));
-    if (steps === 0) refuseRegistered(found, move);
+    const found = steps === 0 ? first : await Promise.all(regions.map(async (region) => read(region, move)));
+    progress.isOpen = found.some(({ note }) => note !== null && isUnfinished(note));
     const plan = planMove(found.map(placeOf), { to: target.name, app: move.app, isWhole });
-    if (plan.kind === "done") return finish(found, target, move);
+    if (plan.kind === "done") return found;
     if (plan.kind !== "step") throw refusalOf(plan, move, isWhole, found);
     const step = plan.step.kind === "arrive" ? { ...plan.step, row: { ...plan.step.row, ...move.set } } : plan.step;
+    if (step.kind === "leave") await assertMayWrite(target);
+    progress.sent = step;
     const effect = (await perform(step, move, regions, found)) ? effectOf(step) : undefined;
+    [progress.isOpen, progress.sent] = [true, undefined];
     if (effect !== undefined) move.say(effect);
   }
   throw new AppError("version-mismatch", `${move.id} keeps changing, so it was not moved`, {
     hint: "Does another program move it? Then try again.",
   });
+}
+
+/** Even a cancel writes a note in the target's region. An agent checks the caller's right before it refuses an empty step. */
+async function assertMayWrite(target: Region): Promise<void> {
+  try {
+    await post(target, {});
+  } catch (thrown) {
+    if (!(thrown instanceof AppError) || isDenied(thrown) || !isRefusal(thrown)) throw thrown;
+  }
+}
+
+/** Cancels a move whose arrival was refused. Returns the error with what has become of the move. */
+async function afterFailure(error: AppError, move: MoveMachine, { isOpen, sent }: Progress): Promise<AppError> {
+  const { code, message, hint, details, cause } = error;
+  const mayBeTaken = sent !== undefined && !isRefusal(error);
+  // The mover's own refusals have their remedies.
+  if (details["asked_region"] === undefined || !(isOpen || mayBeTaken)) return error;
+  const adding = (text: string): AppError =>
+    new AppError(code, message, { cause, details, hint: `${hint ?? ""} ${text}`.trim() });
+  if (sent?.kind === "arrive" && sent.note.copied === undefined && !mayBeTaken) {
+    const { open, unread } = await settleMoves({ fleet: move.fleet, mayWrite: true, only: [move] });
+    if (open.length + unread.length === 0)
+      return adding(`The move is cancelled: ${move.id} stays in ${sent.note.region}.`);
+  }
+  const state = `The move of ${move.id} ${isOpen ? "is" : "may be"} open`;
+  return adding(`${state}: repeat the command to continue it, or end it with \`${named(move)} --settle\`.`);
+}
+
+/** The move that the target's region had begun, if the machine now stays there. Its cancel may have been interrupted too. */
+function cancelledBy(first: readonly Found[], { name }: Region): MovedMachine["cancelled"] {
+  const { row = null, note = null, worker = null } = first.find(({ region }) => region === name) ?? {};
+  if (row === null || note === null) return undefined;
+  const other = first.find(({ region }) => region === note.region)?.note;
+  const hasArrived = other?.state === "here" && other.region === name;
+  const isUndone = note.open === true && hasArrived && other.number < note.number;
+  const isLeaving = note.state === "leaving" && first.every((it) => (it.note?.number ?? 0) <= note.number);
+  return isLeaving || isUndone ? { to: note.region, worker } : undefined;
+}
+
+/** Agents of earlier releases drain nothing, and lack the route. */
+async function warningsOf({ name, client, drained }: Region, worker: string): Promise<string[]> {
+  const unlisted = "so no list has the machine";
+  const ofRegion =
+    drained === true ? [`region ${name} is drained, ${unlisted}. \`patina region resume ${name}\` ends that`] : [];
+  try {
+    const { out } = await client.request<{ out?: string | null }>(`/v1/workers/${encodeURIComponent(worker)}`);
+    if (typeof out !== "string") return ofRegion;
+    const remedy = `If it is drained or removed, \`patina workers resume ${worker}\` ends that`;
+    return [...ofRegion, `worker ${worker} gets no traffic (${out}), ${unlisted}. ${remedy}`];
+  } catch (thrown) {
+    if (!(thrown instanceof AppError)) throw thrown;
+    return ofRegion;
+  }
+}
+
+/** These columns say which machine it is, and whose. */
+function refuseFixedColumns(found: readonly Found[], { set }: MoveMachine): void {
+  for (const { app_column: app = APP_COLUMN, worker_column: worker = WORKER_COLUMN } of found) {
+    const fixed = ["id", app, worker].map((name) => name.toLowerCase());
+    const column = Object.keys(set).find((name) => fixed.includes(name.toLowerCase()));
+    if (column === undefined) continue;
+    throw new AppError("bad-request", `--set cannot change ${column}`, {
+      hint: "Nothing was changed. A machine keeps its id and its app when it moves, and --to names its worker.",
+    });
+  }
 }
 
 async function openRegions({ fleet, say }: MoveMachine): Promise<Region[]> {
@@ -80,16 +183,16 @@ async function openRegions({ fleet, say }: MoveMachine): Promise<Region[]> {
 }
 
 function targetOf(regions: readonly Region[], { to, region }: MoveMachine): Region {
-  const named = regions.filter(
+  const having = regions.filter(
     (it) => (region ?? it.name) === it.name && it.workers.some(({ worker }) => worker === to),
   );
-  if (named.length > 1) {
-    const names = named.map(({ name }) => name).join(" and ");
+  if (having.length > 1) {
+    const names = having.map(({ name }) => name).join(" and ");
     throw new AppError("bad-request", `${names} have a worker ${to}`, { hint: "Add --region." });
   }
-  const up = named[0] && atWorker(named[0], to);
+  const up = having[0] && atWorker(having[0], to);
   if (up !== undefined) return up;
-  if (named.length > 0) throw new AppError("agent-unreachable", `worker ${to} is down, so it cannot take a machine`);
+  if (having.length > 0) throw new AppError("agent-unreachable", `worker ${to} is down, so it cannot take a machine`);
   const known = regions.flatMap(({ workers }) => workers.map(({ worker }) => worker));
   throw new AppError("row-absent", `no region has a worker ${to}`, {
     hint: `The workers are ${known.slice(0, 20).join(", ")}${known.length > 20 ? ", …" : ""}.`,
@@ -108,7 +211,7 @@ function refuseRegistered(found: readonly Found[], { id, to }: MoveMachine): voi
 }
 
 /** The machine is in the right region. It may still belong to another worker there. */
-async function finish(found: readonly Found[], target: Region, move: MoveMachine): Promise<MovedMachine> {
+async function finish(found: readonly Found[], target: Region, move: MoveMachine): Promise<MovedMachine["row"]> {
   const { id, table, to, set } = move;
   const here = must(
     found.find((it) => it.region === target.name),
@@ -116,9 +219,8 @@ async function finish(found: readonly Found[], target: Region, move: MoveMachine
   );
   const isAsWanted =
     here.worker === to && Object.entries(set).every(([column, value]) => String(here.row?.[column]) === value);
-  if (!isAsWanted) await target.client.request("/v1/moves", { method: "POST", body: { kind: "take", id, table, set } });
-  const { row } = await read(target, move);
-  return { id, worker: to, region: target.name, row: row ?? {} };
+  if (!isAsWanted) await post(target, { kind: "take", id, table, set });
+  return (await read(target, move)).row ?? {};
 }
 
 function refusalOf(

@@ -1,11 +1,11 @@
 /** The regions as a mover reaches them: what each has of a machine, and the steps that it takes. */
 import { PatinaClient } from "@patina/api/client";
-import { asAppError, must } from "@patina/base";
+import { AppError, asAppError, ERRORS, must } from "@patina/base";
 import type { MachineAt, MachineRow, MoveNote, MoveStep } from "@patina/endpoints";
 import { systemNow } from "@patina/system";
 import { learnApi } from "./caller.js";
-import { findRegionAgent } from "./find-agent.js";
-import type { Fleet } from "./fleet-file.js";
+import { findAgent } from "./find-agent.js";
+import { agentsOf, type Fleet } from "./fleet-file.js";
 
 export interface MachineKey {
   readonly table: string;
@@ -22,6 +22,8 @@ export interface Region {
   readonly name: string;
   readonly client: PatinaClient;
   readonly workers: readonly WorkerDocument[];
+  /** Agents of earlier releases do not tell. */
+  readonly drained?: boolean | undefined;
 }
 
 /** What a region has of the machine. Agents of earlier releases lack the optional fields, and refuse newer ones in a step. */
@@ -39,18 +41,52 @@ export interface Found {
   readonly noted_at?: number;
   readonly now?: number;
   readonly worker_column?: string;
+  readonly app_column?: string;
 }
 
 /** Four steps, and some more for rivals and for earlier moves that were interrupted. */
 export const STEPS_MAX = 30;
 const PAUSE_MS = 100;
+/** The app's column at agents that do not name it. */
+export const APP_COLUMN = "app";
 /** The stored table, which queries may read at agents of every release that moves machines. */
 export const NOTES = "_patina_rows__patina_moves";
 
-export async function openRegion(fleet: Fleet, name: string): Promise<Region> {
-  const client = await findRegionAgent(fleet, name);
-  const { workers } = await client.request<{ workers: readonly WorkerDocument[] }>("/v1/workers");
-  return { name, client, workers };
+/** `failed`: the URLs of agents that are asked last. */
+export async function openRegion(fleet: Fleet, name: string, failed: ReadonlySet<string> = new Set()): Promise<Region> {
+  const rank = (api: string): number => Number(failed.has(new PatinaClient(api).url));
+  const agents = agentsOf(fleet, name).toSorted((a, b) => rank(a.api) - rank(b.api));
+  const client = await findAgent(agents, `region ${name}`);
+  const { workers, drained } = await ask({ name, client }, async () =>
+    client.request<Pick<Region, "workers" | "drained">>("/v1/workers"),
+  );
+  return { name, client, workers, drained };
+}
+
+/** Errors get the region and the agent as details. Each region has its own credentials, so their refusal names it. */
+export async function ask<T>(
+  { name, client }: Pick<Region, "name" | "client">,
+  work: (client: PatinaClient) => Promise<T>,
+): Promise<T> {
+  try {
+    return await work(client);
+  } catch (cause) {
+    if (!(cause instanceof AppError)) throw cause;
+    const { code, message, hint } = cause;
+    const details = { ...cause.details, asked_region: name, asked_agent: client.url };
+    if (!isDenied(cause)) throw new AppError(code, message, { cause: cause.cause, details, ...(hint && { hint }) });
+    const own = `PATINA_TOKEN_${name.toUpperCase().replaceAll("-", "_")} holds the token for ${name}.`;
+    throw new AppError(code, `region ${name}: ${message}`, { details, hint: `${hint ?? ""} ${own}`.trim() });
+  }
+}
+
+export function isDenied({ code }: AppError): boolean {
+  return code === "credential-missing" || code === "credential-refused" || code === "right-missing";
+}
+
+/** Whether the agent has certainly not done what it was asked, and would refuse it again. */
+export function isRefusal({ code }: AppError): boolean {
+  return ERRORS[code].http < 500 && code !== "sql-deadline" && code !== "too-many";
 }
 
 /** The region at the agent of this worker, which may be missing from the fleet file. Undefined if it is down. */
@@ -66,7 +102,11 @@ export async function atOwner(region: Region, key: MachineKey): Promise<Region> 
   return atWorker(region, (await read(region, key)).worker) ?? region;
 }
 
-export async function read({ client }: Region, { id, table }: MachineKey): Promise<Found> {
+export async function read(region: Region, key: MachineKey): Promise<Found> {
+  return ask(region, async (client) => readAt(client, key));
+}
+
+async function readAt(client: PatinaClient, { id, table }: MachineKey): Promise<Found> {
   const found = await client.request<Found>(`/v1/moves/${encodeURIComponent(id)}?table=${encodeURIComponent(table)}`);
   if (found.now !== undefined || found.note === null) return found;
   // Without its age, a note that has outlived its other half would look like a lost arrival.
@@ -77,7 +117,7 @@ export async function read({ client }: Region, { id, table }: MachineKey): Promi
 export function placeOf(found: Found): MachineAt {
   const { region, row, note, written_at: writtenMs, note_app: noteApp, noted_at: notedMs, now } = found;
   const clock = { nowMs: now ?? systemNow().wallMs, isEarlier: now === undefined };
-  const app = found.app ?? (typeof row?.["app"] === "string" ? row["app"] : undefined);
+  const app = found.app ?? (typeof row?.[APP_COLUMN] === "string" ? row[APP_COLUMN] : undefined);
   return { region, row: row ?? undefined, note: note ?? undefined, app, writtenMs, noteApp, notedMs, ...clock };
 }
 
@@ -89,7 +129,7 @@ export async function perform(
   all: readonly Found[],
 ): Promise<boolean> {
   const at = regions.findIndex(({ name }) => name === step.region);
-  const [{ client }, { seen, now }] = [must(regions[at], "the region of a step"), must(all[at], "its answer")];
+  const [place, { seen, now }] = [must(regions[at], "the region of a step"), must(all[at], "its answer")];
   const { kind, note, app, read: row } = step;
   const { number, state, region, row: copy } = note;
   const noted =
@@ -98,13 +138,17 @@ export async function perform(
       : { note, app, read: row && { app: row.app, written_at: row.writtenMs } };
   const body = { kind, id, table, seen, ...noted, ...(kind === "arrive" && { row: step.row }) };
   try {
-    await client.request("/v1/moves", { method: "POST", body });
+    await post(place, body);
     return true;
   } catch (thrown) {
     if (asAppError(thrown).code !== "version-mismatch") throw thrown;
     await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
     return false;
   }
+}
+
+export async function post(region: Region, body: object): Promise<void> {
+  await ask(region, async (client) => client.request("/v1/moves", { method: "POST", body }));
 }
 
 /** What a step did to the machine's rows, in words. */

@@ -4,20 +4,22 @@ import { type MoveStep, planSettling, type Settling, WORKER_COLUMN } from "@pati
 import { systemNow } from "@patina/system";
 import type { Fleet } from "./fleet-file.js";
 import { mapLimited } from "./map-limited.js";
+import { Reach } from "./move-reach.js";
 import {
   atOwner,
   atWorker,
   effectOf,
   type Found,
+  isDenied,
+  isRefusal,
   type MachineKey,
-  NOTES,
-  openRegion,
   perform,
   placeOf,
   read,
   type Region,
   STEPS_MAX,
 } from "./move-regions.js";
+import { hasTable, type NoteRead, notesIn, unendedIn } from "./move-screening.js";
 
 export interface OpenMove extends MachineKey {
   readonly problem: string;
@@ -31,7 +33,7 @@ export interface SettledMove extends MachineKey {
 export interface MovesFound {
   readonly settled: readonly SettledMove[];
   readonly open: readonly OpenMove[];
-  /** Regions whose half of any move is unknown. */
+  /** Regions whose half of some moves is unknown. */
   readonly unread: readonly { readonly region: string; readonly reason: string }[];
 }
 
@@ -40,8 +42,16 @@ export interface SettleMoves {
   readonly mayWrite: boolean;
   /** Default: every machine that some region has a note of. */
   readonly only?: readonly MachineKey[] | undefined;
+  /** Default: every table. */
+  readonly table?: string | undefined;
   /** A machine that has lost its row, and whose worker is down, counts as ended. */
   readonly abandons?: boolean | undefined;
+}
+
+interface Run extends SettleMoves {
+  readonly reach: Reach;
+  /** The reason, by region. */
+  readonly unread: Map<string, string>;
 }
 
 type Doubt = Pick<OpenMove, "problem" | "remedy">;
@@ -49,32 +59,81 @@ type Doubt = Pick<OpenMove, "problem" | "remedy">;
 const LOOK_EVERY_MS = 500;
 const SETTLE = "Run `patina move --settle`.";
 
-/** Regions that fail are named in the result, since a restore must work without them. */
+/** Regions that fail are named in the result, since a restore must work without them. Throws `table-unknown`. */
 export async function settleMoves(settle: SettleMoves): Promise<MovesFound> {
-  const { fleet, only } = settle;
-  const unread: { region: string; reason: string }[] = [];
-  const opening = Object.keys(fleet.regions).map(async (name) => {
+  const run: Run = { ...settle, reach: new Reach(settle.fleet), unread: new Map() };
+  const notes = await readNotes(run);
+  const keys = settle.only ?? (await unended(run, notes));
+  const names = [...notes.keys()];
+  const [settled, open]: [SettledMove[], OpenMove[]] = [[], []];
+  await mapLimited(keys, async ({ table, id }) => {
+    const steps: MoveStep[] = [];
     try {
-      const region = await openRegion(fleet, name);
-      return [{ region, keys: only ?? (await notedIn(region)) }];
+      const doubt = await run.reach.inRegions(names, async (regions) => settleOne({ table, id }, regions, run, steps));
+      if (doubt !== undefined) open.push({ table, id, ...doubt });
+      else if (steps.length > 0) settled.push({ table, id, effects: steps.flatMap((step) => effectOf(step) ?? []) });
+    } catch (thrown) {
+      if (!noteUnread(run, thrown)) open.push({ table, id, ...doubtOfError(thrown) });
+    }
+  });
+  const byId = (a: MachineKey, b: MachineKey): number => (a.id < b.id ? -1 : 1);
+  const unread = [...run.unread].map(([region, reason]) => ({ region, reason }));
+  return { settled: settled.sort(byId), open: open.sort(byId), unread };
+}
+
+/** By region, for those that answer. */
+async function readNotes({ fleet, only, table, reach, unread }: Run): Promise<Map<string, readonly NoteRead[]>> {
+  const reading = Object.keys(fleet.regions).map(async (name) => {
+    try {
+      return await reach.inRegions([name], async (regions) => {
+        const region = must(regions[0], "a region");
+        const isKnown = table === undefined || (await hasTable(region, table));
+        return [{ name, isKnown, notes: only === undefined ? await notesIn(region) : [] }];
+      });
     } catch (thrown) {
       if (!(thrown instanceof AppError)) throw thrown;
-      unread.push({ region: name, reason: messageOf(thrown) });
+      unread.set(name, messageOf(thrown));
       return [];
     }
   });
-  const opened = (await Promise.all(opening)).flat();
-  const regions = opened.map(({ region }) => region);
-  const keys = new Map(opened.flatMap((it) => it.keys.map((key) => [JSON.stringify([key.table, key.id]), key])));
-  const [settled, open]: [SettledMove[], OpenMove[]] = [[], []];
-  await mapLimited([...keys.values()], async ({ table, id }) => {
-    const steps: MoveStep[] = [];
-    const doubt = await settleOne({ table, id }, regions, settle, steps).catch(doubtOfError);
-    if (doubt !== undefined) open.push({ table, id, ...doubt });
-    else if (steps.length > 0) settled.push({ table, id, effects: steps.flatMap((step) => effectOf(step) ?? []) });
-  });
-  const byId = (a: MachineKey, b: MachineKey): number => (a.id < b.id ? -1 : 1);
-  return { settled: settled.sort(byId), open: open.sort(byId), unread };
+  const all = (await Promise.all(reading)).flat();
+  if (table !== undefined && unread.size === 0 && !all.some(({ isKnown }) => isKnown))
+    throw new AppError("table-unknown", `no region has a table ${table}`, {
+      hint: "Correct --table, or leave it out to settle the moves of all tables.",
+    });
+  return new Map(all.map(({ name, notes }) => [name, notes.filter((it) => it.table === (table ?? it.table))]));
+}
+
+/** The machines that have to be read one by one. A region that stops answering is taken out of `notes`. */
+async function unended(run: Run, notes: Map<string, readonly NoteRead[]>): Promise<MachineKey[]> {
+  const keys: MachineKey[] = [];
+  const all = [...notes.values()].flat();
+  for (const table of new Set(all.map((it) => it.table))) {
+    const ids = [...new Set(all.filter((it) => it.table === table).map(({ id }) => id))];
+    const isWhole = notes.size === Object.keys(run.fleet.regions).length;
+    try {
+      const left = await run.reach.inRegions([...notes.keys()], async (regions) =>
+        unendedIn(regions, notes, { table, ids }, isWhole),
+      );
+      keys.push(...left.map((id) => ({ table, id })));
+    } catch (thrown) {
+      if (noteUnread(run, thrown)) {
+        for (const name of run.unread.keys()) notes.delete(name);
+        return unended(run, notes);
+      }
+      for (const id of ids) keys.push({ table, id });
+    }
+  }
+  return keys;
+}
+
+/** False if a region has answered, with a refusal. */
+function noteUnread({ unread }: Run, thrown: unknown): boolean {
+  if (!(thrown instanceof AppError)) throw thrown;
+  const { asked_region: region } = thrown.details;
+  if (typeof region !== "string" || isRefusal(thrown)) return false;
+  unread.set(region, thrown.message);
+  return true;
 }
 
 /** Without those that end by themselves within this time, such as a move that is under way. */
@@ -83,22 +142,18 @@ export async function lastingOpenMoves(fleet: Fleet, withinMs: number): Promise<
   let found = await settleMoves({ fleet, mayWrite: false });
   while (found.open.length > 0 && systemNow().monotonicMs < untilMs) {
     await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
-    found = await settleMoves({ fleet, mayWrite: false, only: found.open });
+    const again = await settleMoves({ fleet, mayWrite: false, only: found.open });
+    // A region that answers now has still not told of its other moves.
+    const unread = new Map([...found.unread, ...again.unread].map((it) => [it.region, it]));
+    found = { ...again, unread: [...unread.values()] };
   }
   return found;
-}
-
-/** Agents of the first release have no notes, and the notes of a dropped table mean nothing. */
-async function notedIn({ client }: Region): Promise<MachineKey[]> {
-  if ((await client.query(["SELECT 1 FROM sqlite_schema WHERE name = ?", [NOTES]])).rows.length === 0) return [];
-  const { rows } = await client.query(`SELECT tbl, id FROM ${NOTES} WHERE tbl IN (SELECT name FROM sqlite_schema)`);
-  return rows.map(([table, id]) => ({ table: String(table), id: String(id) }));
 }
 
 async function settleOne(
   key: MachineKey,
   given: readonly Region[],
-  { fleet, mayWrite, abandons }: SettleMoves,
+  { fleet, mayWrite, abandons, reach }: Run,
   taken: MoveStep[],
 ): Promise<Doubt | undefined> {
   const isWhole = given.length === Object.keys(fleet.regions).length;
@@ -107,7 +162,7 @@ async function settleOne(
     const found = await Promise.all(regions.map(async (region) => read(region, key)));
     const plan = planSettling(found.map(placeOf), isWhole);
     if (plan?.kind !== "step") return plan && doubtOf(plan, key);
-    const owner = await ownerFor(plan.step, key, regions, found);
+    const owner = await ownerFor(plan.step, key, regions, found, reach);
     if (owner === undefined && abandons !== true) return lostDoubt(plan.step, key);
     if (!mayWrite) return { problem: problemOf(plan.step), remedy: SETTLE };
     const at = regions.findIndex(({ name }) => name === plan.step.region);
@@ -127,10 +182,14 @@ async function ownerFor(
   key: MachineKey,
   regions: readonly Region[],
   found: readonly Found[],
+  { failed }: Reach,
 ): Promise<Region | undefined> {
   const at = regions.findIndex(({ name }) => name === step.region);
   const region = must(regions[at], "the region of a step");
-  if (step.kind !== "arrive") return atOwner(region, key);
+  if (step.kind !== "arrive") {
+    const owner = await atOwner(region, key);
+    return failed.has(owner.client.url) ? region : owner;
+  }
   const worker = step.row[found[at]?.worker_column ?? WORKER_COLUMN];
   return typeof worker === "string" && worker !== "" ? atWorker(region, worker) : region;
 }
@@ -141,7 +200,7 @@ function problemOf({ kind, region, note }: MoveStep): string {
   return `${region} has not noted the end of its move`;
 }
 
-function named({ id, table }: MachineKey): string {
+export function named({ id, table }: MachineKey): string {
   return `patina move ${id}${table === "machines" ? "" : ` --table ${table}`}`;
 }
 
@@ -176,5 +235,5 @@ function doubtOf(plan: Exclude<Settling, { kind: "step" }>, key: MachineKey): Do
 
 function doubtOfError(thrown: unknown): Doubt {
   if (!(thrown instanceof AppError)) throw thrown;
-  return { problem: messageOf(thrown), remedy: SETTLE };
+  return { problem: thrown.message, remedy: isDenied(thrown) ? `${thrown.hint ?? ""} ${SETTLE}` : SETTLE };
 }

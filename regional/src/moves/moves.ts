@@ -88,6 +88,7 @@ function stateOf({ store }: Daemon, table: string, id: string): object {
     noted_at: notedMs,
     now: nowMs,
     worker_column: column,
+    app_column: store.apps.column(table),
   };
 }
 
@@ -116,6 +117,7 @@ function appOf({ apps }: Store, table: string, values: Readonly<Record<string, u
 function writesOf({ store }: Daemon, wanted: Step): RowWrite[] {
   const { table, id } = wanted;
   const at = machineAt(store, table, id);
+  assertSameId(wanted);
   const current = store.readObject(table, { id });
   const column = store.apps.worker(table, WORKER_COLUMN);
   const own = column === undefined ? {} : { [column]: store.owners.self.worker };
@@ -142,6 +144,16 @@ function noteWrites({ moves }: Store, { table, id, note, seen }: NotedStep, app:
   const condition: RowCondition = seen === null ? { kind: "absent" } : { kind: "at", tags: [seen] };
   const old = moves.all().filter((move) => isExpired(move, atMs) && !(move.id === id && move.table === table));
   return [{ ...kept, condition }, ...old.slice(0, FORGOTTEN_MAX).map((move) => moves.forgetting(move))];
+}
+
+/** A row of another id would be a second machine. */
+function assertSameId(wanted: Step): void {
+  if (wanted.kind !== "arrive" && wanted.kind !== "take") return;
+  const { id } = toValues(wanted.kind === "arrive" ? wanted.row : { id: wanted.id, ...wanted.set });
+  if (String(id) === wanted.id) return;
+  throw new AppError("bad-request", `a move cannot change the id of ${wanted.id}`, {
+    hint: "Leave id out of --set. For another id, create a new row and delete this one.",
+  });
 }
 
 function assertAsRead(store: Store, { kind, table, id, note, read }: NotedStep, at: MachineAt): void {

@@ -14,8 +14,10 @@ interface MoveFlags extends CommonOptions {
   readonly abandon?: boolean;
   readonly region?: string;
   readonly set: readonly string[];
-  readonly table: string;
+  readonly table?: string;
 }
+
+const TABLE = "machines";
 
 export function addMove(program: Command): void {
   const command = program
@@ -25,7 +27,7 @@ export function addMove(program: Command): void {
     .option("--to <worker>", "the worker that receives it")
     .option("--region <region>", "the worker's region, if several have a worker of that name")
     .option("--set <column=value...>", "columns that change with the move, such as address=10.0.0.8:80", [])
-    .option("--table <table>", "the table of the machine", "machines")
+    .option("--table <table>", `the table of the machine (default: ${TABLE}; for all open moves, every table)`)
     .option("--app <app>", "the machine's app, if several have a machine of that id")
     .addOption(
       new Option("--settle", "end the open moves of all machines, or of this one").conflicts([
@@ -43,7 +45,7 @@ export function addMove(program: Command): void {
 
 async function move(id: string | undefined, options: MoveFlags): Promise<void> {
   if (options.settle === true) return settle(id, options);
-  const { to, region, app, table, output } = options;
+  const { to, region, app, table = TABLE, output } = options;
   if (id === undefined || to === undefined) {
     const hint = "Write `patina move MACHINE --to WORKER`, or `patina move --settle`.";
     throw new AppError("bad-request", `a move needs ${id === undefined ? "a machine" : "--to"}`, { hint });
@@ -51,13 +53,21 @@ async function move(id: string | undefined, options: MoveFlags): Promise<void> {
   const set = Object.fromEntries(options.set.map(assignmentIn));
   const fleet = await fleetOf(options);
   const moved = await moveMachine({ fleet, id, table, to, region, app, set, say: (text) => note(pc.dim(text)) });
-  print(output, moved, () => `${id} runs on ${moved.worker} in ${moved.region}. Stop it on its old worker.\n`);
+  for (const warning of moved.warnings) note(`${pc.yellow("warning")} ${warning}`);
+  print(output, moved, () => movedText(moved));
+}
+
+function movedText({ id, worker, region, cancelled }: Awaited<ReturnType<typeof moveMachine>>): string {
+  const runs = `${id} runs on ${worker} in ${region}`;
+  if (cancelled === undefined) return `${runs}. Stop it on its old worker.\n`;
+  const before = cancelled.worker === null || cancelled.worker === worker ? "" : ` Stop it on ${cancelled.worker}.`;
+  return `the move to ${cancelled.to} is cancelled: ${runs}.${before} If you have started it in ${cancelled.to}, stop it there.\n`;
 }
 
 async function settle(id: string | undefined, options: MoveFlags): Promise<void> {
   const { table, abandon: abandons, output } = options;
-  const only = id === undefined ? undefined : [{ table, id }];
-  const moves = await settleMoves({ fleet: await fleetOf(options), mayWrite: true, only, abandons });
+  const only = id === undefined ? undefined : [{ table: table ?? TABLE, id }];
+  const moves = await settleMoves({ fleet: await fleetOf(options), mayWrite: true, only, table, abandons });
   print(output, moves, () => movesText(moves) || "no move is open\n");
   if (moves.unread.length > 0) process.exitCode = EXIT.unreachable;
   else if (moves.open.length > 0) process.exitCode = EXIT.findings;

@@ -145,7 +145,11 @@ describe("moves", { timeout: 180_000 }, () => {
   test("a rollback settles the moves since its checkpoint, and a replay brings no machine back", async () => {
     const [out, ended, old] = [await start("out", "iad"), await start("ended", "iad"), await start("old", "iad")];
     const [inward, brief] = [await start("in", "fra", "db"), await start("brief", "syd")];
+    const first = await start("reused", "iad");
     const checkpoint = await checkpointOf(fleet);
+    await fleet.machines.stop([await move(first, "syd")]);
+    await expect(moveRow("reused", "iad-1")).rejects.toMatchObject({ code: "row-absent" });
+    const reused = await start("reused", "iad");
     const [left, later] = [await move(out, "fra"), await start("later", "iad")];
     await Promise.all([move(inward, "iad"), releasedMove(old, "syd")]);
     await fleet.machines.stop([await move(ended, "syd"), await move(brief, "iad")]);
@@ -155,13 +159,19 @@ describe("moves", { timeout: 180_000 }, () => {
       moves: { settled: { id: string }[] };
     };
     expect(moves).toMatchObject({ open: [], unread: [] });
-    expect(moves.settled.map(({ id }) => id)).toEqual(["brief", "ended", "in", "old", "out"]);
+    expect(moves.settled.map(({ id }) => id)).toEqual(["brief", "ended", "in", "old", "out", "reused"]);
     // The worker writes a lost row again, and the machine moves away before the replay.
     await fleet.machines.register([later]);
     await move(later, "fra");
     await fleet.machines.stop([left]);
     const replay = ["salvage", "replay", "--region", "iad", "--rollback", String(generation), "-o", "json"];
-    expect(outcomesOf(await fleet.patina(...replay))).toEqual({ status: 0, delete: 1, newer: 1 });
+    expect(outcomesOf(await fleet.patina(...replay))).toEqual({ status: 0, delete: 1, newer: 2 });
+    // The rollback has also taken back that an id was freed. The refusal names the remedy.
+    await expect(create("reused", "iad")).rejects.toMatchObject({
+      hint: expect.stringContaining("patina move reused --to WORKER"),
+    });
+    await expect(moveRow("reused", "iad-1")).rejects.toMatchObject({ code: "row-absent" });
+    await fleet.machines.register([reused]);
     await expectRight();
     expect(await lastingOpenMoves(agentsIn(fleet), 0)).toMatchObject({ open: [] });
   });

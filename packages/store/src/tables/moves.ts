@@ -78,7 +78,7 @@ export class MoveNotes {
     const { state, region } = move.note;
     const has = state === "gone" ? "has moved" : "is moving";
     throw new AppError("not-owner", `${table} (${move.id}) ${has} to region ${region}`, {
-      hint: "Stop the machine here. `patina move` to a worker of this region brings it back, or frees its id if it has ended.",
+      hint: `Stop the machine here, or run \`patina move ${move.id} --to WORKER\` with a worker of this region. That brings it back, or frees its id for a new machine if it has ended. A rollback of this region can make that necessary again.`,
       details: { table, key: move.id, region },
     });
   }

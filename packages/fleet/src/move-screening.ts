@@ -1,0 +1,83 @@
+/** Reads all notes of a region at once, and the rows of their ids, to tell the few moves that may need work from the finished ones. */
+import type { PatinaClient } from "@patina/api/client";
+import { hlcToMs } from "@patina/base";
+import { type MachineAt, type MoveNote, planSettling } from "@patina/endpoints";
+import { ask, type Found, type MachineKey, NOTES, placeOf, read, type Region } from "./move-regions.js";
+
+export interface NoteRead extends MachineKey {
+  readonly noted: Pick<Found, "note" | "note_app" | "noted_at">;
+}
+
+const IDS_PER_QUERY = 1000;
+
+export async function hasTable(region: Region, table: string): Promise<boolean> {
+  const sql = "SELECT 1 FROM sqlite_schema WHERE name = ?";
+  return (await ask(region, async (client) => client.query([sql, [table]]))).rows.length > 0;
+}
+
+/** Agents of the first release have no notes, and the notes of a dropped table mean nothing. */
+export async function notesIn(region: Region): Promise<NoteRead[]> {
+  if (!(await hasTable(region, NOTES))) return [];
+  const sql = `SELECT tbl, id, app, at, note FROM ${NOTES} WHERE tbl IN (SELECT name FROM sqlite_schema)`;
+  const { rows } = await ask(region, async (client) => client.query(sql));
+  return rows.map(([table, id, app, at, note]) => ({
+    table: String(table),
+    id: String(id),
+    noted: { note: JSON.parse(String(note)) as MoveNote, note_app: String(app), noted_at: Number(at) },
+  }));
+}
+
+/** The ids whose moves have not certainly ended. `notes` are by region. */
+export async function unendedIn(
+  regions: readonly Region[],
+  notes: ReadonlyMap<string, readonly NoteRead[]>,
+  { table, ids }: { readonly table: string; readonly ids: readonly string[] },
+  isWhole: boolean,
+): Promise<string[]> {
+  const places = await Promise.all(regions.map(async (it) => placesIn(it, table, ids, notes.get(it.name) ?? [])));
+  const placesOf = (i: number): MachineAt[] => places.flatMap((all) => all[i] ?? []);
+  return ids.filter((_, i) => planSettling(placesOf(i), isWhole) !== undefined);
+}
+
+/** What `read` would find for each id, in their order. */
+async function placesIn(
+  region: Region,
+  table: string,
+  ids: readonly string[],
+  notes: readonly NoteRead[],
+): Promise<MachineAt[]> {
+  // Any answer tells the region's clock and the table's app column.
+  const { region: name, now, app_column: column } = await read(region, { table, id: ids[0] ?? "" });
+  const rows = await ask(region, async (client) => rowsIn(client, table, ids));
+  const noted = new Map(notes.filter((it) => it.table === table).map((it) => [it.id, it.noted]));
+  return ids.map((id) => {
+    const { row = null, writtenMs = 0 } = rows.get(id) ?? {};
+    const app = row?.[column ?? ""];
+    const written = row !== null && now !== undefined && { written_at: writtenMs };
+    const named = row !== null && column !== undefined && { app: isName(app) ? String(app) : "" };
+    const found = { region: name, row, worker: null, note: null, seen: null, ...(now !== undefined && { now }) };
+    return placeOf({ ...found, ...written, ...named, ...noted.get(id) });
+  });
+}
+
+function isName(value: unknown): value is string | number | bigint {
+  return typeof value === "string" || typeof value === "number" || typeof value === "bigint";
+}
+
+type RowsRead = Map<string, { readonly row: Found["row"]; readonly writtenMs: number }>;
+
+async function rowsIn(client: PatinaClient, table: string, ids: readonly string[]): Promise<RowsRead> {
+  const found: RowsRead = new Map();
+  const stored = `"_patina_rows_${table.replaceAll('"', '""')}"`;
+  for (let from = 0; from < ids.length; from += IDS_PER_QUERY) {
+    const page = ids.slice(from, from + IDS_PER_QUERY);
+    const where = `id IN (${page.map(() => "?").join()})`;
+    const sql = `SELECT CAST(id AS TEXT), CAST(_patina_hlc AS TEXT), * FROM ${stored} WHERE ${where}`;
+    const { columns, rows } = await client.query([sql, page]);
+    for (const values of rows) {
+      const row = Object.fromEntries(columns.map((column, i) => [column, values[i]]).slice(2)) as Found["row"];
+      found.set(String(values[0]), { row, writtenMs: hlcToMs(BigInt(String(values[1]))) });
+    }
+  }
+  return found;
+}

@@ -148,7 +148,7 @@ async function warningsOf({ name, client, drained }: Region, worker: string): Pr
     drained === true ? [`region ${name} is drained, ${unlisted}. \`patina region resume ${name}\` ends that`] : [];
   try {
     const { out } = await client.request<{ out?: string | null }>(`/v1/workers/${encodeURIComponent(worker)}`);
-    if (typeof out !== "string") return ofRegion;
+    if (typeof out !== "string" || out === "region-drained") return ofRegion;
     const remedy = `If it is drained or removed, \`patina workers resume ${worker}\` ends that`;
     return [...ofRegion, `worker ${worker} gets no traffic (${out}), ${unlisted}. ${remedy}`];
   } catch (thrown) {

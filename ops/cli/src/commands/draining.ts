@@ -23,7 +23,8 @@ interface Progress {
 
 /** The agent waits at most this long for one request. */
 const ROUND_MS = 20_000;
-const ANSWER_WITHIN_MS = 15_000;
+/** An agent that has restarted and finds no peer holds writes back for 15 s. */
+const ANSWER_WITHIN_MS = 30_000;
 /** Longer than the DNS's records and the guides' proxies keep an endpoint. */
 const GRACE_MS = 10_000;
 const TIMEOUT_MS = 60_000;
@@ -50,13 +51,13 @@ export function withWait(command: Command): Command {
 export async function orderingAgent(fleet: Fleet, region: string, worker?: string): Promise<PatinaClient> {
   const agents = agentsOf(fleet, region).toSorted((a, b) => Number(a.name === worker) - Number(b.name === worker));
   for (const { api } of agents) {
-    const client = new PatinaClient(api);
+    const client = new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS });
     const state = await client
       .request<{ cut_off: boolean }>("/v1/region", { timeoutMs: PROBE_TIMEOUT_MS })
       .catch(() => undefined); // If no agent is right, the request below meets the error again.
     if (state?.cut_off === false) return client;
   }
-  return findRegionAgent(fleet, region);
+  return new PatinaClient((await findRegionAgent(fleet, region)).url, { timeoutMs: ANSWER_WITHIN_MS });
 }
 
 async function askSilent({ silent }: Progress): Promise<{ listing: string[]; unasked: string[] }> {

@@ -8,6 +8,7 @@ import {
   idsOf,
   put,
   remove,
+  skipUntilEvicted,
   untilEnlisted,
   untilForgotten,
   untilOthersDeparted,
@@ -98,9 +99,8 @@ test("both sides of a cut evict each other and forget deletions, and become one 
     await remove(host, [`${host.name}-0`]);
   }
   for (const side of [[a, b], others]) await untilOthersDeparted(side);
-  await fleet.skip({ hours: 25 });
+  await skipUntilEvicted(fleet, 25, [a, b], others);
   await untilForgotten(fleet.hosts());
-  for (const side of [[a, b], others]) await untilEnlisted(side);
 
   await fleet.heal();
   await expectRows(

@@ -7,7 +7,7 @@ import {
   idsOf,
   put,
   remove,
-  untilEnlisted,
+  skipUntilEvicted,
   untilForgotten,
   untilOthersDeparted,
   WITHIN_MS,
@@ -32,8 +32,7 @@ test("a region of five replaces 50 hosts, loses no row, forgets deletions, and n
     await Promise.all([churn(nth(2), `during-${n}`), fleet.replace(nth(0), n % 3 === 0 ? "stop" : "kill")]);
     if (n % A_DAY !== 0 && n !== REPLACED) continue;
     await untilOthersDeparted(fleet.hosts("iad"));
-    await fleet.skip({ hours: 50 });
-    await untilEnlisted(fleet.hosts("iad"));
+    await skipUntilEvicted(fleet, 50, fleet.hosts("iad"));
     await untilForgotten(fleet.hosts("iad"));
     await expectRows(fleet, rows);
   }

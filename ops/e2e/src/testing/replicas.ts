@@ -6,8 +6,10 @@ import { expect } from "vitest";
 
 export const WITHIN_MS = 90_000;
 
-/** After an eviction, the repair of a lost writer may take 30 s, and each of two rounds of stability 40 s. */
-const FORGOTTEN_WITHIN_MS = 150_000;
+/** Every agent has had several rounds of anti-entropy in this time. */
+const ROUNDS_MS = 20_000;
+/** As `evictSettleMs`. */
+const SETTLE_SECONDS = 600;
 
 export const idsOf = (prefix: string, count: number): string[] =>
   Array.from({ length: count }, (_, i) => `${prefix}-${i}`);
@@ -53,7 +55,7 @@ export async function untilOthersDeparted(hosts: readonly Host[]): Promise<void>
 
 export async function untilForgotten(hosts: readonly Host[]): Promise<void> {
   const isDone = (host: Host): boolean => count(host, "_patina_tombstones WHERE tbl NOT GLOB '_patina_*'") === 0;
-  await until("the deletions are forgotten", () => hosts.every(isDone), FORGOTTEN_WITHIN_MS);
+  await until("the deletions are forgotten", () => hosts.every(isDone), WITHIN_MS);
 }
 
 export async function untilEnlisted(hosts: readonly Host[]): Promise<void> {
@@ -62,4 +64,21 @@ export async function untilEnlisted(hosts: readonly Host[]): Promise<void> {
     () => hosts.every((host) => enlistedAt(host) === hosts.length),
     WITHIN_MS,
   );
+}
+
+/**
+ * Skips days, and waits until each side has evicted all others. Only the first member evicts, and not within ten minutes of its first round.
+ * A host that has just joined may have that round after the skip, so it gets those minutes, too.
+ */
+export async function skipUntilEvicted(fleet: Fleet, hours: number, ...sides: (readonly Host[])[]): Promise<void> {
+  await fleet.skip({ hours });
+  let skippedMs = performance.now();
+  const isDone = async (): Promise<boolean> => {
+    if (sides.every((side) => side.every((host) => enlistedAt(host) === side.length))) return true;
+    if (performance.now() - skippedMs < ROUNDS_MS) return false;
+    await fleet.skip({ seconds: SETTLE_SECONDS });
+    skippedMs = performance.now();
+    return false;
+  };
+  await until("the absent hosts are evicted", isDone, WITHIN_MS);
 }

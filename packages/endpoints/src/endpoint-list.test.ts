@@ -2,13 +2,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { isIpv6, parseAddress } from "./address.js";
-import {
-  defaultEndpointRules,
-  type Endpoint,
-  endpointsToUse,
-  listEndpoints,
-  type MachineRow,
-} from "./endpoint-list.js";
+import { defaultEndpointRules, type Endpoint, endpointsToUse, listMachines, type MachineRow } from "./endpoint-list.js";
 
 const machine = (id: string, worker: string, more: MachineRow = {}): MachineRow => {
   return { id, worker, state: "started", address: "10.0.0.1:80", ...more };
@@ -23,7 +17,7 @@ describe("endpoints", () => {
       machine("c", "w-1", { address: "" }),
       { id: 7n, address: "db.internal" },
     ];
-    expect(listEndpoints([{ region: "iad", instances }], defaultEndpointRules)).toEqual([
+    expect(endpointsToUse([{ region: "iad", instances }], defaultEndpointRules)).toEqual([
       { id: "a", region: "iad", host: "10.0.0.1", port: 80, worker: "w-1", health: "passing" },
       { id: "7", region: "iad", host: "db.internal", health: "passing" },
     ]);
@@ -33,7 +27,7 @@ describe("endpoints", () => {
     const instances = [machine("a", "w-1"), machine("b", "w-2")];
     const [one, all] = [{ "w-1": "dead" } as const, { "w-1": "dead", "w-2": "left" } as const];
     const regions = [{ region: "iad", instances, hosts: { worker: one } }];
-    expect(idsOf(listEndpoints(regions, defaultEndpointRules))).toEqual(["a critical", "b passing"]);
+    expect(idsOf(listMachines(regions, defaultEndpointRules))).toEqual(["a critical", "b passing"]);
     expect(idsOf(endpointsToUse(regions, defaultEndpointRules))).toEqual(["b passing"]);
     const none = [{ region: "iad", instances, hosts: { worker: all } }];
     expect(idsOf(endpointsToUse(none, defaultEndpointRules))).toEqual(["a critical", "b critical"]);
@@ -41,7 +35,7 @@ describe("endpoints", () => {
 
   test("name the worker by the column that the region says", () => {
     const instances = [{ id: "a", host: "w-1", address: "10.0.0.1" }];
-    const [endpoint] = listEndpoints(
+    const [endpoint] = listMachines(
       [{ region: "iad", instances, hosts: { host: { "w-1": "left" } } }],
       defaultEndpointRules,
     );

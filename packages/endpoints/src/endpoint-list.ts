@@ -54,11 +54,6 @@ export function endpointsToUse(regions: readonly RegionMachines[], rules: Endpoi
   return toUse(judgeAll(regions, rules).filter((it) => it.isStarted)).map(({ endpoint }) => endpoint);
 }
 
-/** Every started endpoint with its health. A machine that moves between regions is listed once. */
-export function listEndpoints(regions: readonly RegionMachines[], rules: EndpointRules): readonly Endpoint[] {
-  return judgeAll(regions, rules).flatMap((it) => (it.isStarted ? it.endpoint : []));
-}
-
 export interface ListedMachine extends Endpoint {
   readonly row: MachineRow;
   /** The row has the values that the rules ask for. */

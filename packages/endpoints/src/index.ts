@@ -7,7 +7,6 @@ export {
   type EndpointRules,
   endpointsToUse,
   type ListedMachine,
-  listEndpoints,
   listMachines,
   type MachineRow,
   type RegionMachines,

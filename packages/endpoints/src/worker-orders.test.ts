@@ -39,3 +39,8 @@ test("a removed node speaks for its name until a new host takes it", () => {
     [],
   ]);
 });
+
+test("the former name of a renamed worker is never overdue", () => {
+  const down = new Map([["w", { state: "dead", bar: "renamed", isRecorded: true } as const]]);
+  expect(overdueWorkers(down, 600_000, () => ({ awayMs: 600_000, missedMs: 600_000, ordered: undefined }))).toEqual([]);
+});

@@ -55,12 +55,13 @@ const MISSED_MIN_MS = 30_000;
 
 /**
  * The workers that have stayed away for too long. The region must have recorded the absence: both sides of an even split would otherwise
- * delete each other's rows. An operator's drain keeps a worker, because a repair may take days.
+ * delete each other's rows. An operator's drain keeps a worker, because a repair may take days. A renamed worker has not gone away, and its
+ * machines may run.
  */
 export function overdueWorkers(down: WorkersDown, afterMs: number, awayOf: (worker: string) => AwayWorker): string[] {
-  return [...down].flatMap(([worker, { isRecorded }]) => {
+  return [...down].flatMap(([worker, { isRecorded, bar }]) => {
     const { awayMs, missedMs, ordered } = awayOf(worker);
-    const isOverdue = isRecorded && awayMs >= afterMs && missedMs >= MISSED_MIN_MS;
+    const isOverdue = isRecorded && bar !== "renamed" && awayMs >= afterMs && missedMs >= MISSED_MIN_MS;
     return isOverdue && ordered !== "removed" && ordered !== "drained" ? [worker] : [];
   });
 }

@@ -1,5 +1,6 @@
 /** Time, randomness, addresses, text files and durable writes: the only package that reads a clock or draws real randomness. */
 export { type Address, addressIn, isLoopback, listenError, parseAddress } from "./address.js";
+export { bootId } from "./boot-id.js";
 export { machineNs, monotonicMs, systemNow } from "./clock.js";
 export { moveDurably, type Owner, syncAhead, writeDurably } from "./durable-write.js";
 export { newBytes, newCounter, newDbId, newKey, newNodeId, newSeed } from "./entropy.js";

@@ -4,6 +4,7 @@ import { PatinaClient } from "@patina/api";
 import { asAppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { type Endpoint, WHOLE_REGION } from "@patina/endpoints";
+import { mapLimited } from "@patina/fleet";
 import { monotonicMs } from "@patina/system";
 
 export interface DrainProgress {
@@ -29,7 +30,6 @@ const TIMEOUT_MS = 3000;
 const LOOK_EVERY_MS = 100;
 /** Routers are asked for so many apps. One link carries the changes of all apps, so the others arrive with them. */
 const APPS_MAX = 200;
-const AT_ONCE_MAX = 32;
 
 interface Question {
   readonly api: string;
@@ -49,13 +49,8 @@ export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
     });
   };
   for (;;) {
-    const still: Question[] = [];
-    for (let at = 0; at < open.length; at += AT_ONCE_MAX) {
-      const some = open.slice(at, at + AT_ONCE_MAX);
-      const answers = await Promise.all(some.map(isOpen));
-      still.push(...some.filter((_, i) => answers[i]));
-    }
-    open = still;
+    const answers = await mapLimited(open, isOpen);
+    open = open.filter((_, at) => answers[at]);
     if (open.length === 0 || monotonicMs() > deadlineMs || wait.signal.aborted) break;
     await delay(LOOK_EVERY_MS);
   }

@@ -21,7 +21,7 @@ export function watchWorkers(daemon: Daemon, workers: Workers, vouching: Vouchin
   const { store, nodeId } = daemon;
   const { worker: self } = store.owners.self;
   const startedMs = systemNow().wallMs;
-  const resume = `patina workers resume ${quoted(self)}`;
+  const resume = `patina workers resume ${shellWord(self)}`;
   const region = store.cluster.name;
   const [renamed, abandoned] = [new WithMachines(daemon, vouching), new WithMachines(daemon, vouching)];
   daemon.watchFault("silent-registrar", () => silentRegistrars(daemon));
@@ -42,7 +42,7 @@ export function watchWorkers(daemon: Daemon, workers: Workers, vouching: Vouchin
     const [name] = renamed.among(former.filter((worker) => workers.down.has(worker)));
     return name === undefined
       ? undefined
-      : `machines still have this worker's former name, and get no traffic. Register them again, then: patina workers remove ${quoted(name)}`;
+      : `machines still have this worker's former name, and get no traffic. Register them again, then: patina workers remove ${shellWord(name)}`;
   });
   daemon.watchFault("abandoned-rows", () => {
     if (!lifeCycle.isInCharge) return undefined;
@@ -59,15 +59,15 @@ export function watchWorkers(daemon: Daemon, workers: Workers, vouching: Vouchin
       : `this worker drained itself for a shutdown, and still runs without traffic: ${resume}`;
   });
   daemon.watchFault("drained", () => {
-    const own = vouching.orderFor(self) === "drained" ? [`this worker is drained, until: ${resume}`] : [];
+    const own = vouching.orderFor(self) === "drained" ? [`this worker is drained. To end that: ${resume}`] : [];
     const isTold = vouching.isRegionDrained && lifeCycle.isInCharge;
-    const whole = isTold ? [`this region is drained, until: patina region resume ${region}`] : [];
+    const whole = isTold ? [`this region is drained. To end that: patina region resume ${region}`] : [];
     return [...whole, ...own].join("; ") || undefined;
   });
 }
 
-/** As a shell takes it. */
-function quoted(name: string): string {
+/** Quotes a name, so that a command with it can be pasted. */
+function shellWord(name: string): string {
   return /^[\w.:-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`;
 }
 

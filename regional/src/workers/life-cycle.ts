@@ -104,7 +104,11 @@ export class LifeCycle {
     void this.remove(worker)
       .then(
         (done) => log.info({ worker, ...done }, "removed a worker that has stayed away"),
-        (err: unknown) => log.warn({ err, worker }, "cannot remove a worker that has stayed away"),
+        (err: unknown) => {
+          // It counts as just missed, so the next attempt waits, and the other workers get their turn.
+          this.#missedSince.delete(worker);
+          log.warn({ err, worker }, "cannot remove a worker that has stayed away");
+        },
       )
       .finally(() => (this.#isRemoving = false));
   }

@@ -1,14 +1,12 @@
 /** Holds the leases of this worker's registrars, and tells the region when one lapses, returns or reports something new. */
-import { readFileSync } from "node:fs";
 import type { RowWrite } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { RegistrarLeases, type RegistrarReport } from "@patina/endpoints";
-
-const BOOT_ID_FILE = "/proc/sys/kernel/random/boot_id";
+import { bootId } from "@patina/system";
 
 export class OwnRegistrars {
   readonly #daemon: Daemon;
-  readonly #leases = new RegistrarLeases(bootId());
+  readonly #leases = new RegistrarLeases(bootId() ?? "");
   #writing: Promise<void> = Promise.resolve();
 
   constructor(daemon: Daemon) {
@@ -51,13 +49,5 @@ export class OwnRegistrars {
     });
     this.#writing = written.catch(() => undefined); // The caller gets the error.
     await written;
-  }
-}
-
-function bootId(): string {
-  try {
-    return readFileSync(BOOT_ID_FILE, "utf8").trim();
-  } catch {
-    return ""; // Only Linux has it. Elsewhere a lease from before a reboot runs out like any other.
   }
 }

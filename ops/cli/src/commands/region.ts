@@ -148,7 +148,7 @@ async function run(
   const isOld = result.lostSeconds * 1000 > MOVE_NOTES_FOR_MS && Object.keys(fleet.regions).length > 1;
   if (isOld && cluster !== GLOBAL_CLUSTER)
     note(
-      "Regions remember moves for a week. A machine that moved between the checkpoint and then may have no row, or two.",
+      "Regions remember moves for a week. The checkpoint is older, so a machine that moved after it may have no row, or two.",
     );
   if (isRunningRegion) await noteGhosts(fleet, cluster);
   return { result, moves, took: seconds(systemNow().monotonicMs - began) };

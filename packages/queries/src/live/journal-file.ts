@@ -2,13 +2,12 @@
  * The file of the live queries' journal. It is written without syncs, which loses nothing when only the process dies. A journal that may
  * lack its last changes would give their numbers to other changes, so it is dropped: after a crash of the machine, and if it is a copy.
  */
-import { closeSync, existsSync, fsyncSync, openSync, readFileSync, rmSync, statSync } from "node:fs";
+import { closeSync, fsyncSync, openSync, rmSync, statSync } from "node:fs";
 import { messageOf } from "@patina/base";
-import { newDbId } from "@patina/system";
+import { bootId, newDbId } from "@patina/system";
 import { Database } from "@patina/sqlite";
 
 const FORMAT = 1;
-const BOOT_ID = "/proc/sys/kernel/random/boot_id";
 /** Stands in place of the boot id once everything is on disk. */
 const SYNCED = "synced";
 const CACHE_KIB = 2048;
@@ -24,7 +23,7 @@ export class JournalFile {
   }
 
   open(): Database {
-    const boot = existsSync(BOOT_ID) ? readFileSync(BOOT_ID, "utf8") : newDbId();
+    const boot = bootId() ?? newDbId();
     try {
       if (!this.#isComplete(boot)) {
         this.#remove();

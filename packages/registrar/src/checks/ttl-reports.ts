@@ -1,14 +1,12 @@
 /** Keeps the last report of each TTL check, with its deadline, over a restart. A reboot voids them: the services have ended too. */
-import { existsSync, readFileSync } from "node:fs";
 import { messageOf } from "@patina/base";
-import { systemNow } from "@patina/system";
+import { bootId, systemNow } from "@patina/system";
 import { StateFile, type StatePlace } from "../state-file.js";
 import { EXPIRED } from "./running-check.js";
 import type { Result } from "./tally.js";
 
 /** A report that only moves its deadline is written this much later, together with others. */
 const SAVE_AFTER_MS = 1000;
-const BOOT_ID = "/proc/sys/kernel/random/boot_id";
 const REBOOTED: Result = { status: "critical", output: "no report since the machine has started" };
 
 interface Report extends Result {
@@ -17,7 +15,7 @@ interface Report extends Result {
 
 export class TtlReports {
   readonly #file: StateFile<{ boot: string; reports: [string, Report][] }>;
-  readonly #boot = existsSync(BOOT_ID) ? readFileSync(BOOT_ID, "utf8").trim() : "";
+  readonly #boot = bootId() ?? "";
   readonly #reports: Map<string, Report>;
   readonly #say: (text: string) => void;
   #saving: NodeJS.Timeout | undefined;

@@ -4,6 +4,7 @@ import { sized } from "@patina/base/testing";
 import { DEFAULT_APP, Fleet, FLAWLESS, Observer, until } from "@patina/testkit";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { untilConsistent } from "../testing/fleets.js";
 import { idsAt, listedAt } from "../testing/lookups.js";
 import { untilOthersDeparted } from "../testing/replicas.js";
 
@@ -72,7 +73,12 @@ test(
 );
 
 test("a frozen agent holds up no interface, and no query across regions", { timeout: 120_000 }, async () => {
+  // This row is no endpoint, and keeps the app in the index. A frozen agent may be the region's publisher, and a new entry would wait
+  // until it is declared dead.
+  const kept = "INSERT INTO machines (id, app, state) VALUES ('kept', ?, 'started')";
+  await fleet.client("iad-1").transact([[kept, [DEFAULT_APP]]]);
   await fleet.machines.stop(fleet.machines.running().filter(({ worker }) => worker.cluster === "iad"));
+  await untilConsistent(fleet);
   // The router follows one of the three, and moves on to another each time.
   for (const frozen of fleet.hosts("iad")) {
     const writer = must(

@@ -57,7 +57,8 @@ export class GlobalTier {
     });
     const reloads = (this.#reloads = new Reloads(rib));
     const authorities = config.borders.authorities;
-    const borders = await Borders.open({ authorities, isInsecure: config.gossip.insecure, log });
+    const isRevoked = (id: string): boolean => daemon.access.revocations.has(id);
+    const borders = await Borders.open({ authorities, isInsecure: config.gossip.insecure, isRevoked, log });
     this.#closing.add(() => borders.close());
     watchLeftOut(daemon, { rib, borders, files });
     const { keep, address_column: addressColumn, only } = config.endpoints;

@@ -2,7 +2,7 @@
 import { Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
 import { globalConfigSchema } from "./config.js";
 import { GlobalTier } from "./global-tier.js";
-import { globalOperations } from "./operations.js";
+import { globalGuests, globalOperations } from "./operations.js";
 import { DERIVED_TABLES, SCHEMA_FILES } from "./tier.js";
 
 await runProgram({
@@ -12,7 +12,8 @@ await runProgram({
     const { authorities = loaded.borders.authorities } = loaded.api;
     const config = { ...loaded, api: { ...loaded.api, authorities } }; // Regions that may publish may also call.
     const schemaSql = readSchema(SCHEMA_FILES);
-    const tier = { role: "global", schemaSql, derivedTables: DERIVED_TABLES, operations: globalOperations } as const;
+    const routes = { operations: globalOperations, guests: globalGuests };
+    const tier = { role: "global", schemaSql, derivedTables: DERIVED_TABLES, ...routes } as const;
     const daemon = await Daemon.start({ config, tier, version: releaseVersion(), onFatal });
     return GlobalTier.start(daemon, config);
   },

@@ -7,7 +7,7 @@ const NDJSON = "application/x-ndjson";
 
 export const globalOperations: Operations = {
   "GET /v1/apps": {
-    right: "read",
+    right: "discover",
     summary: "Lists the indexed apps and their regions, in pages.",
     query: {
       limit: "Apps of a page.",
@@ -16,7 +16,7 @@ export const globalOperations: Operations = {
     },
   },
   "GET /v1/apps/:app/placement": {
-    right: "read",
+    right: "discover",
     summary: "Resolves where an app runs now.",
     query: {
       near: "A region, or latitude,longitude: the nearest goes first.",
@@ -30,13 +30,13 @@ export const globalOperations: Operations = {
   },
   "GET /v1/apps/:app/endpoints": endpointsOperation,
   "GET /v1/apps/:app/watch": {
-    right: "read",
+    right: "discover",
     summary: "Streams where an app runs, with every change.",
     query: { from: "The last event that was seen." },
     gives: NDJSON,
   },
   "GET /v1/explain/:app": { right: "read", summary: "Shows what each tier knows about an app, and why." },
-  "GET /v1/regions": { right: "read", summary: "Lists every region with the age of its data." },
+  "GET /v1/regions": { right: "discover", summary: "Lists every region with the age of its data." },
   "DELETE /v1/regions/:region": { right: "operate", summary: "Removes a retired region and its apps from the index." },
   "GET /v1/map/quarantine": { right: "read", summary: "Lists quarantined rows, which placements ignore, and why." },
   "POST /v1/map/quarantine/retry": { right: "operate", summary: "Retries the quarantined rows." },
@@ -69,6 +69,11 @@ export const globalOperations: Operations = {
     summary: "Takes a region's signed placement rows.",
     takes: "application/json",
   },
+  "POST /v1/revoked-hosts": {
+    right: "member",
+    summary: "Takes the hosts that a region has revoked, and names those of the global tier.",
+    takes: "application/json",
+  },
   "POST /v1/regions/:region": {
     right: "member",
     isSigned: true,
@@ -76,3 +81,17 @@ export const globalOperations: Operations = {
     takes: "application/json",
   },
 };
+
+/** The routes that the regions' agents may call: they resolve apps and publish, and run no SQL. */
+export const globalGuests = [
+  "GET /v1/link",
+  "GET /v1/apps/:app/placement",
+  "GET /v1/apps/:app/endpoints",
+  "GET /v1/regions",
+  "GET /v1/members",
+  "GET /v1/index",
+  "GET /v1/placements",
+  "POST /v1/placements",
+  "POST /v1/regions/:region",
+  "POST /v1/revoked-hosts",
+];

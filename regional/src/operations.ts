@@ -8,9 +8,9 @@ const WAIT = {
 };
 
 export const regionalOperations: Operations = {
-  "GET /v1/apps": { right: "read", summary: "Lists the apps of this region." },
+  "GET /v1/apps": { right: "discover", summary: "Lists the apps of this region." },
   "GET /v1/apps/:app/placement": {
-    right: "read",
+    right: "discover",
     summary: "Resolves where an app runs: in this region, or through a router.",
     query: {
       wait: "ORIGIN:VERSION of a write.",
@@ -22,7 +22,7 @@ export const regionalOperations: Operations = {
   },
   "GET /v1/apps/:app/endpoints": endpointsOperation,
   "GET /v1/apps/:app/watch": {
-    right: "read",
+    right: "discover",
     summary: "Streams an app's machines, with every change.",
     query: {
       everywhere: "true: in all regions, in the format of a router.",
@@ -31,7 +31,7 @@ export const regionalOperations: Operations = {
     gives: "application/x-ndjson",
   },
   "GET /v1/apps/:app/instances": {
-    right: "read",
+    right: "discover",
     summary: "Lists an app's machines in this region.",
     query: {
       limit: "Machines given.",
@@ -42,7 +42,7 @@ export const regionalOperations: Operations = {
     answers: PLACE,
   },
   "GET /v1/catalog": {
-    right: "read",
+    right: "discover",
     summary: "Streams the machines of all apps, with every change.",
     gives: "application/x-ndjson",
   },
@@ -106,3 +106,21 @@ export const regionalOperations: Operations = {
     takes: "application/json",
   },
 };
+
+/** The routes that routers may call. A router passes the answers on to its own callers. */
+export const regionalGuests = [
+  "GET /v1/link",
+  "GET /v1/apps/:app/instances",
+  "GET /v1/apps/:app/watch",
+  "GET /v1/apps/:app/history/machines",
+  "GET /v1/catalog",
+  "GET /v1/explain/:app",
+  "POST /v1/queries",
+  "GET /v1/border",
+  "POST /v1/border/routers",
+  "POST /v1/border/doubts",
+  "GET /v1/overview",
+  "GET /v1/restore-points",
+  "GET /v1/restore-points/:id",
+  "GET /v1/checkpoints/:id/beyond",
+];

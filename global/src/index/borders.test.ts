@@ -25,7 +25,7 @@ async function open(): Promise<Opened> {
     warn: () => undefined,
     info: () => undefined,
   } as unknown as Logger;
-  const borders = await Borders.open({ authorities: dir, isInsecure: false, log });
+  const borders = await Borders.open({ authorities: dir, isInsecure: false, isRevoked: () => false, log });
   borders.close();
   expect(borders.regions.every((region) => borders.mayPublish(region)) && !borders.mayPublish("syd")).toBe(true);
   return { regions: borders.regions, errors, fault: borders.fault };

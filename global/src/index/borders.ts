@@ -2,7 +2,7 @@
 import type { X509Certificate } from "node:crypto";
 import { AppError, messageOf } from "@patina/base";
 import { systemNow } from "@patina/system";
-import { type Authorities, type ReadAuthorities, readAuthorities, verifyRequest } from "@patina/security";
+import { type Authorities, hostId, type ReadAuthorities, readAuthorities, verifyRequest } from "@patina/security";
 import type { Logger } from "@patina/telemetry";
 import type { Context } from "hono";
 
@@ -16,6 +16,7 @@ export interface BordersOptions {
   readonly authorities: string | undefined;
   /** Members use plaintext here, so borders need no certificates either. */
   readonly isInsecure: boolean;
+  readonly isRevoked: (id: string) => boolean;
   readonly log: Logger;
 }
 
@@ -72,13 +73,22 @@ export class Borders {
   async holderOf(c: Context): Promise<Holder | undefined> {
     if (this.#isOpen) return undefined;
     const { pathname, search } = new URL(c.req.url);
-    const request = { method: c.req.method, path: pathname + search, body: new Uint8Array(await c.req.arrayBuffer()) };
+    const request = { method: c.req.method, path: pathname + search };
+    await this.#verify(c, { ...request, body: undefined }); // A stranger's body stays unread, in every mode of the API.
+    return this.#verify(c, { ...request, body: new Uint8Array(await c.req.arrayBuffer()) });
+  }
+
+  async #verify(c: Context, request: Parameters<typeof verifyRequest>[1]): Promise<Holder> {
     const find = (region: string): readonly X509Certificate[] => this.#authorities.get(region) ?? [];
     const verified = await verifyRequest(c.req.header("authorization"), request, find, systemNow().wallMs);
-    if (!("refused" in verified)) return { region: verified.region, sentMs: verified.atMs };
-    throw new AppError("credential-refused", `request refused: ${verified.refused}`, {
-      hint: "Copy the region's ca.crt to borders.authorities of the global agents, as <region>.crt.",
-    });
+    if ("refused" in verified) {
+      throw new AppError("credential-refused", `request refused: ${verified.refused}`, {
+        hint: "Copy the region's ca.crt to borders.authorities of the global agents, as <region>.crt.",
+      });
+    }
+    const { region, node, atMs } = verified;
+    if (!this.#options.isRevoked(hostId(region, node))) return { region, sentMs: atMs };
+    throw new AppError("credential-refused", "request refused: its host was revoked");
   }
 
   close(): void {

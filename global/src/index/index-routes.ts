@@ -10,7 +10,7 @@
 import { setImmediate } from "node:timers/promises";
 import { jsonBody } from "@patina/api";
 import { APP_CHARS_MAX, AppError, appNameProblem, asAppError, type RowWrite, usableApi } from "@patina/base";
-import type { Daemon } from "@patina/daemon";
+import { type Daemon, revokedDigest } from "@patina/daemon";
 import {
   Admission,
   heartbeatWrite,
@@ -26,6 +26,7 @@ import type { RouterMetrics } from "@patina/telemetry";
 import type { Context, Hono } from "hono";
 import { z } from "zod";
 import type { Borders } from "./borders.js";
+import { addRevokedHostsRoute } from "./revoked-hosts-route.js";
 import { StoreRows } from "./store-rows.js";
 import { INDEX } from "../tier.js";
 
@@ -79,6 +80,7 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
       throw thrown;
     }
   };
+  addRevokedHostsRoute(app, daemon);
   app.get("/v1/index", (c) => c.json({ rows_written: rowsWritten }));
 
   app.post("/v1/placements", (c) =>
@@ -116,7 +118,8 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
       const apis = rest.apis.flatMap((api) => (typeof api === "string" ? (usableApi(api) ?? []) : []));
       const told = { ...rest, apis, highWater: BigInt(highWater), location: location ?? undefined };
       const write = heartbeatWrite(region, told, sentMs, systemNow().wallMs);
-      return c.json({ written: await writeRows(daemon, [write]) });
+      const revoked = revokedDigest(daemon.access.revocations, region);
+      return c.json({ written: await writeRows(daemon, [write]), revoked });
     }),
   );
 

@@ -43,6 +43,7 @@ const COMMANDS: ReadonlyMap<string, () => Promise<Add>> = new Map([
   ["status", async () => (await import("./commands/status.js")).addStatus],
   ["support", async () => (await import("./commands/support.js")).addSupport],
   ["token", async () => (await import("./commands/token.js")).addToken],
+  ["revoke", async () => (await import("./commands/revoke.js")).addRevoke],
   ["callers", async () => (await import("./commands/token.js")).addCallers],
   ["tour", async () => (await import("./commands/tour.js")).addTour],
 ]);

@@ -7,6 +7,8 @@ export interface Identity {
   authorize(url: string): Promise<string | undefined>;
   /** Authorities, as PEM, that HTTPS servers may have besides the public ones. */
   authorities(): string;
+  /** The cluster whose credential `authorize` chooses for this URL. A server with a certificate of another cluster is refused. */
+  clusterOf?(url: string): string | undefined;
 }
 
 let current: Identity | undefined;

@@ -4,10 +4,12 @@ import type { History, HistoryChange, HistoryEnd } from "@patina/endpoints";
 import type { OnError } from "./bodies/bulk-load.js";
 import { stringifyExactly } from "./bodies/exact-json.js";
 import type { RejectedLine } from "./bodies/rejected-lines.js";
+import { type Fetch, patientFetch, socketFetch } from "./client-fetch.js";
 import { currentIdentity } from "./client-identity.js";
 import { deadlineSignal } from "./deadline.js";
 import { errorOf } from "./problem.js";
 
+export { authorizedFetch, trustingFetch } from "./client-fetch.js";
 export { type Identity, useIdentity } from "./client-identity.js";
 
 export interface ClientOptions {
@@ -179,8 +181,8 @@ export class PatinaClient {
     try {
       const isShort = timeoutMs > 0 && timeoutMs < BUILT_IN_PATIENCE_MS;
       const authorities = this.url.startsWith("https:") ? currentIdentity()?.authorities() : undefined;
-      if (socketPath !== undefined) this.#socketFetch ??= loadPatientFetch(undefined, socketPath);
-      const fetchIt = await (this.#socketFetch ?? (isShort && !authorities ? fetch : patientFetch(authorities)));
+      if (socketPath !== undefined) this.#socketFetch ??= socketFetch(socketPath);
+      const fetchIt = await (this.#socketFetch ?? (isShort && !authorities ? fetch : patientFetch(this.url)));
       return await fetchIt((socketPath === undefined ? this.url : "http://localhost") + path, {
         method,
         headers: {
@@ -194,51 +196,6 @@ export class PatinaClient {
       throw this.#unreachable(`does not answer: ${reasonOf(cause)}`, cause);
     }
   }
-}
-
-type Fetch = typeof fetch;
-let loaded: { readonly authorities: string | undefined; readonly fetch: Promise<Fetch> } | undefined;
-
-/** Like `fetch`, but it trusts this process's authorities, and waits through any silence. */
-export async function trustingFetch(url: string, init: RequestInit): Promise<Response> {
-  return (await patientFetch(currentIdentity()?.authorities()))(url, init);
-}
-
-/** Also sends this process's credential. */
-export async function authorizedFetch(url: string, init: RequestInit): Promise<Response> {
-  const authorization = await currentIdentity()?.authorize(new URL(url).origin);
-  const headers = {
-    ...Object.fromEntries(new Headers(init.headers)),
-    ...(authorization === undefined ? {} : { authorization }),
-  };
-  return trustingFetch(url, { ...init, headers });
-}
-
-/** Its connections stay open for the next requests, until the authorities change. */
-async function patientFetch(authorities: string | undefined): Promise<Fetch> {
-  if (loaded === undefined || (authorities !== undefined && loaded.authorities !== authorities)) {
-    loaded = { authorities, fetch: loadPatientFetch(authorities) };
-  }
-  return loaded.fetch;
-}
-
-/**
- * Allows long silences, as during a test restore or a quiet watch; the request's own deadline still applies. It is loaded on
- * demand, because loading takes longer than most commands.
- */
-async function loadPatientFetch(authorities: string | undefined, socketPath?: string): Promise<Fetch> {
-  const [{ Agent, fetch: fetchBy }, tls] = await Promise.all([import("undici"), import("node:tls")]);
-  // With `ca` instead, each connection would parse all public authorities again, which blocks the thread for 40 ms.
-  const connect =
-    authorities === undefined
-      ? {}
-      : { secureContext: tls.createSecureContext({ ca: [...tls.rootCertificates, authorities] }) };
-  const dispatcher = new Agent({
-    headersTimeout: 0,
-    bodyTimeout: 0,
-    connect: { ...connect, socketPath: socketPath ?? null },
-  });
-  return (async (url: string, init: object) => fetchBy(url, { ...init, dispatcher })) as unknown as Fetch;
 }
 
 /** Undefined for invalid JSON. */

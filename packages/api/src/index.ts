@@ -1,10 +1,32 @@
 /** The HTTP API: routes, error responses, server and client. */
-export { ACCESS_MODES, type ApiRequest, Guard, type GuardOptions, type Operated } from "./access/guard.js";
-export { hashOf, type StoredToken } from "./access/identify.js";
+export {
+  ACCESS_MODES,
+  type ApiRequest,
+  type Asked,
+  Guard,
+  type GuardOptions,
+  type Operated,
+  rightMissing,
+} from "./access/guard.js";
+export { hashOf, idInToken, newTokenText } from "./access/identify.js";
+export type { Held, Lease } from "./access/lease.js";
+export { assertOwnApp, leaseOf } from "./access/middleware.js";
+export { checkToken, type StoredToken, type TokenOrigin, type TokenRules } from "./access/token-check.js";
 export { apiRequestOf, quickRequestOf } from "./access/node-request.js";
 export { foreignProblem, isSafeName, nameIn } from "./access/origin.js";
-export { isLevel, type Level, LEVELS, type Right, RIGHTS, type RouteRight } from "./rights.js";
-export type { AccessPort, TokensPort } from "./routes/access-routes.js";
+export {
+  type Caller,
+  isLevel,
+  type Level,
+  LEVELS,
+  mayCall,
+  type Need,
+  type Right,
+  RIGHTS,
+  type RouteRight,
+  scopeText,
+} from "./rights.js";
+export type { AccessPort, Revocation, TokensPort } from "./routes/access-routes.js";
 export { agentRoutes, type AgentRoutes, type ApiLimits, defaultApiLimits } from "./routes/agent-routes.js";
 export type { Operation, Operations } from "./openapi/document.js";
 export { socketOptions } from "./socket-options.js";

@@ -60,6 +60,7 @@ export interface FleetPort {
 export interface ObjectState {
   readonly values: Readonly<Record<string, SqlValue>>;
   readonly tag: string | undefined;
+  readonly app?: string | undefined;
 }
 
 export interface SchemaVersion {

@@ -47,7 +47,8 @@ export interface RowWrite {
 /** One transaction. It succeeds or fails as a whole, and creates at most one version. */
 export type Write =
   | { readonly kind: "statements"; readonly statements: readonly Statement[] }
-  | { readonly kind: "rows"; readonly rows: readonly RowWrite[] }
+  /** With `apps`, each changed row has to match one of these patterns, before and after the change. */
+  | { readonly kind: "rows"; readonly rows: readonly RowWrite[]; readonly apps?: readonly string[] | undefined }
   /** Rows that change their owner. Each must exist. */
   | { readonly kind: "handoffs"; readonly handoffs: readonly Handoff[] };
 

@@ -163,6 +163,12 @@ export class AgentDriver {
     this.#streams?.replaceCredentials(credentials);
   }
 
+  /** Ends the streams of these revoked members, and refuses their streams and datagrams from now on. */
+  shutOut(nodes: readonly string[]): void {
+    this.#membership?.shutOut(nodes);
+    this.#streams?.shutOut(nodes);
+  }
+
   onEvent(listener: AgentListener): void {
     this.#listeners.add(listener);
   }

@@ -43,6 +43,8 @@ export interface Tier {
   readonly derivedTables?: readonly string[];
   /** OpenAPI descriptions of the tier's own routes. */
   readonly operations?: Operations;
+  /** The routes that members of other clusters may call. */
+  readonly guests?: readonly string[];
 }
 
 export interface DaemonOptions {
@@ -72,6 +74,7 @@ export interface DaemonParts {
   readonly fleet: FleetPort;
   readonly derivedTables: readonly string[];
   readonly operations: Operations;
+  readonly guests: ReadonlySet<string>;
   readonly lag: Lag;
   readonly setupFaults: SetupFaults;
   readonly closing: Closing;
@@ -111,7 +114,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   const service = startCheckpoints({ ...options, objects, isDamaged, watch, store, driver, dataDir, log });
   closing.add(() => service?.close());
   if (service !== undefined) metrics.watchCheckpoints(() => service.status.look());
-  const access = await Access.open({ config, driver, security: watch, metrics, log });
+  const access = await Access.open({ config, node: dataDir.identity.nodeId, driver, security: watch, metrics, log });
   closing.add(() => access.close());
   const setupFaults = watchSetup(config, driver, service, log);
   setupFaults.watch("open-api", () => access.fault);
@@ -140,6 +143,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
     fleet: { role: tier.role, globalApis: tier.globalApis ?? (() => []), checkpoints: config.checkpoint?.store },
     derivedTables: tier.derivedTables ?? [],
     operations: tier.operations ?? {},
+    guests: new Set(tier.guests),
     lag,
     setupFaults,
     closing,

@@ -38,7 +38,7 @@ export class Daemon {
   readonly #dataDir: DataDir;
   readonly #parts: DaemonParts;
   readonly #closing: Closing;
-  #assertMayWrite = (): void => undefined;
+  #assertTierAllows = (): void => undefined;
 
   private constructor(parts: DaemonParts) {
     this.#parts = parts;
@@ -111,7 +111,7 @@ export class Daemon {
 
   /** `assert` throws while the tier allows this agent no write. */
   guardWrites(assert: () => void): void {
-    this.#assertMayWrite = assert;
+    this.#assertTierAllows = assert;
   }
 
   /** For reads that would hold up the main thread; see `ReaderPool.query`. */
@@ -145,7 +145,7 @@ export class Daemon {
     features: readonly Feature<Context>[],
     handlers?: ExtraHandlers,
   ): Promise<void> {
-    const { config, liveQueries, checkpoints, generations, integrity, access } = this.#parts;
+    const { config, liveQueries, checkpoints, generations, integrity, access, guests } = this.#parts;
     access.identifyRequests();
     let tierOperations = this.#parts.operations;
     for (const feature of features) {
@@ -171,10 +171,12 @@ export class Daemon {
       onAnswered,
       tierRoutes: context.routes,
       tierOperations,
+      guests,
       access,
       guard,
     });
-    const protocol: Listener["protocol"] = ({ anonymous }) => httpProtocol(app, { ...handlers, guard, anonymous });
+    const protocol: Listener["protocol"] = ({ anonymous }) =>
+      httpProtocol(app, { ...handlers, guard, anonymous, guests });
     const { address, local } = config.api;
     await this.listen({ name: "the API", address, protocol });
     if (local === undefined) return;
@@ -189,6 +191,13 @@ export class Daemon {
   /** Stops serving requests, leaves the cluster, and closes everything, then throws the first error. */
   async stop(): Promise<void> {
     await this.#closing.closeAll();
+  }
+
+  /** The writes of a revoked host would reach no other agent. */
+  #assertMayWrite(): void {
+    const { revoked } = this.access;
+    if (revoked !== undefined) throw revoked;
+    this.#assertTierAllows();
   }
 
   #watchSalvage(): SalvageFiles {
@@ -233,7 +242,7 @@ export class Daemon {
         return store.members.roster().map((nodeId) => ({ nodeId, worker: workers.get(nodeId) ?? null }));
       },
       eviction: (node) => store.members.eviction(node),
-      readiness: () => readinessOf(driver, store, lag, setupFaults),
+      readiness: () => readinessOf(driver, store, lag, setupFaults, this.access.revoked),
       metrics: () => metrics.text(),
     };
   }

@@ -17,3 +17,4 @@ export { readSchema, releaseVersion, runProgram } from "./program.js";
 export { type Feature, sectionsOf } from "./feature.js";
 export type { ListenerAccess, ListenerAuth } from "./listeners/listener-auth.js";
 export { withoutDroppedIndexes } from "./schema/dropped-indexes.js";
+export { REVOKED_HOSTS_PATH, revokedDigest, revokedHosts } from "./access/revoked-hosts.js";

@@ -9,7 +9,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Identity, useIdentity } from "@patina/api/client";
 import { AppError, messageOf } from "@patina/base";
-import { signIdentity } from "@patina/security";
+import { type KeyPair, signIdentity } from "@patina/security";
 import { decodePem, systemNow } from "@patina/system";
 import type { Fleet } from "./fleet-file.js";
 
@@ -37,16 +37,31 @@ function callerIn(env: Environment): Identity | undefined {
   let texts: string | undefined;
   return {
     authorities: () => (texts ??= authoritiesIn(dir) + (ca === undefined ? "" : textOf(ca, "PATINA_CA"))),
+    clusterOf: (url) => clusters.get(url),
     authorize: async (url) => {
       const cluster = clusters.get(url) ?? "";
-      const token = env[`PATINA_TOKEN_${cluster.toUpperCase().replaceAll("-", "_")}`] ?? env["PATINA_TOKEN"];
-      if (token !== undefined && token !== "") return `Bearer ${token}`;
-      const [certificate, key] = [`${cluster}.crt`, `${cluster}.key`].map((name) => join(dir ?? "", name));
-      if (dir === undefined || certificate === undefined || !existsSync(certificate)) return undefined;
-      const pair = { certificate: textOf(certificate, "PATINA_IDENTITY"), key: textOf(key ?? "", "PATINA_IDENTITY") };
-      return signIdentity(pair, new URL(url).hostname, systemNow().wallMs);
+      const token = tokenFor(cluster, env);
+      if (token !== undefined) return `Bearer ${token}`;
+      const pair = pairIn(dir, cluster);
+      return pair && signIdentity(pair, new URL(url).hostname, systemNow().wallMs);
     },
   };
+}
+
+/** The certificate with which a command calls this cluster; undefined if it uses a token, or nothing. */
+export function certificateFor({ identity }: Fleet, cluster: string, env: Environment): KeyPair | undefined {
+  return tokenFor(cluster, env) === undefined ? pairIn(identity ?? env["PATINA_IDENTITY"], cluster) : undefined;
+}
+
+function tokenFor(cluster: string, env: Environment): string | undefined {
+  const token = env[`PATINA_TOKEN_${cluster.toUpperCase().replaceAll("-", "_")}`] ?? env["PATINA_TOKEN"];
+  return token === "" ? undefined : token;
+}
+
+function pairIn(dir: string | undefined, cluster: string): KeyPair | undefined {
+  if (dir === undefined || !existsSync(join(dir, `${cluster}.crt`))) return undefined;
+  const read = (suffix: string): string => textOf(join(dir, cluster + suffix), "PATINA_IDENTITY");
+  return { certificate: read(".crt"), key: read(".key") };
 }
 
 const CA_SUFFIX = ".ca.crt";

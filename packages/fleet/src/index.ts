@@ -1,5 +1,5 @@
 /** A running fleet as its operator reaches it: its agents, the caller's credentials, comparisons of copies, and moves. */
-export { learnApi, useCaller } from "./caller.js";
+export { certificateFor, learnApi, useCaller } from "./caller.js";
 export {
   type AgentDigest,
   checkIndex,

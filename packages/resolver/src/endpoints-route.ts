@@ -20,7 +20,7 @@ import { PLACEMENT_STATUS } from "./resolve-options.js";
 import { settled } from "./settled.js";
 
 export const endpointsOperation: Operation = {
-  right: "read",
+  right: "discover",
   summary: "Lists where to connect to an app, in all regions, from memory.",
   query: {
     near: "A region, or latitude,longitude: the nearest goes first. At a worker, its own region by default.",

@@ -47,6 +47,8 @@ export {
 } from "./keyring/keyring.js";
 export { formatKeyring, parseKeyring } from "./keyring/keyring-text.js";
 export { type Authorities, type ReadAuthorities, readAuthorities } from "./requests/authorities.js";
+export { certificateId, CREDENTIAL_ID, hostId, hostOf, tokenId } from "./requests/credential-ids.js";
+export { type Grant, type Granted, grantedBy, signGrant } from "./requests/grant.js";
 export {
   type AuthoritiesOf,
   type Certified,
@@ -55,5 +57,5 @@ export {
   signIdentity,
   verifyIdentity,
 } from "./requests/identity.js";
-export { type SignedRequest, signRequest, type Verified, verifyRequest } from "./requests/signed-request.js";
+export { leafOf, type SignedRequest, signRequest, type Verified, verifyRequest } from "./requests/signed-request.js";
 export { SigningClock } from "./requests/signing-clock.js";

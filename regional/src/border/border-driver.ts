@@ -8,6 +8,7 @@ import { systemNow } from "@patina/system";
 import type { Routers } from "../routers/routers.js";
 import type { PlacementClass } from "../machines/detail.js";
 import { GlobalClient } from "./global-client.js";
+import { RevokedHosts } from "./revoked-hosts.js";
 import { Replaced } from "./replacement-backoff.js";
 import { StoreView } from "./store-view.js";
 import { BORDER, PLACEMENT_VIEW } from "../tier.js";
@@ -46,7 +47,8 @@ export class BorderDriver {
     this.#daemon = daemon;
     // Each region has its own order of global agents, which spreads the load. All its borders use the same order.
     const apis = (): string[] => routers.inOrder(region);
-    this.#globals = new GlobalClient({ apis, region, generation, location, sign: signer(daemon) });
+    const revokedHosts = new RevokedHosts(daemon);
+    this.#globals = new GlobalClient({ apis, region, generation, location, sign: signer(daemon), revokedHosts });
     const summary = { ...defaultBorderConfig.summary, holdDownMs };
     const config = { ...defaultBorderConfig, summary };
     this.#view = new StoreView(daemon);

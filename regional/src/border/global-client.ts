@@ -6,6 +6,7 @@ import { PatinaClient, type Sign } from "@patina/api";
 import { must } from "@patina/base";
 import type { Heartbeat, IndexedRow, PublishedHeartbeat, SummaryRow } from "@patina/summary";
 import type { PlacementClass } from "../machines/detail.js";
+import type { RevokedHosts } from "./revoked-hosts.js";
 import { BORDER } from "../tier.js";
 
 export interface GlobalClientOptions {
@@ -16,6 +17,7 @@ export interface GlobalClientOptions {
   /** The region's location, for callers that prefer near regions. */
   readonly location: { readonly lat: number; readonly lon: number } | undefined;
   readonly sign: Sign;
+  readonly revokedHosts: RevokedHosts;
 }
 
 interface IndexPage {
@@ -59,7 +61,9 @@ export class GlobalClient {
   async heartbeat(to: number, { highWater, ...beat }: Heartbeat): Promise<void> {
     const { region, generation, location = null } = this.#options;
     const body = { generation, high_water: String(highWater), ...beat, location };
-    await this.#client(to).request(`/v1/regions/${region}`, { method: "POST", body });
+    const client = this.#client(to);
+    const { revoked } = await client.request<{ revoked?: string }>(`/v1/regions/${region}`, { method: "POST", body });
+    void this.#options.revokedHosts.compare(client.url, revoked);
   }
 
   /** The region's last heartbeat at the global tier, if it is of this generation or a newer one. */

@@ -1,38 +1,50 @@
 /** `patina token create|list|revoke`: tokens for people and programs. `patina callers`: who still has none. */
-import { LEVELS } from "@patina/api";
-import { PatinaClient } from "@patina/api/client";
-import { AppError, asAppError, durationMs, messageOf } from "@patina/base";
-import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER, mapLimited } from "@patina/fleet";
+import { hashOf, idInToken, LEVELS, newTokenText } from "@patina/api";
+import type { PatinaClient } from "@patina/api/client";
+import { AppError, asAppError, durationMs } from "@patina/base";
+import { agentsOfCluster, certificateFor, findAgent, type Fleet } from "@patina/fleet";
+import { type KeyPair, signGrant } from "@patina/security";
+import { newBytes, systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { askEach } from "./ask-each.js";
 import { note, print, renderTable } from "../output.js";
-import { type CommonOptions, fleetOf, withCommon } from "./options.js";
-
-const REVOKE_TIMEOUT_MS = 3000;
-
-interface ClusterOptions extends CommonOptions {
-  readonly region?: string;
-  readonly global?: boolean;
-}
+import { clusterOf, type ClusterOptions, withCluster } from "./cluster-option.js";
+import { fleetOf } from "./options.js";
+import { revokeAtEach, revokedText } from "./revoking.js";
 
 interface TokenDocument {
   readonly id: string;
   readonly name: string;
   readonly right: string;
+  readonly apps?: readonly string[];
   readonly expires: string;
+  readonly created?: string;
+  readonly by?: string;
+  readonly problem?: string;
   readonly token?: string;
+}
+
+interface CreateOptions extends ClusterOptions {
+  readonly right: string;
+  readonly apps?: string;
+  readonly expires: string;
+  readonly name: string;
 }
 
 export function addToken(program: Command): void {
   const token = program.command("token").description("create and revoke tokens for the HTTP API");
   withCluster(token.command("create").description("create a token, and print it once"))
     .addOption(new Option("--right <right>", "what it allows").choices(LEVELS).makeOptionMandatory())
+    .option("--apps <patterns>", "only these apps, and no SQL: 'shop-*,web'")
     .option("--expires <time>", "how long it is valid: 12h, 90d", "90d")
     .option("--name <name>", "who will use it, for lists and the log", "")
     .action(create);
   withCluster(token.command("list").description("list the tokens of a cluster")).action(list);
-  withCluster(token.command("revoke").description("revoke a token at every agent").argument("<id>")).action(revoke);
+  withCluster(token.command("revoke").description("revoke a token at every agent, with the tokens that it made"))
+    .argument("<id>", "its id, or the token itself")
+    .option("--keep-issued", "the tokens that it made stay valid, as when a program replaces its own token")
+    .action(revoke);
 }
 
 export function addCallers(program: Command): void {
@@ -41,55 +53,61 @@ export function addCallers(program: Command): void {
   ).action(callers);
 }
 
-function withCluster(command: Command): Command {
-  return withCommon(command).option("--region <region>", "of this region").option("--global", "of the global tier");
-}
-
-function clusterOf({ region, global }: ClusterOptions): string {
-  if (global === true && region === undefined) return GLOBAL_CLUSTER;
-  if (region !== undefined && global !== true) return region;
-  throw new AppError("bad-request", "name one cluster: --region REGION, or --global");
-}
-
 async function agentOf(fleet: Fleet, options: ClusterOptions): Promise<PatinaClient> {
   const cluster = clusterOf(options);
   return findAgent(agentsOfCluster(fleet, cluster), cluster);
 }
 
-async function create(options: ClusterOptions & { right: string; expires: string; name: string }): Promise<void> {
+async function create(options: CreateOptions): Promise<void> {
   const { right, name, output } = options;
-  const client = await agentOf(await fleetOf(options), options);
-  const body = { right, name, expires_in_seconds: secondsIn(options.expires) };
-  const made = await client.request<TokenDocument>("/v1/tokens", { method: "POST", body });
+  const apps = options.apps?.split(",").map((pattern) => pattern.trim());
+  const body = { right, name, ...(apps && { apps }), expires_in_seconds: secondsIn(options.expires) };
+  const fleet = await fleetOf(options);
+  const client = await agentOf(fleet, options);
+  const pair = right === "operate" ? certificateFor(fleet, clusterOf(options), process.env) : undefined;
+  const made =
+    (pair && (await createSigned(client, body, pair))) ??
+    (await client.request<TokenDocument>("/v1/tokens", { method: "POST", body }));
   print(output, made, () => `${made.token}\n`);
   if (output === "table")
     note(pc.dim(`${made.id} may ${right} until ${made.expires}. This is the only time it is shown.`));
+}
+
+/** The agent gets only the token's hash. Undefined at an agent of an earlier release, which knows no signatures. */
+async function createSigned(
+  client: PatinaClient,
+  wanted: { readonly expires_in_seconds: number },
+  pair: KeyPair,
+): Promise<TokenDocument | undefined> {
+  const { id, token } = newTokenText(newBytes);
+  const [hash, at] = [hashOf(token), Math.floor(systemNow().wallMs)];
+  const grant = signGrant(pair, { id, hash, expiresMs: at + wanted.expires_in_seconds * 1000 }, at);
+  const body = { ...wanted, signed: { id, hash, ...grant } };
+  try {
+    return { ...(await client.request<TokenDocument>("/v1/tokens", { method: "POST", body })), token };
+  } catch (thrown) {
+    if (/Unrecognized key.*"signed"/.test(asAppError(thrown).message)) return undefined;
+    throw thrown;
+  }
 }
 
 async function list(options: ClusterOptions): Promise<void> {
   const client = await agentOf(await fleetOf(options), options);
   const { tokens } = await client.request<{ tokens: readonly TokenDocument[] }>("/v1/tokens");
   print(options.output, tokens, () => {
-    const rows = tokens.map(({ id, name, right, expires }) => [id, name || "-", right, expires]);
-    return renderTable(["id", "name", "right", "expires"], rows);
+    const rows = tokens.map(({ id, name, right, expires, apps = ["all"], created = "-", by = "-", problem = "-" }) => {
+      return [id, name || "-", right, expires, apps.join(), created, by, problem];
+    });
+    return renderTable(["id", "name", "right", "expires", "apps", "created", "by", "refused because"], rows);
   });
 }
 
-async function revoke(id: string, options: ClusterOptions): Promise<void> {
-  const fleet = await fleetOf(options);
-  const path = `/v1/tokens/${encodeURIComponent(id)}`;
-  const answer = await (await agentOf(fleet, options)).request(path, { method: "DELETE" });
-  // Gossip does not reach an agent behind a cut, but this command may.
-  await mapLimited(agentsOfCluster(fleet, clusterOf(options)), async ({ name, api }) => {
-    await new PatinaClient(api, { timeoutMs: REVOKE_TIMEOUT_MS })
-      .request(path, { method: "DELETE", accept: [404] })
-      .catch((thrown: unknown) => {
-        // A token that has revoked itself is refused by the agents that know.
-        if (asAppError(thrown).code === "credential-refused") return;
-        note(`${name} may accept the token until it hears from its peers: ${messageOf(thrown)}`);
-      });
-  });
-  print(options.output, answer, () => `${id} is revoked\n`);
+async function revoke(given: string, options: ClusterOptions & { keepIssued?: boolean }): Promise<void> {
+  const [id, cluster] = [idInToken(given) ?? given, clusterOf(options)];
+  const path = `/v1/tokens/${encodeURIComponent(id)}${options.keepIssued === true ? "?issued=keep" : ""}`;
+  const agents = agentsOfCluster(await fleetOf(options), cluster);
+  const answer = await revokeAtEach(agents, cluster, [path, { method: "DELETE" }]);
+  print(options.output, answer, () => revokedText(id, answer));
 }
 
 interface CallersDocument {

@@ -9,7 +9,7 @@ import { issueClientCertificate, type KeyPair, signIdentity } from "@patina/secu
 import { newNodeId, systemNow } from "@patina/system";
 import { type Fleet, outputOf, until, withoutTls } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { callOf } from "../testing/callers.js";
+import { callOf, type Route, routesOf } from "../testing/callers.js";
 import { startQuietFleet } from "../testing/fleets.js";
 
 const HOUR_MS = 3_600_000;
@@ -32,29 +32,7 @@ async function tokenOf(cluster: string, right: string, expires = "1h"): Promise<
   return patina("token", "create", ...where, "--right", right, "--expires", expires);
 }
 
-interface Route {
-  readonly method: string;
-  readonly path: string;
-  readonly right: string;
-}
-
-/** Every route of an agent, with valid names in its path. */
-async function routesOf(agent: string): Promise<Route[]> {
-  const document = (await (await fetch(`${api(agent)}/v1/openapi.json`)).json()) as {
-    paths: Record<string, Record<string, { "x-patina-right": string }>>;
-  };
-  return Object.entries(document.paths).flatMap(([path, operations]) =>
-    Object.entries(operations).map(([method, operation]) => {
-      const filled = path
-        .replace("{table}", "machines")
-        .replace("{bucket}", "1")
-        .replaceAll(/\{\w+\}/g, "none");
-      return { method: method.toUpperCase(), path: filled, right: operation["x-patina-right"] };
-    }),
-  );
-}
-
-const LESS: Readonly<Record<string, string>> = { write: "read", operate: "write", member: "operate" };
+const LESS: Readonly<Record<string, string>> = { read: "discover", write: "read", operate: "write", member: "operate" };
 
 async function certificates(cluster: string): Promise<Readonly<Record<string, KeyPair>>> {
   const { authority } = await openAuthorityDir(fleet.authority(cluster));
@@ -67,6 +45,7 @@ async function certificates(cluster: string): Promise<Readonly<Record<string, Ke
   const issue = async (right: string, by = authority, untilMs = wallMs + HOUR_MS): Promise<KeyPair> =>
     issueClientCertificate(by, { name: "test", right }, { fromMs: wallMs - 2 * HOUR_MS, untilMs }, newNodeId());
   return {
+    discover: await issue("discover"),
     read: await issue("read"),
     write: await issue("write"),
     operate: await issue("operate"),
@@ -81,13 +60,13 @@ describe.each([
 ])("every route of an agent of %s", (cluster, agent) => {
   test("refuses missing, wrong, expired, revoked and insufficient tokens, and accepts valid ones", async () => {
     const tokens: Record<string, string> = { wrong: `patina_${"0".repeat(16)}_${"a".repeat(43)}` };
-    for (const right of ["read", "write", "operate", "revoked"]) {
+    for (const right of ["discover", "read", "write", "operate", "revoked"]) {
       tokens[right] = await tokenOf(cluster, right === "revoked" ? "operate" : right);
     }
     const where = cluster === "global" ? ["--global"] : ["--region", cluster];
     await patina("token", "revoke", ...where, must(tokens["revoked"]?.slice(7, 23), "an id"));
     const client = new PatinaClient(api(agent), { sign: async () => `Bearer ${tokens["operate"]}` });
-    const body = { right: "operate", expires_in_seconds: 1 };
+    const body = { right: "write", expires_in_seconds: 1 };
     tokens["expired"] = (await client.request<{ token: string }>("/v1/tokens", { method: "POST", body })).token;
     const status = async ({ method, path }: Route, token: string | undefined): Promise<string> => {
       const authorization = token === undefined ? {} : { authorization: `Bearer ${tokens[token]}` };
@@ -98,7 +77,7 @@ describe.each([
     await until("the token has expired", async () => (await status(read, "expired")) === "401");
 
     expect((await callOf({ method: "HEAD", url: `${api(agent)}/v1/members` })).status).toBe(401);
-    const routes = await routesOf(agent);
+    const routes = await routesOf(api(agent));
     expect(routes.length).toBeGreaterThan(40);
     for (const route of routes) {
       const { right } = route;
@@ -107,8 +86,7 @@ describe.each([
       for (const token of [undefined, "wrong", "expired", "revoked"]) seen[String(token)] = await status(route, token);
       expect([route, seen]).toEqual([route, { undefined: bad, wrong: bad, expired: bad, revoked: bad }]);
       const less = LESS[right];
-      const isSigned = /^POST \/v1\/(placements|regions\/none)$/.test(`${route.method} ${route.path}`);
-      if (less !== undefined) expect([route, await status(route, less)]).toEqual([route, isSigned ? "401" : "403"]);
+      if (less !== undefined) expect([route, await status(route, less)]).toEqual([route, "403"]);
       if (right !== "member") {
         expect([route, await status(route, right === "public" ? "read" : right)]).toEqual([route, "accepted"]);
       }
@@ -124,7 +102,7 @@ describe.each([
       const answer = await callOf({ method, url: url + path, ca, cert, key });
       return answer.challenge === undefined ? "accepted" : `${answer.status}`;
     };
-    for (const route of await routesOf(agent)) {
+    for (const route of await routesOf(api(agent))) {
       const { right } = route;
       if (right === "public" || right === "member") continue;
       const less = LESS[right];

@@ -33,3 +33,27 @@ export async function callOf({ method, url, authorization, ...tls }: Call): Prom
     sent.on("error", reject).end(hasBody ? "{}" : undefined);
   });
 }
+
+export interface Route {
+  readonly method: string;
+  readonly path: string;
+  readonly right: string;
+  /** Members of other clusters may call it. */
+  readonly isForGuests?: boolean;
+}
+
+/** Every route of an agent, with valid names in its path. */
+export async function routesOf(api: string): Promise<Route[]> {
+  const document = (await (await fetch(`${api}/v1/openapi.json`)).json()) as {
+    paths: Record<string, Record<string, { "x-patina-right": string; "x-patina-guests"?: true }>>;
+  };
+  return Object.entries(document.paths).flatMap(([path, operations]) =>
+    Object.entries(operations).map(([method, { "x-patina-right": right, "x-patina-guests": guests }]) => {
+      const filled = path
+        .replace("{table}", "machines")
+        .replace("{bucket}", "1")
+        .replaceAll(/\{\w+\}/g, "none");
+      return { method: method.toUpperCase(), path: filled, right, isForGuests: guests === true };
+    }),
+  );
+}

@@ -2,9 +2,10 @@
 import { describe, expect, test } from "vitest";
 import { asAppError } from "@patina/base";
 import { Guard, type ApiRequest, type GuardOptions, type Operated } from "./guard.js";
-import { hashOf, type StoredToken } from "./identify.js";
+import { ANONYMOUS, hashOf } from "./identify.js";
 import { foreignProblem, isSafeName, nameIn } from "./origin.js";
 import { UnfitCallers } from "./refusals.js";
+import type { StoredToken } from "./token-check.js";
 
 describe("a request from a browser", () => {
   const isOurs = (name: string): boolean => isSafeName(name) || name === "worker-1.internal";
@@ -70,6 +71,8 @@ class Door {
   constructor(mode: GuardOptions["mode"], right = "read") {
     this.guard = new Guard({
       mode,
+      cluster: "iad",
+      isRevoked: () => false,
       names: new Set(),
       tokenOf: (id) => (id === "1".repeat(16) ? token(right) : undefined),
       authoritiesOf: () => [],
@@ -82,8 +85,8 @@ class Door {
   }
 
   async codeOf(more: Partial<ApiRequest>, right: "read" | "operate" = "operate"): Promise<string> {
-    return this.guard.admit({ ...request, ...more }, right, "POST /v1/schema").then(
-      ({ name }) => `in: ${name ?? "anonymous"}`,
+    return this.guard.admit({ ...request, ...more }, { right, route: "POST /v1/schema" }).then(
+      ({ caller: { name } }) => `in: ${name ?? "anonymous"}`,
       (thrown: unknown) => asAppError(thrown).code,
     );
   }
@@ -142,7 +145,7 @@ test("after a thousand failures in a minute an address is told to wait, and othe
 test("the audit line names the caller and the path, without the query", () => {
   const door = new Door("enforce");
   door.guard.operated(request, { name: "alice", level: "operate", isMember: false }, 200);
-  door.guard.operated({ ...request, from: undefined }, undefined, 401);
+  door.guard.operated({ ...request, from: undefined }, ANONYMOUS, 401);
   const [method, path] = ["POST", "/v1/schema"];
   expect(door.operated).toEqual([
     { who: "alice", from: "10.0.0.9", method, path, status: 200 },

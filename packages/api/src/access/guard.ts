@@ -3,11 +3,14 @@
  * lists whom `enforce` would refuse. Web pages of other sites are always refused.
  */
 import type { X509Certificate } from "node:crypto";
-import { AppError, type Now } from "@patina/base";
+import type { Socket } from "node:net";
+import { AppError, ERRORS, type Now } from "@patina/base";
 import { ANONYMOUS, type Identified, Identifier, type IdentifierOptions } from "./identify.js";
 import { foreignProblem, isSafeName, nameIn } from "./origin.js";
 import { Failures, UnfitCallers } from "./refusals.js";
-import { type Caller, type Level, mayCall, type RouteRight } from "../rights.js";
+import { type Held, type Lease, leaseOn, Leases } from "./lease.js";
+import { noteCaller } from "./connection-places.js";
+import { type Caller, hasRight, type Level, mayCall, type Need } from "../rights.js";
 
 export const ACCESS_MODES = ["open", "report", "enforce"] as const;
 export type AccessMode = (typeof ACCESS_MODES)[number];
@@ -26,6 +29,18 @@ export interface ApiRequest {
   readonly to: string | undefined;
   /** What callers without a credential may do at the listener that took the request. */
   readonly anonymous: Level | undefined;
+  /** The connection, and the answer on it if the connection outlasts the request. */
+  readonly socket?: Socket | undefined;
+  readonly held?: Held | undefined;
+}
+
+export interface Asked extends Need {
+  /** Method and route, for the list of unfit callers. */
+  readonly route: string;
+  /** The route compares the body with the signature. */
+  readonly isSigned?: boolean | undefined;
+  /** The listener asks for credentials in every mode of the API. */
+  readonly isStrict?: boolean;
 }
 
 export interface Operated {
@@ -34,6 +49,8 @@ export interface Operated {
   readonly method: string;
   readonly path: string;
   readonly status: number;
+  /** What the route adds, such as a new token's id. */
+  readonly detail?: string;
 }
 
 export interface GuardOptions extends IdentifierOptions {
@@ -46,10 +63,15 @@ export interface GuardOptions extends IdentifierOptions {
   readonly onOperated: (operated: Operated) => void;
 }
 
+/** The audit line cuts a longer path. */
+const PATH_CHARS_MAX = 200;
+const RESOLVING: Need = { right: "discover" };
+
 const HINTS = {
   "credential-missing":
     "Send `Authorization: Bearer TOKEN`. `patina token create` makes tokens; the patina command reads PATINA_TOKEN.",
-  "credential-refused": "Make a new token with `patina token create`, or renew the certificate.",
+  "credential-refused":
+    "Make a new token with `patina token create`, or renew the certificate. An agent knows members of another cluster by its ca.crt in borders.authorities or api.authorities.",
   "right-missing": "Use a token or a certificate with this right.",
 } as const;
 
@@ -57,11 +79,13 @@ export class Guard {
   readonly #options: GuardOptions;
   readonly #identifier: Identifier;
   readonly #failures = new Failures();
+  readonly #leases: Leases;
   readonly unfit = new UnfitCallers();
 
   constructor(options: GuardOptions) {
     this.#options = options;
     this.#identifier = new Identifier(options);
+    this.#leases = new Leases(() => options.onRefused("credential-ended"));
   }
 
   get isEnforced(): boolean {
@@ -69,48 +93,74 @@ export class Guard {
   }
 
   /**
-   * Returns the caller. Throws `origin-refused`, and with an enforced access also `credential-missing`, `credential-refused`,
-   * `right-missing`, and `too-many` after many failures.
+   * Throws `origin-refused`, and with an enforced access also `credential-missing`, `credential-refused`, `right-missing`, and
+   * `too-many` after many failures. Refusals of `operate` get their audit line here.
    */
-  async admit(request: ApiRequest, right: RouteRight, route: string): Promise<Caller> {
+  async admit(request: ApiRequest, asked: Asked): Promise<Lease> {
     const { mode } = this.#options;
+    const { right, route, isSigned } = asked;
+    const from = request.from ?? "this machine";
     const foreign = this.#foreignRefusal(request, mode === "enforce");
-    if (foreign !== undefined) throw this.#counted(foreign, request.from ?? "this machine");
-    const identified = await this.#identifier.identify({
-      ...request,
-      isCalled: (host) => this.#isCalled(host, request),
-    });
+    if (foreign !== undefined) throw this.#refuse(foreign, request, ANONYMOUS, asked);
+    const isCalled = (host: string): boolean => this.#isCalled(host, request);
+    const identified = await this.#identifier.identify({ ...request, isCalled, isSigned });
     const caller = callerOf(identified, request);
-    if (mode === "open") return caller;
+    if (mode === "open") return this.#lease(request, caller, asked);
     // Under `report`, programs may still use any name of this agent.
     const unnamed = mode === "report" ? this.#foreignRefusal(request, true) : undefined;
-    const refusal = unnamed ?? refusalOf(identified, caller, right);
-    if (refusal === undefined) return caller;
-    const from = request.from ?? "this machine";
-    if (mode === "enforce") throw this.#counted(refusal, from);
+    const refusal = unnamed ?? refusalOf(identified, caller, asked);
+    if (refusal === undefined) return this.#lease(request, caller, asked);
+    if (mode === "enforce") throw this.#refuse(refusal, request, caller, asked);
     const { wallMs } = this.#options.now();
     const isNew = this.unfit.note({ from, name: caller.name, right, problem: refusal.message, route, lastMs: wallMs });
     if (isNew) this.#options.onUnfit({ from, problem: refusal.message });
-    return caller;
+    return this.#lease(request, caller, asked);
   }
 
-  /** Whether a request that needs `read` may be answered at once. False leaves it to `admit`, which also explains refusals. */
-  isReader({ host, origin, userAgent, authorization, anonymous }: Omit<ApiRequest, "certificate">): boolean {
+  /** Whether a request may resolve any app at once. False leaves it to `admit`, which also explains refusals. */
+  isReader(request: Omit<ApiRequest, "certificate">): boolean {
+    const { host, origin, userAgent, authorization, anonymous, socket, from } = request;
     const { mode } = this.#options;
     if (origin !== undefined) return false;
     const isStrict = mode !== "open";
     if (foreignProblem({ host, origin, userAgent }, (name) => this.#isOurs(name), isStrict) !== undefined) return false;
-    if (mode === "open") return true;
-    if (authorization === undefined) return anonymous !== undefined;
-    const identified = this.#identifier.known(authorization);
-    return identified !== undefined && !("refused" in identified) && mayCall(identified, "read");
+    const isNamed = isStrict && authorization !== undefined;
+    const caller = isNamed ? this.#identifier.known(authorization) : ANONYMOUS;
+    if (caller === undefined || "refused" in caller) return false;
+    if (isNamed ? !mayCall(caller, RESOLVING) : isStrict && anonymous === undefined) return false;
+    return socket === undefined || noteCaller(socket, shareOf(caller, from));
   }
 
-  /** Writes the audit line of a request that needed `operate`, also of a refused one. */
-  operated(request: ApiRequest, caller: Caller | undefined, status: number): void {
+  /** Writes the audit line of a request that needed `operate`. A token that was sent in the path by mistake stays out of the log. */
+  operated(request: ApiRequest, caller: Caller, status: number, detail?: string): void {
     const { method, url, from = "this machine" } = request;
-    const [path = "/"] = url.split("?");
-    this.#options.onOperated({ who: caller?.name ?? "anonymous", from, method, path, status });
+    const [whole = "/"] = url.split("?");
+    const path = whole.replaceAll(/(patina_[0-9a-f]{16}_)[\w-]+/g, "$1…").slice(0, PATH_CHARS_MAX);
+    const who = caller.name ?? "anonymous";
+    this.#options.onOperated({ who, from, method, path, status, ...(detail === undefined ? {} : { detail }) });
+  }
+
+  #lease({ socket, held, from }: ApiRequest, known: Caller, asked: Asked): Lease {
+    const isBinding = this.isEnforced || asked.isStrict === true;
+    const caller = isBinding ? known : { ...known, apps: undefined };
+    const share = shareOf(caller, from);
+    // Everybody may call a public route, so that earns a connection no place.
+    const isLetIn = !isBinding || caller.name !== undefined || caller.level !== undefined;
+    if (isLetIn && socket !== undefined && !noteCaller(socket, share)) throw noPlace();
+    if (isBinding && asked.right !== "public" && held !== undefined && caller.whyEnded !== undefined)
+      this.#leases.watch(held, socket, caller.whyEnded);
+    const mayReadSecrets = !isBinding || caller.isMember || caller.level === "operate";
+    return leaseOn(held, { caller, share, mayReadSecrets });
+  }
+
+  /** An address that is told to wait gets no more lines in the log. */
+  #refuse(refusal: AppError, request: ApiRequest, caller: Caller, { right }: Need): AppError {
+    const { now, onRefused } = this.#options;
+    const waitMs = this.#failures.count(request.from ?? "this machine", now().monotonicMs);
+    const error = waitMs === undefined ? refusal : tooMany(waitMs);
+    onRefused(error.code);
+    if (right === "operate" && waitMs === undefined) this.operated(request, caller, ERRORS[error.code].http);
+    return error;
   }
 
   #foreignRefusal(request: ApiRequest, isStrict: boolean): AppError | undefined {
@@ -129,14 +179,10 @@ export class Guard {
     const name = nameIn(host) ?? "";
     return name === to || name === to?.replace(/^::ffff:/, "") || this.#options.names.has(name);
   }
+}
 
-  #counted(refusal: AppError, from: string): AppError {
-    const { now, onRefused } = this.#options;
-    const waitMs = this.#failures.count(from, now().monotonicMs);
-    const error = waitMs === undefined ? refusal : tooMany(waitMs);
-    onRefused(error.code);
-    return error;
-  }
+function shareOf({ ids }: Caller, from: string | undefined): string {
+  return ids?.[0] ?? from ?? "this machine";
 }
 
 function callerOf(identified: Identified, { anonymous }: ApiRequest): Caller {
@@ -145,7 +191,8 @@ function callerOf(identified: Identified, { anonymous }: ApiRequest): Caller {
 }
 
 /** Undefined if the caller may make the request. */
-function refusalOf(identified: Identified, caller: Caller, right: RouteRight): AppError | undefined {
+function refusalOf(identified: Identified, caller: Caller, need: Need): AppError | undefined {
+  const { right } = need;
   if (right === "public") return undefined;
   const details = { right };
   if ("refused" in identified) {
@@ -154,16 +201,38 @@ function refusalOf(identified: Identified, caller: Caller, right: RouteRight): A
       details,
     });
   }
-  if (mayCall(caller, right)) return undefined;
+  if (mayCall(caller, need)) return undefined;
   if (caller.name === undefined) {
     return new AppError("credential-missing", `this needs the right ${right}, and the request has no credential`, {
       hint: HINTS["credential-missing"],
       details,
     });
   }
-  return new AppError("right-missing", `this needs the right ${right}, which ${caller.name} does not have`, {
+  return rightMissing(caller, need);
+}
+
+/** Explains why a known caller may not make the request. */
+export function rightMissing(caller: Caller, need: Need): AppError {
+  const { name, isGuest, apps = [] } = caller;
+  const { right, app } = need;
+  const details = { right };
+  if (hasRight(caller, need)) {
+    const asked = app === undefined ? "this route is about all apps" : `this is about ${app.slice(0, PATH_CHARS_MAX)}`;
+    return new AppError("right-missing", `${name} is limited to ${apps.join(", ")}, and ${asked}`, {
+      hint: "Use the routes of one app or of single rows, or a token without --apps.",
+      details,
+    });
+  }
+  const why = isGuest === true ? `and ${name} is a member of another cluster` : `which ${name} does not have`;
+  return new AppError("right-missing", `this needs the right ${right}, ${why}`, {
     hint: HINTS["right-missing"],
     details,
+  });
+}
+
+function noPlace(): AppError {
+  return new AppError("too-many", "this listener is full, and this caller has its share of the connections", {
+    hint: "Close some connections, or ask another agent.",
   });
 }
 

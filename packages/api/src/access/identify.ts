@@ -3,26 +3,9 @@
  * Results of the slower checks are kept for the next requests.
  */
 import { createHash, timingSafeEqual, type X509Certificate } from "node:crypto";
-import {
-  type AuthoritiesOf,
-  type Certified,
-  certifiedBy,
-  isIdentity,
-  verifyIdentity,
-  verifyRequest,
-} from "@patina/security";
-import { type Caller, isLevel } from "../rights.js";
-
-/** A token as agents store it. A copy of the database does not have its text. */
-export interface StoredToken {
-  readonly id: string;
-  readonly name: string;
-  readonly right: string;
-  /** SHA-256 in hex. */
-  readonly hash: string;
-  /** Unix ms. */
-  readonly expiresMs: number;
-}
+import { type Certified, certifiedBy, isIdentity, leafOf, verifyIdentity, verifyRequest } from "@patina/security";
+import { type Caller, isLevel, parseScope } from "../rights.js";
+import { checkToken, type StoredToken, type TokenRules } from "./token-check.js";
 
 export interface Presented {
   readonly method: string;
@@ -33,32 +16,42 @@ export interface Presented {
   readonly certificate: X509Certificate | undefined;
   /** True if this agent was called by this name or address. */
   readonly isCalled: (host: string) => boolean;
+  /** The route compares the body with the signature, once the caller is known. */
+  readonly isSigned?: boolean | undefined;
 }
 
 export type Identified = Caller | { readonly refused: string };
 
 export const ANONYMOUS: Caller = { name: undefined, level: undefined, isMember: false };
 
+const SIGNED = "Patina ";
 const TOKEN = /^patina_([0-9a-f]{16})_[\w-]{43}$/;
+const UNKNOWN_TOKEN = "the token is unknown here, or was revoked";
 /** Checked headers and certificates that are kept. Beyond that, the oldest are checked again. */
 const KEPT_MAX = 10_000;
-/** A removed authority is noticed after this time. */
-const KEPT_MS = 10_000;
 
-export interface IdentifierOptions {
+export interface IdentifierOptions extends TokenRules {
   readonly tokenOf: (id: string) => StoredToken | undefined;
-  readonly authoritiesOf: AuthoritiesOf;
-  readonly wallMs: () => number;
 }
 
 export function hashOf(token: string): string {
   return createHash("sha256").update(token).digest("hex");
 }
 
+/** `random` returns that many unguessable bytes. */
+export function newTokenText(random: (bytes: number) => Uint8Array): { readonly id: string; readonly token: string } {
+  const id = Buffer.from(random(8)).toString("hex");
+  return { id, token: `patina_${id}_${Buffer.from(random(32)).toString("base64url")}` };
+}
+
+/** The id in a token's text; undefined for any other text. */
+export function idInToken(text: string): string | undefined {
+  return TOKEN.exec(text)?.[1];
+}
+
 export class Identifier {
   readonly #options: IdentifierOptions;
   readonly #kept = new Map<string, { readonly caller: Caller; readonly untilMs: number }>();
-
   /** By header. A token's hash is checked once for each stored state, which `tokenOf` replaces with every change. */
   readonly #tokens = new Map<string, { readonly stored: StoredToken; readonly caller: Caller }>();
 
@@ -68,13 +61,10 @@ export class Identifier {
 
   /** At once, for a token or a credential that was checked a moment ago; undefined if a check has to be waited for. */
   known(authorization: string): Identified | undefined {
-    const { tokenOf, wallMs } = this.#options;
     const token = this.#tokens.get(authorization);
-    if (token !== undefined && tokenOf(token.stored.id) === token.stored && wallMs() < token.stored.expiresMs)
-      return token.caller;
+    if (token !== undefined && this.#options.tokenOf(token.stored.id) === token.stored) return held(token.caller);
     if (/^bearer /i.test(authorization)) return this.#byToken(authorization);
-    const kept = this.#kept.get(authorization);
-    return kept !== undefined && this.#options.wallMs() < kept.untilMs ? kept.caller : undefined;
+    return this.#keptCaller(authorization);
   }
 
   async identify(presented: Presented): Promise<Identified> {
@@ -86,55 +76,81 @@ export class Identifier {
   }
 
   #byToken(authorization: string): Identified {
+    const { tokenOf } = this.#options;
     const token = authorization.slice("bearer ".length).trim();
-    const stored = this.#options.tokenOf(TOKEN.exec(token)?.[1] ?? "");
+    const stored = tokenOf(idInToken(token) ?? "");
     const hash = Buffer.from(hashOf(token));
-    const isRight = stored !== undefined && stored.hash.length === hash.length;
-    if (!isRight || !timingSafeEqual(Buffer.from(stored.hash), hash)) {
-      return { refused: "the token is unknown here, or was revoked" };
-    }
-    if (this.#options.wallMs() >= stored.expiresMs) {
-      return { refused: `the token has expired at ${new Date(stored.expiresMs).toISOString()}` };
-    }
-    const level = isLevel(stored.right) ? stored.right : undefined;
-    const caller = { name: `token ${stored.id} ${stored.name}`.trim(), level, isMember: false };
+    const wanted = Buffer.from(stored?.hash ?? "");
+    if (stored === undefined || wanted.length !== hash.length || !timingSafeEqual(wanted, hash))
+      return { refused: UNKNOWN_TOKEN };
+    const { ids, problem } = checkToken(stored, this.#options);
+    const { right, apps } = parseScope(stored.right);
+    let last = { stored, problem };
+    const whyEnded = (): string | undefined => {
+      const now = tokenOf(stored.id);
+      if (now?.hash !== stored.hash || now.right !== stored.right) return UNKNOWN_TOKEN;
+      if (now !== last.stored) last = { stored: now, problem: checkToken(now, this.#options).problem };
+      return last.problem();
+    };
+    const name = `token ${stored.id} ${stored.name}`.trim();
+    const caller = { name, level: isLevel(right) ? right : undefined, isMember: false, apps, ids, whyEnded };
     if (this.#tokens.size >= KEPT_MAX) this.#tokens.clear();
     this.#tokens.set(authorization, { stored, caller });
-    return caller;
+    return held(caller);
   }
 
   #byCertificate(certificate: X509Certificate): Identified {
+    const { authoritiesOf, wallMs } = this.#options;
     const key = certificate.fingerprint256;
-    const kept = this.#kept.get(key);
-    const nowMs = this.#options.wallMs();
-    if (kept !== undefined && nowMs < kept.untilMs) return kept.caller;
-    const owner = certifiedBy(certificate, this.#options.authoritiesOf, nowMs);
-    return "refused" in owner ? owner : this.#keep(key, callerOf(owner), Date.parse(certificate.validTo));
+    return this.#keptCaller(key) ?? this.#keep(key, certifiedBy(certificate, authoritiesOf, wallMs()), Infinity);
   }
 
-  async #bySignature(authorization: string, { method, url, isCalled }: Presented): Promise<Identified> {
+  async #bySignature(authorization: string, { method, url, isCalled, isSigned }: Presented): Promise<Identified> {
     const { authoritiesOf, wallMs } = this.#options;
-    if (!authorization.startsWith("Patina ")) return { refused: "its kind of credential is unknown" };
+    if (!authorization.startsWith(SIGNED)) return { refused: "its kind of credential is unknown" };
     if (isIdentity(authorization)) {
       const owner = await verifyIdentity(authorization, isCalled, authoritiesOf, wallMs());
-      return "refused" in owner ? owner : this.#keep(authorization, callerOf(owner), owner.untilMs);
+      return "refused" in owner ? owner : this.#keep(authorization, owner, owner.untilMs);
     }
-    // Borders sign each request. The route checks those with a body.
-    const request = { method, path: url, body: new Uint8Array() };
+    // Borders sign each request.
+    const request = { method, path: url, body: isSigned === true ? undefined : new Uint8Array() };
     const verified = await verifyRequest(authorization, request, authoritiesOf, wallMs());
-    if ("refused" in verified) return verified;
-    return { name: `patina://${verified.region}/regional/${verified.node}`, level: undefined, isMember: true };
+    return "refused" in verified ? verified : this.#byCertificate(leafOf(authorization.slice(SIGNED.length)));
   }
 
-  #keep(key: string, caller: Caller, untilMs: number): Caller {
+  #keptCaller(key: string): Identified | undefined {
+    const kept = this.#kept.get(key);
+    return kept !== undefined && this.#options.wallMs() < kept.untilMs ? held(kept.caller) : undefined;
+  }
+
+  #keep(key: string, owner: Certified | { readonly refused: string }, untilMs: number): Identified {
+    if ("refused" in owner) return owner;
+    const { cluster } = this.#options;
+    // Agents know other authorities in order to recognize their members, and for nothing else.
+    if (owner.node === undefined && owner.cluster !== cluster)
+      return { refused: `its certificate is for ${owner.cluster}, and this agent belongs to ${cluster}` };
+    const caller = callerOf(owner, this.#options);
     const [oldest] = this.#kept.keys();
     if (this.#kept.size >= KEPT_MAX && oldest !== undefined) this.#kept.delete(oldest);
-    this.#kept.set(key, { caller, untilMs: Math.min(untilMs, this.#options.wallMs() + KEPT_MS) });
-    return caller;
+    this.#kept.set(key, { caller, untilMs });
+    return held(caller);
   }
 }
 
-function callerOf({ name, right }: Certified): Caller {
-  if (right === undefined) return { name, level: undefined, isMember: true };
-  return { name, level: isLevel(right) ? right : undefined, isMember: false };
+function held(caller: Caller): Identified {
+  const refused = caller.whyEnded?.();
+  return refused === undefined ? caller : { refused };
+}
+
+function callerOf(owner: Certified, rules: TokenRules): Caller {
+  const { name, right = "", cluster, node, id, authority, expiresMs } = owner;
+  const whyEnded = (): string | undefined => {
+    if (rules.isRevoked(id)) return `its ${node === undefined ? "certificate" : "host"} was revoked`;
+    if (rules.wallMs() >= expiresMs) return "its certificate has expired";
+    const isTrusted = rules.authoritiesOf(cluster).some(({ fingerprint256 }) => fingerprint256 === authority);
+    return isTrusted ? undefined : `no authority that is known for ${cluster} has signed its certificate`;
+  };
+  const isHome = cluster === rules.cluster;
+  const member = { isMember: node !== undefined && isHome, isGuest: node !== undefined && !isHome };
+  return { name, level: isLevel(right) ? right : undefined, ...member, cluster, node, ids: [id], whyEnded };
 }

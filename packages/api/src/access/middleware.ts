@@ -1,43 +1,83 @@
 /** Applies the guard to each route, by the right that its description names. */
-import type { IncomingMessage } from "node:http";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { matchesApp } from "@patina/base";
 import type { Context, MiddlewareHandler } from "hono";
 import { matchedRoutes } from "hono/route";
 import type { Operations } from "../openapi/document.js";
-import type { Guard } from "./guard.js";
-import { problemOf } from "../problem.js";
+import { type Guard, rightMissing } from "./guard.js";
+import { ANONYMOUS } from "./identify.js";
+import type { Lease } from "./lease.js";
 import { apiRequestOf } from "./node-request.js";
 import { type Caller, type Level, mayCall } from "../rights.js";
 
 /** What the server passes with each request. */
 export interface ServerBindings {
   readonly incoming: IncomingMessage;
+  readonly outgoing: ServerResponse;
   readonly anonymous?: Level;
 }
 
-const CALLER = "patina-caller";
+const LEASE = "patina-lease";
+const IS_READER = "patina-is-reader";
+const AUDIT = "patina-audit";
+/** Routes about one app begin so. */
+const OF_ONE_APP = /^\/v1\/apps\/:app\//;
 
-export function guardRoutes(guard: Guard, operations: Operations): MiddlewareHandler {
+/** `guests` names the routes that members of other clusters may call. */
+export function guardRoutes(guard: Guard, operations: Operations, guests: ReadonlySet<string>): MiddlewareHandler {
   return async (c, next) => {
-    const route = matchedRoutes(c).find(({ method }) => method !== "ALL");
-    if (route === undefined) return next(); // There is no such route.
-    const name = `${route.method} ${route.path}`;
-    const operation = operations[name];
-    if (operation === undefined || operation.isSigned === true) return next(); // The route checks the signature.
-    const { incoming, anonymous } = c.env as ServerBindings;
-    const request = apiRequestOf(incoming, anonymous);
-    const caller = await guard.admit(request, operation.right, name).catch((thrown: unknown) => {
-      if (operation.right === "operate") guard.operated(request, undefined, problemOf(thrown).status);
-      throw thrown;
+    const matched = matchedRoutes(c).find(({ method }) => method !== "ALL");
+    const route = `${matched?.method} ${matched?.path}`;
+    const operation = operations[route];
+    if (matched === undefined || operation === undefined) return c.notFound(); // Its body stays unread.
+    const { right, isSigned, checksApps } = operation;
+    const { incoming, outgoing, anonymous } = c.env as ServerBindings;
+    const request = apiRequestOf(incoming, anonymous, outgoing);
+    const app = OF_ONE_APP.test(matched.path) ? appIn(c) : undefined;
+    const lease = await guard.admit(request, {
+      right,
+      route,
+      isSigned,
+      checksApps,
+      app,
+      isForGuests: guests.has(route),
     });
-    if (guard.isEnforced) c.set(CALLER, caller);
+    c.set(LEASE, lease);
+    if (right === "public")
+      c.set(IS_READER, !guard.isEnforced || mayCall(lease.caller, { right: "read", isForGuests: true }));
     await next();
-    if (operation.right === "operate") guard.operated(request, caller, c.res.status);
+    if (right === "operate") guard.operated(request, lease.caller, c.res.status, c.get(AUDIT) as string | undefined);
     return undefined;
   };
 }
 
-/** True if the caller may read the cluster's data. Always true unless access is enforced. */
+/** Reads the name as the route will, since hono gives a middleware none of the route's parameters. */
+function appIn(c: Context): string | undefined {
+  const own = c.req.routeIndex;
+  c.req.routeIndex = matchedRoutes(c).findIndex(({ method }) => method !== "ALL");
+  const app = c.req.param("app");
+  c.req.routeIndex = own;
+  return app;
+}
+
+/** Without a guard, everybody has the same lease. */
+export function leaseOf(c: Context): Lease {
+  const lease = c.get(LEASE) as Lease | undefined;
+  return lease ?? { caller: ANONYMOUS, share: "", mayReadSecrets: true, signal: c.req.raw.signal };
+}
+
+/** For routes with `checksApps`. Throws `right-missing`. */
+export function assertOwnApp(caller: Caller, app: string | undefined): void {
+  if (caller.apps !== undefined && !matchesApp(caller.apps, app))
+    throw rightMissing(caller, { right: "discover", app });
+}
+
+/** Adds words to the request's audit line. */
+export function audit(c: Context, detail: string): void {
+  c.set(AUDIT, detail);
+}
+
+/** For public routes: true if the caller may read the cluster's data. Always true unless access is enforced. */
 export function isReader(c: Context): boolean {
-  const caller = c.get(CALLER) as Caller | undefined;
-  return caller === undefined || mayCall(caller, "read");
+  return c.get(IS_READER) !== false;
 }

@@ -3,9 +3,11 @@ import type { X509Certificate } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { TLSSocket } from "node:tls";
 import type { ApiRequest } from "./guard.js";
+import type { Held } from "./lease.js";
 import type { Level } from "../rights.js";
 
-export function apiRequestOf(request: IncomingMessage, anonymous: Level | undefined): ApiRequest {
+/** `held` is the answer, or the connection after an upgrade. */
+export function apiRequestOf(request: IncomingMessage, anonymous: Level | undefined, held: Held): ApiRequest {
   const { method = "GET", url = "/", headers, socket } = request;
   const { host, origin, authorization } = headers;
   return {
@@ -19,6 +21,8 @@ export function apiRequestOf(request: IncomingMessage, anonymous: Level | undefi
     from: socket.remoteAddress,
     to: socket.localAddress,
     anonymous,
+    socket,
+    held,
   };
 }
 
@@ -36,7 +40,8 @@ export function quickRequestOf(
   }
   const { host, origin, authorization } = named;
   const [from, to] = [socket.remoteAddress, socket.localAddress];
-  return { method: "GET", url: "", host, origin, userAgent: named["user-agent"], authorization, from, to, anonymous };
+  const userAgent = named["user-agent"];
+  return { method: "GET", url: "", host, origin, userAgent, authorization, from, to, anonymous, socket };
 }
 
 function certificateOf(socket: IncomingMessage["socket"]): X509Certificate | undefined {

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import { rewriteBatch } from "../bodies/rewrite-batch.js";
 import { statement, transaction } from "../bodies/statement.js";
-import { newToken } from "../bodies/new-token.js";
+import { newRevocation, newToken } from "../bodies/new-token.js";
 import type { Operations } from "./document.js";
 
 const NDJSON = "application/x-ndjson";
@@ -42,16 +42,19 @@ export const agentOperations: Operations = {
   },
   "GET /v1/tables/:table/rows": {
     right: "read",
+    checksApps: true,
     summary: "Reads one object by its primary key, with one parameter per key column.",
   },
   "PUT /v1/tables/:table/rows": {
     right: "write",
+    checksApps: true,
     summary: "Writes objects: one, a list, or any number as NDJSON.",
     takes: NDJSON,
     query: { on_error: ON_ERROR, types: TYPES },
   },
   "DELETE /v1/tables/:table/rows": {
     right: "write",
+    checksApps: true,
     summary: "Deletes objects by their keys, in the same forms.",
     takes: NDJSON,
     query: { on_error: ON_ERROR, types: TYPES },
@@ -129,7 +132,17 @@ export const agentOperations: Operations = {
   "POST /v1/generation/check": { right: "operate", summary: "Checks now whether a newer generation exists." },
   "GET /v1/tokens": { right: "operate", summary: "Lists the tokens that this cluster accepts, without their secrets." },
   "POST /v1/tokens": { right: "operate", summary: "Makes a token. Only this answer has its text.", body: newToken },
-  "DELETE /v1/tokens/:id": { right: "operate", summary: "Revokes a token at every agent." },
+  "DELETE /v1/tokens/:id": {
+    right: "operate",
+    summary: "Revokes a token at every agent, with the tokens that it made.",
+    query: { issued: "keep: the tokens that it made stay valid." },
+  },
+  "GET /v1/revocations": { right: "operate", summary: "Lists the revoked credentials." },
+  "POST /v1/revocations": {
+    right: "operate",
+    summary: "Revokes a token, a client's certificate or a host for good, with the tokens that it made.",
+    body: newRevocation,
+  },
   "GET /v1/callers": {
     right: "operate",
     summary: "Lists the callers that would be refused if api.access were enforce.",
@@ -140,5 +153,5 @@ export const agentOperations: Operations = {
     summary: "Tells whether this agent is in step with the others, and why not.",
     answers: { 503: "Not ready, with the reasons." },
   },
-  "GET /metrics": { right: "read", summary: "Prometheus metrics.", gives: "text/plain" },
+  "GET /metrics": { right: "discover", summary: "Prometheus metrics.", gives: "text/plain" },
 };

@@ -9,8 +9,10 @@ export interface Operation {
   readonly summary: string;
   /** What the caller must be allowed to do. */
   readonly right: RouteRight;
-  /** The route checks the signature of a member itself, because it covers the body. */
+  /** A member's signature covers the body. The guard checks the header, and the route then the body. */
   readonly isSigned?: true;
+  /** The route checks each app that it touches, so callers that are limited to some apps may use it. */
+  readonly checksApps?: true;
   /** Query parameters with their purpose. */
   readonly query?: Readonly<Record<string, string>>;
   /** The schema of the request's body. */
@@ -46,6 +48,7 @@ const PROBLEM = {
 export function openApiDocument(
   routes: readonly { readonly method: string; readonly path: string }[],
   operations: Operations,
+  guests: ReadonlySet<string> = new Set(),
 ): Readonly<Record<string, unknown>> {
   const registered = new Set(routes.filter(({ method }) => method !== "ALL").map((it) => `${it.method} ${it.path}`));
   for (const route of Object.keys(operations)) assert(registered.has(route), `${route}, which is described, is there`);
@@ -53,7 +56,8 @@ export function openApiDocument(
   for (const route of registered) {
     const [method = "", path = ""] = route.split(" ");
     const item = (paths[path.replaceAll(/:(\w+)/g, "{$1}")] ??= {});
-    item[method.toLowerCase()] = operationOf(path, must(operations[route], `a description of ${route}`));
+    const operation = operationOf(path, must(operations[route], `a description of ${route}`));
+    item[method.toLowerCase()] = { ...operation, ...(guests.has(route) ? { "x-patina-guests": true } : {}) };
   }
   return {
     openapi: "3.1.0",
@@ -69,7 +73,7 @@ export function openApiDocument(
   };
 }
 
-function operationOf(path: string, operation: Operation): unknown {
+function operationOf(path: string, operation: Operation): object {
   const { summary, right, query = {}, body, answer, takes, gives, answers = {} } = operation;
   const inPath = [...path.matchAll(/:(\w+)/g)].map(([, name]) => {
     return { name, in: "path", required: true, schema: { type: "string" } };

@@ -63,6 +63,8 @@ export interface AgentRoutes {
   readonly tierRoutes?: Hono;
   /** The descriptions of the tier's own routes. */
   readonly tierOperations?: Operations;
+  /** The routes that members of other clusters may call. */
+  readonly guests?: ReadonlySet<string>;
 }
 
 const NDJSON = "application/x-ndjson";
@@ -80,7 +82,7 @@ export function agentRoutes(parts: AgentRoutes): Hono {
   const operations = { ...agentOperations, ...parts.tierOperations };
   if (parts.onAnswered !== undefined) app.use(timeRoutes(parts.monotonicMs, parts.onAnswered));
   app.use(endBodyOfHead);
-  if (parts.guard !== undefined) app.use(guardRoutes(parts.guard, operations));
+  if (parts.guard !== undefined) app.use(guardRoutes(parts.guard, operations, parts.guests ?? new Set()));
   app.use(limitBodies(limits.bodyBytesMax, isObjectStream));
   if (parts.tierRoutes !== undefined) app.route("/", parts.tierRoutes);
   addSqlRoutes(app, parts, limits);
@@ -95,7 +97,7 @@ export function agentRoutes(parts: AgentRoutes): Hono {
   addCheckpointRoutes(app, parts.checkpoints, parts.generations);
   addAccessRoutes(app, parts.access);
   app.get("/v1/openapi.json", (c) => c.json(document));
-  const document = openApiDocument(app.routes, operations);
+  const document = openApiDocument(app.routes, operations, parts.guests);
   return app;
 }
 

@@ -7,6 +7,7 @@ import { AppError, asAppError, type RowWrite, valueToJson } from "@patina/base";
 import type { Context, Hono } from "hono";
 import pLimit from "p-limit";
 import { z } from "zod";
+import { assertOwnApp, leaseOf } from "../access/middleware.js";
 import { BulkLoad, type BulkLimits, type OnError } from "../bodies/bulk-load.js";
 import { conditionOf, etagOf, refuseTagsOfMany } from "../bodies/condition.js";
 import { jsonBody } from "../bodies/json-body.js";
@@ -53,6 +54,7 @@ function readObject(c: Context, agent: ObjectsPort): Response {
   if (found === undefined) {
     throw new AppError("row-absent", `${table} has no object with this key`, { hint: "PUT one to create it." });
   }
+  assertOwnApp(leaseOf(c).caller, found.app);
   if (found.tag !== undefined) c.header("etag", etagOf(found.tag));
   const values = Object.entries(found.values).map(([column, value]) => [column, valueToJson(value)]);
   return c.json(Object.fromEntries(values));
@@ -75,7 +77,7 @@ async function writeObjects(c: Context, agent: ObjectsPort, deleted: boolean): P
   if (parsed.data.length > 1) refuseTagsOfMany(condition);
   const row = rowPart(c, deleted, condition);
   const rows = parsed.data.map((values): RowWrite => ({ table, values: toValues(values), ...row }));
-  const outcome = await agent.write({ kind: "rows", rows });
+  const outcome = await agent.write({ kind: "rows", rows, apps: leaseOf(c).caller.apps });
   if (!outcome.ok) throw outcome.error;
   if (outcome.tag !== undefined) c.header("etag", etagOf(outcome.tag));
   return c.json({
@@ -125,10 +127,11 @@ class Loads {
       });
     }
     this.#running++;
+    const { apps } = leaseOf(c).caller;
     const load = new BulkLoad({
       table: c.req.param("table") ?? "",
       row: rowPart(c, deleted, condition),
-      write: (write) => this.#agent.write(write),
+      write: (write) => this.#agent.write(write.kind === "rows" ? { ...write, apps } : write),
       turns: this.#turns,
       limits,
       onError,

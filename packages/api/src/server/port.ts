@@ -7,6 +7,7 @@ import { chmodSync, lstatSync, mkdirSync, rmSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { dirname } from "node:path";
 import { createServer as createTlsServer, type SecureContextOptions, type Server as TlsServer } from "node:tls";
+import { noteConnection, Places } from "../access/connection-places.js";
 
 export type ListenAt = { readonly host: string; readonly port: number } | { readonly path: string };
 
@@ -18,7 +19,7 @@ export interface Protocol {
   readonly onConnection: (socket: Socket, startTls?: () => void) => void;
   /** Without this, the port has no TLS. */
   readonly tls?: ProtocolTls;
-  /** Further connections are closed at once. */
+  /** Further connections are closed at once, unless callers share them. */
   readonly connectionsMax?: number;
   /** How long connections may continue after the stop. Then they are cut. */
   readonly lastAnswersMs: number;
@@ -36,6 +37,8 @@ interface ProtocolTls {
 
 export interface PortOptions {
   readonly certificate?: Certificate | undefined;
+  /** A guard admits the requests of this port, so its callers share the connections; see `Places`. */
+  readonly isShared?: boolean;
   /** A connection could not be accepted. The port stays open. */
   readonly onError?: (error: Error) => void;
 }
@@ -53,6 +56,8 @@ export interface Port {
 const TCP = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000 } as const;
 /** The first byte of a TLS connection. No plaintext protocol of Patina begins with it. */
 const HANDSHAKE = 22;
+/** By default: room for the links of all workers at a router, and for thousands of watches. */
+const CONNECTIONS_MAX = 16_384;
 /** The agent's user and group. */
 const SOCKET_MODE = 0o660;
 
@@ -60,17 +65,22 @@ const SOCKET_MODE = 0o660;
 export async function openPort(
   at: ListenAt,
   protocol: Protocol,
-  { certificate, onError }: PortOptions = {},
+  { certificate, onError, isShared = false }: PortOptions = {},
 ): Promise<Port> {
-  const tls = certificate && protocol.tls && new OptionalTls(certificate, protocol.tls, protocol.onConnection);
+  const onConnection: Protocol["onConnection"] = (socket, startTls) =>
+    endingOnError(socket, () => protocol.onConnection(socket, startTls));
+  const tls = certificate && protocol.tls && new OptionalTls(certificate, protocol.tls, onConnection);
+  const { connectionsMax = CONNECTIONS_MAX } = protocol;
+  const places = isShared ? new Places<Socket>(connectionsMax) : undefined;
   const sockets = new Set<Socket>();
   const server = createServer(TCP, (socket) => {
     sockets.add(socket);
     socket.on("error", () => socket.destroy()).once("close", () => sockets.delete(socket));
-    if (tls === undefined) protocol.onConnection(socket);
+    if (places !== undefined) noteConnection(places, socket);
+    if (tls === undefined) onConnection(socket);
     else tls.take(socket);
   });
-  server.maxConnections = protocol.connectionsMax ?? Infinity;
+  if (places === undefined) server.maxConnections = connectionsMax;
   const close = async (): Promise<void> => {
     const closed = new Promise((resolve) => server.close(resolve));
     const late = setTimeout(() => sockets.forEach((socket) => socket.destroy()), protocol.lastAnswersMs);
@@ -88,6 +98,15 @@ export async function openPort(
   const address = server.address();
   const port = address !== null && typeof address === "object" ? address.port : 0;
   return { port, renew: (renewed) => tls?.renew(renewed), close };
+}
+
+/** An exception in a socket's callback would end the process. */
+export function endingOnError(connection: { destroy(): unknown }, work: () => void): void {
+  try {
+    work();
+  } catch {
+    connection.destroy(); // The client sees the failure, and no other client does.
+  }
 }
 
 /** Tells TLS from plaintext by a connection's first byte, and passes both on as plain streams. */

@@ -7,6 +7,13 @@ export interface ServerLimits {
   readonly headerBytesMax: number;
   /** How long a pipelined upgrade waits for the answers before it. Then its connection is closed. */
   readonly upgradeWaitMs: number;
+  /** Unfinished answers of one connection. A client that pipelines more is disconnected. */
+  readonly pipelinedMax: number;
 }
 
-export const defaultServerLimits: ServerLimits = { socketsMax: 4096, headerBytesMax: 16 << 10, upgradeWaitMs: 10_000 };
+export const defaultServerLimits: ServerLimits = {
+  socketsMax: 4096,
+  headerBytesMax: 16 << 10,
+  upgradeWaitMs: 10_000,
+  pipelinedMax: 128,
+};

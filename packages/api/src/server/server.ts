@@ -7,10 +7,11 @@ import type { Guard } from "../access/guard.js";
 import { apiRequestOf, quickRequestOf } from "../access/node-request.js";
 import type { Level } from "../rights.js";
 import { type DirectRoute, inFront } from "./direct-route.js";
-import { type ListenAt, openPort, type Port, type PortOptions, type Protocol } from "./port.js";
+import { limitPipelining } from "./pipelining.js";
+import { endingOnError, type ListenAt, openPort, type Port, type PortOptions, type Protocol } from "./port.js";
 import { refuseUnreadable } from "./refusal.js";
 import { defaultServerLimits, type ServerLimits } from "./server-limits.js";
-import { type SocketHandler, serveSockets } from "./sockets.js";
+import { type AdmitSocket, type SocketHandler, serveSockets } from "./sockets.js";
 
 /** How long a client may take to send a request: an import can be many gigabytes. */
 const REQUEST_MS_MAX = 3_600_000;
@@ -23,11 +24,13 @@ const FIRST_BYTE_MS = 60_000;
 
 /** Handlers for what hono does not serve, and what the server needs for access. */
 export interface ExtraHandlers {
-  /** Handlers of WebSockets, by path. All of them need the right `read`. */
+  /** Handlers of WebSockets, by path. */
   readonly sockets?: ReadonlyMap<string, SocketHandler>;
-  /** Answers a request that needs the right `read`, or returns undefined to leave it to hono. */
+  /** Answers a request that resolves an app, or returns undefined to leave it to hono. */
   readonly direct?: DirectRoute;
   readonly guard?: Guard | undefined;
+  /** The routes that members of other clusters may call. */
+  readonly guests?: ReadonlySet<string>;
   /** What callers without a credential may do here. */
   readonly anonymous?: Level | undefined;
   readonly limits?: Partial<ServerLimits>;
@@ -46,15 +49,17 @@ export function httpProtocol(app: Hono, extra: ExtraHandlers = {}): Protocol {
   const framework = getRequestListener(answer, { hostname: "localhost" });
   const isReader = (request: IncomingMessage): boolean =>
     guard === undefined || guard.isReader(quickRequestOf(request, anonymous));
-  const listener = inFront(direct, framework, isReader);
-  const admit = async (request: IncomingMessage): Promise<void> => {
-    await guard?.admit(apiRequestOf(request, anonymous), "read", `GET ${request.url ?? ""}`);
-  };
   const limits = { ...defaultServerLimits, ...extra.limits };
+  const listener = inFront(direct, limitPipelining(framework, limits.pipelinedMax), isReader);
+  const admit: AdmitSocket = async (request, path, need) => {
+    const route = `GET ${path}`;
+    const asked = { ...need, route, isForGuests: extra.guests?.has(route) === true };
+    return (await guard?.admit(apiRequestOf(request, anonymous, request.socket), asked))?.caller;
+  };
   const { headerBytesMax } = limits;
   const server = createServer(
     { requestTimeout: REQUEST_MS_MAX, keepAliveTimeout: IDLE_MS_MAX, maxHeaderSize: headerBytesMax },
-    listener,
+    (request, response) => endingOnError(request.socket, () => listener(request, response)),
   );
   server.on("clientError", (error: Error, stream: Socket) => refuseUnreadable(error, stream, headerBytesMax));
   const closeSockets = serveSockets(server, sockets, admit, limits);

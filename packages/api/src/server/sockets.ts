@@ -3,6 +3,8 @@ import { type IncomingMessage, type Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { AppError } from "@patina/base";
 import { type RawData, WebSocket, WebSocketServer } from "ws";
+import type { Caller, Need } from "../rights.js";
+import { endingOnError } from "./port.js";
 import { refuse } from "./refusal.js";
 import type { ServerLimits } from "./server-limits.js";
 import { takeUpgrades } from "./upgrades.js";
@@ -20,17 +22,24 @@ export interface ApiSocket {
   onClose(listener: () => void): void;
 }
 
-export type SocketHandler = ((socket: ApiSocket) => void) & { readonly messageBytesMax?: number };
+/** `caller` is undefined without a guard. A socket needs the right `read`, unless `need` says otherwise. */
+export type SocketHandler = ((socket: ApiSocket, caller: Caller | undefined) => void) & {
+  readonly messageBytesMax?: number;
+  readonly need?: Need;
+};
+
+/** Rejects with the reason if the caller may not open the socket. */
+export type AdmitSocket = (request: IncomingMessage, path: string, need: Need) => Promise<Caller | undefined>;
 
 /** By default: a request names an app and little more. */
 const MESSAGE_BYTES_MAX = 4096;
 const LOOK_EVERY_MS = 10;
 
-/** The returned function closes every socket. `admit` rejects with the reason if the caller may not open one. */
+/** The returned function closes every socket. */
 export function serveSockets(
   server: Server,
   handlers: ReadonlyMap<string, SocketHandler>,
-  admit: (request: IncomingMessage) => Promise<void>,
+  admit: AdmitSocket,
   { socketsMax, upgradeWaitMs }: ServerLimits,
 ): () => void {
   // Without a listener Node ignores upgrade offers, and answers such requests normally.
@@ -48,9 +57,11 @@ export function serveSockets(
     if (handler === undefined || sockets === undefined || !isOfWebSocket(request))
       return answerWithoutUpgrade(server, request, stream);
     try {
-      await admit(request);
+      const caller = await admit(request, path, handler.need ?? { right: "read" });
       if (sockets.clients.size >= socketsMax) throw tooMany(socketsMax);
-      sockets.handleUpgrade(request, stream, head, (socket) => handler(apiSocketOf(socket)));
+      sockets.handleUpgrade(request, stream, head, (socket) =>
+        endingOnError(stream, () => handler(apiSocketOf(socket, stream), caller)),
+      );
     } catch (thrown) {
       await refuse(thrown, stream);
     }
@@ -93,7 +104,7 @@ function answerWithoutUpgrade(server: Server, request: IncomingMessage, stream: 
   server.emit("request", request, response);
 }
 
-function apiSocketOf(socket: WebSocket): ApiSocket {
+function apiSocketOf(socket: WebSocket, stream: Socket): ApiSocket {
   socket.on("error", () => socket.terminate()); // A too large or invalid message; `close` follows.
   return {
     get waitingBytes() {
@@ -109,10 +120,10 @@ function apiSocketOf(socket: WebSocket): ApiSocket {
       }
     },
     onMessage: (listener) => {
-      socket.on("message", (data: RawData) => listener(textOf(data)));
+      socket.on("message", (data: RawData) => endingOnError(stream, () => listener(textOf(data))));
     },
     onClose: (listener) => {
-      socket.on("close", listener);
+      socket.on("close", () => endingOnError(stream, listener));
     },
   };
 }

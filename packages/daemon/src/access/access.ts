@@ -1,8 +1,16 @@
 /** Who may call this agent's HTTP API: the guard with its sources, and how this agent calls others. */
 import { hostname } from "node:os";
-import { type AccessPort, Guard, nameIn, useIdentity } from "@patina/api";
-import { AppError } from "@patina/base";
-import { authoritiesIn, type Credentials } from "@patina/security";
+import {
+  type AccessPort,
+  type Caller,
+  Guard,
+  nameIn,
+  type StoredToken,
+  type TokenRules,
+  useIdentity,
+} from "@patina/api";
+import { AppError, messageOf, type NodeId, type RowWrite } from "@patina/base";
+import { authoritiesIn, type Credentials, hostId } from "@patina/security";
 import { TOKENS } from "@patina/store";
 import { isLoopback, parseAddress, systemNow } from "@patina/system";
 import type { AgentMetrics, Logger } from "@patina/telemetry";
@@ -10,11 +18,18 @@ import type { AgentDriver } from "../agent-driver.js";
 import type { DaemonConfig } from "../config/config.js";
 import { AuthoritiesWatch } from "./authorities-watch.js";
 import { MemberIdentity } from "./member-identity.js";
+import { Revocations } from "./revocations.js";
 import { Tokens } from "./tokens.js";
+
+/** Revocations that arrive without an event take effect after this time. */
+const LOOK_EVERY_MS = 2000;
+/** No other cluster may use up the room for this cluster's own revocations. */
+const LEARNED_PER_CLUSTER_MAX = 2000;
 
 export interface AccessParts {
   readonly config: DaemonConfig;
-  readonly driver: Pick<AgentDriver, "store" | "write" | "onEvent">;
+  readonly node: NodeId;
+  readonly driver: Pick<AgentDriver, "store" | "write" | "onEvent" | "shutOut">;
   /** This member's certificate; undefined for plaintext. */
   readonly security:
     | { readonly credentials: Credentials; follow(onRenewed: (credentials: Credentials) => void): void }
@@ -25,7 +40,10 @@ export interface AccessParts {
 
 export class Access implements AccessPort {
   readonly tokens: Tokens;
+  readonly revocations: Revocations;
   readonly guard: Guard;
+  readonly #host: string;
+  #looking: NodeJS.Timeout | undefined;
   readonly #parts: AccessParts;
   readonly #authorities: AuthoritiesWatch;
   #own: { readonly ca: string; readonly certificates: ReturnType<typeof authoritiesIn> } | undefined;
@@ -36,18 +54,27 @@ export class Access implements AccessPort {
     this.#parts = parts;
     this.#authorities = authorities;
     const { config, driver, metrics, log } = parts;
-    const { access = "open" } = config.api;
-    this.tokens = new Tokens(driver.store, async (write) => driver.write(write));
-    driver.onEvent((event) => {
-      if (event.kind === "changed" && event.rows.some(({ table }) => table === TOKENS.table)) this.tokens.outdate();
-    });
+    const { access = "open", signed_operators: needsGrants } = config.api;
+    const { name: cluster } = config.cluster;
+    const { store } = driver;
+    const revocations = (this.revocations = new Revocations(store));
+    const rules: TokenRules = {
+      cluster,
+      needsGrants,
+      authoritiesOf: (other) => (other === cluster ? this.#ownAuthorities() : authorities.of(other)),
+      isRevoked: (id) => revocations.has(id),
+      wallMs: () => systemNow().wallMs,
+    };
+    this.#host = hostId(cluster, parts.node);
+    const host = { id: this.#host, name: parts.node.slice(0, 8) };
+    this.tokens = new Tokens({ store, commit: async (rows) => this.#commit(rows), rules, revocations, host });
+    this.#followRevocations();
     this.guard = new Guard({
+      ...rules,
       mode: access,
       names: namesOf(config),
       tokenOf: (id) => this.tokens.find(id),
-      authoritiesOf: (cluster) => (cluster === config.cluster.name ? this.#ownAuthorities() : authorities.of(cluster)),
       now: systemNow,
-      wallMs: () => systemNow().wallMs,
       onRefused: (code) => metrics.onApiRefused(code),
       onUnfit: (caller) => log.warn(caller, "a caller of the API would be refused if api.access were enforce"),
       onOperated: (operated) => log.info({ audit: operated }, "a request that needs the right operate"),
@@ -81,6 +108,32 @@ export class Access implements AccessPort {
     return `every host that reaches ${address} can change data and settings${place}: set api.access, see ops/guide/security.md`;
   }
 
+  /** Set once this agent has heard that its own host was revoked. */
+  get revoked(): AppError | undefined {
+    if (!this.revocations.has(this.#host)) return undefined;
+    return new AppError("not-ready", "this host was revoked, and no other agent talks to it any more", {
+      hint: "To use the machine again, delete its data directory and join it as a new host.",
+    });
+  }
+
+  async revoke(id: string, by: Caller): Promise<readonly StoredToken[]> {
+    return this.tokens.end(id, by);
+  }
+
+  /** Takes the hosts that another cluster has revoked. Throws `too-many`. */
+  async learnRevoked(cluster: string, nodes: readonly string[], by: string): Promise<void> {
+    if (new Set([...this.revocations.hostsOf(cluster), ...nodes]).size > LEARNED_PER_CLUSTER_MAX) {
+      throw new AppError("too-many", `other clusters learn of ${LEARNED_PER_CLUSTER_MAX} revoked hosts of ${cluster}`, {
+        hint: "Run `patina revoke` with an identity of each cluster, or replace the authority: `patina fleet rotate`.",
+      });
+    }
+    const rows = this.revocations.adding(
+      nodes.map((node) => hostId(cluster, node)),
+      by,
+    );
+    if (rows.length > 0) await this.#commit(rows);
+  }
+
   /** From now on, requests of this process carry the member's certificate. */
   identifyRequests(): void {
     const { security } = this.#parts;
@@ -92,6 +145,31 @@ export class Access implements AccessPort {
   close(): void {
     this.#release();
     this.#authorities.close();
+    clearInterval(this.#looking);
+  }
+
+  #followRevocations(): void {
+    const { config, driver, log } = this.#parts;
+    const { revocations } = this;
+    const shutOut = (): void => driver.shutOut(revocations.hostsOf(config.cluster.name));
+    revocations.onGrown(shutOut);
+    shutOut();
+    driver.onEvent((event) => {
+      if (event.kind !== "changed" || !event.rows.some(({ table }) => table === TOKENS.table)) return;
+      this.tokens.outdate();
+      revocations.reload();
+    });
+    const look = async (): Promise<void> => {
+      const missing = revocations.look();
+      if (missing.length > 0) await this.#commit(missing);
+    };
+    const onError = (thrown: unknown): void => log.warn({ error: messageOf(thrown) }, "cannot keep the revocations");
+    this.#looking = setInterval(() => void look().catch(onError), LOOK_EVERY_MS).unref();
+  }
+
+  async #commit(rows: readonly RowWrite[]): Promise<void> {
+    const outcome = await this.#parts.driver.write({ kind: "rows", rows });
+    if (!outcome.ok) throw outcome.error;
   }
 
   #ownAuthorities(): ReturnType<typeof authoritiesIn> {

@@ -1,27 +1,52 @@
 /** Makes, finds and revokes bearer tokens. The database has only their hashes, so a copy of it opens nothing. */
-import { hashOf, type StoredToken, type TokensPort } from "@patina/api";
-import type { RowWrite, Write, WriteOutcome } from "@patina/base";
-import { type SqliteStore, TOKENS } from "@patina/store";
-import { monotonicMs, newBytes, systemNow } from "@patina/system";
+import {
+  type Caller,
+  checkToken,
+  hashOf,
+  newTokenText,
+  scopeText,
+  type StoredToken,
+  type TokenRules,
+  type TokensPort,
+} from "@patina/api";
+import { AppError, type RowWrite } from "@patina/base";
+import { grantedBy, tokenId } from "@patina/security";
+import type { SqliteStore } from "@patina/store";
+import { monotonicMs, newBytes } from "@patina/system";
+import type { Revocations } from "./revocations.js";
+import { readToken, readTokens, tokenDeletions, tokenRows } from "./token-rows.js";
 
 /** A stored token is read again after this time, even if no change of the table was reported. */
 const FOUND_FOR_MS = 1000;
+/** A token keeps its first issuer, a person or a host, and the latest ones up to this number. */
+const ISSUERS_MAX = 32;
+
+export interface TokensParts {
+  readonly store: Pick<SqliteStore, "read">;
+  readonly commit: (rows: readonly RowWrite[]) => Promise<void>;
+  readonly rules: TokenRules;
+  readonly revocations: Revocations;
+  /** This agent's host, which counts as the issuer for callers without a credential. */
+  readonly host: { readonly id: string; readonly name: string };
+}
+
+type Wanted = Parameters<TokensPort["create"]>[0];
 
 export class Tokens implements TokensPort {
-  readonly #store: Pick<SqliteStore, "read">;
-  readonly #write: (write: Write) => Promise<WriteOutcome>;
+  readonly #parts: TokensParts;
   /** Only tokens that exist, so the table limits it. */
   readonly #found = new Map<string, StoredToken>();
   #foundSinceMs = -Infinity;
 
-  constructor(store: Pick<SqliteStore, "read">, write: (write: Write) => Promise<WriteOutcome>) {
-    this.#store = store;
-    this.#write = write;
+  constructor(parts: TokensParts) {
+    this.#parts = parts;
   }
 
   find(id: string): StoredToken | undefined {
     if (monotonicMs() - this.#foundSinceMs > FOUND_FOR_MS) this.outdate();
-    const found = this.#found.get(id) ?? this.#read("WHERE id = ?", [id])[0];
+    const known = this.#found.get(id);
+    if (known !== undefined) return known;
+    const found = readToken(this.#parts.store, id);
     if (found !== undefined) this.#found.set(id, found);
     return found;
   }
@@ -32,41 +57,66 @@ export class Tokens implements TokensPort {
     this.#foundSinceMs = monotonicMs();
   }
 
-  /** The latest to expire first. Expired ones stay in the list until they are revoked. */
+  /** Expired ones stay in the list until they are revoked. */
   list(): readonly StoredToken[] {
-    return this.#read("ORDER BY expires DESC, id");
+    return readTokens(this.#parts.store);
   }
 
-  async create({ name, right, expires_in_seconds: seconds }: Parameters<TokensPort["create"]>[0]) {
-    const id = Buffer.from(newBytes(8)).toString("hex");
-    const token = `patina_${id}_${Buffer.from(newBytes(32)).toString("base64url")}`;
-    const stored = { id, name, right, hash: hashOf(token), expiresMs: systemNow().wallMs + seconds * 1000 };
-    const expires = BigInt(Math.floor(stored.expiresMs));
-    await this.#commit({ table: TOKENS.table, values: { id, name, scope: right, hash: stored.hash, expires } });
+  problemOf(token: StoredToken): string | undefined {
+    return checkToken(token, this.#parts.rules).problem();
+  }
+
+  async create(wanted: Wanted, caller: Caller): ReturnType<TokensPort["create"]> {
+    const { rules, host, commit } = this.#parts;
+    const { name, right, apps, expires_in_seconds: seconds, signed } = wanted;
+    const { id, token } = signed === undefined ? newTokenText(newBytes) : { id: signed.id, token: undefined };
+    const at = signed?.at ?? Math.floor(rules.wallMs());
+    const { ids = [host.id], name: by = `a caller without a credential at ${host.name}` } = caller;
+    const issuers = ids.length > ISSUERS_MAX ? ids.toSpliced(ISSUERS_MAX - 1, ids.length - ISSUERS_MAX) : ids;
+    const grant = signed && { certificate: signed.certificate, signature: signed.signature, at };
+    const hash = signed?.hash ?? hashOf(token ?? "");
+    const origin = { by, issuers, at, grant };
+    const stored = { id, name, right: scopeText(right, apps), hash, expiresMs: at + seconds * 1000, origin };
+    this.#checkSignature(stored);
+    await commit(tokenRows(stored));
     return { stored, token };
   }
 
-  async revoke(id: string): Promise<boolean> {
-    if (this.find(id) === undefined) return false;
-    await this.#commit({ table: TOKENS.table, values: { id }, deleted: true });
-    return true;
+  async revoke(id: string, caller: Caller, keepsIssued: boolean): ReturnType<TokensPort["revoke"]> {
+    const token = this.find(id);
+    if (token === undefined) return undefined;
+    // Only an operator's token can have made others, some of which may still be on their way here.
+    if (token.right === "operate" && !keepsIssued)
+      return (await this.end(tokenId(id), caller)).filter((it) => it.id !== id);
+    await this.#parts.commit(tokenDeletions(token));
+    return [];
   }
 
-  #read(rest: string, params: readonly string[] = []): StoredToken[] {
-    const rows = this.#store.read(`SELECT id, name, scope, hash, expires FROM ${TOKENS.rows} ${rest}`, params);
-    return rows.map(([id, name, right, hash, expires]) => {
-      return {
-        id: String(id),
-        name: String(name),
-        right: String(right),
-        hash: String(hash),
-        expiresMs: Number(expires),
-      };
-    });
+  /** Revokes any credential. The rows of its tokens go too, because earlier releases know no other revocation. */
+  async end(id: string, { name = "anonymous" }: Caller): Promise<readonly StoredToken[]> {
+    const { rules, revocations, commit } = this.#parts;
+    const ended = this.list().filter((token) => checkToken(token, rules).ids.includes(id));
+    await commit([...revocations.adding([id], name), ...ended.flatMap(tokenDeletions)]);
+    return ended;
   }
 
-  async #commit(row: RowWrite): Promise<void> {
-    const outcome = await this.#write({ kind: "rows", rows: [row] });
-    if (!outcome.ok) throw outcome.error;
+  #checkSignature(token: StoredToken): void {
+    const { cluster, authoritiesOf, needsGrants, isRevoked } = this.#parts.rules;
+    const grant = token.origin?.grant;
+    const hint =
+      "Run `patina token create` with an operator's certificate in PATINA_IDENTITY, and without PATINA_TOKEN.";
+    if (grant === undefined) {
+      if (needsGrants !== true || token.right !== "operate") return;
+      const message =
+        "in this cluster, a token with the right operate needs the signature of an operator's certificate";
+      throw new AppError("right-missing", message, { hint, details: { right: "operate" } });
+    }
+    const signer = grantedBy(grant, token, cluster, authoritiesOf);
+    const problem =
+      "refused" in signer ? signer.refused : isRevoked(signer.id) ? "its certificate was revoked" : undefined;
+    if (problem !== undefined)
+      throw new AppError("bad-request", `the token's signature is refused: ${problem}`, { hint });
+    if (this.find(token.id) !== undefined)
+      throw new AppError("bad-request", `there is a token ${token.id} already`, { hint });
   }
 }

@@ -59,6 +59,8 @@ const openApi = z.strictObject({
   access: z.enum(ACCESS_MODES).optional(),
   /** What callers without a credential may do. */
   anonymous: z.enum(["none", ...LEVELS]).default("none"),
+  /** A token with the right `operate` counts only with the signature of an operator's certificate. */
+  signed_operators: z.boolean().default(false),
   /** Further names of this agent, which clients use. */
   hosts: z.array(z.string().min(1).max(255).toLowerCase()).default([]),
   /** A directory with the `ca.crt` of other clusters as `<cluster>.crt`, whose members may call this agent. Reloaded when it changes. */

@@ -75,6 +75,10 @@ export class Datagrams {
     this.#sealer?.replaceKeys(keyring);
   }
 
+  shutOut(nodes: readonly string[]): void {
+    this.#sealer?.shutOut(nodes);
+  }
+
   /** Sends the queued datagrams first: the last one tells the cluster that this member leaves. */
   async close(): Promise<void> {
     this.#isClosed = true;

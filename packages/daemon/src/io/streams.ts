@@ -149,6 +149,13 @@ export class Streams {
     for (const [socket, certificate] of this.#certificates) if (!memberTls.isTrusted(certificate)) socket.close();
   }
 
+  /** Cuts the streams of these members at once: an orderly close would still take their frames. */
+  shutOut(nodes: readonly NodeId[]): void {
+    this.#memberTls?.shutOut(nodes);
+    for (const [socket, certificate] of this.#certificates)
+      if (this.#memberTls?.isRevoked(certificate)) socket.terminate();
+  }
+
   async stop(): Promise<void> {
     clearInterval(this.#pinging);
     for (const socket of this.#sockets.values()) socket.terminate();
@@ -175,7 +182,9 @@ export class Streams {
 
   #noteCertificate(socket: WebSocket, secured: Duplex | undefined): void {
     const certificate = secured instanceof TLSSocket ? secured.getPeerX509Certificate() : undefined;
-    if (certificate !== undefined) this.#certificates.set(socket, certificate);
+    if (certificate === undefined) return;
+    this.#certificates.set(socket, certificate);
+    if (this.#memberTls?.isRevoked(certificate)) socket.terminate(); // The revocation arrived after the handshake.
   }
 
   #pingAll(unansweredMax: number): void {

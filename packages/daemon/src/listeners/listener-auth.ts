@@ -1,6 +1,6 @@
 /** Decides who may use a listener: the callers that the API admits, and callers with the listener's own token. */
 import { timingSafeEqual } from "node:crypto";
-import { type ApiRequest, type Guard, hashOf, type Level, LEVELS } from "@patina/api";
+import { type ApiRequest, type Asked, type Guard, hashOf, type Lease, type Level, mayCall } from "@patina/api";
 import { AppError } from "@patina/base";
 import { addressIn, isLoopback } from "@patina/system";
 import type { DaemonConfig } from "../config/config.js";
@@ -65,13 +65,15 @@ export class ListenerAuth {
   }
 
   /** Throws like the API's guard. */
-  async admit(request: Omit<ApiRequest, "anonymous">, right: Level, route: string): Promise<void> {
+  async admit(request: Omit<ApiRequest, "anonymous">, asked: Asked): Promise<Lease> {
+    const { right } = asked;
     const shown = this.#hasToken(request.authorization)
       ? { authorization: undefined, anonymous: "write" as const }
       : { anonymous: this.anonymous };
-    const { level, name } = await this.#parts.guard.admit({ ...request, ...shown }, right, route);
-    const hasRight = level !== undefined && LEVELS.indexOf(level) >= LEVELS.indexOf(right);
-    if (this.#tokenHash === undefined || hasRight) return;
+    const isStrict = this.#tokenHash !== undefined;
+    const lease = await this.#parts.guard.admit({ ...request, ...shown }, { ...asked, isStrict });
+    const { level, name } = lease.caller;
+    if (!isStrict || (level !== undefined && mayCall(lease.caller, asked))) return lease;
     const unknown = request.authorization === undefined ? "credential-missing" : "credential-refused";
     const code = name === undefined ? unknown : "right-missing";
     this.#parts.onRefused(code);

@@ -10,9 +10,11 @@ export interface Listener extends ListenerAccess {
   readonly name: string;
   /** The protocol asks `auth` before it answers a request. */
   readonly protocol: (auth: ListenerAuth) => Protocol;
+  /** The socket's permissions are its only guard. */
+  readonly hasNoCallers?: true;
 }
 
-interface ListenersParts extends Omit<AccessParts, "driver"> {
+interface ListenersParts extends Omit<AccessParts, "driver" | "node"> {
   readonly guard: Guard;
   readonly closing: Closing;
 }
@@ -39,6 +41,7 @@ export class Listeners {
       listener,
     );
     const port = await openPort(at, listener.protocol(auth), {
+      isShared: listener.hasNoCallers !== true,
       certificate: security && certificateOf(security.credentials),
       onError: ({ message }) => log.warn({ key: name, error: message }, "a listener could not accept a connection"),
     }).catch((thrown: unknown) => {

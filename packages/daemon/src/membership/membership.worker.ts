@@ -112,6 +112,7 @@ async function leave(): Promise<void> {
 port.on("message", (message: ToMembership) => {
   if (message.kind === "heard" || message.kind === "unreachable" || message.kind === "call") step(message);
   else if (message.kind === "keys") datagrams?.replaceKeys(message.keyring);
+  else if (message.kind === "revoked") datagrams?.shutOut(message.nodes);
   else if (message.kind === "round-trips") tell({ kind: "round-trips", byNode: membership.roundTripsMs() });
   else void leave();
 });

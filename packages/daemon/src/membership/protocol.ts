@@ -28,6 +28,7 @@ export type ToMembership =
   | { readonly kind: "call"; readonly address: string }
   /** Use these keys from now on. */
   | { readonly kind: "keys"; readonly keyring: Keyring }
+  | { readonly kind: "revoked"; readonly nodes: readonly NodeId[] }
   | { readonly kind: "round-trips" }
   /** Leave the cluster, close the socket, and end. */
   | { readonly kind: "leave" };

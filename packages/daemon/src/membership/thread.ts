@@ -66,6 +66,10 @@ export class MembershipThread {
     this.#post({ kind: "keys", keyring });
   }
 
+  shutOut(nodes: readonly string[]): void {
+    this.#post({ kind: "revoked", nodes });
+  }
+
   /** On request only: they change with every probe, and a cluster may have thousands of members. */
   async roundTripsMs(): Promise<ReadonlyMap<NodeId, number>> {
     this.#post({ kind: "round-trips" });

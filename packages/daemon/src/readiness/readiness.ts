@@ -1,5 +1,6 @@
 /** Computes the answer of `/readyz`: whether this agent may be queried, and why not. */
 import type { Readiness } from "@patina/api";
+import type { AppError } from "@patina/base";
 import type { SqliteStore } from "@patina/store";
 import type { AgentDriver } from "../agent-driver.js";
 import type { Lag } from "./lag.js";
@@ -14,11 +15,12 @@ export function readinessOf(
   store: { readonly schemas: Pick<SqliteStore["schemas"], "unadopted"> },
   lag: Pick<Lag, "reasons">,
   setup: Pick<SetupFaults, "found">,
+  revoked?: AppError,
 ): Readiness {
-  const { doubled } = driver;
+  const shutOut = revoked ?? driver.doubled;
   // This agent hears from no one, so all other reasons follow from this one.
-  if (doubled !== undefined) {
-    const { code, message, hint = "" } = doubled;
+  if (shutOut !== undefined) {
+    const { code, message, hint = "" } = shutOut;
     return { ready: false, reasons: [message], code, hint };
   }
   const unsynced = driver.agent.hasSynced ? [] : ["not caught up with any peer since the start"];

@@ -28,6 +28,7 @@ export async function startListeners(daemon: Daemon, { address, adminSocket, tok
     await daemon.listen({
       name: "corrosion.admin_socket",
       address: adminSocket,
+      hasNoCallers: true,
       protocol: (auth) => ({
         onConnection: adminConnections(agentOf(daemon, auth, readers, lag)),
         connectionsMax: ADMIN_CONNECTIONS_MAX,
@@ -67,7 +68,7 @@ function agentOf(daemon: Daemon, auth: ListenerAuth, readers: ReaderPool, lag: A
     limits,
     now: systemNow,
     origin: () => store.origin,
-    admit: async (caller, right, route) => auth.admit({ ...caller, certificate: undefined }, right, route),
+    admit: async (caller, right, route) => auth.admit({ ...caller, certificate: undefined }, { right, route }),
     write: async (statements) => agent.write({ kind: "statements", statements }),
     query: async ({ sql, params }, deadlineMs, signal) => readers.query(sql, params, deadlineMs, signal),
     subscribe: async (query, given) => {

@@ -1,8 +1,9 @@
 /** What the listener needs from its agent, and its limits. */
+import type { ApiRequest, Lease } from "@patina/api";
 import type { Holdings, NodeId, OriginId, Statement, WriteOutcome } from "@patina/base";
 
 export interface CorrosionLimits {
-  /** Further connections are closed at once. */
+  /** Callers share these. A caller that has its share gets status 429. */
   readonly connectionsMax: number;
   /** Requests at a time on one HTTP/2 connection. Its client holds back further ones. */
   readonly streamsMax: number;
@@ -39,16 +40,7 @@ export const defaultCorrosionLimits: CorrosionLimits = {
 };
 
 /** What decides whether a request is let in. */
-export interface Caller {
-  readonly method: string;
-  readonly url: string;
-  readonly host: string | undefined;
-  readonly origin: string | undefined;
-  readonly userAgent: string | undefined;
-  readonly authorization: string | undefined;
-  readonly from: string | undefined;
-  readonly to: string | undefined;
-}
+export type Caller = Omit<ApiRequest, "certificate" | "anonymous">;
 
 export type Lines = AsyncGenerator<string, void, void>;
 
@@ -75,7 +67,7 @@ export interface CorrosionAgent {
   now(): { readonly wallMs: number; readonly monotonicMs: number };
   origin(): OriginId;
   /** Throws the refusal. */
-  admit(caller: Caller, right: "read" | "write", route: string): Promise<void>;
+  admit(caller: Caller, right: "read" | "write", route: string): Promise<Lease>;
   write(statements: readonly Statement[]): Promise<WriteOutcome>;
   /** Runs a query with `corrosionDialect`. */
   query(

@@ -14,13 +14,11 @@ export async function startListener(daemon: Daemon, wanted: Wanted): Promise<voi
   const agentOf = (auth: ListenerAuth): PostgresAgent => ({
     limits,
     needsPassword: auth.needsCredential,
-    admit: async ({ password, from, to }) => {
+    admit: async ({ password, socket }) => {
       const authorization = password === undefined ? undefined : `Bearer ${password}`;
-      await auth.admit(
-        { ...NOT_HTTP, authorization, certificate: undefined, from, to },
-        "read",
-        "PostgreSQL's protocol",
-      );
+      const connection = { from: socket.remoteAddress, to: socket.localAddress, socket, held: socket };
+      const request = { ...NOT_HTTP, authorization, certificate: undefined, ...connection };
+      return auth.admit(request, { right: "read", route: "PostgreSQL's protocol" });
     },
     query: async ({ sql, params }, signal) => readers.query(sql, params, undefined, signal),
     newSecret: newBytes,

@@ -1,8 +1,10 @@
 /** What the listener needs from its agent, and its limits. */
+import type { Socket } from "node:net";
+import type { Lease } from "@patina/api";
 import type { Statement } from "@patina/base";
 
 export interface PostgresLimits {
-  /** Further connections are closed at once. */
+  /** Callers share these. A caller that has its share gets an error at the login. */
   readonly connectionsMax: number;
   /** A client that has not logged in by then is disconnected. */
   readonly loginMs: number;
@@ -28,8 +30,8 @@ export const defaultPostgresLimits: PostgresLimits = {
 
 export interface Caller {
   readonly password: string | undefined;
-  readonly from: string | undefined;
-  readonly to: string | undefined;
+  /** It is closed when the password is revoked or expires. */
+  readonly socket: Socket;
 }
 
 export interface Rows {
@@ -42,7 +44,7 @@ export interface PostgresAgent {
   readonly limits: PostgresLimits;
   readonly needsPassword: boolean;
   /** Throws the refusal. */
-  admit(caller: Caller): Promise<void>;
+  admit(caller: Caller): Promise<Lease>;
   /** Runs a query with `postgresDialect`. */
   query(statement: Statement, signal: AbortSignal): Promise<Rows>;
   newSecret(bytes: number): Uint8Array;

@@ -15,7 +15,7 @@ export const prometheus: Feature<RegionalContext, typeof sections> = {
   sections,
   operations: {
     "GET /v1/discovery/prometheus": {
-      right: "read",
+      right: "discover",
       summary: "Lists machines as targets for Prometheus' http_sd.",
       query: {
         app: "Only this app; may be repeated.",

@@ -3,7 +3,7 @@ import type { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { AppError, messageOf } from "@patina/base";
 import { decodePem } from "@patina/system";
-import { authorityClusterOf, expiryOf, memberNameOf, parseKeyring, readSecret } from "@patina/security";
+import { authorityClusterOf, clientNameOf, expiryOf, memberNameOf, parseKeyring, readSecret } from "@patina/security";
 import { readCertificate } from "./read-certificate.js";
 
 export interface ShownCertificate {
@@ -16,6 +16,9 @@ export interface ShownCertificate {
   readonly valid_until: string;
   readonly expired: boolean;
   readonly fingerprint: string;
+  readonly serial: string;
+  /** The name and the right of a client. */
+  readonly client?: string;
 }
 
 export interface ShownKey {
@@ -43,17 +46,20 @@ export async function showFile(path: string, wallMs: number): Promise<ShownFile>
 
 function show(certificate: X509Certificate, wallMs: number): ShownCertificate {
   const member = memberNameOf(certificate);
+  const client = clientNameOf(certificate);
   const authority = authorityClusterOf(certificate);
   return {
     kind: member !== undefined ? "member" : authority !== undefined ? "authority" : "other",
     subject: certificate.subject,
-    cluster: member?.cluster ?? authority ?? null,
+    cluster: member?.cluster ?? client?.cluster ?? authority ?? null,
     role: member?.role ?? null,
     node: member?.node ?? null,
     valid_from: new Date(Date.parse(certificate.validFrom)).toISOString(),
     valid_until: new Date(expiryOf(certificate)).toISOString(),
     expired: expiryOf(certificate) <= wallMs,
     fingerprint: certificate.fingerprint256,
+    serial: certificate.serialNumber.toLowerCase(),
+    ...(client && { client: `${client.name} (${client.right})` }),
   };
 }
 

@@ -2,7 +2,7 @@
  * Serves `/v1/watch`: many apps on one WebSocket. Events for a client that does not read are limited, so its watches lag. A
  * client that keeps sending invalid messages is disconnected.
  */
-import { type ApiSocket, problemOf, type SocketHandler } from "@patina/api";
+import { type ApiSocket, assertOwnApp, type Caller, problemOf, type SocketHandler } from "@patina/api";
 import { asAppError, AppError } from "@patina/base";
 import { z } from "zod";
 import type { Watcher, Watches } from "./watches.js";
@@ -20,7 +20,8 @@ const request = z.union([
 ]);
 
 export function watchSocket(watches: Watches): SocketHandler {
-  return (socket) => void new WatchSocket(watches, socket);
+  const serve: SocketHandler = (socket, caller) => void new WatchSocket(watches, socket, caller);
+  return Object.assign(serve, { need: { right: "discover", checksApps: true } as const });
 }
 
 /** One watch request. An app may be watched again before its previous watch has opened, so each has its own object. */
@@ -32,11 +33,13 @@ interface Following {
 class WatchSocket {
   readonly #watches: Watches;
   readonly #socket: ApiSocket;
+  readonly #caller: Caller | undefined;
   readonly #open = new Map<string, Following>();
   /** All watches that have not ended, including those of apps that the client no longer watches. */
   #underWay = 0;
 
-  constructor(watches: Watches, socket: ApiSocket) {
+  constructor(watches: Watches, socket: ApiSocket, caller: Caller | undefined) {
+    this.#caller = caller;
     this.#watches = watches;
     this.#socket = socket;
     socket.onMessage((text) => this.#onMessage(text));
@@ -77,6 +80,7 @@ class WatchSocket {
   }
 
   async #follow(app: string, from: string | undefined, following: Following): Promise<void> {
+    if (this.#caller !== undefined) assertOwnApp(this.#caller, app);
     const watcher = await this.#watches.open(app, from);
     if (this.#open.get(app) !== following) return watcher.close(); // The client has ended the watch meanwhile.
     following.watcher = watcher;

@@ -26,6 +26,8 @@ export type StreamRefusal =
   | "foreign-member"
   /** Another member than the one that we dialed. */
   | "wrong-node"
+  /** An operator has revoked the member's host. */
+  | "revoked"
   /** The handshake failed for another reason: random data, plaintext, or the other end gave up. */
   | "handshake-failed";
 
@@ -53,6 +55,7 @@ export class MemberTls {
   #authorities: readonly X509Certificate[];
   /** Shared by all streams that we dial, so that the key and the certificates are parsed once. */
   #dialContext: SecureContext | undefined;
+  #revoked: ReadonlySet<NodeId> = new Set();
 
   constructor(credentials: Credentials) {
     this.#credentials = credentials;
@@ -72,10 +75,18 @@ export class MemberTls {
     return true;
   }
 
+  /** Refuses these members from now on. Their open streams have to be closed, see `isRevoked`. */
+  shutOut(nodes: readonly NodeId[]): void {
+    this.#revoked = new Set(nodes);
+  }
+
+  isRevoked(certificate: X509Certificate): boolean {
+    return this.#revoked.has(memberNameOf(certificate)?.node ?? "");
+  }
+
   /**
-   * Whether an authority that is trusted now has signed this certificate. Removing an authority is the only way to revoke its
-   * certificates, and must also end their open streams. False for a certificate signed by an intermediate one: a new handshake
-   * then checks the whole chain.
+   * Whether an authority that is trusted now has signed this certificate. Removing an authority must also end the open streams of
+   * its members. False for a certificate signed by an intermediate one: a new handshake then checks the whole chain.
    */
   isTrusted(certificate: X509Certificate): boolean {
     return this.#authorities.some((it) => certificate.checkIssued(it) && certificate.verify(it.publicKey));
@@ -117,6 +128,7 @@ export class MemberTls {
     if (certificate === undefined) return { refused: "no-certificate" };
     const peer = memberNameOf(certificate);
     if (peer === undefined || !isSameClusterAndRole(this.#credentials.self, peer)) return { refused: "foreign-member" };
+    if (this.#revoked.has(peer.node)) return { refused: "revoked" };
     return dialed === undefined || dialed === peer.node ? { node: peer.node } : { refused: "wrong-node" };
   }
 }

@@ -55,7 +55,8 @@ export type DatagramRefusal =
   | "replayed"
   /** Our own datagram, sent back to us. */
   | "reflected"
-  | "boot-ahead";
+  | "boot-ahead"
+  | "revoked";
 
 export type OpenResult = { readonly bytes: Uint8Array } | { readonly refused: DatagramRefusal };
 
@@ -66,6 +67,7 @@ export class Sealer {
   #keyring: Keyring;
   #own: KeyObject;
   #counter: number;
+  #revoked: ReadonlySet<NodeId> = new Set();
 
   constructor(options: SealerOptions) {
     this.#options = options;
@@ -86,6 +88,11 @@ export class Sealer {
     this.#keyring = keyring;
     this.#own = this.#ownKey();
     this.#senders.forgetKeys();
+  }
+
+  /** Refuses the datagrams of these nodes. They still have the cluster's key, with which they could claim another name. */
+  shutOut(nodes: readonly NodeId[]): void {
+    this.#revoked = new Set(nodes);
   }
 
   /** `bytes` and `SEAL_BYTES` together must not exceed `PACKET_BYTES_MAX`. */
@@ -126,6 +133,7 @@ export class Sealer {
     const { node, boot, counter } = header;
     const { node: self, boot: ownBoot, bootAheadMs } = this.#options;
     if (header.clusterTag !== this.#clusterTag) return "foreign-cluster";
+    if (this.#revoked.has(node)) return "revoked";
     if (boot > wallMs + bootAheadMs) return "boot-ahead";
     if (node === self && boot === ownBoot) return "reflected";
     if (sender === undefined || boot > sender.boot) return undefined;

@@ -7,9 +7,10 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { decodeProtectedHeader } from "jose/decode/protected_header";
 import { CompactSign } from "jose/jws/compact/sign";
 import { compactVerify } from "jose/jws/compact/verify";
-import { messageOf } from "@patina/base";
+import { messageOf, must, type NodeId } from "@patina/base";
 import type { Credentials } from "../certificates/credentials.js";
 import { clientNameOf, clientUri, memberNameOf, memberUri } from "../certificates/member-name.js";
+import { certificateId, hostId } from "./credential-ids.js";
 import { leafOf, SCHEME, validityProblemOf } from "./signed-request.js";
 
 /** Who a certificate belongs to. */
@@ -17,6 +18,15 @@ export interface Certified {
   readonly name: string;
   /** Undefined for a member of a cluster. */
   readonly right: string | undefined;
+  readonly cluster: string;
+  /** Undefined for a client. */
+  readonly node: NodeId | undefined;
+  /** What a revocation names: a member's host, or a client's certificate. */
+  readonly id: string;
+  /** The fingerprint of the authority that signed it. */
+  readonly authority: string;
+  /** When the certificate or its authority expires; Unix ms. */
+  readonly expiresMs: number;
 }
 
 export type AuthoritiesOf = (cluster: string) => readonly X509Certificate[];
@@ -39,8 +49,24 @@ export function certifiedBy(
   if (issuer === undefined) return { refused: `no authority that is known for ${cluster} has signed its certificate` };
   const [problem] = [leaf, issuer].flatMap((each) => validityProblemOf(each, nowMs) ?? []);
   if (problem !== undefined) return { refused: problem };
-  if (client !== undefined) return { name: clientUri(client), right: client.right };
-  return { name: member === undefined ? cluster : memberUri(member), right: undefined };
+  const expiresMs = Math.min(Date.parse(leaf.validTo), Date.parse(issuer.validTo));
+  const signed = { cluster, authority: issuer.fingerprint256, expiresMs };
+  if (member !== undefined)
+    return {
+      ...signed,
+      name: memberUri(member),
+      right: undefined,
+      node: member.node,
+      id: hostId(cluster, member.node),
+    };
+  const { right, name } = must(client, "a client's name");
+  return {
+    ...signed,
+    name: clientUri({ cluster, right, name }),
+    right,
+    node: undefined,
+    id: certificateId(leaf.serialNumber),
+  };
 }
 
 /** Returns the `authorization` header for requests to a host within the next half minute. */

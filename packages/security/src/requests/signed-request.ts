@@ -53,10 +53,13 @@ export async function signRequest(
   return SCHEME + token;
 }
 
+/** A request as it arrives. Without `body` only the header is checked, so that a stranger's body need not be read. */
+export type ArrivedRequest = Omit<SignedRequest, "body"> & { readonly body: Uint8Array | undefined };
+
 /** `authoritiesOf` returns the authorities of a region's cluster, and none for an unknown region. */
 export async function verifyRequest(
   authorization: string | undefined,
-  request: SignedRequest,
+  request: ArrivedRequest,
   authoritiesOf: (region: string) => readonly X509Certificate[],
   nowMs: number,
 ): Promise<Verified> {
@@ -93,10 +96,10 @@ function claimsOf({ method, path, body }: SignedRequest, nowMs: number): Claims 
 }
 
 /** When the request was signed, or the problem with its token. */
-function timeOf(signed: Partial<Claims>, request: SignedRequest, nowMs: number): number | string {
-  const { method, path, body } = claimsOf(request, nowMs);
+function timeOf(signed: Partial<Claims>, request: ArrivedRequest, nowMs: number): number | string {
+  const { method, path, body } = claimsOf({ ...request, body: request.body ?? new Uint8Array() }, nowMs);
   if (signed.method !== method || signed.path !== path) return "its credential is for another request";
-  if (signed.body !== body) return "its credential is for another body";
+  if (request.body !== undefined && signed.body !== body) return "its credential is for another body";
   if (typeof signed.at !== "number" || !(Math.abs(nowMs - signed.at) <= VALID_MS)) {
     return `its credential was not made within ${VALID_MS / 1000} s of now: is a clock wrong?`;
   }

@@ -7,6 +7,7 @@ import {
   type Change,
   type Hlc,
   type HlcClock,
+  matchesApp,
   type OriginId,
   Ranges,
   type Write,
@@ -101,6 +102,7 @@ export class LocalWriter {
       return this.#finish(db, pending, [pending.length], wallMs);
     }
     const pending = objects.pending(write.rows, connection.rows);
+    if (write.apps !== undefined) checkApps(pending, write.apps);
     const outcome = this.#finish(db, pending, [pending.length], wallMs);
     const [only, more] = write.rows;
     if (!outcome.ok || only === undefined || more !== undefined || only.deleted === true) return outcome;
@@ -183,6 +185,18 @@ function claimForOther(owners: Owners, db: Database, row: PendingRow): PendingRo
 /** Users' SQL may fail, and conditions are meant to fail at times. Other writes hardly ever do. */
 function hardlyEverFails(write: Write): boolean {
   return write.kind === "rows" && write.rows.every(({ condition }) => condition === undefined);
+}
+
+function checkApps(pending: readonly PendingRow[], patterns: readonly string[]): void {
+  for (const { rows, key, values, before, appBefore } of pending) {
+    const wasOwn = before === undefined || matchesApp(patterns, appBefore);
+    const isOwn = values === undefined || matchesApp(patterns, rows.appOf(key, values));
+    if (wasOwn && isOwn) continue;
+    throw new AppError("right-missing", `a row of ${rows.table.name} does not belong to ${patterns.join(", ")}`, {
+      hint: "Nothing was written. Use a token whose --apps include the row's app.",
+      details: { right: "write" },
+    });
+  }
 }
 
 function checkLimits(pending: readonly PendingRow[], limits: StoreLimits): void {

@@ -20,6 +20,8 @@ export interface StoredObject {
   readonly values: Readonly<Record<string, SqlValue>>;
   /** Undefined only for a row that was written around the engine. */
   readonly tag: string | undefined;
+  /** Undefined in a table without apps. */
+  readonly app?: string | undefined;
 }
 
 export function versionTag(origin: OriginId, version: number): string {
@@ -82,6 +84,7 @@ export function readObject(
   return {
     values: Object.fromEntries(table.insertColumns.map((name) => [name, byName.get(name) ?? null])),
     tag: tagAt(row.clock, origins),
+    app: rows.appOf(stored, row.values),
   };
 }
 

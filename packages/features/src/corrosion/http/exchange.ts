@@ -3,6 +3,8 @@ import { once } from "node:events";
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http";
 import type { Socket } from "node:net";
 import type { Readable, Writable } from "node:stream";
+import type { Lease } from "@patina/api";
+import { must } from "@patina/base";
 import type { Caller, CorrosionLimits } from "../ports.js";
 
 export interface Request extends Readable {
@@ -50,6 +52,7 @@ export class Exchange {
   /** Aborts when the client leaves before the end of the answer. */
   readonly left: AbortSignal;
   readonly #request: Request;
+  #lease: Lease | undefined;
   readonly #query: URLSearchParams;
 
   constructor(request: Request, response: Response) {
@@ -64,6 +67,8 @@ export class Exchange {
       authorization,
       from: socket.remoteAddress,
       to: socket.localAddress,
+      socket,
+      held: response,
     };
     [this.path = "/"] = url.split("?", 1);
     this.#query = new URLSearchParams(url.slice(this.path.length));
@@ -72,6 +77,15 @@ export class Exchange {
     const left = new AbortController();
     this.left = left.signal;
     response.on("error", () => left.abort()).once("close", () => (response.writableEnded ? undefined : left.abort()));
+  }
+
+  /** Routes run only for admitted requests. */
+  get lease(): Lease {
+    return must(this.#lease, "the request was admitted");
+  }
+
+  set lease(lease: Lease) {
+    this.#lease = lease;
   }
 
   /** A parameter of the URL; undefined if it is not given. */

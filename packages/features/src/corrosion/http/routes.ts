@@ -37,9 +37,11 @@ export function requestListener(
     const [method, right, handle] = route;
     const isProbe = exchange.caller.method === "HEAD" && pattern === "/v1/health";
     if (exchange.caller.method !== method && !isProbe) throw new Refusal(405, "", { allow: method });
-    await agent.admit(exchange.caller, right, `Corrosion's ${method} ${pattern}`).catch((thrown: unknown) => {
-      throw jsonRefusal(ERRORS[asAppError(thrown).code].http, inFull(thrown), JSON_TYPE);
-    });
+    exchange.lease = await agent
+      .admit(exchange.caller, right, `Corrosion's ${method} ${pattern}`)
+      .catch((thrown: unknown) => {
+        throw jsonRefusal(ERRORS[asAppError(thrown).code].http, inFull(thrown), JSON_TYPE);
+      });
     await handle(exchange, unescape(name ?? ""));
   };
   return (request, response) => {

@@ -21,11 +21,7 @@ export function postgresConnections(agent: PostgresAgent): Protocol["onConnectio
   const serve = async (socket: Socket, wire: Wire, [request, fields]: Request, onLogin: () => void): Promise<void> => {
     if (request === CANCEL) return byKey.get(fields.bytes(KEY_BYTES).toString("hex"))?.cancel();
     await agreeOnVersion(wire, request, fields);
-    const caller: Caller = {
-      password: await passwordOf(agent, wire),
-      from: socket.remoteAddress,
-      to: socket.localAddress,
-    };
+    const caller: Caller = { password: await passwordOf(agent, wire), socket };
     await agent.admit(caller);
     onLogin();
     const session = new Session(agent, wire, caller);

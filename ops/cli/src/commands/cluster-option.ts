@@ -1,0 +1,20 @@
+/** `--region` and `--global`, for commands that work on exactly one cluster. */
+import { AppError } from "@patina/base";
+import { GLOBAL_CLUSTER } from "@patina/fleet";
+import type { Command } from "commander";
+import { type CommonOptions, withCommon } from "./options.js";
+
+export interface ClusterOptions extends CommonOptions {
+  readonly region?: string;
+  readonly global?: boolean;
+}
+
+export function withCluster(command: Command): Command {
+  return withCommon(command).option("--region <region>", "of this region").option("--global", "of the global tier");
+}
+
+export function clusterOf({ region, global }: ClusterOptions): string {
+  if (global === true && region === undefined) return GLOBAL_CLUSTER;
+  if (region !== undefined && global !== true) return region;
+  throw new AppError("bad-request", "name one cluster: --region REGION, or --global");
+}

@@ -1,0 +1,78 @@
+/** Takes a revocation to every agent that has to know it, because gossip does not reach an agent behind a cut. */
+import { PatinaClient } from "@patina/api/client";
+import { asAppError, messageOf, printable } from "@patina/base";
+import {
+  agentsOfCluster,
+  certificateFor,
+  findAgent,
+  type Fleet,
+  type FleetAgent,
+  GLOBAL_CLUSTER,
+  mapLimited,
+} from "@patina/fleet";
+import { hostId } from "@patina/security";
+import { note } from "../output.js";
+
+const TELL_WITHIN_MS = 3000;
+
+export interface Revoked {
+  readonly revoked: string;
+  /** The tokens that ended with it. Agents of earlier releases name none. */
+  readonly tokens?: readonly { readonly id: string; readonly name: string; readonly right: string }[];
+}
+
+type Request = Parameters<PatinaClient["request"]>;
+
+/** The first agent that answers decides. The others are then told, and named on stderr if they do not answer. */
+export async function revokeAtEach(agents: readonly FleetAgent[], cluster: string, request: Request): Promise<Revoked> {
+  const answer = await (await findAgent(agents, cluster)).request<Revoked>(...request);
+  await tellEach(agents, request, "until it hears from its peers");
+  return answer;
+}
+
+export async function revokeCredential(fleet: Fleet, cluster: string, id: string): Promise<Revoked> {
+  return revokeAtEach(agentsOfCluster(fleet, cluster), cluster, revocationOf(id));
+}
+
+/** `api` is the host's own URL. The host may be in other hands, so it decides nothing, and gets no token. */
+export async function revokeHost(
+  fleet: Fleet,
+  cluster: string,
+  node: string,
+  api: string | undefined,
+): Promise<Revoked> {
+  const request = revocationOf(hostId(cluster, node));
+  const others = agentsOfCluster(fleet, cluster).filter((agent) => agent.api !== api);
+  const answer = await revokeAtEach(others, cluster, request);
+  const otherTier = cluster === GLOBAL_CLUSTER ? Object.values(fleet.regions).flat() : fleet.global;
+  await tellEach(otherTier, request, "until the next heartbeat between the tiers");
+  if (api !== undefined && certificateFor(fleet, cluster, process.env) !== undefined) {
+    // An agent that knows refuses writes, which would reach no other agent.
+    await new PatinaClient(api, { timeoutMs: TELL_WITHIN_MS }).request(...request).catch(() => undefined);
+  }
+  return answer;
+}
+
+export function revokedText(what: string, { tokens = [] }: Revoked): string {
+  const ended = tokens.map(({ id, name, right }) => printable(`  and token ${id} (${right}) ${name}`.trimEnd()));
+  return [`${what} is revoked`, ...ended, ""].join("\n");
+}
+
+function revocationOf(id: string): Request {
+  return ["/v1/revocations", { method: "POST", body: { id } }];
+}
+
+async function tellEach(agents: readonly FleetAgent[], [path, options]: Request, until: string): Promise<void> {
+  await mapLimited(agents, async ({ name, api }) => {
+    const isToken = options?.method === "DELETE";
+    await new PatinaClient(api, { timeoutMs: TELL_WITHIN_MS })
+      .request(path, { ...options, accept: isToken ? [404] : [] })
+      .catch((thrown: unknown) => {
+        const { code, message } = asAppError(thrown);
+        // A credential that has revoked itself is refused by the agents that know.
+        if (code === "credential-refused" && message.includes("revoked")) return;
+        const isOld = code === "bad-request" && message.includes("no such route");
+        note(`${name} may accept it ${isOld ? "until it is upgraded" : `${until}: ${messageOf(thrown)}`}`);
+      });
+  });
+}

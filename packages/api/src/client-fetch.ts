@@ -1,0 +1,77 @@
+/** The `fetch` of this process's clients, which trusts its authorities. It is loaded on demand, because that takes longer than most commands. */
+import type { DetailedPeerCertificate, PeerCertificate, SecureContext } from "node:tls";
+import type { buildConnector } from "undici";
+import { currentIdentity } from "./client-identity.js";
+
+export type Fetch = typeof fetch;
+
+interface Loaded {
+  readonly authorities: string | undefined;
+  readonly context: Promise<SecureContext | undefined>;
+  /** Each cluster has connections of its own, since a server's certificate is checked only when one opens. */
+  readonly byCluster: Map<string | undefined, Promise<Fetch>>;
+}
+
+let loaded: Loaded | undefined;
+
+/** Like `fetch`, but it trusts this process's authorities, and waits through any silence. */
+export async function trustingFetch(url: string, init: RequestInit): Promise<Response> {
+  return (await patientFetch(new URL(url).origin))(url, init);
+}
+
+/** Also sends this process's credential. */
+export async function authorizedFetch(url: string, init: RequestInit): Promise<Response> {
+  const authorization = await currentIdentity()?.authorize(new URL(url).origin);
+  const headers = {
+    ...Object.fromEntries(new Headers(init.headers)),
+    ...(authorization === undefined ? {} : { authorization }),
+  };
+  return trustingFetch(url, { ...init, headers });
+}
+
+/** For the agent at `api`. Its connections stay open for the next requests, until the authorities change. */
+export async function patientFetch(api: string): Promise<Fetch> {
+  const identity = api.startsWith("https:") ? currentIdentity() : undefined;
+  const [authorities, cluster] = [identity?.authorities(), identity?.clusterOf?.(api)];
+  if (loaded === undefined || (authorities !== undefined && loaded.authorities !== authorities))
+    loaded = { authorities, context: contextOf(authorities), byCluster: new Map() };
+  const { context, byCluster } = loaded;
+  const found = byCluster.get(cluster) ?? secureFetch(context, cluster);
+  byCluster.set(cluster, found);
+  return found;
+}
+
+export async function socketFetch(socketPath: string): Promise<Fetch> {
+  return fetchWith({ socketPath });
+}
+
+/** With `ca` instead, each connection would parse all public authorities again, which blocks the thread for 40 ms. */
+async function contextOf(authorities: string | undefined): Promise<SecureContext | undefined> {
+  if (authorities === undefined) return undefined;
+  const tls = await import("node:tls");
+  return tls.createSecureContext({ ca: [...tls.rootCertificates, authorities] });
+}
+
+async function secureFetch(context: Loaded["context"], cluster: string | undefined): Promise<Fetch> {
+  const [secureContext, tls] = await Promise.all([context, import("node:tls")]);
+  const checkServerIdentity = (host: string, certificate: PeerCertificate): Error | undefined => {
+    const other = clustersOf(certificate as DetailedPeerCertificate).find((named) => named !== (cluster ?? named));
+    if (other === undefined) return tls.checkServerIdentity(host, certificate);
+    return new Error(`its certificate is from ${other}, so it gets no credential for ${cluster}`);
+  };
+  return fetchWith({ checkServerIdentity, ...(secureContext && { secureContext }) });
+}
+
+/** The clusters that a certificate and its authorities name. A load balancer's certificate from elsewhere names none. */
+function clustersOf(certificate: DetailedPeerCertificate): string[] {
+  const { subjectaltname = "", issuerCertificate: issuer } = certificate as Partial<DetailedPeerCertificate>;
+  const named = [...subjectaltname.matchAll(/URI:"?patina:\/\/([^/,"]+)/g)].flatMap(([, name]) => name ?? []);
+  return issuer === undefined || issuer === certificate ? named : [...named, ...clustersOf(issuer)];
+}
+
+/** Allows long silences, as during a test restore or a quiet watch; the request's own deadline still applies. */
+async function fetchWith(connect: buildConnector.BuildOptions): Promise<Fetch> {
+  const { Agent, fetch: fetchBy } = await import("undici");
+  const dispatcher = new Agent({ headersTimeout: 0, bodyTimeout: 0, connect });
+  return (async (url: string, init: object) => fetchBy(url, { ...init, dispatcher })) as unknown as Fetch;
+}

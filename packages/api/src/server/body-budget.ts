@@ -1,0 +1,73 @@
+/** Callers share a budget for the large bodies in memory. A body without room waits unread, so its bytes stay with the sender. */
+import { AppError } from "@patina/base";
+
+export interface BodyBudgetLimits {
+  /** Smaller bodies need no room: the limit on connections bounds them. */
+  readonly freeBytes: number;
+  readonly callerBytesMax: number;
+  readonly totalBytesMax: number;
+  /** A body that has no room by then is refused with `too-many`. */
+  readonly waitMs: number;
+}
+
+export const defaultBodyBudget: BodyBudgetLimits = {
+  freeBytes: 32 << 10,
+  callerBytesMax: 16 << 20,
+  totalBytesMax: 48 << 20,
+  waitMs: 10_000,
+};
+
+export class BodyBudget {
+  readonly #limits: BodyBudgetLimits;
+  readonly #byShare = new Map<string, number>();
+  /** The oldest first. Each takes its room if it can. */
+  readonly #waiting = new Set<() => void>();
+  #total = 0;
+
+  constructor(limits: BodyBudgetLimits) {
+    this.#limits = limits;
+  }
+
+  /** Runs `work` once there is room, and frees the room when it ends. */
+  async within<T>(share: string, bytes: number, work: () => Promise<T>): Promise<T> {
+    if (bytes <= this.#limits.freeBytes) return work();
+    if (!this.#take(share, bytes)) await this.#wait(share, bytes);
+    try {
+      return await work();
+    } finally {
+      this.#add(share, -bytes);
+      for (const retry of this.#waiting) retry();
+    }
+  }
+
+  async #wait(share: string, bytes: number): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const retry = (): void => {
+        if (!this.#take(share, bytes)) return;
+        this.#waiting.delete(retry);
+        clearTimeout(late);
+        resolve();
+      };
+      const late = setTimeout(() => {
+        this.#waiting.delete(retry);
+        const hint = "Send fewer large bodies at a time, or stream objects as application/x-ndjson.";
+        reject(new AppError("too-many", "too many large bodies are arriving at this agent", { hint }));
+      }, this.#limits.waitMs);
+      this.#waiting.add(retry);
+    });
+  }
+
+  #take(share: string, bytes: number): boolean {
+    const { callerBytesMax, totalBytesMax } = this.#limits;
+    const fits = (this.#byShare.get(share) ?? 0) + bytes <= callerBytesMax && this.#total + bytes <= totalBytesMax;
+    if (fits) this.#add(share, bytes);
+    return fits;
+  }
+
+  #add(share: string, bytes: number): void {
+    const own = (this.#byShare.get(share) ?? 0) + bytes;
+    if (own === 0) this.#byShare.delete(share);
+    else this.#byShare.set(share, own);
+    this.#total += bytes;
+  }
+}

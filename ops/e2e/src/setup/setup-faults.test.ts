@@ -50,7 +50,8 @@ test(
     await second.stop();
     second.configure({ "gossip.advertise": first.gossip, "gossip.seeds": [third.gossip] });
     second.launch();
-    // Lists of members go to the advertised address, so the second agent hears of the first only while there is news of it.
+    // Answers go to the advertised address, so the second agent hears only those that call it as a seed. The first does at each start.
+    first.configure({ "gossip.seeds": [second.gossip, third.gossip] });
     await reported(second, `advertises this agent's address ${first.gossip}`, async () => first.restart());
   },
 );

@@ -40,6 +40,9 @@ export class Host extends Agent {
   readonly dns: string;
   /** The URL of its listener for Consul's clients. */
   readonly consul: string;
+  /** `IP:PORT` for the listeners that a test may turn on. */
+  readonly corrosion: string;
+  readonly postgres: string;
   /** The directories that stand for /etc/patina and /var/lib/patina. */
   readonly etc: string;
   readonly disk: string;
@@ -70,6 +73,8 @@ export class Host extends Agent {
     this.gossip = `${address}:${ports.gossip}`;
     this.dns = `${ip}:${ports.dns}`;
     this.consul = `https://${address}:${ports.consul}`;
+    this.corrosion = `${ip}:${ports.corrosion}`;
+    this.postgres = `${ip}:${ports.postgres}`;
     this.etc = join(dir, "etc");
     this.disk = join(dir, "disk");
     this.config = config;

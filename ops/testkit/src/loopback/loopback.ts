@@ -14,7 +14,7 @@ const HOSTS_MAX = 254;
 /** By then every program has read a change. */
 const TAKES_EFFECT_MS = 2 * READ_EVERY_MS;
 
-export type Ports = Readonly<Record<"gossip" | "api" | "dns" | "consul", number>>;
+export type Ports = Readonly<Record<"gossip" | "api" | "dns" | "consul" | "corrosion" | "postgres", number>>;
 
 export class Loopback {
   readonly ports: Ports;
@@ -23,14 +23,21 @@ export class Loopback {
   #hosts = 0;
 
   private constructor(dir: string, port: number) {
-    this.ports = { gossip: port, api: port + 1, dns: port + 2, consul: port + 3 };
+    this.ports = {
+      gossip: port,
+      api: port + 1,
+      dns: port + 2,
+      consul: port + 3,
+      corrosion: port + 4,
+      postgres: port + 5,
+    };
     this.#file = join(dir, "conditions.json");
     this.#write();
   }
 
   static async create(dir: string): Promise<Loopback> {
     resolveHostNames();
-    return new Loopback(dir, await freePorts(4));
+    return new Loopback(dir, await freePorts(6));
   }
 
   /** Fleets may have the same addresses, since their ports differ. */

@@ -153,6 +153,15 @@ test("the audit line names the caller and the path, without the query", () => {
   ]);
 });
 
+test("refusals are audited with the caller's name and without a token's secret, until the address is told to wait", async () => {
+  const door = new Door("enforce");
+  await door.codeOf({ authorization: `Bearer ${TOKEN}`, url: `/v1/tokens/${TOKEN}` });
+  const id = "1".repeat(16);
+  expect(door.operated).toMatchObject([{ who: `token ${id} ci`, path: `/v1/tokens/patina_${id}_…`, status: 403 }]);
+  for (let i = 0; i < 1500; i++) await door.codeOf({});
+  expect(door.operated).toHaveLength(1000);
+});
+
 test("the list of unfit callers has a limit, and counts the rest", () => {
   const callers = new UnfitCallers();
   const caller = { name: undefined, right: "read", problem: "none", route: "GET /", lastMs: 1 } as const;

@@ -1,7 +1,7 @@
 /** Limits of a listener, which apply before a request reaches a route. */
 
 export interface ServerLimits {
-  /** Open WebSockets of one path, over HTTP and HTTPS together. Further ones are refused with `too-many`. */
+  /** Open WebSockets of one path, over HTTP and HTTPS together. A caller that has its share of them gets `too-many`. */
   readonly socketsMax: number;
   /** A request's path and headers. Larger ones are refused with `headers-too-large`. */
   readonly headerBytesMax: number;

@@ -54,7 +54,7 @@ export function httpProtocol(app: Hono, extra: ExtraHandlers = {}): Protocol {
   const admit: AdmitSocket = async (request, path, need) => {
     const route = `GET ${path}`;
     const asked = { ...need, route, isForGuests: extra.guests?.has(route) === true };
-    return (await guard?.admit(apiRequestOf(request, anonymous, request.socket), asked))?.caller;
+    return guard?.admit(apiRequestOf(request, anonymous, request.socket), asked);
   };
   const { headerBytesMax } = limits;
   const server = createServer(

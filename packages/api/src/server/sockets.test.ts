@@ -19,7 +19,11 @@ let server: Port;
 
 beforeEach(async () => {
   const echo: SocketHandler = (socket) => socket.onMessage((message) => socket.send(message));
-  const sockets = new Map([["/v1/echo", echo]]);
+  const broken: SocketHandler = (socket) => socket.onMessage((message) => void JSON.parse(message));
+  const sockets = new Map([
+    ["/v1/echo", echo],
+    ["/v1/broken", broken],
+  ]);
   server = await serveApi(app, { host: "127.0.0.1", port: 0 }, { sockets, limits: { socketsMax: 2 } });
 });
 afterEach(() => server.close());
@@ -62,6 +66,14 @@ test("a client that disconnects before its answer affects no other", async () =>
   await once(echo, "open");
   echo.send("still here");
   expect(String((await once(echo, "message"))[0])).toBe("still here");
+});
+
+test("an exception in a handler ends only its connection", async () => {
+  const broken = new WebSocket(`ws://127.0.0.1:${server.port}/v1/broken`);
+  await once(broken, "open");
+  broken.send("no JSON");
+  await once(broken, "close");
+  expect(await (await fetch(`http://127.0.0.1:${server.port}/livez`)).text()).toBe("alive");
 });
 
 test("a client that never closes its side does not delay the server's stop", async () => {

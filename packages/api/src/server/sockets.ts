@@ -3,6 +3,8 @@ import { type IncomingMessage, type Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { AppError } from "@patina/base";
 import { type RawData, WebSocket, WebSocketServer } from "ws";
+import { Places } from "../access/connection-places.js";
+import type { Lease } from "../access/lease.js";
 import type { Caller, Need } from "../rights.js";
 import { endingOnError } from "./port.js";
 import { refuse } from "./refusal.js";
@@ -29,7 +31,7 @@ export type SocketHandler = ((socket: ApiSocket, caller: Caller | undefined) => 
 };
 
 /** Rejects with the reason if the caller may not open the socket. */
-export type AdmitSocket = (request: IncomingMessage, path: string, need: Need) => Promise<Caller | undefined>;
+export type AdmitSocket = (request: IncomingMessage, path: string, need: Need) => Promise<Lease | undefined>;
 
 /** By default: a request names an app and little more. */
 const MESSAGE_BYTES_MAX = 4096;
@@ -48,19 +50,19 @@ export function serveSockets(
   const servers = new Map(
     [...handlers].map(([path, { messageBytesMax: maxPayload = MESSAGE_BYTES_MAX }]) => [
       path,
-      new WebSocketServer({ noServer: true, maxPayload }),
+      { sockets: new WebSocketServer({ noServer: true, maxPayload }), places: new Places<Socket>(socketsMax) },
     ]),
   );
   const closeWaiting = takeUpgrades(server, upgradeWaitMs, async (request, stream, head) => {
     const [path = "/"] = (request.url ?? "/").split("?");
-    const [handler, sockets] = [handlers.get(path), servers.get(path)];
-    if (handler === undefined || sockets === undefined || !isOfWebSocket(request))
+    const [handler, served] = [handlers.get(path), servers.get(path)];
+    if (handler === undefined || served === undefined || !isOfWebSocket(request))
       return answerWithoutUpgrade(server, request, stream);
     try {
-      const caller = await admit(request, path, handler.need ?? { right: "read" });
-      if (sockets.clients.size >= socketsMax) throw tooMany(socketsMax);
-      sockets.handleUpgrade(request, stream, head, (socket) =>
-        endingOnError(stream, () => handler(apiSocketOf(socket, stream), caller)),
+      const lease = await admit(request, path, handler.need ?? { right: "read" });
+      if (!takePlace(served.places, stream, lease?.share ?? "")) throw tooMany(socketsMax);
+      served.sockets.handleUpgrade(request, stream, head, (socket) =>
+        endingOnError(stream, () => handler(apiSocketOf(socket, stream), lease?.caller)),
       );
     } catch (thrown) {
       await refuse(thrown, stream);
@@ -68,11 +70,21 @@ export function serveSockets(
   });
   return () => {
     closeWaiting();
-    for (const sockets of servers.values()) {
+    for (const { sockets } of servers.values()) {
       for (const socket of sockets.clients) socket.terminate();
       sockets.close();
     }
   };
+}
+
+/** False if the path is full, and this caller has its share. */
+function takePlace(places: Places<Socket>, stream: Socket, share: string): boolean {
+  if (stream.destroyed) return false;
+  stream.once("close", () => places.close(stream));
+  places.open(stream)?.destroy();
+  const loser = places.admit(stream, share);
+  if (loser !== stream) loser?.destroy();
+  return loser !== stream;
 }
 
 function tooMany(socketsMax: number): AppError {

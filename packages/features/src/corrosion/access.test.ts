@@ -9,6 +9,7 @@ import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { startAgent, urlOf } from "./testing/corrosion-agent.js";
 
+const OPERATOR = { name: "alice", level: "operate", isMember: false } as const;
 const SCHEMA = "CREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY);";
 const WAYS = [{ token: "fixed" }, { isEnforced: true }, { isEnforced: true, token: "fixed" }];
 
@@ -16,7 +17,7 @@ test.each(WAYS)("with %j, only tokens open, and only for their rights", async (w
   const agent = await startAgent(SCHEMA, wanted);
   onTestFinished(async () => agent.stop());
   const { tokens } = agent.daemon.access;
-  const reader = await tokens.create({ name: "", right: "read", expires_in_seconds: 3600 });
+  const reader = await tokens.create({ name: "", right: "read", expires_in_seconds: 3600 }, OPERATOR);
   const statuses = async (token?: string, more = {}): Promise<number[]> => {
     const headers = { "content-type": "application/json", ...(token && { authorization: `Bearer ${token}` }), ...more };
     const read = await fetch(`${urlOf(agent)}/v1/health`, { headers });
@@ -32,7 +33,7 @@ test.each(WAYS)("with %j, only tokens open, and only for their rights", async (w
   expect(await statuses("fixed")).toEqual(wanted.token === undefined ? [401, 401] : [200, 200]);
   expect(await statuses("fixed", { origin: "http://elsewhere.test" })).toEqual([403, 403]);
   expect(await statuses(reader.token)).toEqual([200, 403]);
-  await tokens.revoke(reader.stored.id);
+  await tokens.revoke(reader.stored.id, OPERATOR, false);
   expect(await statuses(reader.token)).toEqual([401, 401]);
 });
 

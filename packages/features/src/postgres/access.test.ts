@@ -1,14 +1,18 @@
 /** Who is let in at the listener for PostgreSQL's clients, and its TLS. */
 import { execFile } from "node:child_process";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { connect } from "node:net";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { needs } from "@patina/base/testing";
 import type { Wanted, WholeAgent } from "@patina/daemon/testing";
 import pg from "pg";
 import { expect, onTestFinished, test } from "vitest";
+import { defaultPostgresLimits } from "./ports.js";
 import { startAgent } from "./testing/postgres-agent.js";
 
+const OPERATOR = { name: "alice", level: "operate", isMember: false } as const;
 const withToken = (address: string): object => ({ postgres: { address, token: "fixed" } });
 const withOlderKeys = (address: string): object => ({ corrosion: { postgres_address: address, token: "fixed" } });
 
@@ -33,13 +37,33 @@ test.each<[string, Wanted]>([
 ])("with %s, only tokens log in, and only until they are revoked", async (_name, wanted) => {
   const agent = await start(wanted);
   const { tokens } = agent.daemon.access;
-  const reader = await tokens.create({ name: "", right: "read", expires_in_seconds: 3600 });
+  const reader = await tokens.create({ name: "", right: "read", expires_in_seconds: 3600 }, OPERATOR);
   await expect(logIn(agent, { password: "wrong" })).rejects.toMatchObject({ code: "28P01" });
   const client = await logIn(agent, { password: reader.token });
   expect((await client.query("SELECT id FROM notes")).rowCount).toBe(0);
-  await tokens.revoke(reader.stored.id);
-  await expect(client.query("SELECT id FROM notes")).rejects.toMatchObject({ code: "28P01" });
+  const ended = new Promise((resolve) => client.on("error", resolve));
+  await tokens.revoke(reader.stored.id, OPERATOR, false);
+  await expect(client.query("SELECT id FROM notes")).rejects.toThrow();
+  expect(await ended).toMatchObject({ code: "28P01" });
 });
+
+test("silent connections keep no valid login out, and a caller with all connections makes room for another", async () => {
+  const agent = await start({ isEnforced: true });
+  const { tokens } = agent.daemon.access;
+  const newToken = async (): Promise<string | undefined> =>
+    (await tokens.create({ name: "", right: "read", expires_in_seconds: 3600 }, OPERATOR)).token;
+  const { connectionsMax } = defaultPostgresLimits;
+  const silent = Array.from({ length: connectionsMax }, () =>
+    connect(agent.port, "127.0.0.1").on("error", () => undefined),
+  );
+  onTestFinished(() => silent.forEach((socket) => socket.destroy()));
+  await Promise.all(silent.map(async (socket) => once(socket, "connect")));
+  const greedy = await newToken();
+  for (let i = 0; i < connectionsMax; i++) (await logIn(agent, { password: greedy })).on("error", () => undefined);
+  await expect(logIn(agent, { password: greedy })).rejects.toThrow("its share of the connections");
+  const other = await logIn(agent, { password: await newToken() });
+  expect((await other.query("SELECT 1 AS one")).rowCount).toBe(1);
+}, 60_000);
 
 test("an agent with a certificate offers TLS, and a failed handshake ends only its connection", async () => {
   const agent = await start({ isEnforced: true, sections: withToken });

@@ -14,9 +14,9 @@ export async function startListener(daemon: Daemon, wanted: Wanted): Promise<voi
   const agentOf = (auth: ListenerAuth): PostgresAgent => ({
     limits,
     needsPassword: auth.needsCredential,
-    admit: async ({ password, socket }) => {
+    admit: async ({ password, socket, held }) => {
       const authorization = password === undefined ? undefined : `Bearer ${password}`;
-      const connection = { from: socket.remoteAddress, to: socket.localAddress, socket, held: socket };
+      const connection = { from: socket.remoteAddress, to: socket.localAddress, socket, held };
       const request = { ...NOT_HTTP, authorization, certificate: undefined, ...connection };
       return auth.admit(request, { right: "read", route: "PostgreSQL's protocol" });
     },

@@ -1,6 +1,6 @@
 /** What the listener needs from its agent, and its limits. */
 import type { Socket } from "node:net";
-import type { Lease } from "@patina/api";
+import type { Held, Lease } from "@patina/api";
 import type { Statement } from "@patina/base";
 
 export interface PostgresLimits {
@@ -30,8 +30,9 @@ export const defaultPostgresLimits: PostgresLimits = {
 
 export interface Caller {
   readonly password: string | undefined;
-  /** It is closed when the password is revoked or expires. */
   readonly socket: Socket;
+  /** Destroyed when the password is revoked or expires. */
+  readonly held: Held;
 }
 
 export interface Rows {

@@ -1,6 +1,7 @@
 /** The start of a connection: TLS if both sides can, a token as the password, and requests to cancel another connection's query. */
 import type { Socket } from "node:net";
-import type { Protocol } from "@patina/api";
+import type { Held, Protocol } from "@patina/api";
+import { AppError } from "@patina/base";
 import type { Caller, PostgresAgent } from "../ports.js";
 import { ANNOUNCED } from "../settings.js";
 import { asPostgresError } from "./errors.js";
@@ -13,6 +14,8 @@ const USE_TLS = 80_877_103;
 const USE_GSSAPI = 80_877_104;
 const [LOGGED_IN, SEND_PASSWORD] = [0, 3];
 const KEY_BYTES = 8;
+/** A client that does not read its last message is cut after this time. */
+const LAST_WORD_MS = 500;
 
 type Request = readonly [code: number, fields: Fields];
 
@@ -21,7 +24,7 @@ export function postgresConnections(agent: PostgresAgent): Protocol["onConnectio
   const serve = async (socket: Socket, wire: Wire, [request, fields]: Request, onLogin: () => void): Promise<void> => {
     if (request === CANCEL) return byKey.get(fields.bytes(KEY_BYTES).toString("hex"))?.cancel();
     await agreeOnVersion(wire, request, fields);
-    const caller: Caller = { password: await passwordOf(agent, wire), socket };
+    const caller: Caller = { password: await passwordOf(agent, wire), socket, held: heldOn(socket) };
     await agent.admit(caller);
     onLogin();
     const session = new Session(agent, wire, caller);
@@ -51,6 +54,21 @@ export function postgresConnections(agent: PostgresAgent): Protocol["onConnectio
     socket.destroySoon();
   };
   return (socket, startTls) => void take(socket, startTls);
+}
+
+/** Says why the connection ends, as PostgreSQL does when an administrator ends one. */
+function heldOn(socket: Socket): Held {
+  return {
+    get destroyed() {
+      return socket.destroyed;
+    },
+    once: (event, listener) => socket.once(event, listener),
+    destroy: () => {
+      const ended = new AppError("credential-refused", "the token was revoked, or has expired");
+      if (socket.writable) socket.end(errorMessage(asPostgresError(ended), "FATAL"));
+      setTimeout(() => socket.destroy(), LAST_WORD_MS).unref();
+    },
+  };
 }
 
 /** Declines the kinds of encryption that this connection cannot have. */

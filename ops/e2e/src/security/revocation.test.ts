@@ -1,0 +1,175 @@
+/** A revocation ends a credential with all that it issued, shuts a host out of both tiers, and outlasts a rollback. */
+import { join } from "node:path";
+import { PatinaClient } from "@patina/api";
+import { asAppError } from "@patina/base";
+import { signRequest } from "@patina/security";
+import { type Fleet, type Host, outputOf, PATINA, runCommand, until, withoutTls } from "@patina/testkit";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { agentsIn, startQuietFleet } from "../testing/fleets.js";
+import { clientWith, headerFor, isAccepted, memberPair, newToken } from "../testing/listeners.js";
+import { idsAt } from "../testing/lookups.js";
+import { countOf, fileIn, ROWS } from "../testing/rows.js";
+import { checkpointOf } from "../testing/undoing.js";
+
+let fleet: Fleet;
+let before: string;
+
+beforeAll(async () => {
+  fleet = await startQuietFleet({ global: 2, iad: 3 }, { "api.signed_operators": true });
+  before = await checkpointOf(fleet);
+}, 90_000);
+
+afterAll(async () => fleet.stop());
+
+async function madeBy(client: PatinaClient, right: string): Promise<string> {
+  const body = { right, expires_in_seconds: 3600 };
+  return (await client.request<{ token: string }>("/v1/tokens", { method: "POST", body })).token;
+}
+
+async function untilTokens(host: Host, tokens: readonly string[], accepted: boolean): Promise<void> {
+  for (const token of tokens)
+    await until(
+      `${host.name} ${accepted ? "accepts" : "refuses"} a token`,
+      async () => (await isAccepted(host, token)) === accepted,
+    );
+}
+
+async function put({ client, name }: Host, app: string): Promise<void> {
+  await client.request(ROWS, {
+    method: "PUT",
+    body: { id: app, app, worker: name, state: "started", address: "10.0.0.1:80" },
+  });
+}
+
+/** The refusal of a request of this host to another one. */
+async function refusalOf(from: Host, to: Host): Promise<string> {
+  const client = clientWith(to, async () => headerFor(fleet, memberPair(from), to));
+  const path = to.role === "global" ? "/v1/regions" : "/v1/border";
+  return client.request(path).then(
+    () => "",
+    (thrown: unknown) => asAppError(thrown).message,
+  );
+}
+
+async function expectShutOut(lost: Host): Promise<void> {
+  for (const host of fleet.hosts().filter((it) => it !== lost && it.isWanted))
+    await until(`${host.name} refuses ${lost.name}`, async () =>
+      (await refusalOf(lost, host)).includes("its host was revoked"),
+    );
+  const sign = async (request: Parameters<typeof signRequest>[1]): Promise<string> =>
+    signRequest(memberPair(lost), request, fleet.nowMs());
+  const publishing = new PatinaClient(withoutTls(fleet.host("global-1").api), { sign });
+  const body = { region: "iad", generation: 9, rows: [] };
+  await expect(publishing.request("/v1/placements", { method: "POST", body })).rejects.toThrow("its host was revoked");
+}
+
+test("a person's certificate ends with its tokens and theirs, and a replaced token can leave its successors", async () => {
+  const [first, second, out] = [fleet.host("iad-1"), fleet.host("iad-2"), join(fleet.dir, "alice")];
+  await outputOf(
+    fleet.patina(
+      "tls",
+      "client",
+      "--ca",
+      fleet.authority("iad"),
+      "--name",
+      "alice",
+      "--right",
+      "operate",
+      "--out",
+      out,
+    ),
+  );
+  const listed = fileIn(fleet, "listed.json", JSON.stringify(agentsIn(fleet)));
+  const asAlice = async (...args: string[]): Promise<string> =>
+    (
+      await outputOf(
+        runCommand(process.execPath, [PATINA, ...args], {
+          ...fleet.env,
+          PATINA_ADDR: undefined,
+          PATINA_FLEET: listed,
+          PATINA_IDENTITY: out,
+        }),
+      )
+    ).trim();
+  const hers = await asAlice("token", "create", "--region", "iad", "--right", "operate");
+  const child = await madeBy(clientWith(first, `Bearer ${hers}`), "write");
+  const replaced = await newToken(fleet, "iad", "--right", "operate");
+  const successor = await madeBy(clientWith(first, `Bearer ${replaced}`), "read");
+  await untilTokens(second, [hers, child, successor], true);
+  expect(await outputOf(fleet.patina("token", "list", "--region", "iad"))).toContain(
+    "patina://iad/client/operate/alice",
+  );
+
+  const said = await outputOf(fleet.patina("revoke", "certificate", join(out, "iad.crt"), "--region", "iad"));
+  for (const token of [hers, child]) expect(said).toContain(token.slice(7, 23));
+  await outputOf(fleet.patina("token", "revoke", replaced, "--keep-issued", "--region", "iad"));
+  const accepted = await Promise.all(
+    [hers, child, replaced, successor].map(async (token) => isAccepted(second, token)),
+  );
+  expect(accepted).toEqual([false, false, false, true]);
+  await expect(asAlice("token", "list", "--region", "iad")).rejects.toThrow("its certificate was revoked");
+}, 90_000);
+
+test("a worker cannot make itself an operator, and a revoked one is shut out with its tokens, also after a rollback", async () => {
+  const [first, lost, router] = [fleet.host("iad-1"), fleet.host("iad-3"), fleet.host("global-1")];
+  await lost.restart({ "api.local.right": "operate", "api.signed_operators": false });
+  const local = new PatinaClient(`unix:${lost.socket}`);
+  const [forged, own] = [await madeBy(local, "operate"), await madeBy(local, "write")];
+  await untilTokens(first, [own], true);
+  await expect(clientWith(first, `Bearer ${forged}`).request("/v1/members")).rejects.toThrow(
+    "needs an operator's signature",
+  );
+  await expect(madeBy(first.client, "operate")).rejects.toMatchObject({ code: "right-missing" });
+
+  // Only one agent of the region is told: its peers learn by gossip, and the routers from the heartbeat.
+  const { node } = await lost.client.request<{ node: string }>("/v1/digest");
+  await first.client.request("/v1/revocations", { method: "POST", body: { id: `host:iad/${node}` } });
+  await expectShutOut(lost);
+  await untilTokens(fleet.host("iad-2"), [own], false);
+  await put(lost, "stolen").catch(() => undefined); // It refuses writes if the revocation has reached it.
+  await until("the lost host counts as dead", async () =>
+    (await first.members()).some((it) => it.nodeId === node && it.state === "dead"),
+  );
+  await put(first, "later");
+  await until("routers follow the region", async () => (await idsAt(router, "later"))?.length === 1, 60_000);
+  expect([await countOf(first, "stolen"), await idsAt(router, "stolen")]).toEqual([0, []]);
+
+  await lost.kill();
+  await outputOf(fleet.patina("region", "rollback", "iad", "--to", before));
+  expect(await countOf(first, "later")).toBe(0);
+  const refusedBefore = await first.metric("patina_refused_total", 'reason="revoked"');
+  lost.launch();
+  await until(
+    "its gossip is refused",
+    async () => (await first.metric("patina_refused_total", 'reason="revoked"')) > refusedBefore,
+    60_000,
+  );
+  await expectShutOut(lost);
+  expect(await isAccepted(first, own)).toBe(false);
+  await until(
+    "it knows, from the restored data",
+    async () =>
+      (
+        await new PatinaClient(`unix:${lost.socket}`)
+          .request<{ reasons: string[] }>("/readyz", { accept: [503] })
+          .catch(() => undefined)
+      )?.reasons
+        .join()
+        .includes("was revoked") === true,
+  );
+  await lost.kill();
+}, 240_000);
+
+test("regions refuse a revoked router, and a rebuilt index keeps the revocations", async () => {
+  const [router, lost] = [fleet.host("global-1"), fleet.host("global-2")];
+  const { node } = await lost.client.request<{ node: string }>("/v1/digest");
+  await lost.kill();
+  await router.client.request("/v1/revocations", { method: "POST", body: { id: `host:global/${node}` } });
+  await until(
+    "the region refuses it",
+    async () => (await refusalOf(lost, fleet.host("iad-2"))).includes("its host was revoked"),
+    60_000,
+  );
+  await outputOf(fleet.patina("global", "rebuild"));
+  expect(await outputOf(fleet.patina("revoke", "list", "--global"))).toContain(`host:global/${node}`);
+}, 180_000);

@@ -1,7 +1,7 @@
 /** The limits in the guide equal those in the code. */
 import { readFileSync } from "node:fs";
 import { defaultAgentConfig } from "@patina/agent";
-import { defaultApiLimits, defaultServerLimits, JSON_DEPTH_MAX } from "@patina/api";
+import { defaultApiLimits, defaultBodyBudget, defaultServerLimits, JSON_DEPTH_MAX } from "@patina/api";
 import { APP_CHARS_MAX } from "@patina/base";
 import { DEFAULT_S3_LIMITS } from "@patina/checkpoint";
 import { agentConfigSchema } from "@patina/daemon";
@@ -17,6 +17,7 @@ import { expect, test } from "vitest";
 const LIMITS = {
   agent: defaultAgentConfig,
   api: defaultApiLimits,
+  bodies: defaultBodyBudget,
   catalog: defaultCatalogLimits,
   consul: defaultConsulLimits,
   liveQueries: defaultLiveQueriesConfig,

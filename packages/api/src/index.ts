@@ -64,3 +64,4 @@ export { type Certificate, openPort, type Port, type PortOptions, type Protocol 
 export { type ExtraHandlers, httpProtocol, serveApi } from "./server/server.js";
 export type { ApiSocket, SocketHandler } from "./server/sockets.js";
 export { defaultServerLimits } from "./server/server-limits.js";
+export { defaultBodyBudget } from "./server/body-budget.js";

@@ -17,7 +17,7 @@ export function planText(plan: RestoredCluster, isCopy: boolean): string {
       ["bases and deltas", checkpoints],
       ["bytes", `${bytes}, of which each agent fetches ${storedBytes}`],
       ["restored rows", countsText(rows)],
-      ["tokens", rows["_patina_tokens"] ?? 0],
+      ["tokens", plan.tokens ?? rows["_patina_tokens"] ?? 0],
       ...(running.length === 0 ? [] : whileRunning),
       ["generation", generation],
     ],

@@ -8,6 +8,7 @@ import { connect, createServer, type Server, type Socket } from "node:net";
 import { dirname } from "node:path";
 import { createServer as createTlsServer, type SecureContextOptions, type Server as TlsServer } from "node:tls";
 import { noteConnection, Places } from "../access/connection-places.js";
+import { defaultServerLimits } from "./server-limits.js";
 
 export type ListenAt = { readonly host: string; readonly port: number } | { readonly path: string };
 
@@ -56,8 +57,6 @@ export interface Port {
 const TCP = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 30_000 } as const;
 /** The first byte of a TLS connection. No plaintext protocol of Patina begins with it. */
 const HANDSHAKE = 22;
-/** By default: room for the links of all workers at a router, and for thousands of watches. */
-const CONNECTIONS_MAX = 16_384;
 /** The agent's user and group. */
 const SOCKET_MODE = 0o660;
 
@@ -70,7 +69,7 @@ export async function openPort(
   const onConnection: Protocol["onConnection"] = (socket, startTls) =>
     endingOnError(socket, () => protocol.onConnection(socket, startTls));
   const tls = certificate && protocol.tls && new OptionalTls(certificate, protocol.tls, onConnection);
-  const { connectionsMax = CONNECTIONS_MAX } = protocol;
+  const { connectionsMax = defaultServerLimits.connectionsMax } = protocol;
   const places = isShared ? new Places<Socket>(connectionsMax) : undefined;
   const sockets = new Set<Socket>();
   const server = createServer(TCP, (socket) => {

@@ -1,6 +1,8 @@
 /** Limits of a listener, which apply before a request reaches a route. */
 
 export interface ServerLimits {
+  /** Of a port whose protocol names no other limit: room for the links of all workers at a router, and for thousands of watches. */
+  readonly connectionsMax: number;
   /** Open WebSockets of one path, over HTTP and HTTPS together. A caller that has its share of them gets `too-many`. */
   readonly socketsMax: number;
   /** A request's path and headers. Larger ones are refused with `headers-too-large`. */
@@ -12,6 +14,7 @@ export interface ServerLimits {
 }
 
 export const defaultServerLimits: ServerLimits = {
+  connectionsMax: 16_384,
   socketsMax: 4096,
   headerBytesMax: 16 << 10,
   upgradeWaitMs: 10_000,

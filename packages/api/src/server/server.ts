@@ -67,6 +67,7 @@ export function httpProtocol(app: Hono, extra: ExtraHandlers = {}): Protocol {
   return {
     onConnection: (socket) => void server.emit("connection", socket),
     tls: { names: ["http/1.1"], asksForCertificate: true, silentMs: FIRST_BYTE_MS },
+    connectionsMax: limits.connectionsMax,
     lastAnswersMs: LAST_ANSWERS_MS,
     close: () => {
       closeSockets();

@@ -13,8 +13,7 @@ import { z } from "zod";
 
 type Store = Pick<SqliteStore, "read">;
 
-const ORIGIN = "origin:";
-const REVOKED = "revoked:";
+const { origin: ORIGIN, revoked: REVOKED } = TOKENS;
 /** All ids that begin with `revoked:`, as a range of the key. */
 const IS_REVOCATION = `id > '${REVOKED}' AND id < 'revoked;'`;
 const TOKENS_WITH_ORIGINS = `SELECT t.id, t.name, t.scope, t.hash, t.expires, o.hash FROM ${TOKENS.rows} t

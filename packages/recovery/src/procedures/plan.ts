@@ -6,6 +6,7 @@ import { tipOf } from "../restoring/restore-aside.js";
 import type { AskedAgent } from "./agents.js";
 import type { Opening } from "./opening.js";
 import type { RestoreCluster, RestorePlan } from "./request.js";
+import { countTokens } from "./tokens.js";
 
 const COUNTED_WITHIN_MS = 120_000;
 /** Agents on two sides of a cut have different rows. */
@@ -38,6 +39,7 @@ export async function planOf(
     storedBytes: chunks.reduce((sum, { stored }) => sum + stored, 0),
     digest,
     rows,
+    tokens: countTokens(database),
     changed: parent === undefined ? {} : await changedRows(running, parent.id, rows),
     running: running.map(({ api }) => api),
   };

@@ -47,6 +47,8 @@ export const planSchema = z.object({
   digest: z.string(),
   /** By table, the rows after the restore. */
   rows: counts,
+  /** The tokens that it keeps. Missing in the record of a restore by an earlier release. */
+  tokens: z.number().optional(),
   /** By table, the rows that are taken back, as one running agent sees it. */
   changed: counts,
   /** The URLs of the agents that ran when they were asked. */

@@ -24,15 +24,22 @@ const HAS_TOKENS = `SELECT 1 FROM sqlite_schema WHERE name = '${TOKENS.rows}'`;
 const ORDER_ROWS = `SELECT worker, kind, active, detail, CAST(_patina_hlc AS TEXT), at FROM ${ORDERS.rows}`;
 const HAS_ORDERS = `SELECT 1 FROM sqlite_schema WHERE name = '${ORDERS.rows}'`;
 
-/** A token is written once. So a copy that holds that version, and lacks the token, has seen its revocation. */
+/**
+ * A token is written once. So a copy that holds that version, and lacks the token, has seen its revocation. The records of revocations
+ * stay if any copy has them, because a revoked host may be among the witnesses.
+ */
 export function validTokens(witnesses: readonly TokenWitness[]): RowWrite["values"][] {
   const all = new Map(witnesses.flatMap(({ tokens }) => [...tokens]));
   return [...all].flatMap(([id, { values, origin, version }]) => {
     const isRevoked = witnesses.some(
       ({ holdings, tokens }) => !tokens.has(id) && Ranges.parse(holdings[origin] ?? "").has(version),
     );
-    return isRevoked ? [] : [values];
+    return isRevoked && !id.startsWith(TOKENS.revoked) ? [] : [values];
   });
+}
+
+export function countTokens(database: string): number {
+  return Number(queryImage(database, `SELECT count(*) FROM ${TOKENS.rows} WHERE id NOT LIKE '%:%'`)[0]?.[0]);
 }
 
 /** The orders in force. Of two copies of an order, the later one counts. */

@@ -17,5 +17,10 @@ export const TOKENS_TABLE: TableSchema = must(
   "a table",
 );
 
-/** Where the rows are written, and where they are read. */
-export const TOKENS = { table: TOKENS_TABLE.name, rows: rowsTable(TOKENS_TABLE.name) } as const;
+/** Where the rows are written, where they are read, and how the ids of the records beside the tokens begin. */
+export const TOKENS = {
+  table: TOKENS_TABLE.name,
+  rows: rowsTable(TOKENS_TABLE.name),
+  origin: "origin:",
+  revoked: "revoked:",
+} as const;

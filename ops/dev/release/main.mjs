@@ -1,6 +1,6 @@
 /**
- * `npm run release [-- STEP…]` builds the packages into release/ and tries them. Without a step it does all of them, which needs root and
- * debootstrap. A Node release, such as `26`, is a step that runs the tour on it.
+ * `npm run release [-- STEP…]` builds the packages into release/ and tries them. Without a step it does all of them, which needs root,
+ * debootstrap and QEMU. A Node release, such as `26`, is a step that runs the tour on it.
  */
 import { cpSync, existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,7 +8,9 @@ import { join } from "node:path";
 import { NODES, prepareNode } from "./nodes.mjs";
 import { layOutDebian, packDebian, packNpm } from "./packages.mjs";
 import { out, root, run, say } from "./run.mjs";
+import { tryImage } from "./try-image.mjs";
 import { emptyProject, tryInstalled, withoutPrivileges } from "./try-npm.mjs";
+import { BOOTABLE, trySystemd } from "./try-systemd.mjs";
 
 /** The release with long-term support that the Debian package brings. */
 const DEBIAN_NODE = "24";
@@ -19,6 +21,11 @@ const STEPS = new Map([
   ["git", (dir) => tryInstalled(`git+file://${root}`, emptyProject(dir))],
   ["deb", async () => say(`ok   ${packDebian(await debianTree(), 1, out)}`)],
   ["chroot", tryDebian],
+  [
+    "systemd",
+    async (dir) => trySystemd(debian("bookworm-systemd", BOOTABLE), packDebian(await debianTree(), 1, dir), dir),
+  ],
+  ["image", tryImage],
 ]);
 
 async function tour(release) {
@@ -37,13 +44,18 @@ async function debianTree() {
   return layOutDebian(packNpm(), node);
 }
 
-async function tryDebian(dir) {
-  const bare = join(out, "bookworm");
+/** Returns a directory with a bare Debian and these packages. The next run uses it again. */
+function debian(name, packages = "passwd") {
+  const bare = join(out, name);
   if (!existsSync(bare)) {
-    run("debootstrap", ["--variant=minbase", "bookworm", `${bare}.new`]);
+    run("debootstrap", ["--variant=minbase", `--include=${packages}`, "bookworm", `${bare}.new`]);
     renameSync(`${bare}.new`, bare);
   }
-  run("cp", ["-a", `${bare}/.`, dir]);
+  return bare;
+}
+
+async function tryDebian(dir) {
+  run("cp", ["-a", `${debian("bookworm")}/.`, dir]);
   const tree = await debianTree();
   renameSync(packDebian(tree, 1, dir), join(dir, "1.deb"));
   const bundle = join(tree, "usr/lib/patina/package/regional/bundle");

@@ -29,7 +29,7 @@ export function layOutDebian(archive, node) {
   cpSync(join(root, "infra/debian/patina"), join(tree, "usr/bin/patina"));
   for (const script of ["postinst", "prerm", "postrm"])
     cpSync(join(root, "infra/debian", script), join(tree, "DEBIAN", script));
-  for (const unit of readdirSync(join(root, "infra/systemd"))) {
+  for (const unit of readdirSync(join(root, "infra/systemd")).filter((name) => name.endsWith(".service"))) {
     const text = readFileSync(join(root, "infra/systemd", unit), "utf8");
     writeFileSync(join(units, unit), text.replaceAll("/usr/bin/node", `${HOME}/node`).replaceAll("/opt/patina", HOME));
   }

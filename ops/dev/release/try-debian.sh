@@ -16,7 +16,7 @@ patina fleet add iad one --address 127.0.0.1
 patina join one.machine --no-start
 # systemd does not run in a chroot, so these two lines do its part.
 chgrp -R patina /etc/patina && chmod -R g+rX /etc/patina
-install -d -o patina /var/lib/patina/iad
+sh /usr/lib/patina/current/infra/systemd/prepare-data.sh /var/lib iad patina
 export PATINA_IDENTITY=/root/patina-fleet/operator PATINA_ADDR=https://127.0.0.1:8080
 start
 patina exec --region iad "INSERT INTO machines (id, app) VALUES ('kept', 'hello')"

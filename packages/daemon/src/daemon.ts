@@ -17,6 +17,7 @@ import { type AgentDriver, type AgentListener } from "./agent-driver.js";
 import type { DaemonConfig } from "./config/config.js";
 import { refuseDerived } from "./schema/derived-tables.js";
 import { withoutDroppedIndexes } from "./schema/dropped-indexes.js";
+import { notifySystemd } from "./readiness/notify-systemd.js";
 import { readinessOf } from "./readiness/readiness.js";
 import type { SetupFault } from "./setup-faults/findings.js";
 import type { FaultText } from "./setup-faults/setup-faults.js";
@@ -179,13 +180,11 @@ export class Daemon {
       httpProtocol(app, { ...handlers, guard, anonymous, guests });
     const { address, local } = config.api;
     await this.listen({ name: "the API", address, protocol });
-    if (local === undefined) return;
-    await this.listen({
-      name: "api.local",
-      address: local.address.replace(/^unix:/, ""),
-      anonymous: local.right,
-      protocol,
-    });
+    if (local !== undefined) {
+      const at = local.address.replace(/^unix:/, "");
+      await this.listen({ name: "api.local", address: at, anonymous: local.right, protocol });
+    }
+    this.onStop(notifySystemd(() => this.agent.readiness(), this.log));
   }
 
   /** Stops serving requests, leaves the cluster, and closes everything, then throws the first error. */

@@ -1,12 +1,14 @@
 /** Starts an agent and its companions with systemd, by the units that come with Patina. They run the programs of this installation with this Node. */
 import { execFileSync } from "node:child_process";
 import { chmodSync, chownSync, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { AppError, messageOf } from "@patina/base";
+import { loadConfig } from "@patina/daemon";
 import { GLOBAL_CLUSTER } from "@patina/fleet";
 import { writePublic, writeSecret } from "@patina/system";
 import { home } from "../programs.js";
 import type { Directories } from "./install.js";
+import { dropInText, writingKeys, writtenDirs } from "./unit-paths.js";
 
 const UNITS = "/etc/systemd/system";
 /** The Debian package has its units here. They follow its upgrades, unlike a unit with the paths of this release. */
@@ -74,18 +76,26 @@ function unitOf(name: string, instance: string, start: readonly string[]): Unit 
   return { file, service, text, start: [...start, service] };
 }
 
-/** Starts the machine's units, now and after each boot. A running agent loads new keys itself, so only a new configuration restarts it. Needs root. */
+/**
+ * Starts the machine's units, now and after each boot, and returns when the agent has started. A running agent loads new keys itself, so only
+ * a new configuration restarts it. Needs root.
+ */
 export function startService(cluster: string, { etc, data }: Directories, changes: Changes): string {
   if (etc !== USUAL.etc || data !== USUAL.data) {
     throw new AppError("bad-request", `Patina's units use ${USUAL.etc} and ${USUAL.data}`, {
       hint: "For other directories add --no-start, and run `patina agent --config FILE` from a unit of your own.",
     });
   }
-  const units = unitsOf(cluster, changes);
-  let [{ service }] = units;
+  let [{ service }] = unitsOf(cluster, changes);
+  const agent = service;
+  const written = writtenDirs(loadConfig(join(etc, `${cluster}.toml`), process.env, writingKeys));
   try {
+    const hasNewPaths = installDropIn(agent, dropInText(written, [dirname(process.execPath), resolve(home)]));
+    const units = unitsOf(cluster, { ...changes, isNew: changes.isNew || hasNewPaths });
     if (!hasUser()) execFileSync("useradd", ["--system", USER]);
     giveToGroup(etc, Number(execFileSync("id", ["--group", USER], { encoding: "utf8" })));
+    for (const dir of written)
+      if (!existsSync(dir)) execFileSync("install", ["-d", "-m750", "-o", USER, "-g", USER, dir]);
     for (const { file, text } of units)
       if (!existsSync(join(PACKAGED_UNITS, file))) writePublic(join(UNITS, file), text);
     execFileSync("systemctl", ["daemon-reload"]);
@@ -100,7 +110,15 @@ export function startService(cluster: string, { etc, data }: Directories, change
       hint: `Run this as root. \`journalctl -u ${service}\` has its log.`,
     });
   }
-  return units[0].service;
+  return agent;
+}
+
+/** True if it replaces another text. The first one waits for the next restart, so that a renewal of keys restarts no agent of an earlier release. */
+function installDropIn(service: string, text: string): boolean {
+  const path = join(UNITS, `${service}.service.d`, "patina-paths.conf");
+  const before = existsSync(path) ? readFileSync(path, "utf8") : text;
+  writePublic(path, text);
+  return before !== text;
 }
 
 function hasUser(): boolean {

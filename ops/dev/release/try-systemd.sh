@@ -1,0 +1,65 @@
+#!/usr/bin/env bash
+# Runs in a virtual Debian machine without a network, once in each of two boots. /var/lib/patina and /mnt/store are disks of their own.
+set -euxo pipefail
+cd /root
+export HOME=/root PATINA_FLEET=/root/patina-fleet
+unit=patina-regional@iad
+on_disk() { [[ $(findmnt -no SOURCE --target "$(readlink -f "$1")") == "$2" ]]; }
+has_row() { patina query --region iad "SELECT id FROM machines" | grep kept; }
+trap 'status=$?; [[ $status == 0 ]] || { journalctl --no-pager -n 60 -u "patina-*"; echo FAILED; }; systemctl --no-block reboot' EXIT
+
+first_boot() {
+  dpkg --install /patina.deb
+  patina fleet init iad --checkpoints file:///mnt/store
+  patina fleet add iad one --address 127.0.0.1
+  chown patina /mnt/store
+
+  # The unit of the last release puts the data on the root disk.
+  patina join one.machine --no-start
+  chgrp -R patina /etc/patina && chmod -R g+rX /etc/patina
+  sed 's|/usr/bin/node|/usr/lib/patina/current/node|; s|/opt/patina|/usr/lib/patina/current|' /released.service >/etc/systemd/system/patina-regional@.service
+  systemctl daemon-reload && systemctl start $unit
+  for _ in $(seq 20); do patina exec --region iad "INSERT OR REPLACE INTO machines (id, app) VALUES ('kept', 'hello')" && break; sleep 5; done
+  on_disk /var/lib/patina/iad/node/state.db /dev/vda
+
+  # Today's unit moves it, and its start ends with an agent that answers.
+  rm /etc/systemd/system/patina-regional@.service
+  patina join one.machine
+  systemctl restart $unit
+  has_row
+  on_disk /var/lib/patina/iad/node/state.db /dev/vdb
+  [[ -e /var/lib/private/patina/iad.moved/node/state.db ]]
+  patina checkpoint create --region iad
+  find /mnt/store -type f -user patina | grep -q .
+
+  # A program in the agent's group reaches its socket, and no other user does.
+  local ask=(/usr/lib/patina/current/node -e 'require("http").get({ socketPath: "/var/lib/patina/iad/api.sock", path: "/readyz" }, (it) => process.exit(it.statusCode === 200 ? 0 : 1))')
+  (cd / && setpriv --reuid nobody --regid nogroup --groups patina "${ask[@]}")
+  if (cd / && setpriv --reuid nobody --regid nogroup --clear-groups "${ask[@]}" 2>/dev/null); then false; fi
+
+  echo 'nonsense = true' >/etc/patina/iad.local.toml && chmod 644 /etc/patina/iad.local.toml
+  if systemctl restart $unit; then false; fi
+  rm /etc/patina/iad.local.toml
+  systemctl restart $unit
+
+  # Node as nvm installs it, below a home directory that the agent's user cannot enter.
+  mkdir -p /root/.nvm && cp -al /usr/lib/patina/package /root/.nvm/patina
+  dpkg --remove patina
+  /root/.nvm/patina/node /root/.nvm/patina/ops/cli/bin/patina.js join one.machine
+  systemctl is-active $unit
+  rm /etc/systemd/system/patina-*.service
+  dpkg --install /patina.deb
+  patina join one.machine
+  touch /root/booted
+  echo PASSED first
+}
+
+second_boot() {
+  systemctl start $unit # Waits for the start that the boot has begun.
+  systemctl is-enabled $unit
+  has_row
+  on_disk /var/lib/patina/iad/node/state.db /dev/vdb
+  echo PASSED second
+}
+
+if [[ -e /root/booted ]]; then second_boot; else first_boot; fi

@@ -1,0 +1,47 @@
+/** The units let an agent write to two directories only. A drop-in adds the other places that its configuration and its installation need. */
+import { dirname, resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+import { z } from "zod";
+
+/** The keys of a configuration that name a place to write to. */
+export const writingKeys = z.looseObject({
+  node_dir: z.string(),
+  checkpoint: z.looseObject({ store: z.string() }).optional(),
+  api: z.looseObject({ local: z.looseObject({ address: z.string() }).optional() }),
+  corrosion: z.looseObject({ admin_socket: z.string().optional() }).optional(),
+});
+
+/** The units hide these from the agent. */
+const IN_A_HOME = /^\/(home|root|run\/user)(\/|$)/;
+const TEMPORARY = /^(\/var)?\/tmp(\/|$)/;
+
+/** The directories that the agent writes to. A restore renames the node's directory, and so needs the one above. */
+export function writtenDirs({ node_dir: nodeDir, checkpoint, api, corrosion }: z.infer<typeof writingKeys>): string[] {
+  const sockets = [/^unix:(.+)/.exec(api.local?.address ?? "")?.[1], corrosion?.admin_socket];
+  const store = checkpoint?.store.startsWith("file:") === true ? [fileURLToPath(checkpoint.store)] : [];
+  const dirs = [dirname(nodeDir), ...sockets.flatMap((path) => (path === undefined ? [] : dirname(path))), ...store];
+  return [...new Set(dirs.map((dir) => resolve(dir)))];
+}
+
+/** `programs` are the directories of Node and of Patina. */
+export function dropInText(written: readonly string[], programs: readonly string[]): string {
+  const isHidden = (path: string): boolean => IN_A_HOME.test(path) || TEMPORARY.test(path);
+  const line = (key: string, paths: readonly string[], prefix = ""): string[] =>
+    paths.map((path) => `${key}=${JSON.stringify(prefix + path).replaceAll("%", "%%")}`);
+  return [
+    "# Written by `patina join` from the agent's configuration. Join again after you have changed a path there.",
+    "[Unit]",
+    ...line("RequiresMountsFor", written),
+    "[Service]",
+    ...line(
+      "ReadWritePaths",
+      written.filter((path) => !isHidden(path)),
+      "-",
+    ),
+    // An empty file system takes the place of the home directories, and shows only these.
+    ...([...written, ...programs].some((path) => IN_A_HOME.test(path)) ? ["ProtectHome=tmpfs"] : []),
+    ...line("BindPaths", written.filter(isHidden)),
+    ...line("BindReadOnlyPaths", programs.filter(isHidden)),
+    "",
+  ].join("\n");
+}

@@ -1,6 +1,6 @@
 /** One agent on one machine, for both tiers: configuration in, everything wired, a clean stop out. */
 export { AgentDriver } from "./agent-driver.js";
-export { loadConfig } from "./config/config-file.js";
+export { loadConfig, localConfigOf } from "./config/config-file.js";
 export {
   addressSchema,
   agentConfigSchema,

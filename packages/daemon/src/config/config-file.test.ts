@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { AppError } from "@patina/base";
-import { afterAll, describe, expect, test } from "vitest";
+import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { agentConfigSchema } from "./config.js";
 import { loadConfig } from "./config-file.js";
 
@@ -99,4 +99,18 @@ describe("configuration", () => {
       query: { readers: 3 },
     });
   });
+});
+
+test("local settings change single keys, yield to the environment, and have their mistakes named in their own file", () => {
+  const local = join(dir, "agent.local.toml");
+  onTestFinished(() => rmSync(local));
+  writeFileSync(local, '[api]\nanonymous = "read"\n[log]\nlevel = "debug"\n');
+  expect(load(GOOD, { PATINA__LOG__LEVEL: "warn" })).toMatchObject({
+    api: { address: "127.0.0.1:8080", anonymous: "read" },
+    log: { level: "warn" },
+  });
+  writeFileSync(local, '\n[api]\nanonymous = "all"\n');
+  expect(() => load(GOOD)).toThrow(`${local}:3: api.anonymous`);
+  writeFileSync(local, '[api]\nanonymous = "read"\n');
+  expect(() => load(`${GOOD}typo = 1\n`)).toThrow(/agent\.toml.*typo/);
 });

@@ -1,7 +1,9 @@
 /**
- * Loads a TOML file, and environment variables over it (`PATINA__GOSSIP__ADVERTISE` sets `gossip.advertise`). All mistakes are
- * reported at once, each with file, line and key, before anything starts.
+ * Loads a TOML file, the local settings over it (`iad.local.toml` beside `iad.toml`), and environment variables over both
+ * (`PATINA__GOSSIP__ADVERTISE` sets `gossip.advertise`). All mistakes are reported at once, each with file, line and key,
+ * before anything starts.
  */
+import { existsSync } from "node:fs";
 import { AppError, messageOf } from "@patina/base";
 import { readTextFile } from "@patina/system";
 import { parse, TomlError } from "smol-toml";
@@ -11,18 +13,20 @@ const ENV_PREFIX = "PATINA__";
 
 type Tree = { [key: string]: unknown };
 
+/** The file for settings that `patina join` never replaces. */
+export function localConfigOf(path: string): string {
+  return `${path.replace(/\.toml$/, "")}.local.toml`;
+}
+
 /** Throws `config-invalid`. */
 export function loadConfig<T>(
   path: string,
   env: Readonly<Record<string, string | undefined>>,
   schema: z.ZodType<T>,
 ): T {
-  const text = readTextFile(path, {
-    code: "config-invalid",
-    hint: "Pass an existing file with --config.",
-    comments: "toml",
-  });
-  const tree = parseToml(path, text);
+  const main = readToml(path);
+  const local = existsSync(localConfigOf(path)) ? readToml(localConfigOf(path)) : undefined;
+  const tree = merged(main.tree, local?.tree ?? {});
   const overrides = Object.entries(env).flatMap(([name, value]) => {
     return name.startsWith(ENV_PREFIX) && value !== undefined ? [{ keys: keysOf(name), text: value }] : [];
   });
@@ -37,14 +41,41 @@ export function loadConfig<T>(
   for (const { keys, text: value } of asText) set(tree, keys, value);
   if (asText.length > 0) checked = schema.safeParse(tree);
   if (checked.success) return checked.data;
-  const problems = checked.error.issues.map(({ path: keys, message }) => {
-    const line = lineOf(text, keys.map(String));
-    return `${path}${line === undefined ? "" : `:${line}`}: ${keys.join(".") || "(top level)"}: ${message}`;
+  const problems = checked.error.issues.map((issue) => {
+    const { path: keys, message } = issue;
+    const faulty = issue.code === "unrecognized_keys" ? [...keys, ...issue.keys.slice(0, 1)] : keys;
+    const file = local !== undefined && has(local.tree, faulty) ? local : main;
+    const line = lineOf(file.text, keys.map(String));
+    return `${file.path}${line === undefined ? "" : `:${line}`}: ${keys.join(".") || "(top level)"}: ${message}`;
   });
   throw new AppError("config-invalid", problems.join("\n"), {
     hint: "Correct the keys named above; infra/config has a commented example of each file.",
     details: { file: path, keys: checked.error.issues.map((issue) => issue.path.join(".")) },
   });
+}
+
+function readToml(path: string): { readonly path: string; readonly text: string; readonly tree: Tree } {
+  const text = readTextFile(path, {
+    code: "config-invalid",
+    hint: "Pass an existing file with --config.",
+    comments: "toml",
+  });
+  return { path, text, tree: parseToml(path, text) };
+}
+
+/** Sections are merged key by key. A list is replaced as a whole. */
+function merged(below: Tree, above: Tree): Tree {
+  const entries = Object.entries(above).map(([key, value]): [string, unknown] => {
+    const before = below[key];
+    return [key, isTree(before) && isTree(value) ? merged(before, value) : value];
+  });
+  return { ...below, ...Object.fromEntries(entries) };
+}
+
+/** Lists count as one value. */
+function has(tree: unknown, [key, ...rest]: readonly PropertyKey[]): boolean {
+  if (key === undefined || !isTree(tree)) return tree !== undefined;
+  return has(tree[String(key)], rest);
 }
 
 function parseToml(path: string, text: string): Tree {

@@ -1,11 +1,14 @@
 /** Authenticates members: encrypted datagrams, certificates for streams, signed requests, and the files with their keys. */
 export {
   type Authority,
+  certifyKey,
   createAuthority,
+  createMemberKey,
   issueCertificate,
   issueClientCertificate,
   type KeyPair,
   openAuthority,
+  openAuthorityFile,
   type Validity,
 } from "./certificates/authority.js";
 export {
@@ -21,7 +24,9 @@ export {
   authorityClusterOf,
   clientNameOf,
   clientUri,
+  hasSignerMark,
   hostNamesOf,
+  isSignersAuthority,
   type MemberName,
   memberNameOf,
   memberUri,
@@ -29,6 +34,9 @@ export {
 } from "./certificates/member-name.js";
 export { PACKET_BYTES_MAX, SEAL_BYTES } from "./datagrams/packet.js";
 export { type DatagramRefusal, type OpenResult, Sealer, type SealerOptions } from "./datagrams/sealer.js";
+export { type Application, nodeOfKey, readApplication, signApplication } from "./enrolment/application.js";
+export { canonicalHost, isInNetwork, isNetwork, MACHINE_NAME } from "./enrolment/host-names.js";
+export { type JoinGrant, type JoinToken, readJoinToken, refuseExpired, signJoinToken } from "./enrolment/join-token.js";
 export {
   readSecret,
   readSecurity,
@@ -38,6 +46,7 @@ export {
 } from "./files/security-files.js";
 export {
   installKey,
+  isEarlierRing,
   KEY_BYTES,
   type Keyring,
   newestEpoch,

@@ -1,5 +1,5 @@
 /**
- * Creates a cluster's certificate authority and its members' certificates (P-256). Agents do not need this at run time, so the
+ * Creates a cluster's certificate authority and its members' certificates (P-256). Only signers need this at run time, so the
  * library for it is only loaded on use.
  */
 import { createPrivateKey, KeyObject, webcrypto, X509Certificate } from "node:crypto";
@@ -13,6 +13,8 @@ import {
   clientUri,
   type MemberName,
   memberUri,
+  signerMark,
+  signersAuthorityUri,
 } from "./member-name.js";
 
 /** A certificate and its private key, as PEM. */
@@ -35,10 +37,16 @@ const CURVE = { name: "ECDSA", namedCurve: "P-256" } as const;
 const SIGNATURE = { ...CURVE, hash: "SHA-256" } as const;
 
 /** `serial`: 32 hex digits that no other certificate has. */
-export async function createAuthority(cluster: string, validity: Validity, serial: string): Promise<Authority> {
+export async function createAuthority(
+  cluster: string,
+  validity: Validity,
+  serial: string,
+  holder: "operator" | "signers" = "operator",
+): Promise<Authority> {
   const x509 = await library();
   const keys = await webcrypto.subtle.generateKey(CURVE, true, ["sign", "verify"]);
-  const name = `CN=patina ${cluster} authority ${serial.slice(0, 8)}`;
+  const name = `CN=patina ${cluster} ${holder === "signers" ? "signers" : "authority"} ${serial.slice(0, 8)}`;
+  const uri = holder === "signers" ? signersAuthorityUri(cluster) : authorityUri(cluster);
   const { KeyUsageFlags } = x509;
   const certificate = await x509.X509CertificateGenerator.create({
     serialNumber: serialOf(serial),
@@ -51,11 +59,17 @@ export async function createAuthority(cluster: string, validity: Validity, seria
     extensions: [
       new x509.BasicConstraintsExtension(true, 0, true),
       new x509.KeyUsagesExtension(KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign, true),
-      new x509.SubjectAlternativeNameExtension([{ type: "url", value: authorityUri(cluster) }]),
+      new x509.SubjectAlternativeNameExtension([{ type: "url", value: uri }]),
       await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
     ],
   });
   return { cluster, certificate: pemOf(certificate), key: exportKey(keys.privateKey) };
+}
+
+/** The signers' authority is one file with certificate and key, so that both are replaced together. Throws like `openAuthority`. */
+export function openAuthorityFile(pem: string, source: string): Authority {
+  const keyAt = pem.indexOf("-----BEGIN PRIVATE KEY-----");
+  return openAuthority({ certificate: pem.slice(0, keyAt), key: pem.slice(keyAt) }, source);
 }
 
 /** Throws `config-invalid` if the certificate is not an authority's, or the key does not belong to it. */
@@ -75,16 +89,42 @@ export function openAuthority({ certificate, key }: KeyPair, source: string): Au
   return { cluster, certificate, key };
 }
 
+interface NamedMember extends Omit<MemberName, "cluster"> {
+  readonly hosts?: readonly string[];
+  /** Hosts may send it their join tokens. */
+  readonly isSigner?: boolean | undefined;
+}
+
 /** Issues a certificate for one member, valid at both ends of a stream. HTTPS clients look for one of its `hosts`: names or addresses. */
 export async function issueCertificate(
   authority: Authority,
-  member: Omit<MemberName, "cluster"> & { readonly hosts?: readonly string[] },
+  member: NamedMember,
   validity: Validity,
   serial: string,
 ): Promise<KeyPair> {
-  const { hosts = [], ...name } = member;
-  const uri = memberUri({ cluster: authority.cluster, ...name });
-  return issue(authority, { uri, hosts, label: member.node.slice(0, 8), isServer: true }, validity, serial);
+  return issueWithKey(authority, subjectOf(authority, member), validity, serial);
+}
+
+/** Like `issueCertificate`, for a member that has made its own key. Returns the certificate as PEM. */
+export async function certifyKey(
+  authority: Authority,
+  member: NamedMember & { readonly publicKey: KeyObject },
+  validity: Validity,
+  serial: string,
+): Promise<string> {
+  const der = member.publicKey.export({ format: "der", type: "spki" });
+  const publicKey = await webcrypto.subtle.importKey("spki", der, CURVE, true, ["verify"]);
+  return issue(authority, subjectOf(authority, member), publicKey, validity, serial);
+}
+
+/** A member's private key, as PEM. */
+export async function createMemberKey(): Promise<string> {
+  return exportKey((await webcrypto.subtle.generateKey(CURVE, true, ["sign", "verify"])).privateKey);
+}
+
+function subjectOf({ cluster }: Authority, { role, node, hosts = [], isSigner }: NamedMember): Subject {
+  const uris = [memberUri({ cluster, role, node }), ...(isSigner === true ? [signerMark(cluster)] : [])];
+  return { uris, hosts, label: node.slice(0, 8), isServer: true };
 }
 
 /** Issues a certificate for a person or program that calls the HTTP API. Members refuse it on their streams. */
@@ -95,27 +135,37 @@ export async function issueClientCertificate(
   serial: string,
 ): Promise<KeyPair> {
   const uri = clientUri({ cluster: authority.cluster, ...client });
-  return issue(authority, { uri, hosts: [], label: client.name, isServer: false }, validity, serial);
+  return issueWithKey(authority, { uris: [uri], hosts: [], label: client.name, isServer: false }, validity, serial);
 }
 
 interface Subject {
-  readonly uri: string;
+  readonly uris: readonly string[];
   readonly hosts: readonly string[];
   readonly label: string;
   readonly isServer: boolean;
 }
 
-async function issue(
+async function issueWithKey(
   authority: Authority,
-  { uri, hosts, label, isServer }: Subject,
+  subject: Subject,
   validity: Validity,
   serial: string,
 ): Promise<KeyPair> {
+  const { publicKey, privateKey } = await webcrypto.subtle.generateKey(CURVE, true, ["sign", "verify"]);
+  return { certificate: await issue(authority, subject, publicKey, validity, serial), key: exportKey(privateKey) };
+}
+
+async function issue(
+  authority: Authority,
+  { uris, hosts, label, isServer }: Subject,
+  publicKey: webcrypto.CryptoKey,
+  validity: Validity,
+  serial: string,
+): Promise<string> {
   const x509 = await library();
   const issuer = new x509.X509Certificate(authority.certificate);
   const der = createPrivateKey(authority.key).export({ format: "der", type: "pkcs8" });
   const signingKey = await webcrypto.subtle.importKey("pkcs8", der, CURVE, false, ["sign"]);
-  const keys = await webcrypto.subtle.generateKey(CURVE, true, ["sign", "verify"]);
   const { cluster } = authority;
   const extensions: X509.Extension[] = [
     new x509.BasicConstraintsExtension(false, undefined, true),
@@ -125,10 +175,10 @@ async function issue(
       x509.ExtendedKeyUsage.clientAuth,
     ]),
     new x509.SubjectAlternativeNameExtension([
-      { type: "url", value: uri },
+      ...uris.map((value) => ({ type: "url" as const, value })),
       ...hosts.map((value) => ({ type: isIP(value) === 0 ? ("dns" as const) : ("ip" as const), value })),
     ]),
-    await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
+    await x509.SubjectKeyIdentifierExtension.create(publicKey),
     await x509.AuthorityKeyIdentifierExtension.create(issuer.publicKey),
   ];
   const certificate = await x509.X509CertificateGenerator.create({
@@ -137,11 +187,11 @@ async function issue(
     issuer: issuer.subject,
     ...datesOf(validity),
     signingAlgorithm: SIGNATURE,
-    publicKey: keys.publicKey,
+    publicKey,
     signingKey,
     extensions,
   });
-  return { certificate: pemOf(certificate), key: exportKey(keys.privateKey) };
+  return pemOf(certificate);
 }
 
 /** The library registers its parts with decorators, which need `reflect-metadata` to be loaded first. */

@@ -3,6 +3,9 @@
  *
  *   patina://<cluster>/<role>/<node id>   a member           patina://<cluster>   the cluster's authority
  *   patina://<cluster>/client/<right>/<name>   a person or program that may call the HTTP API, and is no member
+ *   patina://<cluster>/signers   the authority of the cluster's signers, which counts for regional members only
+ *
+ * A signer's own certificate has a second URI, `patina-signer://<cluster>`, which earlier releases ignore.
  *
  * The URI names the cluster without its generation, because a restore opens a new generation and must not have to wait for new
  * certificates. The generation is compared in the greeting, and is part of every datagram's key.
@@ -24,6 +27,14 @@ export function memberUri({ cluster, role, node }: MemberName): string {
 
 export function authorityUri(cluster: string): string {
   return `patina://${cluster}`;
+}
+
+export function signersAuthorityUri(cluster: string): string {
+  return `patina://${cluster}/signers`;
+}
+
+export function signerMark(cluster: string): string {
+  return `patina-signer://${cluster}`;
 }
 
 /** Undefined unless the certificate names exactly one member. */
@@ -54,7 +65,21 @@ export function clientNameOf(certificate: X509Certificate): ClientName | undefin
 
 /** The cluster that an authority belongs to. */
 export function authorityClusterOf(certificate: X509Certificate): string | undefined {
-  return certificate.ca ? /^patina:\/\/([^/]+)$/.exec(patinaUriOf(certificate) ?? "")?.[1] : undefined;
+  return certificate.ca ? /^patina:\/\/([^/]+)(\/signers)?$/.exec(patinaUriOf(certificate) ?? "")?.[1] : undefined;
+}
+
+/** True for the authority whose key the signers have, and false for one that only the operator has. */
+export function isSignersAuthority(certificate: X509Certificate): boolean {
+  const cluster = authorityClusterOf(certificate);
+  return cluster !== undefined && patinaUriOf(certificate) === signersAuthorityUri(cluster);
+}
+
+/** True if the certificate says that its member is a signer. That counts only if the operator's authority has signed it. */
+export function hasSignerMark(certificate: X509Certificate): boolean {
+  const cluster = memberNameOf(certificate)?.cluster;
+  return (
+    cluster !== undefined && certificate.subjectAltName?.split(", ").includes(`URI:${signerMark(cluster)}`) === true
+  );
 }
 
 /** The names and addresses for which HTTPS clients accept the certificate. */

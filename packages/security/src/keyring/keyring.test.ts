@@ -1,6 +1,6 @@
 /** The file format of a keyring, and the order of the steps of a rotation. */
 import { describe, expect, test } from "vitest";
-import { installKey, newKeyring, removeOldKeys, useNewestKey } from "./keyring.js";
+import { installKey, isEarlierRing, type Keyring, newKeyring, removeOldKeys, useNewestKey } from "./keyring.js";
 import { formatKeyring, parseKeyring } from "./keyring-text.js";
 
 const [one, two] = [new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)];
@@ -72,4 +72,11 @@ describe("a rotation", () => {
     const full = useNewestKey(installKey(used, one));
     expect(() => installKey(full, two)).toThrow("at most 3 keys");
   });
+});
+
+test("each step of the rotations is later than all before it", () => {
+  const steps = [newKeyring(new Uint8Array(32))];
+  const install = (ring: Keyring): Keyring => installKey(ring, new Uint8Array(32));
+  for (const step of [install, useNewestKey, removeOldKeys, install]) steps.push(...steps.slice(-1).map(step));
+  for (const [i, a] of steps.entries()) for (const [j, b] of steps.entries()) expect(isEarlierRing(a, b)).toBe(i < j);
 });

@@ -64,6 +64,13 @@ export function useNewestKey(ring: Keyring): Keyring {
   return { ...ring, primary: newest };
 }
 
+/** True if `ring` is from an earlier step of the rotations than `other`. */
+export function isEarlierRing(ring: Keyring, other: Keyring): boolean {
+  const ahead =
+    lastEpoch(ring) - lastEpoch(other) || ring.primary - other.primary || other.keys.length - ring.keys.length;
+  return ahead < 0;
+}
+
 /** Deletes all keys but the one in use. Throws `bad-request` if a newer one is not in use yet. */
 export function removeOldKeys(ring: Keyring): Keyring {
   if (newestEpoch(ring) !== ring.primary) {

@@ -2,6 +2,7 @@
 export { consul } from "@patina/features/consul";
 export { corrosion } from "@patina/features/corrosion";
 export { dns } from "@patina/features/dns";
+export { enrolment } from "@patina/features/enrolment";
 export { regionalHistory } from "@patina/features/history";
 export { regionalPage } from "@patina/features/page";
 export { postgres } from "@patina/features/postgres";

@@ -14,6 +14,8 @@ export { Maintenance } from "./maintenance/maintenance.js";
 export { BlackBox } from "./membership/black-box.js";
 export { defaultWatchdogConfig } from "./membership/watchdog.js";
 export { readSchema, releaseVersion, runProgram } from "./program.js";
+export { enrolledPaths, type Issued, issuedDocument, readSigners, storeIssued } from "./security/enrolled-files.js";
+export { callSigner, ENROL_PATH, RENEW_PATH } from "./security/signer-client.js";
 export { type Feature, sectionsOf } from "./feature.js";
 export type { ListenerAccess, ListenerAuth } from "./listeners/listener-auth.js";
 export { withoutDroppedIndexes } from "./schema/dropped-indexes.js";

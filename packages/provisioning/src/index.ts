@@ -2,14 +2,16 @@
  * Sets up the hosts of a fleet.
  *
  *   tls/      authorities, and certificates for members and people
- *   hosts/    the fleet's directory, the file for each host, and its installation
+ *   hosts/    the fleet's directory, the file for each host, enrolment, and installation
  *   check/    whether an agent could start on this host
  */
 export { type Finding } from "./check/finding.js";
 export { apiOf, CLUSTER_NAME, FleetDir, type Machine } from "./hosts/fleet-dir.js";
-export { installMachine } from "./hosts/install.js";
+export { enrol, type Enrolment } from "./hosts/enrol.js";
+export { type Installed, installMachine } from "./hosts/install.js";
 export { machineFileOf, readMachineFile } from "./hosts/machine-file.js";
 export { beginRound, machinesBehind, machinesIn, nextRound, type Round, ROUNDS } from "./hosts/rotation.js";
+export { createJoinToken, prepareSigner } from "./hosts/signers.js";
 export { hasSystemd, installRegisterFlags, startService, unitsOf, USUAL } from "./hosts/systemd.js";
 export { home, PROGRAMS } from "./programs.js";
 export { type AuthorityDir, createAuthorityDir, isAuthorityDir, openAuthorityDir } from "./tls/authority-dir.js";

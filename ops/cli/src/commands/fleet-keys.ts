@@ -25,7 +25,7 @@ interface Flags {
 
 const ROUND_TEXTS: Readonly<Record<Round, string>> = {
   trust: "machines accept the new keys. Run this command again when all have joined",
-  use: "machines use the new keys. Give people new client certificates now, then run this command again",
+  use: "machines use the new keys. Give people new client certificates and hosts new join tokens now, then run this command again",
   forget: "machines refuse the old keys. The rotation is over when all have joined",
 };
 
@@ -69,7 +69,7 @@ async function rotate(cluster: string, { dir, out, force }: Flags & { readonly f
   const behind = force === true ? [] : await machinesBehind(fleet, cluster, round);
   if (behind.length > 0) {
     throw new AppError("not-ready", `the next round would cut off these machines:\n  ${behind.join("\n  ")}`, {
-      hint: "Run `patina join` there with the last files, which `patina fleet renew` writes again, and wait ten seconds.",
+      hint: "Run `patina join` there with the last files, which `patina fleet renew` writes again, and wait ten seconds. Enrolled hosts fetch them from a signer, in a small region within a minute.",
     });
   }
   await beginRound(fleet, cluster, round);
@@ -92,7 +92,7 @@ async function retire(region: string, { dir, out }: Flags): Promise<void> {
   await writeFiles(fleet, routers, out, false);
 }
 
-async function writeFiles(
+export async function writeFiles(
   fleet: FleetDir,
   machines: readonly Machine[],
   out: string,

@@ -1,19 +1,27 @@
-/** `patina fleet init|add|remove|list`: keeps the authorities of a fleet, and writes one file for each machine. */
-import { isIP } from "node:net";
-import { resolve } from "node:path";
+/** `patina fleet init|add|token|remove|list`: keeps the authorities of a fleet, and writes one file for each machine. */
+import { dirname, join, resolve } from "node:path";
 import { AppError } from "@patina/base";
 import { openObjectStore, RETENTION_POLICIES, type RetentionName } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER } from "@patina/fleet";
-import { apiOf, CLUSTER_NAME, FleetDir, type Machine, machineFileOf } from "@patina/provisioning";
+import {
+  apiOf,
+  CLUSTER_NAME,
+  createJoinToken,
+  FleetDir,
+  type Machine,
+  machineFileOf,
+  prepareSigner,
+} from "@patina/provisioning";
+import { canonicalHost, MACHINE_NAME } from "@patina/security";
 import { writeSecret } from "@patina/system";
-import { type Command, Option } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { pc } from "../colours.js";
 import { note, type OutputFormat, print, renderTable } from "../output.js";
-import { addKeyCommands, withDir } from "./fleet-keys.js";
+import { duration } from "./draining.js";
+import { addKeyCommands, withDir, writeFiles } from "./fleet-keys.js";
 import { outputOption } from "./output-option.js";
 
-const HOST = /^[a-z0-9]([a-z0-9.-]{0,252}[a-z0-9])?$/i;
-const MACHINE_NAME = /^\w[\w.-]{0,62}$/;
+const TOKEN_MS = 90 * 86_400_000;
 
 export function addFleet(program: Command): void {
   const fleet = program.command("fleet").description("set up a fleet: its authorities, and a file for each machine");
@@ -33,7 +41,21 @@ export function addFleet(program: Command): void {
     .argument("<name>", "the machine's name, unique in its cluster")
     .requiredOption("--address <host>", "its DNS name or address, as all other machines reach it")
     .option("--out <file>", "where to write it (default: NAME.machine)")
+    .option("--signer", "let hosts enrol at this worker, with the token of `patina fleet token`")
+    .option(
+      "--days <days>",
+      "how long its certificates are valid (default: 365; a signer's as long as the authority)",
+      wholeDays,
+    )
     .action(add);
+  withDir(fleet.command("token").description("make a token with which any number of hosts enrol in a region"))
+    .argument("<region>")
+    .addOption(
+      new Option("--expires <time>", "how long hosts can enrol with it").argParser(duration).default(TOKEN_MS, "90d"),
+    )
+    .option("--network <cidr...>", "only for hosts in these networks, such as 10.1.0.0/16", [])
+    .addOption(outputOption())
+    .action(token);
   withDir(fleet.command("remove").description("forget a machine"))
     .argument("<cluster>")
     .argument("<name>")
@@ -73,12 +95,22 @@ async function init(regions: string[], { dir, checkpoints, retention, location }
   );
 }
 
-async function add(
-  cluster: string,
-  name: string,
-  { dir, address, out = `${name}.machine` }: { dir: string; address: string; out?: string },
-): Promise<void> {
-  if (isIP(address) === 0 && !HOST.test(address)) {
+interface AddFlags {
+  readonly dir: string;
+  readonly address: string;
+  readonly out?: string;
+  readonly signer?: boolean;
+  readonly days?: number;
+}
+
+function wholeDays(text: string): number {
+  if (!/^[1-9]\d{0,4}$/.test(text)) throw new InvalidArgumentError("Write a whole number of days, such as 730.");
+  return Number(text);
+}
+
+async function add(cluster: string, name: string, flags: AddFlags): Promise<void> {
+  const { dir, address, out = `${name}.machine` } = flags;
+  if (canonicalHost(address) === undefined || address.startsWith("[")) {
     throw new AppError("bad-request", `--address ${address}: must be a name or an address without a port`);
   }
   if (!MACHINE_NAME.test(name))
@@ -93,13 +125,27 @@ async function add(
       hint: "Each machine needs an address of its own. `patina fleet remove` forgets a machine.",
     });
   }
-  const machine: Machine = { cluster, name, address };
   // A known machine keeps its place, because the first machines are everybody's seeds.
   const place = plan.machines.findIndex((each) => each.cluster === cluster && each.name === name);
+  const before = plan.machines[place];
+  // A signer stays one: its machine has the key, whatever this list says.
+  const { signer = before?.signer, days = before?.days } = flags;
+  const machine: Machine = {
+    cluster,
+    name,
+    address,
+    api: before?.address === address ? before.api : undefined,
+    signer,
+    days,
+  };
+  const isNewSigner = signer === true && (before?.signer !== true || before.address !== address);
+  const others = isNewSigner
+    ? (await prepareSigner(fleet, cluster)).filter((each) => each.cluster !== cluster || each.name !== name)
+    : [];
   const next = { ...plan, machines: place === -1 ? [...plan.machines, machine] : plan.machines.with(place, machine) };
   const isLonely = cluster !== GLOBAL_CLUSTER && next.machines.every((each) => each.cluster !== GLOBAL_CLUSTER);
   if (isLonely) note("There is no global machine yet, so this one publishes nothing. Add the global ones first.");
-  const file = await machineFileOf(fleet, next, machine);
+  const file = await machineFileOf(fleet, next, machine, days !== before?.days);
   writeSecret(out, `${JSON.stringify(file)}\n`);
   fleet.write(next);
   process.stdout.write(`${address} ${out}\n`);
@@ -107,6 +153,24 @@ async function add(
     `${out} makes ${address} the machine ${name} of ${cluster}. It has a private key: copy it there safely, and delete it after use.`,
   );
   note(pc.dim(`  patina join ${out}     # on ${address}`));
+  if (others.length === 0) return;
+  note("These machines have to join again before hosts enrol, to learn of the signer:");
+  await writeFiles(fleet, others, join(dirname(out), "machines"), false);
+}
+
+interface TokenFlags {
+  readonly dir: string;
+  readonly expires: number;
+  readonly network: readonly string[];
+  readonly output: OutputFormat;
+}
+
+async function token(region: string, { dir, expires: forMs, network: networks, output }: TokenFlags): Promise<void> {
+  const { expiresMs, ...made } = await createJoinToken(new FleetDir(dir), region, { forMs, networks });
+  const expires = new Date(expiresMs).toISOString();
+  print(output, { ...made, expires }, () => `${made.token}\n`);
+  note(`Anyone with this token can become a worker of ${region} until ${expires}. Its id is ${made.id}.`);
+  note(pc.dim(`  patina join ${made.signers.join(" ")} --token TOKEN     # on each host`));
 }
 
 function locationIn(text: string, regions: readonly string[]): [string, { lat: number; lon: number }] {
@@ -134,8 +198,8 @@ function list({ dir, output }: { dir: string; output: OutputFormat }): void {
   const { machines } = new FleetDir(dir).read();
   print(output, machines, () => {
     return renderTable(
-      ["cluster", "machine", "API"],
-      machines.map((each) => [each.cluster, each.name, apiOf(each)]),
+      ["cluster", "machine", "API", "role"],
+      machines.map((each) => [each.cluster, each.name, apiOf(each), each.signer === true ? "signer" : ""]),
     );
   });
 }

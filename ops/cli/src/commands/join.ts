@@ -1,21 +1,30 @@
-/** `patina join FILE`: makes this machine a member: writes its files, checks them, and starts the agent. */
+/** `patina join FILE` and `patina join URL --token TOKEN`: makes this machine a member: writes its files, checks them, and starts the agent. */
+import { existsSync } from "node:fs";
+import { hostname } from "node:os";
 import { resolve } from "node:path";
+import { text as textOf } from "node:stream/consumers";
+import { parseEnv } from "node:util";
 import { AppError, asAppError } from "@patina/base";
+import { localConfigOf } from "@patina/daemon";
 import { DataDir } from "@patina/data-dir";
 import { GLOBAL_CLUSTER } from "@patina/fleet";
 import {
   checkAgent,
+  enrol,
   hasSystemd,
+  type Installed,
   installMachine,
   installRegisterFlags,
   readMachineFile,
   startService,
   USUAL,
 } from "@patina/provisioning";
-import type { Command } from "commander";
+import { readTextFile } from "@patina/system";
+import { type Command, Option } from "commander";
 import { note } from "../output.js";
 import { runAgent } from "./agent.js";
 import { EXIT_CONFIG, findingsText } from "./check.js";
+import { duration } from "./draining.js";
 import { checkRegisterFlags } from "./register.js";
 
 interface JoinFlags {
@@ -23,13 +32,34 @@ interface JoinFlags {
   readonly data: string;
   readonly start: boolean;
   readonly register?: string;
+  readonly token?: string;
+  readonly tokenFile?: string;
+  readonly name?: string;
+  readonly address?: string;
+  readonly wait: number;
 }
+
+type Joined = Installed & { readonly cluster: string };
+
+const WAIT_MS = 300_000;
+const URL_START = /^[a-z]+:\/\//i;
 
 export function addJoin(program: Command): void {
   program
     .command("join")
-    .description("make this machine a member with the file of `patina fleet add`, and start its agent")
-    .argument("<file>", "the machine's file, or - for standard input")
+    .description("make this machine a member, with the file of `patina fleet add` or a join token, and start its agent")
+    .argument("<source...>", "the machine's file, - for standard input, or the https:// URLs of signers")
+    .option("--token <token>", "with URLs: the token of `patina fleet token` (default: PATINA_JOIN_TOKEN)")
+    .addOption(
+      new Option("--token-file <file>", "with URLs: a file with the token, or - for standard input").conflicts("token"),
+    )
+    .option("--name <name>", "with URLs: the worker's name (default: this host's name)")
+    .option("--address <host>", "with URLs: how other machines reach it (default: its address towards the signer)")
+    .addOption(
+      new Option("--wait <time>", "with URLs: how long to try signers that do not answer")
+        .argParser(duration)
+        .default(WAIT_MS, "5m"),
+    )
     .option("--etc <dir>", "the directory for configuration and keys", USUAL.etc)
     .option("--data <dir>", "the directory for the database", USUAL.data)
     .option(
@@ -40,27 +70,33 @@ export function addJoin(program: Command): void {
     .action(join);
 }
 
-async function join(file: string, { etc, data, start, register }: JoinFlags): Promise<void> {
-  const machine = await readMachineFile(file);
-  const words = register === undefined ? undefined : registerWords(register, machine.cluster);
-  const { config, isKept, isNew } = installMachine(machine, { etc, data });
-  if (isKept) note(`${config} was changed by hand, and stays as it is`);
+async function join(sources: readonly string[], flags: JoinFlags): Promise<void> {
+  const { etc, data, start, register } = flags;
+  const words = register === undefined ? undefined : registerWords(register);
+  const install = sources.some((source) => URL_START.test(source)) ? installByToken : installFromFile;
+  const { cluster, config, isKept, isNew } = await install(sources, flags);
+  if (isKept) {
+    note(
+      `${config} was changed by hand, and stays as it is. To let it follow the fleet, move your changes to ${localConfigOf(config)}, delete it, and join again.`,
+    );
+  }
+  useUnitsEnvironment(resolve(etc, `${cluster}.env`));
   const findings = await checkAgent(config, process.env);
   note(findingsText(config, findings).trimEnd());
   if (findings.some(({ level }) => level === "problem")) {
     process.exitCode = EXIT_CONFIG;
     return;
   }
-  const registrar = installRegisterFlags(machine.cluster, etc, words);
+  const registrar = installRegisterFlags(cluster, etc, words);
   if (!start) return;
   if (hasSystemd()) {
-    const service = startService(machine.cluster, { etc, data }, { isNew, registrar });
+    const service = startService(cluster, { etc, data }, { isNew, registrar });
     note(`${service} runs. /readyz says when it has the cluster's data.`);
-    if (registrar !== "none") note(`\`journalctl -u patina-register@${machine.cluster}\` has the registrar's log.`);
+    if (registrar !== "none") note(`\`journalctl -u patina-register@${cluster}\` has the registrar's log.`);
     return;
   }
   if (words !== undefined) note(`There is no systemd here, so run this yourself: patina register ${words.join(" ")}`);
-  if (isRunning(resolve(data, machine.cluster, "node"))) {
+  if (isRunning(resolve(data, cluster, "node"))) {
     note(
       isNew
         ? "The agent runs with its old configuration: restart it."
@@ -72,9 +108,51 @@ async function join(file: string, { etc, data, start, register }: JoinFlags): Pr
   await runAgent(config);
 }
 
-function registerWords(flags: string, cluster: string): string[] {
-  if (cluster === GLOBAL_CLUSTER)
+async function installFromFile([file = "", ...more]: readonly string[], flags: JoinFlags): Promise<Joined> {
+  if (more.length > 0 || (flags.token ?? flags.tokenFile ?? flags.name ?? flags.address) !== undefined) {
+    throw new AppError("bad-request", "a machine's file comes alone, without a token, a name or an address", {
+      hint: "To enrol with a token, name a signer by its URL, such as https://signer-1.internal:8080.",
+    });
+  }
+  const machine = await readMachineFile(file);
+  if (flags.register !== undefined && machine.cluster === GLOBAL_CLUSTER)
     throw new AppError("bad-request", "--register: a global machine has no services", { hint: "Use it on workers." });
+  return { ...installMachine(machine, flags), cluster: machine.cluster };
+}
+
+async function installByToken(urls: readonly string[], flags: JoinFlags): Promise<Joined> {
+  const wrong = urls.find((url) => !url.startsWith("https://") || !URL.canParse(url));
+  if (wrong !== undefined) {
+    throw new AppError("bad-request", `${wrong} is no https:// URL`, {
+      hint: "Name a signer as `patina fleet token` does, such as https://signer-1.internal:8080.",
+    });
+  }
+  const { etc, data, name, address, wait: waitMs } = flags;
+  const token = (await tokenOf(flags)).trim();
+  if (token === "") {
+    throw new AppError("bad-request", "a host needs a join token to enrol", {
+      hint: "Give that of `patina fleet token REGION` with --token, --token-file or PATINA_JOIN_TOKEN.",
+    });
+  }
+  return enrol({ etc, data, urls, token, name, hostname: hostname(), address, waitMs, tell: note });
+}
+
+async function tokenOf({ token, tokenFile }: JoinFlags): Promise<string> {
+  if (tokenFile === undefined) return token ?? process.env["PATINA_JOIN_TOKEN"] ?? "";
+  if (tokenFile === "-") return textOf(process.stdin);
+  return readTextFile(tokenFile, { code: "bad-request", hint: "Check --token-file." });
+}
+
+/** The check must see what the agent will see under its unit, such as the keys for S3. */
+function useUnitsEnvironment(file: string): void {
+  if (!existsSync(file)) return;
+  Object.assign(
+    process.env,
+    parseEnv(readTextFile(file, { code: "config-invalid", hint: "Run `patina join` as root." })),
+  );
+}
+
+function registerWords(flags: string): string[] {
   if (/["'\\$`]/.test(flags)) {
     const hint = "Use paths without spaces, or write a unit of your own.";
     throw new AppError("bad-request", "--register: the flags cannot have quotes, backslashes or $", { hint });

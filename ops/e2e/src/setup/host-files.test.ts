@@ -1,9 +1,10 @@
 /** The operator's directory and the files of machines, without starting an agent. `npm run scenarios -- join` starts nine. */
-import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { X509Certificate } from "node:crypto";
+import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { home, PROGRAMS, unitsOf } from "@patina/provisioning";
-import { type CommandResult, runPatina } from "@patina/testkit";
+import { type CommandResult, outputOf, runPatina } from "@patina/testkit";
 import { afterAll, expect, test } from "vitest";
 
 const dir = mkdtempSync(join(tmpdir(), "patina-machines-"));
@@ -73,6 +74,28 @@ test("mistakes are named, and change nothing", { timeout: 60_000 }, async () => 
     expect([args, result.status, result.stderr]).toEqual([args, status, expect.stringContaining(text)]);
   }
   expect(readFileSync(join(fleet, "fleet.json"), "utf8")).toBe(before);
+});
+
+test("local settings and the unit's environment count, and survive a join", { timeout: 60_000 }, async () => {
+  const [own, etc] = [["--dir", join(dir, "own-fleet")], join(dir, "own-etc")];
+  const router = join(dir, "router.machine");
+  const joinRouter = async (): Promise<CommandResult> =>
+    patina("join", router, "--etc", etc, "--data", join(dir, "own-data"), "--no-start");
+  await outputOf(patina("fleet", "init", "iad", ...own));
+  await outputOf(
+    patina("fleet", "add", "global", "g", "--address", "127.0.0.2", "--days", "3000", "--out", router, ...own),
+  );
+  await outputOf(joinRouter());
+  const { validTo } = new X509Certificate(readFileSync(join(etc, "tls/global/member.crt")));
+  expect(Math.round((Date.parse(validTo) - Date.now()) / 86_400_000)).toBe(3000);
+
+  writeFileSync(join(etc, "global.local.toml"), '[log]\nlevel = "loud"\n');
+  expect(await joinRouter()).toMatchObject({
+    status: 78,
+    stderr: expect.stringContaining("global.local.toml:2: log.level"),
+  });
+  writeFileSync(join(etc, "global.env"), '# For the unit.\nPATINA__LOG__LEVEL="debug"\n');
+  expect(await joinRouter()).toMatchObject({ status: 0, stderr: expect.not.stringContaining("changed by hand") });
 });
 
 test("the units run the programs of this installation", () => {

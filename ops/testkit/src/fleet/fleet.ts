@@ -162,13 +162,7 @@ export class Fleet {
 
   /** Sets a new host up, and does not start its agent. Every second host of a cluster has a host name. */
   async install(cluster: string, options: HostOptions = {}): Promise<Host> {
-    const n = (this.#counts.get(cluster) ?? 0) + 1;
-    this.#counts.set(cluster, n);
-    const name = `${cluster}-${n}`;
-    const place = { cluster, name, dir: join(this.dir, name), loopback: this.#loopback };
-    const host = new Host({ ...place, isNamed: n % 2 === 0, release: options.release });
-    this.#hosts.add(host);
-    actAsOperator(host.api, cluster, this.identity, () => this.nowMs());
+    const host = this.#newHost(cluster, options.release);
     // Workers of earlier releases have no DNS, and refuse its section.
     const known = options.release !== undefined && cluster !== GLOBAL ? { dns: undefined } : {};
     await this.#provisioning.join(host, { ...known, ...this.#options.settings?.(host), ...options.settings });
@@ -180,6 +174,25 @@ export class Fleet {
     const host = await this.install(cluster, options);
     await host.start();
     return host;
+  }
+
+  /** Makes a worker a signer, delivers the files that this takes, and restarts the worker. */
+  async addSigner(host: Host): Promise<void> {
+    await this.deliver(await this.#provisioning.addSigner(host));
+    await host.restart();
+  }
+
+  /** A host without keys, which can enrol with `host.join(URL, …)`. */
+  blankHost(region: string): Host {
+    const host = this.#newHost(region);
+    this.#provisioning.prepare(host, this.#options.settings?.(host) ?? {});
+    return host;
+  }
+
+  /** Takes the files that a `patina fleet` command has printed to their hosts, and uses the operator's present certificates. */
+  async deliver(printed: string): Promise<void> {
+    await this.#provisioning.deliver(printed);
+    for (const { api, cluster } of this.#hosts) actAsOperator(api, cluster, this.identity, () => this.nowMs());
   }
 
   /** The host loses power: its agent and its machines end at once. Its disk stays. */
@@ -253,6 +266,17 @@ export class Fleet {
   /** Waits until the agents of a cluster have the same data, apart from those that the test has ended. */
   async untilEqual(cluster: string, withinMs?: number): Promise<void> {
     await untilEqual(this.#running(cluster), withinMs);
+  }
+
+  #newHost(cluster: string, release?: string): Host {
+    const n = (this.#counts.get(cluster) ?? 0) + 1;
+    this.#counts.set(cluster, n);
+    const name = `${cluster}-${n}`;
+    const place = { cluster, name, dir: join(this.dir, name), loopback: this.#loopback };
+    const host = new Host({ ...place, isNamed: n % 2 === 0, release });
+    this.#hosts.add(host);
+    actAsOperator(host.api, cluster, this.identity, () => this.nowMs());
+    return host;
   }
 
   #running(cluster: string): Host[] {

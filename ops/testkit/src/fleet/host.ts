@@ -6,6 +6,7 @@ import type { Role } from "@patina/security";
 import type { Loopback } from "../loopback/loopback.js";
 import { hostNameOf } from "../loopback/names.js";
 import { Agent } from "../processes/agent.js";
+import { type CommandResult, runPatina } from "../processes/commands.js";
 import { agentCommand } from "../processes/programs.js";
 import { type Settings, withSettings } from "./settings.js";
 
@@ -87,6 +88,11 @@ export class Host extends Agent {
   /** Calls the API as the operator, for tests that look at statuses and headers. */
   async fetch(path: string, init: RequestInit = {}): Promise<Response> {
     return authorizedFetch(this.api + path, init);
+  }
+
+  /** Runs `patina join` on this host, and leaves the start to the caller. */
+  async join(...args: readonly string[]): Promise<CommandResult> {
+    return runPatina(["join", ...args, "--etc", this.etc, "--data", this.disk, "--no-start"], this.env);
   }
 
   /** Edits the configuration, which the agent reads at its next start. */

@@ -1,6 +1,7 @@
 /** Sets hosts up with the commands of `infra/README.md`: `patina fleet init`, `patina fleet add` and `patina join`. */
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { must } from "@patina/base";
 import type { Ports } from "../loopback/loopback.js";
 import { outputOf, runPatina } from "../processes/commands.js";
 import { DNS_DOMAIN, type Host } from "./host.js";
@@ -12,6 +13,8 @@ export class Provisioning {
   /** The operator's directory of the fleet. */
   readonly dir: string;
   readonly #ports: Ports;
+  /** The hosts that have a machine's file, with their settings. */
+  readonly #listed = new Map<Host, Settings>();
   #lastCommand: Promise<unknown> = Promise.resolve();
 
   constructor(dir: string, ports: Ports) {
@@ -30,15 +33,61 @@ export class Provisioning {
   async join(host: Host, settings: Settings): Promise<void> {
     const file = join(this.dir, `${host.name}.machine`);
     await this.#fleet("add", host.cluster, host.name, "--address", host.address, "--out", file);
+    this.#listed.set(host, settings);
+    await this.#install(host, file);
+  }
+
+  /** Returns what the command has printed, for `deliver`. */
+  async addSigner(host: Host): Promise<string> {
+    // A signer tells hosts the URLs of signers and routers, which have other ports here.
+    const path = join(this.dir, "fleet.json");
+    const plan = JSON.parse(readFileSync(path, "utf8")) as { machines: { address: string }[] };
+    const machines = plan.machines.map((machine) => ({ ...machine, api: this.#hostAt(machine.address).api }));
+    writeFileSync(path, JSON.stringify({ ...plan, machines }));
+    const file = join(this.dir, `${host.name}.machine`);
+    return this.#fleet("add", host.cluster, host.name, "--address", host.address, "--signer", "--out", file);
+  }
+
+  /** Joins each host that a `patina fleet` command has printed with its file. */
+  async deliver(printed: string): Promise<void> {
+    const lines = [...printed.matchAll(/^(\S+) (.+)$/gm)];
+    await Promise.all(lines.map(async ([, address = "", file = ""]) => this.#install(this.#hostAt(address), file)));
+  }
+
+  /** Gives a host that will enrol the fleet's ports, as local settings. */
+  prepare(host: Host, settings: Settings): void {
+    const { gossip, api } = this.#ports;
+    const seeds = [...this.#listed.keys()].flatMap((each) => (each.cluster === host.cluster ? each.gossip : []));
+    const places = {
+      "gossip.address": `${host.ip}:${gossip}`,
+      "gossip.advertise": host.gossip,
+      "gossip.seeds": seeds,
+      "api.address": `${host.ip}:${api}`,
+      "api.advertise": host.api,
+    };
+    mkdirSync(host.etc, { recursive: true });
+    const text = withSettings("", { ...places, ...this.#interfacesOf(host), ...settings });
+    writeFileSync(join(host.etc, `${host.cluster}.local.toml`), text);
+  }
+
+  async remove(host: Host): Promise<void> {
+    if (this.#listed.delete(host)) await this.#fleet("remove", host.cluster, host.name);
+  }
+
+  #hostAt(address: string): Host {
+    return must(
+      [...this.#listed.keys()].find((host) => host.address === address),
+      `a host at ${address}`,
+    );
+  }
+
+  async #install(host: Host, file: string): Promise<void> {
+    const settings = this.#listed.get(host);
     const content = JSON.parse(readFileSync(file, "utf8")) as { config: string };
     const config = withSettings(this.#onLoopback(content.config, host), { ...this.#interfacesOf(host), ...settings });
     writeFileSync(file, JSON.stringify({ ...content, config }));
-    await outputOf(runPatina(["join", file, "--etc", host.etc, "--data", host.disk, "--no-start"], host.env));
+    await outputOf(host.join(file));
     rmSync(file);
-  }
-
-  async remove({ cluster, name }: Host): Promise<void> {
-    await this.#fleet("remove", cluster, name);
   }
 
   /** The hosts share one computer with each other and with other programs, so none may take all addresses, or the usual ports. */
@@ -60,9 +109,9 @@ export class Provisioning {
    * These commands rewrite one file, so they run in turn. They keep the real time, by which TLS judges the certificates that they
    * issue.
    */
-  async #fleet(...args: readonly string[]): Promise<void> {
+  async #fleet(...args: readonly string[]): Promise<string> {
     const running = this.#lastCommand.then(async () => outputOf(runPatina(["fleet", ...args, "--dir", this.dir])));
     this.#lastCommand = running.catch(() => undefined); // Its own caller gets the error.
-    await running;
+    return running;
   }
 }

@@ -30,7 +30,9 @@ export interface SecurityWatchOptions {
 
 /** Comparing four small files is cheap, and also works for symbolic links. */
 const LOOK_EVERY_MS = 2000;
+/** Or this share of a short life: an enrolled host renews its thirty days before that. */
 const WARN_BEFORE_MS = 30 * 86_400_000;
+const WARN_SHARE = 0.5;
 /** As the alert PatinaCertificateExpires, or this share of a short life. */
 const URGENT_MS = 14 * 86_400_000;
 const URGENT_SHARE = 0.1;
@@ -85,7 +87,7 @@ export class SecurityWatch {
     if (authorityExpiresMs - wallMs < URGENT_MS)
       return `an authority of this cluster ${ending(authorityExpiresMs)}: replace it with \`patina fleet rotate\``;
     if (expiresMs - wallMs >= Math.min(URGENT_MS, (expiresMs - validFromMs) * URGENT_SHARE)) return undefined;
-    return `this agent's certificate ${ending(expiresMs)}: renew it with \`patina fleet renew\``;
+    return `this agent's certificate ${ending(expiresMs)}: renew it with \`patina fleet renew\`, or on an enrolled host with \`patina join\``;
   }
 
   close(): void {
@@ -145,8 +147,9 @@ export class SecurityWatch {
     const { wallMs } = this.#options.now();
     const { credentials } = this.#security;
     const early = wallMs < credentials.validFromMs;
+    const warnMs = Math.min(WARN_BEFORE_MS, (credentials.expiresMs - credentials.validFromMs) * WARN_SHARE);
     if (early) this.#tell("the certificate", "early", credentials.validFromMs);
-    else this.#tell("the certificate", stageOf(credentials.expiresMs - wallMs), credentials.expiresMs);
+    else this.#tell("the certificate", stageOf(credentials.expiresMs - wallMs, warnMs), credentials.expiresMs);
     this.#tell("an authority", stageOf(credentials.authorityExpiresMs - wallMs), credentials.authorityExpiresMs);
   }
 
@@ -169,7 +172,7 @@ export class SecurityWatch {
 
 type Stage = "early" | "good" | "soon" | "over";
 
-function stageOf(leftMs: number): Stage {
+function stageOf(leftMs: number, warnMs = WARN_BEFORE_MS): Stage {
   if (leftMs <= 0) return "over";
-  return leftMs <= WARN_BEFORE_MS ? "soon" : "good";
+  return leftMs <= warnMs ? "soon" : "good";
 }

@@ -29,6 +29,7 @@ export const FINDINGS = {
   "open-listener": "warning",
   "schema-file": "warning",
   "expiring-certificate": "problem",
+  "failing-renewal": "warning",
   "unreachable-routers": "problem",
   "silent-registrar": "problem",
   "registrar-problems": "warning",

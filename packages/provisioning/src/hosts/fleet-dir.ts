@@ -28,9 +28,13 @@ const machine = z.object({
   address: z.string(),
   /** Where commands reach its API, if its configuration was changed to another port. */
   api: z.url().optional(),
+  /** It gives certificates to hosts that enrol. */
+  signer: z.boolean().optional(),
+  /** How long its certificates are valid, if not the usual time. */
+  days: z.number().positive().optional(),
 });
 
-const planSchema = z.object({
+export const planSchema = z.object({
   regions: z.array(z.string()),
   /** Regions whose authorities the global machines have to delete. */
   retired: z.array(z.string()).default([]),

@@ -1,15 +1,19 @@
 /** The file that makes a machine a member: its configuration, certificate and keys. `patina fleet add` writes it, and `patina join` reads it. */
 import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 import { text as textOf } from "node:stream/consumers";
-import { AppError, messageOf } from "@patina/base";
+import { AppError, messageOf, must } from "@patina/base";
+import { enrolledPaths } from "@patina/daemon";
 import { formatAddress } from "@patina/endpoints";
 import { GLOBAL_CLUSTER } from "@patina/fleet";
 import { readSecret } from "@patina/security";
+import { writeSecret } from "@patina/system";
 import { stringify } from "smol-toml";
 import { z } from "zod";
 import { featureSections } from "../feature-sections.js";
+import { signersAuthorityIn } from "../tls/authority-dir.js";
 import { ensureMember, memberPathsIn, renewMember } from "../tls/member-dir.js";
-import { MEMBER_DAYS } from "../tls/validity.js";
+import { AUTHORITY_DAYS, MEMBER_DAYS } from "../tls/validity.js";
 import {
   API_PORT,
   apiOf,
@@ -54,7 +58,10 @@ export async function machineFileOf(
   const dir = fleet.memberDir(machine);
   const { cert, key } = memberPathsIn(dir);
   const authority = await fleet.authority(cluster);
-  const member = { role: isGlobal ? "global" : "regional", days: MEMBER_DAYS, hosts: [address] } as const;
+  const isSigner = machine.signer === true;
+  // A signer has the key of an authority, so a shorter certificate would protect nothing.
+  const { days = isSigner ? AUTHORITY_DAYS : MEMBER_DAYS } = machine;
+  const member = { role: isGlobal ? "global" : "regional", days, hosts: [address], isSigner } as const;
   if (!existsSync(cert)) await ensureMember(dir, authority, member);
   // After the first round of a rotation, some machines may not trust the new authority yet.
   else if (nextRound(fleet, cluster) !== "use") await (isRenewed ? renewMember : ensureMember)(dir, authority, member);
@@ -65,6 +72,8 @@ export async function machineFileOf(
     { path: `tls/${cluster}/ca.crt`, text: authority.trusted, secret: false },
     { path: `tls/${cluster}/member.crt`, text: readFileSync(cert, "utf8"), secret: false },
     { path: `tls/${cluster}/member.key`, text: readFileSync(key, "utf8"), secret: true },
+    // Before the keyring, by which a rotation judges how far the enrolled hosts have come.
+    ...(isSigner ? await signerFiles(fleet, plan, machine) : []),
     { path: `tls/${cluster}/keyring.json`, text: authority.keyring, secret: true },
     ...others.map((other) => ({ path: pathOf(other), text: fleet.trusted(other), secret: false })),
   ];
@@ -72,17 +81,44 @@ export async function machineFileOf(
   return { patina: "machine 1", cluster, name, config: stringify(configOf(plan, machine)), files, removed };
 }
 
+async function signerFiles(fleet: FleetDir, plan: FleetPlan, machine: Machine): Promise<MachineFile["files"]> {
+  const { cluster } = machine;
+  const copy = join(fleet.memberDir(machine), "signers.pem");
+  // As with its own certificate, a signer keeps the old authority until every machine trusts the new one.
+  if (!existsSync(copy) || nextRound(fleet, cluster) !== "use") {
+    const { certificate, key } = must(await signersAuthorityIn(fleet.authorityDir(cluster)), "the signers' authority");
+    writeSecret(copy, certificate + key);
+  }
+  const machines = plan.machines.map((each) => ({ ...each, api: apiOf(each) }));
+  return [
+    { path: `tls/${cluster}/signers.pem`, text: readFileSync(copy, "utf8"), secret: true },
+    { path: `tls/${cluster}/fleet.json`, text: `${JSON.stringify({ ...plan, machines })}\n`, secret: true },
+  ];
+}
+
+/** What a host that has enrolled installs below the directory for configurations. Its keys are in its data directory. */
+export function enrolledFileOf(plan: FleetPlan, machine: Machine): MachineFile {
+  const { cluster, name } = machine;
+  // Signers come first, as seeds: they were there when this host enrolled.
+  const machines = plan.machines.toSorted((a, b) => Number(b.signer === true) - Number(a.signer === true));
+  const config = stringify(configOf({ ...plan, machines }, machine, `${PLACES.data}/${cluster}/tls`));
+  return { patina: "machine 1", cluster, name, config, files: [], removed: [] };
+}
+
+/** `renewed`: the directory of an enrolled host's keys. */
 function configOf(
   { machines, checkpoints, retention = "standard", locations }: FleetPlan,
-  { cluster, name, address }: Machine,
+  { cluster, name, address, signer }: Machine,
+  renewed?: string,
 ): object {
   const { etc, data } = PLACES;
   const isGlobal = cluster === GLOBAL_CLUSTER;
   const everywhere = address.includes(":") ? "::" : "0.0.0.0";
-  const tls = `${etc}/tls/${cluster}`;
+  const tls = renewed ?? `${etc}/tls/${cluster}`;
   const seeds = machines.filter((each) => each.cluster === cluster).slice(0, SEEDS);
   const routers = machines.filter((each) => each.cluster === GLOBAL_CLUSTER);
-  const authorities = `${etc}/tls/${isGlobal ? "regions" : "routers"}`;
+  const authorities =
+    renewed === undefined ? `${etc}/tls/${isGlobal ? "regions" : "routers"}` : enrolledPaths(renewed).routers;
   return {
     node_dir: `${data}/${cluster}/node`,
     ...(isGlobal ? {} : { worker: name, machine_owners: true }),
@@ -103,6 +139,8 @@ function configOf(
     },
     ...(isGlobal ? { borders: { authorities } } : { global: { apis: routers.map(apiOf) } }),
     ...featureSections(isGlobal ? "global" : "regional", { ui: { enabled: true }, history: { enabled: true } }),
+    ...(signer === true ? { signer: { authority: `${tls}/signers.pem`, fleet: `${tls}/fleet.json` } } : {}),
+    ...(renewed === undefined ? {} : { renewal: { dir: renewed } }),
     ...(checkpoints === undefined ? {} : { checkpoint: { store: checkpoints, retention } }),
   };
 }

@@ -19,7 +19,13 @@ import {
   useNewestKey,
 } from "@patina/security";
 import { newKey, newNodeId, systemNow, writePublic, writeSecret } from "@patina/system";
-import { createAuthorityDir } from "../tls/authority-dir.js";
+import { z } from "zod";
+import {
+  createAuthorityDir,
+  createSignersAuthority,
+  forgetReplaced,
+  signersAuthorityIn,
+} from "../tls/authority-dir.js";
 import { AUTHORITY_DAYS, validFor } from "../tls/validity.js";
 import { apiOf, type FleetDir, type Machine } from "./fleet-dir.js";
 
@@ -28,6 +34,10 @@ export const ROUNDS = ["trust", "use", "forget"] as const;
 export type Round = (typeof ROUNDS)[number];
 
 const TIMEOUT_MS = 5000;
+
+const membersDocument = z.object({
+  members: z.array(z.object({ state: z.string(), meta: z.object({ api: z.string() }) })),
+});
 
 export function nextRound(fleet: FleetDir, cluster: string): Round {
   const ring = keyringOf(fleet, cluster);
@@ -43,10 +53,11 @@ export async function beginRound(fleet: FleetDir, cluster: string, round: Round)
   if (round === "trust") {
     save(installKey(ring, newKey())); // First: a second replacement after a crash would drop the authority that is in use.
     await createAuthorityDir(dir, { cluster, days: AUTHORITY_DAYS, replace: true });
+    if ((await signersAuthorityIn(dir)) !== undefined) await createSignersAuthority(dir);
     writePublic(join(fleet.operator, `${cluster}.ca.crt`), (await fleet.authority(cluster)).trusted);
     return;
   }
-  if (round === "forget") writePublic(join(dir, "ca.crt"), (await fleet.authority(cluster)).authority.certificate);
+  if (round === "forget") await forgetReplaced(dir);
   await fleet.renewOperator(cluster);
   save(round === "use" ? useNewestKey(ring) : removeOldKeys(ring));
 }
@@ -70,7 +81,9 @@ export async function machinesBehind(fleet: FleetDir, cluster: string, round: Ro
     authorize: async (url) => signIdentity(pair, new URL(url).hostname, systemNow().wallMs),
   });
   const loaded = `patina_key_epoch{key="${round === "use" ? "newest" : "sealing"}"} ${newestEpoch(keyringOf(fleet, cluster))}\n`;
-  const behind = await mapLimited(machinesIn(round === "use" ? "trust" : "use", cluster, machines), async (machine) => {
+  const listed = machinesIn(round === "use" ? "trust" : "use", cluster, machines);
+  const { hosts, problems } = await enrolledHosts(listed);
+  const behind = await mapLimited([...listed, ...hosts], async (machine) => {
     try {
       const metrics = await new PatinaClient(apiOf(machine), { timeoutMs: TIMEOUT_MS }).text("/metrics");
       return machine.cluster !== cluster || metrics.includes(loaded) ? [] : [`${machine.name}: has the old files`];
@@ -78,7 +91,28 @@ export async function machinesBehind(fleet: FleetDir, cluster: string, round: Ro
       return [`${machine.name}: ${messageOf(thrown)}`];
     }
   });
-  return behind.flat();
+  return [...problems, ...behind.flat()];
+}
+
+/** The running members that the signers among `listed` know, and the fleet's directory does not. */
+async function enrolledHosts(listed: readonly Machine[]): Promise<{ hosts: Machine[]; problems: string[] }> {
+  const known = new Set(listed.map((machine) => new URL(apiOf(machine)).host));
+  const hosts = new Map<string, Machine>();
+  const signers = listed.filter(({ signer }) => signer === true);
+  const problems = await mapLimited(signers, async (signer) => {
+    try {
+      const answer = await new PatinaClient(apiOf(signer), { timeoutMs: TIMEOUT_MS }).request("/v1/members");
+      for (const { state, meta } of membersDocument.parse(answer).members) {
+        const { host, hostname } = new URL(meta.api);
+        if ((state !== "alive" && state !== "suspect") || known.has(host)) continue;
+        hosts.set(host, { cluster: signer.cluster, name: `${hostname} (enrolled)`, address: hostname, api: meta.api });
+      }
+      return [];
+    } catch (thrown) {
+      return [`the hosts that ${signer.name} knows: ${messageOf(thrown)}`];
+    }
+  });
+  return { hosts: [...hosts.values()], problems: problems.flat() };
 }
 
 function keyringOf(fleet: FleetDir, cluster: string): Keyring {

@@ -3,6 +3,7 @@
  *
  *   ca.crt         the authorities that members trust: the present one first, then the one it replaced
  *   ca.key         signs certificates
+ *   signers.pem    in a region with signers: their authority and its key. ca.crt has its certificate too
  *   keyring.json   the keys that encrypt datagrams, the same for every member
  */
 import { X509Certificate } from "node:crypto";
@@ -11,11 +12,15 @@ import { join } from "node:path";
 import { AppError } from "@patina/base";
 import {
   type Authority,
+  authoritiesIn,
   authorityClusterOf,
   createAuthority,
+  expiryOf,
   formatKeyring,
+  isSignersAuthority,
   newKeyring,
   openAuthority,
+  openAuthorityFile,
   readSecret,
 } from "@patina/security";
 import { decodePem, newKey, newNodeId, systemNow, writePublic, writeSecret } from "@patina/system";
@@ -59,11 +64,38 @@ export async function createAuthorityDir(
   if (before !== undefined && named !== cluster) {
     throw new AppError("bad-request", `${dir} is the authority of ${named ?? "no cluster"}, not of ${cluster}`);
   }
+  const signers =
+    before === undefined ? [] : authoritiesIn({ ca: decodePem(readFileSync(crt), crt) }).filter(isSignersAuthority);
   for (const path of [crt, key]) if (existsSync(path)) renameSync(path, `${path}.replaced`);
   if (!existsSync(keyring)) writeSecret(keyring, formatKeyring(newKeyring(newKey())));
   writeSecret(key, made.key);
-  writePublic(crt, made.certificate + (before ?? ""));
+  writePublic(crt, made.certificate + (before ?? "") + signers.join(""));
   return { ...(await openAuthorityDir(dir)), takesOver: before !== undefined };
+}
+
+/** The signers' authority; undefined in a cluster that never had a signer. Throws `config-invalid`. */
+export async function signersAuthorityIn(dir: string): Promise<Authority | undefined> {
+  const { signers } = pathsIn(dir);
+  return existsSync(signers)
+    ? openAuthorityFile(await readSecret(signers, "the signers' authority"), signers)
+    : undefined;
+}
+
+/** Makes the signers an authority that ends with the operator's. An earlier one stays trusted. */
+export async function createSignersAuthority(dir: string): Promise<void> {
+  const { crt, signers } = pathsIn(dir);
+  const { authority, trusted } = await openAuthorityDir(dir);
+  const untilMs = expiryOf(new X509Certificate(authority.certificate));
+  const validity = { ...validFor(0, systemNow().wallMs), untilMs };
+  const made = await createAuthority(authority.cluster, validity, newNodeId(), "signers");
+  writePublic(crt, `${trusted.trimEnd()}\n${made.certificate}`); // First: a certificate without a key does no harm.
+  writeSecret(signers, made.certificate + made.key);
+}
+
+/** Leaves only the present authorities in `ca.crt`. */
+export async function forgetReplaced(dir: string): Promise<void> {
+  const present = [(await openAuthorityDir(dir)).authority, await signersAuthorityIn(dir)];
+  writePublic(pathsIn(dir).crt, present.map((each) => each?.certificate ?? "").join(""));
 }
 
 export function isAuthorityDir(dir: string): boolean {
@@ -105,6 +137,11 @@ function certificateIn(path: string): string | undefined {
   return pem;
 }
 
-function pathsIn(dir: string): { readonly crt: string; readonly key: string; readonly keyring: string } {
-  return { crt: join(dir, "ca.crt"), key: join(dir, "ca.key"), keyring: join(dir, "keyring.json") };
+function pathsIn(dir: string): Readonly<Record<"crt" | "key" | "keyring" | "signers", string>> {
+  return {
+    crt: join(dir, "ca.crt"),
+    key: join(dir, "ca.key"),
+    keyring: join(dir, "keyring.json"),
+    signers: join(dir, "signers.pem"),
+  };
 }

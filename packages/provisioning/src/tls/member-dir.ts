@@ -8,7 +8,15 @@ import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { AppError, type NodeId } from "@patina/base";
-import { expiryOf, hostNamesOf, issueCertificate, type MemberName, memberNameOf, type Role } from "@patina/security";
+import {
+  expiryOf,
+  hasSignerMark,
+  hostNamesOf,
+  issueCertificate,
+  type MemberName,
+  memberNameOf,
+  type Role,
+} from "@patina/security";
 import { newNodeId, systemNow, writePublic, writeSecret } from "@patina/system";
 import type { AuthorityDir } from "./authority-dir.js";
 import { readCertificate } from "./read-certificate.js";
@@ -21,6 +29,7 @@ export interface NewMember {
   readonly days: number;
   /** Names and addresses of its machine, for HTTPS. */
   readonly hosts?: readonly string[];
+  readonly isSigner?: boolean | undefined;
 }
 
 export interface MemberPaths {
@@ -64,14 +73,20 @@ export async function issueMember(dir: string, from: AuthorityDir, member: NewMe
 export async function renewMember(
   dir: string,
   from: AuthorityDir,
-  { days, hosts }: { readonly days: number; readonly hosts: readonly string[] | undefined },
+  { days, hosts, isSigner }: Pick<NewMember, "days" | "isSigner"> & { readonly hosts: readonly string[] | undefined },
 ): Promise<IssuedMember> {
   const { name, certificate } = readMember(dir);
   const { role, node, cluster } = name;
   if (cluster !== from.authority.cluster) {
     throw new AppError("config-invalid", `${dir} is a member of ${cluster}, not of ${from.authority.cluster}`);
   }
-  return issueInto(dir, from, { role, node, days, hosts: hosts ?? hostNamesOf(certificate) });
+  return issueInto(dir, from, {
+    role,
+    node,
+    days,
+    hosts: hosts ?? hostNamesOf(certificate),
+    isSigner: isSigner ?? hasSignerMark(certificate),
+  });
 }
 
 /**
@@ -86,13 +101,15 @@ export async function ensureMember(dir: string, from: AuthorityDir, member: NewM
   const isLasting = there !== undefined && expiryOf(there.certificate) > systemNow().wallMs + RENEW_BEFORE_MS;
   const named = there === undefined ? [] : hostNamesOf(there.certificate);
   const isNamed = (member.hosts ?? []).every((host) => named.includes(host));
-  if (!isSigned || !isLasting || !isNamed || there.name.node !== node) await issueInto(dir, from, { ...member, node });
+  const isSame =
+    there !== undefined && there.name.node === node && hasSignerMark(there.certificate) === (member.isSigner === true);
+  if (!isSigned || !isLasting || !isNamed || !isSame) await issueInto(dir, from, { ...member, node });
   writePublic(ca, from.trusted);
   writeSecret(keyring, from.keyring);
 }
 
 async function issueInto(dir: string, from: AuthorityDir, member: NewMember): Promise<IssuedMember> {
-  const { role, node = newNodeId(), days, hosts = [] } = member;
+  const { role, node = newNodeId(), days, hosts = [], isSigner } = member;
   const { wallMs } = systemNow();
   const endMs = expiryOf(new X509Certificate(from.authority.certificate));
   if (endMs <= wallMs) {
@@ -102,7 +119,12 @@ async function issueInto(dir: string, from: AuthorityDir, member: NewMember): Pr
   }
   const wanted = validFor(days, wallMs);
   const untilMs = Math.min(wanted.untilMs, endMs);
-  const issued = await issueCertificate(from.authority, { role, node, hosts }, { ...wanted, untilMs }, newNodeId());
+  const issued = await issueCertificate(
+    from.authority,
+    { role, node, hosts, isSigner },
+    { ...wanted, untilMs },
+    newNodeId(),
+  );
   const paths = memberPathsIn(dir);
   writePublic(paths.ca, from.trusted);
   writeSecret(paths.keyring, from.keyring);

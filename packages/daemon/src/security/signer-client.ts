@@ -1,0 +1,108 @@
+/**
+ * Calls a signer. It is recognized by its certificate, which the operator's authority has marked, and not by its name. So any
+ * name or TCP proxy may lead to it, and no other member can collect join tokens. Nothing is sent before that check.
+ */
+import type { KeyObject, X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { type IncomingMessage, request } from "node:http";
+import { connect, type TLSSocket } from "node:tls";
+import { errorOf } from "@patina/api";
+import { AppError, messageOf, type NodeId } from "@patina/base";
+import { formatAddress } from "@patina/endpoints";
+import { canonicalHost, expiryOf, hasSignerMark, hostNamesOf, type KeyPair, memberNameOf } from "@patina/security";
+import { systemNow } from "@patina/system";
+
+export const ENROL_PATH = "/v1/enrolments";
+export const RENEW_PATH = "/v1/renewals";
+
+/** For the whole call. After it, the signer counts as unreachable. */
+const TIMEOUT_MS = 15_000;
+/** A longer answer counts as none. The list of a fleet's machines is its largest part. */
+const ANSWER_BYTES_MAX = 8 << 20;
+
+export interface SignerCall {
+  readonly url: string;
+  readonly path: string;
+  readonly region: string;
+  /** The public keys of the operator's authorities. */
+  readonly authorityKeys: readonly KeyObject[];
+  readonly isRevoked?: (signer: NodeId) => boolean;
+  /** The caller's certificate, if it has one. */
+  readonly identity?: KeyPair;
+  /** Gets the address of this host on the way to the signer. */
+  readonly body?: (localAddress: string) => Promise<string>;
+  readonly signal?: AbortSignal;
+}
+
+/** Returns the signer's answer. Throws its error, `signer-untrusted`, or `agent-unreachable`. */
+export async function callSigner(call: SignerCall): Promise<unknown> {
+  const { url, identity, signal } = call;
+  const { hostname, port } = new URL(url);
+  const socket = connect({
+    host: canonicalHost(hostname) ?? hostname,
+    port: port === "" ? 443 : Number(port),
+    minVersion: "TLSv1.3",
+    rejectUnauthorized: false, // `signerOf` judges the certificate.
+    ...(identity === undefined ? {} : { cert: identity.certificate, key: identity.key }),
+  });
+  const end = (): void => void socket.destroy(new Error(`no answer within ${TIMEOUT_MS / 1000} s`));
+  const timer = setTimeout(end, TIMEOUT_MS);
+  signal?.addEventListener("abort", end);
+  try {
+    await once(
+      socket.on("error", () => undefined),
+      "secureConnect",
+    ); // Each step below meets the error itself.
+    const [name = hostname] = hostNamesOf(signerOf(socket.getPeerX509Certificate(), call));
+    const body = (await call.body?.(socket.localAddress ?? "")) ?? "";
+    // The agent refuses names that it does not know, such as a proxy's.
+    return await post(socket, formatAddress(name, socket.remotePort ?? 0), call, body);
+  } catch (cause) {
+    if (cause instanceof AppError) throw cause;
+    throw new AppError("agent-unreachable", `${url} does not answer: ${messageOf(cause)}`, {
+      cause,
+      hint: `Check that a signer of ${call.region} runs there, and that its API's port is open to this host.`,
+    });
+  } finally {
+    clearTimeout(timer);
+    signal?.removeEventListener("abort", end);
+    socket.destroy();
+  }
+}
+
+function signerOf(
+  leaf: X509Certificate | undefined,
+  { url, region, authorityKeys, isRevoked }: SignerCall,
+): X509Certificate {
+  const refuse = (why: string, hint: string): AppError =>
+    new AppError("signer-untrusted", `${url} ${why}, so nothing was sent to it`, { hint });
+  const name = leaf && memberNameOf(leaf);
+  const elsewhere = `Name a signer of ${region}: \`patina fleet list\` shows them.`;
+  if (leaf === undefined || name?.cluster !== region) throw refuse(`is no agent of ${region}`, elsewhere);
+  if (!hasSignerMark(leaf)) throw refuse("is no signer", elsewhere);
+  if (!authorityKeys.some((key) => leaf.verify(key))) {
+    const hint = `Check the URL. After \`patina fleet rotate ${region}\`, join with a new token.`;
+    throw refuse("has a certificate of another authority", hint);
+  }
+  if (isRevoked?.(name.node) === true) throw refuse("was revoked", elsewhere);
+  const { wallMs } = systemNow();
+  if (wallMs >= Date.parse(leaf.validFrom) && wallMs < expiryOf(leaf)) return leaf;
+  throw refuse(`has a certificate for ${leaf.validFrom} to ${leaf.validTo}`, "Check this host's clock.");
+}
+
+async function post(socket: TLSSocket, host: string, { url, path }: SignerCall, body: string): Promise<unknown> {
+  if (socket.destroyed) throw new Error("it has closed the connection");
+  const headers = { host, "content-type": "application/jose", "content-length": Buffer.byteLength(body) };
+  const sent = request({ createConnection: () => socket, method: "POST", path, headers });
+  const [response] = (await once(sent.on("error", () => undefined).end(body), "response")) as [IncomingMessage];
+  const pieces: Buffer[] = [];
+  let bytes = 0;
+  for await (const piece of response as AsyncIterable<Buffer>) {
+    bytes += piece.length;
+    if (bytes > ANSWER_BYTES_MAX) throw new Error(`its answer has more than ${ANSWER_BYTES_MAX} bytes`);
+    pieces.push(piece);
+  }
+  const document: unknown = JSON.parse(Buffer.concat(pieces).toString());
+  if (response.statusCode === 200) return document;
+  throw errorOf(document, `${url}${path} answered ${response.statusCode}`);
+}

@@ -1,0 +1,43 @@
+/** Signers give certificates to hosts that enrol, and those hosts renew them. Manual: ops/guide/enrol.md. */
+import { AppError } from "@patina/base";
+import { ENROL_PATH, type Feature, RENEW_PATH } from "@patina/daemon";
+import { z } from "zod";
+import type { AgentContext } from "../context.js";
+import type { Signer } from "./signer.js";
+
+const file = z.string().min(1);
+
+const sections = {
+  /** Makes this agent a signer. Both files come with `patina fleet add --signer`, and are read for each request. */
+  signer: z.strictObject({ authority: file, fleet: file }).optional(),
+  /** The directory in which an enrolled host keeps its keys up to date. */
+  renewal: z.strictObject({ dir: file }).optional(),
+};
+
+export const enrolment: Feature<AgentContext, typeof sections> = {
+  sections,
+  operations: {
+    [`POST ${ENROL_PATH}`]: {
+      right: "public",
+      summary: "At a signer, over HTTPS: gives a certificate and the region's keys to a host with a join token.",
+      takes: "application/jose",
+    },
+    [`POST ${RENEW_PATH}`]: {
+      right: "member",
+      summary:
+        "At a signer, over HTTPS with an enrolled host's certificate: gives it the present keys, and a new certificate when one is due.",
+    },
+  },
+  async start({ daemon, routes }, config) {
+    const running = config.signer && (await (await import("./signer.js")).Signer.open(daemon, config.signer));
+    const signer = (): Signer => {
+      if (running !== undefined) return running;
+      throw new AppError("switched-off", "this agent's configuration has no [signer]", {
+        hint: "Ask a signer: `patina fleet list` shows them. One that has just become a signer needs a restart.",
+      });
+    };
+    routes.post(ENROL_PATH, async (c) => c.json(await signer().enrol(c)));
+    routes.post(RENEW_PATH, async (c) => c.json(await signer().renew(c)));
+    if (config.renewal !== undefined) new (await import("./renewer.js")).Renewer(daemon, config.renewal.dir).start();
+  },
+};

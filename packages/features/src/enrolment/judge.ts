@@ -1,0 +1,108 @@
+/** Decides whether a host may enrol or renew. Every refusal is an error that names its remedy. */
+import type { X509Certificate } from "node:crypto";
+import { AppError, type NodeId } from "@patina/base";
+import {
+  type Application,
+  certifiedBy,
+  isInNetwork,
+  isSignersAuthority,
+  type JoinToken,
+  memberNameOf,
+  refuseExpired,
+} from "@patina/security";
+
+/** What a signer trusts at the time of a request. */
+export interface Trust {
+  readonly region: string;
+  readonly authorities: readonly X509Certificate[];
+  readonly isRevoked: (id: string) => boolean;
+  readonly nowMs: number;
+}
+
+/** Somebody who has a name or an address. */
+export interface Holder {
+  /** Undefined for a machine of the operator's list, which keeps both while it is down. */
+  readonly node?: NodeId;
+  readonly name: string | undefined;
+  readonly address: string | undefined;
+}
+
+/** `from` is the address that the request came from. Throws `join-token-refused`. */
+export function checkToken(token: JoinToken, from: string, { region, authorities, isRevoked, nowMs }: Trust): void {
+  const refuse = (why: string): AppError =>
+    new AppError("join-token-refused", `the join token ${token.id} ${why}`, {
+      hint: `Make another: patina fleet token ${region}`,
+    });
+  const isOperators = authorities.some(
+    (each) => !isSignersAuthority(each) && each.publicKey.equals(token.authorityKey),
+  );
+  if (!isOperators || token.region !== region) throw refuse(`was not signed by the authority of ${region}`);
+  refuseExpired(token, nowMs);
+  if (isRevoked(`token:${token.id}`)) throw refuse("was revoked");
+  if (token.networks.length > 0 && !token.networks.some((network) => isInNetwork(from, network)))
+    throw refuse(`is for ${token.networks.join(", ")}, and this host calls from ${from}`);
+}
+
+/**
+ * A certificate lets its host answer HTTPS for the address in it. So that address must be the caller's, or in a network that the
+ * operator has named. `ips` are what the address stands for. Throws `address-refused`.
+ */
+export function checkAddress(address: string, ips: readonly string[], from: string, networks: readonly string[]): void {
+  if (ips.some((ip) => ip === from || networks.some((network) => isInNetwork(ip, network)))) return;
+  const why = ips.length === 0 ? "cannot be looked up at the signer" : `is not ${from}, which this host calls from`;
+  throw new AppError("address-refused", `${address} ${why}`, {
+    hint: "Correct --address. Behind a proxy or NAT, make a token whose --network has both addresses.",
+  });
+}
+
+/** Throws `address-refused` or `name-taken`. */
+export function checkFree(
+  { node, name, address }: Pick<Application, "node" | "name" | "address">,
+  holders: readonly Holder[],
+): void {
+  const others = holders.filter((holder) => holder.node !== node);
+  const gone =
+    "If that host is gone, try again in a minute. A machine of `patina fleet add` must be removed first, and the signers need the files of `patina fleet renew`.";
+  const owner = others.find((holder) => holder.address === address);
+  if (owner !== undefined) {
+    throw new AppError(
+      "address-refused",
+      `${address} is the address of ${owner.name ?? "another agent of the fleet"}`,
+      {
+        hint: `Choose another with --address. ${gone}`,
+      },
+    );
+  }
+  const namesake = others.find((holder) => holder.name === name);
+  if (namesake === undefined) return;
+  throw new AppError("name-taken", `the worker at ${namesake.address ?? "another host"} has the name ${name}`, {
+    hint: `Choose another with --name. ${gone}`,
+  });
+}
+
+/** Throws `credential-refused`. */
+export function checkNotRevoked(node: NodeId, { region, isRevoked }: Trust): void {
+  if (!isRevoked(`host:${region}/${node}`)) return;
+  throw new AppError("credential-refused", `this host, node ${node} of ${region}, was revoked`, {
+    hint: "To enrol it as a new node, stop its agent and delete its data directory.",
+  });
+}
+
+/**
+ * Returns the node of a host that may renew. A machine with the operator's certificate may not: it would get the new keys of a
+ * rotation that is meant to shut it out. Throws `credential-refused`.
+ */
+export function checkRenewal(leaf: X509Certificate, trust: Trust): NodeId {
+  const { region, authorities, nowMs } = trust;
+  const signers = authorities.filter(isSignersAuthority);
+  const owner = certifiedBy(leaf, (cluster) => (cluster === region ? signers : []), nowMs);
+  const member = memberNameOf(leaf);
+  if ("refused" in owner || member?.role !== "regional") {
+    const why = "refused" in owner ? owner.refused : "its certificate is no worker's";
+    throw new AppError("credential-refused", `only enrolled hosts of ${region} renew here: ${why}`, {
+      hint: "On an enrolled host, run `patina join` again. Other machines get their files from `patina fleet renew`.",
+    });
+  }
+  checkNotRevoked(member.node, trust);
+  return member.node;
+}

@@ -1,0 +1,205 @@
+/** Answers hosts that enrol or renew. A signer keeps no records, so any of a region's signers can answer any request. */
+import { type KeyObject, X509Certificate } from "node:crypto";
+import { lookup } from "node:dns/promises";
+import { readFile } from "node:fs/promises";
+import type { IncomingMessage } from "node:http";
+import { join } from "node:path";
+import { TLSSocket } from "node:tls";
+import { AppError, messageOf, must, type NodeId } from "@patina/base";
+import type { Daemon, Issued } from "@patina/daemon";
+import {
+  type Application,
+  authoritiesIn,
+  type Authority,
+  canonicalHost,
+  certifyKey,
+  expiryOf,
+  hostNamesOf,
+  openAuthorityFile,
+  readApplication,
+  readJoinToken,
+  readSecret,
+} from "@patina/security";
+import { newNodeId, systemNow } from "@patina/system";
+import type { Context } from "hono";
+import { LRUCache } from "lru-cache";
+import { z } from "zod";
+import {
+  checkAddress,
+  checkFree,
+  checkNotRevoked,
+  checkRenewal,
+  checkToken,
+  type Holder,
+  type Trust,
+} from "./judge.js";
+import { isDue, validityAt } from "./schedule.js";
+
+/** An application has about 1,200 bytes. A longer body is refused unread. */
+const BODY_BYTES_MAX = 8192;
+/** A host that has enrolled keeps its name for this time, in which its agent starts and becomes a member. */
+const STARTING_MS = 60_000;
+/** Beyond this many starting hosts, the earliest lose that protection. */
+const STARTING_MAX = 5000;
+
+/** Hosts make their configuration from it, so its other keys are passed on. */
+const fleetFile = z.looseObject({
+  machines: z.array(
+    z.looseObject({
+      cluster: z.string(),
+      name: z.string(),
+      address: z.string(),
+      api: z.string(),
+      signer: z.boolean().optional(),
+    }),
+  ),
+});
+
+type Fleet = z.infer<typeof fleetFile>;
+
+interface Paths {
+  readonly authority: string;
+  readonly fleet: string;
+}
+
+interface Files {
+  readonly authority: Authority;
+  readonly fleet: Fleet;
+  readonly keys: Omit<Issued, "certificate">;
+}
+
+export class Signer {
+  readonly #daemon: Daemon;
+  readonly #paths: Paths;
+  /** By address, so that a host whose `join` has failed can try again with another key. */
+  readonly #starting = new LRUCache<string, Holder>({ max: STARTING_MAX, ttl: STARTING_MS });
+
+  private constructor(daemon: Daemon, paths: Paths) {
+    this.#daemon = daemon;
+    this.#paths = paths;
+  }
+
+  /** Throws `config-invalid`. */
+  static async open(daemon: Daemon, paths: Paths): Promise<Signer> {
+    const signer = new Signer(daemon, paths);
+    await signer.#read();
+    return signer;
+  }
+
+  async enrol(c: Context): Promise<Issued & { readonly fleet: Fleet }> {
+    const from = canonicalHost(secureSocketOf(c).remoteAddress ?? "") ?? "";
+    if (!(Number(c.req.header("content-length")) <= BODY_BYTES_MAX))
+      throw new AppError("body-too-large", `an application needs a Content-Length of at most ${BODY_BYTES_MAX}`);
+    const application = await readApplication(await c.req.text());
+    const { node, name, address, publicKey } = application;
+    const token = await readJoinToken(application.token);
+    const trust = this.#trust();
+    checkToken(token, from, trust);
+    checkNotRevoked(node, trust);
+    checkAddress(address, await ipsOf(address), from, token.networks);
+    const { authority, fleet, keys } = await this.#read();
+    this.#reserve(application, fleet);
+    const certificate = await certify(authority, node, [address], publicKey);
+    this.#daemon.log.info({ audit: { token: token.id, from, node, name, address } }, "a host has enrolled");
+    return { ...keys, certificate, fleet };
+  }
+
+  /** The connection's certificate counts, whatever `api.access` is, since only it proves that the caller has the key. */
+  async renew(c: Context): Promise<Issued> {
+    const leaf = secureSocketOf(c).getPeerX509Certificate();
+    if (leaf === undefined)
+      throw new AppError("credential-missing", "a renewal needs the host's certificate in its TLS connection");
+    const trust = this.#trust();
+    const node = checkRenewal(leaf, trust);
+    const { authority, keys } = await this.#read();
+    const isPresent = leaf.verify(new X509Certificate(authority.certificate).publicKey);
+    if (isPresent && !isDue(Date.parse(leaf.validFrom), trust.nowMs)) return { ...keys, certificate: leaf.toString() };
+    const certificate = await certify(authority, node, hostNamesOf(leaf), leaf.publicKey);
+    this.#daemon.log.info({ node }, "a host's certificate was renewed");
+    return { ...keys, certificate };
+  }
+
+  /** Throws `not-ready` while this agent may not know of revocations and members. */
+  #trust(): Trust {
+    const { hasSynced, config, credentials, access } = this.#daemon;
+    if (!hasSynced)
+      throw new AppError("not-ready", "this signer has not caught up with its region", { hint: "Try again." });
+    return {
+      region: config.cluster.name,
+      authorities: authoritiesIn(must(credentials, "a signer has a certificate")),
+      isRevoked: (id) => access.revocations.has(id),
+      nowMs: systemNow().wallMs,
+    };
+  }
+
+  /** Without a pause between the check and the note, so that of two hosts with one name only one passes. */
+  #reserve(application: Application, { machines }: Fleet): void {
+    const { node, name, address } = application;
+    const { store, agent, config } = this.#daemon;
+    const workers = store.workers.all();
+    const members = this.#daemon.members();
+    const running = members.filter(({ state }) => state === "alive" || state === "suspect");
+    const gone = new Set(members.filter((member) => !running.includes(member)).map(({ nodeId }) => nodeId));
+    checkFree(application, [
+      ...machines.map((each) => ({
+        name: each.cluster === config.cluster.name ? each.name : undefined,
+        address: canonicalHost(each.address),
+      })),
+      ...agent.fleet.globalApis().map((api) => ({ name: undefined, address: hostOf(api) })),
+      ...running.map(({ nodeId, meta }) => ({ node: nodeId, name: workers.get(nodeId), address: hostOf(meta.api) })),
+      ...[...this.#starting.values()].filter((each) => each.address !== address && !gone.has(each.node ?? "")),
+    ]);
+    this.#starting.set(address, { node, name, address });
+  }
+
+  /** In the reverse of the order in which `join` writes them, so that a new keyring never comes with old authorities. */
+  async #read(): Promise<Files> {
+    const { gossip, api, cluster } = this.#daemon.config;
+    const hint = "Join this machine with the file of `patina fleet add --signer`.";
+    if (gossip.tls === undefined || gossip.keyring === undefined || api.authorities === undefined)
+      throw new AppError("config-invalid", "a signer needs gossip.tls, gossip.keyring and api.authorities", { hint });
+    try {
+      const keyring = await readSecret(gossip.keyring, "gossip.keyring");
+      const fleet = fleetFile.parse(JSON.parse(await readSecret(this.#paths.fleet, "signer.fleet")));
+      const authority = openAuthorityFile(
+        await readSecret(this.#paths.authority, "signer.authority"),
+        this.#paths.authority,
+      );
+      const ca = await readFile(gossip.tls.ca, "utf8");
+      const routers = await readFile(join(api.authorities, "global.crt"), "utf8");
+      const signers = fleet.machines.flatMap((each) =>
+        each.cluster === cluster.name && each.signer === true ? each.api : [],
+      );
+      return { authority, fleet, keys: { ca, keyring, routers, signers } };
+    } catch (cause) {
+      throw new AppError("config-invalid", `the signer cannot use its files: ${messageOf(cause)}`, { cause, hint });
+    }
+  }
+}
+
+async function certify(
+  authority: Authority,
+  node: NodeId,
+  hosts: readonly string[],
+  publicKey: KeyObject,
+): Promise<string> {
+  const validity = validityAt(systemNow().wallMs, expiryOf(new X509Certificate(authority.certificate)));
+  return certifyKey(authority, { role: "regional", node, hosts, publicKey }, validity, newNodeId());
+}
+
+/** Answers have the key for datagrams, so they never travel in plaintext. */
+function secureSocketOf(c: Context): TLSSocket {
+  const { socket } = (c.env as { readonly incoming: IncomingMessage }).incoming;
+  if (socket instanceof TLSSocket) return socket;
+  throw new AppError("bad-request", "a signer answers over HTTPS only", { hint: "Use its https:// URL." });
+}
+
+/** None for a name that cannot be looked up. The system's resolver limits the time. */
+async function ipsOf(host: string): Promise<string[]> {
+  const found = await lookup(host, { all: true }).catch(() => []);
+  return found.flatMap(({ address }) => canonicalHost(address) ?? []);
+}
+
+function hostOf(api: string): string | undefined {
+  return URL.canParse(api) ? canonicalHost(new URL(api).hostname) : undefined;
+}

@@ -1,0 +1,206 @@
+/** Makes this host a worker with a join token: it makes a key, has a signer certify it, and installs what the signer sends. */
+import { createPublicKey } from "node:crypto";
+import { existsSync, lchownSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { AppError, asAppError, type ErrorCode, messageOf, type NodeId, Rng } from "@patina/base";
+import {
+  callSigner,
+  ENROL_PATH,
+  enrolledPaths,
+  type Issued,
+  issuedDocument,
+  loadConfig,
+  storeIssued,
+} from "@patina/daemon";
+import { DataDir } from "@patina/data-dir";
+import {
+  canonicalHost,
+  createMemberKey,
+  type JoinToken,
+  MACHINE_NAME,
+  nodeOfKey,
+  readJoinToken,
+  readSecret,
+  readSecurity,
+  refuseExpired,
+  signApplication,
+  validityProblem,
+} from "@patina/security";
+import { newSeed, systemNow, writeSecret } from "@patina/system";
+import { z } from "zod";
+import { planSchema } from "./fleet-dir.js";
+import { type Directories, type Installed, installMachine } from "./install.js";
+import { enrolledFileOf } from "./machine-file.js";
+
+export interface Enrolment extends Directories {
+  /** Of signers, in the order in which they are tried. */
+  readonly urls: readonly string[];
+  readonly token: string;
+  /** Default: the name that the host has from an earlier `join`, or else `hostname`. */
+  readonly name: string | undefined;
+  readonly hostname: string;
+  /** Default: the address from which it reaches the signer. */
+  readonly address: string | undefined;
+  /** For how long signers that do not answer are tried again. */
+  readonly waitMs: number;
+  readonly tell: (text: string) => void;
+}
+
+const RETRY_FIRST_MS = 1000;
+const RETRY_MAX_MS = 30_000;
+/** Waiting may help with these. */
+const PASSING: ReadonlySet<ErrorCode> = new Set(["agent-unreachable", "not-ready", "too-many"]);
+/** Another signer may help with these. */
+const OF_ONE_SIGNER: ReadonlySet<ErrorCode> = new Set([
+  ...PASSING,
+  "signer-untrusted",
+  "switched-off",
+  "config-invalid",
+]);
+
+const enrolledDocument = issuedDocument.extend({ fleet: planSchema });
+
+interface Applicant {
+  readonly token: JoinToken;
+  readonly key: string;
+  readonly name: string;
+  readonly address: string | undefined;
+}
+
+type Accepted = z.infer<typeof enrolledDocument> & { readonly address: string };
+
+/** A host that has enrolled before keeps its key, and so its node. A refusal changes no file. */
+export async function enrol(enrolment: Enrolment): Promise<Installed & { readonly cluster: string }> {
+  const token = await readJoinToken(enrolment.token);
+  const { region: cluster } = token;
+  const home = resolve(enrolment.data, cluster);
+  const paths = enrolledPaths(join(home, "tls"));
+  const config = resolve(enrolment.etc, `${cluster}.toml`);
+  const key = existsSync(paths.key) ? await readSecret(paths.key, "this host's key") : await createMemberKey();
+  const node = nodeOf(key, paths.key);
+  assertNoOtherNode(enrolment, cluster, node);
+  const applicant = { token, key, name: nameOf(enrolment, config), address: addressOf(enrolment) };
+  const present = await readSecurity(paths, cluster, "regional").catch(() => undefined); // Enrolling replaces bad files.
+  const isMember =
+    existsSync(config) &&
+    present !== undefined &&
+    validityProblem(present.credentials, systemNow().wallMs) === undefined;
+  let accepted: Accepted;
+  try {
+    refuseExpired(token, systemNow().wallMs);
+    accepted = await askUntil({ ...enrolment, waitMs: isMember ? 0 : enrolment.waitMs }, applicant);
+  } catch (thrown) {
+    // The same line may run at every boot, long after its token has ended.
+    const { code, message } = asAppError(thrown);
+    if (!isMember || !(OF_ONE_SIGNER.has(code) || code === "join-token-refused")) throw thrown;
+    enrolment.tell(`This host has enrolled before, and keeps its files: ${message}`);
+    return { cluster, config, isKept: false, isNew: false };
+  }
+  const { name } = applicant;
+  const { address, fleet } = accepted;
+  installKeys(home, accepted, key);
+  const installed = installMachine(enrolledFileOf(fleet, { cluster, name, address }), enrolment);
+  enrolment.tell(`This host is the worker ${name} of ${cluster}, at ${address}, as node ${node}.`);
+  return { ...installed, cluster };
+}
+
+function nodeOf(key: string, path: string): NodeId {
+  try {
+    return nodeOfKey(createPublicKey(key));
+  } catch (cause) {
+    throw new AppError("config-invalid", `${path} is damaged: ${messageOf(cause)}`, {
+      cause,
+      hint: "To enrol this host as a new node, delete its data directory.",
+    });
+  }
+}
+
+function assertNoOtherNode({ etc, data }: Directories, cluster: string, node: NodeId): void {
+  const [fromFile, nodeDir] = [join(etc, "tls", cluster), join(data, cluster, "node")];
+  const other = existsSync(join(fromFile, "member.crt"))
+    ? fromFile
+    : (DataDir.nodeIdIn(nodeDir) ?? node) === node
+      ? undefined
+      : nodeDir;
+  if (other === undefined) return;
+  throw new AppError("data-dir-foreign", `${other} belongs to a node that has not enrolled with this host's key`, {
+    hint: `A machine of \`patina fleet add\` joins with its file. To enrol it as a new node, remove it from the fleet, and delete ${fromFile} and ${nodeDir}.`,
+  });
+}
+
+function nameOf({ name, hostname }: Enrolment, config: string): string {
+  const before = existsSync(config)
+    ? loadConfig(config, {}, z.looseObject({ worker: z.string().optional() })).worker
+    : undefined;
+  const chosen = name ?? before ?? hostname.replace(/\..*/, "");
+  if (MACHINE_NAME.test(chosen)) return chosen;
+  throw new AppError("bad-request", `${chosen} cannot be a worker's name`, {
+    hint: "Give --name up to 63 letters, digits, dots or dashes.",
+  });
+}
+
+function addressOf({ address }: Enrolment): string | undefined {
+  const host = address === undefined ? undefined : canonicalHost(address);
+  if (address === undefined || host !== undefined) return host;
+  throw new AppError("bad-request", `--address ${address}: must be a name or an address without a port`);
+}
+
+/** Pauses grow and are random, so that a group of hosts does not meet a returning signer at once. */
+async function askUntil({ urls, token, waitMs, tell }: Enrolment, applicant: Applicant): Promise<Accepted> {
+  const rng = new Rng(newSeed());
+  const endMs = systemNow().monotonicMs + waitMs;
+  for (let pauseMs = RETRY_FIRST_MS; ; pauseMs = Math.min(RETRY_MAX_MS, pauseMs * 2)) {
+    const errors: AppError[] = [];
+    for (const url of urls) {
+      try {
+        return await ask(url, token, applicant);
+      } catch (thrown) {
+        const error = asAppError(thrown);
+        if (!OF_ONE_SIGNER.has(error.code)) throw error;
+        errors.push(error);
+      }
+    }
+    const passing = errors.find(({ code }) => PASSING.has(code));
+    const leftMs = endMs - systemNow().monotonicMs;
+    if (passing === undefined || leftMs <= 0) throw asAppError(passing ?? errors[0]);
+    if (pauseMs === RETRY_FIRST_MS) tell(`${passing.message}. Trying again for ${Math.ceil(leftMs / 1000)} s.`);
+    await delay(Math.min(leftMs, pauseMs * (0.5 + rng.float() / 2)));
+  }
+}
+
+async function ask(url: string, text: string, { token, key, name, address: wanted }: Applicant): Promise<Accepted> {
+  let address = "";
+  const answer = await callSigner({
+    url,
+    path: ENROL_PATH,
+    region: token.region,
+    authorityKeys: [token.authorityKey],
+    body: async (localAddress) => {
+      address = wanted ?? canonicalHost(localAddress) ?? localAddress;
+      return signApplication({ token: text, name, address }, key);
+    },
+  });
+  return { ...enrolledDocument.parse(answer), address };
+}
+
+/**
+ * Fills a new directory and moves it into place. So all files arrive together, and root follows no link that the agent's user may
+ * have left in the old one. They belong to the owner of `home`, who renews them.
+ */
+function installKeys(home: string, issued: Issued, key: string): void {
+  mkdirSync(home, { recursive: true });
+  const [dir, fresh] = [join(home, "tls"), mkdtempSync(join(home, "tls-"))];
+  try {
+    writeSecret(enrolledPaths(fresh).key, key);
+    storeIssued(fresh, issued, key);
+    const { uid, gid } = statSync(home);
+    const names = [...readdirSync(fresh, { recursive: true, encoding: "utf8" }), "."];
+    if (process.getuid?.() === 0) for (const name of names) lchownSync(join(fresh, name), uid, gid);
+    if (existsSync(dir)) renameSync(dir, `${fresh}.old`);
+    renameSync(fresh, dir);
+    rmSync(`${fresh}.old`, { recursive: true, force: true });
+  } finally {
+    rmSync(fresh, { recursive: true, force: true });
+  }
+}

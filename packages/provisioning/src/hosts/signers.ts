@@ -1,0 +1,78 @@
+/** The operator's side of enrolment: a region's signers, and the tokens with which hosts join it. */
+import { X509Certificate } from "node:crypto";
+import { AppError } from "@patina/base";
+import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { expiryOf, isNetwork, signJoinToken } from "@patina/security";
+import { newBytes, systemNow } from "@patina/system";
+import { createSignersAuthority, signersAuthorityIn } from "../tls/authority-dir.js";
+import { apiOf, type FleetDir, type Machine } from "./fleet-dir.js";
+import { machinesIn, nextRound } from "./rotation.js";
+
+/** More are refused, so that an application stays within a signer's limit. */
+const NETWORKS_MAX = 32;
+
+/**
+ * Prepares for a new signer, and returns the machines that then need new files: for the region's first signer all that must trust
+ * the signers' authority, and later the other signers, which tell the hosts of the new one.
+ */
+export async function prepareSigner(fleet: FleetDir, region: string): Promise<Machine[]> {
+  assertReady(fleet, region);
+  const dir = fleet.authorityDir(region);
+  if ((await signersAuthorityIn(dir)) === undefined) await createSignersAuthority(dir);
+  await fleet.renewOperator(region); // Commands call enrolled hosts too.
+  const signers = signersOf(fleet, region);
+  return signers.length > 0 ? signers : machinesIn("trust", region, fleet.read().machines);
+}
+
+export interface NewJoinToken {
+  readonly id: string;
+  readonly token: string;
+  /** Unix ms. No token outlasts its authority. */
+  readonly expiresMs: number;
+  /** The URLs of the region's signers. */
+  readonly signers: readonly string[];
+}
+
+/** Needs no running agent, and keeps no record. */
+export async function createJoinToken(
+  fleet: FleetDir,
+  region: string,
+  { forMs, networks }: { readonly forMs: number; readonly networks: readonly string[] },
+): Promise<NewJoinToken> {
+  const signers = signersOf(fleet, region).map(apiOf);
+  assertReady(fleet, region);
+  const wrong = networks.find((network) => !isNetwork(network));
+  if (wrong !== undefined)
+    throw new AppError("bad-request", `--network ${wrong}: is no network`, { hint: "Write it as 10.1.0.0/16." });
+  if (networks.length > NETWORKS_MAX)
+    throw new AppError("bad-request", `a token has at most ${NETWORKS_MAX} networks`, { hint: "Make several tokens." });
+  if (forMs <= 0) throw new AppError("bad-request", "--expires: must be more than 0", { hint: "Write it as 90d." });
+  if (signers.length === 0) {
+    throw new AppError("bad-request", `${region} has no signer, so no host could use a token`, {
+      hint: `Add one: patina fleet add ${region} NAME --address HOST --signer`,
+    });
+  }
+  const { authority } = await fleet.authority(region);
+  const id = Buffer.from(newBytes(8)).toString("hex");
+  const expiresMs = Math.min(
+    Math.floor(systemNow().wallMs + forMs),
+    expiryOf(new X509Certificate(authority.certificate)),
+  );
+  return { id, expiresMs, signers, token: await signJoinToken(authority, { id, expiresMs, networks: [...networks] }) };
+}
+
+function signersOf(fleet: FleetDir, region: string): Machine[] {
+  return fleet.read(region).machines.filter(({ cluster, signer }) => cluster === region && signer === true);
+}
+
+function assertReady(fleet: FleetDir, region: string): void {
+  if (region === GLOBAL_CLUSTER) {
+    throw new AppError("bad-request", "only workers enrol, so the global tier has neither signers nor join tokens", {
+      hint: "Add its machines with `patina fleet add global NAME --address HOST`.",
+    });
+  }
+  if (nextRound(fleet, region) !== "use") return;
+  throw new AppError("not-ready", `the machines of ${region} do not use its new authority yet`, {
+    hint: `Run the second round of \`patina fleet rotate ${region}\` first.`,
+  });
+}

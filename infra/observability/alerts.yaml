@@ -138,7 +138,7 @@ groups:
           severity: ticket
         annotations:
           summary: A member's certificate expires in {{ $value | humanizeDuration }}.
-          description: Replace it with `patina fleet renew` or `patina tls issue --renew`. The agent reads the new files without a restart.
+          description: Replace it with `patina fleet renew` or `patina tls issue --renew`. The agent reads the new files without a restart. An enrolled host needs a running signer.
 
       # Every member needs the new authority before the old one expires. Otherwise all members refuse each other's connections.
       - alert: PatinaAuthorityExpires

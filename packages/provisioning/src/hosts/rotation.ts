@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { PatinaClient, useIdentity } from "@patina/api/client";
-import { messageOf } from "@patina/base";
+import { asAppError, messageOf } from "@patina/base";
 import { GLOBAL_CLUSTER, mapLimited } from "@patina/fleet";
 import {
   formatKeyring,
@@ -72,36 +72,46 @@ export function machinesIn(round: Round, cluster: string, machines: readonly Mac
 export async function machinesBehind(fleet: FleetDir, cluster: string, round: Round): Promise<string[]> {
   if (round === "trust") return [];
   const { regions, machines } = fleet.read();
-  const { authority } = await fleet.authority(cluster);
-  const member = { role: cluster === GLOBAL_CLUSTER ? "global" : "regional", node: newNodeId(), hosts: [] } as const;
-  const pair = await issueCertificate(authority, member, validFor(1, systemNow().wallMs), newNodeId());
   const trusted = [GLOBAL_CLUSTER, ...regions].map((name) => fleet.trusted(name)).join("");
-  useIdentity({
-    authorities: () => trusted,
-    authorize: async (url) => signIdentity(pair, new URL(url).hostname, systemNow().wallMs),
-  });
+  const authorize = await asMemberOf(fleet, cluster);
+  useIdentity({ authorities: () => trusted, authorize });
   const loaded = `patina_key_epoch{key="${round === "use" ? "newest" : "sealing"}"} ${newestEpoch(keyringOf(fleet, cluster))}\n`;
   const listed = machinesIn(round === "use" ? "trust" : "use", cluster, machines);
-  const { hosts, problems } = await enrolledHosts(listed);
+  const { hosts, problems } = await enrolledHosts(fleet, listed);
   const behind = await mapLimited([...listed, ...hosts], async (machine) => {
     try {
       const metrics = await new PatinaClient(apiOf(machine), { timeoutMs: TIMEOUT_MS }).text("/metrics");
       return machine.cluster !== cluster || metrics.includes(loaded) ? [] : [`${machine.name}: has the old files`];
     } catch (thrown) {
-      return [`${machine.name}: ${messageOf(thrown)}`];
+      // The other tier shows its metrics to no member of this cluster, but says so only if it trusts the certificate.
+      const isTrusted = machine.cluster !== cluster && asAppError(thrown).code === "right-missing";
+      return isTrusted ? [] : [`${machine.name}: ${messageOf(thrown)}`];
     }
   });
   return [...problems, ...behind.flat()];
 }
 
+/** Signs for a URL with a certificate of the cluster's newest authority. */
+async function asMemberOf(fleet: FleetDir, cluster: string): Promise<(url: string) => Promise<string>> {
+  const { authority } = await fleet.authority(cluster);
+  const member = { role: cluster === GLOBAL_CLUSTER ? "global" : "regional", node: newNodeId(), hosts: [] } as const;
+  const pair = await issueCertificate(authority, member, validFor(1, systemNow().wallMs), newNodeId());
+  return async (url) => signIdentity(pair, new URL(url).hostname, systemNow().wallMs);
+}
+
 /** The running members that the signers among `listed` know, and the fleet's directory does not. */
-async function enrolledHosts(listed: readonly Machine[]): Promise<{ hosts: Machine[]; problems: string[] }> {
+async function enrolledHosts(
+  fleet: FleetDir,
+  listed: readonly Machine[],
+): Promise<{ hosts: Machine[]; problems: string[] }> {
   const known = new Set(listed.map((machine) => new URL(apiOf(machine)).host));
   const hosts = new Map<string, Machine>();
   const signers = listed.filter(({ signer }) => signer === true);
   const problems = await mapLimited(signers, async (signer) => {
     try {
-      const answer = await new PatinaClient(apiOf(signer), { timeoutMs: TIMEOUT_MS }).request("/v1/members");
+      const [api, authorize] = [apiOf(signer), await asMemberOf(fleet, signer.cluster)];
+      const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS, sign: async () => authorize(api) });
+      const answer = await client.request("/v1/members");
       for (const { state, meta } of membersDocument.parse(answer).members) {
         const { host, hostname } = new URL(meta.api);
         if ((state !== "alive" && state !== "suspect") || known.has(host)) continue;

@@ -36,7 +36,14 @@ export { PACKET_BYTES_MAX, SEAL_BYTES } from "./datagrams/packet.js";
 export { type DatagramRefusal, type OpenResult, Sealer, type SealerOptions } from "./datagrams/sealer.js";
 export { type Application, nodeOfKey, readApplication, signApplication } from "./enrolment/application.js";
 export { canonicalHost, isInNetwork, isNetwork, MACHINE_NAME } from "./enrolment/host-names.js";
-export { type JoinGrant, type JoinToken, readJoinToken, refuseExpired, signJoinToken } from "./enrolment/join-token.js";
+export {
+  idInJoinToken,
+  type JoinGrant,
+  type JoinToken,
+  readJoinToken,
+  refuseExpired,
+  signJoinToken,
+} from "./enrolment/join-token.js";
 export {
   readSecret,
   readSecurity,

@@ -4,7 +4,7 @@ import { idInToken } from "@patina/api";
 import { AppError, isNodeId } from "@patina/base";
 import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER } from "@patina/fleet";
 import { showFile } from "@patina/provisioning";
-import { certificateId, tokenId } from "@patina/security";
+import { certificateId, idInJoinToken, tokenId } from "@patina/security";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { note, print, renderTable } from "../output.js";
@@ -30,7 +30,7 @@ export function addRevoke(program: Command): void {
 }
 
 async function token(given: string, options: ClusterOptions): Promise<void> {
-  const id = idInToken(given) ?? given;
+  const id = idInToken(given) ?? idInJoinToken(given) ?? given;
   const answer = await revokeCredential(await fleetOf(options), clusterOf(options), tokenId(id));
   const others = (answer.tokens ?? []).filter((it) => it.id !== id);
   print(options.output, answer, () => revokedText(`token ${id}`, { ...answer, tokens: others }));

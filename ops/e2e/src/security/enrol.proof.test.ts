@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expiryOf, memberNameOf } from "@patina/security";
-import { type Fleet, type Host, outputOf, until, untilJoined } from "@patina/testkit";
+import { type CommandResult, type Fleet, type Host, outputOf, until, untilJoined } from "@patina/testkit";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { certificateOf, enrol, joinToken, keyFileOf } from "../testing/enrolling.js";
 import { startQuietFleet } from "../testing/fleets.js";
@@ -48,6 +48,18 @@ async function skipUntil(fleet: Fleet, host: Host, seconds: number, isDone: () =
     return isDone();
   };
   await until(`${host.name} has the signer's answer`, look, WITHIN_MS);
+}
+
+async function rotate(fleet: Fleet, cluster: string): Promise<CommandResult> {
+  return fleet.patina("fleet", "rotate", cluster, "--out", join(fleet.dir, "machines"));
+}
+
+/** Tries until all agents have loaded the files of the round before. Returns what the command has printed. */
+async function beginRound(fleet: Fleet, cluster: string): Promise<string> {
+  let result: CommandResult | undefined;
+  const hasBegun = async (): Promise<boolean> => (result = await rotate(fleet, cluster)).status === 0;
+  await until(() => `a round begins: ${result?.stderr}`, hasBegun, WITHIN_MS);
+  return result?.stdout ?? "";
 }
 
 test("ten hosts join at once with one token", async () => {
@@ -102,21 +114,17 @@ test("enrolled hosts follow a rotation, which waits for them, and routers answer
   const { token } = await joinToken(fleet);
   const host = await startEnrolled(fleet, signer, token);
   await untilJoined(fleet.hosts("iad"));
-  const rotate = ["fleet", "rotate", "iad", "--out", join(fleet.dir, "machines")];
   const kept = (name: string): string => readFileSync(join(fleet.authority("iad"), name), "utf8");
   const issuer = certificateOf(host).issuer;
 
   for (const round of [1, 2, 3]) {
-    let result = await fleet.patina(...rotate);
-    const hasBegun = async (): Promise<boolean> =>
-      result.status === 0 || (result = await fleet.patina(...rotate)).status === 0;
-    await until(() => `round ${round} begins: ${result.stderr}`, hasBegun, WITHIN_MS);
-    if (round === 1) expect((await fleet.patina(...rotate)).stderr).toMatch(/cut off[^]*iad-1/);
+    const printed = await beginRound(fleet, "iad");
+    if (round === 1) expect((await rotate(fleet, "iad")).stderr).toMatch(/cut off[^]*iad-1/);
     if (round === 2) {
       // All machines trust the new authority by now, so the command can list the enrolled ones.
-      expect((await fleet.patina(...rotate)).stderr).toContain(`${host.address} (enrolled): has the old files`);
+      expect((await rotate(fleet, "iad")).stderr).toContain(`${host.address} (enrolled): has the old files`);
     }
-    await fleet.deliver(result.stdout);
+    await fleet.deliver(printed);
     // The longest pause of a host in a small region.
     await skipUntil(fleet, host, 30, () => keyFileOf(host, "keyring.json") === kept("keyring.json"));
   }
@@ -127,6 +135,11 @@ test("enrolled hosts follow a rotation, which waits for them, and routers answer
   const late = fleet.blankHost("iad");
   expect((await enrol(late, signer, token)).stderr).toContain("join with a new token");
   await outputOf(enrol(late, signer, (await joinToken(fleet)).token));
+
+  await fleet.deliver(await beginRound(fleet, "global"));
+  const routers = readFileSync(join(fleet.authority("global"), "ca.crt"), "utf8");
+  await skipUntil(fleet, host, 30, () => keyFileOf(host, "routers/global.crt") === routers);
+  await fleet.deliver(await beginRound(fleet, "global"));
 
   // Now only the enrolled host can publish, and answer the router.
   await signer.stop();

@@ -20,7 +20,7 @@ import {
   signJoinToken,
 } from "@patina/security";
 import { newNodeId } from "@patina/system";
-import { type Fleet, type Host, outputOf, runPatina, until } from "@patina/testkit";
+import { type Fleet, type Host, outputOf, runPatina, until, untilJoined } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { certificateOf, enrol, joinToken, keyFileOf } from "../testing/enrolling.js";
 import { startQuietFleet } from "../testing/fleets.js";
@@ -46,6 +46,7 @@ beforeAll(async () => {
   worker = fleet.blankHost("iad");
   await outputOf(enrol(worker, signer, token));
   await worker.start();
+  await untilJoined([signer, worker]);
   root = (await openAuthorityDir(fleet.authority("iad"))).authority;
   signers = openAuthorityFile(readFileSync(join(signer.tlsDir, "signers.pem"), "utf8"), "signers.pem");
 }, 120_000);
@@ -191,7 +192,7 @@ test("a revoked token enrols no host, and a revoked host neither renews nor enro
   const host = fleet.blankHost("iad");
   const revoked = await joinToken(fleet);
   await outputOf(enrol(host, signer, revoked.token));
-  await outputOf(fleet.patina("revoke", "token", revoked.id, "--region", "iad"));
+  await outputOf(fleet.patina("revoke", "token", revoked.token, "--region", "iad"));
   await expect(apply({ token: revoked.token })).rejects.toMatchObject(refusal("join-token-refused", "was revoked"));
 
   await outputOf(fleet.patina("revoke", "host", nodeOf(host), "--region", "iad"));

@@ -4,9 +4,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { type CommandResult, type Fleet, type Host, outputOf } from "@patina/testkit";
 
-export async function joinToken(fleet: Fleet, ...flags: readonly string[]): Promise<{ id: string; token: string }> {
+export async function joinToken(fleet: Fleet, ...flags: readonly string[]): Promise<{ token: string }> {
   const printed = await outputOf(fleet.patina("fleet", "token", "iad", "--output", "json", ...flags));
-  return JSON.parse(printed) as { id: string; token: string };
+  return JSON.parse(printed) as { token: string };
 }
 
 /** The hosts of a test share one host name, and the address by which the kit calls them may be a name. */

@@ -4,11 +4,13 @@ import { AppError, type NodeId } from "@patina/base";
 import {
   type Application,
   certifiedBy,
+  hostId,
   isInNetwork,
   isSignersAuthority,
   type JoinToken,
   memberNameOf,
   refuseExpired,
+  tokenId,
 } from "@patina/security";
 
 /** What a signer trusts at the time of a request. */
@@ -38,7 +40,7 @@ export function checkToken(token: JoinToken, from: string, { region, authorities
   );
   if (!isOperators || token.region !== region) throw refuse(`was not signed by the authority of ${region}`);
   refuseExpired(token, nowMs);
-  if (isRevoked(`token:${token.id}`)) throw refuse("was revoked");
+  if (isRevoked(tokenId(token.id))) throw refuse("was revoked");
   if (token.networks.length > 0 && !token.networks.some((network) => isInNetwork(from, network)))
     throw refuse(`is for ${token.networks.join(", ")}, and this host calls from ${from}`);
 }
@@ -82,7 +84,7 @@ export function checkFree(
 
 /** Throws `credential-refused`. */
 export function checkNotRevoked(node: NodeId, { region, isRevoked }: Trust): void {
-  if (!isRevoked(`host:${region}/${node}`)) return;
+  if (!isRevoked(hostId(region, node))) return;
   throw new AppError("credential-refused", `this host, node ${node} of ${region}, was revoked`, {
     hint: "To enrol it as a new node, stop its agent and delete its data directory.",
   });

@@ -10,7 +10,7 @@ import {
   RENEW_PATH,
   storeIssued,
 } from "@patina/daemon";
-import { authoritiesIn, isEarlierRing, isSignersAuthority, parseKeyring, readSecurity } from "@patina/security";
+import { authoritiesIn, hostId, isEarlierRing, isSignersAuthority, parseKeyring, readSecurity } from "@patina/security";
 import { newSeed, systemNow } from "@patina/system";
 import { type Asking, isOver, isOverdue, pauseMs } from "./schedule.js";
 
@@ -82,7 +82,7 @@ export class Renewer {
       path: RENEW_PATH,
       region,
       authorityKeys: authoritiesIn(credentials).flatMap((each) => (isSignersAuthority(each) ? [] : each.publicKey)),
-      isRevoked: (signer) => access.revocations.has(`host:${region}/${signer}`),
+      isRevoked: (signer) => access.revocations.has(hostId(region, signer)),
       identity: credentials,
       signal: this.#stopped.signal,
     });

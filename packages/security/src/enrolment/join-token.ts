@@ -10,6 +10,7 @@ import { isNetwork } from "./host-names.js";
 import { readWithKey, signWithKey } from "./self-signed.js";
 
 const PREFIX = "patina_join_";
+const FORM = new RegExp(`^${PREFIX}([0-9a-f]{16})_(\\S+)$`);
 const TYPE = "patina-join";
 /** The last moment that a `Date` can show. */
 const DATE_MS_MAX = 8.64e15;
@@ -36,9 +37,14 @@ export async function signJoinToken({ cluster, key }: Authority, granted: Omit<J
   return `${PREFIX}${granted.id}_${await signWithKey(TYPE, { ...granted, region: cluster }, key)}`;
 }
 
+/** Undefined for any other text than a join token. Checks no signature. */
+export function idInJoinToken(text: string): string | undefined {
+  return FORM.exec(text)?.[1];
+}
+
 /** Says nothing about whose authority has signed it. Throws `join-token-refused`. */
 export async function readJoinToken(text: string): Promise<JoinToken> {
-  const [, id, signed = ""] = new RegExp(`^${PREFIX}([0-9a-f]{16})_(\\S+)$`).exec(text) ?? [];
+  const [, id, signed = ""] = FORM.exec(text) ?? [];
   const read = await readWithKey(TYPE, grant, signed);
   if (read !== undefined && read.claims.id === id) return { ...read.claims, authorityKey: read.publicKey };
   const why = text.startsWith(PREFIX) ? "the join token is incomplete or was changed" : "this is no join token";

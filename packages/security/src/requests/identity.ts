@@ -9,7 +9,7 @@ import { CompactSign } from "jose/jws/compact/sign";
 import { compactVerify } from "jose/jws/compact/verify";
 import { messageOf, must, type NodeId } from "@patina/base";
 import type { Credentials } from "../certificates/credentials.js";
-import { clientNameOf, clientUri, memberNameOf, memberUri } from "../certificates/member-name.js";
+import { clientNameOf, clientUri, isSignersAuthority, memberNameOf, memberUri } from "../certificates/member-name.js";
 import { certificateId, hostId } from "./credential-ids.js";
 import { leafOf, SCHEME, validityProblemOf } from "./signed-request.js";
 
@@ -47,6 +47,9 @@ export function certifiedBy(
   if (cluster === undefined) return { refused: "its certificate names neither a member nor a client" };
   const issuer = authoritiesOf(cluster).find((each) => leaf.checkIssued(each) && leaf.verify(each.publicKey));
   if (issuer === undefined) return { refused: `no authority that is known for ${cluster} has signed its certificate` };
+  // That key is on workers, so it must give no right beyond a worker's.
+  if (isSignersAuthority(issuer) && member?.role !== "regional")
+    return { refused: "the signers' authority has signed its certificate, and counts for workers only" };
   const [problem] = [leaf, issuer].flatMap((each) => validityProblemOf(each, nowMs) ?? []);
   if (problem !== undefined) return { refused: problem };
   const expiresMs = Math.min(Date.parse(leaf.validTo), Date.parse(issuer.validTo));

@@ -30,9 +30,9 @@ export interface SecurityWatchOptions {
 
 /** Comparing four small files is cheap, and also works for symbolic links. */
 const LOOK_EVERY_MS = 2000;
-/** Or this share of a short life: an enrolled host renews its thirty days before that. */
 const WARN_BEFORE_MS = 30 * 86_400_000;
-const WARN_SHARE = 0.5;
+/** An enrolled host never has more than thirty days left, and renews when it has twenty. */
+const WARN_ENROLLED_BEFORE_MS = 14 * 86_400_000;
 /** As the alert PatinaCertificateExpires, or this share of a short life. */
 const URGENT_MS = 14 * 86_400_000;
 const URGENT_SHARE = 0.1;
@@ -80,14 +80,17 @@ export class SecurityWatch {
 
   /** A certificate whose end is near, in words. Certificates that last only days are renewed later than that. */
   get fault(): string | undefined {
-    const { validFromMs, expiresMs, authorityExpiresMs } = this.#security.credentials;
+    const { validFromMs, expiresMs, authorityExpiresMs, isEnrolled } = this.#security.credentials;
     const { wallMs } = this.#options.now();
     const ending = (atMs: number): string =>
       `${atMs < wallMs ? "expired" : "expires"} at ${new Date(atMs).toISOString()}`;
     if (authorityExpiresMs - wallMs < URGENT_MS)
       return `an authority of this cluster ${ending(authorityExpiresMs)}: replace it with \`patina fleet rotate\``;
     if (expiresMs - wallMs >= Math.min(URGENT_MS, (expiresMs - validFromMs) * URGENT_SHARE)) return undefined;
-    return `this agent's certificate ${ending(expiresMs)}: renew it with \`patina fleet renew\`, or on an enrolled host with \`patina join\``;
+    const remedy = isEnrolled
+      ? "start a signer, and run `patina join` here again"
+      : "renew it with `patina fleet renew`";
+    return `this agent's certificate ${ending(expiresMs)}: ${remedy}`;
   }
 
   close(): void {
@@ -147,7 +150,7 @@ export class SecurityWatch {
     const { wallMs } = this.#options.now();
     const { credentials } = this.#security;
     const early = wallMs < credentials.validFromMs;
-    const warnMs = Math.min(WARN_BEFORE_MS, (credentials.expiresMs - credentials.validFromMs) * WARN_SHARE);
+    const warnMs = credentials.isEnrolled ? WARN_ENROLLED_BEFORE_MS : WARN_BEFORE_MS;
     if (early) this.#tell("the certificate", "early", credentials.validFromMs);
     else this.#tell("the certificate", stageOf(credentials.expiresMs - wallMs, warnMs), credentials.expiresMs);
     this.#tell("an authority", stageOf(credentials.authorityExpiresMs - wallMs), credentials.authorityExpiresMs);

@@ -1,7 +1,7 @@
 /** A node's credentials: its certificate and key, and the authorities that it trusts. */
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { AppError, messageOf } from "@patina/base";
-import { type MemberName, memberNameOf } from "./member-name.js";
+import { isSignersAuthority, type MemberName, memberNameOf } from "./member-name.js";
 
 /** PEM texts. There may be several authorities: the old one and the new one during a replacement. */
 export interface CredentialTexts {
@@ -13,6 +13,8 @@ export interface CredentialTexts {
 /** Plain data, so that it can be passed to another thread. */
 export interface Credentials extends CredentialTexts {
   readonly self: MemberName;
+  /** The certificate is from a signer, so the agent renews it itself. */
+  readonly isEnrolled: boolean;
   /** When the certificate becomes valid; Unix ms. */
   readonly validFromMs: number;
   /** When the certificate expires, and when the first of the authorities does; Unix ms. */
@@ -38,11 +40,17 @@ export function parseCredentials(texts: CredentialTexts): Credentials {
   if (!leaf.checkPrivateKey(privateKey(texts.key))) throw invalid("key", "it is not the key of the certificate");
   const self = memberNameOf(leaf);
   if (self === undefined) throw invalid("cert", "it does not name a member (patina://<cluster>/<role>/<node id>)");
-  if (![...intermediates, ...authorities].some((issuer) => leaf.checkIssued(issuer) && leaf.verify(issuer.publicKey))) {
-    throw invalid("cert", "none of the authorities in gossip.tls.ca has signed it");
-  }
+  const issuer = [...intermediates, ...authorities].find((it) => leaf.checkIssued(it) && leaf.verify(it.publicKey));
+  if (issuer === undefined) throw invalid("cert", "none of the authorities in gossip.tls.ca has signed it");
   const authorityExpiresMs = Math.min(...authorities.map(expiryOf));
-  return { ...texts, self, validFromMs: Date.parse(leaf.validFrom), expiresMs: expiryOf(leaf), authorityExpiresMs };
+  return {
+    ...texts,
+    self,
+    isEnrolled: isSignersAuthority(issuer),
+    validFromMs: Date.parse(leaf.validFrom),
+    expiresMs: expiryOf(leaf),
+    authorityExpiresMs,
+  };
 }
 
 /** Why the certificate is not valid at that time, or undefined if it is valid. */

@@ -19,6 +19,7 @@ import { pc } from "../colours.js";
 import { note, type OutputFormat, print, renderTable } from "../output.js";
 import { duration } from "./draining.js";
 import { addKeyCommands, withDir, writeFiles } from "./fleet-keys.js";
+import { removeMachine } from "./fleet-remove.js";
 import { outputOption } from "./output-option.js";
 
 const TOKEN_MS = 90 * 86_400_000;
@@ -56,10 +57,11 @@ export function addFleet(program: Command): void {
     .option("--network <cidr...>", "only for hosts in these networks, such as 10.1.0.0/16", [])
     .addOption(outputOption())
     .action(token);
-  withDir(fleet.command("remove").description("forget a machine"))
+  withDir(fleet.command("remove").description("forget a machine, and revoke its certificate"))
     .argument("<cluster>")
     .argument("<name>")
-    .action(remove);
+    .option("--keep-valid", "ask no agent, and keep its certificate for a later `fleet add`")
+    .action(removeMachine);
   withDir(fleet.command("list").description("list the machines")).addOption(outputOption()).action(list);
   addKeyCommands(fleet);
 }
@@ -181,17 +183,6 @@ function locationIn(text: string, regions: readonly string[]): [string, { lat: n
   throw new AppError("bad-request", `--location ${text}: must be one of these regions, with latitude and longitude`, {
     hint: "Write --location iad=38.9,-77.5.",
   });
-}
-
-function remove(cluster: string, name: string, { dir }: { dir: string }): void {
-  const fleet = new FleetDir(dir);
-  const plan = fleet.read();
-  const machines = plan.machines.filter((each) => each.cluster !== cluster || each.name !== name);
-  if (machines.length === plan.machines.length) throw new AppError("row-absent", `${cluster} has no machine ${name}`);
-  fleet.write({ ...plan, machines });
-  note(
-    `${name} is no longer listed. Stop its agent, then run: patina members evict NAME. Its certificate is valid until it expires, or until \`patina fleet rotate ${cluster}\`.`,
-  );
 }
 
 function list({ dir, output }: { dir: string; output: OutputFormat }): void {

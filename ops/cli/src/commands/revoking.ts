@@ -25,7 +25,7 @@ type Request = Parameters<PatinaClient["request"]>;
 
 /** The first agent that answers decides. The others are then told, and named on stderr if they do not answer. */
 export async function revokeAtEach(agents: readonly FleetAgent[], cluster: string, request: Request): Promise<Revoked> {
-  const answer = await (await findAgent(agents, cluster)).request<Revoked>(...request);
+  const answer = await (await anyAgent(agents, cluster)).request<Revoked>(...request);
   await tellEach(agents, request, "until it hears from its peers");
   return answer;
 }
@@ -43,19 +43,30 @@ export async function revokeHost(
 ): Promise<Revoked> {
   const request = revocationOf(hostId(cluster, node));
   const others = agentsOfCluster(fleet, cluster).filter((agent) => agent.api !== api);
-  const answer = await revokeAtEach(others, cluster, request);
+  const [own] = await Promise.allSettled([revokeAtEach(others, cluster, request)]);
   const otherTier = cluster === GLOBAL_CLUSTER ? Object.values(fleet.regions).flat() : fleet.global;
   await tellEach(otherTier, request, "until the next heartbeat between the tiers");
   if (api !== undefined && certificateFor(fleet, cluster, process.env) !== undefined) {
     // An agent that knows refuses writes, which would reach no other agent.
     await new PatinaClient(api, { timeoutMs: TELL_WITHIN_MS }).request(...request).catch(() => undefined);
   }
-  return answer;
+  if (own.status === "rejected") throw own.reason;
+  return own.value;
 }
 
 export function revokedText(what: string, { tokens = [] }: Revoked): string {
   const ended = tokens.map(({ id, name, right }) => printable(`  and token ${id} (${right}) ${name}`.trimEnd()));
   return [`${what} is revoked`, ...ended, ""].join("\n");
+}
+
+/** Asks several at once, because hosts are often revoked when many of them are gone. */
+async function anyAgent(agents: readonly FleetAgent[], cluster: string): Promise<PatinaClient> {
+  let found: PatinaClient | undefined;
+  await mapLimited(agents, async (agent) => {
+    const client = found ?? (await findAgent([agent], cluster).catch(() => undefined));
+    found ??= client;
+  });
+  return found ?? findAgent(agents.slice(0, 1), cluster); // Its error names the cause.
 }
 
 function revocationOf(id: string): Request {

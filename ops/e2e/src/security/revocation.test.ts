@@ -1,4 +1,5 @@
 /** A revocation ends a credential with all that it issued, shuts a host out of both tiers, and outlasts a rollback. */
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PatinaClient } from "@patina/api";
 import { asAppError } from "@patina/base";
@@ -15,7 +16,7 @@ let fleet: Fleet;
 let before: string;
 
 beforeAll(async () => {
-  fleet = await startQuietFleet({ global: 2, iad: 3 }, { "api.signed_operators": true });
+  fleet = await startQuietFleet({ global: 2, iad: 3 });
   before = await checkpointOf(fleet);
 }, 90_000);
 
@@ -159,6 +160,27 @@ test("a worker cannot make itself an operator, and a revoked one is shut out wit
   );
   await lost.kill();
 }, 240_000);
+
+test("`fleet remove` shuts a running worker out, and its name then gets another key", async () => {
+  const lost = await fleet.add("iad");
+  const before = memberPair(lost).key;
+  // The operator's list has to name the ports of these hosts.
+  const list = join(fleet.dir, "patina-fleet/fleet.json");
+  const plan = JSON.parse(readFileSync(list, "utf8")) as { machines: { name: string }[] };
+  writeFileSync(
+    list,
+    JSON.stringify({ ...plan, machines: plan.machines.map((it) => ({ ...it, api: fleet.host(it.name).api })) }),
+  );
+  const { status, stderr } = await fleet.patina("fleet", "remove", "iad", lost.name);
+  expect([status, stderr]).toEqual([0, expect.stringMatching(/iad-4 \(node \w+\) is revoked/)]);
+  await expectShutOut(lost);
+  await expect(put(lost, "stolen")).rejects.toThrow("this host was revoked");
+  await lost.kill();
+  const file = join(fleet.dir, "again.machine");
+  await outputOf(fleet.patina("fleet", "add", "iad", lost.name, "--address", lost.address, "--out", file));
+  const { files } = JSON.parse(readFileSync(file, "utf8")) as { files: { path: string; text: string }[] };
+  expect(files.find(({ path }) => path.endsWith("member.key"))?.text).toEqual(expect.not.stringContaining(before));
+}, 120_000);
 
 test("regions refuse a revoked router, and a rebuilt index keeps the revocations", async () => {
   const [router, lost] = [fleet.host("global-1"), fleet.host("global-2")];

@@ -44,7 +44,7 @@ test(
     expect(readFileSync(join(dir, "etc/tls/iad/member.crt"), "utf8")).toBe(certificate);
 
     appendFileSync(config, '[log]\nlevel = "debug"\n');
-    expect((await patina("fleet", "remove", "global", "h")).status).toBe(0);
+    expect((await patina("fleet", "remove", "global", "h", "--keep-valid")).status).toBe(0);
     expect(await add()).toBe(0);
     const last = await patina("join", file, ...places);
     expect([last.status, last.stderr]).toEqual([0, expect.stringContaining("was changed by hand")]);

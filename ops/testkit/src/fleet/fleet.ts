@@ -7,7 +7,7 @@ import { PatinaClient } from "@patina/api/client";
 import { must } from "@patina/base";
 import { Loopback } from "../loopback/loopback.js";
 import { untilEqual, untilJoined } from "../processes/agreement.js";
-import { type CommandResult, type Environment, QUICK_START, runCommand } from "../processes/commands.js";
+import { type CommandResult, type Environment, outputOf, QUICK_START, runCommand } from "../processes/commands.js";
 import { PATINA } from "../processes/programs.js";
 import { succeeds, until } from "../until.js";
 import { GLOBAL, Host } from "./host.js";
@@ -152,7 +152,19 @@ export class Fleet {
     const hosts = this.#running(cluster);
     const body = { right, expires_in_seconds: TOKEN_SECONDS };
     const { client } = must(hosts[0], `a running agent of ${cluster}`);
-    const { token } = await client.request<{ token: string }>("/v1/tokens", { method: "POST", body });
+    const signing = [
+      "token",
+      "create",
+      "--right",
+      right,
+      "--expires",
+      "365d",
+      ...(cluster === GLOBAL ? ["--global"] : ["--region", cluster]),
+    ];
+    const token =
+      right === "operate"
+        ? (await outputOf(this.patina(...signing))).trim()
+        : (await client.request<{ token: string }>("/v1/tokens", { method: "POST", body })).token;
     for (const { name, api } of hosts) {
       const bearer = new PatinaClient(api, { sign: async () => `Bearer ${token}` });
       await until(`${name} accepts a new token`, async () => succeeds(bearer.request("/v1/members")));
@@ -163,8 +175,9 @@ export class Fleet {
   /** Sets a new host up, and does not start its agent. Every second host of a cluster has a host name. */
   async install(cluster: string, options: HostOptions = {}): Promise<Host> {
     const host = this.#newHost(cluster, options.release);
-    // Workers of earlier releases have no DNS, and refuse its section.
-    const known = options.release !== undefined && cluster !== GLOBAL ? { dns: undefined } : {};
+    // Earlier releases refuse keys that they do not know, and their workers have no DNS.
+    const unknown = { "api.signed_operators": undefined, ...(cluster === GLOBAL ? {} : { dns: undefined }) };
+    const known = options.release === undefined ? {} : unknown;
     await this.#provisioning.join(host, { ...known, ...this.#options.settings?.(host), ...options.settings });
     return host;
   }

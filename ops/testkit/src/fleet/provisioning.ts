@@ -71,7 +71,7 @@ export class Provisioning {
   }
 
   async remove(host: Host): Promise<void> {
-    if (this.#listed.delete(host)) await this.#fleet("remove", host.cluster, host.name);
+    if (this.#listed.delete(host)) await this.#fleet("remove", host.cluster, host.name, "--keep-valid");
   }
 
   #hostAt(address: string): Host {

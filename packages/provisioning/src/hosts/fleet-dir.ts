@@ -6,16 +6,19 @@
  *   operator/                the operator's own certificates, for PATINA_IDENTITY
  *   members/<cluster>/<name>/  the certificate of each machine, kept so that it stays the same node
  */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
 import { formatAddress } from "@patina/endpoints";
 import { type Fleet, type FleetAgent, GLOBAL_CLUSTER } from "@patina/fleet";
 import { checkpointConfigSchema } from "@patina/recovery";
+import { memberNameOf } from "@patina/security";
 import { readJsonFile, writePublic } from "@patina/system";
 import { z } from "zod";
 import { type AuthorityDir, createAuthorityDir, isAuthorityDir, openAuthorityDir } from "../tls/authority-dir.js";
 import { issueClient } from "../tls/client-dir.js";
+import { memberPathsIn } from "../tls/member-dir.js";
+import { readCertificate } from "../tls/read-certificate.js";
 import { AUTHORITY_DAYS, MEMBER_DAYS } from "../tls/validity.js";
 
 export const CLUSTER_NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;
@@ -42,6 +45,8 @@ export const planSchema = z.object({
   checkpoints: z.string().optional(),
   /** Which checkpoints the agents delete. */
   retention: checkpointConfigSchema.shape.retention.unwrap().optional(),
+  /** Operators' tokens need a signature. Fleets of earlier releases have tokens without one, and so lack this. */
+  signed_operators: z.boolean().optional(),
   machines: z.array(machine),
 });
 
@@ -109,7 +114,9 @@ export class FleetDir {
     { checkpoints, retention, locations }: Pick<FleetPlan, "checkpoints" | "retention" | "locations">,
   ): Promise<FleetPlan> {
     const isNew = !existsSync(join(this.dir, "fleet.json"));
-    const before: FleetPlan = isNew ? { regions: [], retired: [], locations: {}, machines: [] } : this.read();
+    const before: FleetPlan = isNew
+      ? { regions: [], retired: [], locations: {}, signed_operators: true, machines: [] }
+      : this.read();
     const all = [...new Set([...before.regions, ...regions])];
     for (const cluster of [GLOBAL_CLUSTER, ...all]) await this.#ensureAuthority(cluster);
     const plan = {
@@ -143,6 +150,17 @@ export class FleetDir {
 
   memberDir({ cluster, name }: Machine): string {
     return join(this.dir, "members", cluster, name);
+  }
+
+  /** Undefined if its certificate is missing. */
+  nodeOf(machine: Machine): string | undefined {
+    const { cert } = memberPathsIn(this.memberDir(machine));
+    return existsSync(cert) ? memberNameOf(readCertificate(readFileSync(cert, "utf8"), cert))?.node : undefined;
+  }
+
+  /** A machine that is added under this name later gets a new key, and is a new node. */
+  forgetKey(machine: Machine): void {
+    rmSync(this.memberDir(machine), { recursive: true, force: true });
   }
 
   authorityDir(cluster: string): string {

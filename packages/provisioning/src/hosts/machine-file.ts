@@ -107,7 +107,7 @@ export function enrolledFileOf(plan: FleetPlan, machine: Machine): MachineFile {
 
 /** `renewed`: the directory of an enrolled host's keys. */
 function configOf(
-  { machines, checkpoints, retention = "standard", locations }: FleetPlan,
+  { machines, checkpoints, retention = "standard", locations, signed_operators: isSigned }: FleetPlan,
   { cluster, name, address, signer }: Machine,
   renewed?: string,
 ): object {
@@ -135,6 +135,7 @@ function configOf(
       address: formatAddress(everywhere, API_PORT),
       advertise: apiOf({ address }),
       access: "enforce",
+      ...(isSigned === true ? { signed_operators: true } : {}),
       ...(isGlobal ? {} : { authorities, local: { address: `unix:${data}/${cluster}/api.sock`, right: "write" } }),
     },
     ...(isGlobal ? { borders: { authorities } } : { global: { apis: routers.map(apiOf) } }),

@@ -23,6 +23,9 @@ const LAST_ANSWERS_MS = 100;
 /** A stop that takes longer is cut off. */
 const STOP_WITHIN_MS = 10_000;
 
+/** The database, its copies and its checkpoints hold all rows, so no file of an agent is for other users. Its group keeps what it had. */
+const OTHERS = 0o007;
+
 const CONFIG_CODES = new Set([
   "config-invalid",
   "schema-invalid",
@@ -39,6 +42,7 @@ export async function runProgram({ argv, start }: ProgramInput): Promise<void> {
     setTimeout(() => exitWith(error), LAST_ANSWERS_MS); // Callers of refused writes still get their answers.
   };
   lowerHelperThreadPriority();
+  process.umask(process.umask(OTHERS) | OTHERS);
   let running: Stoppable | undefined;
   let isStopping = false;
   const stop = (): void => {

@@ -197,7 +197,7 @@ function factsOf({ size, mtimeMs }: Stats): ObjectFacts {
 
 async function openNew(path: string): Promise<FileHandle | undefined> {
   try {
-    return await open(path, "wx");
+    return await open(path, "wx", 0o660);
   } catch (error) {
     if (isErrno(error, "EEXIST")) return undefined;
     throw error;

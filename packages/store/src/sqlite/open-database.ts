@@ -1,4 +1,5 @@
 /** Opens the store's connections, with the settings that durability and limits depend on. */
+import { chmodSync, statSync } from "node:fs";
 import { AppError, messageOf } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import type { StoreLimits } from "./limits.js";
@@ -11,6 +12,7 @@ function openDatabase(path: string, { pagesMax }: StoreLimits, walAutocheckpoint
   let db: Database | undefined;
   try {
     db = new Database(path);
+    closeToOthers(path);
     db.pragma("journal_mode = WAL");
     db.pragma(`wal_autocheckpoint = ${walAutocheckpointPages}`);
     db.pragma(`max_page_count = ${pagesMax}`);
@@ -23,6 +25,15 @@ function openDatabase(path: string, { pagesMax }: StoreLimits, walAutocheckpoint
   } catch (cause) {
     db?.close();
     throw cannotOpen(path, cause);
+  }
+}
+
+/** Files of earlier releases are readable for every user. SQLite gives a new log the mode of its database. */
+function closeToOthers(path: string): void {
+  for (const file of [path, `${path}-wal`, `${path}-shm`]) {
+    const stats = statSync(file, { throwIfNoEntry: false });
+    const isOpen = stats !== undefined && (stats.mode & 0o007) !== 0;
+    if (isOpen && stats.uid === process.geteuid?.()) chmodSync(file, stats.mode & 0o770);
   }
 }
 

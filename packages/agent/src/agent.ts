@@ -127,6 +127,11 @@ export class Agent {
     return this.#replica.isUnconfirmed;
   }
 
+  /** Local writes wait until peers have confirmed this database. */
+  get defersWrites(): boolean {
+    return this.#replica.defersWrites;
+  }
+
   get parkedBytes(): number {
     return this.#replica.parkedBytes;
   }

@@ -31,7 +31,8 @@ export { agentRoutes, type AgentRoutes, type ApiLimits, defaultApiLimits } from 
 export type { Operation, Operations } from "./openapi/document.js";
 export { socketOptions } from "./socket-options.js";
 export { endpointsDocument, placementDocument } from "./openapi/placement-document.js";
-export { JSON_DEPTH_MAX, parseExactly, stringifyExactly } from "./bodies/exact-json.js";
+export { JSON_DEPTH_MAX, LongNumber, parseExactly, parseKeepingReals, stringifyExactly } from "./bodies/exact-json.js";
+export { assertFewStatements } from "./bodies/statement.js";
 export { jsonBody } from "./bodies/json-body.js";
 export { REWRITE_ROWS_MAX, type RewriteAnswer, type RewriteBatch } from "./bodies/rewrite-batch.js";
 export type { SalvageFile, SalvagePort } from "./routes/rewrite-routes.js";
@@ -43,6 +44,7 @@ export { type LoadResult, PatinaClient, type RequestOptions, type Sign, type Tra
 export { deadlineSignal } from "./deadline.js";
 export type {
   AgentPort,
+  Asker,
   AttachOptions,
   BucketDocument,
   CheckpointsPort,

@@ -11,6 +11,10 @@ import type {
   WriteOutcome,
 } from "@patina/base";
 import type { Member } from "@patina/membership";
+import type { Lease } from "./access/lease.js";
+
+/** For whom SQL runs. */
+export type Asker = Omit<Lease, "caller">;
 
 export interface QueryRows {
   readonly columns: readonly string[];
@@ -25,10 +29,10 @@ export interface AgentPort {
   readonly nodeId: NodeId;
   readonly origin: string;
   readonly fleet: FleetPort;
-  write(write: Write): Promise<WriteOutcome>;
+  write(write: Write, asker?: Asker): Promise<WriteOutcome>;
   /** One object by its key; undefined if absent. Throws `table-unknown` and `bad-request`. */
   object(table: string, key: Readonly<Record<string, SqlValue>>): ObjectState | undefined;
-  query(sql: string, params: Params, deadlineMs: number | undefined): Promise<QueryRows>;
+  query(sql: string, params: Params, deadlineMs: number | undefined, asker: Asker): Promise<QueryRows>;
   self(): Member;
   members(): readonly Member[];
   /** `bucketsOf` adds the buckets of one table. Throws `table-unknown`. */
@@ -173,7 +177,7 @@ export interface LiveQuery {
 
 export interface LiveQueriesPort {
   /** Opens a live query, or joins one with the same text and parameters. */
-  open(sql: string, params: Params, options: AttachOptions): Promise<LiveQuery>;
+  open(sql: string, params: Params, options: AttachOptions, signal?: AbortSignal): Promise<LiveQuery>;
   /** Throws `subscription-unknown` if the query, or its changes since `from`, no longer exist. */
   attach(id: string, options: AttachOptions): Promise<LiveQuery>;
 }
@@ -187,6 +191,7 @@ export interface AttachOptions {
   readonly mayReset: boolean;
   /** Rows of a sorted query carry their rank. */
   readonly isRanked: boolean;
+  readonly mayReadSecrets: boolean;
 }
 
 export interface GenerationsPort {

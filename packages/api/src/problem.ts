@@ -1,5 +1,5 @@
 /** Errors as problem documents (RFC 9457) with Patina's stable codes. */
-import { AppError, asAppError, type ErrorCode, ERRORS } from "@patina/base";
+import { AppError, asAppError, type ErrorCode, ERRORS, shortened } from "@patina/base";
 
 const PROBLEM_TYPE = "application/problem+json";
 
@@ -22,7 +22,7 @@ export function problemOf(thrown: unknown): Problem {
     type: TYPE_PREFIX + error.code,
     title: error.code.replaceAll("-", " "),
     status: ERRORS[error.code].http,
-    detail: error.message,
+    detail: shortened(error.message),
     code: error.code,
     ...(error.hint === undefined ? {} : { hint: error.hint }),
   };

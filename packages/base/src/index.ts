@@ -47,12 +47,12 @@ export {
 export type { Now } from "./now.js";
 export type { Cut, DoubtfulRow, FencedWrite, Handoff, Ownership, OwnershipConflict } from "./ownership.js";
 export { type Place, placeOf } from "./place.js";
-export { printable, printableJson, printableLines, quoted } from "./printable.js";
+export { printable, printableJson, printableLines, quoted, shortened } from "./printable.js";
 export { APP_CHARS_MAX, appNameProblem, usableApi } from "./published-names.js";
 export { type Range, Ranges } from "./ranges.js";
 export { Rng } from "./rng.js";
 export { compareStamps, type Stamp } from "./stamp.js";
-export { readValue, type SqlValue, valueToJson, writeValue } from "./value.js";
+export { sizeOfValue, readValue, type SqlValue, valueToJson, writeValue } from "./value.js";
 export type {
   ApplyOutcome,
   ChangedRow,

@@ -23,6 +23,14 @@ export function quoted(text: string): string {
   return printableJson(JSON.stringify(text.length > 60 ? `${text.slice(0, 60)}…` : text));
 }
 
+const MESSAGE_CHARS_MAX = 8192;
+
+/** An error's text for a client. It may quote any amount of what the client sent, so the middle of a long one is left out. */
+export function shortened(message: string): string {
+  const kept = MESSAGE_CHARS_MAX / 2;
+  return message.length <= MESSAGE_CHARS_MAX ? message : `${message.slice(0, kept)}…${message.slice(-kept)}`;
+}
+
 function escaped(character: string): string {
   return NAMED[character] ?? (character < "\u0100" ? `\\x${hex(character, 2)}` : `\\u${hex(character, 4)}`);
 }

@@ -66,3 +66,8 @@ export function valueToJson(value: SqlValue): string | number | null | number[] 
   if (value === -Infinity) return `-${INFINITY}`;
   return value instanceof Uint8Array ? [...value] : value;
 }
+
+/** About the memory that a value takes. */
+export function sizeOfValue(value: SqlValue): number {
+  return typeof value === "string" || value instanceof Uint8Array ? value.length : 8;
+}

@@ -46,7 +46,12 @@ export interface RowWrite {
 
 /** One transaction. It succeeds or fails as a whole, and creates at most one version. */
 export type Write =
-  | { readonly kind: "statements"; readonly statements: readonly Statement[] }
+  | {
+      readonly kind: "statements";
+      readonly statements: readonly Statement[];
+      /** Asked before each statement. If it says true, the write fails with `sql-deadline`. */
+      readonly isLate?: () => boolean;
+    }
   /** With `apps`, each changed row has to match one of these patterns, before and after the change. */
   | { readonly kind: "rows"; readonly rows: readonly RowWrite[]; readonly apps?: readonly string[] | undefined }
   /** Rows that change their owner. Each must exist. */

@@ -126,6 +126,7 @@ export class AgentDriver {
     | "hasSynced"
     | "isJoining"
     | "isUnconfirmed"
+    | "defersWrites"
     | "supersededBy"
     | "parkedBytes"
     | "stableRounds"
@@ -186,6 +187,30 @@ export class AgentDriver {
     const { doubled } = this;
     if (doubled !== undefined) throw doubled;
     return this.#writes.add(write);
+  }
+
+  /**
+   * Commits the write that `compute` returns, and lets nothing change the database in between. `full` aborts when too many inputs
+   * wait for it. One call at a time. Rejects like `write`.
+   */
+  async writeAlone(compute: (full: AbortSignal) => Promise<Write>): Promise<WriteOutcome> {
+    await this.earlierWrites();
+    const full = new AbortController();
+    const resume = this.#inlet.reserve(() => full.abort(crowdedError()));
+    const write = await compute(full.signal).catch((thrown: unknown) => {
+      resume();
+      throw thrown;
+    });
+    if (this.#isStopped) throw stoppingError();
+    const { ticket, outcome } = this.#writes.newTicket();
+    resume({ kind: "write", writes: [{ ticket, write }] });
+    return outcome;
+  }
+
+  /** Resolves when all inputs so far are handled, and a write would be committed at once. Rejects like `write`. */
+  async earlierWrites(): Promise<void> {
+    do await this.write({ kind: "rows", rows: [] });
+    while (this.#agent.defersWrites);
   }
 
   /**
@@ -402,6 +427,12 @@ function sealOf({ dataDir, store, config, security }: AgentDriverOptions): Seale
 
 function seedsOf({ seeds, advertise }: AgentDriverOptions["gossip"]): string[] {
   return seeds.filter((seed) => seed !== advertise);
+}
+
+function crowdedError(): AppError {
+  return new AppError("store-busy", "the transaction, which changed nothing, kept too many other changes waiting", {
+    hint: "Split it, write by key, or try again when the region is less busy.",
+  });
 }
 
 function stoppingError(): AppError {

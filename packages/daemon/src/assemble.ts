@@ -3,7 +3,7 @@ import { defaultAgentConfig } from "@patina/agent";
 import type { FleetPort, Operations } from "@patina/api";
 import type { AppError } from "@patina/base";
 import { DataDir } from "@patina/data-dir";
-import { defaultReaderPoolConfig, LiveQueriesHost, ReaderPool } from "@patina/queries";
+import { LiveQueriesHost, ReaderPool } from "@patina/queries";
 import {
   Checkpoints,
   type GenerationWatch,
@@ -32,6 +32,8 @@ import { SchemaWatch } from "./schema/schema-watch.js";
 import { FINDINGS } from "./setup-faults/findings.js";
 import { type SetupFaults, watchSetup } from "./setup-faults/setup-faults.js";
 import { openTransport, watchSecurity } from "./security/transport.js";
+import { sqlLimits } from "./sql/sql-limits.js";
+import { UserWrites } from "./sql/user-writes.js";
 
 export interface Tier {
   readonly role: "regional" | "global";
@@ -62,6 +64,7 @@ export interface DaemonParts {
   readonly store: SqliteStore;
   readonly driver: AgentDriver;
   readonly readers: ReaderPool;
+  readonly userWrites: UserWrites;
   readonly liveQueries: LiveQueriesHost;
   readonly checkpoints: Checkpoints;
   readonly generations: GenerationWatch | undefined;
@@ -95,8 +98,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   const store = openStore({ config, tier, dataDir, blackBox, generation });
   closing.add(() => store.close());
   const readers = openReaders({ config, dataDir, closing });
-  const liveQueries = new LiveQueriesHost(dataDir.databasePath, { onWarning: (text) => log.warn(text) });
-  closing.add(() => liveQueries.close());
+  const liveQueries = openLiveQueries({ config, dataDir, closing, log });
 
   const apiUrl = config.api.advertise ?? `http://${config.api.address}`;
   const driver = await startRuntime({ config, dataDir, store, apiUrl, blackBox, security });
@@ -131,6 +133,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
     store,
     driver,
     readers,
+    userWrites: openUserWrites({ config, dataDir, closing, driver }),
     liveQueries,
     checkpoints: service?.checkpoints ?? new Checkpoints(undefined),
     generations: service?.generations,
@@ -154,10 +157,33 @@ export function openReaders(
   { config, dataDir, closing }: Pick<DaemonParts, "config" | "dataDir" | "closing">,
   program?: URL,
 ): ReaderPool {
-  const { deadline_ms: deadlineMs, readers: workers } = config.query;
-  const readers = new ReaderPool(dataDir.databasePath, { ...defaultReaderPoolConfig, workers, deadlineMs }, program);
+  const readers = new ReaderPool(dataDir.databasePath, sqlLimits(config.query).readers, program);
   closing.add(() => readers.close());
   return readers;
+}
+
+function openLiveQueries({
+  config,
+  dataDir,
+  closing,
+  log,
+}: Pick<DaemonParts, "config" | "dataDir" | "closing" | "log">): LiveQueriesHost {
+  const options = { config: sqlLimits(config.query).live, onWarning: (text: string) => log.warn(text) };
+  const liveQueries = new LiveQueriesHost(dataDir.databasePath, options);
+  closing.add(() => liveQueries.close());
+  return liveQueries;
+}
+
+/** Opened after the driver, so that its process has given up the write lock before the driver's last commits. */
+function openUserWrites({
+  config,
+  dataDir,
+  closing,
+  driver,
+}: Pick<DaemonParts, "config" | "dataDir" | "closing" | "driver">): UserWrites {
+  const writer = new ReaderPool(dataDir.databasePath, sqlLimits(config.query).writer);
+  closing.add(() => writer.close());
+  return new UserWrites(driver, writer, config.query.write_deadline_ms);
 }
 
 function actOnEvents(parts: {

@@ -212,7 +212,7 @@ export class Daemon {
   #agentPort(): AgentPort {
     const { store, metrics } = this;
     const driver = this.#driver;
-    const { readers, derivedTables, lag, setupFaults } = this.#parts;
+    const { readers, userWrites, derivedTables, lag, setupFaults } = this.#parts;
     return {
       cluster: store.cluster,
       nodeId: this.nodeId,
@@ -220,13 +220,13 @@ export class Daemon {
       get origin() {
         return store.origin;
       },
-      write: (write) => {
+      write: (write, asker) => {
         refuseDerived(write, derivedTables);
         this.#assertMayWrite();
-        return driver.write(write);
+        return write.kind === "statements" ? userWrites.write(write.statements, asker) : driver.write(write);
       },
       object: (table, key) => store.readObject(table, key),
-      query: (sql, params, deadlineMs) => readers.query(sql, params, deadlineMs),
+      query: (sql, params, deadlineMs, asker) => readers.query(sql, params, deadlineMs, asker),
       self: () => driver.membership.self,
       members: () => driver.members(),
       digest: (bucketsOf) => {

@@ -30,6 +30,7 @@ import { rowsOf, type TableRows, type UnknownData } from "./rows/rows.js";
 import type { Schema } from "./tables/schema.js";
 import type { Drops } from "./tables/schema-history.js";
 import { byName } from "./tables/schema-plan.js";
+import { WritesByKey } from "./sql/by-key.js";
 import { SnapshotReader } from "./log/snapshot.js";
 import { StatementCache } from "./write/statement-cache.js";
 import { type SyncState, Transactions } from "./sqlite/transactions.js";
@@ -75,6 +76,7 @@ export class Engine {
   readonly transactions: Transactions;
   /** All tables on the `plain` connection, hidden ones included. */
   readonly rows: ReadonlyMap<string, TableRows>;
+  readonly byKey = new WritesByKey((name) => this.findTable(name));
   readonly #tables: ReadonlyMap<string, Table>;
 
   constructor(schema: Schema, drops: Drops, parts: EngineParts) {

@@ -63,3 +63,4 @@ export { assignmentsOf } from "./sql/assignments.js";
 export { numberParameters } from "./sql/parameters.js";
 export { type ColumnKind, kindOf } from "./tables/column-kind.js";
 export { columnValue, type TypedColumn } from "./tables/column-value.js";
+export { type Rehearsed, Rehearsals } from "./write/rehearsals.js";

@@ -25,6 +25,7 @@ import {
   type Ownership,
   type Ranges,
   type SqlValue,
+  type Statement,
   type Write,
   type WriteOutcome,
 } from "@patina/base";
@@ -180,6 +181,11 @@ export class SqliteStore {
       this.#onSystemRows(outcome.rows);
     }
     return outcomes;
+  }
+
+  /** Whether these statements are certain to be quick. `commit` runs any others too, but nothing could stop them. */
+  isByKey(statements: readonly Statement[]): boolean {
+    return this.#engine.byKey.includes(statements);
   }
 
   /** Merges changes of other origins, and marks them as held in the same transaction. Throws like `commit`. */

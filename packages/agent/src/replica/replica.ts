@@ -102,6 +102,10 @@ export class Replica {
     return this.#diskCheck.isUnconfirmed;
   }
 
+  get defersWrites(): boolean {
+    return this.#diskCheck.isPending;
+  }
+
   goneForMs(node: NodeId, now: Now): number | undefined {
     return this.#eviction.goneForMs(node, now);
   }

@@ -16,6 +16,11 @@ export class LongNumber {
 /** As in SQLite's JSON functions. Much deeper values would overflow the stack. */
 export const JSON_DEPTH_MAX = 1000;
 
+/** Lists and objects of one text, and its numbers that need a mark. Each takes up to a hundred bytes, from two or three of text. */
+const PARTS_MAX = 500_000;
+/** An object with many names takes far more memory than as many in small objects. */
+const NAMES_MAX = 200_000;
+
 /**
  * Marks such a number as text while JSON.parse processes it. The mark is a lone surrogate, which cannot occur in UTF-8, and
  * which tables refuse.
@@ -26,15 +31,24 @@ const MARKED_IN_JSON = /"\\udbff(-?\d+(?:\.\d+)?(?:e[+-]?\d+)?)"/gi;
 
 /** Other numbers are never rounded. */
 const LONG = /[\d.]{16}|\de[+-]?\d{3}/i;
-const NUMBERS = /-?\d[\d.eE+-]*/g;
+/** All but short integers, of which a text can have millions. */
+const NUMBERS = /-?(?:\d{1,15}[.eE]|\d{16})[\d.eE+-]*/g;
 
-/** Throws JSON.parse's own errors, and `bad-request` for a value that is nested too deeply. */
+/** Throws JSON.parse's own errors, and `bad-request` for a value that is nested too deeply or has too many parts. */
 export function parseExactly(text: string): unknown {
   if (text.length > JSON_DEPTH_MAX) assertShallow(text);
   const rounded: unknown = JSON.parse(text);
   if (!LONG.test(text)) return rounded;
-  const marked = markNumbers(text);
-  return marked === undefined ? rounded : unmark(JSON.parse(marked));
+  const marked = markNumbers(text, LONG, isRounded);
+  return marked === undefined ? rounded : unmark(JSON.parse(marked), (it) => exactInteger(it) ?? new LongNumber(it));
+}
+
+/** Like `parseExactly`, for clients to whom 2 and 2.0 differ. Every plain number is an integer: all others keep their text. */
+export function parseKeepingReals(text: string): unknown {
+  if (text.length > JSON_DEPTH_MAX) assertShallow(text);
+  const rounded: unknown = JSON.parse(text);
+  const marked = markNumbers(text, /\d[.e]|\d{16}/i, () => true);
+  return marked === undefined ? rounded : unmark(JSON.parse(marked), (it) => new LongNumber(it));
 }
 
 /** Like JSON.stringify, with `bigint` and `LongNumber` values as numbers. */
@@ -47,11 +61,18 @@ export function stringifyExactly(value: unknown): string {
 }
 
 function assertShallow(text: string): void {
-  for (let at = 0, depth = 0; at < text.length; at++) {
+  /** The names of the open object at each depth. */
+  const names: number[] = [];
+  for (let at = 0, depth = 0, parts = 0; at < text.length; at++) {
     const character = text[at];
     if (character === '"') at = endOfString(text, at) - 1;
+    else if (character === ":" && (names[depth] = (names[depth] ?? 0) + 1) > NAMES_MAX)
+      throw tooManyParts("names in one object", NAMES_MAX);
     else if (character === "]" || character === "}") depth--;
-    else if ((character === "[" || character === "{") && ++depth > JSON_DEPTH_MAX) {
+    else if (character === "[" || character === "{") {
+      if (++parts > PARTS_MAX) throw tooManyParts("lists and objects");
+      names[++depth] = 0;
+      if (depth <= JSON_DEPTH_MAX) continue;
       throw new AppError("bad-request", `the JSON is nested more than ${JSON_DEPTH_MAX} levels deep`, {
         hint: "Flatten the value, or send it as text.",
       });
@@ -59,27 +80,32 @@ function assertShallow(text: string): void {
   }
 }
 
+function tooManyParts(what: string, limit = PARTS_MAX): AppError {
+  return new AppError("bad-request", `the JSON has more than ${limit} ${what}`, { hint: "Send several requests." });
+}
+
 /** Returns undefined if there is nothing to mark. Only text between strings is searched. */
-function markNumbers(text: string): string | undefined {
+function markNumbers(text: string, suspect: RegExp, needsMark: (number: string) => boolean): string | undefined {
   const pieces: string[] = [];
   let from = 0;
   for (let at = 0; at < text.length;) {
     const quote = text.indexOf('"', at);
     const end = quote === -1 ? text.length : quote;
     const between = text.slice(at, end);
-    const marked = LONG.test(between) ? between.replaceAll(NUMBERS, markRounded) : between;
-    if (marked !== between) {
-      pieces.push(text.slice(from, at), marked);
-      from = end;
+    for (const { 0: number, index } of suspect.test(between) ? between.matchAll(NUMBERS) : []) {
+      if (!needsMark(number)) continue;
+      if (pieces.push(`${text.slice(from, at + index)}"${MARK}${number}"`) > PARTS_MAX)
+        throw tooManyParts("numbers that have to be kept as they are written");
+      from = at + index + number.length;
     }
     at = quote === -1 ? end : endOfString(text, quote);
   }
   return pieces.length === 0 ? undefined : pieces.join("") + text.slice(from);
 }
 
-function markRounded(text: string): string {
+function isRounded(text: string): boolean {
   const isKept = /^-?\d+$/.test(text) ? Number.isSafeInteger(Number(text)) : isKeptAsReal(text);
-  return isKept ? text : `"${MARK}${text}"`;
+  return !isKept;
 }
 
 /** A whole number such as 1152921504606846976.0 fits, but would be printed with other digits. */
@@ -98,10 +124,9 @@ function endOfString(text: string, quote: number): number {
   }
 }
 
-function unmark(value: unknown): unknown {
-  if (typeof value === "string")
-    return MARKED.test(value) ? (exactInteger(value.slice(1)) ?? new LongNumber(value.slice(1))) : value;
-  if (Array.isArray(value)) return value.map(unmark);
+function unmark(value: unknown, numberOf: (text: string) => unknown): unknown {
+  if (typeof value === "string") return MARKED.test(value) ? numberOf(value.slice(1)) : value;
+  if (Array.isArray(value)) return value.map((it) => unmark(it, numberOf));
   if (typeof value !== "object" || value === null) return value;
-  return Object.fromEntries(Object.entries(value).map(([name, it]) => [name, unmark(it)]));
+  return Object.fromEntries(Object.entries(value).map(([name, it]) => [name, unmark(it, numberOf)]));
 }

@@ -6,6 +6,9 @@ import { AppError, quoted, type SqlValue, type Statement } from "@patina/base";
 import { z } from "zod";
 import { LongNumber, stringifyExactly } from "./exact-json.js";
 
+/** Twice as many as may touch a row. */
+const STATEMENTS_MAX = 100_000;
+
 const params = z.union([z.array(z.unknown()), z.record(z.string(), z.unknown())]);
 export const statement = z.union([
   z.string(),
@@ -26,13 +29,24 @@ export function parseStatement(body: unknown, parametersMax: number): Statement 
 
 /** Throws `bad-request` unless the body is a list of at least one statement. */
 export function parseTransaction(body: unknown, parametersMax: number): Statement[] {
-  return parse(transaction, body).map((item) => ({ ...toStatement(item, parametersMax), typed: true }));
+  // One at a time: a check of the whole list would describe every mistake in it.
+  const items = Array.isArray(body) && body.length > 0 ? (body as unknown[]) : parse(transaction, body);
+  assertFewStatements(items.length);
+  return items.map((item, at) => ({ ...toStatement(parse(statement, item, at), parametersMax), typed: true }));
 }
 
-function parse<T>(schema: z.ZodType<T>, body: unknown): T {
+/** Throws `transaction-too-large`. */
+export function assertFewStatements(count: number): void {
+  if (count <= STATEMENTS_MAX) return;
+  const message = `the transaction has ${count} statements; at most ${STATEMENTS_MAX} are allowed`;
+  throw new AppError("transaction-too-large", message, { hint: "Split it into smaller transactions." });
+}
+
+function parse<T>(schema: z.ZodType<T>, body: unknown, at?: number): T {
   const parsed = schema.safeParse(body);
   if (parsed.success) return parsed.data;
-  throw new AppError("bad-request", `the body does not match this route: ${z.prettifyError(parsed.error)}`, {
+  const place = at === undefined ? "" : `\n  → at [${at}]`;
+  throw new AppError("bad-request", `the body does not match this route: ${z.prettifyError(parsed.error)}${place}`, {
     hint: 'A statement is "SQL", ["SQL", [params]], ["SQL", {named}] or {"query", "params"}; a transaction is a list of them.',
   });
 }

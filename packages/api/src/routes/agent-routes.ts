@@ -2,11 +2,11 @@
  * The routes of every agent: Corrosion's `/v1/transactions`, `/v1/queries` and `/v1/subscriptions` in its formats, and Patina's
  * own.
  */
-import { AppError, type WriteOutcome } from "@patina/base";
+import { AppError, shortened, type WriteOutcome } from "@patina/base";
 import { type Context, Hono } from "hono";
 import { stream } from "hono/streaming";
 import type { Guard } from "../access/guard.js";
-import { guardRoutes, isReader } from "../access/middleware.js";
+import { guardRoutes, isReader, leaseOf } from "../access/middleware.js";
 import { limitBodies } from "../server/body-limit.js";
 import { type BulkLimits, defaultBulkLimits } from "../bodies/bulk-load.js";
 import { endBodyOfHead } from "../server/head-body.js";
@@ -105,14 +105,14 @@ function addSqlRoutes(app: Hono, { agent, monotonicMs }: AgentRoutes, limits: Ap
   app.post("/v1/transactions", async (c) => {
     const began = monotonicMs();
     const statements = parseTransaction(await jsonBody(c), limits.parametersMax);
-    const outcome = await agent.write({ kind: "statements", statements });
+    const outcome = await agent.write({ kind: "statements", statements }, leaseOf(c));
     return transactionResponse(c, outcome, agent.origin, (monotonicMs() - began) / 1000);
   });
 
   app.post("/v1/queries", async (c) => {
     const began = monotonicMs();
     const { sql, params } = parseStatement(await jsonBody(c), limits.parametersMax);
-    const { columns, batches } = await agent.query(sql, params, timeoutMs(c));
+    const { columns, batches } = await agent.query(sql, params, timeoutMs(c), leaseOf(c));
     c.header("content-type", NDJSON);
     return stream(c, async (out) => {
       out.onAbort(() => void batches.return());
@@ -129,7 +129,7 @@ function addSqlRoutes(app: Hono, { agent, monotonicMs }: AgentRoutes, limits: Ap
 }
 
 function transactionResponse(c: Context, outcome: WriteOutcome, origin: string, time: number): Response {
-  if (!outcome.ok) return problemResponse(outcome.error, { results: [{ error: outcome.error.message }] });
+  if (!outcome.ok) return problemResponse(outcome.error, { results: [{ error: shortened(outcome.error.message) }] });
   return c.json({
     results: outcome.rowsAffected.map((rows) => ({ rows_affected: rows, time })),
     time,
@@ -141,7 +141,7 @@ function transactionResponse(c: Context, outcome: WriteOutcome, origin: string, 
 function addSubscriptionRoutes(app: Hono, { liveQueries }: AgentRoutes, limits: ApiLimits): void {
   app.post("/v1/subscriptions", async (c) => {
     const { sql, params } = parseStatement(await jsonBody(c), limits.parametersMax);
-    return streamLive(c, await liveQueries.open(sql, params, attachOptions(c)));
+    return streamLive(c, await liveQueries.open(sql, params, attachOptions(c), leaseOf(c).signal));
   });
   app.get("/v1/subscriptions/:id", async (c) => {
     return streamLive(c, await liveQueries.attach(c.req.param("id"), attachOptions(c)));
@@ -206,5 +206,11 @@ function attachOptions(c: Context): AttachOptions {
     throw new AppError("bad-request", `from=${text} is not a change id`, { hint: "Use the last change id you saw." });
   }
   const isSet = (name: string): boolean => c.req.query(name) === "true";
-  return { from, skipRows: isSet("skip_rows"), mayReset: isSet("reset"), isRanked: isSet("ordered") };
+  return {
+    from,
+    skipRows: isSet("skip_rows"),
+    mayReset: isSet("reset"),
+    isRanked: isSet("ordered"),
+    mayReadSecrets: leaseOf(c).mayReadSecrets,
+  };
 }

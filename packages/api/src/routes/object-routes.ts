@@ -7,6 +7,7 @@ import { AppError, asAppError, type RowWrite, valueToJson } from "@patina/base";
 import type { Context, Hono } from "hono";
 import pLimit from "p-limit";
 import { z } from "zod";
+import { rightMissing } from "../access/guard.js";
 import { assertOwnApp, leaseOf } from "../access/middleware.js";
 import { BulkLoad, type BulkLimits, type OnError } from "../bodies/bulk-load.js";
 import { conditionOf, etagOf, refuseTagsOfMany } from "../bodies/condition.js";
@@ -17,6 +18,9 @@ import { problemResponse } from "../problem.js";
 
 const object = z.record(z.string(), z.unknown());
 const objects = z.union([object.transform((one) => [one]), z.array(object).min(1, "send at least one object")]);
+
+/** Rows are read by the exact name of their table. */
+const TOKENS_TABLE = "_patina_tokens";
 
 const NDJSON = new Set(["application/x-ndjson", "application/ndjson", "application/jsonl"]);
 
@@ -50,6 +54,7 @@ function refuseEngineTable(table: string): void {
 
 function readObject(c: Context, agent: ObjectsPort): Response {
   const table = c.req.param("table") ?? "";
+  if (table === TOKENS_TABLE && !leaseOf(c).mayReadSecrets) throw rightMissing(leaseOf(c).caller, { right: "operate" });
   const found = agent.object(table, c.req.query());
   if (found === undefined) {
     throw new AppError("row-absent", `${table} has no object with this key`, { hint: "PUT one to create it." });
@@ -68,7 +73,10 @@ async function writeObjects(c: Context, agent: ObjectsPort, deleted: boolean): P
       hint: "Send one object a line, with the content type application/x-ndjson.",
     });
   }
-  const parsed = objects.safeParse(await jsonBody(c));
+  const body = await jsonBody(c);
+  // Only up to the first item that is no object, since zod would describe every mistake.
+  const wrongAt = Array.isArray(body) ? body.findIndex((it) => !object.safeParse(it).success) : -1;
+  const parsed = objects.safeParse(Array.isArray(body) && wrongAt !== -1 ? body.slice(0, wrongAt + 1) : body);
   if (!parsed.success) {
     throw new AppError("bad-request", `the body does not match this route: ${z.prettifyError(parsed.error)}`, {
       hint: "Send one JSON object of column names and values, or a list of such objects.",

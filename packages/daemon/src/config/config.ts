@@ -118,7 +118,14 @@ export const agentConfigSchema = z.strictObject({
   schema: z.strictObject({ paths: z.array(z.string()).min(1) }).optional(),
   checkpoint: checkpointConfigSchema.optional(),
   query: z
-    .strictObject({ deadline_ms: milliseconds.default(10_000), readers: z.number().int().min(1).max(64).default(2) })
+    .strictObject({
+      deadline_ms: milliseconds.default(10_000),
+      readers: z.number().int().min(1).max(64).default(2),
+      /** How long a transaction that is not by key may run. Other writes wait meanwhile. */
+      write_deadline_ms: milliseconds.default(5000),
+      /** The memory of each process that runs users' SQL. */
+      memory_mib: z.number().int().min(64).max(65_536).optional(),
+    })
     .prefault({}),
   /** A main thread that is blocked for longer is recorded, and the process ends so that its supervisor restarts it. */
   watchdog: z.strictObject({ abort_after_ms: milliseconds.min(1000).default(60_000) }).prefault({}),

@@ -24,11 +24,16 @@ export class GroupCommit {
     if (this.#waiting.size >= WRITES_QUEUED_MAX) {
       throw new AppError("too-many", `${WRITES_QUEUED_MAX} writes are already waiting`, { hint: "Retry more slowly." });
     }
-    const ticket = ++this.#tickets;
-    const outcome = new Promise<WriteOutcome>((resolve) => this.#waiting.set(ticket, resolve));
+    const { ticket, outcome } = this.newTicket();
     this.#queued.push({ ticket, write });
     this.#scheduleCommit();
     return outcome;
+  }
+
+  /** For a write that joins no group. */
+  newTicket(): { ticket: number; outcome: Promise<WriteOutcome> } {
+    const ticket = ++this.#tickets;
+    return { ticket, outcome: new Promise((resolve) => this.#waiting.set(ticket, resolve)) };
   }
 
   settle(ticket: number, outcome: WriteOutcome): void {

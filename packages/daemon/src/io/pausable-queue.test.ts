@@ -64,3 +64,17 @@ test("passes everything at once when emptied, even during a pause", () => {
   inlet.empty();
   expect(taken).toEqual([1, 2, 3]);
 });
+
+test("a reservation outlasts a hold, and its input goes first", () => {
+  const taken: string[] = [];
+  const inlet = new PausableQueue<string>(
+    (input) => taken.push(input),
+    () => 0,
+  );
+  const resume = inlet.reserve(() => taken.push("full"));
+  inlet.give("waiting");
+  inlet.hold()();
+  expect(taken).toEqual([]);
+  resume("first");
+  expect(taken).toEqual(["first", "waiting"]);
+});

@@ -14,6 +14,7 @@ export class PausableQueue<Input> {
   readonly #monotonicMs: () => number;
   readonly #waiting: Input[] = [];
   #held: NodeJS.Timeout | undefined;
+  #onFull: (() => void) | undefined;
 
   /** `monotonicMs` measures the slices. */
   constructor(take: (input: Input) => void, monotonicMs: () => number) {
@@ -22,13 +23,28 @@ export class PausableQueue<Input> {
   }
 
   get isHeld(): boolean {
-    return this.#held !== undefined;
+    return this.#held !== undefined || this.#onFull !== undefined;
   }
 
   give(input: Input): void {
     if (!this.isHeld && this.#waiting.length === 0) return this.#take(input);
     this.#waiting.push(input);
-    if (this.#waiting.length === WAITING_MAX) this.#release();
+    if (this.#waiting.length < WAITING_MAX) return;
+    this.#onFull?.();
+    this.#release();
+  }
+
+  /**
+   * Makes inputs wait, however long, until the returned function is called. Its input goes before them.
+   * `onFull` asks for the end, because too many inputs wait. One caller at a time.
+   */
+  reserve(onFull: () => void): (first?: Input) => void {
+    this.#onFull = onFull;
+    return (first) => {
+      if (first !== undefined) this.#take(first);
+      this.#onFull = undefined;
+      this.#takeSlice();
+    };
   }
 
   /** Makes inputs wait until the returned function is called. An earlier hold ends. */
@@ -47,7 +63,7 @@ export class PausableQueue<Input> {
   }
 
   #release(): void {
-    if (!this.isHeld) return;
+    if (this.#held === undefined) return;
     clearTimeout(this.#held);
     this.#held = undefined;
     this.#takeSlice();

@@ -69,13 +69,13 @@ function agentOf(daemon: Daemon, auth: ListenerAuth, readers: ReaderPool, lag: A
     now: systemNow,
     origin: () => store.origin,
     admit: async (caller, right, route) => auth.admit({ ...caller, certificate: undefined }, { right, route }),
-    write: async (statements) => agent.write({ kind: "statements", statements }),
-    query: async ({ sql, params }, deadlineMs, signal) => readers.query(sql, params, deadlineMs, signal),
-    subscribe: async (query, given) => {
+    write: async (statements, asker) => agent.write({ kind: "statements", statements }, asker),
+    query: async ({ sql, params }, deadlineMs, asker) => readers.query(sql, params, deadlineMs, asker),
+    subscribe: async (query, given, signal) => {
       const options = { ...given, isCorrosion: true };
       return typeof query === "string"
         ? liveQueries.attach(query, options)
-        : liveQueries.open(query.sql, query.params, options);
+        : liveQueries.open(query.sql, query.params, options, signal);
     },
     subscriptions: async () => liveQueries.list(),
     tables: () => parseSchema(agent.schema().sql).tables.map(({ name }) => name),

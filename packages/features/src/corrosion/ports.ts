@@ -1,5 +1,5 @@
 /** What the listener needs from its agent, and its limits. */
-import type { ApiRequest, Lease } from "@patina/api";
+import type { ApiRequest, Asker, Lease } from "@patina/api";
 import type { Holdings, NodeId, OriginId, Statement, WriteOutcome } from "@patina/base";
 
 export interface CorrosionLimits {
@@ -68,17 +68,18 @@ export interface CorrosionAgent {
   origin(): OriginId;
   /** Throws the refusal. */
   admit(caller: Caller, right: "read" | "write", route: string): Promise<Lease>;
-  write(statements: readonly Statement[]): Promise<WriteOutcome>;
+  write(statements: readonly Statement[], asker: Asker): Promise<WriteOutcome>;
   /** Runs a query with `corrosionDialect`. */
   query(
     statement: Statement,
     deadlineMs: number,
-    signal: AbortSignal,
+    asker: Asker,
   ): Promise<{ columns: readonly string[]; batches: Lines }>;
   /** Follows a query, or the one with this id. */
   subscribe(
     query: Statement | string,
-    options: { readonly from: number | undefined; readonly skipRows: boolean },
+    options: { readonly from: number | undefined; readonly skipRows: boolean; readonly mayReadSecrets: boolean },
+    signal: AbortSignal,
   ): Promise<{ id: string; hash: string; lines: Lines }>;
   subscriptions(): Promise<readonly { id: string; hash: string; sql: string; msPerSecond: number }[]>;
   tables(): readonly string[];

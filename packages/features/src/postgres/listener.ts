@@ -20,7 +20,7 @@ export async function startListener(daemon: Daemon, wanted: Wanted): Promise<voi
       const request = { ...NOT_HTTP, authorization, certificate: undefined, ...connection };
       return auth.admit(request, { right: "read", route: "PostgreSQL's protocol" });
     },
-    query: async ({ sql, params }, signal) => readers.query(sql, params, undefined, signal),
+    query: async ({ sql, params }, asker) => readers.query(sql, params, undefined, asker),
     newSecret: newBytes,
   });
   await daemon.listen({

@@ -1,6 +1,6 @@
 /** What the listener needs from its agent, and its limits. */
 import type { Socket } from "node:net";
-import type { Held, Lease } from "@patina/api";
+import type { Asker, Held, Lease } from "@patina/api";
 import type { Statement } from "@patina/base";
 
 export interface PostgresLimits {
@@ -47,6 +47,6 @@ export interface PostgresAgent {
   /** Throws the refusal. */
   admit(caller: Caller): Promise<Lease>;
   /** Runs a query with `postgresDialect`. */
-  query(statement: Statement, signal: AbortSignal): Promise<Rows>;
+  query(statement: Statement, asker: Asker): Promise<Rows>;
   newSecret(bytes: number): Uint8Array;
 }

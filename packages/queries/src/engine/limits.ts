@@ -9,6 +9,8 @@ export interface LiveQueriesLimits {
   readonly rowsTotalMax: number;
   /** The size of one run's result. A larger one ends its query. */
   readonly resultBytesMax: number;
+  /** The rows, texts and parameters of all queries together. A query that grows beyond them ends. */
+  readonly bytesTotalMax: number;
   /** Combinations of source rows that a query remembers beside its result, and all queries together. With more it runs as a whole. */
   readonly matchesMax: number;
   readonly matchesTotalMax: number;
@@ -36,6 +38,7 @@ export const defaultLiveQueriesLimits: LiveQueriesLimits = {
   rowsMax: 100_000,
   rowsTotalMax: 1_000_000,
   resultBytesMax: 256 << 20,
+  bytesTotalMax: 512 << 20,
   matchesMax: 200_000,
   matchesTotalMax: 2_000_000,
   groupRowsMax: 2000,

@@ -80,7 +80,7 @@ export class LiveQueries {
       ...parts,
       index: new QueryIndex(db),
       collecting: new Set(),
-      totals: { rows: 0, matches: 0 },
+      totals: { rows: 0, matches: 0, bytes: 0 },
       deadline,
       inOneSnapshot: db.transaction((work: () => void) => {
         const version = schemaVersion.get();
@@ -102,6 +102,11 @@ export class LiveQueries {
     return [...this.#queries.values()].map(({ id, identity, spec, keyedMs }) => {
       return { id, hash: identity.slice(0, HASH_DIGITS), sql: spec.sql, keyedMs };
     });
+  }
+
+  /** Empty for an unknown id. */
+  sqlOf(id: string): string {
+    return this.#queries.get(id)?.spec.sql ?? "";
   }
 
   /** The id of the query that clients with this text and these parameters share. */
@@ -179,6 +184,11 @@ export class LiveQueries {
   /** Runs the queries again that read tables of the engine. */
   poll(): void {
     for (const query of this.#awake()) if (query.planned?.plan.isPolled === true) query.runAgain();
+  }
+
+  /** Closes a query that has had no result yet, and that no client can therefore resume. */
+  closeIfNew(id: string): void {
+    if (this.#queries.get(id)?.columns === undefined) this.close(id);
   }
 
   /** Ignores an unknown id. */

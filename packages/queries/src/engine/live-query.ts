@@ -16,9 +16,9 @@ import { TimeShare } from "./increments/time-share.js";
 import type { Journal, StoredQuery } from "./journal.js";
 import { type LiveQueriesLimits, tooLarge } from "./limits.js";
 import { LiveRows } from "./live-rows.js";
-import { identityOf, type QuerySpec } from "./query-spec.js";
+import { identityOf, type QuerySpec, sizeOfSpec } from "./query-spec.js";
 import { cellsText, typedCellsText } from "./value-text.js";
-import { type Planned, type Run, type RunOrder, schemaChanged } from "./whole-runs.js";
+import { bytesOf, type Planned, type Run, type RunOrder, schemaChanged } from "./whole-runs.js";
 
 export interface RunPorts {
   /** A monotonic clock. */
@@ -37,7 +37,7 @@ export interface Surroundings extends RunPorts {
   readonly index: QueryIndex<LiveQuery>;
   /** The queries that collect keys during a run. */
   readonly collecting: Set<LiveQuery>;
-  readonly totals: { rows: number; matches: number };
+  readonly totals: { rows: number; matches: number; bytes: number };
   /** `check` throws after `untilMs`. */
   readonly deadline: { untilMs: number; check(): void };
   /** Runs `work` in a read transaction, after a check for a new schema. */
@@ -46,6 +46,9 @@ export interface Surroundings extends RunPorts {
   publish(query: LiveQuery, run?: number): void;
   end(query: LiveQuery, error: AppError): void;
 }
+
+/** A plan repeats the text of its query. */
+const SPEC_COPIES = 4;
 
 interface Waiter {
   readonly onReady: () => void;
@@ -63,7 +66,8 @@ export class LiveQuery {
   /** The time that updates by key have taken. */
   keyedMs = 0;
   readonly #around: Surroundings;
-  readonly #counted = { rows: 0, matches: 0 };
+  readonly #counted = { rows: 0, matches: 0, bytes: 0 };
+  readonly #specBytes: number;
   readonly #missed: ChangedKeys;
   #state: "dormant" | "running" | "current" = "dormant";
   #ended: AppError | undefined;
@@ -85,6 +89,7 @@ export class LiveQuery {
     this.spec = stored.spec;
     this.columns = stored.columns;
     this.identity = identityOf(stored.spec);
+    this.#specBytes = SPEC_COPIES * sizeOfSpec(stored.spec);
     this.known = new LiveRows(stored);
     this.#missed = new ChangedKeys(around.limits.keysPendingMax);
     this.#share = new TimeShare(around.limits.sliceMs);
@@ -130,15 +135,17 @@ export class LiveQuery {
     for (const [key, cells] of updates) this.known.set(key, cells);
     if (updates.size > 0 && this.planned?.plan.isSorted === true) this.#isPresentable = false;
     if (this.known.size > this.#rowsMax) return this.#around.end(this, tooLarge(this.#rowsMax, "rows"));
+    if (this.known.bytes > this.#bytesMax)
+      return this.#around.end(this, tooLarge(Math.max(0, this.#bytesMax), "bytes"));
     if ((this.#increments?.size ?? 0) > this.#matchesMax) this.runAgain();
-    this.#count(this.known.size);
+    this.#count(this.known.size, this.known.bytes);
   }
 
   close(error: AppError): void {
     this.#ended = error;
     this.#around.collecting.delete(this);
     this.stopWatching();
-    this.#count(0);
+    this.#count(0, 0);
     for (const { onFailure } of this.#waiters.splice(0)) onFailure(error);
   }
 
@@ -185,7 +192,8 @@ export class LiveQuery {
     this.#needsRun = false;
     this.#missed.clear();
     collecting.add(this);
-    const { resultBytesMax, groupRowsMax } = limits;
+    const { groupRowsMax } = limits;
+    const resultBytesMax = Math.max(0, this.#bytesMax);
     const matchesMax = nowMs() < this.#wholeUntilMs ? 0 : this.#matchesMax;
     return { spec: this.spec, planned: this.planned, rowsMax: this.#rowsMax, resultBytesMax, matchesMax, groupRowsMax };
   }
@@ -197,7 +205,9 @@ export class LiveQuery {
     if (!isFirst && JSON.stringify(this.columns) !== JSON.stringify(plan.columns))
       throw schemaChanged("its columns differ");
     if (run.rows.length > this.#rowsMax) throw tooLarge(this.#rowsMax, "rows"); // Other queries have grown meanwhile.
-    this.#count(run.rows.length);
+    const bytes = run.rows.reduce((sum, [key, cells]) => sum + bytesOf(key, cells), 0);
+    if (bytes > this.#bytesMax) throw tooLarge(Math.max(0, this.#bytesMax), "bytes");
+    this.#count(run.rows.length, bytes);
     this.#runs++;
     this.planned = run.planned;
     this.#isPresentable = false;
@@ -226,7 +236,7 @@ export class LiveQuery {
     for (const match of plan.keyed?.matchesSql === undefined ? rows.map(([key]) => key) : matches) {
       yield this.#increments?.add(match);
     }
-    this.#count(rows.length);
+    this.#count(rows.length, this.known.bytes);
   }
 
   /** Applies some of the keys that changed during the run. True if more are waiting. */
@@ -270,15 +280,23 @@ export class LiveQuery {
     return Math.min(limits.rowsMax, limits.rowsTotalMax - totals.rows + this.#counted.rows);
   }
 
+  /** Below zero if the others leave no room even for this query's text. */
+  get #bytesMax(): number {
+    const { limits, totals } = this.#around;
+    return Math.min(limits.resultBytesMax, limits.bytesTotalMax - totals.bytes + this.#counted.bytes - this.#specBytes);
+  }
+
   get #matchesMax(): number {
     const { limits, totals } = this.#around;
     return Math.max(0, Math.min(limits.matchesMax, limits.matchesTotalMax - totals.matches + this.#counted.matches));
   }
 
-  #count(rows: number): void {
+  #count(rows: number, rowBytes: number): void {
+    const bytes = this.#ended === undefined ? rowBytes + this.#specBytes : 0;
+    this.#around.totals.bytes += bytes - this.#counted.bytes;
     const matches = this.#increments?.size ?? 0;
     this.#around.totals.rows += rows - this.#counted.rows;
     this.#around.totals.matches += matches - this.#counted.matches;
-    Object.assign(this.#counted, { rows, matches });
+    Object.assign(this.#counted, { rows, matches, bytes });
   }
 }

@@ -5,7 +5,7 @@
  *   {"change":["insert" | "update" | "delete", rowId, cells, changeId]}
  */
 import { ranksAfter } from "./ranks.js";
-import type { KeyedCells } from "./whole-runs.js";
+import { bytesOf, type KeyedCells } from "./whole-runs.js";
 
 export interface LiveRow {
   /** A small number that stays the same while the row is in the result. */
@@ -39,6 +39,7 @@ export interface Replacement {
 
 export class LiveRows {
   #rows = new Map<string, LiveRow>();
+  #bytes = 0;
   #changeId: number;
   #lastRowId: number;
   #lines: string[] = [];
@@ -53,6 +54,11 @@ export class LiveRows {
     return this.#rows.size;
   }
 
+  /** The length of all rows' text. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   get changeId(): number {
     return this.#changeId;
   }
@@ -63,6 +69,7 @@ export class LiveRows {
   }
 
   restore(row: LiveRow): void {
+    this.#bytes += bytesOf(row.key, row.cells);
     this.#rows.set(row.key, row);
   }
 
@@ -72,6 +79,7 @@ export class LiveRows {
     if (cells !== undefined) return void this.#put(known, [key, cells], null, false);
     if (known === undefined) return;
     this.#rows.delete(key);
+    this.#bytes -= bytesOf(key, known.cells);
     this.#touched.set(known.rowId, undefined);
     this.#note("delete", known);
   }
@@ -109,6 +117,7 @@ export class LiveRows {
     const looksSame = known?.cells === cells && known.rank === rank;
     if (looksSame && known.key === key) return known;
     if (known !== undefined && known.key !== key) this.#rows.delete(known.key);
+    this.#bytes += bytesOf(key, cells) - (known === undefined ? 0 : bytesOf(known.key, known.cells));
     const row = { rowId: known?.rowId ?? ++this.#lastRowId, key: key === cells ? cells : key, cells, rank };
     this.#rows.set(row.key, row);
     this.#touched.set(row.rowId, row);

@@ -1,6 +1,6 @@
 /** What a client asks to follow. Clients that ask for the same share one query. */
 import { createHash } from "node:crypto";
-import type { SqlValue } from "@patina/base";
+import { sizeOfValue, type SqlValue } from "@patina/base";
 import { isPositional, type LiveParams } from "./live-parameters.js";
 
 export interface QuerySpec {
@@ -16,6 +16,10 @@ export function identityOf({ sql, params, form }: QuerySpec): string {
   const values = isPositional(params) ? params : names.flatMap((name) => [name, params[name] ?? null]);
   const text = `${sql}\n${values.map(withType).join("")}${form === "plain" ? "" : `\0${form}`}`;
   return createHash("sha256").update(text).digest("hex");
+}
+
+export function sizeOfSpec({ sql, params }: QuerySpec): number {
+  return Object.values(params).reduce((sum: number, value) => sum + sizeOfValue(value), sql.length);
 }
 
 function withType(value: SqlValue): string {

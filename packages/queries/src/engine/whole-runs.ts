@@ -28,6 +28,11 @@ export interface Planned {
 
 export type KeyedCells = readonly [key: string, cells: string];
 
+/** A row without a key of its own has its cells for one, and takes their memory once. */
+export function bytesOf(key: string, cells: string): number {
+  return cells.length + (key === cells ? 0 : key.length);
+}
+
 export interface Run {
   readonly planned: Planned;
   /** In the query's order. */
@@ -87,16 +92,19 @@ export class WholeRuns {
     for (const row of this.#iterate(keyed?.rowsSql ?? sql, bound)) {
       const cells = textOf(row.slice(0, columns.length));
       if (rows.length === rowsMax) throw tooLarge(rowsMax, "rows");
-      if ((bytes += cells.length) > resultBytesMax) throw tooLarge(resultBytesMax, "bytes");
-      if (keyed?.unit === "row") rows.push([matchText(keyed, row, columns.length), cells]);
-      else rows.push([unique(keyed?.unit === "group" ? keyText(row.slice(columns.length)) : cells), cells]);
+      const key =
+        keyed?.unit === "row"
+          ? matchText(keyed, row, columns.length)
+          : unique(keyed?.unit === "group" ? keyText(row.slice(columns.length)) : cells);
+      if ((bytes += bytesOf(key, cells)) > resultBytesMax) throw tooLarge(resultBytesMax, "bytes");
+      rows.push([key, cells]);
     }
     return rows;
   }
 
-  /** Undefined if there are too many. */
-  #matches({ bound }: Plan, keyed: KeyedPlan, { matchesMax, groupRowsMax }: RunOrder): string[] | undefined {
-    if (matchesMax === 0) return undefined;
+  /** Undefined if there are too many, or if the query is too costly to be updated by key. */
+  #matches({ bound, isCheap }: Plan, keyed: KeyedPlan, { matchesMax, groupRowsMax }: RunOrder): string[] | undefined {
+    if (matchesMax === 0 || !isCheap) return undefined;
     if (keyed.matchesSql === undefined) return [];
     const matches: string[] = [];
     const sizes = new Map<string, number>();

@@ -3,6 +3,7 @@
  * that a slow client delays no other.
  */
 import { asAppError, messageOf, must } from "@patina/base";
+import { refuseSecrets } from "@patina/store/threads";
 import { systemNow } from "@patina/system";
 import { type LiveQueries, type LiveView, unknownQuery } from "../engine/live-queries.js";
 import { type LiveRow, liveRowLine } from "../engine/live-rows.js";
@@ -43,9 +44,10 @@ export class Followers {
       if (reset === undefined) return;
       await this.#live.join(id, !skipRows, (view) => reply(this.#begin(view, request, reset, beganMs)));
     } catch (thrown) {
+      const hasLeft = !this.#queryOf.has(request.client);
       this.leave(request.client);
       // The query that this client found was of an older schema, and has ended. A new one takes its place.
-      if (mayOpen && !isRetry && asAppError(thrown).code === "subscription-unknown")
+      if (mayOpen && !isRetry && !hasLeft && asAppError(thrown).code === "subscription-unknown")
         return this.join(request, reply, true);
       throw thrown;
     }
@@ -69,7 +71,9 @@ export class Followers {
     const use = this.#uses.get(id);
     this.#queryOf.delete(client);
     this.#cursors.delete(client);
-    if (use !== undefined && --use.clients === 0) use.idle = this.#closeLater(id);
+    if (use === undefined || --use.clients > 0) return;
+    use.idle = this.#closeLater(id);
+    this.#live.closeIfNew(id);
   }
 
   onEnded(id: string): void {
@@ -78,8 +82,9 @@ export class Followers {
   }
 
   /** Counts the client, so that its query is kept, and returns the query's id. */
-  #enter({ query, client }: LiveJoin, mayOpen: boolean): string {
+  #enter({ query, client, options }: LiveJoin, mayOpen: boolean): string {
     if (typeof query === "string" && !this.#uses.has(query)) throw unknownQuery(query);
+    if (options.mayReadSecrets !== true) refuseSecrets(typeof query === "string" ? this.#live.sqlOf(query) : query.sql);
     const id = typeof query === "string" ? query : this.#live[mayOpen ? "open" : "find"](query);
     if (id === undefined) throw unknownQuery("with this text and these parameters");
     const use = this.#uses.get(id);

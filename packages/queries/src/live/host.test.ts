@@ -393,3 +393,15 @@ test("a missing database is an error for each caller, and works as soon as it ex
   commit("DELETE FROM machines WHERE id = '00001'");
   expect((await client.change())?.[0]).toBe("delete");
 });
+
+test("a first run ends when its only client leaves", async () => {
+  await host.close();
+  start({ deadlineMs: 600_000 });
+  const leave = new AbortController();
+  const endless = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT count(*) FROM n";
+  const opened = host.open(endless, [], FRESH, leave.signal);
+  expect(await host.list()).toHaveLength(1);
+  leave.abort();
+  await expect(opened).rejects.toMatchObject({ code: "subscription-unknown" });
+  expect(await host.list()).toEqual([]);
+});

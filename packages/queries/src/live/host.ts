@@ -7,6 +7,7 @@
  */
 import { AppError, type ChangedRow } from "@patina/base";
 import { SCHEMAS_TABLE_NAME } from "@patina/store";
+import { assertShortSql } from "@patina/store/threads";
 import { ChangedKeys } from "../engine/changed-keys.js";
 import { type LiveParams } from "../engine/live-parameters.js";
 import { LiveClient, type RowsChunk } from "./client.js";
@@ -79,11 +80,13 @@ export class LiveQueriesHost {
 
   /**
    * Opens a live query, or joins a query with the same text and parameters. Throws `subscription-unsupported`, `sql-error`,
-   * `sql-deadline`, `too-many`, or, with `from`, `subscription-unknown`.
+   * `sql-deadline`, `too-many`, `bad-request` for a long text, `right-missing`, or, with `from`, `subscription-unknown`.
+   * `signal` ends a first run that no other client waits for.
    */
-  async open(sql: string, params: LiveParams, options: LiveStreamOptions): Promise<LiveStream> {
+  async open(sql: string, params: LiveParams, options: LiveStreamOptions, signal?: AbortSignal): Promise<LiveStream> {
+    assertShortSql(sql);
     const own = options.isRanked === true ? "ranked" : "plain";
-    return this.#join({ sql, params, form: options.isCorrosion === true ? "typed" : own }, options);
+    return this.#join({ sql, params, form: options.isCorrosion === true ? "typed" : own }, options, signal);
   }
 
   /** Joins a live query by its id. Throws `subscription-unknown` when the query, or its changes since `from`, no longer exist. */
@@ -105,7 +108,8 @@ export class LiveQueriesHost {
     await this.#thread.close(stopping());
   }
 
-  async #join(query: LiveJoin["query"], options: LiveStreamOptions): Promise<LiveStream> {
+  async #join(query: LiveJoin["query"], options: LiveStreamOptions, signal?: AbortSignal): Promise<LiveStream> {
+    signal?.throwIfAborted();
     if (this.#isClosed) throw stopping();
     if (this.#clients >= this.#config.clientsMax) {
       throw new AppError("too-many", `${this.#clients} clients already follow live queries`, {
@@ -115,8 +119,11 @@ export class LiveQueriesHost {
     this.#clients++;
     this.#wantsChanges = true;
     const request: LiveJoin = { kind: "join", query, options, client: ++this.#lastClient };
+    const leave = (): void => this.#leave(request.client);
+    signal?.addEventListener("abort", leave);
     return new Promise((resolve, reject) => {
       this.#thread.ask(request, (reply) => {
+        signal?.removeEventListener("abort", leave);
         if (reply.kind === "joined") resolve(this.#admit(request, reply));
         else if (reply.kind === "failed") {
           this.#clients--;
@@ -137,11 +144,15 @@ export class LiveQueriesHost {
         this.#clients--;
         siblings.delete(client);
         if (siblings.size === 0) this.#clientsByQuery.delete(id);
-        if (this.#thread.isRunning) this.#thread.ask({ kind: "leave", client: number }, () => undefined);
+        this.#leave(number);
       },
     });
     this.#clientsByQuery.set(id, siblings.add(client));
     return { id, hash, lines: client };
+  }
+
+  #leave(client: number): void {
+    if (this.#thread.isRunning) this.#thread.ask({ kind: "leave", client }, () => undefined);
   }
 
   async #fetchRows(client: LiveClient, number: number): Promise<RowsChunk | undefined> {

@@ -21,6 +21,7 @@ export interface LiveStreamOptions {
   readonly isRanked?: boolean;
   /** For Corrosion's clients: typed numbers, nothing but changes with `skipRows`, and errors without code and hint. */
   readonly isCorrosion?: boolean;
+  readonly mayReadSecrets?: boolean;
 }
 
 export interface LiveJoin {

@@ -88,6 +88,14 @@ test("queries queue up to a limit, and a reader whose rows are abandoned is free
   expect(await second).toEqual([[1, [2]]]);
 });
 
+test("a deadline includes the wait for a process", async () => {
+  open({ workers: 1 });
+  const held = await pool.query("SELECT id FROM t", [], 600_000);
+  await expect(rows("SELECT 1", 20)).rejects.toMatchObject({ code: "sql-deadline" });
+  await held.batches.return();
+  expect(await rows("SELECT 1")).toEqual([[1, [1]]]);
+});
+
 test("a reader whose rows are never read is free again", async () => {
   open({ workers: 1, deadlineMs: 60_000 });
   for (let i = 0; i < 3; i++) {
@@ -117,7 +125,7 @@ test("closing ends a query that would never finish", async () => {
 
 test("a caller that waits for a dying process gets another one", async () => {
   open({ workers: 1 });
-  const first = codeOf(pool.query(ENDLESS, [], 60_000));
+  const first = codeOf((await pool.query(ENDLESS, [], 60_000)).batches.next());
   const waiting = rows("SELECT id FROM t WHERE id = 1");
   process.kill(childRunning("reader.worker"), "SIGKILL");
   expect(await first).toBe("internal");
@@ -148,7 +156,11 @@ test("the rows before a row that is too large are delivered", async () => {
 
 test("a cancelled query frees its process", async () => {
   const cancel = new AbortController();
-  const { batches } = await open({ workers: 1 }).query(ENDLESS, [], 600_000, cancel.signal);
+  const { batches } = await open({ workers: 1 }).query(ENDLESS, [], 600_000, {
+    share: "a",
+    signal: cancel.signal,
+    mayReadSecrets: false,
+  });
   const ended = codeOf(batches.next());
   cancel.abort();
   expect([await ended, await rows("SELECT 1")]).toEqual(["sql-deadline", [[1, [1]]]]);

@@ -1,23 +1,21 @@
 /**
- * Runs users' queries and schema plans in a few separate processes with read-only connections. Work past its deadline or its memory
- * limit is ended by killing its process; the agent itself goes on.
+ * Runs users' queries, schema plans and costly writes in a few separate processes. Work past its deadline or its memory limit, and
+ * work whose caller has left, is ended by killing its process; the agent itself goes on.
  */
-import { type ChildProcess, fork } from "node:child_process";
-import { AppError, assert, type SqlValue } from "@patina/base";
-import type { PlannedSchema, SchemaChange } from "@patina/store";
+import { AppError, assert, type SqlValue, type Statement } from "@patina/base";
+import type { PlannedSchema, Rehearsed, SchemaChange } from "@patina/store";
 import { memoryBytes, watchMemory } from "./memory.js";
-import type { ReaderReply, ReaderRequest, ReaderSettings } from "./protocol.js";
+import { Reader } from "./reader.js";
+import { type TurnLimits, Turns } from "./turns.js";
 
-export interface ReaderPoolConfig {
-  readonly workers: number;
-  /** Further queries are refused. */
-  readonly queriesQueuedMax: number;
+export interface ReaderPoolConfig extends TurnLimits {
   readonly rowsMax: number;
   readonly batchRows: number;
   /** One row of an answer, as text. It passes through the agent's main thread in one piece. */
   readonly rowBytesMax: number;
   /** The memory of one process. */
   readonly memoryBytesMax: number;
+  /** Deadlines include the wait for a process. */
   readonly deadlineMs: number;
   /** A plan may have to try a new CHECK on every row of a table. */
   readonly planDeadlineMs: number;
@@ -25,6 +23,7 @@ export interface ReaderPoolConfig {
 
 export const defaultReaderPoolConfig: ReaderPoolConfig = {
   workers: 2,
+  spareWorkers: 1,
   queriesQueuedMax: 256,
   rowsMax: 1_000_000,
   batchRows: 500,
@@ -33,6 +32,27 @@ export const defaultReaderPoolConfig: ReaderPoolConfig = {
   deadlineMs: 10_000,
   planDeadlineMs: 120_000,
 };
+
+/** For whom work is done. */
+export interface Asker {
+  /** Work with the same share comes from one caller. */
+  readonly share: string;
+  /** Ends the work. */
+  readonly signal?: AbortSignal;
+  readonly mayReadSecrets: boolean;
+}
+
+const THE_AGENT: Asker = { share: "", mayReadSecrets: false };
+
+/** Runs the statements in the process and undoes them. When it has settled, the process holds no lock. `signal` kills the process. */
+export type Rehearse = (statements: readonly Statement[], withinMs: number, signal: AbortSignal) => Promise<Rehearsed>;
+
+/** A process that is held to its limits until `finish` gives it back. */
+interface Turn {
+  readonly reader: Reader;
+  readonly kill: (error: AppError) => void;
+  readonly finish: () => void;
+}
 
 export interface QueryResult {
   readonly columns: readonly string[];
@@ -53,13 +73,19 @@ const QUERY: Work = {
 const IN_STEPS = "Change the schema in several steps.";
 const PLAN: Work = { name: "the plan", ifLate: IN_STEPS, ifLarge: IN_STEPS };
 
+const WRITE: Work = {
+  name: "the transaction, which changed nothing,",
+  ifLate: "Add an index, split it, or select the keys with a query and write by key.",
+  ifLarge: "Split it, or compute large values in your program.",
+};
+
 export class ReaderPool {
   readonly #path: string;
   readonly #config: ReaderPoolConfig;
   readonly #program: URL;
+  readonly #turns: Turns;
   readonly #idle: Reader[] = [];
   readonly #all = new Set<Reader>();
-  readonly #waiting: ((reader: Reader) => void)[] = [];
   #isClosed = false;
 
   /** `program` calls `serveQueries`. */
@@ -71,22 +97,22 @@ export class ReaderPool {
     this.#program = program;
     this.#path = path;
     this.#config = config;
+    this.#turns = new Turns(config);
   }
 
   /**
    * Runs one SELECT. Throws `sql-not-allowed`, `sql-error`, `sql-deadline`, `sql-memory`, or `too-many` when the queue is full.
-   * Reading the batches may throw the same. `signal` ends the query like its deadline.
+   * Reading the batches may throw the same.
    */
   async query(
     sql: string,
     params: readonly SqlValue[] | Readonly<Record<string, SqlValue>>,
     deadlineMs = this.#config.deadlineMs,
-    signal?: AbortSignal,
+    asker = THE_AGENT,
   ): Promise<QueryResult> {
-    const reader = await this.#acquire();
-    const finish = this.#supervise(reader, QUERY, deadlineMs, signal);
+    const { reader, finish } = await this.#begin(QUERY, deadlineMs, asker);
     try {
-      const reply = await reader.ask({ kind: "start", sql, params });
+      const reply = await reader.ask({ kind: "start", sql, params, mayReadSecrets: asker.mayReadSecrets });
       assert(reply.kind === "started", "a reader answers a query with its columns");
       const { columns, types } = reply;
       return { columns, ...(types && { types }), batches: batchesOf(reader, finish) };
@@ -98,8 +124,7 @@ export class ReaderPool {
 
   /** What a schema would change. Throws like `planChange` of the store, and like `query` at a limit. */
   async plan(change: SchemaChange): Promise<PlannedSchema> {
-    const reader = await this.#acquire();
-    const finish = this.#supervise(reader, PLAN, this.#config.planDeadlineMs);
+    const { reader, finish } = await this.#begin(PLAN, this.#config.planDeadlineMs, THE_AGENT);
     try {
       const reply = await reader.ask({ kind: "plan", change });
       assert(reply.kind === "planned", "a reader answers a schema with its plan");
@@ -109,83 +134,105 @@ export class ReaderPool {
     }
   }
 
+  /** Calls `write` once a process is ready, so that no other write waits for its start. Throws like `query` at a limit. */
+  async rehearsing<T>(write: (rehearse: Rehearse) => Promise<T>, asker = THE_AGENT): Promise<T> {
+    const { reader, kill, finish } = await this.#begin(WRITE, this.#config.deadlineMs, asker);
+    const rehearse: Rehearse = async (statements, withinMs, signal) => {
+      const late = setTimeout(() => kill(tooLate(WRITE, `ran longer than ${withinMs} ms`)), withinMs);
+      signal.addEventListener("abort", () => kill(signal.reason as AppError));
+      try {
+        const reply = await reader.ask({ kind: "rehearse", statements });
+        assert(reply.kind === "rehearsed", "a reader answers a transaction with its rows");
+        return reply.rehearsed;
+      } finally {
+        clearTimeout(late);
+        await reader.settled();
+      }
+    };
+    try {
+      await reader.ask({ kind: "rehearse", statements: [] });
+      return await write(rehearse);
+    } finally {
+      finish();
+    }
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true;
-    await Promise.all([...this.#all].map((reader) => reader.end(new AppError("not-ready", "the agent is stopping"))));
+    await Promise.all([...this.#all].map((reader) => reader.end(stopping())));
   }
 
-  async #acquire(): Promise<Reader> {
-    if (this.#isClosed) throw new AppError("not-ready", "the agent is stopping");
-    const reader = this.#idle.pop() ?? (this.#all.size < this.#config.workers ? this.#spawn() : undefined);
-    if (reader !== undefined) return reader;
-    if (this.#waiting.length >= this.#config.queriesQueuedMax) {
-      throw new AppError("too-many", `${this.#waiting.length} queries are already waiting`, {
-        hint: "Retry more slowly.",
-      });
-    }
-    return new Promise((resolve) => this.#waiting.push(resolve));
-  }
-
-  #release(reader: Reader): void {
-    if (!this.#all.has(reader)) return; // The process was killed at a limit, and has been replaced.
-    const next = this.#waiting.shift();
-    if (next === undefined) this.#idle.push(reader);
-    else next(reader);
-  }
-
-  /** Holds the process to its limits until the returned function gives it back. */
-  #supervise(reader: Reader, work: Work, deadlineMs: number, signal?: AbortSignal): () => void {
-    const { memoryBytesMax } = this.#config;
-    const kill = (code: AppError["code"], what: string, hint: string): void => {
-      stopWatching();
-      this.#replace(reader, new AppError(code, `${work.name} ${what}`, { hint }));
-    };
-    const onLarge = (): void =>
-      kill("sql-memory", `needs more than ${memoryBytesMax / 2 ** 20} MiB of memory`, work.ifLarge);
-    const onAbort = (): void => kill("sql-deadline", "was cancelled", "Send it again.");
-    const stopWatching = watchMemory(reader.pid, memoryBytesMax, onLarge);
-    const deadline = setTimeout(
-      () => kill("sql-deadline", `ran longer than ${deadlineMs} ms`, work.ifLate),
-      deadlineMs,
-    );
-    signal?.addEventListener("abort", onAbort);
-    if (signal?.aborted === true) onAbort();
-    return () => {
+  /** Waits for a process. The deadline and the caller's signal count from now on. */
+  async #begin(work: Work, deadlineMs: number, { share, signal }: Asker): Promise<Turn> {
+    const cancelled = (): AppError =>
+      new AppError("sql-deadline", `${work.name} was cancelled`, { hint: "Send it again." });
+    if (signal?.aborted === true) throw cancelled();
+    const granted = deferred();
+    const leave = this.#turns.ask(share, granted.resolve);
+    let [reader, isOver]: [Reader | undefined, boolean] = [undefined, false];
+    let stopWatching = (): void => undefined;
+    const end = (error: AppError | undefined): void => {
+      if (isOver) return;
+      isOver = true;
       clearTimeout(deadline);
       stopWatching();
       signal?.removeEventListener("abort", onAbort);
-      // Memory that a process keeps would count against the next query.
-      if (memoryBytes(reader.pid) > memoryBytesMax / 2) onLarge();
-      else this.#release(reader);
+      if (reader === undefined) granted.reject(error);
+      else this.#takeBack(reader, error);
+      leave();
     };
+    const onAbort = (): void => end(cancelled());
+    const deadline = setTimeout(() => {
+      const what = reader === undefined ? "waited behind other statements for" : "ran longer than";
+      end(tooLate(work, `${what} ${deadlineMs} ms`));
+    }, deadlineMs);
+    signal?.addEventListener("abort", onAbort);
+    await granted.promise;
+    if (this.#isClosed) end(stopping());
+    if (isOver) throw this.#isClosed ? stopping() : cancelled();
+    reader = this.#idle.pop() ?? this.#spawn();
+    const { memoryBytesMax } = this.#config;
+    stopWatching = watchMemory(reader.pid, memoryBytesMax, () => end(tooLarge(work, memoryBytesMax)));
+    return { reader, kill: end, finish: () => end(undefined) };
   }
 
-  #replace(reader: Reader, error: AppError): void {
-    if (!this.#all.delete(reader)) return;
-    void reader.end(error);
-    this.#serveNext();
-  }
-
-  /** A process has died: another one starts if queries wait, or with the next query. */
-  #onGone(reader: Reader): void {
-    if (!this.#all.delete(reader)) return; // It has already been replaced.
-    const at = this.#idle.indexOf(reader);
-    if (at !== -1) this.#idle.splice(at, 1);
-    this.#serveNext();
-  }
-
-  #serveNext(): void {
-    const next = this.#isClosed ? undefined : this.#waiting.shift();
-    next?.(this.#spawn());
+  /** With an error the process is killed. So is one that keeps much memory, which would count against the next query. */
+  #takeBack(reader: Reader, error: AppError | undefined): void {
+    if (!this.#all.has(reader)) return;
+    const isSpent = error !== undefined || memoryBytes(reader.pid) > this.#config.memoryBytesMax / 2;
+    if (isSpent) void reader.end(error ?? stopping());
+    else this.#idle.push(reader);
   }
 
   #spawn(): Reader {
     const { rowsMax, rowBytesMax, batchRows } = this.#config;
     const settings = { path: this.#path, rowsMax, rowBytesMax, batchRows };
-    const reader: Reader = new Reader(this.#program, settings, () => this.#onGone(reader));
+    const reader: Reader = new Reader(this.#program, settings, () => {
+      this.#all.delete(reader);
+      if (this.#idle.includes(reader)) this.#idle.splice(this.#idle.indexOf(reader), 1);
+    });
     this.#all.add(reader);
     return reader;
   }
+}
+
+/** `Promise.withResolvers`, which Node 20 lacks. */
+function deferred(): { promise: Promise<void>; resolve: () => void; reject: (error: unknown) => void } {
+  let settle: Omit<ReturnType<typeof deferred>, "promise"> = { resolve: () => undefined, reject: () => undefined };
+  const promise = new Promise<void>((resolve, reject) => (settle = { resolve, reject }));
+  return { promise, ...settle };
+}
+
+function stopping(): AppError {
+  return new AppError("not-ready", "the agent is stopping");
+}
+
+function tooLate({ name, ifLate }: Work, what: string): AppError {
+  return new AppError("sql-deadline", `${name} ${what}`, { hint: ifLate });
+}
+
+function tooLarge({ name, ifLarge }: Work, bytesMax: number): AppError {
+  return new AppError("sql-memory", `${name} needs more than ${bytesMax / 2 ** 20} MiB of memory`, { hint: ifLarge });
 }
 
 /** The rest of the rows. The process is freed even if the consumer never starts reading. */
@@ -224,73 +271,4 @@ async function* read(reader: Reader, finish: () => void): AsyncGenerator<string,
 function giveBack(reader: Reader, finish: () => void): void {
   reader.cancel();
   finish();
-}
-
-/** One process, which runs one query at a time. */
-class Reader {
-  readonly #process: ChildProcess;
-  #pending: { resolve: (reply: ReaderReply) => void; reject: (error: Error) => void } | undefined;
-  #ended: AppError | undefined;
-  readonly #gone: Promise<void>;
-  #isGone = false;
-
-  constructor(program: URL, settings: ReaderSettings, onGone: () => void) {
-    this.#process = fork(program, {
-      serialization: "advanced",
-      stdio: ["ignore", "ignore", "pipe", "ipc"],
-    });
-    // A child that inherits a pipe makes it blocking for the agent, too.
-    this.#process.stderr?.on("data", (text: Buffer) => process.stderr.write(text));
-    this.#process.on("message", (reply) => this.#onReply(reply as ReaderReply));
-    this.#gone = new Promise((resolve) => {
-      const gone = (why: string): void => {
-        this.#isGone = true;
-        resolve();
-        void this.end(new AppError("internal", `a reader process ended unexpectedly (${why})`, { hint: "Ask again." }));
-        onGone();
-      };
-      this.#process.on("exit", (status, signal) => gone(signal ?? `status ${status}`));
-      this.#process.on("error", (thrown) => gone(thrown.message)); // The process never started, so no `exit` event follows.
-    });
-    this.#send({ kind: "open", settings });
-  }
-
-  get pid(): number | undefined {
-    return this.#process.pid;
-  }
-
-  async ask(request: ReaderRequest): Promise<ReaderReply> {
-    if (this.#ended !== undefined) throw this.#ended;
-    return new Promise((resolve, reject) => {
-      this.#pending = { resolve, reject };
-      this.#send(request);
-    });
-  }
-
-  cancel(): void {
-    if (this.#ended === undefined) this.#send({ kind: "cancel" });
-  }
-
-  /** Kills the process. Its caller gets the first reason. */
-  async end(error: AppError): Promise<void> {
-    this.#ended ??= error;
-    this.#pending?.reject(this.#ended);
-    this.#pending = undefined;
-    if (this.#isGone) return;
-    this.#process.kill("SIGKILL");
-    await this.#gone;
-  }
-
-  /** A message fails only while the process ends, and `exit` follows. */
-  #send(request: ReaderRequest): void {
-    this.#process.send(request, () => undefined);
-  }
-
-  #onReply(reply: ReaderReply): void {
-    const pending = this.#pending;
-    this.#pending = undefined;
-    if (reply.kind !== "failed") return pending?.resolve(reply);
-    const hint = reply.hint === undefined ? {} : { hint: reply.hint };
-    pending?.reject(new AppError(reply.code, reply.message, { ...hint, details: reply.details }));
-  }
 }

@@ -1,6 +1,6 @@
 /** Messages between the reader pool and its processes. */
-import type { AppError, ErrorCode, SqlValue } from "@patina/base";
-import type { PlannedSchema, SchemaChange } from "@patina/store";
+import type { AppError, ErrorCode, SqlValue, Statement } from "@patina/base";
+import type { PlannedSchema, Rehearsed, SchemaChange } from "@patina/store";
 
 export interface ReaderSettings {
   readonly path: string;
@@ -15,7 +15,10 @@ export type ReaderRequest =
       readonly kind: "start";
       readonly sql: string;
       readonly params: readonly SqlValue[] | Readonly<Record<string, SqlValue>>;
+      readonly mayReadSecrets: boolean;
     }
+  /** Without statements it only makes the process ready. */
+  | { readonly kind: "rehearse"; readonly statements: readonly Statement[] }
   | { readonly kind: "plan"; readonly change: SchemaChange }
   | { readonly kind: "next" }
   | { readonly kind: "cancel" };
@@ -23,6 +26,7 @@ export type ReaderRequest =
 export type ReaderReply =
   | { readonly kind: "started"; readonly columns: readonly string[]; readonly types?: readonly string[] }
   | { readonly kind: "planned"; readonly planned: PlannedSchema }
+  | { readonly kind: "rehearsed"; readonly rehearsed: Rehearsed }
   /** NDJSON lines `{"row":[n,[…]]}`. */
   | { readonly kind: "rows"; readonly lines: string; readonly isLast: boolean }
   | {

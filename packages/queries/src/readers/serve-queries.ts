@@ -3,7 +3,8 @@
  * and only on request, so that a slow client uses no memory.
  */
 import { AppError, must, type SqlValue, type Statement } from "@patina/base";
-import { sqlError } from "@patina/store/threads";
+import type { Rehearsals } from "@patina/store";
+import { refuseSecrets, sqlError } from "@patina/store/threads";
 import { Database, type PreparedStatement } from "@patina/sqlite";
 import { becomeExpendable } from "./expendable.js";
 import type { ReaderReply, ReaderRequest, ReaderSettings } from "./protocol.js";
@@ -11,6 +12,8 @@ import type { ReaderReply, ReaderRequest, ReaderSettings } from "./protocol.js";
 /** Which SQL a listener accepts, and how it writes rows. */
 export interface Dialect {
   open?(db: Database): void;
+  /** SQLite's text for the client's. `start` must name no table that this does not. */
+  translate?(sql: string): string;
   /** Checks, compiles and binds the query. Rows are arrays. */
   start(
     db: Database,
@@ -55,6 +58,7 @@ class Connection {
   /** Makes the connection reload the schema. */
   readonly #refresh: PreparedStatement;
   #running: Running | undefined;
+  #rehearsals: Rehearsals | undefined;
 
   constructor(settings: ReaderSettings, dialect: Dialect) {
     this.#settings = settings;
@@ -66,6 +70,10 @@ class Connection {
 
   async perform(request: Exclude<ReaderRequest, { kind: "open" | "cancel" }>): Promise<ReaderReply> {
     if (request.kind === "next") return this.#next(must(this.#running, "a running query"));
+    if (request.kind === "rehearse") {
+      this.#rehearsals ??= new (await import("@patina/store")).Rehearsals(this.#settings.path);
+      return { kind: "rehearsed", rehearsed: this.#rehearsals.run(request.statements) };
+    }
     // Compiles and reads in one snapshot. With an older schema the column names would not fit the rows.
     this.#db.exec("BEGIN");
     this.#refresh.get();
@@ -75,6 +83,7 @@ class Connection {
       this.cancel();
       return { kind: "planned", planned };
     }
+    if (!request.mayReadSecrets) refuseSecrets(this.#dialect.translate?.(request.sql) ?? request.sql);
     const { rows, ...heading } = this.#dialect.start(this.#db, request.sql, request.params);
     this.#running = { rows, sent: 0 };
     return { kind: "started", ...heading };

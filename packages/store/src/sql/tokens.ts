@@ -26,6 +26,11 @@ const CLOSING: Readonly<Record<string, string>> = { '"': '"', "`": "`", "[": "]"
 
 /** All tokens except white space and comments. Throws `sql-error` for an unclosed quote and for a NUL. */
 export function tokenize(sql: string): Token[] {
+  return [...eachToken(sql)];
+}
+
+/** Like `tokenize`, for long texts: a list of tokens takes up to a hundred times the memory of its text. */
+export function* eachToken(sql: string): Generator<Token, void> {
   // SQLite would stop reading at the NUL and run the text before it.
   if (sql.includes("\0")) {
     throw new AppError("sql-error", "the SQL has a NUL character", {
@@ -33,7 +38,6 @@ export function tokenize(sql: string): Token[] {
       details: placeOf(sql, sql.indexOf("\0")),
     });
   }
-  const tokens: Token[] = [];
   let at = 0;
   let depth = 0;
   while (at < sql.length) {
@@ -45,11 +49,10 @@ export function tokenize(sql: string): Token[] {
     const { kind, end } = scan(sql, at);
     const text = sql.slice(at, end);
     if (text === ")") depth--;
-    tokens.push({ kind, text, value: valueOf(kind, text), start: at, end, depth });
+    yield { kind, text, value: valueOf(kind, text), start: at, end, depth };
     if (text === "(") depth++;
     at = end;
   }
-  return tokens;
 }
 
 /** Splits tokens into statements without semicolons. Empty statements are dropped. */

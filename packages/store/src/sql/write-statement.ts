@@ -38,6 +38,14 @@ export function rewriteWrite(sql: string, find: FindTarget): string {
   return splice(sql, tokens, { verb, targetAt, nameAt, target });
 }
 
+/** The table that a statement writes, and the index of its name. Throws like `rewriteWrite`. */
+export function targetOf<Target extends WriteTarget>(
+  tokens: readonly Token[],
+  find: (name: string) => Target | undefined,
+): { nameAt: number; target: Target } {
+  return resolveTarget(tokens, targetIndex(tokens, verbIndex(tokens)), find);
+}
+
 /** The index of the main verb: the first token, or the first after the WITH clause. */
 function verbIndex(tokens: readonly Token[]): number {
   const start = isWord(tokens[0], "WITH") ? 1 : 0;
@@ -72,11 +80,11 @@ function targetIndex(tokens: readonly Token[], verbAt: number): number {
   return isWord(tokens[at], "INTO", "FROM") ? at + 1 : at;
 }
 
-function resolveTarget(
+function resolveTarget<Target extends WriteTarget>(
   tokens: readonly Token[],
   at: number,
-  find: FindTarget,
-): { nameAt: number; target: WriteTarget } {
+  find: (name: string) => Target | undefined,
+): { nameAt: number; target: Target } {
   const isQualified = tokens[at + 1]?.text === ".";
   const nameAt = isQualified ? at + 2 : at;
   const name = nameOf(tokens[nameAt]);

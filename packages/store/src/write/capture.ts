@@ -86,6 +86,12 @@ export class Capture {
     this.#unsettled.clear();
   }
 
+  /** Call it after a rollback. Makes the triggers again that it has removed, so that they stay for later transactions. */
+  restore(): void {
+    for (const table of this.#unsettled) this.watch(table);
+    this.settle();
+  }
+
   /** Starts to capture, and forgets earlier events. */
   start(): void {
     this.#events = [];

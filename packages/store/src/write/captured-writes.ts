@@ -1,5 +1,5 @@
 /** Runs users' SQL as it is, and reads each touched row once afterwards. */
-import { must, type SqlValue, type Statement } from "@patina/base";
+import { AppError, must, type SqlValue, type Statement } from "@patina/base";
 import type { Capture, TouchedRow } from "./capture.js";
 import type { Origins } from "../log/origins.js";
 import { unknownColumnsLeft, isUnchanged, type PendingRow } from "../rows/pending-row.js";
@@ -9,13 +9,21 @@ import { assertUnicode } from "../rows/unicode.js";
 import { bindable } from "../sql/parameters.js";
 import type { StatementCache } from "./statement-cache.js";
 
+/** Changed rows are read up to this size. It is far beyond the limit of a transaction, whose own error names the exact size. */
+const READ_BYTES_MAX = 32 << 20;
+
 export class CapturedWrites {
   readonly #capture: Capture;
   readonly #statements: StatementCache;
-  readonly #origins: Origins;
+  readonly #origins: Pick<Origins, "originOf">;
   readonly #tables: ReadonlyMap<string, TableRows>;
 
-  constructor(capture: Capture, statements: StatementCache, origins: Origins, tables: ReadonlyMap<string, TableRows>) {
+  constructor(
+    capture: Capture,
+    statements: StatementCache,
+    origins: Pick<Origins, "originOf">,
+    tables: ReadonlyMap<string, TableRows>,
+  ) {
     this.#capture = capture;
     this.#statements = statements;
     this.#origins = origins;
@@ -27,17 +35,41 @@ export class CapturedWrites {
     this.#capture.settle();
   }
 
-  /** Runs the statements and returns the rows that they changed. Throws what SQLite throws: the caller rolls back. */
-  run(statements: readonly Statement[]): { pending: PendingRow[]; rowsAffected: number[] } {
+  /**
+   * Runs the statements and returns the rows that they changed. Throws what SQLite throws, and `sql-deadline` if `isLate` says so
+   * before a statement: the caller rolls back.
+   */
+  run(statements: readonly Statement[], isLate?: () => boolean): { pending: PendingRow[]; rowsAffected: number[] } {
     const rowsAffected: number[] = [];
     let touched;
     this.#capture.start();
     try {
-      for (const statement of statements) rowsAffected.push(this.#runStatement(statement));
+      for (const statement of statements) {
+        if (isLate?.() === true) throw new AppError("sql-deadline", "the transaction has used up its time");
+        rowsAffected.push(this.#runStatement(statement));
+      }
     } finally {
       touched = this.#capture.take();
     }
-    return { pending: touched.flatMap((row) => this.#pendingRow(row) ?? []), rowsAffected };
+    return { pending: this.#pendingRows(touched), rowsAffected };
+  }
+
+  #pendingRows(touched: readonly TouchedRow[]): PendingRow[] {
+    let bytes = 0;
+    return touched.flatMap((it) => {
+      if (bytes > READ_BYTES_MAX) {
+        throw new AppError(
+          "transaction-too-large",
+          `the transaction changes more than ${READ_BYTES_MAX} bytes of rows`,
+          {
+            hint: "Split it into smaller transactions.",
+          },
+        );
+      }
+      const row = this.#pendingRow(it);
+      bytes += row?.state?.length ?? 0;
+      return row ?? [];
+    });
   }
 
   #runStatement(statement: Statement): number {

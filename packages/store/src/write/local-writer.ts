@@ -94,7 +94,7 @@ export class LocalWriter {
   #run(connection: WriteConnection, db: Database, write: Write, wallMs: number): WriteOutcome {
     const { objects, statements, handoffs } = this.#parts;
     if (write.kind === "statements") {
-      const { pending, rowsAffected } = statements.run(write.statements);
+      const { pending, rowsAffected } = statements.run(write.statements, write.isLate);
       return this.#finish(db, pending, rowsAffected, wallMs);
     }
     if (write.kind === "handoffs") {
@@ -199,7 +199,8 @@ function checkApps(pending: readonly PendingRow[], patterns: readonly string[]):
   }
 }
 
-function checkLimits(pending: readonly PendingRow[], limits: StoreLimits): void {
+/** Throws `transaction-too-large` and `row-too-large`. */
+export function checkLimits(pending: readonly PendingRow[], limits: StoreLimits): void {
   const { transactionRowsMax, transactionBytesMax, rowBytesMax } = limits;
   const split = "Split it, or stream the objects to /v1/tables/TABLE/rows as application/x-ndjson: that has no limit.";
   if (pending.length > transactionRowsMax) {

@@ -2,6 +2,7 @@
 import { AppError, must, type Statement } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import type { StoreLimits } from "../sqlite/limits.js";
+import { assertShortSql } from "../sqlite/text-limit.js";
 import { rewriteWrite } from "../sql/write-statement.js";
 import { assertUnicode } from "../rows/unicode.js";
 import { sqlError } from "../sqlite/sqlite-error.js";
@@ -17,12 +18,16 @@ export interface CompiledWrite {
 
 type FindTable = (name: string) => Table | undefined;
 
+/** The text of all cached statements. Compiled, a statement takes up to fifty times its length. */
+const CACHED_CHARS_MAX = 1 << 20;
+
 export class StatementCache {
   readonly #db: Database;
   readonly #find: FindTable;
   readonly #limits: StoreLimits;
   readonly #typed: TypedStatements;
   readonly #statements = new Map<string, CompiledWrite>();
+  #chars = 0;
 
   constructor(db: Database, find: FindTable, limits: StoreLimits) {
     this.#db = db;
@@ -41,27 +46,33 @@ export class StatementCache {
       return cached;
     }
     const statement = this.#compile(sql, isTyped);
+    if (cached === undefined) this.#chars += sql.length;
     this.#statements.set(sql, statement);
-    const [oldest] = this.#statements.keys();
-    if (this.#statements.size > this.#limits.statementsCachedMax && oldest !== undefined)
+    for (const oldest of this.#statements.keys()) {
+      if (this.#statements.size <= this.#limits.statementsCachedMax && this.#chars <= CACHED_CHARS_MAX) break;
       this.#statements.delete(oldest);
+      this.#chars -= oldest.length;
+    }
     return statement;
   }
 
   #compile(sql: string, isTyped: boolean): CompiledWrite {
-    const bytes = Buffer.byteLength(sql);
-    if (bytes > this.#limits.sqlBytesMax) {
-      const message = `the SQL text has ${bytes} bytes; at most ${this.#limits.sqlBytesMax} are allowed`;
-      throw new AppError("bad-request", message, { hint: "Pass values as parameters." });
-    }
+    assertShortSql(sql, this.#limits.sqlBytesMax);
     assertUnicode(sql, "the SQL text");
     try {
       let found: Table | undefined;
       const plain = rewriteWrite(sql, (name) => (found = this.#find(name)));
       const table = must(found, "the table of a write");
-      const compiled = this.#db.prepare<unknown[]>(plain); // A syntax error must quote what the user wrote.
-      const checked = isTyped ? this.#typed.rewrite(plain, table) : plain;
-      return { compiled: checked === plain ? compiled : this.#db.prepare(checked), table, isTyped };
+      try {
+        return {
+          compiled: this.#db.prepare<unknown[]>(isTyped ? this.#typed.rewrite(plain, table) : plain),
+          table,
+          isTyped,
+        };
+      } catch (thrown) {
+        this.#db.prepare(plain); // A syntax error must quote what the user wrote.
+        throw thrown;
+      }
     } catch (thrown) {
       throw thrown instanceof AppError ? thrown : sqlError(thrown);
     }

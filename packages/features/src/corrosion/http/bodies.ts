@@ -1,20 +1,31 @@
 /** Request bodies as Corrosion reads them: 2 is an integer and 2.0 a real, and a parameter is a plain value or a list of bytes. */
 import { isUtf8 } from "node:buffer";
-import { messageOf, type SqlValue, type Statement } from "@patina/base";
+import { assertFewStatements, defaultApiLimits, LongNumber, parseKeepingReals } from "@patina/api";
+import { messageOf, shortened, type SqlValue, type Statement } from "@patina/base";
 import { parse } from "lossless-json";
 import { Refusal } from "./exchange.js";
+import { inFull } from "./wording.js";
 
-/** Integers become `bigint` as far as SQLite has them. */
+/** The parser that words mistakes as Corrosion does takes thirty times the memory of a text, so it sees only short ones. */
+const EXPLAINED_CHARS_MAX = 256 << 10;
+
 export function parseJson(body: Buffer): unknown {
   const text = body.toString();
   try {
     if (!isUtf8(body)) throw new Error("invalid unicode code point");
-    return parse(text, null, (digits) => {
-      const integer = /^-?\d{1,19}$/.test(digits) ? BigInt(digits) : undefined;
-      return integer !== undefined && BigInt.asIntN(64, integer) === integer ? integer : Number(digits);
-    });
+    return parseKeepingReals(text);
   } catch (thrown) {
-    throw new Refusal(400, `Failed to parse the request body as JSON: ${syntaxProblem(text, messageOf(thrown))}`);
+    const problem = thrown instanceof SyntaxError ? explained(text) : undefined;
+    throw new Refusal(400, `Failed to parse the request body as JSON: ${shortened(problem ?? messageOf(thrown))}`);
+  }
+}
+
+function explained(text: string): string | undefined {
+  try {
+    if (text.length <= EXPLAINED_CHARS_MAX) parse(text);
+    return undefined;
+  } catch (thrown) {
+    return syntaxProblem(text, messageOf(thrown));
   }
 }
 
@@ -29,8 +40,14 @@ function syntaxProblem(text: string, message: string): string {
 }
 
 export function statementsOf(body: unknown): Statement[] {
-  if (Array.isArray(body)) return body.map(statementOf);
-  throw otherShape(`invalid type: ${isObject(body) ? "map" : "value"}, expected a sequence at line 1 column 0`);
+  if (!Array.isArray(body))
+    throw otherShape(`invalid type: ${isObject(body) ? "map" : "value"}, expected a sequence at line 1 column 0`);
+  try {
+    assertFewStatements(body.length);
+  } catch (thrown) {
+    throw new Refusal(413, inFull(thrown));
+  }
+  return body.map(statementOf);
 }
 
 export function statementOf(body: unknown): Statement {
@@ -38,6 +55,9 @@ export function statementOf(body: unknown): Statement {
   const pair = isObject(body) ? [body["query"], body["params"] ?? body["named_params"] ?? []] : body;
   const [sql, given] = Array.isArray(pair) && pair.length === 2 ? (pair as unknown[]) : [];
   if (typeof sql !== "string") throw noStatement();
+  const { parametersMax } = defaultApiLimits;
+  if (Array.isArray(given) && given.length > parametersMax)
+    throw otherShape(`a statement has at most ${parametersMax} parameters`);
   if (Array.isArray(given)) return { sql, params: given.map(valueOf) };
   if (!isObject(given)) throw noStatement();
   const named = Object.entries(given).map(([name, value]) => [name.replace(/^[:@$]/, ""), valueOf(value)] as const);
@@ -51,16 +71,22 @@ export function tablesOf(body: unknown): string[] {
 }
 
 function valueOf(value: unknown): SqlValue {
-  if (value === null || typeof value === "string" || typeof value === "bigint" || typeof value === "number")
-    return value;
-  if (typeof value === "boolean") return value ? 1n : 0n;
-  const isByte = (item: unknown): boolean => typeof item === "bigint" && item >= 0n && item <= 255n;
-  if (Array.isArray(value) && value.every(isByte)) return Uint8Array.from(value, Number);
+  if (value === null || typeof value === "string") return value;
+  if (typeof value === "number" || typeof value === "boolean") return BigInt(value);
+  if (value instanceof LongNumber) return numberOf(value.text);
+  const isByte = (item: unknown): boolean => typeof item === "number" && item >= 0 && item <= 255;
+  if (Array.isArray(value) && value.every(isByte)) return Uint8Array.from(value as number[]);
   throw noStatement();
 }
 
+/** Integers become `bigint` as far as SQLite has them. */
+function numberOf(digits: string): bigint | number {
+  const integer = /^-?\d{1,19}$/.test(digits) ? BigInt(digits) : undefined;
+  return integer !== undefined && BigInt.asIntN(64, integer) === integer ? integer : Number(digits);
+}
+
 function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
+  return typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof LongNumber);
 }
 
 function noStatement(): Refusal {

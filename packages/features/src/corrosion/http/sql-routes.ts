@@ -1,7 +1,8 @@
 /** The routes that take SQL: transactions, queries, subscriptions and the counts of tables. */
+import type { Asker } from "@patina/api";
 import { asAppError, type Statement } from "@patina/base";
 import { realText } from "@patina/queries";
-import { quoteName, tokenize } from "@patina/store/threads";
+import { assertShortSql, eachToken, quoteName } from "@patina/store/threads";
 import { asUuid, shortId } from "../ids.js";
 import type { CorrosionAgent } from "../ports.js";
 import { isAboutQuotes, REQUOTE } from "../sql/double-quotes.js";
@@ -18,10 +19,10 @@ export async function transact(agent: CorrosionAgent, exchange: Exchange, body: 
   const statements = statementsOf(body);
   if (statements.length === 0) return answer(400, '{"error":"at least 1 statement is required"}');
   try {
-    let outcome = await agent.write(statements);
+    let outcome = await agent.write(statements, askerOf(exchange));
     // A failed transaction has changed nothing, so it can run again.
     if (!outcome.ok && isAboutQuotes(outcome.error))
-      outcome = await agent.write(await requoted(agent, exchange, statements));
+      outcome = await agent.write(await requoted(agent, exchange, statements), askerOf(exchange));
     if (!outcome.ok) throw outcome.error;
     const time = seconds();
     const results = outcome.rowsAffected.map((rows) => `{"rows_affected":${rows},"time":${time}}`);
@@ -38,7 +39,7 @@ export async function query(agent: CorrosionAgent, exchange: Exchange, body: unk
   const { queryMs, queryMaxMs } = agent.limits;
   const askedMs = (exchange.number("timeout") ?? queryMs / 1000) * 1000;
   const deadlineMs = askedMs === 0 ? queryMaxMs : Math.min(askedMs, queryMaxMs);
-  const { columns, batches } = await agent.query(statement, deadlineMs, exchange.left).catch((thrown: unknown) => {
+  const { columns, batches } = await agent.query(statement, deadlineMs, askerOf(exchange)).catch((thrown: unknown) => {
     throw readRefusal(thrown, statement, "statement is not readonly");
   });
   try {
@@ -55,6 +56,11 @@ export async function query(agent: CorrosionAgent, exchange: Exchange, body: unk
 
 export async function subscribe(agent: CorrosionAgent, exchange: Exchange, body: unknown): Promise<void> {
   const given = statementOf(body);
+  try {
+    assertShortSql(given.sql);
+  } catch (thrown) {
+    throw jsonRefusal(400, inFull(thrown));
+  }
   const even = { ...given, sql: withEvenSpaces(given.sql) };
   const [statement = even] = await requoted(agent, exchange, [even]);
   await follow(agent, exchange, statement, (thrown) => {
@@ -97,8 +103,12 @@ async function follow(
   what: Statement | string,
   refusalOf: (thrown: unknown) => unknown,
 ): Promise<void> {
-  const options = { from: exchange.number("from"), skipRows: exchange.flag("skip_rows") };
-  const { id, hash, lines } = await agent.subscribe(what, options).catch((thrown: unknown) => {
+  const options = {
+    from: exchange.number("from"),
+    skipRows: exchange.flag("skip_rows"),
+    mayReadSecrets: exchange.lease.mayReadSecrets,
+  };
+  const { id, hash, lines } = await agent.subscribe(what, options, exchange.left).catch((thrown: unknown) => {
     throw refusalOf(thrown);
   });
   try {
@@ -128,8 +138,16 @@ function uuidOf(given: string): string {
 
 /** Texts that differ only in the amount of white space are one subscription. */
 function withEvenSpaces(sql: string): string {
-  const tokens = tokenize(sql);
-  return tokens.map(({ text, start }, i) => (i === 0 || tokens[i - 1]?.end === start ? text : ` ${text}`)).join("");
+  const pieces: string[] = [];
+  let [from, to] = [0, 0];
+  for (const { start, end } of eachToken(sql)) {
+    if (start > to) {
+      if (to > from) pieces.push(sql.slice(from, to));
+      from = start;
+    }
+    to = end;
+  }
+  return [...pieces, sql.slice(from, to)].join(" ");
 }
 
 /** A reader does this, since it compiles each statement several times. */
@@ -145,13 +163,17 @@ async function requoted(
   return statements.map(({ sql, params }) => ({ sql: byText.get(sql) ?? sql, params }));
 }
 
-async function firstCells(agent: CorrosionAgent, { left }: Exchange, statement: Statement): Promise<unknown[]> {
+async function firstCells(agent: CorrosionAgent, exchange: Exchange, statement: Statement): Promise<unknown[]> {
   const cells: unknown[] = [];
-  for await (const lines of (await agent.query(statement, agent.limits.queryMs, left)).batches) {
+  for await (const lines of (await agent.query(statement, agent.limits.queryMs, askerOf(exchange))).batches) {
     for (const line of lines.trimEnd().split("\n"))
       cells.push((JSON.parse(line) as { row: [number, unknown[]] }).row[1][0]);
   }
   return cells;
+}
+
+function askerOf({ lease: { share, mayReadSecrets }, left }: Exchange): Asker {
+  return { share, mayReadSecrets, signal: left };
 }
 
 function stopwatch(agent: CorrosionAgent): () => string {

@@ -1,19 +1,23 @@
 /** Errors in Corrosion's words, which its clients search. An error that only Patina has keeps its cause, remedy and code. */
-import { type AppError, asAppError, type Statement } from "@patina/base";
+import { type AppError, asAppError, shortened, type Statement } from "@patina/base";
 import { numberParameters, tokenize } from "@patina/store/threads";
 import { jsonRefusal, type Refusal } from "./exchange.js";
 
 const SEVERAL = "Multiple statements provided";
+/** Parameters are counted in the main thread. Beyond this much text, the error keeps Patina's words. */
+const COUNTED_CHARS_MAX = 256 << 10;
 const PASSING: readonly AppError["code"][] = ["too-many", "not-ready", "store-busy", "member-doubled"];
 const MISTAKES: readonly AppError["code"][] = [
   "sql-error",
   "sql-not-allowed",
   "sql-deadline",
+  "sql-memory",
   "subscription-unsupported",
 ];
 
 export function inFull(thrown: unknown): string {
-  const { message, hint, code } = asAppError(thrown);
+  const { message: whole, hint, code } = asAppError(thrown);
+  const message = shortened(whole);
   if (code === "sql-error") return message;
   return `${message} (${code})${hint === undefined ? "" : `. ${hint}`}`;
 }
@@ -24,7 +28,8 @@ export function transactionProblem(
 ): { status: number; error: string } {
   const error = asAppError(thrown);
   const words = rusqliteWords(error, statements);
-  if (words !== undefined) return { status: 500, error: `rusqlite: ${words} (actor_id: None, version: None)` };
+  if (words !== undefined)
+    return { status: 500, error: `rusqlite: ${shortened(words)} (actor_id: None, version: None)` };
   return { status: PASSING.includes(error.code) ? 503 : 500, error: inFull(error) };
 }
 
@@ -50,13 +55,16 @@ export function readRefusal(thrown: unknown, statement: Statement, ifNoSelect: s
 
 export function otherRefusal(thrown: unknown): Refusal {
   const { code } = asAppError(thrown);
+  if (code === "right-missing") return jsonRefusal(403, inFull(thrown));
   if (MISTAKES.includes(code)) return jsonRefusal(400, inFull(thrown));
   return jsonRefusal(PASSING.includes(code) ? 503 : 500, inFull(thrown));
 }
 
 function miscount({ message }: AppError, statements: readonly Statement[]): string | undefined {
   if (!/parameter values were provided$|values were given$/.test(message)) return undefined;
+  let chars = 0;
   for (const { sql, params } of statements) {
+    if ((chars += sql.length) > COUNTED_CHARS_MAX) break;
     const { count } = numberParameters(tokenize(sql));
     if (!Array.isArray(params) || params.length === count) continue;
     return `Wrong number of parameters passed to query. Got ${params.length}, needed ${count}`;

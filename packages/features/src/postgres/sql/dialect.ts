@@ -19,6 +19,8 @@ export const postgresDialect = {
     db.exec(CATALOG);
   },
 
+  translate,
+
   start(
     db: Database,
     given: string,

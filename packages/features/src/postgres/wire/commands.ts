@@ -1,5 +1,5 @@
 /** Splits a client's text into statements, and tells queries from the commands that drivers send around them. */
-import { isWord, quoteName, type Token, tokenize } from "@patina/store/threads";
+import { eachToken, isWord, quoteName, type Token } from "@patina/store/threads";
 import { PostgresError } from "./errors.js";
 
 export type Command =
@@ -17,32 +17,51 @@ const TAGS: ReadonlyMap<string, string> = new Map([
   ["DISCARD", "DISCARD ALL"],
 ]);
 const PARAMETERS_MAX = 32_766;
+/** Of one message. Commands that need no database are answered without a pause for other clients. */
+const COMMANDS_MAX = 10_000;
 
-export function commandsOf(sql: string): Command[] {
-  const statements: Token[][] = [[]];
-  for (const token of tokenize(sql)) {
-    if (token.text === ";") statements.push([]);
-    else statements.at(-1)?.push(token);
-  }
-  const commands = statements.filter(({ length }) => length > 0).map((tokens) => commandOf(sql, tokens));
-  return commands.length === 0 ? [{ kind: "empty" }] : commands;
+/** What matters of a statement's tokens. A list of them all would take a hundred times the memory of the text. */
+interface Outline {
+  readonly first: Token;
+  second: Token | undefined;
+  last: Token;
+  parameters: number;
+  wantsOneSnapshot: boolean;
 }
 
-function commandOf(sql: string, tokens: readonly Token[]): Command {
-  const [first, second] = tokens;
-  const last = tokens.at(-1);
-  const tag = TAGS.get(first?.value ?? "");
+export function commandsOf(sql: string): Command[] {
+  const outlines: Outline[] = [];
+  let open: Outline | undefined;
+  for (const token of eachToken(sql)) {
+    if (token.text === ";") {
+      open = undefined;
+      continue;
+    }
+    if (open === undefined) {
+      open = { first: token, second: undefined, last: token, parameters: 0, wantsOneSnapshot: false };
+      if (outlines.push(open) > COMMANDS_MAX) {
+        throw new PostgresError("54000", `a message has at most ${COMMANDS_MAX} statements`, "Send several messages.");
+      }
+    } else open.second ??= token;
+    open.last = token;
+    open.parameters = Math.max(open.parameters, Number(/^\$(\d+)$/.exec(token.text)?.[1] ?? 0));
+    open.wantsOneSnapshot ||= /^(REPEATABLE|SERIALIZABLE)/i.test(token.value);
+  }
+  return outlines.length === 0 ? [{ kind: "empty" }] : outlines.map((outline) => commandOf(sql, outline));
+}
+
+function commandOf(sql: string, { first, second, last, parameters, wantsOneSnapshot }: Outline): Command {
+  const tag = TAGS.get(first.value);
   if (tag !== undefined) {
-    if (tokens.some(({ value }) => /^(REPEATABLE|SERIALIZABLE)/i.test(value))) {
+    if (wantsOneSnapshot) {
       throw new PostgresError("0A000", "each query reads a snapshot of its own", "Use READ COMMITTED, or one query.");
     }
-    return { kind: "session", tag, name: (last?.kind === "word" ? last.text.toLowerCase() : last?.value) ?? "" };
+    return { kind: "session", tag, name: last.kind === "word" ? last.text.toLowerCase() : last.value };
   }
   if (isWord(first, "SHOW") && second?.kind === "word") {
     const name = isWord(second, "TRANSACTION") ? "transaction_isolation" : second.text.toLowerCase();
     return { kind: "query", sql: `SELECT current_setting('${name}') AS ${quoteName(name)}`, parameters: 0 };
   }
-  const parameters = tokens.reduce((most, { text }) => Math.max(most, Number(/^\$(\d+)$/.exec(text)?.[1] ?? 0)), 0);
-  if (parameters <= PARAMETERS_MAX) return { kind: "query", sql: sql.slice(first?.start, last?.end), parameters };
+  if (parameters <= PARAMETERS_MAX) return { kind: "query", sql: sql.slice(first.start, last.end), parameters };
   throw new PostgresError("54000", `a statement has at most ${PARAMETERS_MAX} parameters`, "Send several statements.");
 }

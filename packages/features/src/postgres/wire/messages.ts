@@ -1,5 +1,6 @@
 /** The bytes of PostgreSQL's protocol, version 3: a letter, four bytes of length, and fields. */
 import type { Socket } from "node:net";
+import { shortened } from "@patina/base";
 import { PostgresError } from "./errors.js";
 
 export function message(kind: string, ...fields: readonly Uint8Array[]): Buffer {
@@ -23,7 +24,7 @@ export function errorMessage({ state, message: cause, hint }: PostgresError, sev
     `S${severity}`,
     `V${severity}`,
     `C${state}`,
-    `M${cause}`,
+    `M${shortened(cause)}`,
     ...(hint === undefined ? [] : [`H${hint}`]),
     "",
   ];

@@ -186,8 +186,9 @@ export class Session {
   /** The caller is checked each time, since a pool keeps its connections long after a token is revoked. */
   async #query(sql: string, params: readonly SqlValue[]): Promise<Rows> {
     this.#assertUsable();
-    await this.#agent.admit(this.#caller);
-    return this.#agent.query({ sql, params }, this.#running.signal);
+    const { signal } = this.#running; // A cancel may arrive during the check.
+    const { share, mayReadSecrets } = await this.#agent.admit(this.#caller);
+    return this.#agent.query({ sql, params }, { share, mayReadSecrets, signal });
   }
 
   #assertUsable(): void {

@@ -2,9 +2,10 @@
  * Follows a keyed plan: remembers a query's matches, and turns changed keys into changed rows. Rows are read as they are now, not as they
  * were when the key was reported. So a key that is reported late or twice does no harm.
  */
-import { must, type SqlValue } from "@patina/base";
+import { must, sizeOfValue, type SqlValue } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import type { TableKeys } from "../changed-keys.js";
+import { tooLarge } from "../limits.js";
 import type { KeyedPlan, KeyedSource } from "../plan/keyed-plan.js";
 import { groupOf, isGarbled, keysOf, matchText } from "../plan/match.js";
 import type { Plan } from "../plan/plan.js";
@@ -25,6 +26,9 @@ export interface IncrementsParts<Query> {
   readonly onStep: () => void;
 }
 
+/** What one update may read, as through a join with many partners. Beyond that the whole query runs, in a process. */
+const READ_BYTES_MAX = 16 << 20;
+
 type Source<Query> = KeyedSource & Reading<Query> & { readonly matches: MultiMap<string> };
 
 export class Increments<Query> {
@@ -36,6 +40,7 @@ export class Increments<Query> {
   /** The values for the key are replaced at each use. */
   readonly #bound: Record<string, SqlValue>;
   #size = 0;
+  #readBytes = 0;
 
   constructor(parts: IncrementsParts<Query>) {
     this.#parts = parts;
@@ -68,6 +73,7 @@ export class Increments<Query> {
   update(changes: readonly TableKeys[]): RowUpdates | undefined {
     const { unit, group } = this.#keyed;
     const updates: RowUpdates = new Map();
+    this.#readBytes = 0;
     for (const [source, keys] of this.#toRead(changes)) {
       for (const key of keys) this.#readAgain(source, key, updates);
       if (unit === "query" && updates.size > 0) return undefined;
@@ -147,7 +153,13 @@ export class Increments<Query> {
     if (statement === undefined)
       this.#statements.set(sql, (statement = this.#parts.db.prepare(sql).raw().safeIntegers()));
     for (const [i, value] of keyValues(key).entries()) this.#bound[`k${i}`] = value;
-    return statement.all(this.#bound) as SqlValue[][];
+    const rows: SqlValue[][] = [];
+    for (const row of statement.iterate(this.#bound) as IterableIterator<SqlValue[]>) {
+      for (const cell of row) this.#readBytes += sizeOfValue(cell);
+      if (this.#readBytes > READ_BYTES_MAX) throw tooLarge(READ_BYTES_MAX, "bytes");
+      rows.push(row);
+    }
+    return rows;
   }
 
   #cellsOf(row: readonly SqlValue[]): string {

@@ -3,8 +3,8 @@
  * does not concern, since the query's own statement decides. It must never miss one.
  */
 import type { SqlValue } from "@patina/base";
-import { isWord, type Token } from "@patina/store/threads";
-import { columnOf, inside, itemsOf, type Source, type SourceColumn, type Tokens } from "./select-parts.js";
+import { inside, isWord, itemsOf, type Token } from "@patina/store/threads";
+import { columnOf, type Source, type SourceColumn, type Tokens } from "./select-parts.js";
 
 /** A row can concern the query only if `bucketOf` its values in these columns is one of these buckets. */
 export interface Equalities {

@@ -1,14 +1,6 @@
 /** Decides whether a query's groups can be computed one by one, with the same result as a run of the whole query. */
-import { isWord } from "@patina/store/threads";
-import {
-  columnOf,
-  inside,
-  isNamed,
-  itemsOf,
-  type SelectParts,
-  type Tokens,
-  withoutParentheses,
-} from "./select-parts.js";
+import { inside, isWord, itemsOf, withoutParentheses } from "@patina/store/threads";
+import { columnOf, isNamed, type SelectParts, type Tokens } from "./select-parts.js";
 
 /** Aggregates whose result does not depend on the order in which SQLite reads the rows. */
 const UNORDERED = ["COUNT", "SUM", "TOTAL", "AVG", "MIN", "MAX"];

@@ -6,11 +6,11 @@
  *   SELECT t.id, h.name, "t"."id", "h"."id" FROM …                          every row, with its match
  *   SELECT t.id, h.name, "t"."id", "h"."id" FROM … WHERE "h"."id" = @k0     the rows of one host
  */
-import { isWord, quoteName } from "@patina/store/threads";
+import { conjunctsOf, isWord, quoteName } from "@patina/store/threads";
 import { TICK } from "../sql-functions.js";
 import { type ConstantOf, type Equalities, equalitiesOf } from "./equalities.js";
 import { groupTermsOf } from "./groups.js";
-import { conjunctsOf, type SelectParts, type Source, type Tokens } from "./select-parts.js";
+import { type SelectParts, type Source, type Tokens } from "./select-parts.js";
 
 export interface KeyedSource {
   readonly table: string;

@@ -1,6 +1,17 @@
 /** Decides how a SELECT is kept live. A plan is plain data, so that a process can make it and a thread can follow it. */
-import { AppError, messageOf, type SqlValue } from "@patina/base";
-import { assertReadStatement, isWord, nameOf, numberParameters, parseSchema, tokenize } from "@patina/store/threads";
+import { AppError, messageOf, sizeOfValue, type SqlValue } from "@patina/base";
+import {
+  assertReadStatement,
+  COPIES_MAX,
+  copiesOf,
+  inside,
+  isWord,
+  itemsOf,
+  nameOf,
+  numberParameters,
+  parseSchema,
+  tokenize,
+} from "@patina/store/threads";
 import type { Database } from "@patina/sqlite";
 import { bindParameters, textOf } from "../live-parameters.js";
 import type { QuerySpec } from "../query-spec.js";
@@ -8,7 +19,7 @@ import { dependsOnTime, meansNow, TIME_ARGUMENTS } from "../sql-functions.js";
 import type { ConstantOf } from "./equalities.js";
 import { type KeyedPlan, keyedPlanOf } from "./keyed-plan.js";
 import { readProgram } from "./program.js";
-import { inside, isNamed, itemsOf, selectParts, type Tokens } from "./select-parts.js";
+import { isNamed, selectParts, type Tokens } from "./select-parts.js";
 
 export interface Plan {
   /** The query with numbered parameters, and their values. */
@@ -21,7 +32,12 @@ export interface Plan {
   readonly isSorted: boolean;
   /** Undefined if every change to one of the tables makes the query run again. */
   readonly keyed: KeyedPlan | undefined;
+  /** The cost of one row is certain. Otherwise the query must not be updated by key, in a thread that nothing can stop. */
+  readonly isCheap: boolean;
 }
+
+/** Compiling a longer text would hold up the thread. */
+const CHEAP_CHARS_MAX = 256 << 10;
 
 /** Virtual tables that describe the file. The others, such as json_each, depend on their arguments alone. */
 const ABOUT_THE_FILE = /^(pragma_\w+|dbstat)$/i;
@@ -55,7 +71,20 @@ export function planOf(db: Database, spec: QuerySpec): Plan {
     isPolled: readsEngine || (hasVirtualTable && texts.flat().some(({ value }) => ABOUT_THE_FILE.test(value))),
     isSorted,
     keyed: parts === undefined ? undefined : keyedPlanOf(parts, context),
+    isCheap: sql.length <= CHEAP_CHARS_MAX && isCheap(tokens, constantOf),
   };
+}
+
+function isCheap(tokens: Tokens, constantOf: ConstantOf): boolean {
+  const textIn = (token: Tokens[number] | undefined): string | undefined => {
+    const value = constantOf(token);
+    return typeof value === "string" ? value : undefined;
+  };
+  const given = tokens.reduce(
+    (sum, token) => sum + (token.kind === "parameter" ? sizeOfValue(constantOf(token) ?? null) : 0),
+    0,
+  );
+  return given <= CHEAP_CHARS_MAX && copiesOf(tokens.slice(1), textIn) <= COPIES_MAX;
 }
 
 function selectTokens(sql: string): Tokens {

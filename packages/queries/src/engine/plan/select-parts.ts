@@ -1,5 +1,5 @@
 /** Splits a SELECT of tables into its clauses. SQLite must have compiled the text first: nothing here checks its syntax. */
-import { isWord, nameOf, type parseSchema, type Token } from "@patina/store/threads";
+import { isWord, nameOf, type parseSchema, splitAt, type Token } from "@patina/store/threads";
 
 export type Tokens = readonly Token[];
 export type Table = ReturnType<typeof parseSchema>["tables"][number];
@@ -77,48 +77,6 @@ function sourcesOf(from: Tokens, tables: readonly Table[]): Source[] | undefined
 export function isNamed(token: Token | undefined, name: string): boolean {
   const fold = (text: string | undefined): string | undefined => text?.replace(/[A-Z]+/g, (it) => it.toLowerCase());
   return fold(nameOf(token)) === fold(name);
-}
-
-/** Splits outside of parentheses. */
-function splitAt(tokens: Tokens, isSeparator: (token: Token) => boolean): Tokens[] {
-  if (tokens.length === 0) return [];
-  const pieces: Token[][] = [[]];
-  for (const token of tokens) {
-    if (token.depth === tokens[0]?.depth && isSeparator(token)) pieces.push([]);
-    else pieces.at(-1)?.push(token);
-  }
-  return pieces;
-}
-
-export function itemsOf(list: Tokens): Tokens[] {
-  return splitAt(list, ({ text }) => text === ",");
-}
-
-/** The tokens in the parentheses that open at `open`. */
-export function inside(tokens: Tokens, open: number): Tokens {
-  let end = open + 1;
-  while ((tokens[end]?.depth ?? -1) > (tokens[open]?.depth ?? 0)) end++;
-  return tokens.slice(open + 1, end);
-}
-
-export function withoutParentheses(tokens: Tokens): Tokens {
-  const isWrapped = tokens[0]?.text === "(" && inside(tokens, 0).length === tokens.length - 2;
-  return isWrapped ? withoutParentheses(tokens.slice(1, -1)) : tokens;
-}
-
-/** Conditions that all hold wherever this one does. END may also be a column, so a condition with CASE stays whole. */
-export function conjunctsOf(condition: Tokens): Tokens[] {
-  const tokens = withoutParentheses(condition);
-  if (tokens.some((token) => token.depth === tokens[0]?.depth && isWord(token, "OR", "CASE"))) return [tokens];
-  let betweens = 0;
-  const pieces = splitAt(tokens, (token) => {
-    if (isWord(token, "BETWEEN")) betweens++;
-    if (!isWord(token, "AND")) return false;
-    if (betweens === 0) return true;
-    betweens--;
-    return false;
-  });
-  return pieces.length === 1 ? pieces : pieces.flatMap(conjunctsOf);
 }
 
 export interface SourceColumn {

@@ -1,0 +1,31 @@
+/** Keeps the rows of tokens from callers who may not list tokens. */
+import { AppError } from "@patina/base";
+import { RESERVED_PREFIX } from "./reserved.js";
+import { eachToken, foldName, nameOf, type Token } from "./tokens.js";
+
+/** The tokens' view and rows, and the tables that can hold their keys or values in encoded form. */
+const SECRET = new Set(
+  ["tokens", "rows__patina_tokens", "log", "quarantine", "aside", "extras"].map((name) => RESERVED_PREFIX + name),
+);
+const MAYBE_SECRET = new RegExp(RESERVED_PREFIX, "i");
+
+/**
+ * Throws `right-missing` if the SQL names such a table. SQLite reads no table that a statement does not name, unless an operator has
+ * put it into a view. A string may stand for a name, except after an equals sign.
+ */
+export function refuseSecrets(sql: string): void {
+  if (!MAYBE_SECRET.test(sql)) return;
+  let before: Token | undefined;
+  for (const token of eachToken(sql)) {
+    if (token.kind !== "string" || before?.text !== "=") refuseSecretTable(nameOf(token) ?? "");
+    before = token;
+  }
+}
+
+function refuseSecretTable(name: string): void {
+  if (!SECRET.has(foldName(name))) return;
+  throw new AppError("right-missing", `${name} can hold tokens, and reading it needs the right operate`, {
+    hint: "Use a credential with that right.",
+    details: { right: "operate" },
+  });
+}

@@ -42,7 +42,9 @@ function fromBinary(bytes: Buffer, oid: number): SqlValue | undefined {
   if (INTEGERS.includes(oid) || oid === BOOL.oid) return integer;
   if (REALS.includes(oid) && length >= 4) return length === 8 ? bytes.readDoubleBE() : bytes.readFloatBE();
   if (!TIMES.includes(oid)) return undefined;
-  return new Date(EPOCH_MS + Number(integer / 1000n))
+  const time = new Date(EPOCH_MS + Number(integer / 1000n));
+  if (Number.isNaN(time.getTime())) return undefined; // Such as PostgreSQL's `infinity`.
+  return time
     .toISOString()
     .replace("T", " ")
     .replace(/(\.000)?Z$/, "");

@@ -1,0 +1,50 @@
+/** The parsers of users' SQL survive any input. */
+import { must } from "@patina/base";
+import { fuzz, FUZZ_TEST, type Parser, sized } from "@patina/base/testing";
+import { expect, test } from "vitest";
+import { tableOf } from "../tables/layout.js";
+import { parseSchema } from "../tables/schema.js";
+import { assignmentsOf } from "./assignments.js";
+import { WritesByKey } from "./by-key.js";
+import { copiesOf } from "./cost.js";
+import { numberParameters } from "./parameters.js";
+import { assertReadStatement } from "./read-statement.js";
+import { refuseSecrets } from "./secrets.js";
+import { tokenize } from "./tokens.js";
+import { rewriteWrite } from "./write-statement.js";
+
+const SCHEMA = `CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, a INTEGER NOT NULL DEFAULT (1) CHECK (a > 0), b TEXT AS (a || 'x'));
+  CREATE INDEX i ON t (a); CREATE VIEW v AS SELECT a FROM t;`;
+const WRITES = [
+  "INSERT OR IGNORE INTO main.t AS x (id, a) VALUES ('a', ?), (:b, 2) ON CONFLICT (id) DO UPDATE SET a = excluded.a + 1",
+  "WITH c AS (SELECT 1) UPDATE t SET (id, a) = (SELECT 'a', ?) WHERE a BETWEEN 1 AND 2",
+  "DELETE FROM [t] WHERE (id IN (?, 'b') AND replace(a, 'x', 'y') = 1);",
+];
+const table = tableOf(must(parseSchema(SCHEMA).tables[0], "a table"));
+const byKey = new WritesByKey(() => table);
+
+const PARSERS: readonly Parser[] = [
+  { name: "schemas", samples: [SCHEMA], parse: (text) => parseSchema(text) },
+  {
+    name: "writes",
+    samples: WRITES,
+    parse: (sql) => [
+      byKey.includes([{ sql, params: [] }]),
+      assignmentsOf(tokenize(rewriteWrite(sql, () => table)), () => table.insertColumns),
+    ],
+  },
+  {
+    name: "queries",
+    samples: ["WITH c AS (SELECT ?2, :a, x'00') SELECT hex(a) /* c */ FROM \"t\", _patina_meta WHERE a LIKE 'x%';"],
+    parse: (sql) => [
+      assertReadStatement(sql),
+      refuseSecrets(sql),
+      numberParameters(tokenize(sql)),
+      copiesOf(tokenize(sql)),
+    ],
+  },
+];
+
+test.each(PARSERS)("$name: any input is read or refused", FUZZ_TEST, async (parser) => {
+  await expect(fuzz(parser, sized(200, 20_000))).resolves.toBeUndefined();
+});

@@ -16,6 +16,7 @@ import { Reloads } from "./index/reloads.js";
 import { RibFiles } from "./index/rib-files.js";
 import { StoreRows } from "./index/store-rows.js";
 import { addIndexRoutes } from "./index/index-routes.js";
+import { addRevokedHostsRoute } from "./index/revoked-hosts-route.js";
 import { addMapRoutes } from "./index/map-routes.js";
 import { addQueryRoutes } from "./query/query-routes.js";
 import { addRetireRoute } from "./index/retire-route.js";
@@ -92,6 +93,7 @@ export class GlobalTier {
     files.onSwitched(() => reloads.again());
     const routes = new Hono();
     addIndexRoutes(routes, { daemon, rib, borders, metrics });
+    addRevokedHostsRoute(routes, daemon);
     addRetireRoute(routes, { daemon, rib, borders });
     const direct = addRouterRoutes(routes, { daemon, rib, resolving, reloads });
     addMapRoutes(routes, { rib, reloads, files });

@@ -26,7 +26,6 @@ import type { RouterMetrics } from "@patina/telemetry";
 import type { Context, Hono } from "hono";
 import { z } from "zod";
 import type { Borders } from "./borders.js";
-import { addRevokedHostsRoute } from "./revoked-hosts-route.js";
 import { StoreRows } from "./store-rows.js";
 import { INDEX } from "../tier.js";
 
@@ -80,7 +79,6 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
       throw thrown;
     }
   };
-  addRevokedHostsRoute(app, daemon);
   app.get("/v1/index", (c) => c.json({ rows_written: rowsWritten }));
 
   app.post("/v1/placements", (c) =>

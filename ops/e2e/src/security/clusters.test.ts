@@ -181,7 +181,7 @@ test("the command gives no token to a server that only claims to be of the globa
   });
   const { ip } = fleet.host("iad-1");
   await once(server.listen(0, ip), "listening");
-  onTestFinished(() => void server.close().closeAllConnections());
+  onTestFinished(() => server.close().closeAllConnections());
   const url = `https://${ip}:${(server.address() as AddressInfo).port}`;
   const env = { ...fleet.env, PATINA_ADDR: url, PATINA_TOKEN_GLOBAL: must(tokens.get("global"), "a token") };
   const { stderr } = await runCommand(process.execPath, [PATINA, "status"], env);

@@ -5,7 +5,7 @@ import { request } from "node:http";
 import { connect } from "node:http2";
 import { join } from "node:path";
 import { defaultApiLimits } from "@patina/api";
-import { Fleet, type Host, outputOf, until, withoutTls } from "@patina/testkit";
+import { expectThat, Fleet, type Host, outputOf, until, withoutTls } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { allListeners, clientPair, headerFor, logInAt, memberPair, newToken, whereIs } from "../testing/listeners.js";
@@ -49,7 +49,7 @@ class Streams {
     else sent.end(body);
     if (!isAnswered) return;
     const [answer] = await once(sent, "response");
-    expect([url, answer.on("error", () => undefined).resume().statusCode]).toEqual([url, 200]);
+    expectThat(answer.on("error", () => undefined).resume().statusCode === 200, `${url} is refused`);
   }
 
   async http2(path: string, body: string): Promise<void> {
@@ -65,7 +65,7 @@ class Streams {
       .on("error", () => undefined)
       .once("close", () => session.destroy());
     this.#follow(`HTTP/2 ${path}`, stream.end(body).resume());
-    expect((await once(stream, "response"))[0]).toMatchObject({ ":status": 200 });
+    expectThat((await once(stream, "response"))[0][":status"] === 200, `${path} is refused over HTTP/2`);
   }
 
   async socket(path: string): Promise<void> {
@@ -79,9 +79,10 @@ class Streams {
     this.#follow("PostgreSQL", client.connection.stream);
   }
 
-  async untilEnded(): Promise<void> {
+  /** The streams that are still open when their time is over. */
+  async outlasting(): Promise<string[]> {
     await until("the streams end", () => this.open.size === 0, ENDS_WITHIN_MS).catch(() => undefined);
-    expect([...this.open]).toEqual([]);
+    return [...this.open];
   }
 
   #follow<T extends { once(event: "close", listener: () => void): unknown }>(name: string, stream: T): T {
@@ -132,10 +133,10 @@ test.each([
     expect(streams.open.size).toBe(count);
     // Only the cluster's first agent is told, so the other one learns by gossip.
     await fleet.client(`${host.cluster}-1`).request(`/v1/tokens/${token}`, { method: "DELETE" });
-    await streams.untilEnded();
+    expect(await streams.outlasting()).toEqual([]);
     expect(staying.open.size).toBe(count);
     await outputOf(fleet.patina("token", "revoke", other, ...whereIs(host.cluster)));
-    await staying.untilEnded();
+    expect(await staying.outlasting()).toEqual([]);
     expect(host.log()).not.toContain(token.slice(-43));
   },
   90_000,
@@ -149,7 +150,7 @@ test("the streams of a certificate end when it is revoked", async () => {
   const streams = await openAll(host, await headerFor(fleet, clientPair(out, "iad"), host));
   expect(streams.open.size).toBe(11);
   await outputOf(fleet.patina("revoke", "certificate", join(out, "iad.crt"), "--region", "iad"));
-  await streams.untilEnded();
+  expect(await streams.outlasting()).toEqual([]);
 }, 90_000);
 
 test("the streams of a member end when its authority is removed", async () => {
@@ -169,6 +170,6 @@ test("streams outlast the minute of their signature, and end when their token ex
   const streams = await openAll(host, `Bearer ${await newToken(fleet, "iad", "--right", "write", "--expires", "10m")}`);
   expect(streams.open.size).toBe(12);
   await fleet.skip({ seconds: 601 });
-  await streams.untilEnded();
+  expect(await streams.outlasting()).toEqual([]);
   expect(signed.open.size).toBe(1);
 }, 90_000);

@@ -37,10 +37,7 @@ beforeAll(async () => {
     { settings: ({ role }) => ({ "checkpoint.schedule": "off", ...(role === "regional" ? settings : {}) }) },
   );
   host = fleet.host("iad-1");
-  for (const right of ["write", "read", "operate"] as const) {
-    const body = { right, expires_in_seconds: 3600 };
-    tokens[right] = (await host.client.request<{ token: string }>("/v1/tokens", { method: "POST", body })).token;
-  }
+  for (const right of ["write", "read", "operate"] as const) tokens[right] = await fleet.token("iad", right);
   for (let from = 0; from < 20_000; from += 5000) {
     const rows = Array.from({ length: 5000 }, (_, i) => ({ id: `m${from + i}`, app: "a", address: `${from + i}` }));
     await host.client.request("/v1/tables/machines/rows", { method: "PUT", body: rows });

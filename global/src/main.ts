@@ -14,7 +14,8 @@ await runProgram({
     const schemaSql = readSchema(SCHEMA_FILES);
     const routes = { operations: globalOperations, guests: globalGuests };
     const tier = { role: "global", schemaSql, derivedTables: DERIVED_TABLES, ...routes } as const;
-    const daemon = await Daemon.start({ config, tier, version: releaseVersion(), onFatal });
+    const { NOTIFY_SOCKET: notifySocket } = process.env;
+    const daemon = await Daemon.start({ config, tier, version: releaseVersion(), onFatal, notifySocket });
     return GlobalTier.start(daemon, config);
   },
 });

@@ -29,7 +29,8 @@ await runProgram({
       guests: regionalGuests,
       globalApis,
     } as const;
-    const daemon = await Daemon.start({ config, tier, version: releaseVersion(), onFatal });
+    const { NOTIFY_SOCKET: notifySocket } = process.env;
+    const daemon = await Daemon.start({ config, tier, version: releaseVersion(), onFatal, notifySocket });
     const finder = new RegionFinder(daemon, routers);
     const border = new BorderDriver({
       daemon,

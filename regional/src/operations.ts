@@ -112,6 +112,7 @@ export const regionalGuests = [
   "GET /v1/link",
   "GET /v1/apps/:app/instances",
   "GET /v1/apps/:app/watch",
+  "GET /v1/apps/:app/history",
   "GET /v1/apps/:app/history/machines",
   "GET /v1/catalog",
   "GET /v1/explain/:app",

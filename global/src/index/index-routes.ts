@@ -116,26 +116,26 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
       const apis = rest.apis.flatMap((api) => (typeof api === "string" ? (usableApi(api) ?? []) : []));
       const told = { ...rest, apis, highWater: BigInt(highWater), location: location ?? undefined };
       const write = heartbeatWrite(region, told, sentMs, systemNow().wallMs);
-      const revoked = revokedDigest(daemon.access.revocations, region);
-      return c.json({ written: await writeRows(daemon, [write]), revoked });
+      const written = await writeRows(daemon, [write]);
+      return c.json({ written, revoked: revokedDigest(daemon.access.revocations, region) });
     }),
   );
 
-  app.get("/v1/placements", async (c) => {
-    const region = c.req.query("region") ?? "";
-    const after = c.req.query("after");
-    const index = new StoreRows(daemon.store);
-    const isWithdrawnAsked = c.req.query("withdrawn") === "true" && after === undefined;
-    // Removed rows are read first: an app that returns meanwhile is then among the other rows.
-    const withdrawn = isWithdrawnAsked ? await withdrawnOf(index, region) : undefined;
-    const rows = index
-      .placementsOf(region, after, INDEX.rowsPerPageMax)
-      .map(({ app: name, class: cls, epoch, hlc }) => {
-        return { app: name, class: cls, generation: Number(epoch), high_water: String(hlc) };
-      });
-    const next = rows.length < INDEX.rowsPerPageMax ? null : (rows.at(-1)?.app ?? null);
-    return c.json({ rows, withdrawn, next });
+  app.get("/v1/placements", async (c) => placementsPage(c, daemon));
+}
+
+async function placementsPage(c: Context, daemon: Daemon): Promise<Response> {
+  const region = c.req.query("region") ?? "";
+  const after = c.req.query("after");
+  const index = new StoreRows(daemon.store);
+  const isWithdrawnAsked = c.req.query("withdrawn") === "true" && after === undefined;
+  // Removed rows are read first: an app that returns meanwhile is then among the other rows.
+  const withdrawn = isWithdrawnAsked ? await withdrawnOf(index, region) : undefined;
+  const rows = index.placementsOf(region, after, INDEX.rowsPerPageMax).map(({ app: name, class: cls, epoch, hlc }) => {
+    return { app: name, class: cls, generation: Number(epoch), high_water: String(hlc) };
   });
+  const next = rows.length < INDEX.rowsPerPageMax ? null : (rows.at(-1)?.app ?? null);
+  return c.json({ rows, withdrawn, next });
 }
 
 /** In steps, because there may be a day's worth of rows, and resolutions must not wait. */

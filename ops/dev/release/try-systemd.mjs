@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { run, say } from "./run.mjs";
 
 /** For `debootstrap`. */
-export const BOOTABLE = "systemd,systemd-sysv,udev,dbus,linux-image-cloud-amd64";
+export const BOOTABLE = "systemd,systemd-sysv,udev,dbus,curl,linux-image-cloud-amd64";
 /** Without hardware support, the first boot takes about ten minutes. */
 const BOOT_WITHIN_MS = 3_600_000;
 const RELEASED_UNIT = "b5eda3d:infra/systemd/patina-regional@.service";

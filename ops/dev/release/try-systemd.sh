@@ -2,10 +2,14 @@
 # Runs in a virtual Debian machine without a network, once in each of two boots. /var/lib/patina and /mnt/store are disks of their own.
 set -euxo pipefail
 cd /root
-export HOME=/root PATINA_FLEET=/root/patina-fleet
+export HOME=/root
 unit=patina-regional@iad
 on_disk() { [[ $(findmnt -no SOURCE --target "$(readlink -f "$1")") == "$2" ]]; }
-has_row() { patina query --region iad "SELECT id FROM machines" | grep kept; }
+# The command's timeouts are too short for an emulated processor, so the agent's socket is asked directly.
+ask() { curl --silent --show-error --fail-with-body --unix-socket /var/lib/patina/iad/api.sock --json "$2" "http://localhost/v1/$1"; }
+has_row() { ask queries '"SELECT id FROM machines"' | grep kept; }
+has_checkpoint() { [[ -n $(find /mnt/store -user patina -path '*g000001*' -type f) ]]; }
+eventually() { for _ in $(seq 120); do "$@" && return; sleep 5; done; false; }
 trap 'status=$?; [[ $status == 0 ]] || { journalctl --no-pager -n 60 -u "patina-*"; echo FAILED; }; systemctl --no-block reboot' EXIT
 
 first_boot() {
@@ -16,10 +20,11 @@ first_boot() {
 
   # The unit of the last release puts the data on the root disk.
   patina join one.machine --no-start
+  printf '[query]\ndeadline_ms = 300000\n' >/etc/patina/iad.local.toml
   chgrp -R patina /etc/patina && chmod -R g+rX /etc/patina
   sed 's|/usr/bin/node|/usr/lib/patina/current/node|; s|/opt/patina|/usr/lib/patina/current|' /released.service >/etc/systemd/system/patina-regional@.service
   systemctl daemon-reload && systemctl start $unit
-  for _ in $(seq 20); do patina exec --region iad "INSERT OR REPLACE INTO machines (id, app) VALUES ('kept', 'hello')" && break; sleep 5; done
+  eventually ask transactions '[["INSERT OR REPLACE INTO machines (id, app) VALUES (?, ?)", ["kept", "hello"]]]'
   on_disk /var/lib/patina/iad/node/state.db /dev/vda
 
   # Today's unit moves it, and its start ends with an agent that answers.
@@ -29,17 +34,16 @@ first_boot() {
   has_row
   on_disk /var/lib/patina/iad/node/state.db /dev/vdb
   [[ -e /var/lib/private/patina/iad.moved/node/state.db ]]
-  patina checkpoint create --region iad
-  find /mnt/store -type f -user patina | grep -q .
+  eventually has_checkpoint
 
   # A program in the agent's group reaches its socket, and no other user does.
-  local ask=(/usr/lib/patina/current/node -e 'require("http").get({ socketPath: "/var/lib/patina/iad/api.sock", path: "/readyz" }, (it) => process.exit(it.statusCode === 200 ? 0 : 1))')
-  (cd / && setpriv --reuid nobody --regid nogroup --groups patina "${ask[@]}")
-  if (cd / && setpriv --reuid nobody --regid nogroup --clear-groups "${ask[@]}" 2>/dev/null); then false; fi
+  local ready=(curl --silent --fail --unix-socket /var/lib/patina/iad/api.sock http://localhost/readyz)
+  setpriv --reuid nobody --regid nogroup --groups patina "${ready[@]}"
+  if setpriv --reuid nobody --regid nogroup --clear-groups "${ready[@]}"; then false; fi
 
-  echo 'nonsense = true' >/etc/patina/iad.local.toml && chmod 644 /etc/patina/iad.local.toml
+  echo 'nonsense = true' >>/etc/patina/iad.local.toml
   if systemctl restart $unit; then false; fi
-  rm /etc/patina/iad.local.toml
+  sed -i /nonsense/d /etc/patina/iad.local.toml
   systemctl restart $unit
 
   # Node as nvm installs it, below a home directory that the agent's user cannot enter.

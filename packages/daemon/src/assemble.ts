@@ -50,6 +50,8 @@ export interface Tier {
 }
 
 export interface DaemonOptions {
+  /** From the environment. Set under a unit of systemd that waits for the end of the start. */
+  readonly notifySocket?: string | undefined;
   readonly config: DaemonConfig;
   readonly tier: Tier;
   readonly version: string;
@@ -78,6 +80,7 @@ export interface DaemonParts {
   readonly derivedTables: readonly string[];
   readonly operations: Operations;
   readonly guests: ReadonlySet<string>;
+  readonly notifies: boolean;
   readonly lag: Lag;
   readonly setupFaults: SetupFaults;
   readonly closing: Closing;
@@ -147,6 +150,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
     derivedTables: tier.derivedTables ?? [],
     operations: tier.operations ?? {},
     guests: new Set(tier.guests),
+    notifies: options.notifySocket !== undefined,
     lag,
     setupFaults,
     closing,

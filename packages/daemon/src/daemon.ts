@@ -184,7 +184,7 @@ export class Daemon {
       const at = local.address.replace(/^unix:/, "");
       await this.listen({ name: "api.local", address: at, anonymous: local.right, protocol });
     }
-    this.onStop(notifySystemd(() => this.agent.readiness(), this.log));
+    if (this.#parts.notifies) this.onStop(notifySystemd(() => this.agent.readiness(), this.log));
   }
 
   /** Stops serving requests, leaves the cluster, and closes everything, then throws the first error. */

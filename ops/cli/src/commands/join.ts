@@ -90,7 +90,7 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
   const registrar = installRegisterFlags(cluster, etc, words);
   if (!start) return;
   if (hasSystemd()) {
-    const service = startService(cluster, { etc, data }, { isNew, registrar });
+    const service = startService(cluster, { etc, data }, { isNew, registrar }, process.env);
     note(`${service} runs. /readyz says when it has the cluster's data.`);
     if (registrar !== "none") note(`\`journalctl -u patina-register@${cluster}\` has the registrar's log.`);
     return;

@@ -22,7 +22,15 @@ const CLUSTERS = ["iad", "fra", "global"];
 /** The promise of ops/guide/security.md: all that the members of another tier may call. */
 const FOR_GUESTS: Readonly<Record<string, readonly string[]>> = {
   iad: [
-    ...["apps/none/instances", "apps/none/watch", "apps/none/history/machines", "catalog", "explain/none", "queries"],
+    ...[
+      "apps/none/instances",
+      "apps/none/watch",
+      "apps/none/history",
+      "apps/none/history/machines",
+      "catalog",
+      "explain/none",
+      "queries",
+    ],
     ...["border", "border/routers", "border/doubts", "overview", "restore-points", "restore-points/none"],
     ...["checkpoints/none/beyond", "link"],
   ],

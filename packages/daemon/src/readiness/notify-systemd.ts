@@ -8,9 +8,8 @@ import type { Logger } from "@patina/telemetry";
 const READY_WITHIN_MS = 30_000;
 const LOOK_EVERY_MS = 100;
 
-/** Does nothing outside a unit of the type `notify`. The returned function stops the wait. */
+/** The returned function stops the wait. */
 export function notifySystemd(readiness: () => Readiness, log: Logger): () => void {
-  if (process.env["NOTIFY_SOCKET"] === undefined) return () => undefined;
   const untilMs = monotonicMs() + READY_WITHIN_MS;
   const looking = setInterval(() => {
     const { ready, reasons } = readiness();

@@ -80,7 +80,12 @@ function unitOf(name: string, instance: string, start: readonly string[]): Unit 
  * Starts the machine's units, now and after each boot, and returns when the agent has started. A running agent loads new keys itself, so only
  * a new configuration restarts it. Needs root.
  */
-export function startService(cluster: string, { etc, data }: Directories, changes: Changes): string {
+export function startService(
+  cluster: string,
+  { etc, data }: Directories,
+  changes: Changes,
+  env: NodeJS.ProcessEnv,
+): string {
   if (etc !== USUAL.etc || data !== USUAL.data) {
     throw new AppError("bad-request", `Patina's units use ${USUAL.etc} and ${USUAL.data}`, {
       hint: "For other directories add --no-start, and run `patina agent --config FILE` from a unit of your own.",
@@ -88,7 +93,7 @@ export function startService(cluster: string, { etc, data }: Directories, change
   }
   let [{ service }] = unitsOf(cluster, changes);
   const agent = service;
-  const written = writtenDirs(loadConfig(join(etc, `${cluster}.toml`), process.env, writingKeys));
+  const written = writtenDirs(loadConfig(join(etc, `${cluster}.toml`), env, writingKeys));
   try {
     const hasNewPaths = installDropIn(agent, dropInText(written, [dirname(process.execPath), resolve(home)]));
     const units = unitsOf(cluster, { ...changes, isNew: changes.isNew || hasNewPaths });

@@ -15,7 +15,7 @@ import { Resolving } from "./placement/resolving.js";
 import { Reloads } from "./index/reloads.js";
 import { RibFiles } from "./index/rib-files.js";
 import { StoreRows } from "./index/store-rows.js";
-import { addIndexRoutes } from "./index/index-routes.js";
+import { addIndexRoutes, publicationCheck } from "./index/index-routes.js";
 import { addRevokedHostsRoute } from "./index/revoked-hosts-route.js";
 import { addMapRoutes } from "./index/map-routes.js";
 import { addQueryRoutes } from "./query/query-routes.js";
@@ -104,7 +104,11 @@ export class GlobalTier {
       ["/v1/watch", watchSocket(watches)],
       [LINK_PATH, linkSocket(router.feed)],
     ]);
-    await daemon.serve(context, Object.values(features), { sockets, direct });
+    await daemon.serve(context, Object.values(features), {
+      sockets,
+      direct,
+      checkSigned: publicationCheck({ borders, metrics }),
+    });
     this.#closing.add(() => daemon.stop());
     this.#closing.add(() => reloads.close());
   }

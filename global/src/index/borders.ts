@@ -71,14 +71,17 @@ export class Borders {
 
   /** The region that signed the request; undefined in plaintext mode. Throws `credential-refused`. */
   async holderOf(c: Context): Promise<Holder | undefined> {
-    if (this.#isOpen) return undefined;
-    const { pathname, search } = new URL(c.req.url);
-    const request = { method: c.req.method, path: pathname + search };
-    await this.#verify(c, { ...request, body: undefined }); // A stranger's body stays unread, in every mode of the API.
-    return this.#verify(c, { ...request, body: new Uint8Array(await c.req.arrayBuffer()) });
+    return this.#isOpen ? undefined : this.#verify(c, new Uint8Array(await c.req.arrayBuffer()));
   }
 
-  async #verify(c: Context, request: Parameters<typeof verifyRequest>[1]): Promise<Holder> {
+  /** Like `holderOf`, but it leaves the body unread. */
+  async claimantOf(c: Context): Promise<Holder | undefined> {
+    return this.#isOpen ? undefined : this.#verify(c, undefined);
+  }
+
+  async #verify(c: Context, body: Uint8Array | undefined): Promise<Holder> {
+    const { pathname, search } = new URL(c.req.url);
+    const request = { method: c.req.method, path: pathname + search, body };
     const find = (region: string): readonly X509Certificate[] => this.#authorities.get(region) ?? [];
     const verified = await verifyRequest(c.req.header("authorization"), request, find, systemNow().wallMs);
     if ("refused" in verified) {

@@ -66,23 +66,32 @@ export interface IndexParts {
   readonly metrics: RouterMetrics;
 }
 
+/** Refuses a stranger's publication before its body is read, in every mode of the API. Each region has its own share of the budgets. */
+export function publicationCheck({
+  borders,
+  metrics,
+}: Pick<IndexParts, "borders" | "metrics">): (c: Context) => Promise<string> {
+  return async (c) => counted(metrics, async () => `region:${(await borders.claimantOf(c))?.region ?? ""}`);
+}
+
+async function counted<T>(metrics: RouterMetrics, work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (thrown) {
+    metrics.onRefused(asAppError(thrown).code);
+    throw thrown;
+  }
+}
+
 export function addIndexRoutes(app: Hono, parts: IndexParts): void {
   const { daemon, metrics } = parts;
   const door = new Admission();
   /** Index rows changed by borders through this agent since its start, for transitions and repairs. */
   let rowsWritten = 0;
-  const counted = async (work: () => Promise<Response>): Promise<Response> => {
-    try {
-      return await work();
-    } catch (thrown) {
-      metrics.onRefused(asAppError(thrown).code);
-      throw thrown;
-    }
-  };
   app.get("/v1/index", (c) => c.json({ rows_written: rowsWritten }));
 
   app.post("/v1/placements", (c) =>
-    counted(async () => {
+    counted(metrics, async () => {
       const holder = await parts.borders.holderOf(c);
       const { region, generation: epoch, rows: sent } = await checkedBody(c, publication);
       const { rows, refused } = sortedOut(sent);
@@ -105,7 +114,7 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
   );
 
   app.post("/v1/regions/:region", (c) =>
-    counted(async () => {
+    counted(metrics, async () => {
       const holder = await parts.borders.holderOf(c);
       const region = regionIn(c);
       const beat = await checkedBody(c, heartbeat);

@@ -23,6 +23,7 @@ first_boot() {
   printf '[query]\ndeadline_ms = 300000\n' >/etc/patina/iad.local.toml
   chgrp -R patina /etc/patina && chmod -R g+rX /etc/patina
   sed 's|/usr/bin/node|/usr/lib/patina/current/node|; s|/opt/patina|/usr/lib/patina/current|' /released.service >/etc/systemd/system/patina-regional@.service
+  sed -i '/^DynamicUser/a ReadWritePaths=/mnt/store' /etc/systemd/system/patina-regional@.service # It needed this by hand.
   systemctl daemon-reload && systemctl start $unit
   eventually ask transactions '[["INSERT OR REPLACE INTO machines (id, app) VALUES (?, ?)", ["kept", "hello"]]]'
   on_disk /var/lib/patina/iad/node/state.db /dev/vda

@@ -164,6 +164,11 @@ export class AgentDriver {
     this.#streams?.replaceCredentials(credentials);
   }
 
+  /** True once a peer has refused this member as revoked. Gossip no longer brings it that news. */
+  get isShutOut(): boolean {
+    return this.#streams?.isShutOut ?? false;
+  }
+
   /** Ends the streams of these revoked members, and refuses their streams and datagrams from now on. */
   shutOut(nodes: readonly string[]): void {
     this.#membership?.shutOut(nodes);

@@ -173,6 +173,7 @@ export class Daemon {
       tierRoutes: context.routes,
       tierOperations,
       guests,
+      checkSigned: handlers?.checkSigned,
       access,
       guard,
     });

@@ -3,7 +3,7 @@ import { authorizedFetch, PatinaClient } from "@patina/api/client";
 import { AppError, type ErrorCode, messageOf, EXIT, printable } from "@patina/base";
 import { connect, PatinaError } from "@patina/client";
 import { type DownWorkers, formatAddress, type MachineRow, type Out, reasonFor } from "@patina/endpoints";
-import { agentsOf, findRouter } from "@patina/fleet";
+import { agentsOf, findAgent, findRouter } from "@patina/fleet";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { appSegment } from "../app-segment.js";
@@ -122,8 +122,12 @@ interface ResolveFlags extends CommonOptions {
 
 async function resolveApp(app: string, options: ResolveFlags): Promise<void> {
   if (options.at !== undefined) return resolvePast(app, options.at, options);
-  const router = await findRouter(await fleetOf(options));
+  const fleet = await fleetOf(options);
+  // A worker asks its routers itself, for a token that knows none.
+  const workers = fleet.global.length === 0 ? Object.values(fleet.regions).flat() : [];
+  const router = await (workers.length === 0 ? findRouter(fleet) : findAgent(workers, "the fleet"));
   const query = new URLSearchParams({
+    ...(workers.length === 0 ? {} : { everywhere: "true" }),
     ...(options.near === undefined ? {} : { near: options.near }),
     ...(options.regions === undefined ? {} : { regions: options.regions }),
     ...(options.maxAge === undefined ? {} : { max_age: options.maxAge }),

@@ -22,7 +22,7 @@ import {
 import { readTextFile } from "@patina/system";
 import { type Command, Option } from "commander";
 import { note } from "../output.js";
-import { runAgent } from "./agent.js";
+import { keepAgentRunning } from "./agent.js";
 import { EXIT_CONFIG, findingsText } from "./check.js";
 import { duration } from "./draining.js";
 import { checkRegisterFlags } from "./register.js";
@@ -105,7 +105,7 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
     return;
   }
   note("There is no systemd here, so the agent runs until this command ends.");
-  await runAgent(config);
+  await keepAgentRunning(config);
 }
 
 async function installFromFile([file = "", ...more]: readonly string[], flags: JoinFlags): Promise<Joined> {

@@ -1,24 +1,26 @@
 /** `patina revoke token|certificate|host|list`: ends one credential for good, with the tokens that it made. */
+import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { idInToken } from "@patina/api";
 import { AppError, isNodeId } from "@patina/base";
-import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER } from "@patina/fleet";
-import { showFile } from "@patina/provisioning";
-import { certificateId, idInJoinToken, tokenId } from "@patina/security";
+import { agentsOfCluster, certificateFor, findAgent, type Fleet, GLOBAL_CLUSTER } from "@patina/fleet";
+import { replacedSerials, showFile } from "@patina/provisioning";
+import { certificateId, idInJoinToken, readJoinToken, tokenId } from "@patina/security";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { note, print, renderTable } from "../output.js";
 import { clusterOf, type ClusterOptions, withCluster } from "./cluster-option.js";
 import type { MembersDocument } from "./members-document.js";
 import { fleetOf } from "./options.js";
-import { revokeCredential, revokedText, revokeHost } from "./revoking.js";
+import { revokeCredential, type Revoked, revokedText, revokeHost } from "./revoking.js";
 
-const SERIAL = /^[0-9a-f:]{2,60}$/i;
+const SERIAL = /^[0-9a-f:]{16,60}$/i;
 
 export function addRevoke(program: Command): void {
   const revoke = program.command("revoke").description("end a token, a person's certificate or a host for good");
   withCluster(revoke.command("token").description("revoke a token of the API, or a token for joining"))
     .argument("<id>", "its id, or the token itself")
+    .option("--join", "the id is that of a token for joining, which no agent can look up")
     .action(token);
   withCluster(revoke.command("certificate").description("revoke a certificate of `patina tls client`"))
     .argument("<certificate>", "its file, or its serial number")
@@ -29,20 +31,49 @@ export function addRevoke(program: Command): void {
   withCluster(revoke.command("list").description("list the revoked credentials")).action(list);
 }
 
-async function token(given: string, options: ClusterOptions): Promise<void> {
-  const id = idInToken(given) ?? idInJoinToken(given) ?? given;
-  const answer = await revokeCredential(await fleetOf(options), clusterOf(options), tokenId(id));
+async function token(given: string, options: ClusterOptions & { join?: boolean }): Promise<void> {
+  const [fleet, cluster] = [await fleetOf(options), clusterOf(options)];
+  const joining = idInJoinToken(given) === undefined ? undefined : await readJoinToken(given);
+  const id = joining?.id ?? idInToken(given) ?? given;
+  if (joining === undefined && options.join !== true) await assertKnown(fleet, cluster, id);
+  else if (cluster === GLOBAL_CLUSTER || cluster !== (joining?.region ?? cluster)) {
+    const region = joining?.region ?? "REGION";
+    throw new AppError("bad-request", `this token is not for joining ${cluster}`, {
+      hint: `Write --region ${region}.`,
+    });
+  }
+  const answer = await revokeCredential(fleet, cluster, tokenId(id));
   const others = (answer.tokens ?? []).filter((it) => it.id !== id);
   print(options.output, answer, () => revokedText(`token ${id}`, { ...answer, tokens: others }));
-  if (others.length === answer.tokens?.length)
-    note(`${clusterOf(options)} had no token ${id} for its API. Unless this is a token for joining, check the id.`);
+}
+
+/** Agents take any id, so a typing mistake would look like a success. A token that is gone may still be the issuer of others. */
+async function assertKnown(fleet: Fleet, cluster: string, id: string): Promise<void> {
+  const client = await findAgent(agentsOfCluster(fleet, cluster), cluster);
+  const { tokens } = await client.request<{ tokens: { id: string; issuers?: string[] }[] }>("/v1/tokens");
+  if (tokens.some((it) => it.id === id || it.issuers?.includes(tokenId(id)) === true)) return;
+  throw new AppError("row-absent", `${cluster} has no token ${id.slice(0, 16)}`, {
+    hint: "`patina token list` shows its tokens. For the id of a token for joining, add --join.",
+  });
 }
 
 async function certificate(given: string, options: ClusterOptions): Promise<void> {
-  const cluster = clusterOf(options);
-  const serial = !existsSync(given) && SERIAL.test(given) ? given : await serialIn(given, cluster);
-  const answer = await revokeCredential(await fleetOf(options), cluster, certificateId(serial));
-  print(options.output, answer, () => revokedText(`certificate ${serial}`, answer));
+  const [fleet, cluster] = [await fleetOf(options), clusterOf(options)];
+  const isSerial = !existsSync(given) && SERIAL.test(given);
+  const serial = isSerial ? given : await serialIn(given, cluster);
+  // The newest comes last, because this command may be using it.
+  const serials = [...(isSerial ? [] : replacedSerials(given)), serial];
+  const ended: NonNullable<Revoked["tokens"]>[number][] = [];
+  for (const each of serials)
+    ended.push(...((await revokeCredential(fleet, cluster, certificateId(each))).tokens ?? []));
+  const answer = { revoked: certificateId(serial), replaced: serials.slice(0, -1), tokens: ended };
+  const earlier = serials.length === 1 ? "" : `, with the ${serials.length - 1} that it replaced,`;
+  print(options.output, answer, () => revokedText(`certificate ${serial}${earlier}`, answer));
+  if (isSerial && ended.length === 0)
+    note("Agents keep no list of certificates, so they cannot check this number: do so yourself.");
+  const own = certificateFor(fleet, cluster, process.env);
+  if (own !== undefined && certificateId(new X509Certificate(own.certificate).serialNumber) === answer.revoked)
+    note(`This command used that certificate. \`patina tls client\` makes you another for ${cluster}.`);
 }
 
 async function serialIn(path: string, cluster: string): Promise<string> {
@@ -91,10 +122,12 @@ async function findHost(
   const all = [...apis.keys(), ...unheard.map(({ nodeId }) => nodeId), ...evicted, ...(isNodeId(given) ? [given] : [])];
   // A short prefix could be a mistyped name, and a revocation cannot be taken back.
   const nodes = [...new Set(named.length > 0 ? named : all.filter((id) => given.length >= 8 && id.startsWith(given)))];
+  const withState = (id: string): string =>
+    `${id} (${[self, ...members].find(({ nodeId }) => nodeId === id)?.state ?? "no member"})`;
   const [node] = nodes;
   if (node !== undefined && nodes.length === 1) return { node, api: apis.get(node) };
   if (node !== undefined)
-    throw new AppError("bad-request", `${given} stands for the nodes ${nodes.join(", ")}`, {
+    throw new AppError("bad-request", `${given} stands for the nodes ${nodes.map(withState).join(", ")}`, {
       hint: "Name one of them.",
     });
   throw new AppError("member-unknown", `${cluster} has no host ${given}`, {

@@ -62,7 +62,8 @@ export async function discoverFleet(url: string): Promise<Fleet> {
   const api = url.replace(/\/$/, "");
   const before = rememberedFleet(api);
   useCaller(before ?? { regions: {}, global: [] }, process.env);
-  const first = await clusterAt(api).catch((thrown: unknown) => {
+  const first = await clusterAt(api).catch(async (thrown: unknown) => {
+    if (asAppError(thrown).code === "right-missing") return onlyAgentAt(api);
     if (before !== undefined && isUnreachable(thrown)) return undefined;
     const { code, message, hint } = asAppError(thrown);
     throw new AppError(
@@ -71,6 +72,7 @@ export async function discoverFleet(url: string): Promise<Fleet> {
       hint === undefined ? {} : { hint },
     );
   });
+  if (first !== undefined && "regions" in first) return first;
   const find = async (name: string, apis: readonly string[]): Promise<Cluster> =>
     withUnheard(first?.name === name ? first : await findCluster(name, apis, before), apis, knownIn(before, name));
   const global = await find(GLOBAL_CLUSTER, first?.routers ?? []);
@@ -93,6 +95,15 @@ export async function discoverFleet(url: string): Promise<Fleet> {
   };
   if (!isDeepStrictEqual(fleet, before)) rememberFleet(api, fleet);
   return fleet;
+}
+
+/** A token that may only resolve apps, or touch some, finds no other agent. The command then works at this one. */
+async function onlyAgentAt(api: string): Promise<Fleet> {
+  const { cluster = "" } = await new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).request<{ cluster?: string }>(
+    "/livez",
+  );
+  const agents = [{ name: new URL(api).host, api }];
+  return cluster === GLOBAL_CLUSTER ? { regions: {}, global: agents } : { regions: { [cluster]: agents }, global: [] };
 }
 
 function knownIn(before: Fleet | undefined, name: string): readonly FleetAgent[] {

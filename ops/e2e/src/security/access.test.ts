@@ -86,7 +86,8 @@ describe.each([
       for (const token of [undefined, "wrong", "expired", "revoked"]) seen[String(token)] = await status(route, token);
       expect([route, seen]).toEqual([route, { undefined: bad, wrong: bad, expired: bad, revoked: bad }]);
       const less = LESS[right];
-      if (less !== undefined) expect([route, await status(route, less)]).toEqual([route, "403"]);
+      const isSigned = /^POST \/v1\/(placements|regions\/none)$/.test(`${route.method} ${route.path}`);
+      if (less !== undefined) expect([route, await status(route, less)]).toEqual([route, isSigned ? "401" : "403"]);
       if (right !== "member") {
         expect([route, await status(route, right === "public" ? "read" : right)]).toEqual([route, "accepted"]);
       }

@@ -3,7 +3,17 @@ import { once } from "node:events";
 import { createServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { must } from "@patina/base";
-import { Fleet, type Host, PATINA, runCommand, succeeds, until, withoutTls } from "@patina/testkit";
+import {
+  type CommandResult,
+  Fleet,
+  type Host,
+  outputOf,
+  PATINA,
+  runCommand,
+  succeeds,
+  until,
+  withoutTls,
+} from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
 import { callOf, type Route, routesOf } from "../testing/callers.js";
@@ -16,7 +26,8 @@ import {
   memberPair,
   newToken,
 } from "../testing/listeners.js";
-import { ROWS, STREAM } from "../testing/rows.js";
+import { idsAt } from "../testing/lookups.js";
+import { fileIn, ROWS, STREAM } from "../testing/rows.js";
 
 const CLUSTERS = ["iad", "fra", "global"];
 /** The promise of ops/guide/security.md: all that the members of another tier may call. */
@@ -127,7 +138,7 @@ describe.each(["iad", "global"])("an agent of %s", (home) => {
     const limited = await newToken(fleet, home, "--right", "write", "--apps", "shop-*");
     const ofRows = ["GET", "PUT", "DELETE"].map((method) => `${method} ${ROWS}`);
     expect(new Set(await openedBy(host, async () => `Bearer ${limited}`))).toEqual(
-      new Set([...ofRows, "GET /v1/watch"]),
+      new Set([...ofRows, "GET /v1/schema", "GET /v1/watch"]),
     );
   }, 120_000);
 });
@@ -179,6 +190,28 @@ test("a limited token sees and changes its own apps, and no row of another app i
     error: { code: "right-missing" },
   });
 }, 60_000);
+
+test("the command resolves and imports with a limited token, at a worker and at a router", async () => {
+  const file = fileIn(fleet, "rows.csv", "id,app,worker,state,address\nc-1,shop-cli,iad-1,started,10.0.0.1:80\n");
+  const commandAt = async (
+    { api, cluster }: Host,
+    right: string,
+  ): Promise<(...args: string[]) => Promise<CommandResult>> => {
+    const token = await newToken(fleet, cluster, "--right", right, "--apps", "shop-*");
+    return async (...args) =>
+      runCommand(process.execPath, [PATINA, ...args], { ...fleet.env, PATINA_ADDR: api, PATINA_TOKEN: token });
+  };
+  const [atWorker, atRouter] = [
+    await commandAt(fleet.host("iad-1"), "write"),
+    await commandAt(fleet.host("global-1"), "discover"),
+  ];
+  await outputOf(atWorker("import", "machines", file, "--region", "iad"));
+  await until("the router knows the app", async () => (await idsAt(fleet.host("global-1"), "shop-cli"))?.length === 1);
+  for (const patina of [atWorker, atRouter]) {
+    expect(await outputOf(patina("apps", "resolve", "shop-cli"))).toContain("found");
+    expect((await patina("apps", "resolve", "bank")).stderr).toContain("is limited to shop-*");
+  }
+}, 90_000);
 
 test("the command gives no token to a server that only claims to be of the global tier", async () => {
   const { certificate: cert, key } = memberPair(fleet.host("iad-1"));

@@ -216,3 +216,13 @@ test("mistakes are named", async () => {
   for (const [run, status, text] of cases)
     expect(await run()).toMatchObject({ status, stderr: expect.stringContaining(text) });
 });
+
+// It comes last, because the region then has no signer.
+test("a revoked signer that still runs enrols no host", async () => {
+  await worker.client.request("/v1/revocations", {
+    method: "POST",
+    body: { id: `host:iad/${(await signer.digest()).node}` },
+  });
+  await until("its peers tell it", async () => !(await signer.readiness()).ready, 60_000);
+  await expect(apply({ name: "late" })).rejects.toMatchObject(refusal("agent-unreachable", "was revoked"));
+});

@@ -101,6 +101,27 @@ test("a person's certificate ends with its tokens and theirs, and a replaced tok
     "patina://iad/client/operate/alice",
   );
 
+  // The file now has a renewed certificate, and her tokens are from the one before.
+  await outputOf(
+    fleet.patina(
+      "tls",
+      "client",
+      "--ca",
+      fleet.authority("iad"),
+      "--name",
+      "alice",
+      "--right",
+      "operate",
+      "--out",
+      out,
+    ),
+  );
+  for (const mistake of [
+    ["token", "0".repeat(16), "--region", "iad"],
+    ["token", hers, "--global"],
+    ["certificate", "abc", "--region", "iad"],
+  ])
+    expect([mistake, (await fleet.patina("revoke", ...mistake)).status]).not.toEqual([mistake, 0]);
   const said = await outputOf(fleet.patina("revoke", "certificate", join(out, "iad.crt"), "--region", "iad"));
   for (const token of [hers, child]) expect(said).toContain(token.slice(7, 23));
   await outputOf(fleet.patina("token", "revoke", replaced, "--keep-issued", "--region", "iad"));
@@ -127,7 +148,9 @@ test("a worker cannot make itself an operator, and a revoked one is shut out wit
   await first.client.request("/v1/revocations", { method: "POST", body: { id: `host:iad/${node}` } });
   await expectShutOut(lost);
   await untilTokens(fleet.host("iad-2"), [own], false);
-  await put(lost, "stolen").catch(() => undefined); // It refuses writes if the revocation has reached it.
+  await put(lost, "stolen").catch(() => undefined); // It refuses writes once it has heard.
+  await until("its peers tell it", async () => (await lost.readiness()).reasons.join().includes("was revoked"), 60_000);
+  await expect(lost.client.query("SELECT 1")).rejects.toMatchObject({ code: "agent-unreachable" });
   await until("the lost host counts as dead", async () =>
     (await first.members()).some((it) => it.nodeId === node && it.state === "dead"),
   );
@@ -174,7 +197,7 @@ test("`fleet remove` shuts a running worker out, and its name then gets another 
   const { status, stderr } = await fleet.patina("fleet", "remove", "iad", lost.name);
   expect([status, stderr]).toEqual([0, expect.stringMatching(/iad-4 \(node \w+\) is revoked/)]);
   await expectShutOut(lost);
-  await expect(put(lost, "stolen")).rejects.toThrow("this host was revoked");
+  await expect(put(lost, "stolen")).rejects.toThrow("the host of iad-4 was revoked");
   await lost.kill();
   const file = join(fleet.dir, "again.machine");
   await outputOf(fleet.patina("fleet", "add", "iad", lost.name, "--address", lost.address, "--out", file));

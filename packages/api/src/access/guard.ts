@@ -37,8 +37,6 @@ export interface ApiRequest {
 export interface Asked extends Need {
   /** Method and route, for the list of unfit callers. */
   readonly route: string;
-  /** The route compares the body with the signature. */
-  readonly isSigned?: boolean | undefined;
   /** The listener asks for credentials in every mode of the API. */
   readonly isStrict?: boolean;
 }
@@ -58,6 +56,8 @@ export interface GuardOptions extends IdentifierOptions {
   /** This agent's names, besides its addresses. */
   readonly names: ReadonlySet<string>;
   readonly now: () => Now;
+  /** Set once this agent's own host is revoked. It hears of no further change or revocation, so it answers only `/readyz`. */
+  readonly shutOut?: () => AppError | undefined;
   readonly onRefused: (code: string) => void;
   readonly onUnfit: (caller: { readonly from: string; readonly problem: string }) => void;
   readonly onOperated: (operated: Operated) => void;
@@ -85,7 +85,10 @@ export class Guard {
   constructor(options: GuardOptions) {
     this.#options = options;
     this.#identifier = new Identifier(options);
-    this.#leases = new Leases(() => options.onRefused("credential-ended"));
+    this.#leases = new Leases(
+      () => options.shutOut?.() !== undefined,
+      () => options.onRefused("credential-ended"),
+    );
   }
 
   get isEnforced(): boolean {
@@ -98,12 +101,13 @@ export class Guard {
    */
   async admit(request: ApiRequest, asked: Asked): Promise<Lease> {
     const { mode } = this.#options;
-    const { right, route, isSigned } = asked;
+    const { right, route } = asked;
     const from = request.from ?? "this machine";
+    if (route !== "GET /readyz") this.assertServes();
     const foreign = this.#foreignRefusal(request, mode === "enforce");
     if (foreign !== undefined) throw this.#refuse(foreign, request, ANONYMOUS, asked);
     const isCalled = (host: string): boolean => this.#isCalled(host, request);
-    const identified = await this.#identifier.identify({ ...request, isCalled, isSigned });
+    const identified = await this.#identifier.identify({ ...request, isCalled });
     const caller = callerOf(identified, request);
     if (mode === "open") return this.#lease(request, caller, asked);
     // Under `report`, programs may still use any name of this agent.
@@ -117,11 +121,17 @@ export class Guard {
     return this.#lease(request, caller, asked);
   }
 
+  /** Throws `agent-unreachable` at a revoked host. */
+  assertServes(): void {
+    const shutOut = this.#options.shutOut?.();
+    if (shutOut !== undefined) throw shutOut;
+  }
+
   /** Whether a request may resolve any app at once. False leaves it to `admit`, which also explains refusals. */
   isReader(request: Omit<ApiRequest, "certificate">): boolean {
     const { host, origin, userAgent, authorization, anonymous, socket, from } = request;
     const { mode } = this.#options;
-    if (origin !== undefined) return false;
+    if (origin !== undefined || this.#options.shutOut?.() !== undefined) return false;
     const isStrict = mode !== "open";
     if (foreignProblem({ host, origin, userAgent }, (name) => this.#isOurs(name), isStrict) !== undefined) return false;
     const isNamed = isStrict && authorization !== undefined;
@@ -147,8 +157,8 @@ export class Guard {
     // Everybody may call a public route, so that earns a connection no place.
     const isLetIn = !isBinding || caller.name !== undefined || caller.level !== undefined;
     if (isLetIn && socket !== undefined && !noteCaller(socket, share)) throw noPlace();
-    if (isBinding && asked.right !== "public" && held !== undefined && caller.whyEnded !== undefined)
-      this.#leases.watch(held, socket, caller.whyEnded);
+    if (asked.right !== "public" && held !== undefined)
+      this.#leases.watch(held, socket, isBinding ? caller.whyEnded : undefined);
     const mayReadSecrets = !isBinding || caller.isMember || caller.level === "operate";
     return leaseOn(held, { caller, share, mayReadSecrets });
   }

@@ -16,8 +16,6 @@ export interface Presented {
   readonly certificate: X509Certificate | undefined;
   /** True if this agent was called by this name or address. */
   readonly isCalled: (host: string) => boolean;
-  /** The route compares the body with the signature, once the caller is known. */
-  readonly isSigned?: boolean | undefined;
 }
 
 export type Identified = Caller | { readonly refused: string };
@@ -105,15 +103,15 @@ export class Identifier {
     return this.#keptCaller(key) ?? this.#keep(key, certifiedBy(certificate, authoritiesOf, wallMs()), Infinity);
   }
 
-  async #bySignature(authorization: string, { method, url, isCalled, isSigned }: Presented): Promise<Identified> {
+  async #bySignature(authorization: string, { method, url, isCalled }: Presented): Promise<Identified> {
     const { authoritiesOf, wallMs } = this.#options;
     if (!authorization.startsWith(SIGNED)) return { refused: "its kind of credential is unknown" };
     if (isIdentity(authorization)) {
       const owner = await verifyIdentity(authorization, isCalled, authoritiesOf, wallMs());
       return "refused" in owner ? owner : this.#keep(authorization, owner, owner.untilMs);
     }
-    // Borders sign each request.
-    const request = { method, path: url, body: isSigned === true ? undefined : new Uint8Array() };
+    // Borders sign each request. The tier checks those with a body.
+    const request = { method, path: url, body: new Uint8Array() };
     const verified = await verifyRequest(authorization, request, authoritiesOf, wallMs());
     return "refused" in verified ? verified : this.#byCertificate(leafOf(authorization.slice(SIGNED.length)));
   }

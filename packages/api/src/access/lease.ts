@@ -37,7 +37,7 @@ export function leaseOn(held: Held | undefined, terms: Omit<Lease, "signal">): L
 }
 
 interface Watched {
-  readonly whyEnded: () => string | undefined;
+  readonly whyEnded: Caller["whyEnded"];
   /** The connection, which may close without a word to a pipelined answer. */
   readonly socket: Pick<Held, "destroyed"> | undefined;
   isDue: boolean;
@@ -46,10 +46,12 @@ interface Watched {
 /** Cuts the requests whose credential has ended. The limits on connections bound their number. */
 export class Leases {
   readonly #watched = new Map<Held, Watched>();
-  readonly #onCut: (why: string) => void;
+  readonly #haveAllEnded: () => boolean;
+  readonly #onCut: () => void;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(onCut: (why: string) => void) {
+  constructor(haveAllEnded: () => boolean, onCut: () => void) {
+    this.#haveAllEnded = haveAllEnded;
     this.#onCut = onCut;
   }
 
@@ -72,12 +74,11 @@ export class Leases {
 
   /** The cut comes at the second look, so that a token that revokes itself still gets its answer. */
   #judge(held: Held, watched: Watched): void {
-    const why = watched.whyEnded();
-    const { isDue } = watched;
-    watched.isDue = why !== undefined;
-    if (why === undefined || !isDue) return;
+    const wasDue = watched.isDue;
+    watched.isDue = this.#haveAllEnded() || watched.whyEnded?.() !== undefined;
+    if (!wasDue || !watched.isDue) return;
     this.#watched.delete(held);
     held.destroy();
-    this.#onCut(why);
+    this.#onCut();
   }
 }

@@ -1,12 +1,12 @@
 /** Applies the guard to each route, by the right that its description names. */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { matchesApp } from "@patina/base";
+import { matchesApp, must } from "@patina/base";
 import type { Context, MiddlewareHandler } from "hono";
 import { matchedRoutes } from "hono/route";
 import type { Operations } from "../openapi/document.js";
 import { type Guard, rightMissing } from "./guard.js";
 import { ANONYMOUS } from "./identify.js";
-import type { Lease } from "./lease.js";
+import { type Lease, leaseOn } from "./lease.js";
 import { apiRequestOf } from "./node-request.js";
 import { type Caller, type Level, mayCall } from "../rights.js";
 
@@ -23,8 +23,18 @@ const AUDIT = "patina-audit";
 /** Routes about one app begin so. */
 const OF_ONE_APP = /^\/v1\/apps\/:app\//;
 
-/** `guests` names the routes that members of other clusters may call. */
-export function guardRoutes(guard: Guard, operations: Operations, guests: ReadonlySet<string>): MiddlewareHandler {
+export interface TierAccess {
+  /** The routes that members of other clusters may call. */
+  readonly guests?: ReadonlySet<string> | undefined;
+  /** For routes with `isSigned`: checks the header before the body is read, and returns the name under which the signer shares budgets. */
+  readonly checkSigned?: ((c: Context) => Promise<string>) | undefined;
+}
+
+export function guardRoutes(
+  guard: Guard,
+  operations: Operations,
+  { guests, checkSigned }: TierAccess,
+): MiddlewareHandler {
   return async (c, next) => {
     const matched = matchedRoutes(c).find(({ method }) => method !== "ALL");
     const route = `${matched?.method} ${matched?.path}`;
@@ -32,15 +42,20 @@ export function guardRoutes(guard: Guard, operations: Operations, guests: Readon
     if (matched === undefined || operation === undefined) return c.notFound(); // Its body stays unread.
     const { right, isSigned, checksApps } = operation;
     const { incoming, outgoing, anonymous } = c.env as ServerBindings;
+    if (isSigned === true) {
+      guard.assertServes();
+      const share = await must(checkSigned, `a check of ${route}`)(c);
+      c.set(LEASE, leaseOn(outgoing, { caller: ANONYMOUS, share, mayReadSecrets: false }));
+      return next();
+    }
     const request = apiRequestOf(incoming, anonymous, outgoing);
     const app = OF_ONE_APP.test(matched.path) ? appIn(c) : undefined;
     const lease = await guard.admit(request, {
       right,
       route,
-      isSigned,
       checksApps,
       app,
-      isForGuests: guests.has(route),
+      isForGuests: guests?.has(route) === true,
     });
     c.set(LEASE, lease);
     if (right === "public")

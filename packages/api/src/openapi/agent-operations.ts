@@ -68,7 +68,7 @@ export const agentOperations: Operations = {
   "GET /v1/members": { right: "read", summary: "Lists the cluster's members, as this agent sees them." },
   "GET /v1/fleet": { right: "read", summary: "Names the global agents and the checkpoint store that this agent uses." },
   "POST /v1/members/:node/evict": { right: "operate", summary: "Evicts a member that will not return." },
-  "GET /v1/schema": { right: "read", summary: "Shows the current schema." },
+  "GET /v1/schema": { right: "read", checksApps: true, summary: "Shows the current schema." },
   "POST /v1/schema": {
     right: "operate",
     summary: "Applies a new schema to the whole cluster.",

@@ -9,7 +9,7 @@ export interface Operation {
   readonly summary: string;
   /** What the caller must be allowed to do. */
   readonly right: RouteRight;
-  /** A member's signature covers the body. The guard checks the header, and the route then the body. */
+  /** A member's signature covers the body. The tier checks the header first, and the route then the body. */
   readonly isSigned?: true;
   /** The route checks each app that it touches, so callers that are limited to some apps may use it. */
   readonly checksApps?: true;

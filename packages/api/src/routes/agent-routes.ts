@@ -6,7 +6,7 @@ import { AppError, shortened, type WriteOutcome } from "@patina/base";
 import { type Context, Hono } from "hono";
 import { stream } from "hono/streaming";
 import type { Guard } from "../access/guard.js";
-import { guardRoutes, isReader, leaseOf } from "../access/middleware.js";
+import { guardRoutes, isReader, leaseOf, type TierAccess } from "../access/middleware.js";
 import { limitBodies } from "../server/body-limit.js";
 import { type BulkLimits, defaultBulkLimits } from "../bodies/bulk-load.js";
 import { endBodyOfHead } from "../server/head-body.js";
@@ -42,7 +42,7 @@ export interface ApiLimits {
 
 export const defaultApiLimits: ApiLimits = { bodyBytesMax: 8 << 20, parametersMax: 32_766, bulk: defaultBulkLimits };
 
-export interface AgentRoutes {
+export interface AgentRoutes extends TierAccess {
   readonly agent: AgentPort;
   readonly liveQueries: LiveQueriesPort;
   readonly checkpoints: CheckpointsPort;
@@ -63,8 +63,6 @@ export interface AgentRoutes {
   readonly tierRoutes?: Hono;
   /** The descriptions of the tier's own routes. */
   readonly tierOperations?: Operations;
-  /** The routes that members of other clusters may call. */
-  readonly guests?: ReadonlySet<string>;
 }
 
 const NDJSON = "application/x-ndjson";
@@ -82,7 +80,7 @@ export function agentRoutes(parts: AgentRoutes): Hono {
   const operations = { ...agentOperations, ...parts.tierOperations };
   if (parts.onAnswered !== undefined) app.use(timeRoutes(parts.monotonicMs, parts.onAnswered));
   app.use(endBodyOfHead);
-  if (parts.guard !== undefined) app.use(guardRoutes(parts.guard, operations, parts.guests ?? new Set()));
+  if (parts.guard !== undefined) app.use(guardRoutes(parts.guard, operations, parts));
   app.use(limitBodies(limits.bodyBytesMax, isObjectStream));
   if (parts.tierRoutes !== undefined) app.route("/", parts.tierRoutes);
   addSqlRoutes(app, parts, limits);

@@ -4,6 +4,7 @@ import type { Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
 import type { Hono } from "hono";
 import type { Guard } from "../access/guard.js";
+import type { TierAccess } from "../access/middleware.js";
 import { apiRequestOf, quickRequestOf } from "../access/node-request.js";
 import type { Level } from "../rights.js";
 import { type DirectRoute, inFront } from "./direct-route.js";
@@ -23,14 +24,12 @@ const LAST_ANSWERS_MS = 500;
 const FIRST_BYTE_MS = 60_000;
 
 /** Handlers for what hono does not serve, and what the server needs for access. */
-export interface ExtraHandlers {
+export interface ExtraHandlers extends TierAccess {
   /** Handlers of WebSockets, by path. */
   readonly sockets?: ReadonlyMap<string, SocketHandler>;
   /** Answers a request that resolves an app, or returns undefined to leave it to hono. */
   readonly direct?: DirectRoute;
   readonly guard?: Guard | undefined;
-  /** The routes that members of other clusters may call. */
-  readonly guests?: ReadonlySet<string>;
   /** What callers without a credential may do here. */
   readonly anonymous?: Level | undefined;
   readonly limits?: Partial<ServerLimits>;

@@ -29,7 +29,7 @@ const LEARNED_PER_CLUSTER_MAX = 2000;
 export interface AccessParts {
   readonly config: DaemonConfig;
   readonly node: NodeId;
-  readonly driver: Pick<AgentDriver, "store" | "write" | "onEvent" | "shutOut">;
+  readonly driver: Pick<AgentDriver, "store" | "write" | "onEvent" | "shutOut" | "isShutOut">;
   /** This member's certificate; undefined for plaintext. */
   readonly security:
     | { readonly credentials: Credentials; follow(onRenewed: (credentials: Credentials) => void): void }
@@ -72,6 +72,7 @@ export class Access implements AccessPort {
     this.guard = new Guard({
       ...rules,
       mode: access,
+      shutOut: () => this.revoked,
       names: namesOf(config),
       tokenOf: (id) => this.tokens.find(id),
       now: systemNow,
@@ -111,9 +112,15 @@ export class Access implements AccessPort {
   /** Set once this agent has heard that its own host was revoked. */
   get revoked(): AppError | undefined {
     if (!this.revocations.has(this.#host)) return undefined;
-    return new AppError("not-ready", "this host was revoked, and no other agent talks to it any more", {
-      hint: "To use the machine again, delete its data directory and join it as a new host.",
-    });
+    const { node, config } = this.#parts;
+    // With this code, commands and routers go on to another agent.
+    return new AppError(
+      "agent-unreachable",
+      `the host of ${config.worker ?? `node ${node}`} was revoked, and serves nobody`,
+      {
+        hint: "Stop its agent. To use that machine again, delete its data directory and join it as a new host.",
+      },
+    );
   }
 
   async revoke(id: string, by: Caller): Promise<readonly StoredToken[]> {
@@ -160,7 +167,7 @@ export class Access implements AccessPort {
       revocations.reload();
     });
     const look = async (): Promise<void> => {
-      const missing = revocations.look();
+      const missing = [...revocations.look(), ...revocations.adding(driver.isShutOut ? [this.#host] : [], "a peer")];
       if (missing.length > 0) await this.#commit(missing);
     };
     const onError = (thrown: unknown): void => log.warn({ error: messageOf(thrown) }, "cannot keep the revocations");

@@ -13,6 +13,8 @@ import { listenError, parseAddress } from "@patina/system";
 /** Larger than any frame: a batch of changes stays far below this, unless it is one very large change. */
 const FRAME_BYTES_MAX = 32 << 20;
 const CONNECT_TIMEOUT_MS = 3000;
+/** The status that tells a member of its own revocation. */
+const REVOKED = 410;
 /**
  * Both ends ping every stream, and close it after this many pings without a single byte from the other end. TCP alone would wait
  * longer and longer between retries, and keep waiting after the path is back. Any byte counts, because on a slow link the answer
@@ -63,6 +65,8 @@ export class Streams {
   readonly #certificates = new Map<WebSocket, X509Certificate>();
   readonly #pinging: NodeJS.Timeout;
   #accepted = 0;
+  /** A member with a valid certificate has said that this node is revoked. */
+  isShutOut = false;
 
   private constructor(
     listener: Server | SecureServer,
@@ -122,6 +126,10 @@ export class Streams {
       const refused = dialRefusalOf(thrown, secured);
       if (refused !== undefined) this.#events.onRefused(address, refused);
     });
+    socket.on("unexpected-response", (_request, { statusCode }) => {
+      this.isShutOut ||= statusCode === REVOKED;
+      socket.terminate();
+    });
     this.#adopt(stream, socket, () => node ?? memberAt(memberTls, secured));
     socket.on("open", () => this.#noteCertificate(socket, secured));
   }
@@ -168,7 +176,8 @@ export class Streams {
     if ("refused" in admitted) {
       this.#events.onRefused(addressOf(request.socket), admitted.refused);
       socket.on("error", () => undefined); // The client may be gone before it reads the answer.
-      socket.end("HTTP/1.1 403 Forbidden\r\nConnection: close\r\n\r\n", () => socket.destroy());
+      const status = admitted.refused === "revoked" ? `${REVOKED} Gone` : "403 Forbidden";
+      socket.end(`HTTP/1.1 ${status}\r\nConnection: close\r\n\r\n`, () => socket.destroy());
       return;
     }
     this.#upgrades.handleUpgrade(request, socket, head, (accepted) => {

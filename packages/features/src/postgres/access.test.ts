@@ -43,7 +43,7 @@ test.each<[string, Wanted]>([
   expect((await client.query("SELECT id FROM notes")).rowCount).toBe(0);
   const ended = new Promise((resolve) => client.on("error", resolve));
   await tokens.revoke(reader.stored.id, OPERATOR, false);
-  await expect(client.query("SELECT id FROM notes")).rejects.toThrow(/revoked|not queryable/);
+  await expect(client.query("SELECT id FROM notes")).rejects.toThrow(/token|not queryable/);
   expect(await ended).toMatchObject({ code: "28P01" });
 });
 

@@ -1,6 +1,16 @@
 /** Makes this host a worker with a join token: it makes a key, has a signer certify it, and installs what the signer sends. */
 import { createPublicKey } from "node:crypto";
-import { existsSync, lchownSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
+import {
+  existsSync,
+  lchownSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from "node:fs";
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError, asAppError, type ErrorCode, messageOf, type NodeId, Rng } from "@patina/base";
@@ -40,13 +50,15 @@ export interface Enrolment extends Directories {
   /** Default: the name that the host has from an earlier `join`, or else `hostname`. */
   readonly name: string | undefined;
   readonly hostname: string;
-  /** Default: the address from which it reaches the signer. */
+  /** Default: the one given to an earlier `join`, or else the address from which it reaches the signer. */
   readonly address: string | undefined;
   /** For how long signers that do not answer are tried again. */
   readonly waitMs: number;
   readonly tell: (text: string) => void;
 }
 
+/** The file that keeps `--address` for later runs. */
+const GIVEN_ADDRESS = "address";
 const RETRY_FIRST_MS = 1000;
 const RETRY_MAX_MS = 30_000;
 /** Waiting may help with these. */
@@ -80,7 +92,7 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & { readonl
   const key = existsSync(paths.key) ? await readSecret(paths.key, "this host's key") : await createMemberKey();
   const node = nodeOf(key, paths.key);
   assertNoOtherNode(enrolment, cluster, node);
-  const applicant = { token, key, name: nameOf(enrolment, config), address: addressOf(enrolment) };
+  const applicant = { token, key, name: nameOf(enrolment, config), address: addressOf(enrolment, home) };
   const present = await readSecurity(paths, cluster, "regional").catch(() => undefined); // Enrolling replaces bad files.
   const isMember =
     existsSync(config) &&
@@ -99,7 +111,7 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & { readonl
   }
   const { name } = applicant;
   const { address, fleet } = accepted;
-  installKeys(home, accepted, key);
+  installKeys(home, accepted, applicant);
   const installed = installMachine(enrolledFileOf(fleet, { cluster, name, address }), enrolment);
   enrolment.tell(`This host is the worker ${name} of ${cluster}, at ${address}, as node ${node}.`);
   return { ...installed, cluster };
@@ -140,7 +152,9 @@ function nameOf({ name, hostname }: Enrolment, config: string): string {
   });
 }
 
-function addressOf({ address }: Enrolment): string | undefined {
+function addressOf(enrolment: Enrolment, home: string): string | undefined {
+  const kept = join(home, "tls", GIVEN_ADDRESS);
+  const { address = existsSync(kept) ? readFileSync(kept, "utf8").trim() : undefined } = enrolment;
   const host = address === undefined ? undefined : canonicalHost(address);
   if (address === undefined || host !== undefined) return host;
   throw new AppError("bad-request", `--address ${address}: must be a name or an address without a port`);
@@ -188,12 +202,13 @@ async function ask(url: string, text: string, { token, key, name, address: wante
  * Fills a new directory and moves it into place. So all files arrive together, and root follows no link that the agent's user may
  * have left in the old one. They belong to the owner of `home`, who renews them.
  */
-function installKeys(home: string, issued: Issued, key: string): void {
+function installKeys(home: string, issued: Issued, { key, address }: Applicant): void {
   mkdirSync(home, { recursive: true });
   const [dir, fresh] = [join(home, "tls"), mkdtempSync(join(home, "tls-"))];
   try {
     writeSecret(enrolledPaths(fresh).key, key);
     storeIssued(fresh, issued, key);
+    if (address !== undefined) writeSecret(join(fresh, GIVEN_ADDRESS), `${address}\n`);
     const { uid, gid } = statSync(home);
     const names = [...readdirSync(fresh, { recursive: true, encoding: "utf8" }), "."];
     if (process.getuid?.() === 0) for (const name of names) lchownSync(join(fresh, name), uid, gid);

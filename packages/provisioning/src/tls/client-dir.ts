@@ -1,9 +1,12 @@
-/** A person's directory of certificates, one per cluster: `<cluster>.crt`, `<cluster>.key` and the authority, `<cluster>.ca.crt`. */
+/**
+ * A person's directory of certificates, one per cluster: `<cluster>.crt`, `<cluster>.key` and the authority, `<cluster>.ca.crt`.
+ * `<cluster>.replaced` lists the serial numbers of the earlier certificates, which stay valid and have to be revoked with it.
+ */
 import { X509Certificate } from "node:crypto";
-import { mkdirSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { AppError } from "@patina/base";
-import { clientUri, expiryOf, issueClientCertificate } from "@patina/security";
+import { clientNameOf, clientUri, expiryOf, issueClientCertificate } from "@patina/security";
 import { newNodeId, systemNow, writePublic, writeSecret } from "@patina/system";
 import type { AuthorityDir } from "./authority-dir.js";
 import { validFor } from "./validity.js";
@@ -30,8 +33,30 @@ export async function issueClient(
   const issued = await issueClientCertificate(authority, { name, right }, { ...wanted, untilMs }, newNodeId());
   const { cluster } = authority;
   mkdirSync(dir, { recursive: true, mode: 0o700 });
+  noteReplaced(join(dir, `${cluster}.crt`), name);
   writePublic(join(dir, `${cluster}.ca.crt`), trusted);
   writeSecret(join(dir, `${cluster}.key`), issued.key);
   writePublic(join(dir, `${cluster}.crt`), issued.certificate);
   return { uri: clientUri({ cluster, name, right }), untilMs };
+}
+
+/** The serial numbers of the certificates that the one in this file has replaced, the oldest first. */
+export function replacedSerials(certificate: string): string[] {
+  const list = listBeside(certificate);
+  return existsSync(list) ? (readFileSync(list, "utf8").match(/^[0-9a-f]{16,40}$/gm) ?? []) : [];
+}
+
+const listBeside = (certificate: string): string => `${certificate.replace(/\.crt$/, "")}.replaced`;
+
+/** The certificate of another person starts a new list. */
+function noteReplaced(path: string, name: string): void {
+  let earlier: X509Certificate;
+  try {
+    earlier = new X509Certificate(readFileSync(path));
+  } catch {
+    return; // There is none, or a damaged one that the new certificate is meant to replace.
+  }
+  const serials =
+    clientNameOf(earlier)?.name === name ? [...replacedSerials(path), earlier.serialNumber.toLowerCase()] : [];
+  writePublic(listBeside(path), serials.map((serial) => `${serial}\n`).join(""));
 }

@@ -6,7 +6,7 @@ import { run, say } from "./run.mjs";
 
 /** For `debootstrap`. */
 export const BOOTABLE = "systemd,systemd-sysv,udev,dbus,curl,linux-image-cloud-amd64";
-/** Without hardware support, the first boot takes about ten minutes. */
+/** Without hardware support, the first boot takes several minutes. */
 const BOOT_WITHIN_MS = 3_600_000;
 const RELEASED_UNIT = "b5eda3d:infra/systemd/patina-regional@.service";
 const FSTAB = "/dev/vdb /var/lib/patina ext4 defaults 0 0\n/dev/vdc /mnt/store ext4 defaults 0 0\n";

@@ -17,10 +17,11 @@ export class RevokedHosts {
 
   /** `theirs` is from the answer to a heartbeat; routers of earlier releases send none. The next heartbeat repeats a failed exchange. */
   async compare(router: string, theirs: string | undefined): Promise<void> {
+    if (theirs === undefined) return;
     const { access, config, log } = this.#daemon;
     const region = config.cluster.name;
     const ours = revokedDigest(access.revocations, region);
-    if (theirs === undefined || theirs === ours || this.#exchanged === ours + theirs) return;
+    if (theirs === ours || this.#exchanged === ours + theirs) return;
     try {
       const body = { nodes: access.revocations.hostsOf(region) };
       const client = new PatinaClient(router, { timeoutMs: BORDER.answerMs });

@@ -38,8 +38,9 @@ export default defineConfig({
     // time.
     execArgv: ["--max-semi-space-size=64", "--single-threaded-gc"],
     tags: [{ name: "needs-program", description: "Runs a program that Debian's base system does not have." }],
-    testTimeout: 60_000,
-    hookTimeout: 60_000,
+    // These only end a test that hangs. Bulk writes take 45 s beside another test, so one minute failed on busy machines.
+    testTimeout: 180_000,
+    hookTimeout: 180_000,
     reporters: ["default", "./ops/dev/summary-reporter.ts"],
   },
 });

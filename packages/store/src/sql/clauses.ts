@@ -21,7 +21,8 @@ export function itemsOf(list: Tokens): Tokens[] {
 /** The tokens in the parentheses that open at `open`. */
 export function inside(tokens: Tokens, open: number): Tokens {
   let end = open + 1;
-  while ((tokens[end]?.depth ?? -1) > (tokens[open]?.depth ?? 0)) end++;
+  // Depths are negative after a parenthesis that closes nothing.
+  while ((tokens[end]?.depth ?? -Infinity) > (tokens[open]?.depth ?? 0)) end++;
   return tokens.slice(open + 1, end);
 }
 

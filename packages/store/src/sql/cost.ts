@@ -41,7 +41,7 @@ const SMALL = setOf(
 
 /** At most how many copies of one column or parameter the expressions make for a row. Infinity if their cost is not certain. */
 export function copiesOf(tokens: Tokens, textOf: TextOf = literalText): number {
-  if (tokens.some(({ depth }) => depth > DEPTH_MAX)) return Infinity;
+  if (tokens.some(({ depth }) => depth > DEPTH_MAX || depth < 0)) return Infinity;
   const copies = new Map<string, number>();
   const weights = [1];
   let most = 1;

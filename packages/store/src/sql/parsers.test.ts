@@ -6,6 +6,7 @@ import { tableOf } from "../tables/layout.js";
 import { parseSchema } from "../tables/schema.js";
 import { assignmentsOf } from "./assignments.js";
 import { WritesByKey } from "./by-key.js";
+import { inside } from "./clauses.js";
 import { copiesOf } from "./cost.js";
 import { numberParameters } from "./parameters.js";
 import { assertReadStatement } from "./read-statement.js";
@@ -47,4 +48,11 @@ const PARSERS: readonly Parser[] = [
 
 test.each(PARSERS)("$name: any input is read or refused", FUZZ_TEST, async (parser) => {
   await expect(fuzz(parser, sized(200, 20_000))).resolves.toBeUndefined();
+});
+
+test("a write with parentheses that close nothing is not by key, and its check ends", () => {
+  const sql = "DELETE FROM t WHERE id = 1)) AND replace(a";
+  const tokens = tokenize(sql);
+  expect(inside(tokens, tokens.length - 2)).toEqual(tokens.slice(-1));
+  expect(byKey.includes([{ sql, params: [] }])).toBe(false);
 });

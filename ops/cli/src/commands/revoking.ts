@@ -47,7 +47,7 @@ export async function revokeHost(
   const otherTier = cluster === GLOBAL_CLUSTER ? Object.values(fleet.regions).flat() : fleet.global;
   await tellEach(otherTier, request, "until the next heartbeat between the tiers");
   if (api !== undefined && certificateFor(fleet, cluster, process.env) !== undefined) {
-    // An agent that knows refuses writes, which would reach no other agent.
+    // Once the host knows, its agent stops serving outdated data.
     await new PatinaClient(api, { timeoutMs: TELL_WITHIN_MS }).request(...request).catch(() => undefined);
   }
   if (own.status === "rejected") throw own.reason;

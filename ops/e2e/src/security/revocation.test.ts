@@ -66,20 +66,9 @@ async function expectShutOut(lost: Host): Promise<void> {
 
 test("a person's certificate ends with its tokens and theirs, and a replaced token can leave its successors", async () => {
   const [first, second, out] = [fleet.host("iad-1"), fleet.host("iad-2"), join(fleet.dir, "alice")];
-  await outputOf(
-    fleet.patina(
-      "tls",
-      "client",
-      "--ca",
-      fleet.authority("iad"),
-      "--name",
-      "alice",
-      "--right",
-      "operate",
-      "--out",
-      out,
-    ),
-  );
+  const flags = ["--ca", fleet.authority("iad"), "--name", "alice", "--right", "operate", "--out", out];
+  const issue = async (): Promise<string> => outputOf(fleet.patina("tls", "client", ...flags));
+  await issue();
   const listed = fileIn(fleet, "listed.json", JSON.stringify(agentsIn(fleet)));
   const asAlice = async (...args: string[]): Promise<string> =>
     (
@@ -102,20 +91,7 @@ test("a person's certificate ends with its tokens and theirs, and a replaced tok
   );
 
   // The file now has a renewed certificate, and her tokens are from the one before.
-  await outputOf(
-    fleet.patina(
-      "tls",
-      "client",
-      "--ca",
-      fleet.authority("iad"),
-      "--name",
-      "alice",
-      "--right",
-      "operate",
-      "--out",
-      out,
-    ),
-  );
+  await issue();
   for (const mistake of [
     ["token", "0".repeat(16), "--region", "iad"],
     ["token", hers, "--global"],

@@ -66,6 +66,6 @@ export { takeCheckpoint, type TakeCheckpoint } from "./taking/take.js";
 export { verifyCheckpoint, type VerifyOptions, type VerifyReport } from "./restoring/verify.js";
 export { DEFAULT_S3_LIMITS, type S3Limits } from "./s3/s3-limits.js";
 export { UPLOAD_MS_MAX } from "./gc/gc-timing.js";
-export { type CatalogEntry, includes } from "./manifest/branches.js";
+export { type CatalogEntry, ifReadable, includes } from "./manifest/branches.js";
 export { type Claimant, claimStore, foreignStore, type Standing, standingOf } from "./manifest/owner.js";
 export { guardWrites } from "./guarded-object-store.js";

@@ -3,13 +3,13 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { RowWrite } from "@patina/base";
-import { type Manifest, MemoryObjectStore } from "@patina/checkpoint";
+import { type Level, type Manifest, MemoryObjectStore, readChain } from "@patina/checkpoint";
 import { SqliteStore } from "@patina/store";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import type * as Built from "./delta-thread.js";
 import { takeBase } from "./base.js";
 import { Divergence } from "./divergence.js";
-import { removeUntaken, Taking, type Untaken } from "./taking.js";
+import { removeUntaken, Taking } from "./taking.js";
 
 /** The built file, since it starts a thread from a built file. */
 const built = new URL("../../dist/taking/delta-thread.js", import.meta.url).href;
@@ -25,7 +25,8 @@ test("an interrupted image is deleted with its journal, and the database is unto
   rmSync(dir, { recursive: true });
 });
 
-test("after forgotten deletions, a five-minute delta becomes a short one and an hourly delta a base", async () => {
+/** An agent with one table and a clock that each checkpoint moves on. */
+function openAgent() {
   const nodeDir = mkdtempSync(join(tmpdir(), "patina-taking-"));
   const databasePath = join(nodeDir, "state.db");
   const nodeId = "1".repeat(32);
@@ -49,25 +50,82 @@ test("after forgotten deletions, a five-minute delta becomes a short one and an 
     divergence: new Divergence(() => nowMs),
     onVanished: (id) => expect.unreachable(id),
   });
-  const levelOf = (taken: Manifest | Untaken): string => (typeof taken === "string" ? taken : taken.level);
-  try {
-    for (const id of ["a", "b"]) write({ table: "t", values: { id } });
-    note(await taking.base());
-    write({ table: "t", values: { id: "a" }, deleted: true });
-    nowMs += 10_000;
-    const short = await taking.delta("d0");
-    expect(levelOf(short)).toBe("d0");
-    note(short as Manifest);
-    const all = new Map([[store.origin, store.holdings().get(store.origin)?.head ?? 0]]);
-    store.deletions.noteStable(all, store.highWater() + 1n, store.highWater() + 1n);
-    while (store.maintain(100));
-    write({ table: "t", values: { id: "c" } });
-    nowMs += 10_000;
-    expect(levelOf(await taking.delta("d1"))).toBe("d0");
-    expect(levelOf(await taking.delta("d2"))).toBe("base");
-  } finally {
+  onTestFinished(async () => {
     await deltas.close();
     store.close();
     rmSync(nodeDir, { recursive: true });
-  }
+  });
+  return {
+    write,
+    note,
+    /** Members do not know of it until `note`. */
+    base: async (): Promise<Manifest> => {
+      nowMs += 10_000;
+      return taking.base();
+    },
+    /** Returns the level that was taken. */
+    delta: async (level: Level): Promise<string> => {
+      nowMs += 10_000;
+      const taken = await taking.delta(level);
+      if (typeof taken === "string") return taken;
+      note(taken);
+      return taken.level;
+    },
+    forgetDeletions: (): void => {
+      const all = new Map([[store.origin, store.holdings().get(store.origin)?.head ?? 0]]);
+      store.deletions.noteStable(all, store.highWater() + 1n, store.highWater() + 1n);
+      while (store.maintain(100));
+    },
+    latestBase: async (): Promise<string | undefined> => (await readChain(objects, "iad", "latest"))[0]?.id,
+  };
+}
+
+test("after forgotten deletions, a five-minute delta becomes a short one and an hourly delta a base", async () => {
+  const { write, note, base, delta, forgetDeletions } = openAgent();
+  for (const id of ["a", "b"]) write({ table: "t", values: { id } });
+  note(await base());
+  write({ table: "t", values: { id: "a" }, deleted: true });
+  expect(await delta("d0")).toBe("d0");
+  forgetDeletions();
+  write({ table: "t", values: { id: "c" } });
+  expect([await delta("d1"), await delta("d2")]).toEqual(["d0", "base"]);
+});
+
+test.each<Level>(["d0", "d1", "d2"])(
+  "deltas follow a new base although a %s was taken during its upload",
+  async (level) => {
+    const { write, note, base, delta, latestBase } = openAgent();
+    const old = await base();
+    note(old);
+    const uploading = await base();
+    for (const [id, each] of [
+      ["a", level],
+      ["b", "d0"],
+    ] as const) {
+      write({ table: "t", values: { id } });
+      await delta(each);
+    }
+    note(uploading);
+    expect(await latestBase()).toBe(old.id);
+    expect(await delta("d0")).toBe("d2");
+    expect(await latestBase()).toBe(uploading.id);
+    for (const [n, each] of (["d0", "d0", "d1", "d0", "d2"] as const).entries()) {
+      write({ table: "t", values: { id: `later-${n}` } });
+      expect([await delta(each), await latestBase()]).toEqual([each, uploading.id]);
+    }
+  },
+);
+
+test("deltas go on after the old base if deletions were forgotten during the upload of the new one", async () => {
+  const { write, note, base, delta, forgetDeletions, latestBase } = openAgent();
+  write({ table: "t", values: { id: "a" } });
+  const old = await base();
+  note(old);
+  const uploading = await base();
+  write({ table: "t", values: { id: "a" }, deleted: true });
+  await delta("d0");
+  forgetDeletions();
+  note(uploading);
+  write({ table: "t", values: { id: "b" } });
+  expect([await delta("d0"), await latestBase()]).toEqual(["d0", old.id]);
 });

@@ -4,6 +4,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import {
   assertDiskSpace,
+  ifReadable,
   isFutureDated,
   type Level,
   LEVELS,
@@ -16,11 +17,12 @@ import {
   readManifest,
   takeCheckpoint,
 } from "@patina/checkpoint";
-import type { ImageFacts, SqliteStore } from "@patina/store";
+import type { CheckpointNote, ImageFacts, SqliteStore } from "@patina/store";
 import type { DeltaThread } from "./delta-thread.js";
 import type { BaseRequest } from "./base.js";
 import type { Divergence } from "./divergence.js";
 import { factsOfCheckpoint, type Taker } from "./facts.js";
+import { SkippedBase } from "./skipped-base.js";
 import { removeGently } from "../remove-gently.js";
 import { SharedRuns } from "../shared-runs.js";
 
@@ -54,11 +56,13 @@ export type Untaken = "unchanged" | "behind" | "base";
 export class Taking {
   readonly #options: TakingOptions;
   readonly #bases = new SharedRuns(async () => this.#takeBase());
+  readonly #skipped: SkippedBase;
   /** Caches the last parent's manifest for the next delta. */
   #parent: Manifest | undefined;
 
   constructor(options: TakingOptions) {
     this.#options = options;
+    this.#skipped = new SkippedBase(options.objects);
   }
 
   get isTakingBase(): boolean {
@@ -104,6 +108,8 @@ export class Taking {
       const nowMs = await objects.now();
       const parent = await this.#parentOf(level, nowMs);
       if (parent === undefined) return "base";
+      const onNewBase = await this.#afterSkippedBase(parent, level, path, nowMs);
+      if (onNewBase !== undefined) return onNewBase;
       const delta = await deltas.takeDelta(parent.holdings, path);
       if (delta.kind === "behind") return "behind";
       // Members have forgotten deletions since the parent. A five-minute delta then follows the newest checkpoint instead. An
@@ -113,6 +119,20 @@ export class Taking {
       if (isEqual && level === "d0" && nowMs - parent.takenAtMs < heartbeatMs) return "unchanged";
       return (await this.#isThere(parent)) ? this.#take(path, delta.facts, level, parent) : "base";
     });
+  }
+
+  /** An hourly delta, since those of all levels then follow it. Undefined if the deltas have not skipped the newest base. */
+  async #afterSkippedBase(parent: Manifest, level: Level, path: string, nowMs: number): Promise<Manifest | undefined> {
+    const { objects, deltas } = this.#options;
+    const id = this.#noted("base", nowMs).at(-1)?.manifest;
+    if (id === undefined || !(await this.#skipped.isSkipped(id, parent, level))) return undefined;
+    const base = await ifReadable(objects, parent.cluster, id);
+    const delta = base && (await deltas.takeDelta(base.holdings, path));
+    if (base !== undefined && delta?.kind === "delta") return this.#take(path, delta.facts, "d2", base);
+    // Members have forgotten deletions since the base, or it is lost. Another base might fare no better, so the old chain goes on.
+    if (delta?.kind !== "behind") this.#skipped.settle(id, level);
+    await rm(path, { force: true });
+    return undefined;
   }
 
   /** If an operator emptied the bucket, deltas would follow a missing checkpoint. Then a new base is needed. */
@@ -133,23 +153,31 @@ export class Taking {
     return isFit ? this.#take(path, delta.facts, "d0", parent) : "base";
   }
 
-  /**
-   * The newest checkpoint of this generation with this level or a longer one. Nothing can follow a checkpoint dated in the
-   * future.
-   */
+  /** Whether a delta of this level may follow the checkpoint. Nothing can follow a checkpoint dated in the future. */
+  #isFit(id: string, level: Level, nowMs: number): boolean {
+    const parts = partsOfId(id);
+    if (parts === undefined || isFutureDated(parts.takenAtMs, nowMs)) return false;
+    const isLongEnough = LEVELS.indexOf(parts.level) <= LEVELS.indexOf(level);
+    return parts.generation === this.#options.store.cluster.generation && isLongEnough;
+  }
+
+  /** Oldest first. */
+  #noted(level: Level, nowMs: number): CheckpointNote[] {
+    return this.#options.store.checkpoints
+      .list()
+      .filter((note) => note.level !== "verified" && this.#isFit(note.manifest, level, nowMs))
+      .sort((a, b) => a.atMs - b.atMs);
+  }
+
+  /** The newest checkpoint of this generation with this level or a longer one. */
   async #parentOf(level: Level, nowMs: number): Promise<Manifest | undefined> {
     const { objects, store, divergence, onVanished } = this.#options;
-    const { name, generation } = store.cluster;
-    const levels = LEVELS.slice(0, LEVELS.indexOf(level) + 1);
-    const isFit = (id: string): boolean => {
-      const parts = partsOfId(id);
-      if (parts === undefined || isFutureDated(parts.takenAtMs, nowMs)) return false;
-      return parts.generation === generation && levels.includes(parts.level);
-    };
-    const noted = store.checkpoints.list().filter((note) => note.level !== "verified" && isFit(note.manifest));
-    noted.sort((a, b) => a.atMs - b.atMs);
+    const { name } = store.cluster;
+    const noted = this.#noted(level, nowMs);
     if (!divergence.isSound(noted.findLast((note) => note.level === "base")?.atMs ?? 0)) return undefined;
-    const id = noted.at(-1)?.manifest ?? (await listCheckpoints(objects, name)).findLast((it) => isFit(it.id))?.id;
+    const id =
+      noted.at(-1)?.manifest ??
+      (await listCheckpoints(objects, name)).findLast((it) => this.#isFit(it.id, level, nowMs))?.id;
     if (id === undefined) return undefined;
     if (this.#parent?.id === id) return this.#parent;
     const bytes = await objects.get(manifestKey(name, id));

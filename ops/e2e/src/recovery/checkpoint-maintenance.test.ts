@@ -106,8 +106,7 @@ test(
     expect(failed).toMatchObject({ status: 7, stderr: expect.stringContaining("checkpoint-damaged") as string });
     expect(existsSync(join(store, "v", id))).toBe(false);
     expect(existsSync(join(store, "damaged", chunk.slice(0, 2), `${chunk}.json`))).toBe(true);
-    await created();
-    await patina(0, "checkpoint", "drill", "--region", "iad");
+    await patina(0, "checkpoint", "drill", (await created()).id, "--region", "iad");
     // The checkpoint has one chunk. The new base stored its content under another id.
     await patina(7, "checkpoint", "verify", id, "--region", "iad");
   },

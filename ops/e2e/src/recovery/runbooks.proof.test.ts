@@ -3,7 +3,14 @@ import { cpSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { must } from "@patina/base";
 import { needs } from "@patina/base/testing";
-import { listCheckpoints, type ObjectStore, openObjectStore, readManifest } from "@patina/checkpoint";
+import {
+  listCheckpoints,
+  type Manifest,
+  type ObjectStore,
+  openObjectStore,
+  readChain,
+  readManifest,
+} from "@patina/checkpoint";
 import { CEPH_PROGRAMS, type FaultProxy, startCephServer, startFaultProxy } from "@patina/checkpoint/testing";
 import { type Finding, Fleet, Observer, outputOf, Runbook, runPatina, until } from "@patina/testkit";
 import { beforeAll, describe, expect, onTestFinished, test, type TestContext } from "vitest";
@@ -13,8 +20,9 @@ const IAD = { REGION: "iad" };
 const FRA = { REGION: "fra" };
 const FIRST_ANSWERS_S = 3;
 const NOTICED_WITHIN_MS = 60_000;
-/** Few large rows fill an object of 8 MB with pages that no later write touches, so that a new base shares it. */
+/** Few large rows fill an object of 8 MB. A new base shares it, unless the agent's own writes touch one of its pages meanwhile. */
 const BALLAST = { rows: 60, bytes: 400_000, atOnce: 10 };
+const NO_BALLAST = "DELETE FROM machines WHERE app = 'large'";
 
 let fleet: Fleet;
 let proxy: FaultProxy;
@@ -63,6 +71,14 @@ function longest(findings: readonly Finding[]): string {
   const most = (key: "wrongSeconds" | "silentSeconds"): string =>
     Math.max(0, ...findings.map((it) => it[key])).toFixed(0);
   return `${most("wrongSeconds")} s wrong, ${most("silentSeconds")} s silent`;
+}
+
+async function latestBase(cluster: string): Promise<Manifest> {
+  return must((await readChain(objects, cluster, "latest"))[0], "a base");
+}
+
+function checkpointIn(output: string): string {
+  return must(/g\d{6}-\S+/.exec(output)?.[0], "a checkpoint's id");
 }
 
 async function emptyStore(cluster: string): Promise<void> {
@@ -186,17 +202,24 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
     );
     for (let at = 0; at < rows.length; at += BALLAST.atOnce)
       await client.load("machines", Buffer.from(rows.slice(at, at + BALLAST.atOnce).join("\n")));
+    // The next runbooks count the rows.
+    onTestFinished(async () => void (await client.transact([NO_BALLAST])));
     const { id } = await client.request<{ id: string }>("/v1/checkpoints", { method: "POST" });
+    await until("deltas follow the base", async () => (await latestBase("fra")).id === id, NOTICED_WITHIN_MS);
     const damaged = must((await readManifest(objects, "fra", id)).content.chunks[1], "a second object").id;
     const key = `v1/fra/img/${damaged.slice(0, 2)}/${damaged}`;
     const bytes = must(await objects.get(key), key);
     await objects.delete(key);
     await objects.putIfAbsent(key, bytes.fill(0, 10, 50));
     expect(await page.nextFails("checkpoint drill", FRA)).toContain(damaged);
-    await page.next("checkpoint create", FRA);
-    await page.next("checkpoint drill", FRA);
-    expect(await page.next("checkpoint verify", { ...FRA, CHECKPOINT: id })).toContain("whole");
-    await client.transact(["DELETE FROM machines WHERE app = 'large'"]);
+    const base = await readManifest(objects, "fra", checkpointIn(await page.next("checkpoint create", FRA)));
+    await page.next("checkpoint drill", { ...FRA, BASE: base.id });
+    await until("deltas follow the new base", async () => (await latestBase("fra")).id === base.id, NOTICED_WITHIN_MS);
+    const older = { ...FRA, CHECKPOINT: id };
+    const isShared = base.content.chunks.some((chunk) => chunk.id === damaged);
+    if (isShared) expect(await page.next("checkpoint verify", older)).toContain("whole");
+    else expect(await page.nextFails("checkpoint verify", older)).toContain(damaged);
+    await client.transact([NO_BALLAST]);
     await judge({});
   });
 

@@ -31,9 +31,11 @@ export const damagedCheckpoint: Followed = {
 
     const iad = { REGION: "iad", CHECKPOINT: id };
     expectThat((await page.nextFails("checkpoint drill", iad)).includes(damaged), "the damaged object is named");
-    await page.next("checkpoint create", iad);
-    await page.next("checkpoint drill", iad);
-    const told = await page.next("checkpoint verify", iad);
-    expectThat(told.includes("whole"), `the older checkpoint is repaired: ${told}`);
+    const base = must(/g\d{6}-\S+/.exec(await page.next("checkpoint create", iad))?.[0], "the new base's id");
+    await page.next("checkpoint drill", { ...iad, BASE: base });
+    const shown = await deployment.patina("checkpoint", "show", base, "--region", "iad", "-o", "json");
+    const isShared = shown.stdout.includes(damaged);
+    const told = await (isShared ? page.next("checkpoint verify", iad) : page.nextFails("checkpoint verify", iad));
+    expectThat(told.includes(isShared ? "whole" : damaged), `only shared content is repaired: ${told}`);
   },
 };

@@ -37,7 +37,10 @@ export default defineConfig({
     // Simulations create much garbage, and two of them use both cores. Concurrent garbage collection would take a tenth of the
     // time.
     execArgv: ["--max-semi-space-size=64", "--single-threaded-gc"],
-    tags: [{ name: "needs-program", description: "Runs a program that Debian's base system does not have." }],
+    tags: [
+      { name: "needs-program", description: "Runs a program that Debian's base system does not have." },
+      { name: "parser", description: "Feeds a parser damaged input, for PATINA_FUZZ_SECONDS if that is set." },
+    ],
     // These only end a test that hangs. Bulk writes take 45 s beside another test, so one minute failed on busy machines.
     testTimeout: 180_000,
     hookTimeout: 180_000,

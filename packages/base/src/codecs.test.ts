@@ -1,4 +1,5 @@
 /** Values, changes, ranges and version vectors: round trips, documented bytes, and refusal of forged ones. */
+import { FUZZ_TEST, searchOf } from "./testing/index.js";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ByteReader, ByteWriter, MalformedError } from "./bytes.js";
@@ -116,7 +117,7 @@ describe("round trips", () => {
 });
 
 describe("forged bytes", () => {
-  test("random, truncated and changed bytes only throw MalformedError", () => {
+  test("random, truncated and changed bytes only throw MalformedError", FUZZ_TEST, () => {
     const valid = fc.tuple(change, holdings, value, ranges).map(([aChange, held, aValue, versions]) => {
       const writer = new ByteWriter();
       writeChange(writer, aChange);
@@ -146,7 +147,7 @@ describe("forged bytes", () => {
           }
         }
       }),
-      { numRuns: 1000 },
+      searchOf(1000),
     );
   });
 

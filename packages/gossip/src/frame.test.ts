@@ -1,5 +1,6 @@
 /** Frames keep their content and their documented bytes, and malformed bytes only throw MalformedError. */
 import { ByteWriter, type Change, HLC_MAX, MalformedError, type Range, Ranges } from "@patina/base";
+import { FUZZ_TEST, searchOf } from "@patina/base/testing";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { defaultGossipConfig as roomy, testGossipConfig as config } from "./config.js";
@@ -161,7 +162,7 @@ describe("frames", () => {
 describe("malformed frames", () => {
   const refuses = (bytes: Uint8Array): void => expect(() => decodeFrame(bytes, config)).toThrow(MalformedError);
 
-  test("random, truncated, changed and extended bytes throw MalformedError or decode as a frame", () => {
+  test("random, truncated, changed and extended bytes throw MalformedError or decode as a frame", FUZZ_TEST, () => {
     const broken = fc.tuple(frame, fc.nat(), fc.nat(255), fc.nat(2)).map(([it, at, byte, how]) => {
       const bytes = encodeFrame(it);
       if (how === 0) return bytes.slice(0, at % bytes.length);
@@ -177,7 +178,7 @@ describe("malformed frames", () => {
           expect(thrown).toBeInstanceOf(MalformedError);
         }
       }),
-      { numRuns: 2000 },
+      searchOf(2000),
     );
   });
 

@@ -1,5 +1,6 @@
 /** The codec of datagrams: round trips, exact bytes and damaged input. */
 import { MalformedError } from "@patina/base";
+import { FUZZ_TEST, searchOf } from "@patina/base/testing";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Member } from "./member.js";
@@ -73,7 +74,7 @@ describe("a datagram", () => {
     );
   });
 
-  test("that was truncated, altered or made up throws only MalformedError", () => {
+  test("that was truncated, altered or made up throws only MalformedError", FUZZ_TEST, () => {
     const altered = fc
       .tuple(datagram, fc.nat(), fc.nat(255), fc.boolean())
       .map(([{ sender, messages }, at, byte, cut]) => {
@@ -101,7 +102,7 @@ describe("a datagram", () => {
         expect(error).toBeInstanceOf(MalformedError);
       }
     });
-    fc.assert(property, { numRuns: 3_000 });
+    fc.assert(property, searchOf(3000));
   });
 
   test.each([

@@ -32,6 +32,7 @@ export {
   memberUri,
   type Role,
 } from "./certificates/member-name.js";
+export { parseCertificate } from "./certificates/parse-certificate.js";
 export { PACKET_BYTES_MAX, SEAL_BYTES } from "./datagrams/packet.js";
 export { type DatagramRefusal, type OpenResult, Sealer, type SealerOptions } from "./datagrams/sealer.js";
 export { type Application, nodeOfKey, readApplication, signApplication } from "./enrolment/application.js";

@@ -16,7 +16,13 @@ export interface Parser {
 const SECONDS = Number(process.env["PATINA_FUZZ_SECONDS"] ?? 0);
 const SEED = Number(process.env["PATINA_FUZZ_SEED"] ?? 1);
 /** The options for the test of one parser. */
-export const FUZZ_TEST = { timeout: (SECONDS + 300) * 1000 };
+export const FUZZ_TEST = { timeout: (SECONDS + 300) * 1000, tags: ["parser"] };
+
+/** The seed and the length of such a test's search. */
+export function searchOf(runs: number): { seed: number; numRuns: number; interruptAfterTimeLimit?: number } {
+  if (SECONDS === 0) return { seed: SEED, numRuns: runs };
+  return { seed: SEED, numRuns: Number.MAX_SAFE_INTEGER, interruptAfterTimeLimit: SECONDS * 1000 };
+}
 
 const TROUBLE = [
   ..."\"'`\\()[]{},;:.=-+*/%$?@# \t\r\n\0\ufeff\ud800ÿ0",
@@ -37,9 +43,7 @@ export async function fuzz({ samples, parse, refusal = AppError }: Parser, runs:
       if (thrown instanceof AppError ? thrown.code === "internal" : !(thrown instanceof refusal)) throw thrown;
     }
   });
-  const length =
-    SECONDS > 0 ? { numRuns: Number.MAX_SAFE_INTEGER, interruptAfterTimeLimit: SECONDS * 1000 } : { numRuns: runs };
-  await fc.assert(property, { seed: SEED, ...length });
+  await fc.assert(property, searchOf(runs));
 }
 
 /** A sample in which a few stretches are replaced: by nothing, by noise, or by a piece of a sample, perhaps many times over. */

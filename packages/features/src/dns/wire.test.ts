@@ -1,5 +1,6 @@
 /** The encoding of names and addresses, and the reading of queries, against `dns-packet`. */
 import * as dns from "dns-packet";
+import { FUZZ_TEST, searchOf } from "@patina/base/testing";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { readQuery } from "./query.js";
@@ -30,7 +31,7 @@ test("a query that is cut short is not understood", () => {
     expect(readQuery(whole.subarray(0, length))).toBeUndefined();
 });
 
-test("a damaged query is not understood, or gets a reply that can be read", () => {
+test("a damaged query is not understood, or gets a reply that can be read", FUZZ_TEST, () => {
   const whole = questionFor("web", "A", { bytes: 1232 });
   const property = fc.property(fc.array(fc.tuple(fc.nat(whole.length - 1), fc.nat(255))), (changes) => {
     const damaged = Buffer.from(whole);
@@ -39,5 +40,5 @@ test("a damaged query is not understood, or gets a reply that can be read", () =
     const reply = query && dns.decode(encodeReply(query, { code: CODE.REFUSED }));
     expect(reply?.id).toBe(query?.id);
   });
-  fc.assert(property, { numRuns: 2000 });
+  fc.assert(property, searchOf(2000));
 });

@@ -1,11 +1,12 @@
 /** Parses a certificate file that a user named, which may be truncated or something else. */
-import { X509Certificate } from "node:crypto";
+import type { X509Certificate } from "node:crypto";
 import { AppError, messageOf } from "@patina/base";
+import { parseCertificate } from "@patina/security";
 
 /** Throws `config-invalid` with the path. */
 export function readCertificate(pem: string | Uint8Array, path: string): X509Certificate {
   try {
-    return new X509Certificate(pem);
+    return parseCertificate(pem);
   } catch (cause) {
     throw new AppError("config-invalid", `${path}: a certificate in it is damaged (${messageOf(cause)})`, {
       cause,

@@ -2,7 +2,7 @@
  * Creates a cluster's certificate authority and its members' certificates (P-256). Only signers need this at run time, so the
  * library for it is only loaded on use.
  */
-import { createPrivateKey, KeyObject, webcrypto, X509Certificate } from "node:crypto";
+import { createPrivateKey, KeyObject, webcrypto, type X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { AppError, messageOf } from "@patina/base";
 import type * as X509 from "@peculiar/x509";
@@ -16,6 +16,7 @@ import {
   signerMark,
   signersAuthorityUri,
 } from "./member-name.js";
+import { parseCertificate } from "./parse-certificate.js";
 
 /** A certificate and its private key, as PEM. */
 export interface KeyPair {
@@ -77,7 +78,7 @@ export function openAuthority({ certificate, key }: KeyPair, source: string): Au
   const hint = "Name a directory that `patina tls ca` has made.";
   let parsed: X509Certificate;
   try {
-    parsed = new X509Certificate(certificate);
+    parsed = parseCertificate(certificate);
     if (!parsed.checkPrivateKey(createPrivateKey(key))) throw new Error("the key is not the certificate's");
   } catch (cause) {
     throw new AppError("config-invalid", `${source} is not an authority: ${messageOf(cause)}`, { cause, hint });

@@ -1,7 +1,8 @@
 /** A node's credentials: its certificate and key, and the authorities that it trusts. */
-import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
+import { createPrivateKey, type KeyObject, type X509Certificate } from "node:crypto";
 import { AppError, messageOf } from "@patina/base";
 import { isSignersAuthority, type MemberName, memberNameOf } from "./member-name.js";
+import { parseCertificate } from "./parse-certificate.js";
 
 /** PEM texts. There may be several authorities: the old one and the new one during a replacement. */
 export interface CredentialTexts {
@@ -77,7 +78,7 @@ function certificatesIn(pem: string, key: string): X509Certificate[] {
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
   if (blocks.length === 0) throw invalid(key, "it holds no certificate");
   try {
-    return blocks.map((block) => new X509Certificate(block));
+    return blocks.map(parseCertificate);
   } catch (cause) {
     throw invalid(key, messageOf(cause));
   }

@@ -1,5 +1,6 @@
 /** A datagram is opened only if a member has sealed it for this cluster, and only once. */
 import { createHash } from "node:crypto";
+import { FUZZ_TEST, searchOf } from "@patina/base/testing";
 import fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
 import { installKey, type Keyring, newKeyring, removeOldKeys, useNewestKey } from "../keyring/keyring.js";
@@ -101,7 +102,7 @@ describe("refused without a trace", () => {
     expect(refused(bob.seal(TEXT))).toBe("reflected");
   });
 
-  test("plaintext, random data, and a datagram that was truncated, extended or changed in any bit", () => {
+  test("plaintext, random data, and a datagram that was truncated, extended or changed in any bit", FUZZ_TEST, () => {
     const refusals = new Set<string>();
     const damaged = fc.oneof(
       fc.uint8Array({ maxLength: 1400 }),
@@ -111,7 +112,7 @@ describe("refused without a trace", () => {
     );
     fc.assert(
       fc.property(damaged, (packet) => void refusals.add(refused(packet))),
-      { numRuns: 2000 },
+      searchOf(2000),
     );
     expect(refusals).toEqual(new Set(["not-sealed", "foreign-cluster", "unknown-epoch", "forged", "boot-ahead"]));
     expect(textOf(bob.open(alice.seal(TEXT), NOW))).toBe(TEXT.toString());

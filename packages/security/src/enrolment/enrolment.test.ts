@@ -1,5 +1,6 @@
 /** Join tokens and applications as they arrive from outside, and the spellings of a host. */
 import { asAppError } from "@patina/base";
+import { FUZZ_TEST, searchOf } from "@patina/base/testing";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { createMemberKey } from "../certificates/authority.js";
@@ -11,7 +12,7 @@ import { readJoinToken, signJoinToken } from "./join-token.js";
 const grant = { id: "0123456789abcdef", expiresMs: 5000, networks: ["10.1.0.0/16"] };
 const token = await signJoinToken(await new Issuer(0).authority("iad"), grant);
 
-test("a changed token is refused, or says the same", async () => {
+test("a changed token is refused, or says the same", FUZZ_TEST, async () => {
   const original = await readJoinToken(token);
   expect(original).toMatchObject({ ...grant, region: "iad" });
   const changes = fc.tuple(fc.nat(token.length), fc.nat(3), fc.string({ maxLength: 3 }));
@@ -20,7 +21,7 @@ test("a changed token is refused, or says the same", async () => {
       (read) => JSON.stringify(read) === JSON.stringify(original) && read.authorityKey.equals(original.authorityKey),
       (thrown: unknown) => asAppError(thrown).code === "join-token-refused",
     );
-  await fc.assert(fc.asyncProperty(changes, isHarmless), { seed: 1, numRuns: 300 });
+  await fc.assert(fc.asyncProperty(changes, isHarmless), searchOf(300));
 });
 
 test("an application's node follows from its key, and its address has one spelling", async () => {

@@ -6,12 +6,13 @@
  * Each file is read separately. A file that is incomplete or invalid does not affect the others, and its region keeps the
  * authorities that were read last.
  */
-import { X509Certificate } from "node:crypto";
+import type { X509Certificate } from "node:crypto";
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
 import { decodePem } from "@patina/system";
 import { authorityClusterOf } from "../certificates/member-name.js";
+import { parseCertificate } from "../certificates/parse-certificate.js";
 
 const BLOCK = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 const BLOCK_START = /-----BEGIN /g;
@@ -65,7 +66,7 @@ async function readOne(dir: string, name: string): Promise<X509Certificate[] | s
     const { size } = await stat(path);
     if (size > FILE_BYTES_MAX) return `${path} has ${size} bytes`;
     const text = decodePem(await readFile(path), path);
-    const certificates = (text.match(BLOCK) ?? []).map((block) => new X509Certificate(block));
+    const certificates = (text.match(BLOCK) ?? []).map(parseCertificate);
     const problem = problemOf(certificates, text.match(BLOCK_START)?.length ?? 0, regionOf(name));
     return problem === undefined ? certificates : `${path} ${problem}`;
   } catch (thrown) {

@@ -1,5 +1,6 @@
 /** Rows as bytes and hashes: rows survive encoding, defaults cost nothing, and digests add up like 64-bit integers. */
 import { type Change, MalformedError, must, type SqlValue } from "@patina/base";
+import { FUZZ_TEST, searchOf } from "@patina/base/testing";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { addHash, BUCKETS, sumText } from "../log/digest.js";
@@ -132,7 +133,7 @@ describe("bodies", () => {
     expect(hexOf(encodeBody(rows, 5n))).toBe("04" + plain + tombstone + cut + owned);
   });
 
-  test("throw only MalformedError when they are damaged", () => {
+  test("throw only MalformedError when they are damaged", FUZZ_TEST, () => {
     const broken = fc.tuple(fc.array(row, { maxLength: 4 }), fc.nat(), fc.nat(255), fc.boolean());
     fc.assert(
       fc.property(fc.oneof(broken, bytes), (it) => {
@@ -150,7 +151,7 @@ describe("bodies", () => {
           }
         }
       }),
-      { numRuns: 1000 },
+      searchOf(1000),
     );
     expect(() => decodeBody(encodeBody([], 0n), 0n, 0)).not.toThrow();
     const far: RowChange = { table: "t", key: new Uint8Array(), epoch: 0, hlc: 1n << 63n, state: undefined };

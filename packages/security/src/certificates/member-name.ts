@@ -77,19 +77,23 @@ export function isSignersAuthority(certificate: X509Certificate): boolean {
 /** True if the certificate says that its member is a signer. That counts only if the operator's authority has signed it. */
 export function hasSignerMark(certificate: X509Certificate): boolean {
   const cluster = memberNameOf(certificate)?.cluster;
-  return (
-    cluster !== undefined && certificate.subjectAltName?.split(", ").includes(`URI:${signerMark(cluster)}`) === true
-  );
+  return cluster !== undefined && namesOf(certificate).includes(`URI:${signerMark(cluster)}`);
 }
 
 /** The names and addresses for which HTTPS clients accept the certificate. */
-export function hostNamesOf({ subjectAltName = "" }: X509Certificate): readonly string[] {
-  return subjectAltName.split(", ").flatMap((name) => /^(?:DNS|IP Address):(.+)$/.exec(name)?.[1] ?? []);
+export function hostNamesOf(certificate: X509Certificate): readonly string[] {
+  return namesOf(certificate).flatMap((name) => /^(?:DNS|IP Address):(.+)$/.exec(name)?.[1] ?? []);
 }
 
-function patinaUriOf({ subjectAltName = "" }: X509Certificate): string | undefined {
+function patinaUriOf(certificate: X509Certificate): string | undefined {
+  const names = namesOf(certificate);
   // Node quotes a name that contains a comma, since it would look like two names. Patina's names contain none.
-  if (subjectAltName.includes('"')) return undefined;
-  const uris = subjectAltName.split(", ").filter((name) => name.startsWith("URI:patina://"));
+  if (names.some((name) => name.includes('"'))) return undefined;
+  const uris = names.filter((name) => name.startsWith("URI:patina://"));
   return uris.length === 1 ? uris[0]?.slice("URI:".length) : undefined;
+}
+
+/** Node gives null for names that it cannot decode, although its types do not say so. */
+function namesOf({ subjectAltName }: X509Certificate): string[] {
+  return subjectAltName?.split(", ") ?? [];
 }

@@ -51,3 +51,9 @@ const PARSERS: readonly Parser[] = [
 test.each(PARSERS)("$name: any input is read or refused", FUZZ_TEST, async (parser) => {
   await expect(fuzz(parser, sized(200, 2000))).resolves.toBeUndefined();
 });
+
+test("a certificate whose names cannot be decoded names no member", () => {
+  // The tag before the URI and its length becomes one that no name has.
+  const damaged = bytesIn(member.certificate).replace(/\x86(.patina:)/s, "\x8f$1");
+  expect(() => parseCredentials({ ...texts, certificate: pemOf(damaged) })).toThrow(/gossip\.tls\.cert/);
+});

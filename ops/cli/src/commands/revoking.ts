@@ -1,6 +1,6 @@
 /** Takes a revocation to every agent that has to know it, because gossip does not reach an agent behind a cut. */
 import { PatinaClient } from "@patina/api/client";
-import { asAppError, messageOf, printable } from "@patina/base";
+import { AppError, asAppError, messageOf, printable } from "@patina/base";
 import {
   agentsOfCluster,
   certificateFor,
@@ -23,9 +23,9 @@ export interface Revoked {
 
 type Request = Parameters<PatinaClient["request"]>;
 
-/** The first agent that answers decides. The others are then told, and named on stderr if they do not answer. */
+/** The first agent that answers, and knows the request, decides. The others are then told, and named on stderr if they do not answer. */
 export async function revokeAtEach(agents: readonly FleetAgent[], cluster: string, request: Request): Promise<Revoked> {
-  const answer = await (await anyAgent(agents, cluster)).request<Revoked>(...request);
+  const answer = await decide(agents, cluster, request);
   await tellEach(agents, request, "until it hears from its peers");
   return answer;
 }
@@ -59,6 +59,29 @@ export function revokedText(what: string, { tokens = [] }: Revoked): string {
   return [`${what} is revoked`, ...ended, ""].join("\n");
 }
 
+/** Passes over agents of earlier releases. Throws `switched-off` if no other answers. */
+async function decide(agents: readonly FleetAgent[], cluster: string, request: Request): Promise<Revoked> {
+  for (let left = agents; ;) {
+    const client = await anyAgent(left, cluster).catch((thrown: unknown) => {
+      if (left === agents) throw thrown;
+      throw new AppError("switched-off", `every agent of ${cluster} that answers is of a release without revocations`, {
+        hint: "Upgrade one of them. Until then, `patina token revoke` ends a token.",
+      });
+    });
+    try {
+      return await client.request<Revoked>(...request);
+    } catch (thrown) {
+      if (!isOfEarlierRelease(thrown)) throw thrown;
+      left = left.filter(({ api }) => new PatinaClient(api).url !== client.url);
+    }
+  }
+}
+
+function isOfEarlierRelease(thrown: unknown): boolean {
+  const { code, message } = asAppError(thrown);
+  return code === "bad-request" && message.includes("no such route");
+}
+
 /** Asks several at once, because hosts are often revoked when many of them are gone. */
 async function anyAgent(agents: readonly FleetAgent[], cluster: string): Promise<PatinaClient> {
   let found: PatinaClient | undefined;
@@ -82,7 +105,7 @@ async function tellEach(agents: readonly FleetAgent[], [path, options]: Request,
         const { code, message } = asAppError(thrown);
         // A credential that has revoked itself is refused by the agents that know.
         if (code === "credential-refused" && message.includes("revoked")) return;
-        const isOld = code === "bad-request" && message.includes("no such route");
+        const isOld = isOfEarlierRelease(thrown);
         note(`${name} may accept it ${isOld ? "until it is upgraded" : `${until}: ${messageOf(thrown)}`}`);
       });
   });

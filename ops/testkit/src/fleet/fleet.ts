@@ -35,6 +35,8 @@ export interface FleetOptions {
   readonly machines?: number;
   /** The URL of the checkpoint store. Default: a directory. */
   readonly checkpoints?: string;
+  /** The directory of the release that makes the fleet's directory and the machines' files. Default: this checkout. */
+  readonly madeBy?: string;
   /** Changes of the configuration that `patina fleet add` writes. */
   readonly settings?: (host: Host) => Settings;
 }
@@ -63,7 +65,7 @@ export class Fleet {
     this.checkpoints = options.checkpoints ?? pathToFileURL(join(dir, "checkpoints")).href;
     this.#options = options;
     this.#loopback = loopback;
-    this.#provisioning = new Provisioning(join(dir, "patina-fleet"), loopback.ports);
+    this.#provisioning = new Provisioning(join(dir, "patina-fleet"), loopback.ports, options.madeBy);
     mkdirSync(join(dir, "checkpoints"));
   }
 

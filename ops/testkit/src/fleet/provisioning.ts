@@ -3,7 +3,8 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import type { Ports } from "../loopback/loopback.js";
-import { outputOf, runPatina } from "../processes/commands.js";
+import { outputOf, QUICK_START, runCommand } from "../processes/commands.js";
+import { CHECKOUT, patinaIn } from "../processes/programs.js";
 import { DNS_DOMAIN, type Host } from "./host.js";
 import { type Settings, withSettings } from "./settings.js";
 
@@ -13,11 +14,14 @@ export class Provisioning {
   /** The operator's directory of the fleet. */
   readonly dir: string;
   readonly #ports: Ports;
+  readonly #patina: string;
   /** The hosts that have a machine's file, with their settings. */
   readonly #listed = new Map<Host, Settings>();
   #lastCommand: Promise<unknown> = Promise.resolve();
 
-  constructor(dir: string, ports: Ports) {
+  /** `release` is the directory of the release whose `patina fleet` is used. */
+  constructor(dir: string, ports: Ports, release = CHECKOUT) {
+    this.#patina = patinaIn(release);
     this.dir = dir;
     this.#ports = ports;
   }
@@ -110,7 +114,8 @@ export class Provisioning {
    * issue.
    */
   async #fleet(...args: readonly string[]): Promise<string> {
-    const running = this.#lastCommand.then(async () => outputOf(runPatina(["fleet", ...args, "--dir", this.dir])));
+    const command = [this.#patina, "fleet", ...args, "--dir", this.dir];
+    const running = this.#lastCommand.then(async () => outputOf(runCommand(process.execPath, command, QUICK_START)));
     this.#lastCommand = running.catch(() => undefined); // Its own caller gets the error.
     return running;
   }

@@ -3,6 +3,7 @@ import { type PatinaClient, stringifyExactly } from "@patina/api";
 import { AppError, asAppError, messageOf, type SqlValue, valueToJson } from "@patina/base";
 import { parseSchema, quoteName, type TableSchema } from "@patina/store";
 import { Database } from "@patina/sqlite";
+import { gapsIn } from "./corrosion-gaps.js";
 import { loadTable, type LoadOptions } from "./load-table.js";
 
 export interface CopiedTable {
@@ -12,22 +13,33 @@ export interface CopiedTable {
   readonly rows_deleted: number;
 }
 
+export interface CopyOptions {
+  /** Also deletes the rows of the copied tables that Corrosion does not have. */
+  readonly isPruned: boolean;
+  /** Prunes even by a copy that lacks versions. */
+  readonly allowsGaps: boolean;
+  /** Tables to leave out. */
+  readonly without: readonly string[];
+  readonly onNote: (text: string) => void;
+}
+
 /** Corrosion keeps a table of clocks beside each table that it replicates. */
 const REPLICATED = `SELECT name FROM sqlite_schema AS own WHERE type = 'table'
   AND EXISTS (SELECT 1 FROM sqlite_schema WHERE name = own.name || '__crsql_clock') ORDER BY name`;
 const KEYS_PER_PAGE = 1000;
 
-/** With `isPruned`, also deletes the rows of these tables that Corrosion does not have. Writes nothing unless every column has its place. */
+/** Writes nothing unless every column has its place. */
 export async function copyCorrosion(
   path: string,
   connect: () => Promise<PatinaClient>,
-  isPruned: boolean,
+  options: CopyOptions,
 ): Promise<CopiedTable[]> {
   const { db, names } = open(path);
   try {
+    checkGaps(db, path, options);
     const { tables } = parseSchema((await (await connect()).request<{ sql: string }>("/v1/schema")).sql);
     const copied: CopiedTable[] = [];
-    for (const { table, columns } of names.map((name) => match(db, name, tables))) {
+    for (const { table, columns } of matchAll(db, chosenOf(names, options.without), tables)) {
       const { name } = table;
       const load = {
         table: name,
@@ -48,7 +60,7 @@ export async function copyCorrosion(
         table: name,
         rows_read: read,
         rows_changed: changed,
-        rows_deleted: isPruned ? await prune(db, table, await connect()) : 0,
+        rows_deleted: options.isPruned ? await prune(db, table, await connect()) : 0,
       });
     }
     return copied;
@@ -71,26 +83,52 @@ function open(path: string): { db: Database; names: string[] } {
   }
 }
 
-/** `table_info` leaves out generated columns, which the region computes itself. */
-function match(db: Database, name: string, tables: readonly TableSchema[]): { table: TableSchema; columns: string[] } {
+function checkGaps(db: Database, path: string, { isPruned, allowsGaps, onNote }: CopyOptions): void {
+  const gaps = gapsIn(db);
+  if (gaps === undefined) return;
+  if (!isPruned || allowsGaps) return onNote(`${path} may lack rows: ${gaps}`);
+  throw new AppError("not-ready", `--prune would delete the rows that ${path} lacks: ${gaps}`, {
+    hint: "Nothing was written. Wait, or use another agent's database. If these versions are lost for good, add --allow-gaps.",
+  });
+}
+
+function chosenOf(names: readonly string[], without: readonly string[]): string[] {
+  const unknown = without.find((name) => !names.includes(name));
+  if (unknown === undefined) return names.filter((name) => !without.includes(name));
+  throw new AppError("bad-request", `Corrosion replicates no table ${unknown}`, {
+    hint: `Its tables are ${names.join(", ")}.`,
+  });
+}
+
+interface Match {
+  readonly table: TableSchema;
+  readonly columns: string[];
+}
+
+function matchAll(db: Database, names: readonly string[], tables: readonly TableSchema[]): Match[] {
+  const matches = names.map((name) => match(db, name, tables));
+  const lacking = matches.filter((it) => typeof it === "string");
+  if (lacking.length === 0) return matches.filter((it) => typeof it !== "string");
+  throw new AppError("schema-conflict", `the region lacks ${lacking.join("; ")}`, {
+    hint: "Apply Corrosion's schema first: patina schema apply. Corrosion keeps tables that have left its schema: leave those out with --without TABLE.",
+  });
+}
+
+/** Or what the region lacks, in words. `table_info` leaves out generated columns, which the region computes itself. */
+function match(db: Database, name: string, tables: readonly TableSchema[]): Match | string {
   const found = db.prepare("SELECT name, pk FROM pragma_table_info(?) ORDER BY pk").all(name) as {
     name: string;
     pk: bigint;
   }[];
   const [table, columns] = [tables.find((it) => it.name === name), found.map((it) => it.name)];
-  const refusal = (what: string): AppError =>
-    new AppError("schema-conflict", `the region lacks ${what}`, {
-      hint: "Apply Corrosion's schema first: patina schema apply.",
-    });
-  if (table === undefined) throw refusal(`the table ${name}`);
+  if (table === undefined) return `the table ${name}`;
   const missing = columns.filter((column) => !table.columns.some((it) => it.name === column && !it.isGenerated));
-  if (missing.length > 0) throw refusal(`these columns of ${name}: ${missing.join(", ")}`);
+  if (missing.length > 0) return `these columns of ${name}: ${missing.join(", ")}`;
   const key = found
     .filter(({ pk }) => pk > 0n)
     .map((it) => it.name)
     .join(", ");
-  if (key !== table.key.join(", ")) throw refusal(`the primary key (${key}) of ${name}`);
-  return { table, columns };
+  return key === table.key.join(", ") ? { table, columns } : `the primary key (${key}) of ${name}`;
 }
 
 async function* linesOf(db: Database, table: string, columns: readonly string[]): LoadOptions["lines"] {

@@ -30,6 +30,8 @@ interface ImportFlags extends CommonOptions, ReadFlags {
   readonly rejects?: string;
   readonly corrosion?: string;
   readonly prune?: boolean;
+  readonly allowGaps?: boolean;
+  readonly without?: readonly string[];
 }
 
 const HELP = `
@@ -88,19 +90,23 @@ export function addImport(program: Command): void {
       ]),
     )
     .option("--prune", "with --corrosion: also delete the rows that it does not have")
+    .option("--allow-gaps", "with --prune: go on although that agent has not caught up")
+    .option("--without <table>", "with --corrosion: leave this table out; repeat for more", collect)
     .addHelpText("after", HELP)
     .action(importAny);
 }
 
 async function importAny(table: string | undefined, file: string, options: ImportFlags): Promise<void> {
-  const { corrosion, prune = false } = options;
-  if (table !== undefined && corrosion === undefined && !prune) return importFile(table, file, options);
+  const { corrosion, prune: isPruned = false, allowGaps: allowsGaps = false, without = [] } = options;
+  const isOfCorrosion = corrosion !== undefined || isPruned || allowsGaps || without.length > 0;
+  if (table !== undefined && !isOfCorrosion) return importFile(table, file, options);
   if (table !== undefined || corrosion === undefined) {
     throw new AppError("bad-request", "name a table, or a database of Corrosion", {
       hint: "Write `import TABLE FILE` or `import --corrosion FILE [--prune]`.",
     });
   }
-  const copied = await copyCorrosion(corrosion, connectorOf(await fleetOf(options), options), prune);
+  const connect = connectorOf(await fleetOf(options), options);
+  const copied = await copyCorrosion(corrosion, connect, { isPruned, allowsGaps, without, onNote: note });
   print(options.output, copied, () => renderTable(["table", "rows", "changed", "deleted"], copied.map(Object.values)));
 }
 

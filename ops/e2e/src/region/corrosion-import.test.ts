@@ -33,4 +33,25 @@ test("a running cluster's rows arrive exactly, and so do its later changes", { t
   await page.next("verify");
   expect(page.left).toEqual([]);
   expect((await fleet.client("iad-1").query(ALL)).rows).toEqual(corrosion.prepare(ALL).raw().all());
+
+  corrosion.exec(`CREATE TABLE __corro_bookkeeping_gaps (actor_id, start, end); INSERT INTO __corro_bookkeeping_gaps VALUES (x'01', 1, 5000);
+    CREATE TABLE __corro_seq_bookkeeping (site_id, db_version, start_seq); INSERT INTO __corro_seq_bookkeeping VALUES (x'01', 7, 0), (x'01', 7, 9);
+    CREATE TABLE left_over (id PRIMARY KEY); CREATE TABLE left_over__crsql_clock (key); DELETE FROM tasks WHERE rowid < 11`);
+  const again = async (...flags: string[]): Promise<[number, string]> => {
+    const { status, stdout, stderr } = await fleet.patina(
+      "import",
+      "--corrosion",
+      files.STATE,
+      "--region",
+      "iad",
+      ...flags,
+    );
+    return [status, stderr + stdout];
+  };
+  const without = ["--without", "left_over"];
+  expect(await again()).toEqual([6, expect.stringMatching(/lacks the table left_over[^]*--without/)]);
+  expect(await again("--without", "mistyped")).toEqual([2, expect.stringContaining("left_over, tasks")]);
+  expect(await again(...without)).toEqual([0, expect.stringContaining("5000 missing, 1 partly received")]);
+  expect(await again(...without, "--prune")).toEqual([4, expect.stringContaining("Nothing was written")]);
+  expect(await again(...without, "--prune", "--allow-gaps")).toEqual([0, expect.stringMatching(/tasks +1475 +0 +10/)]);
 });

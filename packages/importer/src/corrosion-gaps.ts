@@ -1,0 +1,27 @@
+/** Reads from a Corrosion agent's own tables whether it has caught up with its cluster. */
+import type { Database } from "@patina/sqlite";
+
+const COUNTS = [
+  {
+    table: "__corro_bookkeeping_gaps",
+    what: "missing",
+    sql: 'SELECT total("end" - start + 1) FROM __corro_bookkeeping_gaps',
+  },
+  {
+    table: "__corro_seq_bookkeeping",
+    what: "partly received",
+    sql: "SELECT count(*) FROM (SELECT DISTINCT site_id, VERSION FROM __corro_seq_bookkeeping)",
+  },
+];
+
+/** The versions that the agent knows of and has not applied, in words; undefined if there are none. */
+export function gapsIn(db: Database): string | undefined {
+  const found = COUNTS.flatMap(({ table, what, sql }) => {
+    const columns = db.prepare("SELECT name FROM pragma_table_info(?)").pluck().all(table);
+    // Earlier releases of Corrosion lack a table, or call the column `version`.
+    const version = columns.includes("db_version") ? "db_version" : "version";
+    const count = columns.length === 0 ? 0 : Number(db.prepare(sql.replace("VERSION", version)).pluck().get());
+    return count === 0 ? [] : [`${count} ${what}`];
+  });
+  return found.length === 0 ? undefined : `its agent has not caught up (versions: ${found.join(", ")})`;
+}

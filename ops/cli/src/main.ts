@@ -5,6 +5,7 @@ import { Command, CommanderError } from "commander";
 import { pc } from "./colours.js";
 import { commandsFor } from "./commands.js";
 import { note } from "./output.js";
+import { withCommentsAsSql } from "./sql-comments.js";
 
 const { version } = JSON.parse(readFileSync(new URL("../package.json", import.meta.url), "utf8")) as {
   version: string;
@@ -32,7 +33,7 @@ for (const stream of [process.stdout, process.stderr]) {
 }
 
 try {
-  await program.parseAsync();
+  await program.parseAsync(withCommentsAsSql(process.argv));
 } catch (thrown) {
   process.exitCode = report(thrown);
 }

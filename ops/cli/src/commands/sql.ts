@@ -8,6 +8,7 @@ import { agentsOf, findAgent, findRegionAgent, findRouter, type Fleet, isUnreach
 import type { Command } from "commander";
 import { appSegment } from "../app-segment.js";
 import { counted, note, print, renderTable, seconds } from "../output.js";
+import { sqlOf } from "../sql-argument.js";
 import { parametersOf } from "../sql-parameters.js";
 import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
 
@@ -25,12 +26,14 @@ interface RegionRows {
   readonly rows: readonly unknown[][];
 }
 
+const SQL_HELP = "one statement; from standard input if it is left out or -";
+
 export function addSql(program: Command): void {
   withCommon(
     program
       .command("query")
       .description("run one SELECT in one region, in an app's regions, or in all")
-      .argument("<sql>"),
+      .argument("[sql]", SQL_HELP),
   )
     .option("--region <region>", "in this region")
     .option("--app <app>", "in the regions that have this app")
@@ -38,13 +41,14 @@ export function addSql(program: Command): void {
     .option("--global", "in the global tier")
     .option("-p, --param <value>", "a positional parameter; repeat for more", collect)
     .action(query);
-  withCommon(program.command("exec").description("run one write in a region").argument("<sql>"))
+  withCommon(program.command("exec").description("run one write in a region").argument("[sql]", SQL_HELP))
     .requiredOption("--region <region>", "in this region")
     .option("-p, --param <value>", "a positional parameter; repeat for more", collect)
     .action(exec);
 }
 
-async function query(sql: string, options: QueryFlags): Promise<void> {
+async function query(given: string | undefined, options: QueryFlags): Promise<void> {
+  const sql = await sqlOf(given);
   const fleet = await fleetOf(options);
   const targets = await targetsOf(fleet, options);
   const parameters = parametersOf(sql, options.param);
@@ -93,9 +97,10 @@ async function regionsOf(fleet: Fleet, app: string): Promise<string[]> {
 }
 
 async function exec(
-  sql: string,
+  given: string | undefined,
   options: CommonOptions & { region: string; param?: readonly string[] },
 ): Promise<void> {
+  const sql = await sqlOf(given);
   const client = await findRegionAgent(await fleetOf(options), options.region);
   const result = await client.transact([[sql, await parametersOf(sql, options.param)(client)]]);
   const [first] = result.results;

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePorts } from "@patina/security/testing";
-import { CHECKOUT, type CommandResult, type Fleet, PATINA, runCommand, runPatina } from "@patina/testkit";
+import { CHECKOUT, type CommandResult, type Fleet, PATINA, runCommand, runPatina, startProgram } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 
@@ -32,6 +32,18 @@ test("a schema warns of misleading types, and a mistake has its file, line and c
   expect([applied.status, applied.stderr]).toEqual([0, expect.stringContaining("things.code: STRING holds numbers")]);
   const wrong = await patina("schema", "plan", join(fleet.dir, "own.sql"), file("b.sql", "\nCREATE TABLE b (v,);"));
   expect([wrong.status, wrong.stderr]).toEqual([1, expect.stringContaining("b.sql:2:19: ")]);
+});
+
+test("SQL may begin with a comment, and come from standard input", async () => {
+  const piped = async (input: string, ...args: string[]): Promise<CommandResult> =>
+    startProgram(process.execPath, [PATINA, ...args, "--region", "iad", "-o", "json"], fleet.env, input).ended;
+  const found = [
+    await piped("", "query", "-- what's this?\nSELECT ?", "-p", "--a\nb"),
+    await piped("\ufeff--a note\r\nSELECT ?;\r\n", "query", "-p", "--a\nb"),
+  ];
+  for (const { stdout } of found) expect(JSON.parse(stdout)).toMatchObject({ rows: [["iad", "--a\nb"]] });
+  expect((await piped("-- none\nDELETE FROM things WHERE id = 'none';\n", "exec", "-")).status).toBe(0);
+  expect(await piped("\n", "exec")).toMatchObject({ status: 2, stderr: expect.stringContaining("has no SQL") });
 });
 
 test("parameters keep their zeros and their digits, or are refused", async () => {

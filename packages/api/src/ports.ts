@@ -191,6 +191,8 @@ export interface AttachOptions {
   readonly mayReset: boolean;
   /** Rows of a sorted query carry their rank. */
   readonly isRanked: boolean;
+  /** A line marks each place at which the rows are the query's result at one commit. */
+  readonly isMarked: boolean;
   readonly mayReadSecrets: boolean;
 }
 

@@ -168,6 +168,7 @@ export class Daemon {
       ...ports,
       rewrite: async (batch) => rewriteAt(this.agent, this.hasSynced, batch),
       salvage: this.#watchSalvage(),
+      hasCaughtUp: () => this.hasSynced,
       monotonicMs,
       onAnswered,
       tierRoutes: context.routes,

@@ -14,6 +14,7 @@ const bucket = z.object({ table: z.string(), bucket: z.number().int() });
 const RESUMING = {
   from: "The last change id that was seen.",
   skip_rows: "true: changes only.",
+  marks: "true: a mark line follows wherever the rows are the query's result at one commit.",
   reset: "true: if the changes after from are gone, send a reset line and all rows instead of status 404.",
 };
 

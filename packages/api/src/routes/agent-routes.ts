@@ -13,6 +13,7 @@ import { endBodyOfHead } from "../server/head-body.js";
 import { type OnAnswered, timeRoutes } from "../server/timing.js";
 import { jsonBody } from "../bodies/json-body.js";
 import { type AccessPort, addAccessRoutes } from "./access-routes.js";
+import { tellIfBehind } from "./caught-up.js";
 import { addHandoffRoutes } from "./handoff-routes.js";
 import { addIntegrityRoutes } from "./integrity-routes.js";
 import { addMemberRoutes } from "./member-routes.js";
@@ -53,6 +54,8 @@ export interface AgentRoutes extends TierAccess {
   readonly rewrite: RewritePort;
   readonly salvage: SalvagePort;
   readonly access: AccessPort;
+  /** False while this copy may lack rows that its cluster has. */
+  readonly hasCaughtUp: () => boolean;
   /** Checks the callers. Without it, everybody may make every request. */
   readonly guard?: Guard;
   /** A monotonic clock. */
@@ -80,6 +83,7 @@ export function agentRoutes(parts: AgentRoutes): Hono {
   const operations = { ...agentOperations, ...parts.tierOperations };
   if (parts.onAnswered !== undefined) app.use(timeRoutes(parts.monotonicMs, parts.onAnswered));
   app.use(endBodyOfHead);
+  app.use(tellIfBehind(parts.hasCaughtUp)); // Before the guard, which may not know a token yet.
   if (parts.guard !== undefined) app.use(guardRoutes(parts.guard, operations, parts));
   app.use(limitBodies(limits.bodyBytesMax, isObjectStream));
   if (parts.tierRoutes !== undefined) app.route("/", parts.tierRoutes);
@@ -150,6 +154,7 @@ function streamLive(c: Context, { id, hash, lines }: LiveQuery): Response {
   c.header("content-type", NDJSON);
   c.header("corro-query-id", id);
   c.header("corro-query-hash", hash);
+  if (c.req.query("marks") === "true") c.header("patina-marks", "true"); // Earlier releases ignore the parameter.
   return stream(c, async (out) => {
     out.onAbort(() => void lines.return());
     if (c.req.raw.signal.aborted) await lines.return(); // The client left while the query first ran.
@@ -209,6 +214,7 @@ function attachOptions(c: Context): AttachOptions {
     skipRows: isSet("skip_rows"),
     mayReset: isSet("reset"),
     isRanked: isSet("ordered"),
+    isMarked: isSet("marks"),
     mayReadSecrets: leaseOf(c).mayReadSecrets,
   };
 }

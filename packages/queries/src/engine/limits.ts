@@ -11,6 +11,8 @@ export interface LiveQueriesLimits {
   readonly resultBytesMax: number;
   /** The rows, texts and parameters of all queries together. A query that grows beyond them ends. */
   readonly bytesTotalMax: number;
+  /** The same for queries without clients, whose rows are only in the journal. Beyond it the oldest ones are closed. */
+  readonly restingBytesMax: number;
   /** Combinations of source rows that a query remembers beside its result, and all queries together. With more it runs as a whole. */
   readonly matchesMax: number;
   readonly matchesTotalMax: number;
@@ -39,6 +41,7 @@ export const defaultLiveQueriesLimits: LiveQueriesLimits = {
   rowsTotalMax: 1_000_000,
   resultBytesMax: 256 << 20,
   bytesTotalMax: 512 << 20,
+  restingBytesMax: 128 << 20,
   matchesMax: 200_000,
   matchesTotalMax: 2_000_000,
   groupRowsMax: 2000,

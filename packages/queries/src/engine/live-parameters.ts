@@ -15,7 +15,8 @@ export function textOf(sql: string, tokens: readonly Token[], { numberOf }: Para
   for (const token of tokens) {
     const number = numberOf.get(token);
     if (number === undefined) continue;
-    text += `${sql.slice(at, token.start)}@p${number}`;
+    const gap = /^[\w$\u0080-\uffff]/.test(sql.charAt(token.end)) ? " " : ""; // As in `?AND`, which would become one name.
+    text += `${sql.slice(at, token.start)}@p${number}${gap}`;
     at = token.end;
   }
   return text + sql.slice(at, tokens.at(-1)?.end ?? at);

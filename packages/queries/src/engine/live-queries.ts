@@ -10,7 +10,7 @@ import type { Journal, StoredQuery } from "./journal.js";
 import type { LiveQueriesLimits } from "./limits.js";
 import { LiveQuery, type RunPorts, type Surroundings } from "./live-query.js";
 import type { LiveRow } from "./live-rows.js";
-import { identityOf, type QuerySpec } from "./query-spec.js";
+import { identityOf, type QuerySpec, sizeOfSpec } from "./query-spec.js";
 import { addLiveFunctions } from "./sql-functions.js";
 
 export interface LiveQueriesParts extends RunPorts {
@@ -25,6 +25,10 @@ export interface LiveQueriesParts extends RunPorts {
   readonly onChanges: (changes: readonly QueryChanges[]) => void;
   /** Called once for each query that fails or is closed. */
   readonly onEnded: (id: string, error: AppError) => void;
+  /** Called after each whole run: the changes so far lead to the result of one snapshot. */
+  readonly onExact?: (id: string) => void;
+  /** Called when a query becomes dormant, so that its run can be ended. */
+  readonly onRested?: (id: string) => void;
 }
 
 export interface QueryChanges {
@@ -56,12 +60,15 @@ export interface QueryFacts {
 }
 
 const HASH_DIGITS = 16;
+const CROWDED_SHARE = 0.5;
 
 export class LiveQueries {
   readonly #parts: LiveQueriesParts;
   readonly #around: Surroundings;
   readonly #queries = new Map<string, LiveQuery>();
   readonly #byIdentity = new Map<string, LiveQuery>();
+  /** The sizes of the queries that `rest` has made dormant, oldest first. */
+  readonly #restingBytes = new Map<string, number>();
   #lastNumber = 0;
 
   constructor(parts: LiveQueriesParts) {
@@ -89,13 +96,34 @@ export class LiveQueries {
         work();
       }),
       publish: (query, run) => this.#publish([query], run),
+      onExact: (id) => parts.onExact?.(id),
       end: (query, error) => this.#end(query, error),
     };
     for (const stored of journal.found.splice(0)) this.#add(stored);
   }
 
-  get isEmpty(): boolean {
-    return this.#queries.size === 0;
+  /** False while no query needs to hear of changes. */
+  get isAwake(): boolean {
+    for (const { isDormant } of this.#queries.values()) if (!isDormant) return true;
+    return false;
+  }
+
+  /** True if a new query might meet a limit that all queries share. */
+  get isCrowded(): boolean {
+    const { totals, limits } = this.#around;
+    const shares = [
+      totals.rows / limits.rowsTotalMax,
+      totals.bytes / limits.bytesTotalMax,
+      totals.matches / limits.matchesTotalMax,
+    ];
+    return this.#queries.size >= limits.queriesMax || Math.max(...shares) > CROWDED_SHARE;
+  }
+
+  /** The queries that wait for a whole run, or have not applied all keys after it. */
+  running(): string[] {
+    const ids: string[] = [];
+    for (const { id, isDormant, isCurrent } of this.#queries.values()) if (!isDormant && !isCurrent) ids.push(id);
+    return ids;
   }
 
   list(): QueryFacts[] {
@@ -119,7 +147,7 @@ export class LiveQueries {
     const existing = this.find(spec);
     if (existing !== undefined) return existing;
     if (this.#queries.size >= this.#parts.limits.queriesMax) {
-      // A query from before the restart that nobody has asked for must not keep new ones out.
+      // A query without clients must not keep new ones out.
       const unused = [...this.#queries.values()].find(({ isDormant, columns }) => isDormant && columns !== undefined);
       if (unused === undefined) throw tooManyQueries(this.#queries.size);
       this.close(unused.id);
@@ -137,6 +165,7 @@ export class LiveQueries {
   async join<T>(id: string, needsRows: boolean, take: (view: LiveView) => T): Promise<T> {
     const query = this.#queries.get(id);
     if (query === undefined) throw unknownQuery(id);
+    this.#restingBytes.delete(id);
     return new Promise((resolve, onFailure) => {
       const begin = async (): Promise<T> => take(this.#viewOf(query));
       query.whenReady(needsRows, { onReady: () => resolve(begin()), onFailure });
@@ -184,6 +213,32 @@ export class LiveQueries {
   /** Runs the queries again that read tables of the engine. */
   poll(): void {
     for (const query of this.#awake()) if (query.planned?.plan.isPolled === true) query.runAgain();
+  }
+
+  /** Runs a query as a whole, unless such a run is under way. */
+  runWhole(id: string): void {
+    const query = this.#queries.get(id);
+    if (query?.isCurrent === true) query.runAgain();
+  }
+
+  /** Makes a query dormant, as after a restart: it costs nothing until a client joins, and then runs again. */
+  rest(id: string): void {
+    const query = this.#queries.get(id);
+    if (query === undefined || query.isDormant) return;
+    const { number, spec, columns, known } = query;
+    if (columns === undefined || !this.#parts.journal.isOriginal) return this.close(id);
+    const { changeId, lastRowId } = known.take();
+    this.#queries.delete(id); // New queries replace dormant ones in the order of this map.
+    query.close(unknownQuery(id));
+    this.#add({ id, number, spec, columns, changeId, lastRowId });
+    this.#parts.onRested?.(id);
+    this.#restingBytes.set(id, known.bytes + sizeOfSpec(spec));
+    let total = [...this.#restingBytes.values()].reduce((sum, bytes) => sum + bytes, 0);
+    for (const [oldest, bytes] of this.#restingBytes) {
+      if (total <= this.#parts.limits.restingBytesMax) break;
+      total -= bytes;
+      this.close(oldest);
+    }
   }
 
   /** Closes a query that has had no result yet, and that no client can therefore resume. */
@@ -235,7 +290,9 @@ export class LiveQueries {
   }
 
   #end(query: LiveQuery, error: AppError): void {
-    if (!this.#queries.delete(query.id)) return;
+    if (this.#queries.get(query.id) !== query) return; // It has ended, or a dormant one has taken its place.
+    this.#queries.delete(query.id);
+    this.#restingBytes.delete(query.id);
     this.#byIdentity.delete(query.identity);
     this.#parts.journal.forget(query.number);
     query.close(error);

@@ -44,6 +44,8 @@ export interface Surroundings extends RunPorts {
   inOneSnapshot(work: () => void): void;
   /** Stores and sends the query's new changes. */
   publish(query: LiveQuery, run?: number): void;
+  /** The changes that were sent so far lead to the result of one snapshot. */
+  onExact(id: string): void;
   end(query: LiveQuery, error: AppError): void;
 }
 
@@ -218,6 +220,7 @@ export class LiveQuery {
     if (isFirst) this.#around.journal.define(this, this.known.changeId);
     this.#isPresentable = true;
     for (const { onReady } of this.#waiters.splice(0)) onReady();
+    this.#around.onExact(this.id);
     if (!this.#needsRun) await this.#inChunks(this.#watch(run));
   }
 

@@ -26,6 +26,7 @@ export interface ClientParts {
   readonly fetchRows: (() => Promise<RowsChunk | undefined>) | undefined;
   /** An error line has no other field, since Corrosion's clients cannot read it otherwise. */
   readonly hasBareErrors: boolean;
+  readonly isMarked?: boolean;
   /** Called once: the client left, lagged too far behind, or its query ended. */
   readonly onGone: () => void;
 }
@@ -34,6 +35,8 @@ export interface ClientParts {
 const KEEP_ALIVE = " ";
 
 export class LiveClient implements AsyncGenerator<string, void, void> {
+  /** It has asked for marks. */
+  readonly isMarked: boolean;
   readonly #bounds: ClientBounds;
   readonly #onGone: () => void;
   readonly #hasBareErrors: boolean;
@@ -48,7 +51,8 @@ export class LiveClient implements AsyncGenerator<string, void, void> {
   #turn: Promise<string | undefined> = Promise.resolve(undefined);
   #head: string;
 
-  constructor(bounds: ClientBounds, { head, fetchRows, hasBareErrors, onGone }: ClientParts) {
+  constructor(bounds: ClientBounds, { head, fetchRows, hasBareErrors, isMarked = false, onGone }: ClientParts) {
+    this.isMarked = isMarked;
     this.#bounds = bounds;
     this.#onGone = onGone;
     this.#hasBareErrors = hasBareErrors;

@@ -25,6 +25,12 @@ export interface LiveQueriesConfig extends LiveQueriesLimits {
   readonly threadSilentMs: number;
   /** How long a query without clients is kept, so that they can reconnect and resume. */
   readonly idleMs: number;
+  /** For this part of that time it still follows changes. Then it is dormant. */
+  readonly awakeMs: number;
+  /** While a client waits for a mark and no keys change, the thread is asked at this interval. */
+  readonly markEveryMs: number;
+  /** If writes leave no moment for a mark within this time, the query runs as a whole. */
+  readonly markWithinMs: number;
   /** A stream without events gets a space at this interval. */
   readonly keepAliveMs: number;
   /** Clients, including those that wait for their first line. Further ones are refused. */
@@ -50,6 +56,9 @@ export const defaultLiveQueriesConfig: LiveQueriesConfig = {
   pollMs: 1000,
   threadSilentMs: 30_000,
   idleMs: 600_000,
+  awakeMs: 5000,
+  markEveryMs: 20,
+  markWithinMs: 250,
   keepAliveMs: 15_000,
   clientsMax: 4096,
   clientLinesMax: 10_000,

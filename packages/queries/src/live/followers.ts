@@ -17,6 +17,12 @@ interface Cursor {
   readonly lastLine: string;
 }
 
+interface Use {
+  clients: number;
+  /** While it has no clients. */
+  timers: readonly NodeJS.Timeout[];
+}
+
 /** A chunk ends at this many characters, however few rows it has. */
 const CHUNK_CHARS = 1 << 20;
 
@@ -25,12 +31,12 @@ export class Followers {
   readonly #config: LiveQueriesConfig;
   readonly #queryOf = new Map<number, string>();
   readonly #cursors = new Map<number, Cursor>();
-  readonly #uses = new Map<string, { clients: number; idle: NodeJS.Timeout | undefined }>();
+  readonly #uses = new Map<string, Use>();
 
   constructor(live: LiveQueries, config: LiveQueriesConfig) {
     this.#live = live;
     this.#config = config;
-    for (const { id } of live.list()) this.#uses.set(id, { clients: 0, idle: this.#closeLater(id) });
+    for (const { id } of live.list()) this.#uses.set(id, { clients: 0, timers: this.#endLater(id) });
   }
 
   /** Calls `reply` between two changes of the query, unless it throws. */
@@ -72,24 +78,25 @@ export class Followers {
     this.#queryOf.delete(client);
     this.#cursors.delete(client);
     if (use === undefined || --use.clients > 0) return;
-    use.idle = this.#closeLater(id);
+    use.timers = this.#endLater(id);
     this.#live.closeIfNew(id);
   }
 
   onEnded(id: string): void {
-    clearTimeout(this.#uses.get(id)?.idle);
+    this.#uses.get(id)?.timers.forEach(clearTimeout);
     this.#uses.delete(id);
   }
 
   /** Counts the client, so that its query is kept, and returns the query's id. */
   #enter({ query, client, options }: LiveJoin, mayOpen: boolean): string {
+    if (this.#live.isCrowded) this.#restIdle(typeof query === "string" ? query : this.#live.find(query));
     if (typeof query === "string" && !this.#uses.has(query)) throw unknownQuery(query);
     if (options.mayReadSecrets !== true) refuseSecrets(typeof query === "string" ? this.#live.sqlOf(query) : query.sql);
     const id = typeof query === "string" ? query : this.#live[mayOpen ? "open" : "find"](query);
     if (id === undefined) throw unknownQuery("with this text and these parameters");
     const use = this.#uses.get(id);
-    clearTimeout(use?.idle);
-    this.#uses.set(id, { clients: (use?.clients ?? 0) + 1, idle: undefined });
+    use?.timers.forEach(clearTimeout);
+    this.#uses.set(id, { clients: (use?.clients ?? 0) + 1, timers: [] });
     this.#queryOf.set(client, id);
     return id;
   }
@@ -107,8 +114,13 @@ export class Followers {
     return { kind: "joined", id, hash, lines: head, hasRows: true };
   }
 
-  #closeLater(id: string): NodeJS.Timeout {
-    return setTimeout(() => this.#live.close(id), this.#config.idleMs);
+  #restIdle(wanted: string | undefined): void {
+    for (const [id, { clients }] of this.#uses) if (clients === 0 && id !== wanted) this.#live.rest(id);
+  }
+
+  #endLater(id: string): NodeJS.Timeout[] {
+    const { awakeMs, idleMs } = this.#config;
+    return [setTimeout(() => this.#live.rest(id), awakeMs), setTimeout(() => this.#live.close(id), idleMs)];
   }
 }
 

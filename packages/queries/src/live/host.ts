@@ -8,10 +8,12 @@
 import { AppError, type ChangedRow } from "@patina/base";
 import { SCHEMAS_TABLE_NAME } from "@patina/store";
 import { assertShortSql } from "@patina/store/threads";
+import { monotonicMs } from "@patina/system";
 import { ChangedKeys } from "../engine/changed-keys.js";
 import { type LiveParams } from "../engine/live-parameters.js";
 import { LiveClient, type RowsChunk } from "./client.js";
 import { defaultLiveQueriesConfig, type LiveQueriesConfig } from "./config.js";
+import { Marks } from "./marks.js";
 import {
   errorOf,
   type LiveJoin,
@@ -46,8 +48,10 @@ export class LiveQueriesHost {
   readonly #thread: LiveThread;
   readonly #clientsByQuery = new Map<string, Set<LiveClient>>();
   readonly #changed: ChangedKeys;
+  readonly #marks = new Marks();
+  #markTimer: NodeJS.Timeout | undefined;
   #hasNewSchema = false;
-  /** False while the thread is known to have no query. */
+  /** False while the thread is known to have only dormant queries. */
   #wantsChanges = false;
   #lastClient = 0;
   /** Including those that are joining. */
@@ -66,16 +70,14 @@ export class LiveQueriesHost {
     );
   }
 
-  /** Reports committed rows. */
+  /** Reports committed rows. Call it in the commit's turn of the event loop: marks rely on no commit being unreported. */
   onChanged(rows: readonly ChangedRow[]): void {
     if (!this.#wantsChanges) return;
     for (const { table, key } of rows) {
       this.#changed.add(table, key);
       this.#hasNewSchema ||= table === SCHEMAS_TABLE_NAME;
     }
-    if (this.#isDispatching) return;
-    this.#isDispatching = true;
-    setImmediate(() => this.#dispatch()); // All changes of one event-loop turn go together.
+    this.#dispatchSoon();
   }
 
   /**
@@ -105,6 +107,7 @@ export class LiveQueriesHost {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#wantsChanges = false;
+    clearTimeout(this.#markTimer);
     await this.#thread.close(stopping());
   }
 
@@ -139,15 +142,21 @@ export class LiveQueriesHost {
     const client: LiveClient = new LiveClient(this.#config, {
       head,
       hasBareErrors: options.isCorrosion === true,
+      isMarked: options.isMarked === true,
       fetchRows: hasRows ? async () => this.#fetchRows(client, number) : undefined,
       onGone: () => {
         this.#clients--;
         siblings.delete(client);
+        this.#marks.forget(id, client);
         if (siblings.size === 0) this.#clientsByQuery.delete(id);
         this.#leave(number);
       },
     });
     this.#clientsByQuery.set(id, siblings.add(client));
+    if (client.isMarked) {
+      this.#marks.owe(id, client, monotonicMs());
+      this.#dispatchSoon();
+    }
     return { id, hash, lines: client };
   }
 
@@ -163,12 +172,20 @@ export class LiveQueriesHost {
     return reply.kind === "rows" ? reply : undefined;
   }
 
+  #dispatchSoon(): void {
+    if (this.#isDispatching) return;
+    this.#isDispatching = true;
+    setImmediate(() => this.#dispatch()); // All changes of one event-loop turn go together.
+  }
+
   /** Sends one request's worth of keys. More of them gather while the thread is busy. */
   #dispatch(): void {
-    if (!this.#wantsChanges) this.#changed.clear();
-    this.#isDispatching = !this.#changed.isEmpty;
-    if (!this.#isDispatching) return;
-    const { keysPerRequestMax, threadSilentMs } = this.#config;
+    if (!this.#wantsChanges) {
+      this.#changed.clear();
+      this.#isDispatching = false;
+      return;
+    }
+    const { keysPerRequestMax, threadSilentMs, markWithinMs } = this.#config;
     const hasNewSchema = this.#hasNewSchema;
     this.#hasNewSchema = false;
     const batch = {
@@ -176,21 +193,40 @@ export class LiveQueriesHost {
       overflown: this.#changed.takeOverflown(),
       changes: this.#changed.take(keysPerRequestMax),
     };
-    this.#thread.askWithin(threadSilentMs, { kind: "changes", ...batch }, (reply) => {
+    const overdue = this.#marks.owedSince(monotonicMs() - markWithinMs);
+    this.#thread.askWithin(threadSilentMs, { kind: "changes", ...batch, overdue }, (reply) => {
       // The keys are lost, so no query may go on without a whole run.
       if (reply.kind === "failed") this.#thread.fail(reply.failure.message);
-      if (reply.kind === "done" && !reply.hasQueries && this.#clients === 0) this.#wantsChanges = false;
-      this.#dispatch();
+      if (reply.kind === "applied" && !reply.isAwake && this.#clients === 0) this.#wantsChanges = false;
+      if (!this.#changed.isEmpty) return this.#dispatch();
+      this.#isDispatching = false;
+      if (reply.kind === "applied") this.#marks.sendExcept(reply.running);
+      this.#askForMarks();
     });
+  }
+
+  /** A query applies keys after its whole run on its own, and no further commit may come to ask about them. */
+  #askForMarks(): void {
+    if (!this.#marks.isOwed || this.#isDispatching || this.#isClosed) return;
+    this.#markTimer ??= setTimeout(() => {
+      this.#markTimer = undefined;
+      if (this.#marks.isOwed) this.#dispatchSoon();
+    }, this.#config.markEveryMs);
   }
 
   #onNews(news: LiveNews): void {
     if (news.kind === "warning") return this.#onWarning?.(news.text);
+    if (news.kind === "exact") return this.#marks.send(news.id);
     if (news.kind === "ended") return this.#clientsByQuery.get(news.id)?.forEach((client) => client.fail(news.failure));
+    const nowMs = monotonicMs();
     for (const { id, lines, count, run } of news.queries) {
       const bytes = Buffer.byteLength(lines);
-      for (const client of this.#clientsByQuery.get(id) ?? []) client.push(lines, count, bytes, run);
+      for (const client of this.#clientsByQuery.get(id) ?? []) {
+        if (client.isMarked) this.#marks.owe(id, client, nowMs);
+        client.push(lines, count, bytes, run);
+      }
     }
+    this.#askForMarks();
   }
 
   #endAll(error: AppError): void {

@@ -5,7 +5,7 @@ import { must } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { newCounter, systemNow } from "@patina/system";
 import { Journal } from "../engine/journal.js";
-import { LiveQueries } from "../engine/live-queries.js";
+import { LiveQueries, unknownQuery } from "../engine/live-queries.js";
 import { Followers } from "./followers.js";
 import { JournalFile } from "./journal-file.js";
 import { failureOf, type FromThread, type LiveReply, type LiveRequest, type LiveThreadData } from "./protocol.js";
@@ -33,6 +33,8 @@ const live = new LiveQueries({
       queries: all.map(({ id, run, lines }) => ({ id, run, lines: lines.join(""), count: lines.length })),
     });
   },
+  onExact: (id) => send({ kind: "exact", id }),
+  onRested: (id) => runs.forget(id, unknownQuery(id)),
   onEnded: (id, error) => {
     runs.forget(id, error);
     followers.onEnded(id);
@@ -60,13 +62,14 @@ async function perform(request: LiveRequest, reply: (reply: LiveReply) => void):
       if (request.hasNewSchema) live.onNewSchema();
       for (const table of request.overflown) live.onUnknownChanges(table);
       live.onChanges(request.changes);
-      break;
+      for (const id of request.overdue) live.runWhole(id);
+      return reply({ kind: "applied", running: live.running(), isAwake: live.isAwake });
     case "stop":
       await runs.close();
       file.close();
       process.exit(0); // Ends only this thread, and before anything could touch the closed journal.
   }
-  reply({ kind: "done", hasQueries: !live.isEmpty });
+  reply({ kind: "done" });
 }
 
 port.on("message", ([to, request]: [number, LiveRequest]) => {

@@ -19,6 +19,8 @@ export interface LiveStreamOptions {
   readonly mayReset?: boolean;
   /** Rows of a sorted query carry their rank. */
   readonly isRanked?: boolean;
+  /** A line marks each place at which the client's rows are the query's result at one commit. */
+  readonly isMarked?: boolean;
   /** For Corrosion's clients: typed numbers, nothing but changes with `skipRows`, and errors without code and hint. */
   readonly isCorrosion?: boolean;
   readonly mayReadSecrets?: boolean;
@@ -42,6 +44,8 @@ export type LiveRequest =
       /** Tables with too many changed keys to name. */
       readonly overflown: readonly string[];
       readonly hasNewSchema: boolean;
+      /** Queries whose clients have waited too long for a mark. */
+      readonly overdue: readonly string[];
     }
   | { readonly kind: "list" }
   | { readonly kind: "stop" };
@@ -66,7 +70,9 @@ export type LiveReply =
     }
   | { readonly kind: "rows"; readonly lines: string; readonly isLast: boolean }
   | { readonly kind: "listed"; readonly queries: readonly LiveQueryCost[] }
-  | { readonly kind: "done"; readonly hasQueries: boolean }
+  /** All queries but the `running` ones have applied every key so far. */
+  | { readonly kind: "applied"; readonly running: readonly string[]; readonly isAwake: boolean }
+  | { readonly kind: "done" }
   | { readonly kind: "failed"; readonly failure: LiveFailure };
 
 export type LiveNews =
@@ -74,6 +80,7 @@ export type LiveNews =
       readonly kind: "changed";
       readonly queries: readonly { id: string; lines: string; count: number; run: number | undefined }[];
     }
+  | { readonly kind: "exact"; readonly id: string }
   | { readonly kind: "ended"; readonly id: string; readonly failure: LiveFailure }
   | { readonly kind: "warning"; readonly text: string };
 

@@ -70,11 +70,21 @@ export class QueryIndex<Query> {
     for (const { query } of unfiltered) queries.add(query);
     for (const { query } of holders.get(keyText(key))) queries.add(query);
     for (const [sql, probe] of probes) {
-      probe.statement ??= this.#db.prepare(sql).raw().safeIntegers();
-      const row = probe.statement.get(key) as SqlValue[] | undefined;
-      if (row !== undefined) for (const { query } of probe.byBucket.get(bucketOf(row))) queries.add(query);
+      for (const bucket of this.#bucketsOf(sql, probe, key))
+        for (const { query } of probe.byBucket.get(bucket)) queries.add(query);
     }
     return queries;
+  }
+
+  /** If the look fails, the row may concern any query of the probe. Each of them then finds out for itself. */
+  #bucketsOf(sql: string, probe: Probe<Query>, key: readonly SqlValue[]): Iterable<string> {
+    try {
+      probe.statement ??= this.#db.prepare(sql).raw().safeIntegers();
+      const row = probe.statement.get(key) as SqlValue[] | undefined;
+      return row === undefined ? [] : [bucketOf(row)];
+    } catch {
+      return probe.byBucket.keys();
+    }
   }
 
   #of(table: string): TableIndex<Query> {

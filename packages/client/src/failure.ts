@@ -1,12 +1,14 @@
 /** What a failed request means: whether it may have run, and so whether another agent may get it. */
-import { PatinaError } from "./patina-error.js";
+import { errorOf, PatinaError } from "./patina-error.js";
 
 /** An agent gives these errors before it runs anything. */
 const REFUSALS = ["not-ready", "too-many"];
-/** Node's codes for a wrong URL, and for a connection that timed out or failed in its TLS handshake. */
-const NOT_CONNECTED = /^UND_ERR_CONNECT_TIMEOUT$|CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$|^ERR_INVALID_URL$/;
-/** Failures before the first byte of a request that have no code of their own. */
-const UNSENT = /^bad port$|^unknown scheme$|before secure TLS connection was established/;
+/** Node's codes for a certificate that it does not accept. */
+const UNTRUSTED = /CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$/;
+/** Node's code and messages for a URL that it cannot use. */
+const WRONG_URL = /^ERR_INVALID_URL$|^bad port$|^unknown scheme$/;
+/** Other failures before the first byte of a request. */
+const UNSENT = /^UND_ERR_CONNECT_TIMEOUT$|before secure TLS connection was established/;
 
 export interface Failure {
   readonly error: PatinaError;
@@ -17,14 +19,31 @@ export function isRefusal({ code }: PatinaError): boolean {
   return REFUSALS.includes(code);
 }
 
+/** An agent that has not caught up may not know a valid token yet, so its refusal is not the last word. */
+export function errorIn({ status, headers }: Pick<Response, "status" | "headers">, text: string): PatinaError {
+  const error = errorOf(status, text);
+  if (status !== 401 || headers.get("patina-caught-up") !== "false") return error;
+  const hint = "Ask another agent, or again in a moment.";
+  return new PatinaError("not-ready", `the agent has not caught up, and says: ${error.message}`, { status: 503, hint });
+}
+
 /** Of an error that `fetch` has thrown. Browsers give no cause, so there every request may have run. */
 export function unanswered(url: string, thrown: unknown): Failure {
-  const cause = thrown instanceof Error && thrown.cause instanceof Error ? thrown.cause : thrown;
+  const cause = causeOf(thrown);
   const reason = cause instanceof Error ? cause.message : String(cause);
   return {
-    error: new PatinaError("agent-unreachable", `${url} does not answer: ${reason}`),
+    error: new PatinaError("agent-unreachable", `${url} does not answer: ${reason}`, { hint: remedyOf(cause) }),
     mayHaveRun: !isUnsent(cause),
   };
+}
+
+/** True for an error of `fetch` that lasts until the program is changed. */
+export function isSetUpWrongly(thrown: unknown): boolean {
+  return remedyOf(causeOf(thrown)) !== undefined;
+}
+
+export function noAgent(): PatinaError {
+  return new PatinaError("bad-request", "name at least one agent", { status: 400 });
 }
 
 /** The error of a write that may have run. An agent's own error stays, since it says what happened. */
@@ -35,9 +54,22 @@ export function writeError(error: PatinaError): PatinaError {
   return new PatinaError("outcome-unknown", `outcome unknown: ${message}`, { status, hint });
 }
 
+function causeOf(thrown: unknown): unknown {
+  return thrown instanceof Error && thrown.cause instanceof Error ? thrown.cause : thrown;
+}
+
+function remedyOf(cause: unknown): string | undefined {
+  if (!(cause instanceof Error)) return undefined;
+  const { code = "", message } = cause as Error & { code?: unknown };
+  if (UNTRUSTED.test(String(code)))
+    return "Pass the cluster's ca.crt as ca, and use a name that the agent's certificate has.";
+  return WRONG_URL.test(String(code)) || WRONG_URL.test(message) ? "Write it like https://worker-1:8080." : undefined;
+}
+
 function isUnsent(cause: unknown): boolean {
   if (cause instanceof AggregateError) return cause.errors.every(isUnsent); // One for each address of the host.
   if (!(cause instanceof Error)) return false;
   const { syscall, code = "", message } = cause as Error & { syscall?: string; code?: string };
-  return syscall === "connect" || syscall === "getaddrinfo" || NOT_CONNECTED.test(code) || UNSENT.test(message);
+  const isUnconnected = syscall === "connect" || syscall === "getaddrinfo" || UNSENT.test(code) || UNSENT.test(message);
+  return isUnconnected || remedyOf(cause) !== undefined;
 }

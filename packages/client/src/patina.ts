@@ -1,14 +1,32 @@
 /** What a program does with Patina: resolve and watch apps, query and follow rows, write objects. */
-import { type Ask, Http } from "./http.js";
-import { errorOf, PatinaError } from "./patina-error.js";
-import { type Placement, placementAfter, type WatchEvent } from "./placement.js";
-import { type Cells, type LiveEvent, LiveRows, objectOf } from "./rows.js";
+import { Agents, anyOf } from "./agents.js";
+import { call } from "./calls.js";
+import { PatinaError } from "./patina-error.js";
+import type { Placement } from "./placement.js";
+import { getRow, live, query, type Reader } from "./reading.js";
+import { resolve, watch } from "./resolving.js";
+import { endable } from "./streams.js";
+import { fetchTrusting } from "./trusting-fetch.js";
+import { statementOf } from "./values.js";
 
-export interface ConnectOptions {
-  /** From `patina token create`. */
-  readonly token?: string;
+export interface CallOptions {
   /** For one request at one agent; 10 s if left out. */
   readonly timeoutMs?: number;
+  /** For one call at all agents together. If left out, each agent gets its `timeoutMs`. */
+  readonly deadlineMs?: number;
+  /** Ends calls and streams with its reason. A write that may have arrived ends with `outcome-unknown`. */
+  readonly signal?: AbortSignal;
+  /** Takes rows also from an agent that has not caught up since its start, and may lack any of them. */
+  readonly acceptBehind?: boolean;
+  /** Gets each error after which a stream is opened again. If left out, the console gets one warning for each outage. */
+  readonly onRetry?: (error: PatinaError) => void;
+}
+
+export interface ConnectOptions extends CallOptions {
+  /** From `patina token create`. */
+  readonly token?: string;
+  /** The content of the cluster's `ca.crt`. Only in Node, and not together with `fetch`. */
+  readonly ca?: string | Uint8Array;
   /** Replaces the global `fetch`, for example to use a client certificate. */
   readonly fetch?: (url: string, init: RequestInit) => Promise<Response>;
 }
@@ -43,7 +61,7 @@ export interface Patina<Tables extends Schema> {
   watch(app: string, options?: Cancel): AsyncGenerator<Placement, void, void>;
   /** Runs a SELECT: patina.query`SELECT * FROM machines WHERE app = ${app}`. */
   query<Row = Record<string, unknown>>(sql: TemplateStringsArray, ...values: readonly unknown[]): Promise<Row[]>;
-  /** Yields all rows of a SELECT in its order, now and after every change. */
+  /** Yields all rows of a SELECT in its order, now and after every change. Each result is that of one commit. */
   live<Row = Record<string, unknown>>(
     sql: TemplateStringsArray,
     ...values: readonly unknown[]
@@ -51,147 +69,52 @@ export interface Patina<Tables extends Schema> {
   /** Runs one write statement, durably and at most once. Throws `outcome-unknown` if its answer is lost. */
   execute(sql: TemplateStringsArray, ...values: readonly unknown[]): Promise<void>;
   table<Name extends keyof Tables & string>(name: Name): Table<Tables[Name]>;
+  /** The same client with other options: patina.with({ signal }).query`…`. */
+  with(options: CallOptions): Patina<Tables>;
 }
 
 const TIMEOUT_MS = 10_000;
-/** Errors that end a stream, after which the next request either continues or is refused for good. */
-const PASSING = ["not-ready", "internal", "subscription-unknown"];
 
 /** `urls`: agents of one region for its rows, or global ones. When one does not answer, the next one is asked. */
 export function connect<Tables extends Schema = Record<string, Record<string, unknown>>>(
   urls: string | readonly string[],
-  { token, timeoutMs = TIMEOUT_MS, fetch = globalThis.fetch }: ConnectOptions = {},
+  { token, ca, fetch, ...options }: ConnectOptions = {},
 ): Patina<Tables> {
-  const http = new Http({ urls: typeof urls === "string" ? [urls] : urls, token, timeoutMs, fetch });
+  if (ca !== undefined && fetch !== undefined) {
+    const hint = "Let your fetch trust the authority, and leave ca out.";
+    throw new PatinaError("bad-request", "ca has no effect on a fetch of your own", { status: 400, hint });
+  }
+  const way = ca === undefined ? (fetch ?? globalThis.fetch) : fetchTrusting(ca);
+  return clientOf(new Agents(typeof urls === "string" ? [urls] : urls, token, way), options);
+}
+
+function clientOf<Tables extends Schema>(agents: Agents, options: CallOptions): Patina<Tables> {
+  const { timeoutMs = TIMEOUT_MS, deadlineMs = Infinity, acceptBehind = false, signal, onRetry } = options;
+  const reader: Reader = { agents, timeoutMs, deadlineMs, acceptBehind, signal, onRetry };
+  const until = (own: AbortSignal | undefined): Reader => ({ ...reader, signal: anyOf(signal, own) });
   return {
-    resolve: async (app, options = {}) => resolve(http, app, options),
-    watch: (app, { signal } = {}) => watch(http, app, signal),
-    query: async (sql, ...values) => query(http, statementOf(sql, values)),
-    live: (sql, ...values) => live(http, statementOf(sql, values)),
+    resolve: async (app, wanted = {}) => resolve(until(wanted.signal), app, wanted),
+    watch: (app, cancel = {}) => endable(until(cancel.signal), (follower) => watch(follower, app)),
+    query: async (sql, ...values) => query(reader, statementOf(sql, values)),
+    live: (sql, ...values) =>
+      endable(reader, (follower) => live({ ...follower, acceptBehind }, statementOf(sql, values))),
     execute: async (sql, ...values) => {
-      await http.ask({ path: "/v1/transactions", method: "POST", body: [statementOf(sql, values)] });
+      await call(reader, { ...WRITE, path: "/v1/transactions", method: "POST", body: [statementOf(sql, values)] });
     },
-    table: (name) => tableOf(http, name),
+    table: (name) => tableOf(reader, `/v1/tables/${encodeURIComponent(name)}/rows`),
+    with: (others) => clientOf(agents, { ...options, ...others }),
   };
 }
 
-async function resolve(http: Http, app: string, { near, maxAge, signal }: ResolveOptions): Promise<Placement> {
-  const wanted = {
-    ...(near === undefined ? {} : { near }),
-    ...(maxAge === undefined ? {} : { max_age: String(maxAge) }),
-  };
-  const path = `/v1/apps/${encodeURIComponent(app)}/placement?${new URLSearchParams(wanted).toString()}`;
-  const response = await http.ask({ path, accept: [404, 503], signal });
-  const { text } = response;
-  const found = parsed<Omit<Placement, "result"> & { readonly result?: string }>(text);
-  if (found?.result === "found" || found?.result === "absent") return found as Placement;
-  if (found?.result === undefined) throw errorOf(response.status, text);
-  throw new PatinaError("app-unknown", `no region could say where ${app} is`, { status: 503, hint: "Try again." });
-}
+const WRITE = { isWrite: true, read: (): void => undefined } as const;
 
-async function* watch(http: Http, app: string, signal: AbortSignal | undefined): AsyncGenerator<Placement, void, void> {
-  let token: string | undefined;
-  let state: Placement | undefined;
-  const next = (): Ask => {
-    const from = token === undefined ? "" : `&from=${encodeURIComponent(token)}`;
-    return { path: `/v1/apps/${encodeURIComponent(app)}/watch?everywhere=true${from}` };
-  };
-  for await (const events of http.lines<WatchEvent>({ next }, signal)) {
-    for (const event of events) {
-      if (Object.keys(event).length === 0) continue; // Keeps the connection open.
-      if ("region" in event && typeof event.region === "string") {
-        throw new PatinaError(
-          "bad-request",
-          "this worker is of an earlier release, in which only routers watch placements",
-          {
-            status: 400,
-            hint: "Connect to the global agents for `watch`.",
-          },
-        );
-      }
-      state = placementAfter(state, event);
-      token = "token" in event ? event.token : undefined;
-      // No region could say where the app is, so the caller keeps its last list.
-      const isUnknown = "snapshot" in event && event.snapshot.missing !== undefined;
-      if (state !== undefined && !isUnknown) yield state;
-    }
-  }
-}
-
-type Statement = readonly [sql: string, values: readonly unknown[]];
-
-/** Values become parameters, so that they cannot change the statement. */
-function statementOf(sql: TemplateStringsArray, values: readonly unknown[]): Statement {
-  return [sql.join("?"), values];
-}
-
-async function query<Row>(http: Http, statement: Statement): Promise<Row[]> {
-  const response = await http.ask({ path: "/v1/queries", method: "POST", body: statement });
-  let columns: readonly string[] = [];
-  const rows: Row[] = [];
-  for (const line of response.text.split("\n")) {
-    const event = parsed<{ columns?: string[]; row?: [number, Cells]; error?: string; code?: string }>(line);
-    if (event?.error !== undefined) throw new PatinaError(event.code ?? "sql-error", event.error, { status: 400 });
-    if (event?.columns !== undefined) columns = event.columns;
-    if (event?.row !== undefined) rows.push(objectOf<Row>(columns, event.row[1]));
-  }
-  return rows;
-}
-
-/** Continues after the last change that it has seen. If the agent no longer knows that, it starts over. */
-async function* live<Row>(http: Http, statement: Statement): AsyncGenerator<Row[], void, void> {
-  const rows = new LiveRows();
-  let id: string | undefined;
-  const next = (): Ask => {
-    const isKnown = id !== undefined && rows.lastChange > 0;
-    if (isKnown) return { path: `/v1/subscriptions/${id}?from=${rows.lastChange}` };
-    return { path: "/v1/subscriptions?ordered=true", method: "POST", body: statement };
-  };
-  const onOpen = (headers: Headers): void => void (id = headers.get("corro-query-id") ?? undefined);
-  const isMended = ({ code }: PatinaError): boolean => {
-    const isForgotten = code === "subscription-unknown" && id !== undefined;
-    if (isForgotten) id = undefined;
-    return isForgotten;
-  };
-  for await (const events of http.lines<LiveEvent>({ next, onOpen, isMended }, undefined)) {
-    for (const event of events) rows.take(event);
-    if (events.length > 0 && rows.takeNews()) yield rows.objects<Row>();
-    const last = events.at(-1);
-    if (last === undefined || !("error" in last)) continue;
-    const { code = "sql-error", error } = last;
-    if (!PASSING.includes(code) && !error.startsWith("lagged")) throw new PatinaError(code, error, { status: 400 });
-  }
-}
-
-function tableOf<Row>(http: Http, name: string): Table<Row> {
-  const path = `/v1/tables/${encodeURIComponent(name)}/rows`;
+function tableOf<Row>(reader: Reader, path: string): Table<Row> {
   return {
-    get: async (key) => {
-      const wanted = new URLSearchParams(
-        Object.entries(key).map(([column, value]): [string, string] => [column, String(value)]),
-      );
-      const response = await http.ask({ path: `${path}?${wanted.toString()}`, accept: [404] });
-      const { text } = response;
-      if (response.status !== 404)
-        return { row: JSON.parse(text) as Row, tag: response.headers.get("etag") ?? undefined };
-      const error = errorOf(response.status, text);
-      if (error.code === "row-absent") return undefined;
-      throw error;
-    },
+    get: async (key) => getRow(reader, path, key),
     put: async (row, { ifMatch } = {}) => {
       const headers = ifMatch === undefined ? {} : { "if-match": ifMatch };
-      await http.ask({ path, method: "PUT", body: row, headers });
+      await call(reader, { ...WRITE, path, method: "PUT", body: row, headers });
     },
-    delete: async (key) => {
-      await http.ask({ path, method: "DELETE", body: key });
-    },
+    delete: async (key) => call(reader, { ...WRITE, path, method: "DELETE", body: key }),
   };
-}
-
-function parsed<T>(text: string): T | undefined {
-  try {
-    return JSON.parse(text) as T;
-  } catch {
-    return undefined; // The caller reports the answer, or a line is empty.
-  }
 }

@@ -14,7 +14,8 @@ export type LiveEvent =
         rank?: number,
       ];
     }
-  | { readonly error: string; readonly code?: string };
+  | { readonly mark: true }
+  | { readonly error: string; readonly code?: string; readonly hint?: string };
 
 export class LiveRows {
   #columns: readonly string[] = [];

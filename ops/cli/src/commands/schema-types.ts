@@ -12,6 +12,13 @@ const TYPES: Readonly<Record<string, string>> = {
   numeric: "number | string",
 };
 
+/** By the declared type, where that says more than the affinity. A BOOLEAN takes `true`, and is read as 1. */
+const DECLARED: Readonly<Record<string, string>> = {
+  BLOB: "number[]",
+  BOOL: "number | boolean",
+  BOOLEAN: "number | boolean",
+};
+
 export function addSchemaTypes(schema: Command): void {
   withCommon(schema.command("types").description("print the tables as a TypeScript type"))
     .requiredOption("--region <region>", "of this region")
@@ -28,7 +35,7 @@ export function addSchemaTypes(schema: Command): void {
 function fieldOf({ name, type, affinity, definition, isNullable }: Column): string {
   const [, checked, choices = ""] =
     /CHECK\s*\(\s*(\w+)\s+IN\s*\(((?:\s*'[\w -]*'\s*,?)+)\)\s*\)/i.exec(definition) ?? [];
-  const usual = type === "BLOB" ? "number[]" : (TYPES[affinity.toLowerCase()] ?? "unknown");
+  const usual = DECLARED[type] ?? TYPES[affinity.toLowerCase()] ?? "unknown";
   const own =
     checked === name
       ? choices

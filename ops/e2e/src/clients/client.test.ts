@@ -1,8 +1,11 @@
 /** The client package against real agents, as a program outside this repository uses it. */
-import { trustingFetch } from "@patina/api/client";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { authorizedFetch } from "@patina/api/client";
 import { must } from "@patina/base";
 import { connect, type ConnectOptions, type Patina, PatinaError, type Placement } from "@patina/client";
-import { type Fleet, until } from "@patina/testkit";
+import { CHECKOUT, type Fleet, outputOf, runCommand, succeeds, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 
@@ -23,7 +26,7 @@ function connectTo(...names: readonly string[]): Patina<Tables> {
 
 const optionsFor = (cluster: string): ConnectOptions => ({
   token: must(tokens[cluster], cluster),
-  fetch: trustingFetch,
+  ca: readFileSync(join(fleet.authority(cluster), "ca.crt")),
 });
 
 beforeAll(async () => {
@@ -121,4 +124,62 @@ test("objects are written on condition, and errors have codes", async () => {
   const wrong = connectTo("iad-1").query`SELECT nothing FROM machines`;
   await expect(wrong).rejects.toMatchObject({ code: "sql-error" });
   expect(await connectTo("iad-1").query`SELECT ${1} AS one, ${"'; DROP"} AS two`).toEqual([{ one: 1, two: "'; DROP" }]);
+});
+
+test("values keep their meaning", async () => {
+  const [bytes, big] = [Buffer.of(0, 255), 2n ** 63n - 1n];
+  const rows = await connectTo("iad-1")
+    .query`SELECT quote(${bytes}) AS bytes, quote(${big}) AS big, 2 NOT IN (${[1, 2]}) AS other`;
+  expect(rows).toEqual([{ bytes: "X'00FF'", big: String(big), other: 0 }]);
+});
+
+test("a client that does not trust the agents says so, also in a stream", async () => {
+  const stranger = connect(fleet.host("iad-1").api, optionsFor("global"));
+  const refusal = { code: "agent-unreachable", hint: expect.stringContaining("ca.crt") };
+  await expect(stranger.execute`DELETE FROM machines`).rejects.toMatchObject(refusal);
+  await expect(stranger.live`SELECT 1`.next()).rejects.toMatchObject(refusal);
+});
+
+test("a live query never yields a part of a transaction", async () => {
+  const patina = connectTo("iad-1");
+  await patina.execute`INSERT INTO machines (id, app, state) WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1200)
+    SELECT printf('b-%04d', i), 'swap', iif(i <= 600, 'started', 'stopped') FROM n`;
+  const sizes: number[] = [];
+  for await (const rows of patina.live`SELECT id FROM machines WHERE app = 'swap' AND state = 'started'`) {
+    if (sizes.push(rows.length) === 4) break;
+    await patina.execute`UPDATE machines SET state = iif(state = 'started', 'stopped', 'started') WHERE app = 'swap'`;
+  }
+  expect(sizes).toEqual([600, 600, 600, 600]);
+});
+
+test("the guide's example runs as printed", async () => {
+  const page = readFileSync(join(CHECKOUT, "ops/guide/client.md"), "utf8");
+  const given = `const { token, ca } = process.env, id = "from-the-guide";
+    const show = (rows) => rows.some((row) => row.id === id), configure = (endpoints) => endpoints?.some((it) => it.id === id);`;
+  const example = must(/```ts\n([^]*?)```/.exec(page)?.[1], "an example")
+    .replace('"patina"', JSON.stringify(pathToFileURL(join(CHECKOUT, "packages/client/bundle/index.js"))))
+    .replaceAll(/https:\/\/worker-(\d)\.iad\.internal:8080/g, (_, n: string) => fleet.host(`iad-${n}`).api);
+  const file = join(fleet.dir, "example.mjs");
+  writeFileSync(file, `${given}\n${example}\nconsole.log("done");`);
+  const { token, ca } = optionsFor("iad");
+  expect(await outputOf(runCommand(process.execPath, [file], { ...fleet.env, token, ca: String(ca) }))).toBe("done\n");
+});
+
+test("an agent that has not caught up says so, and its rows are taken only by choice", async () => {
+  const emptied = fleet.host("iad-2");
+  await emptied.loseDisk();
+  await fleet.cutOff([emptied]);
+  emptied.configure({ "checkpoint.bootstrap": false });
+  emptied.launch();
+  const local = connect(emptied.api, { fetch: authorizedFetch }); // By the operator's certificate, which needs no row.
+  const counting = async (patina: Pick<Patina<Tables>, "query">) => patina.query`SELECT count(*) AS n FROM machines`;
+  await until("it answers", async () => succeeds(counting(local.with({ acceptBehind: true }))), 60_000);
+  expect(await counting(local.with({ acceptBehind: true }))).toEqual([{ n: 0 }]);
+  await expect(counting(local)).rejects.toMatchObject({ code: "not-ready", retryable: true });
+  await expect(local.table("machines").get({ id: "m-1" })).rejects.toMatchObject({ code: "not-ready" });
+  const plain = await emptied.fetch("/v1/queries", { method: "POST", body: '"SELECT 1"' });
+  expect([plain.status, plain.headers.get("patina-caught-up")]).toEqual([200, "false"]);
+  // It does not know the token yet either, which must not end the call.
+  expect(await counting(connectTo("iad-2", "iad-1"))).toEqual(await counting(connectTo("iad-1")));
+  await connectTo("iad-2", "iad-1").execute`DELETE FROM machines WHERE id = 'none'`;
 });

@@ -4,7 +4,7 @@ import { createServer, type RequestListener } from "node:http";
 import { type AddressInfo, createServer as createTcpServer } from "node:net";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { connect } from "./patina.js";
 
 setFlagsFromString("--expose-gc");
@@ -22,7 +22,7 @@ async function serve(answer: RequestListener): Promise<{ url: string; requests: 
   return served;
 }
 
-const healthy: RequestListener = (_, response) => void response.end('{"columns":["n"]}\n{"row":[1,[7]]}\n');
+const healthy: RequestListener = (_, response) => void response.end('{"columns":["n"]}\n{"row":[1,[7]]}\n{"eoq":{}}\n');
 const FAULTS: [string, RequestListener][] = [
   ["closes the connection", ({ socket }) => void socket.destroy()],
   ["resets the connection", ({ socket }) => void socket.resetAndDestroy()],
@@ -71,7 +71,7 @@ test("a wrong statement goes to no other agent", async () => {
   const a = await serve((_, response) => void response.writeHead(400).end('{"code":"sql-error"}'));
   const b = await serve(healthy);
   await expect(connect([a.url, b.url]).execute`DELETE`).rejects.toMatchObject({ code: "sql-error" });
-  await expect(connect(b.url).execute`DELETE FROM c WHERE n = ${1n}`).rejects.toMatchObject({ code: "bad-request" });
+  await expect(connect(b.url).execute`DELETE FROM c WHERE n = ${NaN}`).rejects.toMatchObject({ code: "bad-request" });
   expect(b.requests).toBe(0);
 });
 
@@ -99,4 +99,45 @@ test("a watch leaves an agent that never begins its answer", { timeout: 30_000 }
 test("a watch at a worker fails with the remedy", async () => {
   const worker = await serve((_, response) => void response.write('{"region":"iad","machines":[]}\n'));
   await expect(connect(worker.url).watch("a").next()).rejects.toMatchObject({ code: "bad-request", retryable: false });
+});
+
+test.each([
+  ["ends before its last row", '{"columns":["n"]}\n{"row":[1,[1]]}\n{"ro'],
+  ["ends because its agent stops", '{"columns":["n"]}\n{"error":"stopping","code":"not-ready"}\n'],
+])("an answer that %s is fetched from the next agent", async (_, text) => {
+  const [a, b] = [await serve((__, response) => void response.end(text)), await serve(healthy)];
+  expect(await connect([a.url, b.url]).query`SELECT n FROM c`).toEqual([{ n: 7 }]);
+});
+
+test("a deadline or a signal ends a call, and leaves the outcome of a write unknown", async () => {
+  const [silent, next] = [await serve(() => undefined), await serve(healthy)];
+  const late = connect([silent.url, next.url], { timeoutMs: 600_000, deadlineMs: 200 });
+  await expect(late.query`SELECT 1`).rejects.toMatchObject({ code: "agent-unreachable" });
+  const over = new AbortController();
+  const aborting = await serve(() => over.abort(new Error("enough")));
+  const patina = connect([aborting.url, next.url]).with({ signal: over.signal });
+  await expect(patina.execute`DELETE FROM c`).rejects.toMatchObject({ code: "outcome-unknown" });
+  await expect(patina.execute`DELETE FROM c`).rejects.toThrow(/^enough$/);
+  expect([aborting.requests, next.requests]).toEqual([1, 0]);
+});
+
+test("a stream throws at wrong URLs, reports other failures, and ends at once while it waits", async () => {
+  await expect(connect(["worker-1:8080", "worker-2"]).live`SELECT 1`.next()).rejects.toMatchObject({
+    hint: expect.stringContaining("https://"),
+  });
+  const busy = await serve((_, response) => void response.writeHead(429).end('{"code":"too-many"}'));
+  const idle = await serve((_, response) => void response.write(" "));
+  const retried: string[] = [];
+  const rows = connect([busy.url, idle.url], { onRetry: ({ code }) => retried.push(code) }).live`SELECT 1`;
+  const waiting = rows.next();
+  await vi.waitFor(() => expect(idle.requests).toBe(1), { timeout: 60_000 });
+  await rows.return();
+  expect([await waiting, retried]).toEqual([{ done: true, value: undefined }, ["too-many"]]);
+});
+
+test("a live query of an agent without marks yields after each read", async () => {
+  const earlier = await serve((_, response) => void response.write('{"columns":["n"]}\n{"row":[1,[7]]}\n{"eoq":{}}\n'));
+  const rows = connect(earlier.url).live`SELECT n FROM c`;
+  expect((await rows.next()).value).toEqual([{ n: 7 }]);
+  await rows.return();
 });

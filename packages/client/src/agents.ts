@@ -1,0 +1,50 @@
+/** The agents that a program has named, in the order in which to ask them, and the way to one of them. */
+import type { Fetch } from "./trusting-fetch.js";
+import { jsonOf } from "./values.js";
+
+export interface Ask {
+  readonly path: string;
+  readonly method?: string;
+  readonly body?: unknown;
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+export class Agents {
+  readonly #token: string | undefined;
+  readonly #fetch: Fetch;
+  #urls: readonly string[];
+
+  constructor(urls: readonly string[], token: string | undefined, fetch: Fetch) {
+    this.#urls = [...new Set(urls.map((url) => url.replace(/\/$/, "")))];
+    this.#token = token;
+    this.#fetch = fetch;
+  }
+
+  /** A failure replaces the list, so it does not disturb the loops of other calls. */
+  get urls(): readonly string[] {
+    return this.#urls;
+  }
+
+  /** Later calls ask this agent last. */
+  demote(failed: string): void {
+    this.#urls = [...this.#urls.filter((url) => url !== failed), ...this.#urls.filter((url) => url === failed)];
+  }
+
+  async fetch(url: string, { path, method = "GET", body, headers }: Ask, signal: AbortSignal): Promise<Response> {
+    const fetch = this.#fetch; // Browsers refuse a `fetch` that is called as a method.
+    return fetch(url + path, {
+      method,
+      signal,
+      headers: {
+        ...(body === undefined ? {} : { "content-type": "application/json" }),
+        ...(this.#token === undefined ? {} : { authorization: `Bearer ${this.#token}` }),
+        ...headers,
+      },
+      ...(body === undefined ? {} : { body: jsonOf(body) }),
+    });
+  }
+}
+
+export function anyOf(...signals: readonly (AbortSignal | undefined)[]): AbortSignal {
+  return AbortSignal.any(signals.filter((signal) => signal !== undefined));
+}

@@ -1,0 +1,73 @@
+/** A request to the first agent that answers. Each call has its own list of agents and its own deadline. */
+import { type Agents, anyOf, type Ask } from "./agents.js";
+import { errorIn, type Failure, isRefusal, noAgent, unanswered, writeError } from "./failure.js";
+import { PatinaError } from "./patina-error.js";
+
+export interface Caller {
+  readonly agents: Agents;
+  readonly timeoutMs: number;
+  readonly deadlineMs: number;
+  readonly signal: AbortSignal | undefined;
+}
+
+/** A whole answer. */
+export interface Answer {
+  readonly status: number;
+  readonly headers: Headers;
+  readonly text: string;
+}
+
+export interface Call<T> extends Ask {
+  /** It may not run twice. */
+  readonly isWrite?: true;
+  /** Statuses that are answers, besides those below 300. */
+  readonly accept?: readonly number[];
+  /** If this throws a retryable error, the next agent is asked. */
+  readonly read: (answer: Answer) => T;
+}
+
+/** Asks each agent at most once, until one answers. A write goes to the next agent only if it provably did not run. */
+export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
+  const { agents, timeoutMs, deadlineMs, signal } = caller;
+  const beganMs = performance.now();
+  let failed: PatinaError | undefined;
+  for (const url of agents.urls) {
+    signal?.throwIfAborted();
+    const leftMs = Math.floor(deadlineMs - (performance.now() - beganMs));
+    if (failed !== undefined && leftMs <= 1) break;
+    const outcome = await askOne(caller, url, request, Math.min(timeoutMs, leftMs));
+    if ("value" in outcome) return outcome.value;
+    failed = outcome.error;
+    const isAborted = signal?.aborted === true;
+    if (!isAborted && (failed.retryable || failed.status >= 500)) agents.demote(url);
+    if (request.isWrite === true && outcome.mayHaveRun) throw writeError(failed);
+    signal?.throwIfAborted();
+    if (!failed.retryable) throw failed;
+  }
+  throw failed ?? noAgent();
+}
+
+async function askOne<T>(
+  { agents, signal }: Caller,
+  url: string,
+  request: Call<T>,
+  withinMs: number,
+): Promise<{ readonly value: T } | Failure> {
+  // Not `AbortSignal.timeout`: inside `AbortSignal.any`, a garbage collection removes it.
+  const late = new AbortController();
+  const timer = setTimeout(() => late.abort(new Error(`timeout after ${withinMs} ms`)), withinMs);
+  try {
+    const response = await agents.fetch(url, request, anyOf(signal, late.signal));
+    const answer = { status: response.status, headers: response.headers, text: await response.text() };
+    if (answer.status >= 300) {
+      const error = errorIn(answer, answer.text);
+      if (isRefusal(error)) return { error, mayHaveRun: false };
+      if (request.accept?.includes(answer.status) !== true) return { error, mayHaveRun: true };
+    }
+    return { value: request.read(answer) };
+  } catch (thrown) {
+    return thrown instanceof PatinaError ? { error: thrown, mayHaveRun: false } : unanswered(url, thrown);
+  } finally {
+    clearTimeout(timer);
+  }
+}

@@ -1,0 +1,123 @@
+/** Streams of JSON lines that begin again when they break, at the next agent. */
+import { anyOf, type Ask } from "./agents.js";
+import type { Caller } from "./calls.js";
+import { errorIn, isSetUpWrongly, noAgent, unanswered } from "./failure.js";
+import { PatinaError } from "./patina-error.js";
+
+export interface Follower extends Caller {
+  /** Undefined to warn on the console, once for each outage. */
+  readonly onRetry: ((error: PatinaError) => void) | undefined;
+}
+
+export interface Stream {
+  /** The next request, which may continue after the last line. */
+  readonly next: () => Ask;
+  readonly onOpen?: (headers: Headers) => void;
+  /** True if the next request will not meet this error again. */
+  readonly isMended?: (error: PatinaError) => boolean;
+}
+
+const RETRY_MIN_MS = 100;
+const RETRY_MAX_MS = 5000;
+/** A stream that is silent for longer is opened again: the agent's machine may be gone. */
+const SILENT_MAX_MS = 60_000;
+
+/** Yields the lines that arrive together. Throws errors that another try cannot mend, and reports all others. */
+export async function* follow<T>(follower: Follower, stream: Stream): AsyncGenerator<T[], void, void> {
+  const { agents, timeoutMs, signal, onRetry } = follower;
+  /** Undefined once the stream has been open: a wrong certificate may then be a passing fault. */
+  let unusable: Set<string> | undefined = new Set();
+  for (let failures = 0; ; failures++) {
+    const [url] = agents.urls;
+    if (url === undefined) throw noAgent();
+    let error = new PatinaError("agent-unreachable", `${url} has ended the stream`);
+    try {
+      // Each failure doubles the time, so that a live query with a slow first run still opens.
+      for await (const lines of open(follower, url, stream, Math.min(SILENT_MAX_MS, timeoutMs * 2 ** failures))) {
+        [failures, unusable] = [0, undefined];
+        yield lines.map((line) => JSON.parse(line) as T);
+      }
+    } catch (thrown) {
+      signal?.throwIfAborted();
+      error = thrown instanceof PatinaError ? thrown : unanswered(url, thrown).error;
+      if (!error.retryable && stream.isMended?.(error) !== true) throw error;
+      if (isSetUpWrongly(thrown) && unusable?.add(url).size === agents.urls.length) throw error;
+    }
+    if (onRetry !== undefined) onRetry(error);
+    else if (failures === agents.urls.length) console.warn(`patina: a stream keeps trying: ${error.message}`);
+    agents.demote(url);
+    await pause(Math.min(RETRY_MAX_MS, RETRY_MIN_MS * 2 ** failures) * (0.5 + Math.random() / 2), signal);
+  }
+}
+
+/** A generator ignores `return()` while it waits, so this one first aborts the wait. */
+export function endable<T>(
+  follower: Follower,
+  start: (follower: Follower) => AsyncGenerator<T, void, void>,
+): AsyncGenerator<T, void, void> {
+  const left = new AbortController();
+  const generator = (async function* () {
+    try {
+      yield* start({ ...follower, signal: anyOf(follower.signal, left.signal) });
+    } catch (thrown) {
+      if (!left.signal.aborted) throw thrown;
+    }
+  })();
+  const end = generator.return.bind(generator);
+  generator.return = async () => {
+    left.abort();
+    return end();
+  };
+  return generator;
+}
+
+async function* open(
+  { agents, signal }: Follower,
+  url: string,
+  { next, onOpen }: Stream,
+  withinMs: number,
+): AsyncGenerator<string[], void, void> {
+  const over = new AbortController();
+  const abortAfter = (ms: number): ReturnType<typeof setTimeout> =>
+    setTimeout(() => over.abort(new Error(`silent for ${ms} ms`)), ms);
+  let silence = abortAfter(withinMs);
+  try {
+    const response = await agents.fetch(url, next(), anyOf(signal, over.signal));
+    if (response.status >= 300) throw errorIn(response, await response.text());
+    clearTimeout(silence);
+    silence = abortAfter(SILENT_MAX_MS);
+    onOpen?.(response.headers);
+    for await (const lines of linesOf(response)) {
+      clearTimeout(silence);
+      silence = abortAfter(SILENT_MAX_MS);
+      yield lines;
+    }
+  } finally {
+    clearTimeout(silence);
+    over.abort();
+  }
+}
+
+async function* linesOf(response: Response): AsyncGenerator<string[], void, void> {
+  const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
+  let rest = "";
+  for (let part = await reader?.read(); part?.done === false; part = await reader?.read()) {
+    const lines = (rest + part.value).split("\n");
+    rest = lines.pop() ?? "";
+    yield lines.filter((line) => line !== ""); // A keep-alive yields no lines, and shows that the agent is there.
+  }
+}
+
+async function pause(ms: number, signal: AbortSignal | undefined): Promise<void> {
+  signal?.throwIfAborted();
+  await new Promise<void>((resolve) => {
+    const end = (): void => {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", end);
+      resolve();
+    };
+    const timer = setTimeout(end, ms);
+    signal?.addEventListener("abort", end);
+  });
+  signal?.throwIfAborted();
+}

@@ -1,0 +1,54 @@
+/** A `fetch` that trusts one cluster's authorities. Node's own takes no certificates, and browsers have their own store of them. */
+/// <reference types="node" />
+import type { IncomingMessage } from "node:http";
+import { PatinaError } from "./patina-error.js";
+
+export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
+
+/** Shorter than an agent keeps an idle connection: a write on one that is closing would have an unknown outcome. */
+const IDLE_MS = 4000;
+const WITHOUT_BODY = [204, 205, 304];
+
+/** Throws `bad-request` outside Node, and for a text without a certificate. */
+export function fetchTrusting(ca: string | Uint8Array): Fetch {
+  const pem = typeof ca === "string" ? ca : new TextDecoder().decode(ca);
+  if (!pem.includes("-----BEGIN CERTIFICATE-----"))
+    throw refused("ca has no certificate", "Pass the content of the cluster's ca.crt, not its path.");
+  // Not an import, which a bundler for browsers would try to follow.
+  const https = (globalThis as Partial<typeof globalThis>).process?.getBuiltinModule("node:https");
+  if (https === undefined) throw refused("ca works only in Node", "Add the authority to the browser's certificates.");
+  const agent = new https.Agent({ ca: pem, keepAlive: true, timeout: IDLE_MS });
+  return async (url, init) => {
+    if (!/^https:/i.test(url)) return fetch(url, init);
+    // Without a length, Node would send the body of a DELETE as the start of another request.
+    const length = typeof init.body === "string" ? { "content-length": Buffer.byteLength(init.body) } : {};
+    const headers = { ...Object.fromEntries(new Headers(init.headers)), ...length };
+    const options = { agent, headers, method: init.method, signal: init.signal ?? undefined };
+    return responseOf(
+      await new Promise((resolve, reject) => https.request(url, options, resolve).on("error", reject).end(init.body)),
+    );
+  };
+}
+
+function responseOf(incoming: IncomingMessage): Response {
+  const { statusCode: status = 502, headersDistinct } = incoming;
+  const headers = Object.entries(headersDistinct).map(([name, values = []]): [string, string] => [name, values.join()]);
+  if (WITHOUT_BODY.includes(status)) {
+    incoming.resume();
+    return new Response(null, { status, headers });
+  }
+  const chunks: AsyncIterator<Uint8Array, void> = incoming[Symbol.asyncIterator]();
+  const body = new ReadableStream<Uint8Array>({
+    async pull(controller) {
+      const chunk = await chunks.next();
+      if (chunk.done === true) controller.close();
+      else controller.enqueue(chunk.value);
+    },
+    cancel: () => void incoming.destroy(),
+  });
+  return new Response(body, { status, headers });
+}
+
+function refused(message: string, hint: string): PatinaError {
+  return new PatinaError("bad-request", message, { status: 400, hint });
+}

@@ -1,0 +1,62 @@
+/** Turns a program's values into JSON for an agent. A value keeps its meaning, or is refused before anything is sent. */
+import { PatinaError } from "./patina-error.js";
+
+export type Statement = readonly [sql: string, values: readonly unknown[]];
+
+/** Deeper values are refused. Most of them contain themselves. */
+const DEPTH_MAX = 100;
+
+/** Values become parameters, so that they cannot change the statement. A list in `IN (…)` becomes one parameter for each item. */
+export function statementOf(sql: readonly string[], values: readonly unknown[]): Statement {
+  const lists = values.map((value, i): readonly unknown[] => {
+    const isInList = /\bIN\s*\(\s*$/i.test(sql[i] ?? "") && /^\s*\)/.test(sql[i + 1] ?? "");
+    return isInList && Array.isArray(value) ? Array.from(value) : [value];
+  });
+  return [sql.map((text, i) => text + (lists[i] ?? []).map(() => "?").join()).join(""), lists.flat()];
+}
+
+/** Throws `bad-request`. As in `JSON.stringify`, a property that is undefined is left out. */
+export function jsonOf(value: unknown, depth = 0): string {
+  if (value === null || typeof value === "string" || typeof value === "boolean") return JSON.stringify(value);
+  if (typeof value === "bigint") return String(value);
+  if (typeof value === "number" && Number.isFinite(value)) return JSON.stringify(value);
+  if (typeof value === "number") throw refused(String(value));
+  if (typeof value !== "object") throw refused(value === undefined ? "undefined" : `a ${typeof value}`);
+  if (depth > DEPTH_MAX) throw refused(`an object with more than ${DEPTH_MAX} levels`);
+  return objectJsonOf(value, (part) => jsonOf(part, depth + 1));
+}
+
+function objectJsonOf(value: object, partJson: (part: unknown) => string): string {
+  const kind = Object.prototype.toString.call(value).slice("[object ".length, -1);
+  if (kind === "Uint8Array") return `[${(value as Uint8Array).join()}]`;
+  if (kind === "ArrayBuffer") return `[${new Uint8Array(value as ArrayBuffer).join()}]`;
+  if (Array.isArray(value)) return `[${Array.from(value, (item) => partJson(item)).join()}]`;
+  if (kind === "Date" && Number.isNaN(Number(value))) throw refused("an invalid Date");
+  if ("toJSON" in value && typeof value.toJSON === "function") return partJson((value.toJSON as () => unknown)());
+  if (kind !== "Object") throw refused(`a ${kind}`);
+  const defined = Object.entries(value).filter(([, part]) => part !== undefined);
+  return `{${defined.map(([name, part]) => `${JSON.stringify(name)}:${partJson(part)}`).join()}}`;
+}
+
+/** A key as the query of a URL, which has only text. Throws `bad-request`. */
+export function keyQueryOf(key: object): string {
+  const texts = Object.entries(key).map(([column, value]): [string, string] => {
+    const json = jsonOf(value);
+    if (value === null || /^[[{]/.test(json)) {
+      throw new PatinaError("bad-request", `get cannot look up ${column} by null, bytes, a list or an object`, {
+        status: 400,
+        hint: "Read the row with query.",
+      });
+    }
+    if (typeof value === "boolean") return [column, value ? "1" : "0"];
+    return [column, json.startsWith('"') ? (JSON.parse(json) as string) : json];
+  });
+  return new URLSearchParams(texts).toString();
+}
+
+function refused(what: string): PatinaError {
+  return new PatinaError("bad-request", `${what} cannot be sent as a value`, {
+    status: 400,
+    hint: "Pass text, a finite number, a bigint, a boolean, null, a Date, a Uint8Array, or lists and plain objects of these.",
+  });
+}

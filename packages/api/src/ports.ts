@@ -193,6 +193,8 @@ export interface AttachOptions {
   readonly isRanked: boolean;
   /** A line marks each place at which the rows are the query's result at one commit. */
   readonly isMarked: boolean;
+  /** Names the caller. */
+  readonly share: string;
   readonly mayReadSecrets: boolean;
 }
 

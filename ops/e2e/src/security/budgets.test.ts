@@ -81,6 +81,17 @@ test("a writer's unfinished bodies wait unread and are then refused, while anoth
   expect(statuses).toContain(429);
 }, 90_000);
 
+test("one caller's stalled loads leave room for another caller's", async () => {
+  const [host, token] = [fleet.host("iad-1"), await fleet.token("iad", "write")];
+  const head = `PUT ${ROWS} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer ${token}\r\nContent-Type: application/x-ndjson`;
+  const stalled = await Promise.all(Array.from({ length: 9 }, async () => dial(host)));
+  const answers = stalled.map(async (socket) => new Promise((resolve) => socket.once("data", resolve)));
+  for (const socket of stalled) socket.write(`${head}\r\nContent-Length: 100\r\n\r\n{`);
+  expect(String(await Promise.race(answers))).toContain(" 429 ");
+  const row = Buffer.from('{"id": "loaded", "app": "a"}');
+  expect(await host.client.load("machines", row)).toMatchObject({ rows_read: 1 });
+});
+
 test("a client that pipelines requests without reading is disconnected, and one that reads is served", async () => {
   const host = fleet.host("iad-1");
   const request = "GET /v1/openapi.json HTTP/1.1\r\nHost: localhost\r\n";

@@ -18,7 +18,7 @@ export interface BulkLimits {
   readonly sliceRowsMax: number;
   readonly sliceBytesMax: number;
   readonly lineBytesMax: number;
-  /** Concurrent loads per agent. Further ones are refused with `too-many`. */
+  /** Concurrent loads per agent. As many again are only for callers that have none. Further ones get `too-many`. */
   readonly loadsMax: number;
   /** A load ends when no bytes arrive for this long. */
   readonly idleMs: number;

@@ -215,6 +215,7 @@ function attachOptions(c: Context): AttachOptions {
     mayReset: isSet("reset"),
     isRanked: isSet("ordered"),
     isMarked: isSet("marks"),
+    share: leaseOf(c).share,
     mayReadSecrets: leaseOf(c).mayReadSecrets,
   };
 }

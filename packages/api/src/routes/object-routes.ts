@@ -117,7 +117,8 @@ class Loads {
   readonly #agent: ObjectsPort;
   readonly #limits: BulkLimits;
   readonly #turns = pLimit(1);
-  #running = 0;
+  /** The caller of each load. */
+  readonly #running: string[] = [];
 
   constructor(agent: ObjectsPort, limits: BulkLimits) {
     this.#agent = agent;
@@ -129,12 +130,13 @@ class Loads {
     const condition = conditionOf(c);
     refuseTagsOfMany(condition);
     const onError = onErrorOf(c);
-    if (this.#running >= limits.loadsMax) {
-      throw new AppError("too-many", `${limits.loadsMax} loads are under way on this agent`, {
+    const { share } = leaseOf(c);
+    if (this.#running.length >= limits.loadsMax * (this.#running.includes(share) ? 1 : 2)) {
+      throw new AppError("too-many", `${this.#running.length} loads are under way on this agent`, {
         hint: "Wait for one of them, or ask another agent.",
       });
     }
-    this.#running++;
+    this.#running.push(share);
     const { apps } = leaseOf(c).caller;
     const load = new BulkLoad({
       table: c.req.param("table") ?? "",
@@ -154,7 +156,7 @@ class Loads {
       const at = line === undefined ? error.message : `line ${String(line)}: ${error.message}`;
       return problemResponse(error, { detail: at, ...said() });
     } finally {
-      this.#running--;
+      this.#running.splice(this.#running.indexOf(share), 1);
     }
   }
 }

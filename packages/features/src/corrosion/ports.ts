@@ -78,7 +78,12 @@ export interface CorrosionAgent {
   /** Follows a query, or the one with this id. */
   subscribe(
     query: Statement | string,
-    options: { readonly from: number | undefined; readonly skipRows: boolean; readonly mayReadSecrets: boolean },
+    options: {
+      readonly from: number | undefined;
+      readonly skipRows: boolean;
+      readonly mayReadSecrets: boolean;
+      readonly share: string;
+    },
     signal: AbortSignal,
   ): Promise<{ id: string; hash: string; lines: Lines }>;
   subscriptions(): Promise<readonly { id: string; hash: string; sql: string; msPerSecond: number }[]>;

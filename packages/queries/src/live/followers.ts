@@ -19,6 +19,8 @@ interface Cursor {
 
 interface Use {
   clients: number;
+  /** The caller whose turns its runs take: the last one to join. */
+  readonly share: string;
   /** While it has no clients. */
   timers: readonly NodeJS.Timeout[];
 }
@@ -36,7 +38,7 @@ export class Followers {
   constructor(live: LiveQueries, config: LiveQueriesConfig) {
     this.#live = live;
     this.#config = config;
-    for (const { id } of live.list()) this.#uses.set(id, { clients: 0, timers: this.#endLater(id) });
+    for (const { id } of live.list()) this.#uses.set(id, { clients: 0, share: "", timers: this.#endLater(id) });
   }
 
   /** Calls `reply` between two changes of the query, unless it throws. */
@@ -82,6 +84,10 @@ export class Followers {
     this.#live.closeIfNew(id);
   }
 
+  shareOf(id: string): string {
+    return this.#uses.get(id)?.share ?? "";
+  }
+
   onEnded(id: string): void {
     this.#uses.get(id)?.timers.forEach(clearTimeout);
     this.#uses.delete(id);
@@ -96,7 +102,7 @@ export class Followers {
     if (id === undefined) throw unknownQuery("with this text and these parameters");
     const use = this.#uses.get(id);
     use?.timers.forEach(clearTimeout);
-    this.#uses.set(id, { clients: (use?.clients ?? 0) + 1, timers: [] });
+    this.#uses.set(id, { clients: (use?.clients ?? 0) + 1, share: options.share ?? "", timers: [] });
     this.#queryOf.set(client, id);
     return id;
   }

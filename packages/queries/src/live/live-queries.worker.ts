@@ -26,7 +26,7 @@ const live = new LiveQueries({
   newFirstChangeId: () => firstChangeId ?? newCounter(),
   nowMs: () => systemNow().monotonicMs,
   pause: async () => new Promise((resolve) => setImmediate(resolve)),
-  run: async (id, begin) => runs.run(id, begin),
+  run: async (id, begin) => runs.run(id, followers.shareOf(id), begin),
   onChanges: (all) => {
     send({
       kind: "changed",

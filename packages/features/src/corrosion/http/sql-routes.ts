@@ -107,6 +107,7 @@ async function follow(
     from: exchange.number("from"),
     skipRows: exchange.flag("skip_rows"),
     mayReadSecrets: exchange.lease.mayReadSecrets,
+    share: exchange.lease.share,
   };
   const { id, hash, lines } = await agent.subscribe(what, options, exchange.left).catch((thrown: unknown) => {
     throw refusalOf(thrown);

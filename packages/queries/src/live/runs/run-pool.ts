@@ -7,38 +7,9 @@ import { type AppError, asAppError } from "@patina/base";
 import { systemNow } from "@patina/system";
 import type { Run, RunOrder } from "../../engine/whole-runs.js";
 import type { LiveQueriesConfig } from "../config.js";
+import { Lane } from "./lane.js";
 import { RunProcess } from "./run-process.js";
 import { WalPause } from "./wal-pause.js";
-
-/** A number of places, and the runs that wait for one. */
-class Lane {
-  readonly #waiting: (() => void)[] = [];
-  #free: number;
-
-  constructor(places: number) {
-    this.#free = places;
-  }
-
-  get isAwaited(): boolean {
-    return this.#waiting.length > 0;
-  }
-
-  tryEnter(): boolean {
-    if (this.#free === 0) return false;
-    this.#free--;
-    return true;
-  }
-
-  async enter(): Promise<void> {
-    if (!this.tryEnter()) await new Promise<void>((resolve) => this.#waiting.push(resolve));
-  }
-
-  leave(): void {
-    const next = this.#waiting.shift();
-    if (next === undefined) this.#free++;
-    else next();
-  }
-}
 
 interface History {
   readonly sinceMs: number;
@@ -73,7 +44,7 @@ export class RunPool {
   }
 
   /** After `close` this never settles: a failure would end the query, which the next start must find. */
-  async run(id: string, begin: () => RunOrder): Promise<Run> {
+  async run(id: string, share: string, begin: () => RunOrder): Promise<Run> {
     const nowMs = systemNow().monotonicMs;
     const fresh = {
       sinceMs: nowMs,
@@ -87,11 +58,11 @@ export class RunPool {
     this.#histories.set(id, history);
     if (history.restsUntilMs > nowMs) await delay(history.restsUntilMs - nowMs);
     for (let attempts = 1; ; attempts++) {
-      await history.lane.enter();
+      await history.lane.enter(share);
       await this.#walPause.over();
       if (this.#isClosed) return new Promise(() => undefined);
       try {
-        return await this.#attempt(history, begin);
+        return await this.#attempt(history, share, begin);
       } catch (thrown) {
         const mayRetry = asAppError(thrown).code === "internal" && attempts < ATTEMPTS_MAX;
         if (!mayRetry && !this.#isClosed) throw thrown;
@@ -117,7 +88,7 @@ export class RunPool {
   }
 
   /** Holds a place in `history.lane`, and frees it. */
-  async #attempt(history: History, begin: () => RunOrder): Promise<Run> {
+  async #attempt(history: History, share: string, begin: () => RunOrder): Promise<Run> {
     const { quick, slow } = this.#lanes;
     const { makeRoomMs, quickMs, runGapMs } = this.#config;
     let held = history.lane;
@@ -125,8 +96,8 @@ export class RunPool {
     const makeRoom = (): void => {
       if (held === slow) return;
       history.lane = slow;
-      if (slow.tryEnter()) {
-        held.leave();
+      if (slow.tryEnter(share)) {
+        held.leave(share);
         held = slow;
       } else if (held.isAwaited) history.process?.kill();
     };
@@ -145,7 +116,7 @@ export class RunPool {
       clearInterval(timer);
       if (history.process?.isAlive === true) this.#giveBack(history.process);
       history.process = undefined;
-      held.leave();
+      held.leave(share);
     }
   }
 

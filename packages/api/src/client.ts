@@ -43,6 +43,14 @@ const BUILT_IN_PATIENCE_MS = 300_000;
 /** Enough for a few thousand objects on a slow disk. */
 const LOAD_TIMEOUT_MS = 120_000;
 
+/** OpenSSL's words for a certificate of an unknown authority. */
+const UNTRUSTED = /self-signed certificate|unable to verify the first certificate|unable to get local issuer/;
+
+/** True if an agent may well run, and this process lacks its authority. */
+export function isUntrusted(thrown: unknown): boolean {
+  return UNTRUSTED.test(messageOf(thrown));
+}
+
 export class PatinaClient {
   readonly url: string;
   readonly #timeoutMs: number;
@@ -161,7 +169,9 @@ export class PatinaClient {
   }
 
   #unreachable(why: string, cause?: unknown): AppError {
-    const hint = "Is it running? `patina members` shows which agents are.";
+    const hint = UNTRUSTED.test(why)
+      ? "Name the cluster's authority: PATINA_IDENTITY is a directory of `patina tls client`, and PATINA_CA a ca.crt."
+      : "Is it running? `patina members` shows which agents are.";
     return new AppError("agent-unreachable", `${this.url} ${why}`, { cause, hint });
   }
 
@@ -174,13 +184,13 @@ export class PatinaClient {
     const socketPath = /^unix:(.+)/.exec(this.url)?.[1];
     const authorization =
       signed ?? (socketPath === undefined ? await currentIdentity()?.authorize(this.url) : undefined);
+    const authorities = this.url.startsWith("https:") ? currentIdentity()?.authorities() : undefined;
     const signals = [
       ...(timeoutMs === 0 ? [] : [deadlineSignal(timeoutMs)]),
       ...(signal === undefined ? [] : [signal]),
     ];
     try {
       const isShort = timeoutMs > 0 && timeoutMs < BUILT_IN_PATIENCE_MS;
-      const authorities = this.url.startsWith("https:") ? currentIdentity()?.authorities() : undefined;
       if (socketPath !== undefined) this.#socketFetch ??= socketFetch(socketPath);
       const fetchIt = await (this.#socketFetch ?? (isShort && !authorities ? fetch : patientFetch(this.url)));
       return await fetchIt((socketPath === undefined ? this.url : "http://localhost") + path, {

@@ -18,11 +18,14 @@ type Environment = Readonly<Record<string, string | undefined>>;
 /** The cluster of each agent, by its URL. */
 const clusters = new Map<string, string>();
 
-/** Lets clients of this process prove who runs the command. */
+/** Lets clients of this process prove who runs the command. Throws `config-invalid` if the fleet needs files that cannot be read. */
 export function useCaller({ regions, global, identity }: Fleet, env: Environment): void {
   for (const [region, agents] of Object.entries(regions)) for (const { api } of agents) learnApi(api, region);
   for (const { api } of global) learnApi(api, "global");
-  useIdentity(callerIn(identity === undefined ? env : { ...env, PATINA_IDENTITY: identity }));
+  const caller = callerIn(identity === undefined ? env : { ...env, PATINA_IDENTITY: identity });
+  useIdentity(caller);
+  // At the first request, the same error would look like an agent that is down.
+  if ([...clusters.keys()].some((api) => api.startsWith("https:"))) caller?.authorities();
 }
 
 /** Names the cluster of an agent that is not in the fleet file. */
@@ -31,7 +34,7 @@ export function learnApi(api: string, cluster: string): void {
 }
 
 function callerIn(env: Environment): Identity | undefined {
-  const { PATINA_IDENTITY: dir, PATINA_CA: ca } = env;
+  const [dir, ca] = [env["PATINA_IDENTITY"], env["PATINA_CA"]].map((path) => (path === "" ? undefined : path));
   const hasToken = Object.keys(env).some((name) => name.startsWith("PATINA_TOKEN"));
   if (dir === undefined && ca === undefined && !hasToken) return undefined;
   let texts: string | undefined;
@@ -59,7 +62,7 @@ function tokenFor(cluster: string, env: Environment): string | undefined {
 }
 
 function pairIn(dir: string | undefined, cluster: string): KeyPair | undefined {
-  if (dir === undefined || !existsSync(join(dir, `${cluster}.crt`))) return undefined;
+  if (dir === undefined || dir === "" || !existsSync(join(dir, `${cluster}.crt`))) return undefined;
   const read = (suffix: string): string => textOf(join(dir, cluster + suffix), "PATINA_IDENTITY");
   return { certificate: read(".crt"), key: read(".key") };
 }

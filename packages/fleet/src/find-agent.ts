@@ -1,6 +1,6 @@
 /** Finds an agent that answers, so that commands work while any agent of a cluster is up. */
-import { AppError, messageOf } from "@patina/base";
-import { PatinaClient } from "@patina/api/client";
+import { AppError, asAppError, messageOf } from "@patina/base";
+import { isUntrusted, PatinaClient } from "@patina/api/client";
 import { agentsOf, type Fleet, type FleetAgent } from "./fleet-file.js";
 
 const PROBE_TIMEOUT_MS = 2000;
@@ -8,18 +8,18 @@ const PROBE_TIMEOUT_MS = 2000;
 /** Returns a client of the first agent that answers. Throws `region-unreachable` with the errors of all. */
 export async function findAgent(agents: readonly FleetAgent[], what: string): Promise<PatinaClient> {
   const tried: string[] = [];
+  let hint = "Are they running, and is the port open? `npm start` starts a local fleet.";
   for (const { name, api } of agents) {
     const client = new PatinaClient(api);
     try {
       await client.request("/livez", { timeoutMs: PROBE_TIMEOUT_MS });
       return client;
     } catch (thrown) {
+      if (isUntrusted(thrown)) hint = asAppError(thrown).hint ?? hint;
       tried.push(`${name}: ${messageOf(thrown)}`);
     }
   }
-  throw new AppError("region-unreachable", `no agent of ${what} answers\n  ${tried.join("\n  ")}`, {
-    hint: "Are they running, and is the port open? `npm start` starts a local fleet.",
-  });
+  throw new AppError("region-unreachable", `no agent of ${what} answers\n  ${tried.join("\n  ")}`, { hint });
 }
 
 /** True if no agent answered, so that a command can go on with the other clusters. */

@@ -195,7 +195,10 @@ function targetOf(regions: readonly Region[], { to, region }: MoveMachine): Regi
   if (having.length > 0) throw new AppError("agent-unreachable", `worker ${to} is down, so it cannot take a machine`);
   const known = regions.flatMap(({ workers }) => workers.map(({ worker }) => worker));
   throw new AppError("row-absent", `no region has a worker ${to}`, {
-    hint: `The workers are ${known.slice(0, 20).join(", ")}${known.length > 20 ? ", …" : ""}.`,
+    hint:
+      known.length === 0
+        ? "No agent has named any worker: see `patina status`."
+        : `The workers are ${known.slice(0, 20).join(", ")}${known.length > 20 ? ", …" : ""}.`,
   });
 }
 

@@ -97,6 +97,9 @@ async function init(regions: string[], { dir, checkpoints, retention, location }
   );
 }
 
+/** Further machines are left out of a note. */
+const NAMED_MAX = 5;
+
 interface AddFlags {
   readonly dir: string;
   readonly address: string;
@@ -155,9 +158,28 @@ async function add(cluster: string, name: string, flags: AddFlags): Promise<void
     `${out} makes ${address} the machine ${name} of ${cluster}. It has a private key: copy it there safely, and delete it after use.`,
   );
   note(pc.dim(`  patina join ${out}     # on ${address}`));
+  if (isNewSigner) noteBeforeEnrolling(next.machines, cluster);
   if (others.length === 0) return;
   note("These machines have to join again before hosts enrol, to learn of the signer:");
   await writeFiles(fleet, others, join(dirname(out), "machines"), false);
+}
+
+function noteBeforeEnrolling(machines: readonly Machine[], region: string): void {
+  note(
+    `Upgrade the agents of ${region} and the routers first: earlier releases accept any certificate that a signer makes.`,
+  );
+  const yearly = machines.filter(
+    ({ cluster, signer, days }) => [region, GLOBAL_CLUSTER].includes(cluster) && signer !== true && days === undefined,
+  );
+  if (yearly.length === 0) return;
+  const names =
+    yearly
+      .slice(0, NAMED_MAX)
+      .map(({ name }) => name)
+      .join(", ") + (yearly.length > NAMED_MAX ? ", …" : "");
+  note(
+    `Only enrolled hosts renew themselves. ${names} need \`patina fleet renew\` every year, unless added with --days.`,
+  );
 }
 
 interface TokenFlags {

@@ -87,13 +87,13 @@ async function serialIn(path: string, cluster: string): Promise<string> {
 
 async function host(given: string, options: ClusterOptions): Promise<void> {
   const [fleet, cluster] = [await fleetOf(options), clusterOf(options)];
-  const { node, api } = await findHost(fleet, cluster, given);
+  const { node, api, worker = "NAME" } = await findHost(fleet, cluster, given);
   const answer = await revokeHost(fleet, cluster, node, api);
   print(options.output, answer, () => revokedText(`host ${given} (node ${node})`, answer));
   const next =
     cluster === GLOBAL_CLUSTER
       ? `members evict ${node.slice(0, 8)} --global`
-      : `workers remove NAME --region ${cluster}`;
+      : `workers remove ${worker} --region ${cluster}`;
   note(
     `Its peers will soon take it for dead. Then run: patina ${next}. If it is in other hands, see ops/guide/renew-keys.md.`,
   );
@@ -103,7 +103,7 @@ async function findHost(
   fleet: Fleet,
   cluster: string,
   given: string,
-): Promise<{ node: string; api: string | undefined }> {
+): Promise<{ node: string; api: string | undefined; worker: string | undefined }> {
   const agents = agentsOfCluster(fleet, cluster);
   const client = await findAgent(
     agents.toSorted((a, b) => Number(a.name === given) - Number(b.name === given)),
@@ -125,13 +125,14 @@ async function findHost(
   const withState = (id: string): string =>
     `${id} (${[self, ...members].find(({ nodeId }) => nodeId === id)?.state ?? "no member"})`;
   const [node] = nodes;
-  if (node !== undefined && nodes.length === 1) return { node, api: apis.get(node) };
+  if (node !== undefined && nodes.length === 1)
+    return { node, api: apis.get(node), worker: workers.find((it) => it.node === node)?.worker };
   if (node !== undefined)
     throw new AppError("bad-request", `${given} stands for the nodes ${nodes.map(withState).join(", ")}`, {
       hint: "Name one of them.",
     });
   throw new AppError("member-unknown", `${cluster} has no host ${given}`, {
-    hint: "`patina members` lists them. A host that is no member any more needs its whole node id.",
+    hint: "`patina members` lists them. A host that is no member any more needs its whole node id. `patina fleet remove` takes the names of `patina fleet list`.",
   });
 }
 

@@ -1,8 +1,9 @@
 /** `patina status`: the state of a whole fleet on one screen, and what needs attention. */
 import { setTimeout as delay } from "node:timers/promises";
-import { PatinaClient } from "@patina/api/client";
+import { isUntrusted, PatinaClient } from "@patina/api/client";
 import { EXIT } from "@patina/base";
 import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, mapLimited } from "@patina/fleet";
+import { hostId } from "@patina/security";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
@@ -27,6 +28,8 @@ interface AgentState {
   readonly agent: string;
   /** Undefined if the agent does not answer. */
   readonly readiness: Readiness | undefined;
+  /** It may run, but this command lacks its authority. */
+  readonly isUntrusted?: boolean;
 }
 
 interface ClusterState {
@@ -83,7 +86,9 @@ function clustersOf({ regions, global }: Fleet): [string, readonly FleetAgent[]]
 async function stateOf(cluster: string, agents: readonly FleetAgent[]): Promise<ClusterState> {
   const states = await mapLimited(agents, readinessOf);
   const up = agents.filter((_, i) => states[i]?.readiness !== undefined);
-  const problems = states.flatMap(({ agent, readiness }) => {
+  const problems = states.flatMap(({ agent, readiness, isUntrusted: isStrange }) => {
+    if (isStrange === true)
+      return [`${cluster} ${agent} has a certificate of an unknown authority: set PATINA_IDENTITY or PATINA_CA`];
     if (readiness === undefined) return [`${cluster} ${agent} does not answer`];
     return readiness.ready
       ? []
@@ -133,8 +138,10 @@ async function silentRegions({ global }: Fleet, states: readonly ClusterState[])
 
 async function readinessOf({ name, api }: FleetAgent): Promise<AgentState> {
   const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
-  const readiness = await client.request<Readiness>("/readyz", { accept: [503] }).catch(() => undefined);
-  return { agent: name, readiness };
+  return client.request<Readiness>("/readyz", { accept: [503] }).then(
+    (readiness) => ({ agent: name, readiness }),
+    (thrown: unknown) => ({ agent: name, readiness: undefined, isUntrusted: isUntrusted(thrown) }),
+  );
 }
 
 /** The sum of the regions' apps would count an app in two regions twice, so the index is asked for its own number. */
@@ -158,9 +165,32 @@ async function membershipProblems(cluster: string, up: readonly FleetAgent[]): P
   for (const agent of up) {
     const client = new PatinaClient(agent.api, { timeoutMs: TIMEOUT_MS });
     const answer = await client.request<MembersDocument>("/v1/members").catch(() => undefined);
-    if (answer !== undefined) return [...unheardIn(cluster, answer), ...cutsIn(cluster, agent, answer, up)];
+    if (answer === undefined) continue;
+    const revoked = await revokedIn(cluster, client, answer);
+    const others = answer.members.filter((member) => !revoked.includes(member));
+    const running = up.filter(({ api }) => revoked.some(isAt(api)) && ![answer.self, ...others].some(isAt(api)));
+    return [
+      ...running.map(({ name }) => `${cluster} ${name} was revoked, and still runs: stop its agent`),
+      ...unheardIn(cluster, answer),
+      ...cutsIn(cluster, agent, { ...answer, members: others }, up),
+    ];
   }
   return [];
+}
+
+type Member = MembersDocument["self"];
+
+function isAt(api: string): (member: Member) => boolean {
+  return ({ meta }) => meta.api === api;
+}
+
+/** None if the agent is of an earlier release, or the caller may not see revocations. */
+async function revokedIn(cluster: string, client: PatinaClient, { members }: MembersDocument): Promise<Member[]> {
+  const dead = members.filter(({ state }) => state === "dead");
+  if (dead.length === 0) return [];
+  const answer = await client.request<{ revocations: { id: string }[] }>("/v1/revocations").catch(() => undefined);
+  const ids = new Set(answer?.revocations.map(({ id }) => id));
+  return dead.filter(({ nodeId }) => ids.has(hostId(cluster, nodeId)));
 }
 
 /** Gossip has no address of such members, so they may not be among the fleet's agents. They still keep the cluster from forgetting deletions. */

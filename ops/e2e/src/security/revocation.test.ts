@@ -108,6 +108,23 @@ test("a person's certificate ends with its tokens and theirs, and a replaced tok
   await expect(asAlice("token", "list", "--region", "iad")).rejects.toThrow("its certificate was revoked");
 }, 90_000);
 
+test("a wrong PATINA_IDENTITY is not reported as an outage", async () => {
+  const listed = fileIn(fleet, "listed.json", JSON.stringify(agentsIn(fleet)));
+  const byFile = { PATINA_ADDR: undefined, PATINA_FLEET: listed };
+  for (const way of [{ XDG_CONFIG_HOME: join(fleet.dir, "new-home") }, byFile]) {
+    for (const [identity, ...command] of [
+      ["/nowhere", "status"],
+      [fleet.dir, "status"],
+      ["", "token", "list", "--region", "iad"],
+    ]) {
+      const env = { ...fleet.env, ...way, PATINA_IDENTITY: identity };
+      const { stdout, stderr } = await runCommand(process.execPath, [PATINA, ...command], env);
+      expect(stdout + stderr).toContain("PATINA_IDENTITY");
+      expect(stdout + stderr).not.toContain("is the port open");
+    }
+  }
+});
+
 test("a worker cannot make itself an operator, and a revoked one is shut out with its tokens, also after a rollback", async () => {
   const [first, lost, router] = [fleet.host("iad-1"), fleet.host("iad-3"), fleet.host("global-1")];
   await lost.restart({ "api.local.right": "operate", "api.signed_operators": false });
@@ -130,6 +147,9 @@ test("a worker cannot make itself an operator, and a revoked one is shut out wit
   await until("the lost host counts as dead", async () =>
     (await first.members()).some((it) => it.nodeId === node && it.state === "dead"),
   );
+  const { stdout: told } = await fleet.patina("status");
+  expect(told).toContain("was revoked, and still runs");
+  expect(told).not.toContain("is divided");
   await put(first, "later");
   await until("routers follow the region", async () => (await idsAt(router, "later"))?.length === 1, 60_000);
   expect([await countOf(first, "stolen"), await idsAt(router, "stolen")]).toEqual([0, []]);

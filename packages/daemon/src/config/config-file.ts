@@ -44,7 +44,8 @@ export function loadConfig<T>(
   const problems = checked.error.issues.map((issue) => {
     const { path: keys, message } = issue;
     const faulty = issue.code === "unrecognized_keys" ? [...keys, ...issue.keys.slice(0, 1)] : keys;
-    const file = local !== undefined && has(local.tree, faulty) ? local : main;
+    const isLocalSection = !has(main.tree, faulty.slice(0, 1)) && has(local?.tree, faulty.slice(0, 1));
+    const file = local !== undefined && (has(local.tree, faulty) || isLocalSection) ? local : main;
     const line = lineOf(file.text, keys.map(String));
     return `${file.path}${line === undefined ? "" : `:${line}`}: ${keys.join(".") || "(top level)"}: ${message}`;
   });
@@ -83,7 +84,9 @@ function parseToml(path: string, text: string): Tree {
     return parse(text);
   } catch (cause) {
     const where = cause instanceof TomlError ? `:${cause.line}:${cause.column}` : "";
-    throw new AppError("config-invalid", `${path}${where}: ${messageOf(cause)}`, {
+    // The further lines quote the file, and each would count as a problem of its own.
+    const [reason] = messageOf(cause).split("\n");
+    throw new AppError("config-invalid", `${path}${where}: ${reason}`, {
       cause,
       hint: 'Correct it there. The file is TOML: text needs "straight quotes", and a key may be set only once.',
     });

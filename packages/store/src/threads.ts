@@ -11,4 +11,4 @@ export { conjunctsOf, inside, itemsOf, splitAt, withoutParentheses } from "./sql
 export { COPIES_MAX, copiesOf } from "./sql/cost.js";
 export { refuseSecrets } from "./sql/secrets.js";
 export { assertShortSql } from "./sqlite/text-limit.js";
-export { eachToken, isWord, nameOf, quoteName, type Token, tokenize } from "./sql/tokens.js";
+export { eachToken, foldName, isWord, nameOf, quoteName, type Token, tokenize } from "./sql/tokens.js";

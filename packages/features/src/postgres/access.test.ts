@@ -74,6 +74,18 @@ test("an agent with a certificate offers TLS, and a failed handshake ends only i
   expect((await client.query("SELECT 'secret' AS word")).rows).toEqual([{ word: "secret" }]);
 });
 
+test("the rows of tokens stay hidden behind strings and comments that SQLite would end elsewhere", async () => {
+  const agent = await start({ isEnforced: true });
+  const reader = await agent.daemon.access.tokens.create(
+    { name: "", right: "read", expires_in_seconds: 3600 },
+    OPERATOR,
+  );
+  const client = await logIn(agent, { password: reader.token });
+  for (const list of [String.raw`SELECT E'\'', *`, "SELECT /* /* */ ' */ *", "SELECT $$'$$, *"]) {
+    await expect(client.query(`${list} FROM _patina_tokens --'`)).rejects.toMatchObject({ code: "42501" });
+  }
+});
+
 test("an agent without a certificate declines TLS", async () => {
   await expect(logIn(await start({}), { ssl: true })).rejects.toThrow("does not support SSL");
 });

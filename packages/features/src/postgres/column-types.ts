@@ -1,4 +1,5 @@
-/** The PostgreSQL types that columns are announced with. A cell reaches the listener as text, and must have its type's form. */
+/** The PostgreSQL types that columns are announced with. A cell reaches the listener in its type's text form. */
+import { DAY, intervalOf, microsOf, YEAR_2000 } from "./values/times.js";
 
 export interface ColumnType {
   readonly oid: number;
@@ -7,12 +8,8 @@ export interface ColumnType {
   readonly sqlName: string;
   /** In bytes; -1 if it varies. */
   readonly size: number;
-  readonly form: RegExp;
-  readonly text?: (cell: string) => string;
   readonly binary: (cell: string) => Buffer;
 }
-
-export const EPOCH_MS = Date.UTC(2000, 0, 1);
 
 function eightBytes(value: bigint | number): Buffer {
   const bytes = Buffer.alloc(8);
@@ -21,75 +18,30 @@ function eightBytes(value: bigint | number): Buffer {
   return bytes;
 }
 
-function microseconds(cell: string): bigint {
-  const seconds = (Date.parse(`${cell.slice(0, 10)}T${cell.slice(11, 19)}Z`) - EPOCH_MS) / 1000;
-  return BigInt(seconds) * 1_000_000n + BigInt(Math.round(Number.parseFloat(`0${cell.slice(19)}`) * 1e6));
+const fourBytes = (value: bigint): Buffer => eightBytes(value).subarray(4);
+const timeBytes = (cell: string): Buffer => eightBytes(microsOf(cell) - YEAR_2000);
+const dateBytes = (cell: string): Buffer => fourBytes((microsOf(cell) - YEAR_2000) / DAY);
+
+function intervalBytes(cell: string): Buffer {
+  const { micros } = intervalOf(cell);
+  return Buffer.concat([eightBytes(micros % DAY), fourBytes(micros / DAY), fourBytes(0n)]);
 }
 
-export const TEXT: ColumnType = {
-  oid: 25,
-  name: "text",
-  sqlName: "text",
-  size: -1,
-  form: /^/,
-  binary: (cell) => Buffer.from(cell),
-};
-export const INT8: ColumnType = {
-  oid: 20,
-  name: "int8",
-  sqlName: "bigint",
-  size: 8,
-  form: /^-?\d+$/,
-  binary: (cell) => eightBytes(BigInt(cell)),
-};
-export const FLOAT8: ColumnType = {
-  oid: 701,
-  name: "float8",
-  sqlName: "double precision",
-  size: 8,
-  form: /^-?(\d+(\.\d+)?(e[-+]\d+)?|Infinity)$/,
-  binary: (cell) => eightBytes(Number(cell)),
-};
-export const BYTEA: ColumnType = {
-  oid: 17,
-  name: "bytea",
-  sqlName: "bytea",
-  size: -1,
-  form: /^\\x[\da-f]*$/,
-  binary: (cell) => Buffer.from(cell.slice(2), "hex"),
-};
-export const BOOL: ColumnType = {
-  oid: 16,
-  name: "bool",
-  sqlName: "boolean",
-  size: 1,
-  form: /^[01]$/,
-  text: (cell) => (cell === "1" ? "t" : "f"),
-  binary: (cell) => Buffer.of(Number(cell)),
-};
-/** SQLite's times are in UTC. Without a zone, clients would read them in their own. */
-export const TIMESTAMP: ColumnType = {
-  oid: 1184,
-  name: "timestamptz",
-  sqlName: "timestamp with time zone",
-  size: 8,
-  form: /^\d{4}-\d\d-\d\d[ T]\d\d:\d\d:\d\d(\.\d+)?Z?$/,
-  text: (cell) => `${cell.replace("T", " ").replace("Z", "")}+00`,
-  binary: (cell) => eightBytes(microseconds(cell)),
-};
+const TEXT: ColumnType = { oid: 25, name: "text", sqlName: "text", size: -1, binary: (cell) => Buffer.from(cell) };
 
-export const COLUMN_TYPES: readonly ColumnType[] = [TEXT, INT8, FLOAT8, BYTEA, BOOL, TIMESTAMP];
-
-const DECLARED: readonly (readonly [RegExp, ColumnType])[] = [
-  [/BOOL/i, BOOL],
-  [/TIMESTAMP|DATETIME/i, TIMESTAMP],
-  [/INT/i, INT8],
-  [/CHAR|CLOB|TEXT/i, TEXT],
-  [/BLOB|BYTEA/i, BYTEA],
-  [/REAL|FLOA|DOUB|NUMERIC|DECIMAL/i, FLOAT8],
+// oxfmt-ignore
+export const COLUMN_TYPES: readonly ColumnType[] = [
+  TEXT,
+  { oid: 20, name: "int8", sqlName: "bigint", size: 8, binary: (cell) => eightBytes(BigInt(cell)) },
+  { oid: 701, name: "float8", sqlName: "double precision", size: 8, binary: (cell) => eightBytes(Number(cell)) },
+  { oid: 17, name: "bytea", sqlName: "bytea", size: -1, binary: (cell) => Buffer.from(cell.slice(2), "hex") },
+  { oid: 16, name: "bool", sqlName: "boolean", size: 1, binary: (cell) => Buffer.of(Number(cell === "t")) },
+  { oid: 1184, name: "timestamptz", sqlName: "timestamp with time zone", size: 8, binary: timeBytes },
+  { oid: 1114, name: "timestamp", sqlName: "timestamp without time zone", size: 8, binary: timeBytes },
+  { oid: 1082, name: "date", sqlName: "date", size: 4, binary: dateBytes },
+  { oid: 1186, name: "interval", sqlName: "interval", size: 16, binary: intervalBytes },
 ];
 
-/** Undefined for a column that may hold anything. */
-export function declaredType(name: string): ColumnType | undefined {
-  return DECLARED.find(([pattern]) => pattern.test(name))?.[1];
+export function announcedFor(type: string): ColumnType {
+  return COLUMN_TYPES.find(({ name }) => name === (type === "numeric" ? "float8" : type)) ?? TEXT;
 }

@@ -1,8 +1,11 @@
 /**
  * Read-only queries for PostgreSQL's clients. Manual: ops/guide/postgres.md.
  *
- *   wire/     the protocol: logging in, simple and extended queries, cancelling
- *   sql/      for the processes that run queries: PostgreSQL's syntax, functions and catalogs, as far as clients need them
+ *   wire/      the protocol: logging in, simple and extended queries, cancelling
+ *   syntax/    reads a query into a tree
+ *   compiler/  finds the types in that tree, and writes SQLite's SQL with PostgreSQL's meaning
+ *   values/    PostgreSQL's types: their text, their binary forms and their casts
+ *   sql/       the reader processes' side: the schema, the catalogs, and the functions that compiled queries call
  */
 import { addressSchema, type Feature, listenerTokenSchema } from "@patina/daemon";
 import { z } from "zod";

@@ -46,7 +46,7 @@ export interface PostgresAgent {
   readonly needsPassword: boolean;
   /** Throws the refusal. */
   admit(caller: Caller): Promise<Lease>;
-  /** Runs a query with `postgresDialect`. */
+  /** Runs a query with `PostgresDialect`. */
   query(statement: Statement, asker: Asker): Promise<Rows>;
   newSecret(bytes: number): Uint8Array;
 }

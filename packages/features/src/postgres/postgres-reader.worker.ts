@@ -1,5 +1,5 @@
 /** The reader process for PostgreSQL's clients. */
 import { serveQueries } from "@patina/queries";
-import { postgresDialect } from "./sql/dialect.js";
+import { PostgresDialect } from "./sql/dialect.js";
 
-serveQueries(postgresDialect);
+serveQueries(new PostgresDialect());

@@ -6,6 +6,7 @@ export const ANNOUNCED: Readonly<Record<string, string>> = {
   server_encoding: "UTF8",
   client_encoding: "UTF8",
   DateStyle: "ISO, MDY",
+  IntervalStyle: "postgres",
   TimeZone: "UTC",
   integer_datetimes: "on",
   standard_conforming_strings: "on",

@@ -1,116 +1,98 @@
-/**
- * Queries of PostgreSQL's clients. This runs in a reader process. A client learns the types of the columns before any row, while in SQLite
- * only values have types, so the first rows are read ahead to choose them.
- */
-import type { SqlValue, Statement } from "@patina/base";
-import { assertReadStatement, bindable, nameOf, tokenize } from "@patina/store/threads";
-import type { ColumnDefinition, Database } from "@patina/sqlite";
-import { BOOL, BYTEA, type ColumnType, declaredType, FLOAT8, INT8, TEXT, TIMESTAMP } from "../column-types.js";
-import { BOOLEAN_COLUMN, CATALOG } from "./catalog.js";
+/** Queries of PostgreSQL's clients. This runs in a reader process, and gives each cell the text that PostgreSQL would. */
+import { must, type SqlValue, type Statement } from "@patina/base";
+import type { Database } from "@patina/sqlite";
+import { assertReadStatement, quoteName } from "@patina/store/threads";
+import { announcedFor } from "../column-types.js";
+import type { Column } from "../compiler/scope.js";
+import { compileStatement } from "../compiler/statement.js";
+import { refusal } from "../refusals.js";
+import { unpacked } from "../request.js";
+import { type Token, tokensOf } from "../syntax/tokens.js";
+import { parameterOf } from "../values/parameters.js";
+import { oidOf, typeWithOid } from "../values/sql-types.js";
+import { fromText, toText } from "../values/text-forms.js";
+import { CATALOG, readsEmptyCatalog } from "./catalog.js";
 import { addFunctions } from "./functions.js";
-import { translate } from "./translate.js";
+import { Schema } from "./schema.js";
 
-const SAMPLE_ROWS_MAX = 1000;
-const SAMPLE_BYTES_MAX = 4 << 20;
+/** The ids with which a client leaves a parameter's type open. */
+const UNTYPED = [0, 705];
 
-export const postgresDialect = {
+export class PostgresDialect {
+  #schema: Schema | undefined;
+
   open(db: Database): void {
+    const schema = new Schema(db);
+    this.#schema = schema;
     addFunctions(db);
+    db.function("patina_type", { safeIntegers: true }, (table: string, place: bigint) => {
+      return BigInt(announcedFor(schema.known(table)?.columns[Number(place)]?.type ?? "any").oid);
+    });
     db.exec(CATALOG);
-  },
+  }
 
-  translate,
+  /** Only the names matter to the check for secrets. They are read here, since SQLite ends strings and comments in other places. */
+  translate(sql: string): string {
+    let names = "";
+    let before: Token | undefined;
+    for (const token of tokensOf(sql)) {
+      const isValue = token.kind === "string" && before?.kind === "symbol" && before.value === "=";
+      if (token.kind !== "symbol" && !isValue) names += `${quoteName(token.value)} `;
+      before = token;
+    }
+    return names;
+  }
 
   start(
     db: Database,
-    given: string,
+    text: string,
     params: Statement["params"],
   ): { columns: string[]; types: string[]; rows: Iterator<unknown> } {
-    const sql = translate(given);
+    const schema = must(this.#schema, "an open database");
+    const { oids, values } = unpacked(params);
+    schema.refresh();
+    const { sql, columns, parameters } = compileStatement(
+      readsEmptyCatalog(text) ? "SELECT NULL WHERE false" : text,
+      oids.map((oid) => (UNTYPED.includes(oid) ? "unknown" : (typeWithOid(oid) ?? "text"))),
+      { tableOf: (name) => schema.tableOf(name), now: nowIn(db) },
+    );
+    if (/pg_attribute|_columns/i.test(sql)) schema.readAll();
     assertReadStatement(sql);
     const statement = db.prepare(sql).raw().safeIntegers();
-    const columns = statement.columns();
-    const { sample, rows } = readAhead(
-      statement.iterate(...bindable({ sql, params: withBooleans(db, sql, params) })) as Iterator<SqlValue[]>,
-    );
-    const types = columns.map(
-      (column, i) =>
-        typeOf(
-          column,
-          sample.map((row) => row[i] ?? null),
-        ).name,
-    );
-    return { columns: columns.map(({ name }) => (given.includes(`"${name}"`) ? name : shortName(name))), types, rows };
-  },
-
-  line: (_: number, cells: SqlValue[]): string =>
-    `${JSON.stringify(cells.map((cell) => (cell === null ? null : textOf(cell))))}\n`,
-};
-
-/** Drivers send `true` as text without a type. It means 1 only where it is compared with a column that is declared boolean. */
-function withBooleans(db: Database, sql: string, params: Statement["params"]): SqlValue[] {
-  return Object.values(params).map((value, i) => {
-    if (value !== "true" && value !== "false") return value;
-    const tokens = tokenize(sql).filter(({ text }) => !"=!<>".includes(text));
-    const column = nameOf(tokens[tokens.findIndex(({ text }) => text === `?${i + 1}`) - 1]) ?? "";
-    const named = new Set(tokens.map((token) => nameOf(token)?.toLowerCase()));
-    const tables = db.prepare("SELECT lower(relname) FROM patina_columns WHERE name = ? COLLATE NOCASE AND type = ?");
-    const isBoolean = tables
-      .pluck()
-      .all(column, BOOL.oid)
-      .some((table) => named.has(String(table)));
-    return isBoolean ? BigInt(value === "true") : value;
-  });
-}
-
-/** An error waits until its row is asked for: a statement is described with nulls for its parameters, and may fail only for those. */
-function readAhead(source: Iterator<SqlValue[]>): { sample: SqlValue[][]; rows: Iterator<unknown> } {
-  const sample: SqlValue[][] = [];
-  let rest = (): IteratorResult<unknown> => source.next();
-  try {
-    for (let bytes = 0; sample.length < SAMPLE_ROWS_MAX && bytes < SAMPLE_BYTES_MAX;) {
-      const row = source.next();
-      if (row.done === true) break;
-      sample.push(row.value);
-      for (const cell of row.value) bytes += typeof cell === "string" || cell instanceof Uint8Array ? cell.length : 8;
-    }
-  } catch (thrown) {
-    rest = () => {
-      throw thrown;
+    const settled = oids.map((oid, i) => (UNTYPED.includes(oid) ? oidOf(parameters[i] ?? "text") : oid));
+    const heading = {
+      columns: columns.map(({ name }) => name),
+      types: columns.map(({ type }) => announcedFor(type).name),
     };
+    if (values === undefined) return { ...heading, rows: settled.map((oid) => [String(oid)]).values() };
+    const bound = values.map(({ bytes, isBinary }, i) => [`p${i + 1}`, parameterOf(bytes, settled[i] ?? 0, isBinary)]);
+    return { ...heading, rows: written(statement.iterate(Object.fromEntries(bound)) as Iterator<SqlValue[]>, columns) };
   }
-  let at = 0;
-  const next = (): IteratorResult<unknown> => (at < sample.length ? { value: sample[at++] } : rest());
-  return { sample, rows: { next, return: () => source.return?.() ?? { done: true, value: undefined } } };
+
+  line(_: number, cells: SqlValue[]): string {
+    return `${JSON.stringify(cells)}\n`;
+  }
 }
 
-function typeOf(column: ColumnDefinition, cells: readonly SqlValue[]): ColumnType {
-  const values = cells.filter((cell) => cell !== null);
-  const fits = ({ form }: ColumnType): boolean => values.every((value) => form.test(textOf(value)));
-  // Grafana takes the column of this name for its time axis.
-  if (column.name === "time" && values.length > 0 && fits(TIMESTAMP)) return TIMESTAMP;
-  const declared = declaredType(column.type ?? "") ?? (BOOLEAN_COLUMN.test(column.name) ? BOOL : undefined);
-  if (declared !== undefined && fits(declared)) return declared;
-  if (values.length === 0) return typeOfCall(column.name);
-  if (values.every((value) => typeof value === "bigint")) return INT8;
-  if (values.every((value) => typeof value === "bigint" || typeof value === "number")) return FLOAT8;
-  return values.every((value) => value instanceof Uint8Array) ? BYTEA : TEXT;
+/** SQLite's own `now` moves on between the rows of a query. */
+function nowIn(db: Database): string {
+  return String(fromText(String(db.prepare("SELECT datetime('now', 'subsec')").pluck().get()), "timestamptz"));
 }
 
-/** For an expression without a value or an alias, whose text SQLite takes for its name. */
-function typeOfCall(text: string): ColumnType {
-  if (/^(count|length)\([^()]*\)$/i.test(text)) return INT8;
-  if (/^(avg|total)\([^()]*\)$/i.test(text)) return FLOAT8;
-  return declaredType(/^CAST\(.* AS (\w+)\)$/is.exec(text)?.[1] ?? "") ?? TEXT;
+/** A generator would not pass on a `return` that comes before the first row. */
+function written(rows: Iterator<SqlValue[]>, columns: readonly Column[]): Iterator<unknown> {
+  return {
+    next: () => {
+      const row = rows.next();
+      return row.done === true ? row : { value: columns.map((column, i) => cellText(row.value[i] ?? null, column)) };
+    },
+    return: () => rows.return?.() ?? { done: true, value: undefined },
+  };
 }
 
-function textOf(value: NonNullable<SqlValue>): string {
-  return value instanceof Uint8Array ? `\\x${Buffer.from(value).toString("hex")}` : String(value);
-}
-
-/** PostgreSQL names an expression after its function or its column, where SQLite takes the whole text. */
-function shortName(name: string): string {
-  if (name === "datetime('now')") return "now";
-  const inner = /^CAST\((?:\w+\.)?(.*) AS \w+\)$/is.exec(name)?.[1] ?? name;
-  return /^(\w+)\(.*\)$/s.exec(inner)?.[1]?.toLowerCase() ?? (/^\d|[(?']/.test(inner) ? "?column?" : inner);
+function cellText(value: SqlValue, column: Column): string | null {
+  const text = value === null ? null : toText(value, column);
+  if (text !== undefined) return text;
+  const cause = `column ${column.name} has a value that is no ${announcedFor(column.type).sqlName}`;
+  throw refusal("42804", cause, "Cast the column to text, or correct the row.");
 }

@@ -1,48 +1,139 @@
-/** The functions of PostgreSQL that clients call to find tables and columns. An array is JSON text. */
+/** The functions that compiled queries call where SQLite has none with PostgreSQL's meaning. Their names there begin with `patina_`. */
+import { createHash } from "node:crypto";
 import type { SqlValue } from "@patina/base";
-import { nameOf, quoteName, tokenize } from "@patina/store/threads";
 import type { Database } from "@patina/sqlite";
-import { COLUMN_TYPES, declaredType, TEXT } from "../column-types.js";
+import { quoteName } from "@patina/store/threads";
+import { LRUCache } from "lru-cache";
+import { COLUMN_TYPES } from "../column-types.js";
+import { refusal, unsupported } from "../refusals.js";
 import { SETTINGS } from "../settings.js";
+import { tokensOf } from "../syntax/tokens.js";
+import { fieldOf, formatted, truncated } from "../values/calendar.js";
+import { roundDecimal, roundFloat } from "../values/numbers.js";
+import { regExpOf } from "../values/patterns.js";
+import type { SqlType } from "../values/sql-types.js";
+import { arrayOf, cast, fromText, type Value } from "../values/text-forms.js";
+import { microsOf, SECOND, shifted, timeText } from "../values/times.js";
 
-/** The only database and the only role. A client may log in under any names. */
-const NAME = "patina";
+const PATTERNS_MAX = 16;
+const REPEATED_CHARS_MAX = 1 << 24;
 
-/** Each takes its arguments as text, and is null if the first one is. */
-const FUNCTIONS: Readonly<Record<string, (...values: string[]) => SqlValue | boolean>> = {
-  version: () => `PostgreSQL ${setting("server_version")} (Patina, with SQLite's SQL)`,
-  current_setting: setting,
-  current_database: () => NAME,
-  current_schema: () => "public",
-  current_user: () => NAME,
-  pg_get_userbyid: () => NAME,
-  pg_table_is_visible: () => true,
-  pg_encoding_to_char: () => setting("server_encoding"),
-  pg_get_expr: (expression) => expression,
-  pg_table_size: () => null,
-  pg_size_pretty: (bytes) => `${bytes} bytes`,
-  obj_description: () => null,
-  col_description: () => null,
+/** The compiler has checked the types of the arguments. The result is null if any of them is. */
+type Functions<Argument> = Readonly<Record<string, (...values: Argument[]) => SqlValue | boolean>>;
+
+const patterns = new LRUCache<string, RegExp>({
+  max: PATTERNS_MAX,
+  memoMethod: (key) => regExpOf(key.slice(1), key[0] === "i"),
+});
+/** Times in this form need no change. */
+const PLAIN_TIME = /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d$/;
+
+/** These take every argument as text. */
+const OF_TEXT: Functions<string> = {
+  version: () => `PostgreSQL ${setting("server_version")} (Patina, on SQLite)`,
+  setting,
   format_type: (oid) => COLUMN_TYPES.find((type) => type.oid === Number(oid))?.sqlName ?? null,
+  size_pretty: sizeText,
   quote_ident: (name) => (/^[a-z_][a-z\d_]*$/.test(name) ? name : quoteName(name)),
-  parse_ident: (text) => JSON.stringify(tokenize(text).flatMap((token) => nameOf(token) ?? [])),
-  string_to_array: (text, separator) => JSON.stringify(text.split(separator)),
+  parse_ident: (text) => arrayOf([...tokensOf(text)].filter(({ kind }) => kind !== "symbol").map(({ value }) => value)),
+  string_to_array: (text, separator) => arrayOf(text === "" ? [] : split(text, separator)),
   array_to_string: (array, separator) => itemsOf(array).join(separator),
-  array_lower: (array) => (itemsOf(array).length === 0 ? null : 1n),
-  array_upper: lengthOf,
-  array_length: lengthOf,
-  patina_array: (array) => JSON.stringify(itemsOf(array)),
-  patina_type: (declared) => BigInt((declaredType(declared) ?? TEXT).oid),
-  patina_boolean: booleanOf,
+  json_text: (json) => (json === "null" ? null : json.startsWith('"') ? (JSON.parse(json) as string) : json),
+  matches: (text, pattern, operator) => patterns.memo(`${operator === "~*" ? "i" : " "}${pattern}`).test(text),
+  lower,
+  upper,
+  initcap: (text) => lower(text).replace(/(?<![\p{L}\d])\p{L}/gu, upper),
+  reverse: (text) => Array.from(text).toReversed().join(""),
+  md5: (text) => createHash("md5").update(text).digest("hex"),
+  substr,
+  left: (text, count) => Array.from(text).slice(0, Number(count)).join(""),
+  right: (text, count) => (count === "0" ? "" : Array.from(text).slice(-Number(count)).join("")),
+  repeat: (text, count) => repeated(text, Number(count)),
+  lpad: (text, length, fill) => padded(text, length, fill).join(""),
+  rpad: (text, length, fill) => padded(text, length, fill).toReversed().join(""),
+  split_part: (text, separator, place) =>
+    split(text, separator).at(place.startsWith("-") ? Number(place) : Number(place) - 1) ?? "",
+  time: (text, type) => (type !== "date" && PLAIN_TIME.test(text) ? text : fromText(text, type as SqlType)),
+  shift: (time, months, micros) => shifted(time, Number(months), BigInt(micros)),
+  elapsed: (to, from) => microsOf(to) - microsOf(from),
+  date_trunc: (field, time) => truncated(field.toLowerCase(), time),
+  to_char: formatted,
+  in_utc: (zone, time) => {
+    if (/^(etc\/)?(utc|gmt)$/i.test(zone)) return time;
+    throw unsupported(`the time zone ${zone}`, "Use UTC, and convert times in the client.");
+  },
+};
+
+// oxfmt-ignore
+const OF_NUMBERS: Functions<number> = {
+  sqrt: Math.sqrt, ln: Math.log, log: Math.log10, log10: Math.log10, log2: Math.log2, exp: Math.exp, power: Math.pow, pow: Math.pow,
+  sin: Math.sin, cos: Math.cos, tan: Math.tan, asin: Math.asin, acos: Math.acos, atan: Math.atan, atan2: Math.atan2,
+  degrees: (angle) => angle / (Math.PI / 180), radians: (angle) => angle * (Math.PI / 180), round_float: roundFloat,
+  to_timestamp: (time) => timeText(BigInt(Math.floor(time)) * SECOND + BigInt(Math.round((time - Math.floor(time)) * 1e6))),
+};
+
+const OF_VALUES: Functions<Value> = {
+  cast: (value, type, to, scale) =>
+    cast(value, { type: type as SqlType, scale: scale === -1n ? undefined : Number(scale) }, to as SqlType),
+  round: (value, digits) => rounded(value, digits, Math.round),
+  trunc: (value, digits) => rounded(value, digits, Math.trunc),
+  // Takes off the error of binary fractions, so that 0.1 + 0.2 is 0.3.
+  decimal: (value, scale) =>
+    scale === -1n ? cast(value, { type: "float8" }, "numeric") : rounded(value, scale, Math.round),
+  numeric: (value, size, scale) => {
+    const result = rounded(value, scale, Math.round);
+    if (Math.abs(Number(result)) < 10 ** (Number(size) - Number(scale))) return result;
+    throw refusal("22003", "numeric field overflow", "Give the type more digits.");
+  },
+  divisor: (value) => {
+    if (Number(value) === 0) throw refusal("22012", "division by zero", "Divide by nullif(value, 0).");
+    return value;
+  },
+  field: (field, value) => {
+    if (typeof value === "string") return fieldOf(String(field).toLowerCase(), value);
+    if (String(field).toLowerCase() === "epoch") return Number(value) / 1e6;
+    throw unsupported(`the field "${String(field)}" of an interval`, "Divide its epoch, which is in seconds.");
+  },
+  encode: (value, format) => {
+    const bytes = Buffer.from(value instanceof Uint8Array ? value : String(value));
+    if (format === "hex") return bytes.toString("hex");
+    if (format === "base64") return bytes.toString("base64").replace(/.{76}/g, "$&\n");
+    throw unsupported(`the encoding "${String(format)}"`, "Use hex or base64.");
+  },
+};
+
+/** These see their nulls. */
+const OF_NULLS: Functions<SqlValue> = {
+  greatest: (...values) => inOrder(values).at(-1) ?? null,
+  least: (...values) => inOrder(values)[0] ?? null,
+  concat_ws: (separator, ...values) =>
+    separator === null ? null : values.filter((it) => it !== null).join(String(separator)),
+  single: (count, value) => {
+    if (Number(count) <= 1) return value;
+    throw refusal("21000", "more than one row returned by a subquery used as an expression", "Add LIMIT 1.");
+  },
 };
 
 export function addFunctions(db: Database): void {
-  for (const [name, compute] of Object.entries(FUNCTIONS)) {
-    db.function(name, { deterministic: true, varargs: true, safeIntegers: true }, (...values: unknown[]) => {
-      const result = values[0] === null ? null : compute(...values.map(String));
-      return typeof result === "boolean" ? BigInt(result) : result;
-    });
-  }
+  const add = <Argument>(functions: Functions<Argument>, read: (value: SqlValue) => Argument): void => {
+    for (const [name, compute] of Object.entries(functions)) {
+      db.function(
+        `patina_${name}`,
+        { deterministic: true, varargs: true, safeIntegers: true },
+        (...values: SqlValue[]) => {
+          const result = functions !== OF_NULLS && values.includes(null) ? null : compute(...values.map(read));
+          if (functions === OF_NUMBERS && typeof result === "number" && !Number.isFinite(result)) {
+            throw refusal("22003", `${name} has no result for ${values.join(" and ")}`, "Leave such values out.");
+          }
+          return typeof result === "boolean" ? BigInt(result) : result;
+        },
+      );
+    }
+  };
+  add(OF_TEXT, String);
+  add(OF_NUMBERS, Number);
+  add(OF_VALUES, (value) => value ?? "");
+  add(OF_NULLS, (value) => value);
   db.table("generate_series", {
     columns: ["value"],
     parameters: ["start", "stop", "step"],
@@ -55,12 +146,6 @@ export function addFunctions(db: Database): void {
       for (let value = start; step > 0n ? value <= stop : value >= stop; value += step) yield [value];
     },
   });
-  // SQLite calls these for its operators REGEXP and MATCH, which stand for ~ and ~*.
-  for (const [name, flags] of Object.entries({ regexp: "s", match: "si" })) {
-    db.function(name, { deterministic: true }, (pattern: string | null, text: string | null) => {
-      return pattern === null || text === null ? null : BigInt(new RegExp(pattern, flags).test(text));
-    });
-  }
 }
 
 function setting(name: string): string {
@@ -69,21 +154,67 @@ function setting(name: string): string {
   return value;
 }
 
-function booleanOf(text: string): boolean {
-  if (/^(f|false|n|no|off|0)$/i.test(text)) return false;
-  if (/^(t|true|y|yes|on|-?\d+)$/i.test(text)) return true;
-  throw new Error(`invalid input syntax for type boolean: "${text}"`);
+function sizeText(bytes: string): string {
+  for (const [power, unit] of ["bytes", "kB", "MB", "GB", "TB"].entries()) {
+    const size = roundDecimal(Number(bytes) / 1024 ** power, 0);
+    if (Math.abs(size) < 10_240) return `${size} ${unit}`;
+  }
+  return `${roundDecimal(Number(bytes) / 1024 ** 5, 0)} PB`;
 }
 
-function lengthOf(array: string): SqlValue {
-  return BigInt(itemsOf(array).length) || null;
+/** Integers are read as text, since they may be too large for a number. */
+function itemsOf(array: string): string[] {
+  return (array.match(/"(?:[^"\\]|\\.)*"|-?\d+/g) ?? []).map((item) =>
+    item.startsWith('"') ? (JSON.parse(item) as string) : item,
+  );
 }
 
-/** Also reads `{a,"b c"}`, as drivers send arrays. */
-function itemsOf(array: string): (string | null)[] {
-  if (!array.startsWith("{")) return JSON.parse(array) as string[];
-  return [...array.slice(1, -1).matchAll(/\s*"((?:[^"\\]|\\.)*)"\s*|[^,]+/gs)].map(([bare, quoted]) => {
-    if (quoted !== undefined) return quoted.replace(/\\(.)/gs, "$1");
-    return bare.trim().toUpperCase() === "NULL" ? null : bare.trim();
-  });
+function split(text: string, separator: string): string[] {
+  return separator === "" ? [text] : text.split(separator);
+}
+
+/** PostgreSQL changes each letter on its own into one letter, so ß stays. */
+function lower(text: string): string {
+  return text.replace(/[A-Z]+|[^\0-~]/gu, (part) => (part === "İ" ? "i" : part.toLowerCase()));
+}
+
+function upper(text: string): string {
+  return text.replace(/[a-z]+|[^\0-~]/gu, (part) =>
+    part.toUpperCase().length === part.length ? part.toUpperCase() : part,
+  );
+}
+
+function substr(text: string, start: string, length = "Infinity"): string {
+  if (Number(length) < 0) throw refusal("22011", "negative substring length not allowed", "Use left or right.");
+  const from = Number(start) - 1;
+  return Array.from(text)
+    .slice(Math.max(from, 0), Math.max(from + Number(length), 0))
+    .join("");
+}
+
+function repeated(text: string, count: number): string {
+  if (text.length * count <= REPEATED_CHARS_MAX) return text.repeat(Math.max(count, 0));
+  throw refusal("54000", `a repeated text has at most ${REPEATED_CHARS_MAX} characters`, "Ask for a shorter one.");
+}
+
+function padded(text: string, length: string, fill: string): [padding: string, kept: string] {
+  const missing = Number(length) - Array.from(text).length;
+  return [
+    substr(repeated(fill, missing), "1", String(Math.max(missing, 0))),
+    substr(text, "1", String(Math.max(Number(length), 0))),
+  ];
+}
+
+function rounded(value: Value, digits: Value, round: (it: number) => number): Value {
+  return typeof value === "bigint" && Number(digits) >= 0 ? value : roundDecimal(Number(value), Number(digits), round);
+}
+
+function inOrder(values: readonly SqlValue[]): Value[] {
+  const bytesOf = (value: Value): Uint8Array => (value instanceof Uint8Array ? value : Buffer.from(String(value)));
+  const isNumeric = (value: Value): boolean => typeof value === "number" || typeof value === "bigint";
+  return values
+    .filter((value) => value !== null)
+    .toSorted((a, b) =>
+      isNumeric(a) && isNumeric(b) ? Number(a > b) - Number(a < b) : Buffer.compare(bytesOf(a), bytesOf(b)),
+    );
 }

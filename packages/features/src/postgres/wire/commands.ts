@@ -1,5 +1,6 @@
 /** Splits a client's text into statements, and tells queries from the commands that drivers send around them. */
-import { eachToken, isWord, quoteName, type Token } from "@patina/store/threads";
+import { quoteName } from "@patina/store/threads";
+import { type Token, tokensOf } from "../syntax/tokens.js";
 import { PostgresError } from "./errors.js";
 
 export type Command =
@@ -10,7 +11,9 @@ export type Command =
 
 /** Each query reads a snapshot of its own, as under READ COMMITTED, so these need no database. */
 const TAGS: ReadonlyMap<string, string> = new Map([
-  ...["BEGIN", "COMMIT", "ROLLBACK", "SET", "RESET", "DEALLOCATE"].map((verb) => [verb, verb] as const),
+  ...["BEGIN", "COMMIT", "ROLLBACK", "SET", "RESET", "DEALLOCATE", "SAVEPOINT", "RELEASE"].map(
+    (verb) => [verb, verb] as const,
+  ),
   ["START", "BEGIN"],
   ["END", "COMMIT"],
   ["ABORT", "ROLLBACK"],
@@ -27,39 +30,41 @@ interface Outline {
   last: Token;
   parameters: number;
   wantsOneSnapshot: boolean;
+  hasTo: boolean;
 }
 
 export function commandsOf(sql: string): Command[] {
   const outlines: Outline[] = [];
   let open: Outline | undefined;
-  for (const token of eachToken(sql)) {
-    if (token.text === ";") {
+  for (const token of tokensOf(sql)) {
+    if (token.kind === "symbol" && token.value === ";") {
       open = undefined;
       continue;
     }
     if (open === undefined) {
-      open = { first: token, second: undefined, last: token, parameters: 0, wantsOneSnapshot: false };
+      open = { first: token, second: undefined, last: token, parameters: 0, wantsOneSnapshot: false, hasTo: false };
       if (outlines.push(open) > COMMANDS_MAX) {
         throw new PostgresError("54000", `a message has at most ${COMMANDS_MAX} statements`, "Send several messages.");
       }
     } else open.second ??= token;
     open.last = token;
-    open.parameters = Math.max(open.parameters, Number(/^\$(\d+)$/.exec(token.text)?.[1] ?? 0));
+    open.hasTo ||= token.kind === "word" && token.value === "to";
+    open.parameters = Math.max(open.parameters, token.kind === "parameter" ? Number(token.value) : 0);
     open.wantsOneSnapshot ||= /^(REPEATABLE|SERIALIZABLE)/i.test(token.value);
   }
   return outlines.length === 0 ? [{ kind: "empty" }] : outlines.map((outline) => commandOf(sql, outline));
 }
 
-function commandOf(sql: string, { first, second, last, parameters, wantsOneSnapshot }: Outline): Command {
-  const tag = TAGS.get(first.value);
+function commandOf(sql: string, { first, second, last, parameters, wantsOneSnapshot, hasTo }: Outline): Command {
+  const tag = first.kind === "word" ? TAGS.get(first.value.toUpperCase()) : undefined;
   if (tag !== undefined) {
     if (wantsOneSnapshot) {
       throw new PostgresError("0A000", "each query reads a snapshot of its own", "Use READ COMMITTED, or one query.");
     }
-    return { kind: "session", tag, name: last.kind === "word" ? last.text.toLowerCase() : last.value };
+    return { kind: "session", tag: tag === "ROLLBACK" && hasTo ? "ROLLBACK TO" : tag, name: last.value };
   }
-  if (isWord(first, "SHOW") && second?.kind === "word") {
-    const name = isWord(second, "TRANSACTION") ? "transaction_isolation" : second.text.toLowerCase();
+  if (first.value === "show" && second?.kind === "word") {
+    const name = second.value === "transaction" ? "transaction_isolation" : second.value;
     return { kind: "query", sql: `SELECT current_setting('${name}') AS ${quoteName(name)}`, parameters: 0 };
   }
   if (parameters <= PARAMETERS_MAX) return { kind: "query", sql: sql.slice(first.start, last.end), parameters };

@@ -28,13 +28,14 @@ const BY_CODE: Partial<Record<ErrorCode, string>> = {
 const BY_MESSAGE: readonly (readonly [RegExp, string])[] = [
   [/^no such table/, "42P01"],
   [/^no such column/, "42703"],
-  [/^no such function/, "42883"],
-  [/syntax error$|^incomplete input|^unclosed|^unrecognized token/, "42601"],
+  [/^misuse of|^aggregate functions are not allowed/, "42803"],
+  [/syntax error$/, "42601"],
 ];
 
 export function asPostgresError(thrown: unknown): PostgresError {
   if (thrown instanceof PostgresError) return thrown;
-  const { code, message, hint } = asAppError(thrown);
+  const { code, message, hint, details } = asAppError(thrown);
+  if (typeof details["state"] === "string") return new PostgresError(details["state"], message, hint);
   const state = BY_MESSAGE.find(([pattern]) => pattern.test(message))?.[1] ?? BY_CODE[code] ?? "XX000";
   if (state === "28P01") return new PostgresError(state, message, "Give a token as the password.");
   if (state === "57014") return new PostgresError(state, message, "A query may run for the agent's query.deadline_ms.");

@@ -1,7 +1,6 @@
 /** The rows of one query on their way to a client, who may fetch them in parts. */
-import { COLUMN_TYPES, type ColumnType, TEXT } from "../column-types.js";
+import { announcedFor, type ColumnType } from "../column-types.js";
 import type { Rows } from "../ports.js";
-import { PostgresError } from "./errors.js";
 import { int16, int32, message, text, type Wire } from "./messages.js";
 
 export interface Column {
@@ -15,7 +14,7 @@ export function isBinary(formats: readonly number[], at: number): boolean {
 }
 
 export function columnsOf({ columns, types }: Rows): Column[] {
-  return columns.map((name, i) => ({ name, type: COLUMN_TYPES.find((type) => type.name === types?.[i]) ?? TEXT }));
+  return columns.map((name, i) => ({ name, type: announcedFor(types?.[i] ?? "text") }));
 }
 
 export function description(columns: readonly Column[] | undefined, formats: readonly number[]): Buffer {
@@ -31,9 +30,8 @@ export class Result {
   readonly #batches: Rows["batches"];
   readonly #ahead: string[][] = [];
 
-  /** `announced` are the columns that the client already expects. */
-  constructor(rows: Rows, announced: readonly Column[] | undefined) {
-    this.columns = announced ?? columnsOf(rows);
+  constructor(rows: Rows) {
+    this.columns = columnsOf(rows);
     this.#batches = rows.batches;
   }
 
@@ -65,17 +63,10 @@ export class Result {
   }
 
   #row(cells: readonly (string | null)[], formats: readonly number[]): Buffer {
-    const fields = this.columns.flatMap(({ name, type }, i) => {
+    const fields = this.columns.flatMap(({ type }, i) => {
       const cell = cells[i] ?? null;
       if (cell === null) return [int32(-1)];
-      if (!type.form.test(cell)) {
-        throw new PostgresError(
-          "42804",
-          `column ${name} has a value that is no ${type.sqlName}`,
-          "Cast the column to one type.",
-        );
-      }
-      const bytes = isBinary(formats, i) ? type.binary(cell) : Buffer.from(type.text?.(cell) ?? cell);
+      const bytes = isBinary(formats, i) ? type.binary(cell) : Buffer.from(cell);
       return [int32(bytes.length), bytes];
     });
     return message("D", int16(this.columns.length), ...fields);

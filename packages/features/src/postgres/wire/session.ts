@@ -1,24 +1,23 @@
 /** A client that has logged in: its simple and extended queries, prepared statements, portals and transaction state. */
-import type { SqlValue } from "@patina/base";
 import type { Caller, PostgresAgent, Rows } from "../ports.js";
+import { type Bound, packed, type Request } from "../request.js";
 import { type Command, commandsOf } from "./commands.js";
 import { asPostgresError, PostgresError } from "./errors.js";
 import { errorMessage, type Fields, int16, int32, message, text, violation, type Wire } from "./messages.js";
-import { parameterOf } from "./parameters.js";
 import { type Column, columnsOf, description, isBinary, Result } from "./result.js";
 
 interface Prepared {
   readonly command: Command;
-  /** The types of its parameters; 0 where the client has named none. */
-  readonly oids: readonly number[];
+  /** The types of its parameters; 0 where neither the client nor a description has named one. */
+  oids: readonly number[];
   readonly bytes: number;
-  /** What the client was told. It holds for every later run. */
+  /** Those of its first description or run. A client may keep them, so they hold for every later run. */
   columns?: readonly Column[];
 }
 
 interface Portal {
   readonly prepared: Prepared;
-  readonly params: readonly SqlValue[];
+  readonly values: readonly Bound[];
   readonly formats: readonly number[];
   result?: Result;
 }
@@ -89,7 +88,7 @@ export class Session {
 
   async #simple(sql: string): Promise<void> {
     for (const command of commandsOf(sql)) {
-      const portal: Portal = { prepared: { command, oids: [], bytes: 0 }, params: [], formats: [] };
+      const portal: Portal = { prepared: { command, oids: [], bytes: 0 }, values: [], formats: [] };
       await this.#closePortals([""]);
       this.#portals.set("", portal);
       if (command.kind === "query") await this.#describe(portal);
@@ -115,31 +114,30 @@ export class Session {
 
   async #bind(fields: Fields): Promise<void> {
     const [name, prepared, given] = [fields.text(), this.#statement(fields.text()), fields.list(() => fields.int16())];
-    const values = fields.list(() => {
+    const cells = fields.list(() => {
       const length = fields.int32();
       return length === -1 ? null : fields.bytes(length);
     });
-    if (values.length !== prepared.oids.length) {
-      const cause = `the statement has ${prepared.oids.length} parameters and ${values.length} values were given`;
+    if (cells.length !== prepared.oids.length) {
+      const cause = `the statement has ${prepared.oids.length} parameters and ${cells.length} values were given`;
       throw new PostgresError("08P01", cause, "Give one value for each.");
     }
-    const params = values.map((bytes, i) => parameterOf(bytes, prepared.oids[i] ?? 0, isBinary(given, i)));
+    const values = cells.map((bytes, i) => ({ bytes, isBinary: isBinary(given, i) }));
     await this.#closePortals([name]);
     if (this.#portals.size >= this.#agent.limits.portalsMax) throw tooMany("portals");
-    this.#portals.set(name, { prepared, params, formats: fields.list(() => fields.int16()) });
+    this.#portals.set(name, { prepared, values, formats: fields.list(() => fields.int16()) });
     await this.#wire.send(message("2"));
   }
 
   async #describeStatement(prepared: Prepared): Promise<void> {
-    const { command, oids } = prepared;
-    if (command.kind === "query" && prepared.columns === undefined) {
-      const rows = await this.#query(
-        command.sql,
-        Array.from(oids, () => null),
-      );
-      await rows.batches.return();
-      prepared.columns = columnsOf(rows);
+    if (prepared.command.kind === "query") {
+      const rows = await this.#query(prepared.command.sql, { oids: prepared.oids });
+      let lines = "";
+      for await (const batch of rows.batches) lines += batch;
+      keepColumns(prepared, columnsOf(rows));
+      prepared.oids = (lines.match(/\d+/g) ?? []).map(Number);
     }
+    const { oids } = prepared;
     await this.#wire.send(
       message("t", int16(oids.length), Buffer.concat(oids.map(int32))),
       description(prepared.columns, []),
@@ -164,6 +162,14 @@ export class Session {
       this.#status = "I";
       return answer;
     }
+    if (/^(SAVEPOINT|RELEASE|ROLLBACK TO)$/.test(tag) && this.#status === "I") {
+      throw new PostgresError("25P01", `${tag} can only be used in transaction blocks`, "Send BEGIN first.");
+    }
+    // A transaction changes nothing, so a savepoint has nothing to keep but that it has not failed.
+    if (tag === "ROLLBACK TO") {
+      this.#status = "T";
+      return "ROLLBACK";
+    }
     this.#assertUsable();
     if (tag === "BEGIN") this.#status = "T";
     else if (name === "all" && (tag === "DEALLOCATE" || tag === "DISCARD ALL")) this.#statements.clear();
@@ -172,23 +178,26 @@ export class Session {
   }
 
   async #resultOf(portal: Portal): Promise<Result | undefined> {
-    const { command, columns } = portal.prepared;
+    const { command, oids } = portal.prepared;
     if (command.kind !== "query" || portal.result !== undefined) return portal.result;
-    const rows = await this.#query(command.sql, portal.params);
-    portal.result = new Result(rows, columns);
-    if (columns !== undefined && columns.map(({ name }) => name).join("\0") !== rows.columns.join("\0")) {
-      throw new PostgresError("0A000", "cached plan must not change result type", "Prepare the statement again.");
+    const result = new Result(await this.#query(command.sql, { oids, values: portal.values }));
+    try {
+      keepColumns(portal.prepared, result.columns);
+    } catch (thrown) {
+      await result.close();
+      throw thrown;
     }
+    portal.result = result;
     await portal.result.readAhead(this.#agent.limits.readAheadBytesMax);
     return portal.result;
   }
 
   /** The caller is checked each time, since a pool keeps its connections long after a token is revoked. */
-  async #query(sql: string, params: readonly SqlValue[]): Promise<Rows> {
+  async #query(sql: string, request: Request): Promise<Rows> {
     this.#assertUsable();
     const { signal } = this.#running; // A cancel may arrive during the check.
     const { share, mayReadSecrets } = await this.#agent.admit(this.#caller);
-    return this.#agent.query({ sql, params }, { share, mayReadSecrets, signal });
+    return this.#agent.query({ sql, params: packed(request) }, { share, mayReadSecrets, signal });
   }
 
   #assertUsable(): void {
@@ -217,6 +226,14 @@ export class Session {
       this.#portals.delete(name);
     }
   }
+}
+
+/** Only a change of the schema can give a statement other columns. */
+function keepColumns(prepared: Prepared, columns: readonly Column[]): void {
+  const known = (prepared.columns ??= columns);
+  const isSame = ({ name, type }: Column, i: number): boolean => name === known[i]?.name && type === known[i].type;
+  if (known.length === columns.length && columns.every(isSame)) return;
+  throw new PostgresError("0A000", "cached plan must not change result type", "Prepare the statement again.");
 }
 
 function tooMany(what: string): PostgresError {

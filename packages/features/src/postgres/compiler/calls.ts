@@ -1,0 +1,149 @@
+/** Compiles calls: chooses a signature by the types of the arguments, and writes the clauses of aggregates and windows. */
+import { quoteName } from "@patina/store/threads";
+import { refusal, unsupported } from "../refusals.js";
+import type { Call, Sort, Window } from "../syntax/tree.js";
+import { itemOf, type SqlType } from "../values/sql-types.js";
+import { converted } from "./casts.js";
+import { compileOperator } from "./operators.js";
+import { compile, type Scope } from "./scope.js";
+import { type Signature, SIGNATURES } from "./signatures.js";
+import { coerce, condition, oneOf, SCALE_MAX, settled, sqlOf, type Typed, typeOf, widens } from "./typed.js";
+
+export function compileCall(call: Call, scope: Scope): Typed {
+  const args = call.args.map((arg) => compile(arg, scope));
+  const result = ofAnyType(call, args, scope) ?? bySignature(call, args);
+  const hasClauses =
+    call.isDistinct === true || (call.order ?? []).length > 0 || (call.filter ?? call.over) !== undefined;
+  if (result.aggregated === undefined) {
+    if (!hasClauses) return result;
+    throw refusal("42809", `${call.name} is no aggregate function`, "Leave out DISTINCT, ORDER BY, FILTER and OVER.");
+  }
+  const { aggregated, ...typed } = result;
+  // SQLite takes DISTINCT only with one argument.
+  if (call.name === "string_agg" && call.isDistinct === true) {
+    const order =
+      call.order?.length === 0 ? call.args.slice(0, 1).map((by) => ({ by, direction: "" })) : (call.order ?? []);
+    const items = `json_group_array${clauses({ ...call, order }, aggregated.slice(0, 1), scope)}`;
+    return { sql: `patina_array_to_string(nullif(nullif(${items}, '[]'), '[null]'), ${aggregated[1]})`, type: "text" };
+  }
+  return { ...typed, sql: typed.sql.replace("(#)", () => clauses(call, aggregated, scope)) };
+}
+
+/** With `aggregated`, the SQL still has `(#)` in the place of these arguments. */
+type Called = Typed & { readonly aggregated?: readonly string[] };
+
+/** The functions whose types no signature can tell. */
+function ofAnyType({ name }: Call, args: readonly Typed[], { context }: Scope): Called | undefined {
+  const [first, second, third] = args;
+  if (/^(now|(current|transaction|statement|clock)_timestamp)$/.test(name))
+    return { sql: sqlOf(context.now), type: "timestamptz" };
+  if (name === "current_date") return { sql: sqlOf(context.now.slice(0, 10)), type: "date" };
+  if (first === undefined) return undefined;
+  if (name === "coalesce" || name === "ifnull") return oneOf(args, (sqls) => `coalesce(${sqls.join()}, NULL)`);
+  if (name === "greatest" || name === "least") return oneOf(args, (sqls) => `patina_${name}(${sqls.join()})`);
+  if (name === "concat") return { sql: `concat(${args.map(asWritten).join()})`, type: "text" };
+  if (name === "concat_ws") return { sql: `patina_concat_ws(${args.map(asWritten).join()})`, type: "text" };
+  if (name === "format") {
+    if (!/^(?:[^%]|%[s%])*$/.test(first.literal ?? "%"))
+      throw unsupported("this format", "Give a literal with only %s, or use printf.");
+    return { sql: `printf(${args.map(asWritten).join()})`, type: "text" };
+  }
+  if (name === "date" && second === undefined && first.literal !== "now") return converted(first, "date");
+  if (second === undefined) return undefined;
+  if (/^(nullif|min|max)$/.test(name)) return oneOf(args, (sqls) => `${name}(${sqls.join()})`);
+  if (name === "mod" && third === undefined) return compileOperator("%", first, second);
+  if (name === "iif" && args.length <= 3) {
+    const results = args.slice(1).map((value) => (typeof value.literal === "string" ? settled(value) : value));
+    return oneOf(results, (sqls) => `iif(${condition(first)}, ${sqls.join()})`);
+  }
+  if (third === undefined || (name !== "lag" && name !== "lead")) return undefined;
+  const aggregated: string[] = [];
+  const shifted = oneOf([first, third], ([value = "", fallback = ""]) => {
+    aggregated.push(value, coerce(second, "int8").sql, fallback);
+    return `${name}(#)`;
+  });
+  return { ...shifted, aggregated };
+}
+
+function asWritten(value: Typed): string {
+  const { sql } = converted(value, "text");
+  return value.type === "bool" ? `substr(${sql}, 1, 1)` : sql;
+}
+
+function bySignature(call: Call, given: readonly Typed[]): Called {
+  const { takes, result, sql } = signatureFor(call.name, given.map(typeOf));
+  const args = given.map((arg, i) => {
+    const type = takes[i] ?? takes.at(-1) ?? "*";
+    return type === "*" ? settled(arg) : coerce(arg, type);
+  });
+  const sqls = args.map((arg) => arg.sql);
+  const [first] = given.map(settled);
+  const isSame = result === "same";
+  const shape = {
+    type: isSame ? (first?.type ?? "text") : result,
+    scale: isSame ? first?.scale : scaleOfCall(call),
+    isElapsed: isSame && first?.isElapsed,
+  };
+  if (sql.includes("(#)")) return { ...shape, sql, aggregated: sqls };
+  return { ...shape, sql: sql.replace(/\$(\d|\*)/g, (_, at: string) => sqls[Number(at) - 1] ?? sqls.join()) };
+}
+
+function scaleOfCall({ name, args: [first, second] }: Call): number | undefined {
+  if (name === "extract") return first?.kind === "string" && /^(epoch|second)$/i.test(first.text) ? 6 : 0;
+  if (!/^(round|trunc|ceil|ceiling|floor|sign)$/.test(name)) return undefined;
+  if (second === undefined) return 0;
+  return second.kind === "number" && Number(second.text) <= SCALE_MAX ? Number(second.text) : undefined;
+}
+
+function signatureFor(name: string, types: readonly SqlType[]): Signature {
+  const signatures = SIGNATURES.get(name);
+  if (signatures === undefined) throw unsupported(`the function ${name}`);
+  const fitting = (fits: (from: SqlType, to: SqlType) => boolean): Signature | undefined =>
+    signatures.find(({ takes, repeats }) => {
+      if (repeats ? types.length < takes.length : types.length !== takes.length) return false;
+      return types.every((type, i) => {
+        const wanted = takes[i] ?? takes.at(-1) ?? "*";
+        return wanted === "*" || fits(type, wanted);
+      });
+    });
+  // With a pattern in the place of a number, substring is another function.
+  const isPattern = name === "substring" && types[1] === "unknown" && types.length === 2;
+  const found =
+    fitting((from, to) => from === to || from === "unknown") ??
+    fitting((from, to) => to !== "any" && widens(from, to)) ??
+    fitting(
+      (from, to) => (from === "text" && (to === "timestamptz" || to === "json")) || (to !== "any" && widens(from, to)),
+    );
+  if (found !== undefined && !isPattern) return found;
+  throw unsupported(`${name.replace("operator ", "")}(${types.join(", ")})`, "Cast the arguments, as in value::text.");
+}
+
+function clauses({ isDistinct, order = [], filter, over }: Call, args: readonly string[], scope: Scope): string {
+  let sql = `(${isDistinct === true ? "DISTINCT " : ""}${args.join()}${orderSql(order, scope)})`;
+  if (filter !== undefined) sql += ` FILTER (WHERE ${condition(compile(filter, scope))})`;
+  if (over === undefined) return sql;
+  return `${sql} OVER ${typeof over === "string" ? quoteName(over) : windowSql(over, scope)}`;
+}
+
+export function windowSql({ base, partition, order, frame }: Window, scope: Scope): string {
+  const keys = partition.map((key) => keySql(compile(key, scope))).join();
+  return `(${base === undefined ? "" : quoteName(base)}${keys === "" ? "" : ` PARTITION BY ${keys}`}${orderSql(order, scope)}${frame})`;
+}
+
+function orderSql(order: readonly Sort[], scope: Scope): string {
+  return order.length === 0
+    ? ""
+    : ` ORDER BY ${order.map(({ by, direction }) => keySql(compile(by, scope)) + direction).join()}`;
+}
+
+/** A value to sort or group by. SQLite would take an integer for the number of a column. */
+export function keySql(value: Typed): string {
+  assertOrdered(value.type);
+  const { sql } = settled(value);
+  return /^[-+(\d)]+$/.test(sql) ? `(${sql} + 0)` : sql;
+}
+
+export function assertOrdered(type: SqlType): void {
+  if (type === "json" || itemOf(type) !== undefined)
+    throw unsupported(`sorting or grouping by ${type}`, "Use a value that ->> takes out.");
+}

@@ -1,0 +1,68 @@
+/** Compiles `value::type` and CAST. */
+import { unsupported } from "../refusals.js";
+import type { TypeName } from "../syntax/tree.js";
+import { isNumber, isTime, itemOf, type SqlType, typeNamed } from "../values/sql-types.js";
+import { coerce, scaleOf, SCALE_MAX, settled, type Typed, typeOf, widens } from "./typed.js";
+
+export function compileCast(value: Typed, { name, modifiers, isArray }: TypeName): Typed {
+  if (name === "regtype") return { sql: `patina_format_type(${coerce(value, "int8").sql})`, type: "text" };
+  if (name === "regclass") return regclass(value);
+  const scalar = typeNamed(name);
+  if (scalar === undefined || /^(bp)?char$/.test(name)) {
+    throw unsupported(`the type ${name}`, "Cast to text, bigint, numeric, float8, boolean, date or timestamptz.");
+  }
+  const result = converted(value, isArray ? `${scalar}[]` : scalar);
+  const [size, scale = 0] = modifiers;
+  if (result.type === "text" && name === "uuid") return { sql: `lower(${result.sql})`, type: "text" };
+  if (size === undefined) return result;
+  if (result.type === "text") return { sql: `substr(${result.sql}, 1, ${size})`, type: "text" };
+  if (result.type !== "numeric" || scale > SCALE_MAX) throw unsupported(`this precision of ${name}`, "Leave it out.");
+  return { sql: `patina_numeric(${result.sql}, ${size}, ${scale})`, type: "numeric", scale };
+}
+
+function regclass(value: Typed): Typed {
+  if (typeOf(value) === "int8")
+    return { sql: `(SELECT patina_quote_ident(relname) FROM pg_class WHERE oid = ${value.sql})`, type: "text" };
+  const name = `patina_parse_ident(${coerce(value, "text").sql}) ->> -1`;
+  return { sql: `(SELECT oid FROM pg_class WHERE relname = (${name}) COLLATE NOCASE)`, type: "regclass" };
+}
+
+export function converted(value: Typed, type: SqlType): Typed {
+  const from = typeOf(value);
+  if (from === "unknown") {
+    const [, fraction] = /^-?\d+\.?(\d*)$/.exec(value.literal ?? "") ?? [];
+    return { ...coerce(value, type), scale: fraction?.length };
+  }
+  // A column may hold what its type does not allow, and a cast to text is the way to read that.
+  if (from === type && type !== "int8" && type !== "float8") return settled(value);
+  if (type === "json" && from === "text") return { sql: `json(${value.sql})`, type };
+  if (from === "json" && type === "text") throw unsupported("a cast of JSON to text", "Take a value out with ->>.");
+  if (itemOf(from) !== undefined && widens(from, type)) return coerce(value, type);
+  if (!isCastable(from, type))
+    throw unsupported(`a cast from ${from} to ${type}`, "Use extract, or cast to text first.");
+  if (type === "text") assertWritable(value);
+  const sql = `patina_cast(${value.stored ?? value.sql}, '${from}', '${type}', ${value.scale ?? -1})`;
+  return { sql, type, scale: scaleOf(value) };
+}
+
+function isCastable(from: SqlType, to: SqlType): boolean {
+  if (itemOf(from) !== undefined || from === "regclass") return to === "int8" && from === "regclass";
+  if (from === "text" || from === "any" || to === "text") return true;
+  if (isTime(from)) return isTime(to) || isNumber(to);
+  return [from, to].every((type) => isNumber(type) || type === "bool" || type === "json") && to !== "json";
+}
+
+function assertWritable(value: Typed): void {
+  if (value.type === "numeric" && value.scale === undefined) {
+    throw unsupported("the text of a numeric with an unknown count of digits", "Round it first: round(value, 2).");
+  }
+  assertShown(value);
+}
+
+/** Throws for a value that a client could not be given as PostgreSQL gives it. */
+export function assertShown({ type, isElapsed }: Omit<Typed, "sql">): void {
+  if (itemOf(type) !== undefined) throw unsupported("an array as a result", "Use array_to_string or string_agg.");
+  if (type === "regclass") throw unsupported("a regclass as a result", "Cast it to oid.");
+  if (type === "interval" && isElapsed !== true)
+    throw unsupported("this interval as a result", "Use extract(epoch from …).");
+}

@@ -1,0 +1,78 @@
+/** Compiles comparisons, BETWEEN and IN. Both sides get one type first, since SQLite would order values by their kind. */
+import { unsupported } from "../refusals.js";
+import type { Expression, Query } from "../syntax/tree.js";
+import { itemOf, type SqlType } from "../values/sql-types.js";
+import { assertWidth, type Column, compile, type Scope } from "./scope.js";
+import { bool, coerce, commonType, condition, settled, type Typed, typeOf } from "./typed.js";
+
+/** As Grafana's time filter writes its ends, whichever type the column has. */
+const INSTANT = /^\d{4}-\d\d-\d\dT[\d:.]+Z$/;
+
+function rowOf(node: Expression, scope: Scope): Typed[] {
+  return (node.kind === "row" ? node.items : [node]).map((item) => compile(item, scope));
+}
+
+function typesFor(rows: readonly (readonly (Typed | Column)[])[]): SqlType[] {
+  const [first = []] = rows;
+  for (const row of rows) assertWidth(row.length, first.length);
+  return first.map((_, i) => {
+    const values = rows.flatMap((row) => row[i] ?? []);
+    if (values.some(({ type }) => type === "json" || itemOf(type) !== undefined)) {
+      throw unsupported("a comparison of JSON or of arrays", "Compare what ->> or a subscript takes out.");
+    }
+    const type = commonType(values, true);
+    return type === "unknown" ? "text" : type;
+  });
+}
+
+function rowSql(row: readonly Typed[], types: readonly SqlType[]): string {
+  const sqls = row.map((value, i) => coerce(value, types[i] ?? "text").sql);
+  return sqls.length === 1 ? sqls.join() : `(${sqls.join()})`;
+}
+
+export function comparable(nodes: readonly Expression[], scope: Scope): string[] {
+  const rows = nodes.map((node) => rowOf(node, scope));
+  const types = typesFor(rows);
+  return rows.map((row) => rowSql(row, types));
+}
+
+export function compileIs(left: Expression, right: Expression, scope: Scope): Typed {
+  if (right.kind === "boolean") return bool(`(NOT ${condition(compile(left, scope))}) IS ${Number(!right.value)}`);
+  if (right.kind !== "null") return bool(comparable([left, right], scope).join(" IS "));
+  const value = compile(left, scope);
+  return bool(`${value.stored ?? value.sql} IS NULL`);
+}
+
+export function compileBetween({ operand, low, high }: Extract<Expression, { kind: "between" }>, scope: Scope): Typed {
+  const rows = [operand, low, high].map((node) => rowOf(node, scope));
+  const isOfInstants = [low, high].every((end) => end.kind === "string" && INSTANT.test(end.text));
+  const types = typesFor(rows).map((type) =>
+    isOfInstants && (type === "text" || type === "any") ? "timestamptz" : type,
+  );
+  const [value, from, to] = rows.map((row) => rowSql(row, types));
+  return bool(`${value} BETWEEN ${from} AND ${to}`);
+}
+
+export function compileInList(operand: Expression, items: readonly Expression[], scope: Scope): Typed {
+  const [value, ...others] = comparable([operand, ...items], scope);
+  return bool(`${value} IN (${others.join()})`);
+}
+
+export function compileInQuery(operand: Expression, query: Query, scope: Scope): Typed {
+  const [row, relation] = [rowOf(operand, scope), scope.context.query(query, scope)];
+  const types = typesFor([row, relation.columns]);
+  return bool(`${rowSql(row, types)} IN (${relation.sql(types)})`);
+}
+
+export function compileInArray(operand: Expression, node: Expression, scope: Scope): Typed {
+  if (node.kind === "array") return compileInList(operand, node.items, scope);
+  const [value, given] = [compile(operand, scope), compile(node, scope)];
+  const wanted = typeOf(given) === "unknown" ? settled(value).type : "text";
+  const itemType = itemOf(typeOf(given)) ?? itemOf(wanted) ?? (wanted === "any" ? "text" : wanted);
+  const array = coerce(given, `${itemType}[]` as SqlType);
+  const item: Typed = { sql: "+value", type: itemType };
+  const types = typesFor([[value], [item]]);
+  return bool(
+    `${rowSql([value], types)} IN (SELECT ${rowSql([item], types)} FROM json_each(coalesce(${array.sql}, '[null]')))`,
+  );
+}

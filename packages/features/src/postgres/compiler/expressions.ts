@@ -1,0 +1,153 @@
+/** Compiles an expression to SQLite's SQL, and finds its type. */
+import { refusal, unsupported } from "../refusals.js";
+import type { Case, Expression } from "../syntax/tree.js";
+import { isNumber, itemOf, type SqlType } from "../values/sql-types.js";
+import { fromText } from "../values/text-forms.js";
+import { intervalOf } from "../values/times.js";
+import { compileCall } from "./calls.js";
+import { compileCast } from "./casts.js";
+import { comparable, compileBetween, compileInArray, compileInList, compileInQuery, compileIs } from "./comparisons.js";
+import { compileOperator, shiftedBy } from "./operators.js";
+import { assertWidth, compile, fieldIn, isSameName, type Scope, tableFrom } from "./scope.js";
+import { bool, coerce, condition, oneOf, SCALE_MAX, settled, sqlOf, type Typed, typeOf } from "./typed.js";
+
+type Node<Kind> = Extract<Expression, { kind: Kind }>;
+
+/** Functions without parentheses. A column of the same name comes first. */
+const BARE_CALL = /^(user|session_user|current_(user|schema|catalog|date|time|timestamp))$/;
+
+export function compileExpression(node: Expression, scope: Scope): Typed {
+  switch (node.kind) {
+    case "number":
+      return number(node.text);
+    case "string":
+      return { sql: sqlOf(node.text), type: "unknown", literal: node.text };
+    case "blob":
+      return { sql: sqlOf(fromText(`\\x${node.text}`, "bytea")), type: "bytea" };
+    case "null":
+      return { sql: "NULL", type: "unknown", literal: null };
+    case "boolean":
+      return { sql: node.value ? "1" : "0", type: "bool" };
+    case "parameter":
+      return parameter(node.number, scope);
+    case "column":
+      return column(node, scope);
+    case "prefix":
+      return prefix(node.operator, compile(node.operand, scope));
+    case "binary":
+      return binary(node, scope);
+    case "between":
+      return compileBetween(node, scope);
+    case "in":
+      return compileInList(node.operand, node.items, scope);
+    case "in-query":
+      return compileInQuery(node.operand, node.query, scope);
+    case "in-array":
+      return compileInArray(node.operand, node.array, scope);
+    case "cast":
+      return compileCast(compile(node.operand, scope), node.type);
+    case "collate":
+      return collated(compile(node.operand, scope), node.name);
+    case "subscript":
+      return subscript(compile(node.operand, scope), compile(node.index, scope));
+    case "case":
+      return choice(node, scope);
+    case "call":
+      return compileCall(node, scope);
+    case "exists":
+      return bool(`EXISTS (${tableFrom(scope.context.query(node.query, scope)).sql})`);
+    case "subquery": {
+      const { sql, columns } = tableFrom(scope.context.query(node.query, scope));
+      assertWidth(columns.length, 1);
+      // SQLite would take the first of several rows.
+      return { type: "text", ...columns[0], sql: `(SELECT patina_single(count(*), c0) FROM (${sql}))` };
+    }
+    default:
+      throw unsupported(
+        `${node.kind === "row" ? "a row" : "ARRAY"} in this place`,
+        "Use it in a comparison, or with = ANY.",
+      );
+  }
+}
+
+function number(text: string): Typed {
+  if (/^(\d+|0x.*)$/.test(text) && BigInt(text) < 2n ** 63n) return { sql: String(BigInt(text)), type: "int8" };
+  const scale = /^\d*\.?(\d*)$/.exec(text)?.[1]?.length ?? Infinity;
+  return { sql: text, type: "numeric", scale: scale > SCALE_MAX ? undefined : scale };
+}
+
+function parameter(place: number, { context }: Scope): Typed {
+  const shared = context.parameters[place - 1];
+  if (shared !== undefined) return { sql: `:p${place}`, type: shared.type, parameter: shared };
+  throw refusal("42P02", `there is no parameter $${place}`, "Send the values with the statement, numbered from $1.");
+}
+
+function column({ table, name }: Node<"column">, scope: Scope): Typed {
+  for (let at: Scope | undefined = scope; at !== undefined; at = at.outer) {
+    const field = fieldIn(at.fields, table, name);
+    if (field !== undefined) return field.value;
+  }
+  if (table === undefined) {
+    const item = scope.items.find((it) => it.kind === "value" && isSameName(it.alias, name));
+    if (item?.kind === "value") return compile(item.value, { ...scope, items: [] });
+    if (BARE_CALL.test(name)) return compileCall({ kind: "call", name, args: [] }, scope);
+  }
+  const cause = `column "${table === undefined ? "" : `${table}.`}${name}" does not exist`;
+  throw refusal("42703", cause, "Check its name. Text goes in single quotes.");
+}
+
+function prefix(operator: string, value: Typed): Typed {
+  if (operator === "not") return bool(`NOT ${condition(value)}`);
+  const given = typeOf(value);
+  const signed: SqlType = isNumber(given) || given === "interval" ? given : "float8";
+  const { sql, type, scale } = coerce(value, operator === "~" ? "int8" : signed);
+  return { sql: `(${operator}${sql})`, type, scale };
+}
+
+function binary({ operator, left, right }: Node<"binary">, scope: Scope): Typed {
+  if (operator === "is") return compileIs(left, right, scope);
+  if (/^(=|<>|[<>]=?)$/.test(operator)) return bool(comparable([left, right], scope).join(` ${operator} `));
+  const first = compile(left, scope);
+  if (operator === "and" || operator === "or")
+    return bool(`${condition(first)} ${operator} ${condition(compile(right, scope))}`);
+  // Months have no fixed length, so they are known only in a literal that is added to a time.
+  if (
+    /^[-+]$/.test(operator) &&
+    right.kind === "cast" &&
+    right.type.name === "interval" &&
+    right.operand.kind === "string"
+  ) {
+    const { months, micros } = intervalOf(right.operand.text);
+    if (months !== 0) return shiftedBy(first, operator === "-" ? -months : months, `${operator}(${micros})`);
+  }
+  return compileOperator(operator, first, compile(right, scope));
+}
+
+function collated(value: Typed, name: string): Typed {
+  if (name === "default") return value;
+  const collation = /^(c|posix)$/i.test(name) ? "binary" : name;
+  if (!/^(binary|nocase|rtrim)$/i.test(collation)) throw unsupported(`the collation ${name}`, 'Use "C" or NOCASE.');
+  return { sql: `(${coerce(value, "text").sql} COLLATE ${collation})`, type: "text" };
+}
+
+function subscript(array: Typed, index: Typed): Typed {
+  const type = itemOf(typeOf(array));
+  if (type === undefined) throw unsupported(`a subscript of ${typeOf(array)}`, "Use -> for JSON.");
+  return { sql: `(${array.sql} ->> (nullif(max(${coerce(index, "int8").sql}, 0), 0) - 1))`, type };
+}
+
+function choice({ subject, branches, otherwise }: Case, scope: Scope): Typed {
+  const whens = branches.map(({ when }) => when);
+  const [head, ...tests] =
+    subject === undefined
+      ? ["", ...whens.map((when) => condition(compile(when, scope)))]
+      : comparable([subject, ...whens], scope);
+  const results = [...branches.map(({ result }) => result), otherwise ?? ({ kind: "null" } as const)];
+  return settled(
+    oneOf(
+      results.map((result) => compile(result, scope)),
+      (sqls) =>
+        `CASE ${head} ${tests.map((test, i) => `WHEN ${test} THEN ${sqls[i]}`).join(" ")} ELSE ${sqls.at(-1)} END`,
+    ),
+  );
+}

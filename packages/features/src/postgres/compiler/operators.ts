@@ -1,0 +1,89 @@
+/** Compiles arithmetic, concatenation and the other operators that make a value from two. */
+import { refusal, unsupported } from "../refusals.js";
+import { isNumber, isTime, type SqlType } from "../values/sql-types.js";
+import { converted } from "./casts.js";
+import { bool, coerce, commonType, scaleOf, SCALE_MAX, settled, type Typed, typeOf } from "./typed.js";
+
+export function compileOperator(operator: string, left: Typed, right: Typed): Typed {
+  const both = (type: SqlType): string[] => [coerce(left, type).sql, coerce(right, type).sql];
+  if (/^[-+*/%]$/.test(operator)) return arithmetic(operator, left, right);
+  if (/^([&|]|<<|>>)$/.test(operator)) return { sql: `(${both("int8").join(` ${operator} `)})`, type: "int8" };
+  if (operator === "^") return { sql: `patina_power(${both("float8").join()})`, type: "float8" };
+  if (operator === "~" || operator === "~*") return bool(`patina_matches(${both("text").join()}, '${operator}')`);
+  if (operator === "glob") return bool(both("text").join(" GLOB "));
+  if (operator === "||") return concatenation(settledBeside(left, right), settledBeside(right, left));
+  if (operator !== "->" && operator !== "->>") {
+    throw unsupported(`the operator ${operator}`, "Use -> and ->> for JSON, and = ANY for arrays.");
+  }
+  const member = `(${coerce(left, typeOf(left) === "json" ? "json" : "text").sql} -> ${settled(right).sql})`;
+  return operator === "->" ? { sql: member, type: "json" } : { sql: `patina_json_text${member}`, type: "text" };
+}
+
+function settledBeside(value: Typed, other: Typed): Typed {
+  return typeOf(value) === "unknown" && typeOf(other) === "bytea" ? coerce(value, "bytea") : settled(value);
+}
+
+function concatenation(left: Typed, right: Typed): Typed {
+  if (left.type === "bytea" && right.type === "bytea")
+    return { sql: `CAST(${left.sql} || ${right.sql} AS BLOB)`, type: "bytea" };
+  return { sql: `(${converted(left, "text").sql} || ${converted(right, "text").sql})`, type: "text" };
+}
+
+function arithmetic(operator: string, left: Typed, right: Typed): Typed {
+  const types = [typeOf(left), typeOf(right)];
+  if (types.some((type) => isTime(type) || type === "interval")) return ofTimes(operator, left, right);
+  if (!types.every((type) => isNumber(type) || ["bool", "any", "unknown"].includes(type)))
+    throw missing(operator, left, right);
+  const common = commonType([left, right]);
+  if (common === "unknown") throw missing(operator, left, right);
+  const type = common === "bool" ? "int8" : common;
+  const [one, other] = [coerce(left, type), coerce(right, type)];
+  const divisor = /^[1-9][\d.]*$/.test(other.sql) ? other.sql : `patina_divisor(${other.sql})`;
+  // A real may be held as an integer, which SQLite would divide as one.
+  const first = type === "float8" || (type === "numeric" && operator === "/") ? `CAST(${one.sql} AS REAL)` : one.sql;
+  let sql = `(${first} ${operator} ${"/%".includes(operator) ? divisor : other.sql})`;
+  if (operator === "%" && type !== "int8") sql = `mod(${first}, ${divisor})`;
+  if (type !== "numeric") return { sql, type: type === "any" ? "float8" : type };
+  const scale = scaleAfter(operator, scaleOf(one), scaleOf(other));
+  return { sql: `patina_decimal(${sql}, ${scale ?? -1})`, type, scale };
+}
+
+function scaleAfter(operator: string, left: number | undefined, right: number | undefined): number | undefined {
+  if (left === undefined || right === undefined || operator === "/" || left + right > SCALE_MAX) return undefined;
+  return operator === "*" ? left + right : Math.max(left, right);
+}
+
+function ofTimes(operator: string, left: Typed, right: Typed): Typed {
+  const [one, other] = [typeOf(left), typeOf(right)];
+  const isSum = operator === "+" || operator === "-";
+  if (operator === "+" && isTime(other) && !isTime(one)) return ofTimes(operator, right, left);
+  if (operator === "*" && one !== "interval" && other === "interval") return ofTimes(operator, right, left);
+  if (one === "date" && other === "int8" && isSum) {
+    return { sql: `date(${left.sql}, (${operator}${right.sql}) || ' days')`, type: "date" };
+  }
+  if (isTime(one) && isSum && (other === "interval" || (other === "unknown" && operator === "+"))) {
+    return shiftedBy(left, 0, `${operator}${coerce(right, "interval").sql}`);
+  }
+  if (operator === "-" && (isTime(one) || isTime(other))) {
+    const type = commonType([left, right], true);
+    const sql = `patina_elapsed(${coerce(left, type).sql}, ${coerce(right, type).sql})`;
+    return type === "date"
+      ? { sql: `(${sql} / 86400000000)`, type: "int8" }
+      : { sql, type: "interval", isElapsed: true };
+  }
+  if (isTime(one) || isTime(other) || operator === "%") throw missing(operator, left, right);
+  const [first, second] = [coerce(left, "interval").sql, coerce(right, isSum ? "interval" : "float8").sql];
+  if (isSum) return { sql: `(${first} ${operator} ${second})`, type: "interval" };
+  const factor = operator === "*" ? second : `1.0 / patina_divisor(${second})`;
+  return { sql: `CAST(round(${first} * ${factor}) AS INTEGER)`, type: "interval" };
+}
+
+export function shiftedBy(time: Typed, months: number, microsSql: string): Typed {
+  const type = typeOf(time) === "date" || typeOf(time) === "timestamp" ? "timestamp" : "timestamptz";
+  return { sql: `patina_shift(${coerce(time, type).sql}, ${months}, ${microsSql})`, type };
+}
+
+function missing(operator: string, left: Typed, right: Typed): Error {
+  const cause = `operator does not exist: ${typeOf(left)} ${operator} ${typeOf(right)}`;
+  return refusal("42883", cause, "Cast a side, as in value::bigint or value::timestamptz.");
+}

@@ -1,0 +1,92 @@
+/** Compiles one SELECT: its list, its filters, its groups and its order. */
+import { AppError } from "@patina/base";
+import { quoteName } from "@patina/store/threads";
+import { refusal, tooComplex } from "../refusals.js";
+import type { Expression, Item, Select, Sort } from "../syntax/tree.js";
+import { assertOrdered, keySql, windowSql } from "./calls.js";
+import { columnNameOf } from "./column-names.js";
+import { type Column, compile, fieldIn, isSameName, type Relation, type Scope } from "./scope.js";
+import { compileFrom } from "./sources.js";
+import { coerce, condition, type Typed } from "./typed.js";
+
+/** SQLite's own limit. */
+const COLUMNS_MAX = 2000;
+
+type Output = Typed & Column;
+
+export function compileSelect(select: Select, order: readonly Sort[], outer: Scope): Relation {
+  const empty: Scope = { ...outer, outer, fields: [], items: [] };
+  const from = compileFrom(select.from, empty);
+  const scope = { ...empty, fields: from.fields };
+  const columns: Output[] = [];
+  for (const item of select.items) {
+    if (columns.push(...outputsOf(item, scope)) > COLUMNS_MAX) throw tooComplex(`has more than ${COLUMNS_MAX} columns`);
+  }
+  // SQLite runs a view itself, so only its columns matter.
+  const rest = scope.context.isView ? "" : clausesOf(select, order, columns, { ...scope, items: select.items });
+  return {
+    columns,
+    sql: (types) => {
+      const list = columns.map((column, i) => `${coerce(column, types[i] ?? "text").sql} AS c${i}`);
+      return `SELECT ${select.isDistinct ? "DISTINCT " : ""}${list.join()}${from.sql}${rest}`;
+    },
+  };
+}
+
+function outputsOf(item: Item, scope: Scope): Output[] {
+  if (item.kind === "star") {
+    const { table } = item;
+    const fields = scope.fields.filter((it) =>
+      table === undefined ? it.isMerged !== true : isSameName(it.table, table),
+    );
+    if (fields.length > 0) return fields.map(({ name, value }) => ({ ...value, name }));
+    throw refusal(
+      "42P01",
+      `FROM has no table for ${table === undefined ? "" : `${table}.`}*`,
+      "Name the table in FROM.",
+    );
+  }
+  const { value, alias } = item;
+  try {
+    const declared = value.kind === "column" ? fieldIn(scope.fields, value.table, value.name)?.name : undefined;
+    return [{ ...compile(value, scope), name: alias ?? declared ?? columnNameOf(value) }];
+  } catch (thrown) {
+    if (!scope.context.isView || !(thrown instanceof AppError)) throw thrown;
+    return [{ sql: "NULL", type: "any", name: alias ?? columnNameOf(value) }];
+  }
+}
+
+function clausesOf(select: Select, order: readonly Sort[], columns: readonly Output[], scope: Scope): string {
+  const key = (node: Expression): string => String(placeOf(node, columns) ?? keySql(compile(node, scope)));
+  // A name in GROUP BY means a column of the tables first, and in ORDER BY one of the result.
+  const group = (node: Expression): string =>
+    node.kind === "column" && fieldIn(scope.fields, node.table, node.name) ? keySql(compile(node, scope)) : key(node);
+  const test = (node: Expression | undefined): string[] =>
+    node === undefined ? [] : [condition(compile(node, scope))];
+  const clauses = {
+    WHERE: test(select.where),
+    "GROUP BY": select.groups.map(group),
+    HAVING: test(select.having),
+    WINDOW: select.windows.map(({ name, window }) => `${quoteName(name)} AS ${windowSql(window, scope)}`),
+    "ORDER BY": order.map(({ by, direction }) => key(by) + direction),
+  };
+  return Object.entries(clauses)
+    .map(([keyword, parts]) => (parts.length === 0 ? "" : ` ${keyword} ${parts.join()}`))
+    .join("");
+}
+
+/** The number of the result's column that a name or a number stands for. */
+export function placeOf(node: Expression, columns: readonly Column[]): number | undefined {
+  let at = -1;
+  if (node.kind === "column" && node.table === undefined) {
+    at = columns.findIndex(({ name }) => name === node.name);
+    if (at === -1) at = columns.findIndex(({ name }) => isSameName(name, node.name));
+  } else if (node.kind === "number") at = Number(node.text) - 1;
+  const column = columns[at];
+  if (column !== undefined) {
+    assertOrdered(column.type);
+    return at + 1;
+  }
+  if (node.kind !== "number") return undefined;
+  throw refusal("42P10", `position ${node.text} is not in the select list`, "Count the columns from 1.");
+}

@@ -1,0 +1,142 @@
+/** Compiles FROM: tables, functions, subqueries and their joins. */
+import { foldName, quoteName } from "@patina/store/threads";
+import { refusal, unsupported } from "../refusals.js";
+import type { Alias, Call, Join, Source } from "../syntax/tree.js";
+import { isTime, itemOf, type SqlType } from "../values/sql-types.js";
+import {
+  type Column,
+  compile,
+  deeper,
+  type Field,
+  fieldIn,
+  newName,
+  type Scope,
+  type Table,
+  tableFrom,
+} from "./scope.js";
+import { coerce, commonType, condition, oneOf, settled, type Typed, typeOf } from "./typed.js";
+
+export interface From {
+  readonly sql: string;
+  readonly fields: readonly Field[];
+}
+
+/** `scope` has the fields to the left, which only a function may use. */
+function compileSource(source: Source, scope: Scope): From {
+  return deeper(scope, () => {
+    if (source.kind === "join") return joined(source, scope);
+    if (source.kind === "function") return called(source.call, source.alias, scope);
+    if (source.kind === "query") {
+      const { sql, columns } = tableFrom(scope.context.query(source.query, { ...scope, fields: [] }));
+      return aliased({ sql: `(${sql})`, columns }, source.alias, scope);
+    }
+    const { schema = "", name, alias } = source;
+    const named = schema === "" ? scope.named.get(foldName(name)) : undefined;
+    if (named !== undefined) return aliased(named, alias, scope);
+    const isKnown = ["", "public", "pg_catalog", "information_schema", "main"].includes(schema);
+    const table = isKnown
+      ? scope.context.tableOf(schema === "information_schema" ? `${schema}_${name}` : name)
+      : undefined;
+    if (table !== undefined) return aliased(table, alias, scope, true);
+    const cause = `relation "${schema === "" ? "" : `${schema}.`}${name}" does not exist`;
+    throw refusal("42P01", cause, "The tables are listed in information_schema.tables.");
+  });
+}
+
+function aliased({ sql, columns }: Table, alias: Alias, scope: Scope, isStored = false): From {
+  const table = newName(scope);
+  const fields = columns.map(({ name, needsCast = false, ...shape }, i) => {
+    const stored = `${table}.${isStored ? quoteName(name) : `c${i}`}`;
+    // Times are stored in many forms, whose text does not sort in order of time.
+    const value: Typed =
+      isStored && isTime(shape.type)
+        ? { ...shape, stored, sql: `patina_time(${stored}, '${shape.type}')` }
+        : { ...shape, sql: needsCast ? `CAST(${stored} AS TEXT)` : stored };
+    return { table: alias.name, name: alias.columns[i] ?? name, value };
+  });
+  return { sql: `${sql} AS ${table}`, fields };
+}
+
+function called(call: Call, alias: Alias, scope: Scope): From {
+  const args = call.args.map((arg) => compile(arg, scope));
+  // A function's alias is also the name of its only column.
+  const single = (sql: string, type: SqlType): From => {
+    const columns: Column[] = [{ name: "value", type }];
+    return aliased({ sql, columns }, { ...alias, columns: [alias.columns[0] ?? alias.name] }, scope, true);
+  };
+  if (call.name === "generate_series") {
+    if (!args.every((arg) => ["int8", "unknown"].includes(typeOf(arg)))) {
+      throw unsupported("a series of anything but integers", "Multiply an interval by a series of integers.");
+    }
+    return single(`generate_series(${args.map((arg) => coerce(arg, "int8").sql).join()})`, "int8");
+  }
+  const [first, second] = args;
+  const item = first === undefined ? undefined : itemOf(typeOf(first));
+  if (call.name === "unnest" && item !== undefined && second === undefined)
+    return single(`json_each(${first?.sql})`, item);
+  const table = /^(json_each|json_tree|pragma_\w+)$/.test(call.name) ? scope.context.tableOf(call.name) : undefined;
+  if (table !== undefined) {
+    return aliased(
+      { ...table, sql: `${table.sql}(${args.map((arg) => settled(arg).sql).join()})` },
+      alias,
+      scope,
+      true,
+    );
+  }
+  const { sql, type } = settled(compile(call, scope));
+  return single(`(SELECT ${sql} AS value)`, type);
+}
+
+function joined({ side, on, using, ...sources }: Join, scope: Scope): From {
+  const left = compileSource(sources.left, scope);
+  const right = compileSource(sources.right, { ...scope, fields: [...scope.fields, ...left.fields] });
+  const isShared = ({ name, isMerged }: Field): boolean =>
+    isMerged !== true && fieldIn(right.fields, undefined, name) !== undefined;
+  const names = using === "natural" ? left.fields.filter(isShared).map(({ name }) => name) : using;
+  const pairs = names.map((name) => [usedIn(left, name), usedIn(right, name)] as const);
+  const merged = pairs.map(([one, other]): Field => {
+    const either = oneOf([one.value, other.value], (sqls) => `coalesce(${sqls.join()})`);
+    return {
+      table: undefined,
+      name: one.name,
+      value: side === "full" ? either : (side === "right" ? other : one).value,
+    };
+  });
+  const used = new Set(pairs.flat());
+  const fields = [
+    ...merged,
+    ...[...left.fields, ...right.fields].map((it) => (used.has(it) ? { ...it, isMerged: true } : it)),
+  ];
+  const tests = pairs.map((pair) => {
+    const type = commonType(
+      pair.map(({ value }) => value),
+      true,
+    );
+    return pair.map(({ value }) => coerce(value, type).sql).join(" = ");
+  });
+  if (on !== undefined) tests.push(condition(compile(on, { ...scope, fields })));
+  const rightSql = sources.right.kind === "join" ? `(${right.sql})` : right.sql;
+  return {
+    sql: `${left.sql} ${side} JOIN ${rightSql}${tests.length === 0 ? "" : ` ON ${tests.join(" AND ")}`}`,
+    fields,
+  };
+}
+
+function usedIn({ fields }: From, name: string): Field {
+  const field = fieldIn(fields, undefined, name);
+  if (field !== undefined) return field;
+  throw refusal("42703", `column "${name}" of USING does not exist on both sides`, "Join with ON.");
+}
+
+/** In SQLite a comma binds as tightly as a join, which matters for one that keeps the rows of its right side. */
+export function compileFrom(sources: readonly Source[], scope: Scope): From {
+  const keepsRight = (source: Source): boolean =>
+    source.kind === "join" && (source.side === "right" || source.side === "full" || keepsRight(source.left));
+  const fields: Field[] = [];
+  const sqls = sources.map((source, i) => {
+    const from = compileSource(source, { ...scope, fields });
+    fields.push(...from.fields);
+    return i > 0 && keepsRight(source) ? `(${from.sql})` : from.sql;
+  });
+  return { sql: sqls.length === 0 ? "" : ` FROM ${sqls.join()}`, fields };
+}

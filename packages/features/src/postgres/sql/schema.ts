@@ -1,0 +1,81 @@
+/** The columns of tables and views, with the types that follow from their definitions. */
+import type { Database } from "@patina/sqlite";
+import { foldName, quoteName } from "@patina/store/threads";
+import type { Column, Table } from "../compiler/scope.js";
+import { columnsOfView } from "../compiler/statement.js";
+import { declaredType, isNumber, type SqlType } from "../values/sql-types.js";
+
+const COLUMNS = "SELECT name, type FROM pragma_table_xinfo(?) WHERE hidden <> 1";
+const DEFINITION = `SELECT sql FROM (SELECT * FROM sqlite_temp_schema UNION ALL SELECT * FROM main.sqlite_schema)
+  WHERE type = 'view' AND name = ? COLLATE NOCASE`;
+
+export class Schema {
+  readonly #db: Database;
+  /** Holds only what exists, so the limits of a schema bound it. */
+  readonly #tables = new Map<string, Table>();
+  #version: unknown;
+
+  constructor(db: Database) {
+    this.#db = db;
+  }
+
+  /** Call this in the snapshot of each query. */
+  refresh(): void {
+    const version = this.#db.pragma("main.schema_version", { simple: true });
+    if (version !== this.#version) this.#tables.clear();
+    this.#version = version;
+  }
+
+  /** Reads every view, for `known`. */
+  readAll(): void {
+    for (const name of this.#db.prepare<[], string>("SELECT relname FROM pg_class").pluck().all()) this.tableOf(name);
+  }
+
+  /** For SQL functions, which cannot run a query of their own. */
+  known(name: string): Table | undefined {
+    return this.#tables.get(foldName(name));
+  }
+
+  /** Views may stand on each other to any depth, so those beneath a view are read from a list and not by recursion. */
+  tableOf(name: string): Table | undefined {
+    const [waiting, tried] = [[name], new Set([name])];
+    for (let next = waiting.at(-1); next !== undefined && this.known(name) === undefined; next = waiting.at(-1)) {
+      const count = waiting.length;
+      const table = this.#read(next, (inner) => {
+        if (waiting.length === count && this.known(inner) === undefined && !tried.has(inner)) {
+          waiting.push(inner);
+          tried.add(inner);
+        }
+        return this.known(inner);
+      });
+      if (waiting.length > count) continue;
+      if (table !== undefined) this.#tables.set(foldName(next), table);
+      waiting.pop();
+    }
+    return this.known(name);
+  }
+
+  #read(name: string, tableOf: (name: string) => Table | undefined): Table | undefined {
+    const declared = this.#db.prepare<[string], { name: string; type: string }>(COLUMNS).all(name);
+    if (declared.length === 0) return undefined;
+    const definition = this.#db.prepare<[string], string>(DEFINITION).pluck().get(name);
+    const inferred = definition === undefined ? [] : columnsOfView(definition, tableOf);
+    const columns = declared.map((column, i): Column => {
+      const type = inferred.length === declared.length ? storable(inferred[i]?.type) : undefined;
+      const scale = /^(?:NUMERIC|DECIMAL) *\(\d+, *(\d\d?)\)$/i.exec(column.type)?.[1];
+      const needsCast = type === "text" && declaredType(column.type) !== "text";
+      return {
+        name: column.name,
+        needsCast,
+        type: type ?? declaredType(column.type),
+        scale: scale === undefined ? undefined : Number(scale),
+      };
+    });
+    return { sql: quoteName(name), columns };
+  }
+}
+
+/** SQLite computes a view's values, so they never have the forms that the listener gives to intervals and arrays. */
+function storable(type: SqlType = "any"): SqlType | undefined {
+  return isNumber(type) || ["bool", "text", "bytea", "date", "timestamptz", "any"].includes(type) ? type : undefined;
+}

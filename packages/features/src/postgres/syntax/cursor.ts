@@ -1,0 +1,108 @@
+/** The parser's place in a statement's tokens. */
+import { refusal, tooComplex, unsupported } from "../refusals.js";
+import { type Token, tokensOf } from "./tokens.js";
+
+/** Levels of a statement's tree, in which each operator of a chain is one. */
+export const DEPTH_MAX = 400;
+const TOKENS_MAX = 200_000;
+
+/** Words that are no name without quotes. */
+const RESERVED = new Set(
+  `all and any array as asc between by case cast collate cross desc distinct else end escape except exists fetch for from full glob
+   group having ilike in inner intersect into is isnull join lateral left like limit natural not notnull null offset on or order
+   outer regexp right select similar some tablesample then union using values when where window with`.split(/\s+/),
+);
+const LEFT_OUT = new Set("lateral similar tablesample for into within array any all some symmetric sets".split(" "));
+
+export class Cursor {
+  readonly #sql: string;
+  readonly #tokens: Token[] = [];
+  #at = 0;
+  #depth = 0;
+
+  constructor(sql: string) {
+    this.#sql = sql;
+    for (const token of tokensOf(sql)) {
+      if (this.#tokens.push(token) > TOKENS_MAX) throw tooComplex(`has more than ${TOKENS_MAX} tokens`);
+    }
+  }
+
+  peek(ahead = 0): Token | undefined {
+    return this.#tokens[this.#at + ahead];
+  }
+
+  /** A keyword or a symbol; empty for any other token. */
+  word(ahead = 0): string {
+    const token = this.peek(ahead);
+    return token?.kind === "word" || token?.kind === "symbol" ? token.value : "";
+  }
+
+  next(): Token {
+    const token = this.peek();
+    if (token === undefined) throw this.unexpected();
+    this.#at++;
+    return token;
+  }
+
+  /** Takes these keywords or symbols if all of them follow. */
+  take(...words: readonly string[]): boolean {
+    const follow = words.every((word, i) => this.word(i) === word);
+    if (follow) this.#at += words.length;
+    return follow;
+  }
+
+  takeOne<Word extends string>(...words: readonly Word[]): Word | undefined {
+    return words.find((word) => this.take(word));
+  }
+
+  expect(...words: readonly string[]): void {
+    for (const word of words) if (!this.take(word)) throw this.unexpected();
+  }
+
+  isAtName(): boolean {
+    const token = this.peek();
+    return token?.kind === "quoted" || (token?.kind === "word" && !RESERVED.has(token.value));
+  }
+
+  isAtQuery(ahead = 0): boolean {
+    return ["select", "values", "with"].includes(this.word(ahead));
+  }
+
+  /** Takes any word, as after AS or a dot. */
+  name(): string {
+    if (!["word", "quoted", "string"].includes(this.peek()?.kind ?? "")) throw this.unexpected();
+    return this.next().value;
+  }
+
+  list<T>(read: () => T): T[] {
+    const items = [read()];
+    while (this.take(",")) items.push(read());
+    return items;
+  }
+
+  /** Reads up to a closing symbol, and takes that. */
+  until<T>(close: string, read: () => T): T {
+    const inner = read();
+    this.expect(close);
+    return inner;
+  }
+
+  inParentheses<T>(read: () => T): T {
+    this.expect("(");
+    return this.until(")", read);
+  }
+
+  deeper<T>(read: () => T): T {
+    if (++this.#depth > DEPTH_MAX) throw tooComplex(`has more than ${DEPTH_MAX} levels`);
+    const inner = read();
+    this.#depth--;
+    return inner;
+  }
+
+  unexpected(): Error {
+    const token = this.peek();
+    if (LEFT_OUT.has(this.word())) return unsupported(`${this.word().toUpperCase()} in this place`);
+    const place = token === undefined ? "end of input" : `or near "${this.#sql.slice(token.start, token.end)}"`;
+    return refusal("42601", `syntax error at ${place}`, "Use the SQL that ops/guide/postgres.md lists.");
+  }
+}

@@ -1,0 +1,109 @@
+/** Splits SQL into tokens by PostgreSQL's rules. SQLite's quotes for names and its blobs are read too. */
+import { foldName } from "@patina/store/threads";
+import { refusal, unsupported } from "../refusals.js";
+
+export interface Token {
+  readonly kind: "word" | "quoted" | "string" | "number" | "blob" | "parameter" | "symbol";
+  /** A word in lower case; a name, string or blob without its quotes; a parameter's number. */
+  readonly value: string;
+  readonly start: number;
+  readonly end: number;
+}
+
+type Scanned = readonly [kind: Token["kind"], value: string, end: number];
+
+const BLANK = /[ \t\n\f\r\ufeff]+|--[^\n\r]*/y;
+const DOLLAR_QUOTE = /\$(?:[A-Za-z_]\w*)?\$/y;
+const WORD = /[A-Za-z_\u0080-\uffff][\w$\u0080-\uffff]*/y;
+const NUMBER = /0x[\da-f]+|(?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?/iy;
+const PARAMETER = /\$\d+/y;
+const SYMBOL = /::|->>?|#>>?|!?~~?\*?|<[=><@]|>[=>]|[!=]=|\|\||&&|@[>@]|[^]/y;
+const ESCAPES: Readonly<Record<string, string>> = { n: "\n", t: "\t", r: "\r", b: "\b", f: "\f", "\\": "\\", "'": "'" };
+
+export function* tokensOf(sql: string): Generator<Token, void> {
+  if (sql.includes("\0")) throw refusal("22021", "the SQL has a NUL character", "Remove it.");
+  let last: Token | undefined;
+  for (let start = afterBlanks(sql, 0); start < sql.length; start = afterBlanks(sql, last.end)) {
+    // A bracket opens a subscript after a value, and one of SQLite's names elsewhere.
+    const touches = last?.end === start && (last.kind !== "symbol" || ")]".includes(last.value));
+    const [kind, value, end] = scan(sql, start, touches || (last?.kind === "word" && last.value === "array"));
+    last = { kind, value, start, end };
+    yield last;
+  }
+}
+
+function matchAt(pattern: RegExp, sql: string, at: number): string {
+  pattern.lastIndex = at;
+  return pattern.test(sql) ? sql.slice(at, pattern.lastIndex) : "";
+}
+
+function afterBlanks(sql: string, start: number): number {
+  let at = start;
+  for (let comments = 0; at < sql.length;) {
+    const opens = sql.startsWith("/*", at);
+    if (opens || (comments > 0 && sql.startsWith("*/", at))) {
+      comments += opens ? 1 : -1;
+      at += 2;
+      continue;
+    }
+    const length = comments > 0 ? 1 : matchAt(BLANK, sql, at).length;
+    if (length === 0) break;
+    at += length;
+  }
+  return at;
+}
+
+function scan(sql: string, start: number, isAfterValue: boolean): Scanned {
+  const first = sql.charAt(start);
+  if ("(),;".includes(first)) return ["symbol", first, start + 1];
+  const prefix = sql.charAt(start + 1) === "'" ? first.toLowerCase() : "";
+  if (first === "'") return quoted("string", sql, start, "'");
+  if (first === '"' || first === "`") return quoted("quoted", sql, start, first);
+  if (first === "[" && !isAfterValue) return quoted("quoted", sql, start, "]");
+  if (prefix === "x") return quoted("blob", sql, start + 1, "'");
+  if (prefix === "e") return quoted("string", sql, start + 1, "'", true);
+  const tag = first === "$" ? matchAt(DOLLAR_QUOTE, sql, start) : "";
+  if (tag !== "") {
+    const close = sql.indexOf(tag, start + tag.length);
+    if (close === -1) throw unclosed(tag);
+    return ["string", sql.slice(start + tag.length, close), close + tag.length];
+  }
+  return unquoted(sql, start);
+}
+
+function unquoted(sql: string, start: number): Scanned {
+  const word = matchAt(WORD, sql, start);
+  if (word !== "") return ["word", foldName(word), start + word.length];
+  const number = matchAt(NUMBER, sql, start);
+  const text = number || matchAt(PARAMETER, sql, start);
+  if (text === "") {
+    const symbol = matchAt(SYMBOL, sql, start);
+    return ["symbol", symbol, start + symbol.length];
+  }
+  const end = start + text.length;
+  // The rest of 1_000 would become an alias.
+  if (matchAt(WORD, sql, end) !== "") throw refusal("42601", `trailing junk after ${text}`, "Put a space after it.");
+  return number === "" ? ["parameter", text.slice(1), end] : ["number", number.toLowerCase(), end];
+}
+
+function quoted(kind: Token["kind"], sql: string, start: number, close: string, hasEscapes = false): Scanned {
+  let value = "";
+  for (let at = start + 1; at < sql.length; at++) {
+    const character = sql.charAt(at);
+    if (hasEscapes && character === "\\") value += unescaped(sql.charAt(++at));
+    else if (character !== close) value += character;
+    else if (close !== "]" && sql.charAt(at + 1) === close) value += sql.charAt(++at);
+    else return [kind, value, at + 1];
+  }
+  throw unclosed(sql.charAt(start));
+}
+
+function unescaped(letter: string): string {
+  const character = ESCAPES[letter];
+  if (character === undefined) throw unsupported(`the escape \\${letter}`, "Pass the text as a parameter.");
+  return character;
+}
+
+function unclosed(quote: string): Error {
+  return refusal("42601", `unclosed ${quote} in the SQL text`, "Close the quote.");
+}

@@ -1,0 +1,32 @@
+/** Reads the name of a type. */
+import type { Cursor } from "./cursor.js";
+import type { TypeName } from "./tree.js";
+
+const SYNONYMS: ReadonlyMap<string, string> = new Map([
+  ["int", "int4"],
+  ["integer", "int4"],
+  ["smallint", "int2"],
+  ["bigint", "int8"],
+  ["real", "float4"],
+  ["float", "float8"],
+  ["double", "float8"],
+  ["decimal", "numeric"],
+  ["boolean", "bool"],
+  ["character", "char"],
+  ["blob", "bytea"],
+]);
+
+export function readTypeName(cursor: Cursor): TypeName {
+  cursor.take("pg_catalog", ".");
+  const given = cursor.name();
+  let name = cursor.take("varying") ? "varchar" : (SYNONYMS.get(given) ?? given);
+  cursor.take("precision");
+  const modifier = (): number => {
+    if (!/^\d{1,9}$/.test(cursor.peek()?.value ?? "")) throw cursor.unexpected();
+    return Number(cursor.next().value);
+  };
+  const modifiers = cursor.word() === "(" ? cursor.inParentheses(() => cursor.list(modifier)) : [];
+  if (cursor.take("with", "time", "zone")) name += "tz";
+  cursor.take("without", "time", "zone");
+  return { name, modifiers, isArray: cursor.take("[", "]") };
+}

@@ -1,0 +1,62 @@
+/** The fields of a time: `extract`, `date_trunc` and `to_char`. */
+import { unsupported } from "../refusals.js";
+import { DAY, dayOf, microsOf, timeText } from "./times.js";
+
+/** Where each field is in the text of a time. */
+const PLACES: ReadonlyMap<string, readonly [start: number, end: number]> = new Map([
+  ["year", [0, 4]],
+  ["month", [5, 7]],
+  ["day", [8, 10]],
+  ["hour", [11, 13]],
+  ["minute", [14, 16]],
+  ["second", [17, 19]],
+]);
+const PATTERNS: ReadonlyMap<string, string> = new Map([
+  ["YYYY", "year"],
+  ["MM", "month"],
+  ["DD", "day"],
+  ["HH24", "hour"],
+  ["MI", "minute"],
+  ["SS", "second"],
+]);
+const START = "0001-01-01 00:00:00";
+
+function placeOf(field: string): readonly [number, number] {
+  const place = PLACES.get(field);
+  if (place !== undefined) return place;
+  throw unsupported(`the field "${field}" of a time`, "Use year, quarter, month, week, day, hour, minute or second.");
+}
+
+function daysSinceMonday(time: string): number {
+  return (dayOf(time).getUTCDay() + 6) % 7;
+}
+
+export function fieldOf(field: string, time: string): number {
+  if (field === "epoch") return Number(microsOf(time)) / 1e6;
+  if (field === "second") return Number(time.slice(17));
+  if (field === "dow") return dayOf(time).getUTCDay();
+  if (field === "isodow") return daysSinceMonday(time) + 1;
+  if (field === "doy") return Number((microsOf(time) - microsOf(truncated("year", time))) / DAY) + 1;
+  if (field === "quarter") return Math.ceil(fieldOf("month", time) / 3);
+  if (field !== "week") return Number(time.slice(...placeOf(field)));
+  const thursday = timeText(microsOf(truncated("week", time)) + 3n * DAY); // A week belongs to the year of its Thursday.
+  return Math.ceil(fieldOf("doy", thursday) / 7);
+}
+
+export function truncated(field: string, time: string): string {
+  if (field === "week") return timeText(microsOf(time.slice(0, 10)) - BigInt(daysSinceMonday(time)) * DAY);
+  if (field === "quarter") {
+    return `${time.slice(0, 5)}${String(fieldOf(field, time) * 3 - 2).padStart(2, "0")}${START.slice(7)}`;
+  }
+  const [, end] = placeOf(field);
+  return time.slice(0, end) + START.slice(end);
+}
+
+export function formatted(time: string, format: string): string {
+  return format.replace(/"([^"\\]*)"|YYYY(?!Y)|MM|DD(?!D)|HH24|MI|SS(?!S)|[a-z"\\]/gi, (pattern, quoted?: string) => {
+    if (quoted !== undefined) return quoted;
+    const field = /^[A-Z\d]+$|^[a-z\d]+$/.test(pattern) ? PATTERNS.get(pattern.toUpperCase()) : undefined;
+    if (field === undefined) throw unsupported(`the format "${format}"`, "Use YYYY, MM, DD, HH24, MI and SS.");
+    return time.slice(...placeOf(field));
+  });
+}

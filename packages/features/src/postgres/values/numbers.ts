@@ -1,0 +1,33 @@
+/** PostgreSQL's rounding and writing of numbers. */
+
+/** Halves go away from zero, as for a numeric. The decimal digits decide, so 1.005 becomes 1.01. */
+export function roundDecimal(value: number, digits: number, round: (it: number) => number = Math.round): number {
+  const scaled = shift(Math.abs(value), digits);
+  return scaled < Number.MAX_SAFE_INTEGER ? Math.sign(value) * shift(round(scaled), -digits) + 0 : value;
+}
+
+function shift(value: number, digits: number): number {
+  const [mantissa, exponent] = value.toExponential().split("e");
+  return Number(`${mantissa}e${Number(exponent) + digits}`);
+}
+
+/** Halves go to the even neighbour, as for a double precision. */
+export function roundFloat(value: number): number {
+  const rounded = Math.round(value);
+  return rounded - value === 0.5 && rounded % 2 !== 0 ? rounded - 1 : rounded;
+}
+
+export function floatText(value: number): string {
+  const size = Math.abs(value);
+  if (size === 0 || size === Infinity || (size >= 1e-4 && size < 1e15)) return String(value);
+  return value.toExponential().replace(/e([-+])(\d)$/, "e$10$2");
+}
+
+/** Zeros are added, since `toFixed` would show the digits of the binary fraction. */
+export function decimalText(value: number | bigint, scale: number | undefined): string {
+  const text = String(value);
+  if (scale === undefined || scale === 0 || /Inf|e\+/.test(text)) return text;
+  if (text.includes("e")) return Number(value).toFixed(scale);
+  const [whole, fraction = ""] = text.split(".");
+  return `${whole}.${fraction.padEnd(scale, "0")}`;
+}

@@ -1,0 +1,80 @@
+/** The values of a statement's parameters, from text or binary form. */
+import { isUtf8 } from "node:buffer";
+import type { SqlValue } from "@patina/base";
+import { refusal } from "../refusals.js";
+import { itemOf, type SqlType, typeWithOid } from "./sql-types.js";
+import { arrayOf, fromText, type Value, withoutMonths } from "./text-forms.js";
+import { DAY, timeText, YEAR_2000 } from "./times.js";
+
+const [UUID, JSONB] = [2950, 3802];
+
+export function parameterOf(given: Uint8Array | null, oid: number, isBinary: boolean): SqlValue {
+  if (given === null) return null;
+  const bytes = Buffer.from(given);
+  const type = typeWithOid(oid);
+  if (type === undefined && isBinary && oid === 0) return bytes;
+  const value = isBinary ? type && fromBinary(bytes, oid, type) : textOf(bytes);
+  if (value === undefined)
+    throw refusal("22P03", `a parameter cannot be read as type ${oid}`, "Send it as text in UTF-8.");
+  if (isBinary || typeof value !== "string") return value;
+  return oid === 0 ? guessed(value) : fromText(value, type ?? "text");
+}
+
+function textOf(bytes: Buffer): string | undefined {
+  return isUtf8(bytes) ? bytes.toString() : undefined;
+}
+
+/** Beside a column without a type, SQLite would find any text greater than any number. */
+function guessed(text: string): Value {
+  if (/^(0|-?[1-9]\d{0,17})$/.test(text)) return BigInt(text);
+  return /^-?\d+\.\d+$/.test(text) && String(Number(text)) === text ? Number(text) : text;
+}
+
+function fromBinary(bytes: Buffer, oid: number, type: SqlType): Value | undefined {
+  const { length } = bytes;
+  if (itemOf(type) !== undefined) return binaryArray(bytes);
+  if (type === "bytea") return bytes;
+  if (oid === UUID) return bytes.toString("hex").replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
+  if (type === "text" || type === "json") return textOf(bytes.subarray(oid === JSONB ? 1 : 0));
+  if (type === "numeric") return binaryNumeric(bytes);
+  if (type === "interval" && length === 16) {
+    return withoutMonths(bytes.readInt32BE(12), bytes.readBigInt64BE() + BigInt(bytes.readInt32BE(8)) * DAY);
+  }
+  if (![1, 2, 4, 8].includes(length)) return undefined;
+  const integer = length === 8 ? bytes.readBigInt64BE() : BigInt(bytes.readIntBE(0, length));
+  if (type === "int8") return integer;
+  if (type === "bool") return BigInt(integer !== 0n);
+  if (type === "float8" && length >= 4) {
+    // A real column is a double precision here, so 0.1 must stay 0.1.
+    return fromText(length === 8 ? String(bytes.readDoubleBE()) : bytes.readFloatBE().toPrecision(7), type);
+  }
+  if (type === "date" && length === 4) return timeText(YEAR_2000 + integer * DAY).slice(0, 10);
+  return type.startsWith("timestamp") && length === 8 ? timeText(YEAR_2000 + integer) : undefined;
+}
+
+/** The count of digits, the weight of the first, the sign and the scale; then digits to the base 10,000. */
+function binaryNumeric(bytes: Buffer): Value | undefined {
+  if (bytes.length < 8 || bytes.length !== 8 + 2 * bytes.readUInt16BE()) return undefined;
+  const [count, weight, sign] = [bytes.readUInt16BE(), bytes.readInt16BE(2), bytes.readUInt16BE(4)];
+  if (sign !== 0 && sign !== 0x4000) return undefined;
+  const digits = Array.from({ length: count }, (_, i) => String(bytes.readUInt16BE(8 + 2 * i)).padStart(4, "0"));
+  const exponent = 4 * (weight + 1 - count);
+  const text = `${sign === 0 ? "" : "-"}${digits.join("").replace(/^0+/, "") || "0"}`;
+  return fromText(exponent < 0 ? `${text}e${exponent}` : text + "0".repeat(exponent), "numeric");
+}
+
+/** The count of dimensions, a flag and the items' type; the length and start of the dimension; then each item after its length. */
+function binaryArray(bytes: Buffer): Value | undefined {
+  if (bytes.length < 12 || bytes.readUInt32BE() > 1) return undefined;
+  const oid = bytes.readUInt32BE(8);
+  if (itemOf(typeWithOid(oid) ?? "any[]") !== undefined) return undefined;
+  const items: SqlValue[] = [];
+  for (let at = 20; at < bytes.length;) {
+    const length = at + 4 <= bytes.length ? bytes.readInt32BE(at) : Infinity;
+    const end = at + 4 + Math.max(length, 0);
+    if (end > bytes.length) return undefined;
+    items.push(parameterOf(length < 0 ? null : bytes.subarray(at + 4, end), oid, true));
+    at = end;
+  }
+  return arrayOf(items);
+}

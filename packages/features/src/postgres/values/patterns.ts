@@ -1,0 +1,61 @@
+/** Turns PostgreSQL's regular expressions into JavaScript's. What has no sure equivalent is refused. */
+import { refusal, unsupported } from "../refusals.js";
+
+const LETTER = String.raw`\p{Alphabetic}`;
+const WORD = `${LETTER}0-9_`;
+const CLASSES: ReadonlyMap<string, string> = new Map([
+  ["[:digit:]", "0-9"],
+  ["[:alpha:]", LETTER],
+  ["[:alnum:]", `${LETTER}0-9`],
+  ["[:xdigit:]", "0-9a-fA-F"],
+  ["[:space:]", "\\s"],
+  ["[:upper:]", "\\p{Uppercase}"],
+  ["[:lower:]", "\\p{Lowercase}"],
+  ["[:blank:]", " \\t"],
+  ["[:word:]", WORD],
+  ["\\w", WORD],
+]);
+const [START, END] = [`(?<![${WORD}])(?=[${WORD}])`, `(?<=[${WORD}])(?![${WORD}])`];
+const OUTSIDE: ReadonlyMap<string, string> = new Map([
+  ["\\w", `[${WORD}]`],
+  ["\\W", `[^${WORD}]`],
+  ["\\m", START],
+  ["\\M", END],
+  ["\\y", `(?:${START}|${END})`],
+  ["\\A", "^"],
+  ["\\Z", "$"],
+  ["]", "\\]"],
+  ["}", "\\}"],
+  ["{", "\\{"],
+]);
+const PIECE = /\[\^?\]?(?:\[:\w+:\]|\\.|[^\]\\[]|\[(?!:\w+:\]))*\]|\{\d+(?:,\d*)?\}|\\?./gsu;
+
+export function regExpOf(pattern: string, ignoresCase: boolean): RegExp {
+  const body = pattern.replace(/^\(\?i\)/, "");
+  const source = body.replace(PIECE, (piece) => {
+    if (!piece.startsWith("[") || piece === "[") return OUTSIDE.get(piece) ?? escaped(piece);
+    const inner = piece.slice(1, -1).replace(/\[:\w+:\]|\[[.=:]|\\.|[[\]]/gsu, (part) => {
+      if (part.length === 1) return `\\${part}`;
+      return CLASSES.get(part) ?? (part.startsWith("[") ? refuse(part) : escaped(part));
+    });
+    return `[${inner}]`;
+  });
+  try {
+    return new RegExp(source, ignoresCase || body !== pattern ? "siu" : "su");
+  } catch {
+    throw refusal(
+      "2201B",
+      `the regular expression "${pattern}" cannot be read`,
+      "Check its brackets, and leave out options.",
+    );
+  }
+}
+
+function escaped(piece: string): string {
+  if (!piece.startsWith("\\") || /^\\[dDsSnrtf]?$/.test(piece)) return piece;
+  return /^\\[a-z\d]/i.test(piece) ? refuse(piece) : `\\u{${piece.codePointAt(1)?.toString(16)}}`;
+}
+
+function refuse(piece: string): never {
+  throw unsupported(`${piece} in a regular expression`, String.raw`Use \d, \s, \w, \y or a list in brackets.`);
+}

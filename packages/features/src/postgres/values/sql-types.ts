@@ -1,0 +1,88 @@
+/**
+ * The types of expressions, and the values that stand for them in SQLite:
+ *
+ *   bool                     0 or 1
+ *   numeric                  a number, rounded as a decimal
+ *   date, timestamp(tz)      text in UTC that sorts in order of time: `2026-03-01`, `2026-03-01 10:00:30.5`
+ *   interval                 microseconds
+ *   json, arrays             JSON text
+ *   any                      whatever a column without a declared type holds
+ *   unknown                  a string, NULL or parameter that takes the type of what it meets
+ */
+export type Scalar =
+  | "bool"
+  | "int8"
+  | "numeric"
+  | "float8"
+  | "text"
+  | "bytea"
+  | "date"
+  | "timestamp"
+  | "timestamptz"
+  | "interval"
+  | "json"
+  | "regclass"
+  | "any"
+  | "unknown";
+export type SqlType = Scalar | `${Scalar}[]`;
+
+export interface Shape {
+  readonly type: SqlType;
+  /** The digits after the point of a numeric, if the statement tells them. */
+  readonly scale?: number | undefined;
+}
+
+/** PostgreSQL's name, its id, the id of its arrays, and the type here. The first line of a type is the one that clients are told. */
+// oxfmt-ignore
+const KNOWN: readonly (readonly [string, number, number, Scalar])[] = [
+  ["bool", 16, 1000, "bool"], ["bytea", 17, 1001, "bytea"],
+  ["int8", 20, 1016, "int8"], ["int4", 23, 1007, "int8"], ["int2", 21, 1005, "int8"], ["oid", 26, 1028, "int8"],
+  ["numeric", 1700, 1231, "numeric"], ["float8", 701, 1022, "float8"], ["float4", 700, 1021, "float8"],
+  ["text", 25, 1009, "text"], ["varchar", 1043, 1015, "text"], ["bpchar", 1042, 1014, "text"], ["name", 19, 1003, "text"],
+  ["char", 18, 1002, "text"], ["uuid", 2950, 2951, "text"], ["json", 114, 199, "json"], ["jsonb", 3802, 3807, "json"],
+  ["date", 1082, 1182, "date"], ["timestamp", 1114, 1115, "timestamp"], ["timestamptz", 1184, 1185, "timestamptz"],
+  ["interval", 1186, 1187, "interval"],
+];
+
+const DECLARED: readonly (readonly [RegExp, Scalar])[] = [
+  [/BOOL/i, "bool"],
+  [/TIMESTAMP|DATETIME/i, "timestamptz"],
+  [/^DATE$/i, "date"],
+  [/INT/i, "int8"],
+  [/CHAR|CLOB|TEXT|JSON|UUID/i, "text"],
+  [/BLOB|BYTEA/i, "bytea"],
+  [/REAL|FLOA|DOUB/i, "float8"],
+  [/NUMERIC|DECIMAL/i, "numeric"],
+];
+
+export function declaredType(name: string): Scalar {
+  return DECLARED.find(([pattern]) => pattern.test(name))?.[1] ?? "any";
+}
+
+export function typeNamed(name: string): Scalar | undefined {
+  return KNOWN.find(([known]) => known === name)?.[3];
+}
+
+export function typeWithOid(oid: number): SqlType | undefined {
+  const [, own, , type] = KNOWN.find(([, scalar, array]) => oid === scalar || oid === array) ?? [];
+  return type === undefined || own === oid ? type : `${type}[]`;
+}
+
+/** 0 leaves the type to the client. */
+export function oidOf(type: SqlType): number {
+  const item = itemOf(type);
+  return KNOWN.find(([, , , known]) => known === (item ?? type))?.[item === undefined ? 1 : 2] ?? 0;
+}
+
+/** Undefined unless the type is an array. */
+export function itemOf(type: SqlType): Scalar | undefined {
+  return type.endsWith("[]") ? (type.slice(0, -2) as Scalar) : undefined;
+}
+
+export function isTime(type: SqlType): type is "date" | "timestamp" | "timestamptz" {
+  return type === "date" || type === "timestamp" || type === "timestamptz";
+}
+
+export function isNumber(type: SqlType): boolean {
+  return type === "int8" || type === "numeric" || type === "float8";
+}

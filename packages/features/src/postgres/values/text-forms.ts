@@ -1,0 +1,133 @@
+/** Reads and writes the text of each type as PostgreSQL does, and casts between types. */
+import type { SqlValue } from "@patina/base";
+import { refusal, unsupported } from "../refusals.js";
+import { decimalText, floatText, roundDecimal, roundFloat } from "./numbers.js";
+import { isNumber, isTime, itemOf, type Shape, type SqlType } from "./sql-types.js";
+import { elapsedText, intervalOf, looksLikeTime, microsOf, timeText } from "./times.js";
+
+export type Value = NonNullable<SqlValue>;
+
+const ARRAY_ITEM = /\s*(?:"((?:[^"\\]|\\.)*)"\s*|([^,{}"\\\s][^,{}"\\]*))(?:,|$)/gsy;
+
+export function fromText(text: string, type: SqlType): Value {
+  const item = itemOf(type);
+  if (item !== undefined) return arrayOf(itemsIn(text).map((it) => (it === null ? null : fromText(it, item))));
+  if (type === "date") return timeText(microsOf(text, false)).slice(0, 10);
+  if (isTime(type)) return timeText(microsOf(text, type === "timestamptz"));
+  const value = scalarOf(text, type);
+  if (value !== undefined) return value;
+  throw refusal(
+    "22P02",
+    `invalid input syntax for type ${type}: "${text}"`,
+    "Correct the value, or cast the other side to text.",
+  );
+}
+
+function scalarOf(text: string, type: SqlType): Value | undefined {
+  const word = text.trim().toLowerCase();
+  switch (type) {
+    case "bool":
+      return /^(t|tr|tru|true|y|ye|yes|on|1)$/.test(word)
+        ? 1n
+        : /^(f|fa|fal|fals|false|n|no|off?|0)$/.test(word)
+          ? 0n
+          : undefined;
+    case "int8":
+    case "regclass":
+      return /^[-+]?\d{1,40}$/.test(word) ? checked(BigInt(word)) : undefined;
+    case "numeric":
+    case "float8":
+      if (word === "nan") throw unsupported("NaN", "Use NULL.");
+      if (/^[-+]?inf(inity)?$/.test(word)) return word.startsWith("-") ? -Infinity : Infinity;
+      if (type === "numeric" && /^-?\d{1,18}$/.test(word)) return BigInt(word);
+      return /^[-+]?(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?$/.test(word) ? Number(word) : undefined;
+    case "bytea":
+      if (!text.includes("\\")) return Buffer.from(text);
+      return /^\\x[\da-f]*$/.test(word) && word.length % 2 === 0 ? Buffer.from(word.slice(2), "hex") : undefined;
+    case "interval": {
+      const { months, micros } = intervalOf(text);
+      return withoutMonths(months, micros);
+    }
+    default:
+      return text;
+  }
+}
+
+export function withoutMonths(months: number, micros: bigint): bigint {
+  if (months === 0) return checked(micros);
+  throw unsupported("an interval of months or years in this place", "Add it to a time as a literal, or count in days.");
+}
+
+function checked(integer: bigint): bigint {
+  if (BigInt.asIntN(64, integer) === integer) return integer;
+  throw refusal("22003", "bigint out of range", "Use double precision.");
+}
+
+function itemsIn(text: string): (string | null)[] {
+  const inner = /^\{(.*)\}$/s.exec(text.trim())?.[1]?.trim();
+  const parts = [...(inner ?? "").matchAll(ARRAY_ITEM)];
+  if (parts.reduce((length, [part]) => length + part.length, 0) !== inner?.length) {
+    throw refusal("22P02", `malformed array literal: "${text}"`, 'Write an array of one dimension, as {a,"b c"}.');
+  }
+  return parts.map(([, quoted, bare = ""]) => {
+    if (quoted !== undefined) return quoted.replace(/\\(.)/gs, "$1");
+    return bare.trim().toUpperCase() === "NULL" ? null : bare.trim();
+  });
+}
+
+export function arrayOf(items: readonly SqlValue[]): string {
+  const texts = items.map((item) => {
+    if (item instanceof Uint8Array) throw unsupported("an array of bytea", "Use IN with one parameter for each value.");
+    return typeof item === "string" ? JSON.stringify(item) : String(item);
+  });
+  return `[${texts.join()}]`;
+}
+
+/** Undefined if the value is not of the type: SQLite lets any column hold anything. */
+export function toText(value: Value, { type, scale }: Shape): string | undefined {
+  const isNumeric = typeof value === "bigint" || typeof value === "number";
+  switch (type) {
+    case "bool":
+      return value === 1n ? "t" : value === 0n ? "f" : undefined;
+    case "int8":
+      return typeof value === "bigint" || Number.isSafeInteger(value) ? String(value) : undefined;
+    case "numeric":
+      return isNumeric ? decimalText(value, scale) : undefined;
+    case "float8":
+      return isNumeric ? floatText(Number(value)) : undefined;
+    case "interval":
+      return typeof value === "bigint" ? elapsedText(value) : undefined;
+    case "bytea":
+      return isNumeric ? undefined : `\\x${Buffer.from(value).toString("hex")}`;
+    case "date":
+    case "timestamp":
+    case "timestamptz":
+      if (typeof value !== "string" || !looksLikeTime(value)) return undefined;
+      return `${String(fromText(value, type))}${type === "timestamptz" ? "+00" : ""}`;
+    default:
+      return plainText(value);
+  }
+}
+
+function plainText(value: Value): string {
+  return value instanceof Uint8Array ? `\\x${Buffer.from(value).toString("hex")}` : String(value);
+}
+
+/** A value that is not of its column's type is cast from its text, so that a cast can read any column. */
+export function cast(value: Value, from: Shape, to: SqlType): Value {
+  if (to === "text") {
+    if (from.type === "bool" && (value === 0n || value === 1n)) return String(value === 1n);
+    return toText(value, from) ?? plainText(value);
+  }
+  if (typeof value === "string") {
+    return fromText(from.type === "timestamptz" && isTime(to) ? timeText(microsOf(value)) : value, to);
+  }
+  if (value instanceof Uint8Array) return fromText(plainText(value), to);
+  if (to === "bool") return BigInt(Number(value) !== 0);
+  if (!isNumber(to)) return fromText(String(value), to);
+  if (to === "float8") return Number(value);
+  if (typeof value === "bigint") return value;
+  if (to === "numeric") return Number(value.toPrecision(15));
+  if (!Number.isFinite(value)) return fromText(String(value), to);
+  return checked(BigInt(from.type === "numeric" ? roundDecimal(value, 0) : roundFloat(value)));
+}

@@ -1,0 +1,101 @@
+/** Times and intervals, as microseconds and as text. The time zone is always UTC, so every day has 24 hours. */
+import { refusal, unsupported } from "../refusals.js";
+
+export const SECOND = 1_000_000n;
+export const DAY = 86_400n * SECOND;
+/** Where PostgreSQL's binary forms count from. */
+export const YEAR_2000 = 10_957n * DAY;
+
+const TIME =
+  /^(\d{4}-\d\d-\d\d)(?:[ T](\d\d?):(\d\d)(?::(\d\d)(\.\d+)?)?)? ?(?:Z|UTC|GMT|([-+])(\d\d?)(?::?(\d\d)(?::(\d\d))?)?)?$/i;
+const FIRST = -719_162n * DAY;
+const AFTER_LAST = 2_932_897n * DAY;
+
+/** The names of each unit, its months and its seconds. */
+const UNITS: readonly (readonly [RegExp, number, number])[] = [
+  [/^(y|yrs?|years?)$/, 12, 0],
+  [/^(mons?|months?)$/, 1, 0],
+  [/^(w|weeks?)$/, 0, 604_800],
+  [/^(d|days?)$/, 0, 86_400],
+  [/^(h|hrs?|hours?)$/, 0, 3600],
+  [/^(m|mins?|minutes?)$/, 0, 60],
+  [/^(|s|secs?|seconds?)$/, 0, 1],
+  [/^(ms|milliseconds?)$/, 0, 1e-3],
+  [/^(us|microseconds?)$/, 0, 1e-6],
+];
+const INTERVAL_PART = /\s*([-+]?)(?:(\d+):([0-5]\d)(?::([0-5]\d(?:\.\d+)?))?|(\d+(?:\.\d+)?)\s*([a-z]+|$))/gy;
+
+export function looksLikeTime(text: string): boolean {
+  return TIME.test(text);
+}
+
+/** A timestamp without a zone and a date ignore the zone of their text. */
+export function microsOf(text: string, usesZone = true): bigint {
+  const [, day, hour = 0, minute = 0, second = 0, fraction = 0, sign, ...zone] = TIME.exec(text.trim()) ?? [];
+  if (day === undefined)
+    throw unsupported(`the time "${text}"`, "Write it as 2026-03-01 10:00:30+00, or cast the column to text.");
+  const midnight = new Date(`${day}T00:00:00Z`);
+  const seconds = Number(hour) * 3600 + Number(minute) * 60 + Number(second);
+  if (
+    midnight.getUTCDate() !== Number(day.slice(8)) ||
+    seconds > 86_400 ||
+    Number(minute) > 59 ||
+    Number(second) > 60
+  ) {
+    throw refusal("22008", `date/time field value out of range: "${text}"`, "Give a time that exists.");
+  }
+  const offset = Number(zone[0] ?? 0) * 3600 + Number(zone[1] ?? 0) * 60 + Number(zone[2] ?? 0);
+  const shift = usesZone ? offset * (sign === "-" ? -1 : 1) : 0;
+  return BigInt(midnight.getTime() / 1000 + seconds - shift) * SECOND + BigInt(Math.round(Number(fraction) * 1e6));
+}
+
+export function timeText(micros: bigint): string {
+  if (micros < FIRST || micros >= AFTER_LAST)
+    throw unsupported("a time outside the years 1 to 9999", "Check its unit.");
+  const rest = (micros - FIRST) % SECOND;
+  const text = new Date(Number((micros - rest) / 1000n)).toISOString();
+  return `${text.slice(0, 10)} ${text.slice(11, 19)}${fractionText(rest)}`;
+}
+
+function fractionText(micros: bigint): string {
+  return micros === 0n ? "" : `.${String(micros).padStart(6, "0").replace(/0+$/, "")}`;
+}
+
+export function dayOf(time: string): Date {
+  return new Date(`${time.slice(0, 10)}T00:00:00Z`);
+}
+
+/** A month after 31 January is the last day of February. */
+export function shifted(time: string, months: number, micros: bigint): string {
+  const day = dayOf(time);
+  const [before, date] = [day.getTime(), day.getUTCDate()];
+  day.setUTCMonth(day.getUTCMonth() + months + 1, 0);
+  day.setUTCDate(Math.min(date, day.getUTCDate()));
+  if (Number.isNaN(day.getTime())) throw unsupported("a time outside the years 1 to 9999", "Check the interval.");
+  return timeText(microsOf(time) + BigInt(day.getTime() - before) * 1000n + micros);
+}
+
+export function intervalOf(given: string): { months: number; micros: bigint } {
+  const text = given.trim().toLowerCase();
+  const unreadable = (): Error => unsupported(`the interval "${given}"`, "Write it as '1 day 2 hours' or '02:30:00'.");
+  let [months, micros, length] = [0, 0, 0];
+  for (const [part, sign, hour, minute, second = 0, count, name = ""] of text.matchAll(INTERVAL_PART)) {
+    const [, unitMonths, unitSeconds] = UNITS.find(([names]) => names.test(name)) ?? [];
+    if (unitMonths === undefined || unitSeconds === undefined) throw unreadable();
+    const units = count === undefined ? Number(hour) * 3600 + Number(minute) * 60 + Number(second) : Number(count);
+    months += (sign === "-" ? -units : units) * unitMonths;
+    micros += Math.round((sign === "-" ? -units : units) * unitSeconds * 1e6);
+    length += part.length;
+  }
+  if (length === 0 || length < text.length || !Number.isSafeInteger(months) || !Number.isSafeInteger(micros))
+    throw unreadable();
+  return { months, micros: BigInt(micros) };
+}
+
+/** As PostgreSQL writes the difference of two times. */
+export function elapsedText(micros: bigint): string {
+  const [days, rest] = [micros / DAY, (micros < 0n ? -micros : micros) % DAY];
+  const clock = `${micros < 0n ? "-" : ""}${timeText(rest).slice(11)}`;
+  if (days === 0n) return clock;
+  return `${days} ${days === 1n ? "day" : "days"}${rest === 0n ? "" : ` ${clock}`}`;
+}

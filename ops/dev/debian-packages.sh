@@ -8,6 +8,8 @@ packages=(python3 make g++ sqlite3 curl jq strace fiu-utils iproute2 nftables fa
   haproxy caddy nginx-light # proxies that follow the DNS
   podman runc busybox-static python3-consul # containers to register, and a client of Consul
   postgresql-client         # psql
+  postgresql                # the answers that the PostgreSQL listener must give
+  python3-psycopg libpostgresql-jdbc-java default-jdk-headless golang-go golang-github-jackc-pgx-v4-dev # its drivers
   chromium libnss3-tools)   # a browser, and certutil for its authorities
 
 missing=()

@@ -1,5 +1,5 @@
 /** Values, changes, ranges and version vectors: round trips, documented bytes, and refusal of forged ones. */
-import { FUZZ_TEST, searchOf } from "./testing/index.js";
+import { FUZZ_TEST, searchOf } from "./testing/fuzz.js";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ByteReader, ByteWriter, MalformedError } from "./bytes.js";

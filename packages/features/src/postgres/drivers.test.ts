@@ -15,6 +15,8 @@ const PRINTED = [...IDS, "8 2.5 1709251199250 2024-02-29 true", ""].join("\n");
 const TOTALS = "SELECT sum(cpus), coalesce(sum(load), 0), max(created), count(*) > 0 FROM machines WHERE app = $1";
 const JDBC = "/usr/share/java/postgresql.jar";
 const GO_PACKAGES = "/usr/share/gocode";
+/** Go refuses to work without a cache, and an account for tests may have no home. */
+const GO_CACHE = fileURLToPath(new URL("../../../../node_modules/.cache/go", import.meta.url));
 /** Java and Go compile their programs first. */
 const SLOW_MS = 300_000;
 
@@ -82,6 +84,6 @@ const pgx = withPackage("golang-github-jackc-pgx-v4-dev", `${GO_PACKAGES}/src/gi
 const onlyInProof = skipBecause("Go may take a minute to compile pgx: npm run proof runs it");
 test("pgx reads right values", pgx.skip ? pgx : sized(onlyInProof, pgx), async () => {
   // Without modules, Go takes Debian's sources and downloads nothing.
-  const env = { GO111MODULE: "off", GOPATH: GO_PACKAGES, GOFLAGS: "", GOTOOLCHAIN: "local" };
+  const env = { GO111MODULE: "off", GOPATH: GO_PACKAGES, GOFLAGS: "", GOTOOLCHAIN: "local", GOCACHE: GO_CACHE };
   expect(await printedBy("go", ["run", "read.go", `${agent.port}`], env)).toBe(PRINTED);
 });

@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
 import { type AddressInfo, createServer as createTcpServer } from "node:net";
+import { rootCertificates } from "node:tls";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -140,4 +141,36 @@ test("a live query of an agent without marks yields after each read", async () =
   const rows = connect(earlier.url).live`SELECT n FROM c`;
   expect((await rows.next()).value).toEqual([{ n: 7 }]);
   await rows.return();
+});
+
+test("a write passes over a revoked host, and over an agent that finishes no handshake", async () => {
+  const frozen = createTcpServer((socket) => socket.resume());
+  await once(frozen.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void frozen.close());
+  const revoked = await serve((_, response) => void response.writeHead(502).end('{"code":"agent-unreachable"}'));
+  const last = await serve(healthy);
+  const urls = [`https://127.0.0.1:${(frozen.address() as AddressInfo).port}`, revoked.url, last.url];
+  await connect(urls, { ca: rootCertificates.join("\n"), timeoutMs: 3000 }).execute`DELETE FROM c`;
+  expect([revoked.requests, last.requests]).toEqual([1, 1]);
+});
+
+test("a timeout may be endless, and a deadline that has passed sends nothing", async () => {
+  const agent = await serve(healthy);
+  await connect(agent.url, { timeoutMs: Infinity }).execute`DELETE FROM c`;
+  await expect(connect(agent.url, { deadlineMs: -5 }).execute`DELETE FROM c`).rejects.toMatchObject({
+    retryable: true,
+  });
+  expect(agent.requests).toBe(1);
+});
+
+test("a live query stays at the next agent, although that one does not know its id", async () => {
+  const rowsOf = (n: number): string => `{"columns":["n"]}\n{"row":[1,[${n}]]}\n{"eoq":{"change_id":5}}\n`;
+  const a = await serve((_, response) => void response.setHeader("corro-query-id", "a").end(rowsOf(1)));
+  const b = await serve(({ method }, response) => {
+    if (method === "GET") response.writeHead(404).end('{"code":"subscription-unknown"}');
+    else response.write(rowsOf(2));
+  });
+  const seen: unknown[] = [];
+  for await (const rows of connect([a.url, b.url]).live`SELECT n FROM c`) if (seen.push(...rows) === 2) break;
+  expect([seen, a.requests, b.requests]).toEqual([[{ n: 1 }, { n: 2 }], 1, 2]);
 });

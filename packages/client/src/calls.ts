@@ -26,6 +26,9 @@ export interface Call<T> extends Ask {
   readonly read: (answer: Answer) => T;
 }
 
+/** A longer timer would fire at once. */
+const TIMER_MAX_MS = 2 ** 31 - 1;
+
 /** Asks each agent at most once, until one answers. A write goes to the next agent only if it provably did not run. */
 export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
   const { agents, timeoutMs, deadlineMs, signal } = caller;
@@ -34,8 +37,9 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
   for (const url of agents.urls) {
     signal?.throwIfAborted();
     const leftMs = Math.floor(deadlineMs - (performance.now() - beganMs));
-    if (failed !== undefined && leftMs <= 1) break;
-    const outcome = await askOne(caller, url, request, Math.min(timeoutMs, leftMs));
+    if (!(leftMs > 1))
+      throw failed ?? new PatinaError("agent-unreachable", "the deadline has passed, so no agent was asked");
+    const outcome = await askOne(caller, url, request, Math.min(timeoutMs, leftMs, TIMER_MAX_MS));
     if ("value" in outcome) return outcome.value;
     failed = outcome.error;
     const isAborted = signal?.aborted === true;

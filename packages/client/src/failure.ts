@@ -1,8 +1,8 @@
 /** What a failed request means: whether it may have run, and so whether another agent may get it. */
 import { errorOf, PatinaError } from "./patina-error.js";
 
-/** An agent gives these errors before it runs anything. */
-const REFUSALS = ["not-ready", "too-many"];
+/** An agent gives these errors before it runs anything. It calls itself unreachable once its host is revoked. */
+const REFUSALS = ["not-ready", "too-many", "agent-unreachable"];
 /** Node's codes for a certificate that it does not accept. */
 const UNTRUSTED = /CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$/;
 /** Node's code and messages for a URL that it cannot use. */
@@ -15,6 +15,10 @@ export interface Failure {
   readonly mayHaveRun: boolean;
 }
 
+/** A `fetch` throws this if it knows that no byte of the request has left. */
+export class NotSent extends Error {}
+
+/** Of an error that an agent has answered with. */
 export function isRefusal({ code }: PatinaError): boolean {
   return REFUSALS.includes(code);
 }
@@ -33,7 +37,7 @@ export function unanswered(url: string, thrown: unknown): Failure {
   const reason = cause instanceof Error ? cause.message : String(cause);
   return {
     error: new PatinaError("agent-unreachable", `${url} does not answer: ${reason}`, { hint: remedyOf(cause) }),
-    mayHaveRun: !isUnsent(cause),
+    mayHaveRun: !(thrown instanceof NotSent || isUnsent(cause)),
   };
 }
 

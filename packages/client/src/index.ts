@@ -7,6 +7,7 @@
  */
 export {
   type CallOptions,
+  type Client,
   connect,
   type ConnectOptions,
   type Patina,

@@ -18,7 +18,7 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
   /** Takes rows also from an agent that has not caught up since its start, and may lack any of them. */
   readonly acceptBehind?: boolean;
-  /** Gets each error after which a stream is opened again. If left out, the console gets one warning for each outage. */
+  /** Gets each error after which a stream is opened again. If left out, Node prints one warning for each outage. */
   readonly onRetry?: (error: PatinaError) => void;
 }
 
@@ -69,8 +69,12 @@ export interface Patina<Tables extends Schema> {
   /** Runs one write statement, durably and at most once. Throws `outcome-unknown` if its answer is lost. */
   execute(sql: TemplateStringsArray, ...values: readonly unknown[]): Promise<void>;
   table<Name extends keyof Tables & string>(name: Name): Table<Tables[Name]>;
+}
+
+/** Programs implement `Patina` for their tests, so new methods come here. */
+export interface Client<Tables extends Schema> extends Patina<Tables> {
   /** The same client with other options: patina.with({ signal }).query`…`. */
-  with(options: CallOptions): Patina<Tables>;
+  with(options: CallOptions): Client<Tables>;
 }
 
 const TIMEOUT_MS = 10_000;
@@ -79,7 +83,7 @@ const TIMEOUT_MS = 10_000;
 export function connect<Tables extends Schema = Record<string, Record<string, unknown>>>(
   urls: string | readonly string[],
   { token, ca, fetch, ...options }: ConnectOptions = {},
-): Patina<Tables> {
+): Client<Tables> {
   if (ca !== undefined && fetch !== undefined) {
     const hint = "Let your fetch trust the authority, and leave ca out.";
     throw new PatinaError("bad-request", "ca has no effect on a fetch of your own", { status: 400, hint });
@@ -88,7 +92,7 @@ export function connect<Tables extends Schema = Record<string, Record<string, un
   return clientOf(new Agents(typeof urls === "string" ? [urls] : urls, token, way), options);
 }
 
-function clientOf<Tables extends Schema>(agents: Agents, options: CallOptions): Patina<Tables> {
+function clientOf<Tables extends Schema>(agents: Agents, options: CallOptions): Client<Tables> {
   const { timeoutMs = TIMEOUT_MS, deadlineMs = Infinity, acceptBehind = false, signal, onRetry } = options;
   const reader: Reader = { agents, timeoutMs, deadlineMs, acceptBehind, signal, onRetry };
   const until = (own: AbortSignal | undefined): Reader => ({ ...reader, signal: anyOf(signal, own) });

@@ -5,7 +5,7 @@ import { errorIn, isSetUpWrongly, noAgent, unanswered } from "./failure.js";
 import { PatinaError } from "./patina-error.js";
 
 export interface Follower extends Caller {
-  /** Undefined to warn on the console, once for each outage. */
+  /** Undefined to warn once for each outage. */
   readonly onRetry: ((error: PatinaError) => void) | undefined;
 }
 
@@ -19,8 +19,9 @@ export interface Stream {
 
 const RETRY_MIN_MS = 100;
 const RETRY_MAX_MS = 5000;
-/** A stream that is silent for longer is opened again: the agent's machine may be gone. */
-const SILENT_MAX_MS = 60_000;
+/** Agents send a sign of life every 15 s. A stream that is silent for longer than this is opened again. */
+const SILENT_MAX_MS = 35_000;
+const OPEN_MAX_MS = 60_000;
 
 /** Yields the lines that arrive together. Throws errors that another try cannot mend, and reports all others. */
 export async function* follow<T>(follower: Follower, stream: Stream): AsyncGenerator<T[], void, void> {
@@ -33,21 +34,30 @@ export async function* follow<T>(follower: Follower, stream: Stream): AsyncGener
     let error = new PatinaError("agent-unreachable", `${url} has ended the stream`);
     try {
       // Each failure doubles the time, so that a live query with a slow first run still opens.
-      for await (const lines of open(follower, url, stream, Math.min(SILENT_MAX_MS, timeoutMs * 2 ** failures))) {
+      for await (const lines of open(follower, url, stream, Math.min(OPEN_MAX_MS, timeoutMs * 2 ** failures))) {
         [failures, unusable] = [0, undefined];
         yield lines.map((line) => JSON.parse(line) as T);
       }
     } catch (thrown) {
       signal?.throwIfAborted();
       error = thrown instanceof PatinaError ? thrown : unanswered(url, thrown).error;
-      if (!error.retryable && stream.isMended?.(error) !== true) throw error;
+      if (stream.isMended?.(error) === true) continue; // This agent works, and the next request is another one.
+      if (!error.retryable) throw error;
       if (isSetUpWrongly(thrown) && unusable?.add(url).size === agents.urls.length) throw error;
     }
     if (onRetry !== undefined) onRetry(error);
-    else if (failures === agents.urls.length) console.warn(`patina: a stream keeps trying: ${error.message}`);
+    else if (failures === agents.urls.length) warn(`a stream keeps trying: ${error.message}`);
     agents.demote(url);
     await pause(Math.min(RETRY_MAX_MS, RETRY_MIN_MS * 2 ** failures) * (0.5 + Math.random() / 2), signal);
   }
+}
+
+/** Node's own warning, which a program can listen to or silence. Browsers report failed requests themselves. */
+function warn(text: string): void {
+  (globalThis as { process?: { emitWarning?: (text: string, type: string) => void } }).process?.emitWarning?.(
+    text,
+    "PatinaWarning",
+  );
 }
 
 /** A generator ignores `return()` while it waits, so this one first aborts the wait. */

@@ -1,6 +1,7 @@
 /** A `fetch` that trusts one cluster's authorities. Node's own takes no certificates, and browsers have their own store of them. */
 /// <reference types="node" />
-import type { IncomingMessage } from "node:http";
+import type { ClientRequest, IncomingMessage } from "node:http";
+import { NotSent } from "./failure.js";
 import { PatinaError } from "./patina-error.js";
 
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
@@ -18,19 +19,35 @@ export function fetchTrusting(ca: string | Uint8Array): Fetch {
   const https = (globalThis as Partial<typeof globalThis>).process?.getBuiltinModule("node:https");
   if (https === undefined) throw refused("ca works only in Node", "Add the authority to the browser's certificates.");
   const agent = new https.Agent({ ca: pem, keepAlive: true, timeout: IDLE_MS });
+  let usedMs = 0;
   return async (url, init) => {
     if (!/^https:/i.test(url)) return fetch(url, init);
+    const { method, signal, body } = init;
+    // The timers of idle connections have not run if the program has blocked its thread meanwhile.
+    if (Date.now() - usedMs > IDLE_MS) for (const socket of Object.values(agent.freeSockets).flat()) socket?.destroy();
+    usedMs = Date.now();
     // Without a length, Node would send the body of a DELETE as the start of another request.
-    const length = typeof init.body === "string" ? { "content-length": Buffer.byteLength(init.body) } : {};
+    const length = typeof body === "string" ? { "content-length": Buffer.byteLength(body) } : {};
     const headers = { ...Object.fromEntries(new Headers(init.headers)), ...length };
-    const options = { agent, headers, method: init.method, signal: init.signal ?? undefined };
-    return responseOf(
-      await new Promise((resolve, reject) => https.request(url, options, resolve).on("error", reject).end(init.body)),
-    );
+    const request = https.request(url, { agent, headers, method, signal: signal ?? undefined }).end(body);
+    return responseOf(await answerTo(request), signal);
   };
 }
 
-function responseOf(incoming: IncomingMessage): Response {
+/** A frozen agent accepts connections, and finishes no handshake. */
+async function answerTo(request: ClientRequest): Promise<IncomingMessage> {
+  let isConnected = false;
+  request.once("socket", (socket) => {
+    if (!request.reusedSocket) socket.once("secureConnect", () => (isConnected = true));
+  });
+  return new Promise((resolve, reject) => {
+    request.once("response", resolve).on("error", (error) => {
+      reject(isConnected || request.reusedSocket ? error : new NotSent(error.message, { cause: error.cause ?? error }));
+    });
+  });
+}
+
+function responseOf(incoming: IncomingMessage, signal: RequestInit["signal"]): Response {
   const { statusCode: status = 502, headersDistinct } = incoming;
   const headers = Object.entries(headersDistinct).map(([name, values = []]): [string, string] => [name, values.join()]);
   if (WITHOUT_BODY.includes(status)) {
@@ -40,7 +57,10 @@ function responseOf(incoming: IncomingMessage): Response {
   const chunks: AsyncIterator<Uint8Array, void> = incoming[Symbol.asyncIterator]();
   const body = new ReadableStream<Uint8Array>({
     async pull(controller) {
-      const chunk = await chunks.next();
+      const chunk = await chunks.next().catch((thrown: unknown) => {
+        signal?.throwIfAborted(); // Its reason says more than "aborted".
+        throw thrown;
+      });
       if (chunk.done === true) controller.close();
       else controller.enqueue(chunk.value);
     },

@@ -16,15 +16,29 @@ test("values become the JSON that an agent reads them from", () => {
   expect(jsonOf(values)).toBe('[9223372036854775807,[1,2],[3],"1970-01-01T00:00:00.000Z",{"b":[true,null]}]');
 });
 
+test("a large whole number keeps its digits", () => {
+  expect(jsonOf([2 ** 60, 1e300, 0.5])).toBe("[1152921504606846976,1e+300,0.5]");
+});
+
 test("values that JSON would change are refused", () => {
-  for (const value of [undefined, NaN, { a: -Infinity }, new Map(), new Date(NaN), Float32Array.of(1), () => 1, cyclic])
+  for (const value of [
+    undefined,
+    NaN,
+    { a: -Infinity },
+    new Map(),
+    new Date(NaN),
+    Float32Array.of(1),
+    () => 1,
+    "\ud800",
+    cyclic,
+  ])
     expect(() => jsonOf([value])).toThrow("cannot be sent as a value");
 });
 
 test("only a list that is all of IN (…) becomes several parameters", () => {
-  const sql = ["a NOT in ( ", ") AND b IN (", ") AND c = ", " AND d IN (", ", 1)"];
+  const sql = ["a NOT in ( -- ids\n", "/* all */) AND b IN (", ") AND c = ", " AND d IN (", ", 1)"];
   expect(statementOf(sql, [[1, 2], [], [3], [4]])).toEqual([
-    "a NOT in ( ?,?) AND b IN () AND c = ? AND d IN (?, 1)",
+    "a NOT in ( -- ids\n?,?/* all */) AND b IN () AND c = ? AND d IN (?, 1)",
     [1, 2, [3], [4]],
   ]);
 });

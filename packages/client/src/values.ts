@@ -6,24 +6,33 @@ export type Statement = readonly [sql: string, values: readonly unknown[]];
 /** Deeper values are refused. Most of them contain themselves. */
 const DEPTH_MAX = 100;
 
+const GAP = String.raw`(?:\s|--[^\n]*\n|/\*(?:[^*]|\*(?!/))*\*/)*`;
+const [LIST_START, LIST_END] = [new RegExp(String.raw`\bIN${GAP}\(${GAP}$`, "i"), new RegExp(String.raw`^${GAP}\)`)];
+
 /** Values become parameters, so that they cannot change the statement. A list in `IN (…)` becomes one parameter for each item. */
 export function statementOf(sql: readonly string[], values: readonly unknown[]): Statement {
   const lists = values.map((value, i): readonly unknown[] => {
-    const isInList = /\bIN\s*\(\s*$/i.test(sql[i] ?? "") && /^\s*\)/.test(sql[i + 1] ?? "");
-    return isInList && Array.isArray(value) ? Array.from(value) : [value];
+    const isInList = Array.isArray(value) && LIST_START.test(sql[i] ?? "") && LIST_END.test(sql[i + 1] ?? "");
+    return isInList ? Array.from(value) : [value];
   });
   return [sql.map((text, i) => text + (lists[i] ?? []).map(() => "?").join()).join(""), lists.flat()];
 }
 
 /** Throws `bad-request`. As in `JSON.stringify`, a property that is undefined is left out. */
 export function jsonOf(value: unknown, depth = 0): string {
+  if (typeof value === "string" && /\p{Surrogate}/u.test(value)) throw refused("text with half of a surrogate pair");
   if (value === null || typeof value === "string" || typeof value === "boolean") return JSON.stringify(value);
   if (typeof value === "bigint") return String(value);
-  if (typeof value === "number" && Number.isFinite(value)) return JSON.stringify(value);
-  if (typeof value === "number") throw refused(String(value));
+  if (typeof value === "number") return numberJsonOf(value);
   if (typeof value !== "object") throw refused(value === undefined ? "undefined" : `a ${typeof value}`);
   if (depth > DEPTH_MAX) throw refused(`an object with more than ${DEPTH_MAX} levels`);
   return objectJsonOf(value, (part) => jsonOf(part, depth + 1));
+}
+
+/** JavaScript ends a large whole number with zeros, which an agent would take for its digits. */
+function numberJsonOf(value: number): string {
+  if (!Number.isFinite(value)) throw refused(String(value));
+  return Number.isInteger(value) && Math.abs(value) < 2 ** 63 ? String(BigInt(value)) : JSON.stringify(value);
 }
 
 function objectJsonOf(value: object, partJson: (part: unknown) => string): string {

@@ -88,7 +88,7 @@ async function stateOf(cluster: string, agents: readonly FleetAgent[]): Promise<
   const up = agents.filter((_, i) => states[i]?.readiness !== undefined);
   const problems = states.flatMap(({ agent, readiness, isUntrusted: isStrange }) => {
     if (isStrange === true)
-      return [`${cluster} ${agent} has a certificate of an unknown authority: set PATINA_IDENTITY or PATINA_CA`];
+      return [`${cluster} ${agent} has a certificate of an unknown authority: check PATINA_IDENTITY or PATINA_CA`];
     if (readiness === undefined) return [`${cluster} ${agent} does not answer`];
     return readiness.ready
       ? []

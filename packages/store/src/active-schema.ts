@@ -8,6 +8,7 @@ import { Engine, type StoreContext } from "./engine.js";
 import type { QuarantineCursor } from "./log/quarantine.js";
 import type { Adoption } from "./migration/adoption.js";
 import { readDrops, schemaHistory } from "./tables/schema-history.js";
+import { quoteName } from "./sql/tokens.js";
 
 /** Quarantined changes per retry transaction. Each may be as large as a transaction may be. */
 const RETRY_CHANGES = 4;
@@ -16,6 +17,7 @@ export class ActiveSchema {
   readonly #context: StoreContext;
   readonly #adoption: Adoption;
   readonly #statements = new Map<string, PreparedStatement>();
+  readonly #columns = new Map<string, readonly string[]>();
 
   constructor(context: StoreContext, adoption: Adoption) {
     this.#context = context;
@@ -38,7 +40,20 @@ export class ActiveSchema {
 
   rebuild(schema = this.#context.engine.schema): void {
     this.#statements.clear();
+    this.#columns.clear();
     this.#context.engine = new Engine(schema, readDrops(this.#context.plain), this.#context);
+  }
+
+  /** Every change of a followed app asks for these names. */
+  columns(table: string): readonly string[] {
+    const names =
+      this.#columns.get(table) ??
+      this.#context.plain
+        .prepare(`SELECT * FROM ${quoteName(table)}`)
+        .columns()
+        .map(({ name }) => name);
+    this.#columns.set(table, names);
+    return names;
   }
 
   /** A query that returns rows as arrays. It is prepared once for each schema. */

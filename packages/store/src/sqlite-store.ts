@@ -63,7 +63,6 @@ import { parseSchema } from "./tables/schema.js";
 import { readDrops, SCHEMAS_TABLE } from "./tables/schema-history.js";
 import { Schemas } from "./migration/schemas.js";
 import type { SnapshotPiece } from "./log/snapshot.js";
-import { quoteName } from "./sql/tokens.js";
 import type { StoreOptions } from "./store-options.js";
 import { WriteGuard } from "./sqlite/write-guard.js";
 
@@ -275,10 +274,7 @@ export class SqliteStore {
   }
 
   columns(table: string): string[] {
-    return this.#plain
-      .prepare(`SELECT * FROM ${quoteName(table)}`)
-      .columns()
-      .map(({ name }) => name);
+    return [...this.#active.columns(table)];
   }
 
   /** Runs the engine's own queries and returns rows as arrays. Never pass users' SQL: it would block this thread. */

@@ -18,6 +18,8 @@ export interface InstancePage {
 /** By this column, and this value, a machine counts as started. A table without the column has one group. */
 const STATE = "state";
 const STARTED = "started";
+/** With a bare parameter as its limit, SQLite compiles a statement again for every run. */
+const LIMIT = "LIMIT ? + 0";
 
 /** Rows of one table that are listed together, in the order of their keys. */
 interface Group {
@@ -71,10 +73,10 @@ function read(
   const { key, columns } = group;
   const toObject = (row: readonly SqlValue[]): Instance =>
     Object.fromEntries(columns.map((name, i) => [name, valueToJson(row[i] ?? null)]));
-  const some = store.read(`SELECT * ${sql} LIMIT ?`, [...params, BigInt(limit + 1)]);
+  const some = store.read(`SELECT * ${sql} ${LIMIT}`, [...params, BigInt(limit + 1)]);
   if (some.length <= limit) return { rows: some.map(toObject), lastKey: undefined };
   const order = key.map(quoteName).join(", ");
-  const found = store.read(`SELECT * ${sql} ORDER BY ${order} LIMIT ?`, [...params, BigInt(limit)]);
+  const found = store.read(`SELECT * ${sql} ORDER BY ${order} ${LIMIT}`, [...params, BigInt(limit)]);
   const last = found.at(-1) ?? [];
   return { rows: found.map(toObject), lastKey: key.map((name) => last[columns.indexOf(name)] ?? null) };
 }

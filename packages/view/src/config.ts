@@ -27,6 +27,8 @@ export interface LinkConfig {
   readonly resumingMax: number;
   /** An agent that has been cut off from others for this long is compared with another agent, and then again this often. */
   readonly compareEveryMs: number;
+  /** The index may learn of a restored region before the link reaches it. The replaced generation's machines bridge this time. */
+  readonly handoverMs: number;
 }
 
 /** With these times, a change shows within two seconds although the followed agent freezes. */
@@ -45,6 +47,7 @@ export const defaultLinkConfig: LinkConfig = {
   redialMaxMs: 2000,
   resumingMax: 500,
   compareEveryMs: 600,
+  handoverMs: 20_000,
 };
 
 /** A router has thousands of workers, so they ask less often, and only while they follow apps. */

@@ -1,6 +1,7 @@
 /** A router's link to a region whose agents freeze, fail, lag and are replaced. */
 import { must } from "@patina/base";
 import { beforeEach, expect, test } from "vitest";
+import { defaultLinkConfig } from "../config.js";
 import type { Router } from "../sources/router.js";
 import { idsOf, type RegionAgent, SmallFleet } from "../testing/small-fleet.js";
 import type { View } from "../view.js";
@@ -121,14 +122,45 @@ test("an agent that has not caught up counts only while no other answers", async
   expect(web().placement.regions).toMatchObject([{ grade: "stale", source: "region" }]);
 });
 
-test("agents and machines of a generation that was rolled back are not believed", async () => {
+test("agents of a replaced generation are not believed, and its machines go after the handover", async () => {
   fleet.regions.set("iad", { ...must(fleet.regions.get("iad"), "iad"), generation: 2 });
-  expect(await fleet.resolve(router, "web", { maxAgeMs: 60_000 })).toMatchObject({ regions: [{ source: "index" }] });
-  await fleet.clock.run(1000);
+  expect(await fleet.resolve(router, "web", { maxAgeMs: 60_000 })).toMatchObject({
+    complete: false,
+    regions: [{ source: "kept" }],
+  });
+  fleet.place("iad", "web", "b");
+  await fleet.clock.run(defaultLinkConfig.handoverMs - 1000);
+  expect(idsOf(web())).toEqual(["a"]);
+  await fleet.clock.run(2000);
   expect(idsOf(web())).toBeUndefined();
+  expect(await fleet.resolve(router, "web")).toMatchObject({ regions: [{ source: "index" }] });
   agent(3).generation = 2;
   await fleet.clock.run(5000);
-  expect(idsOf(web())).toEqual(["a"]);
+  expect(idsOf(web())).toEqual(["b"]);
+});
+
+test.each([
+  { news: "heartbeat", downMs: 500 },
+  { news: "heartbeat", downMs: 60_000 },
+  { news: "route", downMs: 500 },
+  { news: "route", downMs: 60_000 },
+])("a restored region stays listed if its $news comes before the link, after $downMs ms", async ({ news, downMs }) => {
+  const worker = fleet.addWorker("fra");
+  await fleet.seen(worker, "web");
+  fleet.set("down", ...ALL);
+  await fleet.clock.run(downMs);
+  for (const at of ALL.keys()) agent(at + 1).generation = 2;
+  fleet.set("running", ...ALL);
+  if (news === "heartbeat") fleet.regions.set("iad", { ...must(fleet.regions.get("iad"), "iad"), generation: 2 });
+  else fleet.fib.set("web", [{ region: "iad", class: "serving", generation: 2, highWater: 1n }]);
+  router.source.onRoutes("web");
+  const lists = new Set<string>();
+  for (let ms = 0; ms < 5000; ms++) {
+    lists.add(`${idsOf(web())?.includes("a")} ${idsOf(worker.peek("web"))?.includes("a")}`);
+    await fleet.clock.run(1);
+  }
+  expect([...lists]).toEqual(["true true"]);
+  expect(web().placement.regions).toContainEqual(expect.objectContaining({ region: "iad", grade: "live" }));
 });
 
 test("an agent that its region no longer names is left", async () => {

@@ -53,6 +53,7 @@ export class Link<Part> {
   #failedMs = -Infinity;
   #comparedMs = -Infinity;
   #isSilent = false;
+  #newest = { generation: 0, sinceMs: -Infinity };
 
   constructor(options: LinkOptions<Part>) {
     this.#options = options;
@@ -107,6 +108,13 @@ export class Link<Part> {
   whyStale({ failure, staleSinceMs }: Readonly<Held<Part>>, nowMs: number): string | undefined {
     const isOverdue = staleSinceMs !== undefined && nowMs - staleSinceMs > this.#options.config.failAfterMs;
     return this.#failure ?? failure ?? (isOverdue ? "no agent has confirmed it yet" : undefined);
+  }
+
+  /** Until when the parts of generations before this one may stand in for its own. The first call with a generation starts that time. */
+  handoverEndMs(generation: number): number {
+    const { clock, config } = this.#options;
+    if (generation > this.#newest.generation) this.#newest = { generation, sinceMs: clock.monotonicMs() };
+    return this.#newest.sinceMs + config.handoverMs;
   }
 
   followAll(isAll: boolean): void {

@@ -18,19 +18,35 @@ export function answerOf(region: string, part: RegionPart, ageMs: number, waited
   return { region, outcome: "here", generation, ...machinesIn(part), ...age, ...hasWaited };
 }
 
-/** For a region that does not answer, with its last known machines unless they are older than `keepMs` or were rolled back. */
-export function unreachable(
-  { region, generation }: Ask,
-  reason: string,
-  link: RegionLink,
-  { app, nowMs, keepMs }: { readonly app: string; readonly nowMs: number; readonly keepMs: number },
-): RegionAnswer {
-  const answer = { region, outcome: "unreachable", reason } as const;
+/** Why a part is not the region's answer; undefined if it is of the generation that was asked for. */
+export function whyReplaced({ generation }: Ask, part: RegionPart | undefined): string | undefined {
+  return part !== undefined && part.generation < generation
+    ? `generation ${generation} has not answered yet`
+    : undefined;
+}
+
+export interface Keeping {
+  readonly app: string;
+  readonly nowMs: number;
+  /** The age at which a silent region loses its machines. */
+  readonly keepMs: number;
+}
+
+/** For a region that does not answer, with its last known machines while they are kept. */
+export function unreachable(ask: Ask, reason: string, link: RegionLink, keeping: Keeping): RegionAnswer {
+  const answer = { region: ask.region, outcome: "unreachable", reason } as const;
+  const held = link.mirror.get(keeping.app);
+  if (held?.part === undefined || keeping.nowMs > keptUntilMs(ask, link, keeping)) return answer;
+  const ageMs = link.mirror.ageMs(held, keeping.nowMs) + (held.part.age_ms ?? 0);
+  return { ...answer, last: { ...machinesIn(held.part), ageMs } };
+}
+
+/** The last moment of an app's last known machines. Those of a replaced generation last only for the handover. */
+export function keptUntilMs({ generation }: Ask, link: RegionLink, { app, nowMs, keepMs }: Keeping): number {
   const held = link.mirror.get(app);
-  if (held?.part === undefined || held.part.class === null || held.part.generation < generation) return answer;
-  const silentMs = link.mirror.ageMs(held, nowMs);
-  if (silentMs > keepMs) return answer;
-  return { ...answer, last: { ...machinesIn(held.part), ageMs: silentMs + (held.part.age_ms ?? 0) } };
+  if (held?.part === undefined || held.part.class === null) return -Infinity;
+  const untilMs = nowMs + keepMs - link.mirror.ageMs(held, nowMs);
+  return held.part.generation < generation ? Math.min(untilMs, link.handoverEndMs(generation)) : untilMs;
 }
 
 export function machinesIn({ machines, hosts, moves, out, left_out: leftOut }: RegionPart) {

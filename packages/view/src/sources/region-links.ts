@@ -100,6 +100,7 @@ export class RegionLinks {
       const state = view.regions.get(region);
       const { grade } = gradeOf(state, now, config);
       const linked = this.#linked.get(region) ?? this.#add(region);
+      linked.link.handoverEndMs(state?.generation ?? 0); // The handover also runs out while nobody asks.
       const whereabouts = JSON.stringify([state?.generation, state?.apis, grade === "fresh"]);
       if (whereabouts !== linked.whereabouts && state !== undefined) linked.link.ask(undefined, () => undefined);
       const rank = JSON.stringify([state?.generation, grade, rttRank(linked.link.rttMs)]);

@@ -16,7 +16,7 @@ import {
 } from "@patina/router";
 import type { Clock } from "../clock.js";
 import type { Seen, View } from "../view.js";
-import { answerOf, unreachable } from "./region-answers.js";
+import { answerOf, unreachable, whyReplaced } from "./region-answers.js";
 import type { RegionLinks } from "./region-links.js";
 import type { RouterSource } from "./router-source.js";
 
@@ -135,8 +135,11 @@ export class Resolver {
         const { part, failure = "its agent sent no state" } =
           told.api === undefined ? { part: undefined, ...told } : (told.reply ?? {});
         const waited = told.api === undefined ? undefined : told.waited;
+        const replaced = whyReplaced(ask, part);
         const answer =
-          part === undefined ? this.#unreachable(plan, ask, failure) : answerOf(ask.region, part, 0, waited);
+          part === undefined || replaced !== undefined
+            ? this.#unreachable(plan, ask, replaced ?? failure)
+            : answerOf(ask.region, part, 0, waited);
         onAsked?.(part === undefined ? "failed" : answer.outcome, clock.monotonicMs() - beganMs);
         take(answer);
       },

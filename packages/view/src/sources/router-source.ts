@@ -16,7 +16,7 @@ import type { Clock } from "../clock.js";
 import type { ViewConfig } from "../config.js";
 import type { Composed, ViewSource } from "../view.js";
 import { ageAt, liveAgeOf } from "./ages.js";
-import { answerOf, unreachable } from "./region-answers.js";
+import { answerOf, keptUntilMs, unreachable, whyReplaced } from "./region-answers.js";
 import type { RegionLinks } from "./region-links.js";
 
 export interface RouterSourceOptions {
@@ -142,16 +142,16 @@ export class RouterSource implements ViewSource {
       heard.awaited.add(ask.region);
       return expire(held.atMs + viewConfig.firstWordMs);
     }
-    const reason = link.whyStale(held, nowMs);
+    const reason = link.whyStale(held, nowMs) ?? whyReplaced(ask, held.part);
     if (reason === undefined && held.part !== undefined) {
       heard.answers.push(answerOf(ask.region, held.part, 0));
       heard.liveAges.push(liveAgeOf(mirror, held));
       return;
     }
-    const answer = unreachable(ask, reason ?? "no answer", link, { app, nowMs, keepMs: config.silentKeepMs });
+    const keeping = { app, nowMs, keepMs: config.silentKeepMs };
+    const answer = unreachable(ask, reason ?? "no answer", link, keeping);
     heard.answers.push(answer);
-    if (answer.outcome === "unreachable" && answer.last)
-      expire(nowMs + config.silentKeepMs - mirror.ageMs(held, nowMs) + 1);
+    if (answer.outcome === "unreachable" && answer.last) expire(keptUntilMs(ask, link, keeping) + 1);
   }
 
   #followIn(app: string, regions: readonly string[]): void {

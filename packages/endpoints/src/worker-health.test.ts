@@ -26,6 +26,16 @@ describe("a worker", () => {
     expect(downAt(63_000, seen("alive", "left"))).toEqual([]);
   });
 
+  test("that a restore has dropped gets time to return, and none if it is not awaited", () => {
+    const dropped = (awaitedForMs?: number, state?: "dead"): AgentSeen[] => [
+      ...seen("alive"),
+      { node: "b", worker: "B", state, isEnlisted: false, awaitedForMs },
+    ];
+    expect(downAt(0, dropped(19_999))).toEqual([]);
+    for (const agents of [dropped(20_000), dropped(undefined), dropped(0, "dead")])
+      expect(health.look(agents, 0).get("B")).toMatchObject({ bar: "evicted" });
+  });
+
   test("is down if nobody has heard of its agent for a while", () => {
     expect(downAt(0, seen("alive", "alive", undefined))).toEqual([]);
     expect(downAt(20_000, seen("alive", "alive", undefined))).toEqual(["C dead"]);

@@ -15,6 +15,8 @@ export interface AgentSeen {
   readonly isEnlisted: boolean;
   /** It was dead when this agent last ran. */
   readonly wasDead?: boolean;
+  /** A restore has dropped it, and its host is expected back: the time since the first host returned. */
+  readonly awaitedForMs?: number | undefined;
   /** The agent has given its worker another name since. */
   readonly isFormerName?: boolean;
   /** The departure that the region has recorded. It outlasts restarts, and membership's memory. */
@@ -77,6 +79,8 @@ export class WorkerHealth {
   #isUp(agent: AgentSeen, nowMs: number): boolean {
     const { node, isEnlisted, departure } = agent;
     const state = lastState(agent);
+    // The hosts of a restored region return one by one, and the first must not get the traffic of all.
+    if (state === undefined && !isEnlisted && (agent.awaitedForMs ?? Infinity) < this.#config.unheardForMs) return true;
     // Nobody expects an evicted agent back, so it gets no time.
     if (!isEnlisted || (state !== "left" && state !== undefined)) {
       this.#awaySince.delete(node);

@@ -134,6 +134,7 @@ export function prepareSuccession(path: string, succession: Succession): string 
     const had = new Set(keysIn(store, TOKENS.table, "id"));
     const valid = tokens === undefined ? had : new Set(tokens.map((token) => String(token["id"])));
     const added = (tokens ?? []).filter((token) => !had.has(String(token["id"])));
+    const dropped = isCopy ? [] : store.members.voters().filter((node) => !members.has(node));
     commit(store, wallMs, [
       ...deletions(store, MEMBERS_TABLE.name, "node", (node) => !members.has(node)),
       ...deletions(store, CHECKPOINTS_TABLE.name, "level", () => isCopy),
@@ -142,7 +143,7 @@ export function prepareSuccession(path: string, succession: Succession): string 
       ...(orders === undefined ? [] : liftings(store, wallMs)),
       ...(orders ?? []).map((values) => ({ table: ORDERS.table, values })),
     ]);
-    commit(store, wallMs, rowsOfRemoved(store));
+    commit(store, wallMs, [...dropped.map((node) => store.members.dropping(node)), ...rowsOfRemoved(store)]);
     return store.origin;
   };
   return withStore(path, edit, editor);

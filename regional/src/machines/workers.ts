@@ -115,18 +115,29 @@ export class Workers {
     this.#isReplaced = replaced.has(nodeId) && workers.get(nodeId) === store.owners.self.worker;
     const enlisted = new Set([...store.members.roster(), nodeId]);
     const states = new Map(this.#daemon.members().map(({ nodeId: node, state }) => [node, state]));
+    const restoredForMs = this.#restoredForMs(wallMs);
     const present = [...new Set([...enlisted, ...workers.keys()])].map((node): AgentSeen => {
       const state = node === nodeId ? "alive" : states.get(node);
       const gone = store.members.departure(node);
       const departure = gone && { how: gone.how, agoMs: wallMs - hlcToMs(gone.hlc) };
       const wasDead = deadAtLastStop.has(node);
       const worker = replaced.has(node) ? undefined : workers.get(node);
-      return { node, worker, state, departure, wasDead, isEnlisted: enlisted.has(node) };
+      const isAwaited = store.members.wasDropped(node) && !store.members.isNodeEvicted(node);
+      const awaitedForMs = isAwaited ? restoredForMs : undefined;
+      return { node, worker, state, departure, wasDead, awaitedForMs, isEnlisted: enlisted.has(node) };
     });
     const former = store.workers.formerNames().map(({ node, worker }): AgentSeen => {
       return { node: `${node}/${worker}`, worker, state: undefined, isEnlisted: false, isFormerName: true };
     });
     return [...present, ...former];
+  }
+
+  /** Undefined unless a restore has dropped this agent, too. A new host has no reason to expect the old ones. */
+  #restoredForMs(wallMs: number): number | undefined {
+    const { store, nodeId } = this.#daemon;
+    if (!store.members.wasDropped(nodeId)) return undefined;
+    const first = store.members.firstEnlistment();
+    return first === undefined ? 0 : wallMs - hlcToMs(first);
   }
 
   #noteCutOff(isCutOff: boolean, nowMs: number): void {

@@ -90,6 +90,18 @@ describe("a restore", { timeout: 120_000 }, () => {
     ]);
   });
 
+  test("keeps the machines of all hosts listed while the first host is back alone", async () => {
+    const [first, second] = [fleet.host("iad-1"), fleet.host("iad-2")];
+    await checkpointAt("iad-1");
+    await fleet.loseDisks("iad");
+    await patina(...RESTORE);
+    await first.start();
+    const { endpoints } = await first.client.request<{ endpoints: { id: string }[] }>("/v1/apps/web/endpoints");
+    expect(new Set(endpoints.map(({ id }) => id))).toEqual(new Set(fleet.machines.running("web").map(({ id }) => id)));
+    await second.start();
+    await fleet.untilEqual("iad");
+  });
+
   test("is listed in the order of time, and times that cannot be meant are refused", async () => {
     const times = (await patina("checkpoint", "list", "--region", "iad")).match(/\d{8}T[\d.]+Z/g);
     expect(times).toEqual(times?.toSorted());

@@ -4,7 +4,8 @@
  * evicted, since the others would wait for it for ever. If it returns, it enlists again.
  *
  * The row `NODE/gone` records a departure: `db` is `left` or `dead`, and empty after the node's return. Earlier releases
- * take such a row for an evicted stranger, and pass it on.
+ * take such a row for an evicted stranger, and pass it on. The row `NODE/dropped` marks a node that ran at the checkpoint
+ * from which this generation began, but not during the restore.
  */
 import { type DbId, type Hlc, must, type NodeId, type OriginId, originId, type RowWrite } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -24,6 +25,7 @@ export const MEMBERS_TABLE: TableSchema = must(
 );
 
 const GONE = "/gone";
+const DROPPED = "/dropped";
 
 interface Enlisted {
   readonly db: DbId;
@@ -81,13 +83,25 @@ export class Members {
   }
 
   evicted(): NodeId[] {
-    return [...this.#byNode].flatMap(([node, { isEvicted }]) => (isEvicted && !node.endsWith(GONE) ? [node] : []));
+    return [...this.#byNode].flatMap(([node, { isEvicted }]) => (isEvicted && !node.includes("/") ? [node] : []));
   }
 
   /** How and when the node went away; undefined if it has returned since, or never went. */
   departure(node: NodeId): { readonly how: "left" | "dead"; readonly hlc: Hlc } | undefined {
     const row = this.#byNode.get(node + GONE);
     return row?.db === "left" || row?.db === "dead" ? { how: row.db, hlc: row.hlc } : undefined;
+  }
+
+  /** Whether the restore took the node off the list only because it did not run then. It may have enlisted since. */
+  wasDropped(node: NodeId): boolean {
+    return this.#byNode.has(node + DROPPED);
+  }
+
+  /** The stamp of the oldest enlistment that still holds; undefined without members. */
+  firstEnlistment(): Hlc | undefined {
+    let first: Hlc | undefined;
+    for (const { isEvicted, hlc } of this.#byNode.values()) if (!isEvicted && hlc < (first ?? Infinity)) first = hlc;
+    return first;
   }
 
   /** Whether the node is evicted and has not enlisted again. */
@@ -107,6 +121,11 @@ export class Members {
     const known = this.#byNode.get(node);
     if (known === undefined || known.isEvicted) return undefined;
     return { table: MEMBERS_TABLE.name, values: { node, db: known.db, evicted: 1n } };
+  }
+
+  /** The write that makes `wasDropped` true. */
+  dropping(node: NodeId): RowWrite {
+    return { table: MEMBERS_TABLE.name, values: { node: node + DROPPED, db: "", evicted: 1n } };
   }
 
   /** The write that records a departure, or without `how` a return. */

@@ -1,4 +1,6 @@
 /** Assembles a global agent: the map built from the tables, the router that uses it, and the checks on publications. */
+import { serve } from "@patina/api";
+import { API } from "@patina/contract";
 import { type Daemon } from "@patina/daemon";
 import { LINK_PATH, linkSocket, streamWatch, Watches, watchSocket } from "@patina/resolver";
 import { defaultRouterConfig, type Feature, gradesOf, type RegionState, Rib } from "@patina/router";
@@ -98,7 +100,7 @@ export class GlobalTier {
     const direct = addRouterRoutes(routes, { daemon, rib, resolving, reloads });
     addMapRoutes(routes, { rib, reloads, files });
     addQueryRoutes(routes, { rib, router, isOff: isOff("query") });
-    routes.get("/v1/apps/:app/watch", async (c) => streamWatch(c, watches, c.req.param("app")));
+    serve(routes, API.watchApp, async (c) => streamWatch(c, watches, c.req.param("app")));
     const context = featureContext({ daemon, routes, rib, files, reloads, borders, resolving });
     const sockets = new Map([
       ["/v1/watch", watchSocket(watches)],

@@ -2,7 +2,6 @@
 import { Daemon, loadConfig, readSchema, releaseVersion, runProgram } from "@patina/daemon";
 import { globalConfigSchema } from "./config.js";
 import { GlobalTier } from "./global-tier.js";
-import { globalGuests, globalOperations } from "./operations.js";
 import { DERIVED_TABLES, SCHEMA_FILES } from "./tier.js";
 
 await runProgram({
@@ -12,8 +11,7 @@ await runProgram({
     const { authorities = loaded.borders.authorities } = loaded.api;
     const config = { ...loaded, api: { ...loaded.api, authorities } }; // Regions that may publish may also call.
     const schemaSql = readSchema(SCHEMA_FILES);
-    const routes = { operations: globalOperations, guests: globalGuests };
-    const tier = { role: "global", schemaSql, derivedTables: DERIVED_TABLES, ...routes } as const;
+    const tier = { role: "global", schemaSql, derivedTables: DERIVED_TABLES } as const;
     const { NOTIFY_SOCKET: notifySocket } = process.env;
     const daemon = await Daemon.start({ config, tier, version: releaseVersion(), onFatal, notifySocket });
     return GlobalTier.start(daemon, config);

@@ -9,10 +9,6 @@ export const SCHEMA_FILES: readonly URL[] = ["010-placements.sql", "020-regions.
 export const DERIVED_TABLES = ["placements", "regions"] as const;
 
 export const INDEX = {
-  /** Rows per message of a border. */
-  rowsPerPublishMax: 1000,
   /** Rows per page of a region's index, small enough that resolutions do not wait. */
   rowsPerPageMax: 2000,
-  /** Apps per page of the list. */
-  appsPerPageMax: 1000,
 } as const;

@@ -7,7 +7,6 @@ import { BorderDriver } from "./border/border-driver.js";
 import { regionalConfigSchema } from "./config.js";
 import * as features from "./features.js";
 import { Detail } from "./machines/detail.js";
-import { regionalGuests, regionalOperations } from "./operations.js";
 import { openWorkerView } from "./placement/worker-view.js";
 import { regionalRoutes } from "./routes.js";
 import { SCHEMA_FILES, asFirstReleased } from "./tier.js";
@@ -22,13 +21,7 @@ await runProgram({
     const schemaSql = config.schema === undefined ? usual : readSchema(config.schema.paths);
     const routers = new Routers(config.global.apis);
     const globalApis = (): string[] => routers.inOrder(config.cluster.name);
-    const tier = {
-      role: "regional",
-      schemaSql,
-      operations: regionalOperations,
-      guests: regionalGuests,
-      globalApis,
-    } as const;
+    const tier = { role: "regional", schemaSql, globalApis } as const;
     const { NOTIFY_SOCKET: notifySocket } = process.env;
     const daemon = await Daemon.start({ config, tier, version: releaseVersion(), onFatal, notifySocket });
     const finder = new RegionFinder(daemon, routers);

@@ -1,28 +1,12 @@
-/**
- * The routes of a regional agent, in addition to those of every agent:
- *
- *   GET  /v1/apps                       the apps of this region
- *   GET  /v1/apps/:app/placement        where an app runs, from this region or a router
- *   GET  /v1/apps/:app/endpoints        where to connect to it in all regions, from memory
- *   GET  /v1/apps/:app/instances        an app's machines in this region, in pages with `after=`; `wait=` waits for a write first
- *   GET  /v1/apps/:app/watch            an app's machines, and every change; with `everywhere=true` in all regions
- *   GET  /v1/catalog                    the machines of all apps, and every change
- *        /v1/workers, /v1/region, …     drains, removals and registrars: see workers/routes.ts
- *        /v1/moves                      machines that move: see moves/moves.ts
- *   GET  /v1/explain/:app               what this agent knows about an app
- *   GET  /v1/border                     what this agent has published
- *   POST /v1/border/doubts              reports from a router about wrong or invalid rows of this region
- *   POST /v1/border/routers             the running routers, from a router that misses this region's heartbeats
- *   POST /v1/border/withdrawals/confirm confirms that the held removals are correct
- */
-import { type ExtraHandlers, jsonBody, problemResponse } from "@patina/api";
+/** The routes of a regional agent, in addition to those of every agent. */
+import { bodyOf, type ExtraHandlers, problemResponse, serve } from "@patina/api";
 import { AppError } from "@patina/base";
+import { API, INSTANCES_PAGE, NDJSON } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import { addEndpointsRoute, LINK_PATH, linkSocket, PLACEMENT_STATUS, streamWatch, watchSocket } from "@patina/resolver";
 import { type Context, Hono } from "hono";
 import { stream } from "hono/streaming";
-import { z } from "zod";
 import type { Routers } from "./routers/routers.js";
 import { appList } from "./machines/app-list.js";
 import type { BorderDriver } from "./border/border-driver.js";
@@ -38,16 +22,7 @@ import type { WorkerView } from "./placement/worker-view.js";
 import { ReleasedStreams } from "./machines/released-streams.js";
 import type { WorkerParts } from "./workers/worker-parts.js";
 
-const INSTANCES_DEFAULT = 100;
-const INSTANCES_MAX = 10_000;
 const WAIT_DEFAULT_MS = 1000;
-const DOUBTS_MAX = 1000;
-
-const doubts = z.object({
-  rows: z.array(z.object({ app: z.string().max(1024).nullable(), reason: z.string().max(1024) })).max(DOUBTS_MAX),
-});
-
-const introduction = z.object({ global: z.array(z.string().max(1024)) });
 
 export interface RegionalParts {
   readonly daemon: Daemon;
@@ -75,27 +50,25 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
   const streams = new ReleasedStreams({ feed, cluster, hasSynced: () => daemon.hasSynced });
   const app = new Hono();
 
-  app.get("/v1/apps", async () => appList(daemon, detail));
-  app.get("/v1/explain/:app", (c) => c.json(explainApp({ ...parts, vouching: workers.vouching }, c.req.param("app"))));
+  serve(app, API.listRegionApps, async () => appList(daemon, detail));
+  serve(app, API.explainInRegion, (c) => explainApp({ ...parts, vouching: workers.vouching }, c.req.param("app")));
   addBorderRoutes(app, parts);
-  app.get("/v1/apps/:app/placement", async (c) => {
+  serve(app, API.getPlacement, async (c) => {
     const waited = await waitedOf(c, waiting);
     const query = new URL(c.req.url).searchParams;
     if (waited.waited === true) query.delete("wait"); // This agent has the write, so the router need not wait for it.
     const isEverywhere = query.get("everywhere") === "true" || query.has("regions");
     const placement = await finder.find({ app: c.req.param("app"), isEverywhere, query });
-    return c.json(
-      { ...placement, ...(waited.waited === true ? { hasWaited: true } : {}) },
-      PLACEMENT_STATUS[placement.result],
-    );
+    c.status(PLACEMENT_STATUS[placement.result]);
+    return { ...placement, ...(waited.waited === true ? { hasWaited: true } : {}) };
   });
   const direct = addEndpointsRoute(app, { view, rules, seed: daemon.nodeId });
-  app.get("/v1/apps/:app/watch", async (c) => {
+  serve(app, API.watchApp, async (c) => {
     if (c.req.query("everywhere") === "true") return streamWatch(c, watches, c.req.param("app"));
     return streamLines(c, (gone) => streams.watch(c.req.param("app"), limitOf(c), gone));
   });
   addInstancesRoute(app, parts);
-  app.get("/v1/catalog", (c) => streamLines(c, (gone) => streams.catalog(gone)));
+  serve(app, API.followCatalog, (c) => streamLines(c, (gone) => streams.catalog(gone)));
   addWorkerRoutes(app, parts);
   addMoveRoutes(app, daemon);
   const sockets = new Map([
@@ -107,7 +80,7 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
 
 function addInstancesRoute(app: Hono, { daemon, detail, workers, worker: { waiting } }: RegionalParts): void {
   const { name: region, generation } = daemon.store.cluster;
-  app.get("/v1/apps/:app/instances", async (c) => {
+  serve(app, API.listInstances, async (c) => {
     const name = c.req.param("app");
     const limit = limitOf(c);
     const waited = await waitedOf(c, waiting);
@@ -127,31 +100,27 @@ function addInstancesRoute(app: Hono, { daemon, detail, workers, worker: { waiti
     const options = { limit, after: c.req.query("after") };
     const { leftOut, next = null, ...found } = machinesOf(daemon.store, workers.vouching, name, options);
     const more = leftOut === 0 ? {} : { left_out: leftOut, next };
-    return c.json({ region, generation, ...placement, age_ms: ageMsOf(daemon), ...waited, ...more, ...found });
+    return { region, generation, ...placement, age_ms: ageMsOf(daemon), ...waited, ...more, ...found };
   });
 }
 
 function addBorderRoutes(app: Hono, { daemon, border, routers }: RegionalParts): void {
   const { name: region, generation } = daemon.store.cluster;
-  app.get("/v1/border", (c) => c.json({ region, generation, ...border.counts }));
-  app.post("/v1/border/doubts", async (c) => {
-    const parsed = doubts.safeParse(await jsonBody(c));
-    if (!parsed.success) throw new AppError("bad-request", `invalid report: ${z.prettifyError(parsed.error)}`);
-    return c.json({ taken: border.onDoubts(parsed.data.rows) });
+  serve(app, API.getBorder, () => ({ region, generation, ...border.counts }));
+  serve(app, API.reportDoubts, async (c) => {
+    return { taken: border.onDoubts((await bodyOf(c, API.reportDoubts)).rows) };
   });
-  app.post("/v1/border/routers", async (c) => {
-    const parsed = introduction.safeParse(await jsonBody(c));
-    if (!parsed.success) throw new AppError("bad-request", `invalid list of routers: ${z.prettifyError(parsed.error)}`);
-    routers.onIntroduced(parsed.data.global);
-    return c.json({ global: routers.inOrder(region) });
+  serve(app, API.introduceRouters, async (c) => {
+    routers.onIntroduced((await bodyOf(c, API.introduceRouters)).global);
+    return { global: routers.inOrder(region) };
   });
-  app.post("/v1/border/withdrawals/confirm", (c) => c.json({ confirmed: border.confirmWithdrawals() }));
+  serve(app, API.confirmWithdrawals, () => ({ confirmed: border.confirmWithdrawals() }));
 }
 
 function streamLines(c: Context, open: (gone: AbortSignal) => AsyncIterable<string>): Response {
   const gone = new AbortController();
   const lines = open(gone.signal);
-  c.header("content-type", "application/x-ndjson");
+  c.header("content-type", NDJSON);
   return stream(c, async (out) => {
     out.onAbort(() => gone.abort());
     for await (const line of lines) await out.write(line);
@@ -159,9 +128,9 @@ function streamLines(c: Context, open: (gone: AbortSignal) => AsyncIterable<stri
 }
 
 function limitOf(c: Context): number {
-  const limit = Number(c.req.query("limit") ?? INSTANCES_DEFAULT);
-  if (Number.isSafeInteger(limit) && limit >= 1 && limit <= INSTANCES_MAX) return limit;
-  throw new AppError("bad-request", `limit=${c.req.query("limit")} is not a number from 1 to ${INSTANCES_MAX}`);
+  const limit = Number(c.req.query("limit") ?? INSTANCES_PAGE.usual);
+  if (Number.isSafeInteger(limit) && limit >= 1 && limit <= INSTANCES_PAGE.max) return limit;
+  throw new AppError("bad-request", `limit=${c.req.query("limit")} is not a number from 1 to ${INSTANCES_PAGE.max}`);
 }
 
 /** Empty without an awaited write; otherwise whether the write belongs to this region and has arrived. */

@@ -1,10 +1,10 @@
 /** Pages of the app list, compared with the sorted map. */
 import { problemResponse } from "@patina/api";
+import { APPS_PAGE_MAX } from "@patina/contract";
 import { Fib, type Route } from "@patina/router";
 import fc from "fast-check";
 import { Hono } from "hono";
 import { expect, test } from "vitest";
-import { INDEX } from "../tier.js";
 import { addAppList, firstAfter } from "./app-list.js";
 
 test("a page has the first names after the given one, whatever the map's order", async () => {
@@ -36,6 +36,6 @@ test("pages cover the whole list", async () => {
   expect(await page("limit=2&after=b")).toEqual({ total: 3, apps: [listed("c")], next: null });
 });
 
-test.each(["-1", "0", "2.5", "abc", "", `${INDEX.appsPerPageMax + 1}`])("limit=%s is refused", async (limit) => {
+test.each(["-1", "0", "2.5", "abc", "", `${APPS_PAGE_MAX + 1}`])("limit=%s is refused", async (limit) => {
   expect(await page(`limit=${limit}`)).toMatchObject({ code: "bad-request", hint: expect.any(String) });
 });

@@ -3,16 +3,17 @@
  * would cost too much. So each request walks it once and keeps the names for its page.
  */
 import { setImmediate } from "node:timers/promises";
+import { serve } from "@patina/api";
 import { AppError } from "@patina/base";
+import { API, APPS_PAGE_MAX } from "@patina/contract";
 import type { Fib } from "@patina/router";
 import type { Context, Hono } from "hono";
-import { INDEX } from "../tier.js";
 
 /** Names per step of about two milliseconds. There may be a million, and resolutions must not wait. */
 const NAMES_PER_TURN = 5000;
 
 export function addAppList(app: Hono, fib: Fib): void {
-  app.get("/v1/apps", async (c) => {
+  serve(app, API.listIndexedApps, async (c) => {
     const limit = limitOf(c);
     const names = await firstAfter(
       fib.apps(),
@@ -24,11 +25,11 @@ export function addAppList(app: Hono, fib: Fib): void {
     const apps = page.map((name) => {
       return { app: name, regions: fib.lookup(name).map(({ region, class: cls }) => ({ region, class: cls })) };
     });
-    return c.json({
+    return {
       total: fib.size,
       apps: apps.filter(({ regions }) => regions.length > 0), // Leaves out apps that disappeared during the walk.
-      next: names.length > limit ? page.at(-1) : null,
-    });
+      next: names.length > limit ? (page.at(-1) ?? null) : null,
+    };
   });
 }
 
@@ -56,9 +57,9 @@ export async function firstAfter(
 }
 
 function limitOf(c: Context): number {
-  const limit = Number(c.req.query("limit") ?? INDEX.appsPerPageMax);
-  if (Number.isSafeInteger(limit) && limit >= 1 && limit <= INDEX.appsPerPageMax) return limit;
-  throw new AppError("bad-request", `limit=${c.req.query("limit")} is not a number from 1 to ${INDEX.appsPerPageMax}`, {
+  const limit = Number(c.req.query("limit") ?? APPS_PAGE_MAX);
+  if (Number.isSafeInteger(limit) && limit >= 1 && limit <= APPS_PAGE_MAX) return limit;
+  throw new AppError("bad-request", `limit=${c.req.query("limit")} is not a number from 1 to ${APPS_PAGE_MAX}`, {
     hint: "Write ?limit=50; `next` of the answer is where the next page begins.",
   });
 }

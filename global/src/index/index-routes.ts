@@ -1,15 +1,11 @@
 /**
  * The routes through which regions write the index. Each request is checked first: its signature, the region of its rows, their
  * number, and their stamps. A refused request changes nothing and is counted by its code.
- *
- *   POST /v1/placements            a border's rows        GET /v1/placements?region=R   the index rows of a region, in pages
- *                                                          with after=APP. withdrawn=true adds the stamps of removed rows to
- *                                                          the first page
- *   POST /v1/regions/:region       a border's heartbeat   GET /v1/index                 how much was written here
  */
 import { setImmediate } from "node:timers/promises";
-import { jsonBody } from "@patina/api";
+import { bodyOf, serve } from "@patina/api";
 import { APP_CHARS_MAX, AppError, appNameProblem, asAppError, type RowWrite, usableApi } from "@patina/base";
+import { API, type GivenAnswer, sentStamp } from "@patina/contract";
 import { type Daemon, revokedDigest } from "@patina/daemon";
 import {
   Admission,
@@ -29,34 +25,13 @@ import type { Borders } from "./borders.js";
 import { StoreRows } from "./store-rows.js";
 import { INDEX } from "../tier.js";
 
-/** Agents of a region that routers ask. */
-const APIS_MAX = 64;
-const regionName = z.string().regex(REGION_NAME);
-const stamp = z.string().regex(/^\d{1,18}$/);
-const generation = z.number().int().positive();
-
-const publication = z.strictObject({
-  region: regionName,
-  generation,
-  rows: z.array(z.unknown()).max(INDEX.rowsPerPublishMax),
-});
-
 /** Each row is judged on its own, so that one bad name holds up no other app. */
 const placement = z.strictObject({
   app: z.string().refine((name) => appNameProblem(name) === undefined, {
     error: ({ input }) => appNameProblem(String(input)) ?? "",
   }),
   class: z.enum(["serving", "standby"]).nullable(),
-  high_water: stamp,
-});
-
-const heartbeat = z.strictObject({
-  generation,
-  high_water: stamp,
-  apis: z.array(z.unknown()).max(APIS_MAX),
-  agents: z.number().int().nonnegative(),
-  apps: z.number().int().nonnegative(),
-  location: z.strictObject({ lat: z.number().min(-90).max(90), lon: z.number().min(-180).max(180) }).nullable(),
+  high_water: sentStamp(),
 });
 
 export interface IndexParts {
@@ -88,12 +63,12 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
   const door = new Admission();
   /** Index rows changed by borders through this agent since its start, for transitions and repairs. */
   let rowsWritten = 0;
-  app.get("/v1/index", (c) => c.json({ rows_written: rowsWritten }));
+  serve(app, API.getIndex, () => ({ rows_written: rowsWritten }));
 
-  app.post("/v1/placements", (c) =>
+  serve(app, API.publish, (c) =>
     counted(metrics, async () => {
       const holder = await parts.borders.holderOf(c);
-      const { region, generation: epoch, rows: sent } = await checkedBody(c, publication);
+      const { region, generation: epoch, rows: sent } = await bodyOf(c, API.publish);
       const { rows, refused } = sortedOut(sent);
       const stamps = rows.map(({ high_water }) => BigInt(high_water));
       judge(parts, door, holder?.region, { region, generation: epoch, stamps });
@@ -109,15 +84,15 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
       );
       rowsWritten += written;
       for (const _ of refused) metrics.onRefused("bad-request");
-      return c.json({ written, ...(refused.length === 0 ? {} : { refused }) });
+      return { written, ...(refused.length === 0 ? {} : { refused }) };
     }),
   );
 
-  app.post("/v1/regions/:region", (c) =>
+  serve(app, API.heartbeat, (c) =>
     counted(metrics, async () => {
       const holder = await parts.borders.holderOf(c);
       const region = regionIn(c);
-      const beat = await checkedBody(c, heartbeat);
+      const beat = await bodyOf(c, API.heartbeat);
       const stamps = [BigInt(beat.high_water)];
       const sentMs = holder?.sentMs;
       judge(parts, door, holder?.region, { region, generation: beat.generation, stamps, sentMs });
@@ -126,14 +101,16 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
       const told = { ...rest, apis, highWater: BigInt(highWater), location: location ?? undefined };
       const write = heartbeatWrite(region, told, sentMs, systemNow().wallMs);
       const written = await writeRows(daemon, [write]);
-      return c.json({ written, revoked: revokedDigest(daemon.access.revocations, region) });
+      return { written, revoked: revokedDigest(daemon.access.revocations, region) };
     }),
   );
 
-  app.get("/v1/placements", async (c) => placementsPage(c, daemon));
+  serve(app, API.listPlacements, async (c) => placementsPage(c, daemon));
 }
 
-async function placementsPage(c: Context, daemon: Daemon): Promise<Response> {
+type IndexPage = GivenAnswer<typeof API.listPlacements>;
+
+async function placementsPage(c: Context, daemon: Daemon): Promise<IndexPage> {
   const region = c.req.query("region") ?? "";
   const after = c.req.query("after");
   const index = new StoreRows(daemon.store);
@@ -141,18 +118,18 @@ async function placementsPage(c: Context, daemon: Daemon): Promise<Response> {
   // Removed rows are read first: an app that returns meanwhile is then among the other rows.
   const withdrawn = isWithdrawnAsked ? await withdrawnOf(index, region) : undefined;
   const rows = index.placementsOf(region, after, INDEX.rowsPerPageMax).map(({ app: name, class: cls, epoch, hlc }) => {
-    return { app: name, class: cls, generation: Number(epoch), high_water: String(hlc) };
+    return { app: String(name), class: String(cls), generation: Number(epoch), high_water: String(hlc) };
   });
   const next = rows.length < INDEX.rowsPerPageMax ? null : (rows.at(-1)?.app ?? null);
-  return c.json({ rows, withdrawn, next });
+  return { rows, withdrawn, next };
 }
 
 /** In steps, because there may be a day's worth of rows, and resolutions must not wait. */
-async function withdrawnOf(index: StoreRows, region: string): Promise<unknown[]> {
-  const withdrawn: unknown[] = [];
+async function withdrawnOf(index: StoreRows, region: string): Promise<IndexPage["withdrawn"]> {
+  const withdrawn = [];
   for (const some of index.withdrawn(region, INDEX.rowsPerPageMax)) {
     for (const { app, epoch, hlc } of some) {
-      withdrawn.push({ app, generation: Number(epoch), high_water: String(hlc) });
+      withdrawn.push({ app: String(app), generation: Number(epoch), high_water: String(hlc) });
     }
     await setImmediate();
   }
@@ -204,17 +181,9 @@ export async function writeRows(daemon: Daemon, rows: readonly RowWrite[]): Prom
 }
 
 function regionIn(c: Context): string {
-  const parsed = regionName.safeParse(c.req.param("region"));
-  if (parsed.success) return parsed.data;
-  throw new AppError("bad-request", `${c.req.param("region")} is not a region's name`, {
+  const region = c.req.param("region") ?? "";
+  if (REGION_NAME.test(region)) return region;
+  throw new AppError("bad-request", `${region} is not a region's name`, {
     hint: "Use lower-case letters, digits and hyphens, up to 63.",
-  });
-}
-
-async function checkedBody<T>(c: Context, schema: z.ZodType<T>): Promise<T> {
-  const parsed = schema.safeParse(await jsonBody(c));
-  if (parsed.success) return parsed.data;
-  throw new AppError("bad-request", `the body does not match this route: ${z.prettifyError(parsed.error)}`, {
-    hint: "Regional agents send this request: do they run the same release as this router?",
   });
 }

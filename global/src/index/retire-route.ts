@@ -1,15 +1,16 @@
 /** `DELETE /v1/regions/:region` removes a retired region from the index. Until then, routers cannot tell it from a region that is down. */
 import { setImmediate } from "node:timers/promises";
+import { serve } from "@patina/api";
 import { AppError, type RowWrite, type SqlValue } from "@patina/base";
+import { API, PUBLISHED_ROWS_MAX } from "@patina/contract";
 import { defaultRouterConfig, gradeOf } from "@patina/router";
 import { systemNow } from "@patina/system";
 import type { Hono } from "hono";
 import { StoreRows } from "./store-rows.js";
-import { INDEX } from "../tier.js";
 import { type IndexParts, writeRows } from "./index-routes.js";
 
 export function addRetireRoute(app: Hono, { daemon, rib, borders }: Omit<IndexParts, "metrics">): void {
-  app.delete("/v1/regions/:region", async (c) => {
+  serve(app, API.retireRegion, async (c) => {
     const region = c.req.param("region");
     const index = new StoreRows(daemon.store);
     const [heartbeat] = index.regions(region);
@@ -23,7 +24,7 @@ export function addRetireRoute(app: Hono, { daemon, rib, borders }: Omit<IndexPa
     }
     let apps = 0;
     for (let after: string | undefined; ; await setImmediate()) {
-      const rows = index.placementsOf(region, after, INDEX.rowsPerPublishMax);
+      const rows = index.placementsOf(region, after, PUBLISHED_ROWS_MAX);
       if (rows.length === 0) break;
       apps += await writeRows(
         daemon,
@@ -33,7 +34,7 @@ export function addRetireRoute(app: Hono, { daemon, rib, borders }: Omit<IndexPa
     }
     // The heartbeat goes last, so that an interrupted request can be repeated.
     await writeRows(daemon, [removal("regions", { region }, heartbeat)]);
-    return c.json({ region, apps });
+    return { region, apps };
   });
 }
 

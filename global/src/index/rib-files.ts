@@ -1,19 +1,12 @@
 /** Files of the map in the data directory: quarantined rows, rows being processed, and switches. */
 import { join } from "node:path";
-import { AppError, messageOf } from "@patina/base";
-import { FEATURES, NOTHING_OFF, Quarantine, type QuarantinedRow, type Switches, SWITCHES_MAX } from "@patina/router";
+import { messageOf } from "@patina/base";
+import { API } from "@patina/contract";
+import { NOTHING_OFF, Quarantine, type QuarantinedRow, type Switches } from "@patina/router";
 import type { Logger } from "@patina/telemetry";
 import { z } from "zod";
 import { Journal } from "./journal.js";
 import { KeptFile } from "./kept-file.js";
-
-const names = z.array(z.string().min(1).max(255)).max(SWITCHES_MAX).default([]);
-
-export const switchesSchema = z.strictObject({
-  tables: names,
-  origins: names,
-  features: z.array(z.enum(FEATURES)).max(SWITCHES_MAX).default([]),
-}) satisfies z.ZodType<Switches>;
 
 const route = z.object({
   region: z.string(),
@@ -68,7 +61,7 @@ export class RibFiles {
     this.#log = log;
     this.journal = new Journal(join(dir, "map-journal.json"));
     this.#quarantineFile = new KeptFile<QuarantineFile>(join(dir, "map-quarantine.json"), quarantineFile);
-    this.#switchesFile = new KeptFile<Switches>(join(dir, "switches.json"), switchesSchema);
+    this.#switchesFile = new KeptFile<Switches>(join(dir, "switches.json"), API.setSwitches.body());
     this.quarantine = this.#readQuarantine();
     this.#look();
     this.#looking = setInterval(() => this.#look(), LOOK_EVERY_MS);
@@ -185,14 +178,6 @@ export class RibFiles {
 }
 
 /** Throws `bad-request`. */
-export function parseSwitches(body: unknown): Switches {
-  const parsed = switchesSchema.safeParse(body);
-  if (parsed.success) return parsed.data;
-  throw new AppError("bad-request", `invalid switches: ${z.prettifyError(parsed.error)}`, {
-    hint: `Send {"tables": [], "origins": [], "features": []}; the features are ${FEATURES.join(", ")}.`,
-  });
-}
-
 /** The table and app in the name of a row's state. */
 function appOf(state: string): string {
   return state.split(",").slice(0, 2).join(",");

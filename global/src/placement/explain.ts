@@ -3,6 +3,7 @@
  * each region's data, and each region's own answer now.
  */
 import { hlcToMs, messageOf } from "@patina/base";
+import { API, type GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { gradeOf, type Rib } from "@patina/router";
 import { systemNow } from "@patina/system";
@@ -21,7 +22,9 @@ export interface ExplainParts {
   readonly resolving: Resolving;
 }
 
-export async function explainApp(parts: ExplainParts, app: string): Promise<Readonly<Record<string, unknown>>> {
+type Explanation = GivenAnswer<typeof API.explain>;
+
+export async function explainApp(parts: ExplainParts, app: string): Promise<Explanation> {
   const { daemon, rib, resolving } = parts;
   const names = [...rib.regions.keys()].sort().slice(0, REGIONS_MAX);
   const [placement, regions] = await Promise.all([
@@ -47,19 +50,23 @@ export async function explainApp(parts: ExplainParts, app: string): Promise<Read
   };
 }
 
-function indexRows(daemon: Daemon, app: string): readonly Readonly<Record<string, unknown>>[] {
+function indexRows(daemon: Daemon, app: string): Explanation["router"]["index"] {
   return daemon.store.read(ROWS, [app]).map(([region, cls, epoch, hlc, version, origin]) => ({
-    region,
-    class: cls,
+    region: String(region),
+    class: String(cls),
     generation: Number(epoch),
     high_water: String(hlc),
     high_water_ms: hlcToMs(hlc as bigint),
-    origin,
+    origin: String(origin),
     version: Number(version),
   }));
 }
 
-async function explainRegion({ rib, resolving }: ExplainParts, app: string, region: string): Promise<unknown> {
+async function explainRegion(
+  { rib, resolving }: ExplainParts,
+  app: string,
+  region: string,
+): Promise<Explanation["regions"][number]> {
   const now = systemNow();
   const state = rib.regions.get(region);
   const known = {
@@ -69,10 +76,11 @@ async function explainRegion({ rib, resolving }: ExplainParts, app: string, regi
     ...resolving.healthOf(region),
   };
   try {
-    const path = `/v1/explain/${encodeURIComponent(app)}`;
     return {
       ...known,
-      says: await regionRequests(resolving.router.links).ask(region, async (client) => client.request(path)),
+      says: await regionRequests(resolving.router.links).ask(region, async (client) =>
+        client.call(API.explainInRegion, { path: { app } }),
+      ),
     };
   } catch (thrown) {
     return { ...known, says: null, problem: messageOf(thrown) };

@@ -2,7 +2,8 @@
  * Serves `GET /v1/apps/:app/placement`. A request with `max_age` that the view can answer leaves its text behind. Later requests for that URL
  * get it in front of the framework, with new ages, until the app changes.
  */
-import type { DirectRoute } from "@patina/api";
+import { type DirectRoute, serve } from "@patina/api";
+import { API } from "@patina/contract";
 import { PLACEMENT_STATUS, resolveOptions } from "@patina/resolver";
 import { monotonicMs } from "@patina/system";
 import type { Recalled } from "@patina/view";
@@ -25,17 +26,18 @@ export function addPlacementRoute(app: Hono, resolving: Resolving): DirectRoute 
     maxSize: PREPARED_BYTES_MAX,
     sizeCalculation: ({ text }, url) => text.bytes + url.length,
   });
-  app.get("/v1/apps/:app/placement", async (c) => {
+  serve(app, API.getPlacement, async (c) => {
     const [name, options] = [c.req.param("app"), resolveOptions((it) => c.req.query(it))];
     const recalled = options.maxAgeMs === undefined ? undefined : resolving.router.resolver.recall(name, options);
     if (recalled === undefined) {
       const placement = await resolving.resolve(name, options);
-      return c.json(placement, PLACEMENT_STATUS[placement.result]);
+      c.status(PLACEMENT_STATUS[placement.result]);
+      return placement;
     }
     const { pathname, search } = new URL(c.req.url);
     byUrl.set(pathname + search, { agesAt: recalled.agesAt, text: new AgedText(recalled.placement) });
     resolving.count("found");
-    return c.json(recalled.placement);
+    return recalled.placement;
   });
   return (url) => {
     const prepared = byUrl.get(url);

@@ -1,13 +1,7 @@
-/**
- * The routes of the router:
- *
- *   GET /v1/apps                   all apps, in pages            GET /v1/apps/:app/placement   where an app runs now
- *   GET /v1/apps/:app/endpoints    where to connect, from memory
- *   GET /v1/regions                every region, with the age of its data
- *   GET /v1/explain/:app           what every tier knows about an app
- */
-import type { DirectRoute } from "@patina/api";
+/** The routes of the router: apps, regions, placements and their explanations. */
+import { type DirectRoute, serve } from "@patina/api";
 import { AppError } from "@patina/base";
+import { API } from "@patina/contract";
 import { addEndpointsRoute } from "@patina/resolver";
 import { gradeOf, type Placement } from "@patina/router";
 import { systemNow } from "@patina/system";
@@ -24,18 +18,18 @@ export interface RouterParts extends ExplainParts {
 /** Returns the direct route. */
 export function addRouterRoutes(app: Hono, parts: RouterParts): DirectRoute {
   const { rib, resolving, reloads } = parts;
-  app.get("/v1/explain/:app", async (c) => c.json(await explainApp(parts, c.req.param("app"))));
-  app.get("/v1/regions", (c) => {
+  serve(app, API.explain, async (c) => explainApp(parts, c.req.param("app")));
+  serve(app, API.listRegions, () => {
     const now = systemNow();
     const regions = [...rib.regions.values()].map((region) => ({
       ...region,
       ...gradeOf(region, now, resolving.config),
       ...resolving.healthOf(region.region),
     }));
-    return c.json({ regions: regions.sort((a, b) => (a.region < b.region ? -1 : 1)) });
+    return { regions: regions.sort((a, b) => (a.region < b.region ? -1 : 1)) };
   });
-  app.get("/v1/apps", async (_, next) => {
-    if (reloads.isLoaded) return next();
+  serve(app, API.listIndexedApps, async (c, next) => {
+    if (reloads.isLoaded) return next().then(() => c.res);
     throw new AppError("not-ready", "this router is still loading its map", {
       hint: "Retry in a moment, or ask another router.",
     });

@@ -5,8 +5,9 @@
  *
  * The first column is the region, and `eoq` lists the regions that answered, and the others with the reason.
  */
-import { jsonBody, problemOf } from "@patina/api";
+import { jsonBody, problemOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
+import { API } from "@patina/contract";
 import type { Rib } from "@patina/router";
 import { systemNow } from "@patina/system";
 import type { Router } from "@patina/view";
@@ -29,9 +30,9 @@ const QUERIES_MAX = 64;
 
 export function addQueryRoutes(app: Hono, parts: QueryParts): void {
   let underWay = 0;
-  app.post("/v1/queries", async (c, next) => {
+  serve(app, API.query, async (c, next) => {
     const scope = c.req.query("scope");
-    if (scope === undefined) return next(); // A query on this agent's own tables.
+    if (scope === undefined) return next().then(() => c.res); // A query on this agent's own tables.
     if (parts.isOff()) {
       throw new AppError("switched-off", "queries across regions are switched off at this router", {
         hint: "Ask another router, or one region: POST /v1/queries at one of its agents.",

@@ -4,6 +4,7 @@
  */
 import { PatinaClient } from "@patina/api";
 import { messageOf } from "@patina/base";
+import { API } from "@patina/contract";
 import type { Logger } from "@patina/telemetry";
 
 export interface Doubt {
@@ -55,10 +56,7 @@ export class Doubts {
     if (border === undefined) return;
     const rows = doubts.map(({ app, reason }) => ({ app: app ?? null, reason }));
     try {
-      await new PatinaClient(border, { timeoutMs: TIMEOUT_MS }).request("/v1/border/doubts", {
-        method: "POST",
-        body: { rows },
-      });
+      await new PatinaClient(border, { timeoutMs: TIMEOUT_MS }).call(API.reportDoubts, { body: { rows } });
     } catch (thrown) {
       this.#log.debug({ region, reason: messageOf(thrown) }, "cannot report invalid rows to their region");
     }

@@ -4,6 +4,7 @@
  */
 import { PatinaClient } from "@patina/api";
 import { messageOf, Rng } from "@patina/base";
+import { API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { defaultRouterConfig, gradeOf, type RegionState } from "@patina/router";
 import { newSeed, systemNow } from "@patina/system";
@@ -21,7 +22,7 @@ export function introduceRouters(daemon: Daemon, regions: () => Iterable<RegionS
       const api = gradeOf(state, systemNow(), defaultRouterConfig).grade === "fresh" ? undefined : rng.pick(state.apis);
       if (api === undefined) continue;
       new PatinaClient(api, { timeoutMs: TIMEOUT_MS })
-        .request("/v1/border/routers", { method: "POST", body })
+        .call(API.introduceRouters, { body })
         .catch((thrown: unknown) => daemon.log.debug({ api, reason: messageOf(thrown) }, "cannot name the routers"));
     }
   };

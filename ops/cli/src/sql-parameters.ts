@@ -4,6 +4,7 @@
  */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, exactInteger, exactReal, plainNumber } from "@patina/base";
+import { API } from "@patina/contract";
 import type { Token } from "@patina/store";
 
 /** Throws `bad-request` at once for bad quotes. The result asks an agent for its schema only if a value depends on its column. */
@@ -11,7 +12,7 @@ export function parametersOf(sql: string, texts: readonly string[] = []): (clien
   const values = texts.map(evidentValue);
   return async (client) => {
     if (!values.includes(undefined)) return values;
-    const schema = await client.request<{ sql: string }>("/v1/schema");
+    const schema = await client.call(API.getSchema);
     const forText = await textParameters(sql, schema.sql);
     return texts.map((text, i) => (values[i] !== undefined ? values[i] : forText.has(i + 1) ? text : numberOf(text)));
   };

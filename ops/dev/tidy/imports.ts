@@ -10,7 +10,7 @@ const LAYERS: readonly (readonly string[])[] = [
   ["base", "client", "sqlite"],
   ["system", "endpoints"],
   ["membership", "gossip", "summary", "router", "store", "security", "consul-protocol"],
-  ["agent", "queries", "view"],
+  ["agent", "queries", "view", "contract"],
   ["api", "checkpoint", "telemetry", "data-dir"],
   ["fleet", "importer", "resolver"],
   ["recovery", "registrar"],
@@ -63,7 +63,12 @@ export const pureImportsPure: Rule = (source) => {
 };
 
 /** Parts of packages that clients and threads load alone, to save time. */
-const PARTS = new Set(["@patina/api/client", "@patina/security/sealer", "@patina/store/threads"]);
+const PARTS = new Set([
+  "@patina/api/client",
+  "@patina/client/transport",
+  "@patina/security/sealer",
+  "@patina/store/threads",
+]);
 
 export const packagesAreImportedByName: Rule = (source) =>
   check(source, ({ module }) => {

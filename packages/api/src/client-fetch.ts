@@ -1,9 +1,16 @@
 /** The `fetch` of this process's clients, which trusts its authorities. It is loaded on demand, because that takes longer than most commands. */
 import type { DetailedPeerCertificate, PeerCertificate, SecureContext } from "node:tls";
 import type { buildConnector } from "undici";
+import { ownError } from "./client-errors.js";
 import { currentIdentity } from "./client-identity.js";
 
-export type Fetch = typeof fetch;
+export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
+
+export type Sign = (request: {
+  readonly method: string;
+  readonly path: string;
+  readonly body: Uint8Array;
+}) => Promise<string | undefined>;
 
 interface Loaded {
   readonly authorities: string | undefined;
@@ -29,8 +36,28 @@ export async function authorizedFetch(url: string, init: RequestInit): Promise<R
   return trustingFetch(url, { ...init, headers });
 }
 
+/** Sends requests for these agents with a signature, or else with this process's credential for the agent. */
+export function identifiedFetch(urls: readonly string[], sign: Sign | undefined, isPatient: boolean): Fetch {
+  const apis = urls.map((url) => url.replace(/\/$/, ""));
+  let viaSocket: Promise<Fetch> | undefined;
+  return async (url, init) => {
+    const api = apis.find((it) => url.startsWith(`${it}/`)) ?? "";
+    const path = url.slice(api.length);
+    const socketPath = /^unix:(.+)/.exec(api)?.[1];
+    const { method = "GET", body = new Uint8Array() } = init;
+    const authorize = async (): Promise<string | undefined> =>
+      (await sign?.({ method, path, body: body as Uint8Array })) ??
+      (socketPath === undefined ? currentIdentity()?.authorize(api) : undefined);
+    const authorization = await authorize().catch((thrown: unknown) => Promise.reject(ownError(thrown)));
+    const headers = { ...(init.headers as object), ...(authorization === undefined ? {} : { authorization }) };
+    const isBuiltIn = !isPatient && !(api.startsWith("https:") && currentIdentity()?.authorities());
+    if (socketPath === undefined) return (isBuiltIn ? fetch : await patientFetch(api))(url, { ...init, headers });
+    return (await (viaSocket ??= fetchWith({ socketPath })))(`http://localhost${path}`, { ...init, headers });
+  };
+}
+
 /** For the agent at `api`. Its connections stay open for the next requests, until the authorities change. */
-export async function patientFetch(api: string): Promise<Fetch> {
+async function patientFetch(api: string): Promise<Fetch> {
   const identity = api.startsWith("https:") ? currentIdentity() : undefined;
   const [authorities, cluster] = [identity?.authorities(), identity?.clusterOf?.(api)];
   if (loaded === undefined || (authorities !== undefined && loaded.authorities !== authorities))
@@ -39,10 +66,6 @@ export async function patientFetch(api: string): Promise<Fetch> {
   const found = byCluster.get(cluster) ?? secureFetch(context, cluster);
   byCluster.set(cluster, found);
   return found;
-}
-
-export async function socketFetch(socketPath: string): Promise<Fetch> {
-  return fetchWith({ socketPath });
 }
 
 /** With `ca` instead, each connection would parse all public authorities again, which blocks the thread for 40 ms. */

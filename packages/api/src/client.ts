@@ -1,15 +1,39 @@
-/** A typed client of the HTTP API for commands, borders, routers and benchmarks. */
-import { AppError, messageOf } from "@patina/base";
+/**
+ * Calls agents for commands, borders and routers. The published client's code makes the calls, with their deadlines and their failover.
+ * This class adds the credentials of this process, and the types of the routes' declarations.
+ */
+import { AppError } from "@patina/base";
+import {
+  Agents,
+  anyOf,
+  type Answer as Answered,
+  type Ask,
+  call,
+  errorIn,
+  isRefusal,
+  linesOf,
+  PatinaError,
+} from "@patina/client/transport";
+import {
+  type Addressed,
+  type Answer,
+  API,
+  type Arguments,
+  type Method,
+  NDJSON,
+  type Route,
+  urlOf,
+} from "@patina/contract";
 import type { History, HistoryChange, HistoryEnd } from "@patina/endpoints";
 import type { OnError } from "./bodies/bulk-load.js";
 import { stringifyExactly } from "./bodies/exact-json.js";
-import type { RejectedLine } from "./bodies/rejected-lines.js";
-import { type Fetch, patientFetch, socketFetch } from "./client-fetch.js";
-import { currentIdentity } from "./client-identity.js";
+import { appErrorOf, brokenOff, notJson } from "./client-errors.js";
+import { type Fetch, identifiedFetch, type Sign } from "./client-fetch.js";
 import { deadlineSignal } from "./deadline.js";
 import { errorOf } from "./problem.js";
 
-export { authorizedFetch, trustingFetch } from "./client-fetch.js";
+export { isUntrusted } from "./client-errors.js";
+export { authorizedFetch, type Sign, trustingFetch } from "./client-fetch.js";
 export { type Identity, useIdentity } from "./client-identity.js";
 
 export interface ClientOptions {
@@ -18,72 +42,83 @@ export interface ClientOptions {
   readonly sign?: Sign | undefined;
 }
 
-export type Sign = (request: {
-  readonly method: string;
-  readonly path: string;
-  readonly body: Uint8Array;
-}) => Promise<string | undefined>;
+export interface CallOptions {
+  /** For the whole call. With 0 it never times out. */
+  readonly timeoutMs?: number;
+  /** Cancels the call. */
+  readonly signal?: AbortSignal;
+}
 
-export interface RequestOptions {
-  readonly method?: "GET" | "POST" | "PUT" | "DELETE";
+export interface RequestOptions extends CallOptions {
+  readonly method?: Method;
   /** Sent as JSON, unless `lines` is set. */
   readonly body?: unknown;
   /** Objects as NDJSON text. */
   readonly lines?: Uint8Array;
-  readonly timeoutMs?: number;
-  /** Cancels the request. */
-  readonly signal?: AbortSignal;
-  /** Further statuses that count as an answer, for example 503 of a readiness check. */
+  /** Further statuses that count as an answer, also with a problem document. */
   readonly accept?: readonly number[];
 }
+
+/** A route without parameters in its path and without a body needs no options. */
+type Rest<R extends Route> =
+  object extends Arguments<R> ? [options?: Arguments<R> & CallOptions] : [options: Arguments<R> & CallOptions];
+
+export type TransactionResult = Answer<typeof API.transact>;
+
+type Written = Omit<Answer<typeof API.putObjects>, "version" | "actor_id">;
+export type LoadResult = Written & Required<Pick<Written, "committed_lines" | "rows_read" | "versions">>;
+export type RejectedLine = NonNullable<Written["rejected"]>[number];
 
 const TIMEOUT_MS = 10_000;
 /** Node's built-in `fetch` ends a silent response after this time, and has no option to change it. */
 const BUILT_IN_PATIENCE_MS = 300_000;
 /** Enough for a few thousand objects on a slow disk. */
 const LOAD_TIMEOUT_MS = 120_000;
-
-/** OpenSSL's words for a certificate of an unknown authority. */
-const UNTRUSTED = /self-signed certificate|unable to verify the first certificate|unable to get local issuer/;
-
-/** True if an agent may well run, and this process lacks its authority. */
-export function isUntrusted(thrown: unknown): boolean {
-  return UNTRUSTED.test(messageOf(thrown));
-}
+/** Only a quick failure leaves time for another agent. The first one gets all of its `timeoutMs`. */
+const DEADLINE_MARGIN_MS = 2;
 
 export class PatinaClient {
-  readonly url: string;
+  readonly #agents: Agents;
+  readonly #patientFetch: Fetch;
   readonly #timeoutMs: number;
-  readonly #sign: Sign | undefined;
-  #socketFetch: Promise<Fetch> | undefined;
 
-  /** `url` may be `unix:/PATH`, for the socket of `api.local`. */
-  constructor(url: string, { timeoutMs = TIMEOUT_MS, sign }: ClientOptions = {}) {
-    this.#sign = sign;
-    this.url = url.replace(/\/$/, "");
+  /** A repeatable call goes on to the next agent if one is unreachable, busy or not ready. A URL may be `unix:/PATH`. */
+  constructor(urls: string | readonly string[], { timeoutMs = TIMEOUT_MS, sign }: ClientOptions = {}) {
+    const all = typeof urls === "string" ? [urls] : urls;
+    this.#agents = new Agents(all, undefined, identifiedFetch(all, sign, false));
+    this.#patientFetch = identifiedFetch(all, sign, true);
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Sent once. Without an answer it throws `agent-unreachable`, which says so if the transaction may have run. */
+  /** The agent that the next call goes to. */
+  get url(): string {
+    return this.#agents.urls[0] ?? "";
+  }
+
+  /** Throws the agent's error, or `agent-unreachable`, which says so if a route that is not repeatable may have run. */
+  async call<R extends Route>(route: R, ...[options]: Rest<R>): Promise<Answer<R>> {
+    return (await this.#call(route, options)) as Answer<R>;
+  }
+
+  /** Like `call`, but undefined if the agent lacks the thing, or lacks the route because of its tier or its release. */
+  async callIfThere<R extends Route>(route: R, ...[options]: Rest<R>): Promise<Answer<R> | undefined> {
+    return (await this.#call(route, options, true)) as Answer<R> | undefined;
+  }
+
   async transact(statements: readonly unknown[]): Promise<TransactionResult> {
-    try {
-      return await this.request<TransactionResult>("/v1/transactions", { method: "POST", body: statements });
-    } catch (cause) {
-      if (!(cause instanceof AppError) || cause.code !== "agent-unreachable" || isUnconnected(cause)) throw cause;
-      const hint = "The write may have been committed. Read the rows before you repeat it.";
-      throw new AppError(cause.code, `outcome unknown: ${cause.message}`, { cause: cause.cause, hint });
-    }
+    return (await this.#call(API.transact, { body: statements })) as TransactionResult;
   }
 
   /** Returns all rows of a query at once, for small results. */
   async query(statement: unknown): Promise<{ columns: string[]; rows: unknown[][] }> {
     const result = { columns: [] as string[], rows: [] as unknown[][] };
-    for await (const event of this.events("/v1/queries", { method: "POST", body: statement })) {
+    for await (const event of this.events(API.query.path, { method: "POST", body: statement })) {
       if (event["columns"] !== undefined) result.columns = event["columns"] as string[];
       if (event["row"] !== undefined) result.rows.push((event["row"] as [number, unknown[]])[1]);
       if (event["error"] !== undefined) throw errorOf({ ...event, detail: event["error"] }, "the query failed");
+      if (event["eoq"] !== undefined) return result;
     }
-    return result;
+    throw brokenOff(this.url, "the last row is missing");
   }
 
   /**
@@ -96,150 +131,99 @@ export class PatinaClient {
     onError: OnError = "stop",
     types: "checked" | "sqlite" = "checked",
   ): Promise<LoadResult> {
-    const path = `/v1/tables/${encodeURIComponent(table)}/rows?on_error=${onError}&types=${types}`;
-    return this.request<LoadResult>(path, { method: "PUT", lines, timeoutMs: LOAD_TIMEOUT_MS });
+    const options = { path: { table }, query: { on_error: onError, types }, lines, timeoutMs: LOAD_TIMEOUT_MS };
+    return (await this.#call(API.putObjects, options)) as LoadResult;
   }
 
   async history(app: string, query: Readonly<Record<string, string>>): Promise<History> {
     const changes: HistoryChange[] = [];
-    for await (const line of this.events(
-      `/v1/apps/${encodeURIComponent(app)}/history?${new URLSearchParams(query).toString()}`,
-    )) {
+    for await (const line of this.events(urlOf(API.getHistory, { path: { app }, query }))) {
       if ("end" in line) return { changes, ...(line["end"] as HistoryEnd) };
       changes.push(line as unknown as HistoryChange);
     }
-    throw this.#unreachable("broke off in the middle of a history");
+    throw brokenOff(this.url, "the end of the history is missing");
   }
 
-  /** Returns a JSON answer. Throws the server's error, or `agent-unreachable`. */
+  /** For paths that no route declares, and for tests that send what no route allows. Only a GET is repeated. */
   async request<T>(path: string, options: RequestOptions = {}): Promise<T> {
-    const response = await this.#fetch(path, options, options.timeoutMs ?? this.#timeoutMs);
-    const text = await this.#readWhole(response);
-    const isWanted = response.ok || options.accept?.includes(response.status) === true;
-    const document = parsed(text);
-    if (!isWanted) throw errorOf(document, `${this.url}${path} answered ${response.status}`);
-    if (document === undefined && text !== "") throw this.#unreachable(`answered ${path} with text that is not JSON`);
-    return document as T;
+    const isWrite = (options.method ?? "GET") !== "GET";
+    try {
+      return await this.#send(path, options, isWrite, (answer) => this.#documentOf(answer, path) as T);
+    } catch (thrown) {
+      // The transport takes a refusal for a failure, whatever the caller accepts.
+      const isAccepted = thrown instanceof PatinaError && options.accept?.includes(thrown.status) === true;
+      if (isAccepted && thrown.cause !== undefined) return thrown.cause as T;
+      throw appErrorOf(thrown, this.url, path);
+    }
   }
 
-  /** Returns an answer as text, such as the metrics. Throws like `request`. */
-  async text(path: string, options: RequestOptions = {}): Promise<string> {
-    const response = await this.#fetch(path, options, options.timeoutMs ?? this.#timeoutMs);
-    const text = await this.#readWhole(response);
-    if (response.ok) return text;
-    throw errorOf(parsed(text), `${this.url}${path} answered ${response.status}`);
+  /** Returns an answer as text, such as the metrics. Throws like `call`. */
+  async text(path: string, options: CallOptions = {}): Promise<string> {
+    return this.#send(path, options, false, ({ text }) => text).catch((thrown: unknown) => {
+      throw appErrorOf(thrown, this.url, path);
+    });
   }
 
-  /** Yields NDJSON events as they arrive. With `timeoutMs` 0 the stream never times out. */
+  /** Yields the NDJSON events of the first agent as they arrive. After a cancellation it throws the given reason. */
   async *events(path: string, options: RequestOptions = {}): AsyncGenerator<Record<string, unknown>, void, void> {
-    const response = await this.#fetch(path, options, options.timeoutMs ?? this.#timeoutMs);
-    if (!response.ok || response.body === null) {
-      throw errorOf(parsed(await this.#readWhole(response)), `${this.url}${path} answered ${response.status}`);
-    }
-    let rest = "";
-    for await (const text of this.#pieces(response.body.pipeThrough(new TextDecoderStream()), options.signal)) {
-      const lines = (rest + text).split("\n");
-      rest = lines.pop() ?? "";
-      for (const line of lines) if (line !== "") yield this.#event(path, line);
-    }
-  }
-
-  #event(path: string, line: string): Record<string, unknown> {
-    const event = parsed(line);
-    if (event === undefined) throw this.#unreachable(`answered ${path} with text that is not JSON`);
-    return event as Record<string, unknown>;
-  }
-
-  async #readWhole(response: Response): Promise<string> {
+    const { url } = this;
+    const { timeoutMs = this.#timeoutMs, signal } = options;
+    const over = anyOf(signal, timeoutMs === 0 ? undefined : deadlineSignal(timeoutMs));
+    let response: Response;
     try {
-      return await response.text();
-    } catch (cause) {
-      throw this.#unreachable(`broke off in the middle of its answer: ${reasonOf(cause)}`, cause);
+      response = await this.#agents.fetch(url, this.#askOf(path, options), over);
+      if (!response.ok) throw errorIn(response, await response.text());
+    } catch (thrown) {
+      throw appErrorOf(thrown, url, path);
     }
-  }
-
-  /** Yields text as it arrives. Throws `agent-unreachable` if the stream breaks, and the given reason after a cancellation. */
-  async *#pieces(body: AsyncIterable<string>, signal: AbortSignal | undefined): AsyncGenerator<string, void, void> {
     try {
-      yield* body;
-    } catch (cause) {
-      if (signal?.aborted === true) throw cause;
-      throw this.#unreachable(`broke off in the middle of its answer: ${reasonOf(cause)}`, cause);
+      for await (const lines of linesOf(response))
+        for (const text of lines) yield this.#documentOf({ text }, path) as Record<string, unknown>;
+    } catch (thrown) {
+      throw signal?.aborted === true || thrown instanceof AppError ? thrown : brokenOff(url, thrown);
     }
   }
 
-  #unreachable(why: string, cause?: unknown): AppError {
-    const hint = UNTRUSTED.test(why)
-      ? "Name the cluster's authority: PATINA_IDENTITY is a directory of `patina tls client`, and PATINA_CA a ca.crt."
-      : "Is it running? `patina members` shows which agents are.";
-    return new AppError("agent-unreachable", `${this.url} ${why}`, { cause, hint });
-  }
-
-  async #fetch(path: string, options: RequestOptions, timeoutMs: number): Promise<Response> {
-    const { method = "GET", lines, signal } = options;
-    const bytes =
-      lines ?? (options.body === undefined ? undefined : new TextEncoder().encode(stringifyExactly(options.body)));
-    const type = lines === undefined ? "application/json" : "application/x-ndjson";
-    const signed = await this.#sign?.({ method, path, body: bytes ?? new Uint8Array() });
-    const socketPath = /^unix:(.+)/.exec(this.url)?.[1];
-    const authorization =
-      signed ?? (socketPath === undefined ? await currentIdentity()?.authorize(this.url) : undefined);
-    const authorities = this.url.startsWith("https:") ? currentIdentity()?.authorities() : undefined;
-    const signals = [
-      ...(timeoutMs === 0 ? [] : [deadlineSignal(timeoutMs)]),
-      ...(signal === undefined ? [] : [signal]),
-    ];
+  async #call(route: Route, options: Addressed & RequestOptions = {}, mayLack = false): Promise<unknown> {
+    const { method, isRepeatable, answers = {} } = route;
+    const path = urlOf(route, options);
+    const accept = Object.keys(answers).map(Number);
+    const read = (answer: Answered): unknown => {
+      const isProblem = answer.status >= 400 && answer.headers.get("content-type") !== "application/json";
+      if (isProblem) throw errorIn(answer, answer.text);
+      return this.#documentOf(answer, path);
+    };
     try {
-      const isShort = timeoutMs > 0 && timeoutMs < BUILT_IN_PATIENCE_MS;
-      if (socketPath !== undefined) this.#socketFetch ??= socketFetch(socketPath);
-      const fetchIt = await (this.#socketFetch ?? (isShort && !authorities ? fetch : patientFetch(this.url)));
-      return await fetchIt((socketPath === undefined ? this.url : "http://localhost") + path, {
-        method,
-        headers: {
-          ...(bytes === undefined ? {} : { "content-type": type }),
-          ...(authorization === undefined ? {} : { authorization }),
-        },
-        ...(bytes === undefined ? {} : { body: bytes }),
-        ...(signals.length === 0 ? {} : { signal: AbortSignal.any(signals) }),
-      });
-    } catch (cause) {
-      throw this.#unreachable(`does not answer: ${reasonOf(cause)}`, cause);
+      return await this.#send(path, { ...options, method, accept }, !isRepeatable, read);
+    } catch (thrown) {
+      if (mayLack && thrown instanceof PatinaError && thrown.status === 404) return undefined;
+      throw appErrorOf(thrown, this.url, path);
     }
   }
-}
 
-/** Undefined for invalid JSON. */
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined; // Each caller handles invalid JSON in its own way.
+  async #send<T>(path: string, options: RequestOptions, isWrite: boolean, read: (answer: Answered) => T): Promise<T> {
+    const { timeoutMs: wantedMs = this.#timeoutMs, signal, accept = [] } = options;
+    const timeoutMs = wantedMs === 0 ? Infinity : wantedMs;
+    const caller = { agents: this.#agents, timeoutMs, deadlineMs: timeoutMs + DEADLINE_MARGIN_MS, signal };
+    // A write stays at its agent, since that agent's worker becomes the owner of new rows.
+    const goesOn = (error: PatinaError): boolean => !isWrite && (error.status === 0 || isRefusal(error));
+    return call(caller, { ...this.#askOf(path, options), ...(isWrite && { isWrite }), accept, goesOn, read });
   }
-}
 
-function isUnconnected({ syscall, cause }: NodeJS.ErrnoException): boolean {
-  return syscall === "connect" || syscall === "getaddrinfo" || (cause instanceof Error && isUnconnected(cause));
-}
+  #askOf(path: string, { method = "GET", body, lines, timeoutMs = this.#timeoutMs }: RequestOptions): Ask {
+    const isShort = timeoutMs > 0 && timeoutMs < BUILT_IN_PATIENCE_MS;
+    const ask = { path, method, ...(isShort ? {} : { fetch: this.#patientFetch }) };
+    const bytes = lines ?? (body === undefined ? undefined : new TextEncoder().encode(stringifyExactly(body)));
+    if (bytes === undefined) return ask;
+    const headers = { "content-type": lines === undefined ? "application/json" : NDJSON };
+    return { ...ask, bytes: bytes as Uint8Array<ArrayBuffer>, headers };
+  }
 
-/** The cause of a failed request is in the innermost error. */
-function reasonOf(thrown: unknown): string {
-  return thrown instanceof Error && thrown.cause instanceof Error ? thrown.cause.message : messageOf(thrown);
-}
-
-export interface TransactionResult {
-  readonly results: readonly { readonly rows_affected: number; readonly time: number }[];
-  readonly version: number | null;
-  readonly actor_id: string;
-}
-
-export interface LoadResult {
-  readonly committed_lines: number;
-  readonly rows_read: number;
-  readonly rows_changed: number;
-  readonly versions: number;
-  /** These three only with `continue`. */
-  readonly rows_rejected?: number;
-  readonly rejected?: readonly RejectedLine[];
-  /** Rejected lines that are not listed. */
-  readonly left_out?: number;
+  #documentOf({ text }: Pick<Answered, "text">, path: string): unknown {
+    try {
+      return text === "" ? undefined : JSON.parse(text);
+    } catch {
+      throw notJson(this.url, path);
+    }
+  }
 }

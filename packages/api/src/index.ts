@@ -28,19 +28,24 @@ export {
 } from "./rights.js";
 export type { AccessPort, Revocation, TokensPort } from "./routes/access-routes.js";
 export { agentRoutes, type AgentRoutes, type ApiLimits, defaultApiLimits } from "./routes/agent-routes.js";
-export type { Operation, Operations } from "./openapi/document.js";
+export { serve } from "./serve.js";
 export { socketOptions } from "./socket-options.js";
-export { endpointsDocument, placementDocument } from "./openapi/placement-document.js";
 export { JSON_DEPTH_MAX, LongNumber, parseExactly, parseKeepingReals, stringifyExactly } from "./bodies/exact-json.js";
 export { assertFewStatements } from "./bodies/statement.js";
 export { jsonBody } from "./bodies/json-body.js";
-export { REWRITE_ROWS_MAX, type RewriteAnswer, type RewriteBatch } from "./bodies/rewrite-batch.js";
-export type { SalvageFile, SalvagePort } from "./routes/rewrite-routes.js";
+export { bodyOf } from "./bodies/declared-body.js";
+export type { RewriteAnswer, RewriteBatch, SalvageFile, SalvagePort } from "./routes/rewrite-routes.js";
 export { toValues } from "./bodies/object-line.js";
 export { type Line, linesOf } from "./bodies/ndjson-lines.js";
-export type { RejectedLine } from "./bodies/rejected-lines.js";
 export { type Identity, useIdentity } from "./client-identity.js";
-export { type LoadResult, PatinaClient, type RequestOptions, type Sign, type TransactionResult } from "./client.js";
+export {
+  type LoadResult,
+  type RejectedLine,
+  PatinaClient,
+  type RequestOptions,
+  type Sign,
+  type TransactionResult,
+} from "./client.js";
 export { deadlineSignal } from "./deadline.js";
 export type {
   AgentPort,

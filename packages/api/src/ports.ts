@@ -10,6 +10,7 @@ import type {
   Write,
   WriteOutcome,
 } from "@patina/base";
+import type { Answer, Api, GivenAnswer } from "@patina/contract";
 import type { Member } from "@patina/membership";
 import type { Lease } from "./access/lease.js";
 
@@ -78,17 +79,7 @@ export interface SchemaPlan {
   readonly removes: readonly string[];
 }
 
-export interface DigestReport {
-  readonly digest: string;
-  readonly tables: Readonly<Record<string, string>>;
-  readonly holdings: Readonly<Record<string, number>>;
-  /** Versions known to be missing. */
-  readonly gaps: number;
-  readonly hlc: string;
-  readonly quarantined: number;
-  /** Digests by bucket number, without empty buckets. */
-  readonly buckets?: Readonly<Record<number, string>>;
-}
+export type DigestReport = Omit<Answer<Api["getDigest"]>, "cluster" | "node">;
 
 /** A change that could not be applied here. */
 export interface QuarantinedEntry {
@@ -118,40 +109,9 @@ export interface IntegrityPort {
   repair(table: string, bucket: number): Promise<RepairReport>;
 }
 
-/** A bucket in JSON: bytes in base64, stamps in decimal. */
-export interface BucketDocument {
-  readonly rows: readonly {
-    readonly key: string;
-    readonly state: string;
-    /** Null for a row that was written around Patina. */
-    readonly stamp: {
-      readonly epoch: number;
-      readonly hlc: string;
-      readonly origin: string;
-      readonly version: number;
-    } | null;
-    readonly is_sound: boolean;
-  }[];
-}
-
-export interface RepairReport {
-  /** Rows restored or removed. */
-  readonly repaired: number;
-  /** Wrong rows that no peer could correct. */
-  readonly unresolved: number;
-  /** The peer whose rows were used. */
-  readonly from: string;
-  /** True if the bucket's rows now match its digest. */
-  readonly sound: boolean;
-}
-
-/** A bucket whose rows do not match its stored digest. */
-export interface ScrubFinding {
-  readonly table: string;
-  readonly bucket: number;
-  readonly expected: string;
-  readonly found: string;
-}
+export type BucketDocument = Answer<Api["getBucket"]>;
+export type RepairReport = Answer<Api["repairBucket"]>;
+type ScrubFinding = Answer<Api["scrub"]>["findings"][number];
 
 export interface Readiness {
   readonly ready: boolean;
@@ -209,15 +169,15 @@ export interface GenerationsPort {
 export interface CheckpointsPort {
   /** Writes a small object that no copy of the store has yet, and returns its key. */
   probe(): Promise<string>;
-  create(): Promise<unknown>;
-  list(): Promise<unknown>;
-  show(id: string): Promise<unknown>;
-  verify(id: string, withData: boolean): Promise<{ readonly findings: readonly unknown[] }>;
+  create(): Promise<GivenAnswer<Api["createCheckpoint"]>>;
+  list(): Promise<GivenAnswer<Api["listCheckpoints"]>["checkpoints"]>;
+  show(id: string): Promise<GivenAnswer<Api["getCheckpoint"]>>;
+  verify(id: string, withData: boolean): Promise<GivenAnswer<Api["verifyCheckpoint"]>>;
   /**
    * Restores the checkpoint into a temporary directory, compares it with its digest and this agent's rows, and records the
    * result.
    */
-  drill(id: string): Promise<unknown>;
+  drill(id: string): Promise<Answer<Api["drillCheckpoint"]>>;
   /** What the members know about checkpoints, without a request to the object store. */
   notes(): readonly { readonly level: string; readonly manifest: string; readonly atMs: number }[];
   /** By table, the number of this agent's rows that the checkpoint lacks or has in another state. */

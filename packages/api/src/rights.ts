@@ -1,16 +1,8 @@
 /** What a caller of the HTTP API may do. */
 import { matchesApp } from "@patina/base";
+import { type Level, LEVELS, type RouteRight } from "@patina/contract";
 
-/** Rights that a person or a program can have. Each includes those before it. */
-export const LEVELS = ["discover", "read", "write", "operate"] as const;
-export type Level = (typeof LEVELS)[number];
-
-/** Only members of the agent's own cluster have `member`, and they have `read` too. */
-export const RIGHTS = [...LEVELS, "member"] as const;
-export type Right = (typeof RIGHTS)[number];
-
-/** The right that a route needs. `public` routes answer everybody, because health checks have no credentials. */
-export type RouteRight = Right | "public";
+export { type Level, LEVELS, type Right, RIGHTS, type RouteRight } from "@patina/contract";
 
 export interface Caller {
   /** For the log; undefined without a credential. */

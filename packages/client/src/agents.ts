@@ -5,8 +5,13 @@ import { jsonOf } from "./values.js";
 export interface Ask {
   readonly path: string;
   readonly method?: string;
+  /** Sent as JSON. */
   readonly body?: unknown;
+  /** A body that is encoded already. `headers` has its type. */
+  readonly bytes?: Uint8Array<ArrayBuffer>;
   readonly headers?: Readonly<Record<string, string>>;
+  /** Replaces the agents' `fetch` for this request. */
+  readonly fetch?: Fetch;
 }
 
 export class Agents {
@@ -30,8 +35,9 @@ export class Agents {
     this.#urls = [...this.#urls.filter((url) => url !== failed), ...this.#urls.filter((url) => url === failed)];
   }
 
-  async fetch(url: string, { path, method = "GET", body, headers }: Ask, signal: AbortSignal): Promise<Response> {
-    const fetch = this.#fetch; // Browsers refuse a `fetch` that is called as a method.
+  async fetch(url: string, ask: Ask, signal: AbortSignal): Promise<Response> {
+    const { path, method = "GET", body, bytes, headers } = ask;
+    const fetch = ask.fetch ?? this.#fetch; // Browsers refuse a `fetch` that is called as a method.
     return fetch(url + path, {
       method,
       signal,
@@ -41,6 +47,7 @@ export class Agents {
         ...headers,
       },
       ...(body === undefined ? {} : { body: jsonOf(body) }),
+      ...(bytes === undefined ? {} : { body: bytes }),
     });
   }
 }

@@ -6,7 +6,7 @@ import { rootCertificates } from "node:tls";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { connect } from "./patina.js";
+import { connect, withOptions } from "./patina.js";
 
 setFlagsFromString("--expose-gc");
 const collectGarbage = runInNewContext("gc") as () => void;
@@ -116,7 +116,7 @@ test("a deadline or a signal ends a call, and leaves the outcome of a write unkn
   await expect(late.query`SELECT 1`).rejects.toMatchObject({ code: "agent-unreachable" });
   const over = new AbortController();
   const aborting = await serve(() => over.abort(new Error("enough")));
-  const patina = connect([aborting.url, next.url]).with({ signal: over.signal });
+  const patina = withOptions(connect([aborting.url, next.url]), { signal: over.signal });
   await expect(patina.execute`DELETE FROM c`).rejects.toMatchObject({ code: "outcome-unknown" });
   await expect(patina.execute`DELETE FROM c`).rejects.toThrow(/^enough$/);
   expect([aborting.requests, next.requests]).toEqual([1, 0]);

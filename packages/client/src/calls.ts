@@ -22,6 +22,8 @@ export interface Call<T> extends Ask {
   readonly isWrite?: true;
   /** Statuses that are answers, besides those below 300. */
   readonly accept?: readonly number[];
+  /** Whether the next agent is asked after this error. By default, after every retryable one. */
+  readonly goesOn?: (error: PatinaError) => boolean;
   /** If this throws a retryable error, the next agent is asked. */
   readonly read: (answer: Answer) => T;
 }
@@ -41,14 +43,20 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
       throw failed ?? new PatinaError("agent-unreachable", "the deadline has passed, so no agent was asked");
     const outcome = await askOne(caller, url, request, Math.min(timeoutMs, leftMs, TIMER_MAX_MS));
     if ("value" in outcome) return outcome.value;
-    failed = outcome.error;
+    const { error, mayHaveRun } = outcome;
     const isAborted = signal?.aborted === true;
-    if (!isAborted && (failed.retryable || failed.status >= 500)) agents.demote(url);
-    if (request.isWrite === true && outcome.mayHaveRun) throw writeError(failed);
+    if (!isAborted && (error.retryable || error.status >= 500)) agents.demote(url);
+    if (request.isWrite === true && mayHaveRun) throw writeError(error);
     signal?.throwIfAborted();
-    if (!failed.retryable) throw failed;
+    if (!(request.goesOn?.(error) ?? error.retryable)) throw error;
+    // An agent's own error says more than the silence of the next one.
+    if (error.status !== 0 || (failed?.status ?? 0) === 0) failed = error;
   }
   throw failed ?? noAgent();
+}
+
+function isPlainJson({ headers }: Answer): boolean {
+  return headers.get("content-type")?.startsWith("application/json") === true;
 }
 
 async function askOne<T>(
@@ -63,7 +71,9 @@ async function askOne<T>(
   try {
     const response = await agents.fetch(url, request, anyOf(signal, late.signal));
     const answer = { status: response.status, headers: response.headers, text: await response.text() };
-    if (answer.status >= 300) {
+    // A readiness may have the code of a refusal, but is no problem document.
+    const isAnswer = request.accept?.includes(answer.status) === true && isPlainJson(answer);
+    if (answer.status >= 300 && !isAnswer) {
       const error = errorIn(answer, answer.text);
       if (isRefusal(error)) return { error, mayHaveRun: false };
       if (request.accept?.includes(answer.status) !== true) return { error, mayHaveRun: true };

@@ -36,7 +36,7 @@ export function unanswered(url: string, thrown: unknown): Failure {
   const cause = causeOf(thrown);
   const reason = cause instanceof Error ? cause.message : String(cause);
   return {
-    error: new PatinaError("agent-unreachable", `${url} does not answer: ${reason}`, { hint: remedyOf(cause) }),
+    error: new PatinaError("agent-unreachable", `${url} does not answer: ${reason}`, { hint: remedyOf(cause), cause }),
     mayHaveRun: !(thrown instanceof NotSent || isUnsent(cause)),
   };
 }

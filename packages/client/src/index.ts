@@ -7,12 +7,12 @@
  */
 export {
   type CallOptions,
-  type Client,
   connect,
   type ConnectOptions,
   type Patina,
   type ResolveOptions,
   type Table,
+  withOptions,
 } from "./patina.js";
 export { PatinaError } from "./patina-error.js";
 export type { Endpoint, Placement, PlacedRegion } from "./placement.js";

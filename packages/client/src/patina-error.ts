@@ -5,12 +5,13 @@ export class PatinaError extends Error {
   readonly status: number;
   readonly hint: string | undefined;
 
+  /** The `cause` of an agent's error is its whole problem document. */
   constructor(
     code: string,
     message: string,
-    { status = 0, hint }: { status?: number; hint?: string | undefined } = {},
+    { status = 0, hint, cause }: { status?: number; hint?: string | undefined; cause?: unknown } = {},
   ) {
-    super(message);
+    super(message, cause === undefined ? {} : { cause });
     this.name = "PatinaError";
     this.code = code;
     this.status = status;
@@ -26,12 +27,12 @@ export class PatinaError extends Error {
 
 /** Of a problem document (RFC 9457), or of any other text. */
 export function errorOf(status: number, text: string): PatinaError {
-  let problem: { code?: string; detail?: string; hint?: string } = {};
+  let problem: { code?: string; detail?: string; hint?: string } | null | undefined;
   try {
     problem = JSON.parse(text) as typeof problem;
   } catch {
     // A proxy answered in the agent's place.
   }
-  const { code = "http", detail = `status ${status}`, hint } = problem;
-  return new PatinaError(code, detail, { status, hint });
+  const { code = "http", detail = `status ${status}`, hint } = problem ?? {};
+  return new PatinaError(code, detail, { status, hint, cause: problem });
 }

@@ -71,19 +71,14 @@ export interface Patina<Tables extends Schema> {
   table<Name extends keyof Tables & string>(name: Name): Table<Tables[Name]>;
 }
 
-/** Programs implement `Patina` for their tests, so new methods come here. */
-export interface Client<Tables extends Schema> extends Patina<Tables> {
-  /** The same client with other options: patina.with({ signal }).query`…`. */
-  with(options: CallOptions): Client<Tables>;
-}
-
 const TIMEOUT_MS = 10_000;
+const MADE = new WeakMap<object, { readonly agents: Agents; readonly options: CallOptions }>();
 
 /** `urls`: agents of one region for its rows, or global ones. When one does not answer, the next one is asked. */
 export function connect<Tables extends Schema = Record<string, Record<string, unknown>>>(
   urls: string | readonly string[],
   { token, ca, fetch, ...options }: ConnectOptions = {},
-): Client<Tables> {
+): Patina<Tables> {
   if (ca !== undefined && fetch !== undefined) {
     const hint = "Let your fetch trust the authority, and leave ca out.";
     throw new PatinaError("bad-request", "ca has no effect on a fetch of your own", { status: 400, hint });
@@ -92,11 +87,20 @@ export function connect<Tables extends Schema = Record<string, Record<string, un
   return clientOf(new Agents(typeof urls === "string" ? [urls] : urls, token, way), options);
 }
 
-function clientOf<Tables extends Schema>(agents: Agents, options: CallOptions): Client<Tables> {
+/**
+ * The same client with other options: withOptions(patina, { signal }).query`…`. It is no method, since programs implement `Patina` for
+ * their tests. Such a stand-in is returned as it is.
+ */
+export function withOptions<Tables extends Schema>(patina: Patina<Tables>, options: CallOptions): Patina<Tables> {
+  const made = MADE.get(patina);
+  return made === undefined ? patina : clientOf(made.agents, { ...made.options, ...options });
+}
+
+function clientOf<Tables extends Schema>(agents: Agents, options: CallOptions): Patina<Tables> {
   const { timeoutMs = TIMEOUT_MS, deadlineMs = Infinity, acceptBehind = false, signal, onRetry } = options;
   const reader: Reader = { agents, timeoutMs, deadlineMs, acceptBehind, signal, onRetry };
   const until = (own: AbortSignal | undefined): Reader => ({ ...reader, signal: anyOf(signal, own) });
-  return {
+  const patina: Patina<Tables> = {
     resolve: async (app, wanted = {}) => resolve(until(wanted.signal), app, wanted),
     watch: (app, cancel = {}) => endable(until(cancel.signal), (follower) => watch(follower, app)),
     query: async (sql, ...values) => query(reader, statementOf(sql, values)),
@@ -106,8 +110,9 @@ function clientOf<Tables extends Schema>(agents: Agents, options: CallOptions): 
       await call(reader, { ...WRITE, path: "/v1/transactions", method: "POST", body: [statementOf(sql, values)] });
     },
     table: (name) => tableOf(reader, `/v1/tables/${encodeURIComponent(name)}/rows`),
-    with: (others) => clientOf(agents, { ...options, ...others }),
   };
+  MADE.set(patina, { agents, options });
+  return patina;
 }
 
 const WRITE = { isWrite: true, read: (): void => undefined } as const;

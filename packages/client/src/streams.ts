@@ -2,6 +2,7 @@
 import { anyOf, type Ask } from "./agents.js";
 import type { Caller } from "./calls.js";
 import { errorIn, isSetUpWrongly, noAgent, unanswered } from "./failure.js";
+import { linesOf } from "./lines.js";
 import { PatinaError } from "./patina-error.js";
 
 export interface Follower extends Caller {
@@ -105,16 +106,6 @@ async function* open(
   } finally {
     clearTimeout(silence);
     over.abort();
-  }
-}
-
-async function* linesOf(response: Response): AsyncGenerator<string[], void, void> {
-  const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
-  let rest = "";
-  for (let part = await reader?.read(); part?.done === false; part = await reader?.read()) {
-    const lines = (rest + part.value).split("\n");
-    rest = lines.pop() ?? "";
-    yield lines.filter((line) => line !== ""); // A keep-alive yields no lines, and shows that the agent is there.
   }
 }
 

@@ -1,7 +1,7 @@
 /** The parts of Consul's HTTP API that an agent's listener and the registrar share: errors, shapes, and definitions of services. */
 export { consulApp, ConsulError, empty, json, jsonText, route, USUAL_HEADERS } from "./http.js";
 export { addIdentityRoutes, type Self } from "./identity-routes.js";
-export { RELAY_PATH, relayed, type RelayedAnswer } from "./relay.js";
+export { relayed, type RelayedAnswer } from "./relay.js";
 export {
   type Check,
   CHECK_STATUSES,

@@ -3,9 +3,6 @@
  * refusals cannot be confused.
  */
 
-/** Takes the path and query of Consul's request in the parameter `request`. */
-export const RELAY_PATH = "/v1/consul";
-
 export interface RelayedAnswer {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;

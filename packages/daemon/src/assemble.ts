@@ -1,6 +1,6 @@
 /** Opens the parts of an agent in one order: data directory, store, readers, gossip, checkpoints, metrics and access. */
 import { defaultAgentConfig } from "@patina/agent";
-import type { FleetPort, Operations } from "@patina/api";
+import type { FleetPort } from "@patina/api";
 import type { AppError } from "@patina/base";
 import { DataDir } from "@patina/data-dir";
 import { LiveQueriesHost, ReaderPool } from "@patina/queries";
@@ -43,10 +43,6 @@ export interface Tier {
   readonly globalApis?: () => readonly string[];
   /** Tables that only the tier's own routes may write, because their rows are computed. */
   readonly derivedTables?: readonly string[];
-  /** OpenAPI descriptions of the tier's own routes. */
-  readonly operations?: Operations;
-  /** The routes that members of other clusters may call. */
-  readonly guests?: readonly string[];
 }
 
 export interface DaemonOptions {
@@ -78,8 +74,6 @@ export interface DaemonParts {
   readonly listeners: Listeners;
   readonly fleet: FleetPort;
   readonly derivedTables: readonly string[];
-  readonly operations: Operations;
-  readonly guests: ReadonlySet<string>;
   readonly notifies: boolean;
   readonly lag: Lag;
   readonly setupFaults: SetupFaults;
@@ -148,8 +142,6 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
     listeners,
     fleet: { role: tier.role, globalApis: tier.globalApis ?? (() => []), checkpoints: config.checkpoint?.store },
     derivedTables: tier.derivedTables ?? [],
-    operations: tier.operations ?? {},
-    guests: new Set(tier.guests),
     notifies: options.notifySocket !== undefined,
     lag,
     setupFaults,

@@ -146,13 +146,9 @@ export class Daemon {
     features: readonly Feature<Context>[],
     handlers?: ExtraHandlers,
   ): Promise<void> {
-    const { config, liveQueries, checkpoints, generations, integrity, access, guests } = this.#parts;
+    const { config, liveQueries, checkpoints, generations, integrity, access } = this.#parts;
     access.identifyRequests();
-    let tierOperations = this.#parts.operations;
-    for (const feature of features) {
-      await feature.start(context, config);
-      tierOperations = { ...feature.operations, ...tierOperations };
-    }
+    for (const feature of features) await feature.start(context, config);
     const monotonicMs = (): number => systemNow().monotonicMs;
     const ports = {
       agent: this.agent,
@@ -172,14 +168,11 @@ export class Daemon {
       monotonicMs,
       onAnswered,
       tierRoutes: context.routes,
-      tierOperations,
-      guests,
       checkSigned: handlers?.checkSigned,
       access,
       guard,
     });
-    const protocol: Listener["protocol"] = ({ anonymous }) =>
-      httpProtocol(app, { ...handlers, guard, anonymous, guests });
+    const protocol: Listener["protocol"] = ({ anonymous }) => httpProtocol(app, { ...handlers, guard, anonymous });
     const { address, local } = config.api;
     await this.listen({ name: "the API", address, protocol });
     if (local !== undefined) {

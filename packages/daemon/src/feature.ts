@@ -1,13 +1,10 @@
 /** An optional part of an agent. A tier lists its features, and learns their configuration and routes from that list alone. */
-import type { Operations } from "@patina/api";
 import type { z } from "zod";
 
 /** `Context` is what the tier offers to it. */
 export interface Feature<Context, Sections extends z.ZodRawShape = z.ZodRawShape> {
   /** Its sections of the configuration. */
   readonly sections: Sections;
-  /** The routes that it adds to the API, each with the right that it needs. */
-  readonly operations?: Operations;
   /** Called before the API opens, also if the feature is switched off. It should then load no further code. */
   start(context: Context, config: z.infer<z.ZodObject<Sections>>): Promise<void> | void;
 }

@@ -8,7 +8,7 @@ import type { Hono } from "hono";
 
 export interface AgentContext {
   readonly daemon: Daemon;
-  /** Becomes a part of the API. Each route needs an entry in the feature's `operations`. */
+  /** Becomes a part of the API. `serve` adds a route by its declaration. */
   readonly routes: Hono;
 }
 

@@ -1,15 +1,10 @@
 /** Checks whether a fleet is consistent: the agents of each cluster have equal digests, and the index matches the regions. */
 import { PatinaClient } from "@patina/api/client";
+import { type Answer, API } from "@patina/contract";
 import type { Fleet, FleetAgent } from "./fleet-file.js";
 import { lastingFindings } from "./repeated-check.js";
 
 const LIST_WITHIN_MS = 60_000;
-
-interface Digest {
-  readonly digest: string;
-  readonly gaps: number;
-  readonly quarantined: number;
-}
 
 export interface AgentDigest {
   readonly agent: string;
@@ -24,7 +19,7 @@ export async function digestsOf(cluster: string, agents: readonly FleetAgent[]):
   return Promise.all(
     agents.map(async ({ name, api }) => {
       const client = new PatinaClient(api, { timeoutMs: 3000 });
-      const report = await client.request<Digest>("/v1/digest").catch(() => undefined);
+      const report = await client.call(API.getDigest).catch(() => undefined);
       const { gaps = 0, quarantined = 0 } = report ?? {};
       return { agent: name, cluster, digest: report?.digest, gaps, quarantined };
     }),
@@ -45,14 +40,6 @@ export interface IndexCheck {
   readonly missing: readonly string[];
 }
 
-interface AppsPage {
-  readonly apps: readonly {
-    readonly app: string;
-    readonly regions: readonly { readonly region: string; readonly class: string }[];
-  }[];
-  readonly next: string | null;
-}
-
 /** Compares a router's map with each region's own list of apps. Regions that do not answer are left out. */
 export async function checkIndex(fleet: Fleet, router: PatinaClient): Promise<IndexCheck> {
   const detail = new Set<string>();
@@ -62,10 +49,8 @@ export async function checkIndex(fleet: Fleet, router: PatinaClient): Promise<In
       const client = new PatinaClient(api, { timeoutMs: 3000 });
       // A silent agent is passed over soon, but a large region needs time for its list.
       const document = await client
-        .request("/livez")
-        .then(async () =>
-          client.request<{ apps: { app: string; class: string }[] }>("/v1/apps", { timeoutMs: LIST_WITHIN_MS }),
-        )
+        .call(API.getLiveness)
+        .then(async () => client.call(API.listRegionApps, { timeoutMs: LIST_WITHIN_MS }))
         .catch(() => undefined);
       if (document === undefined) continue;
       answered.add(region);
@@ -76,7 +61,7 @@ export async function checkIndex(fleet: Fleet, router: PatinaClient): Promise<In
   const index = new Set<string>();
   let apps = 0;
   for (let after: string | null = ""; after !== null;) {
-    const page: AppsPage = await router.request<AppsPage>(`/v1/apps?after=${encodeURIComponent(after)}`);
+    const page: Answer<typeof API.listIndexedApps> = await router.call(API.listIndexedApps, { query: { after } });
     for (const { app, regions } of page.apps) {
       apps++;
       for (const { region, class: cls } of regions) if (answered.has(region)) index.add(`${app}@${region}:${cls}`);

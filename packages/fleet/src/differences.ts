@@ -4,15 +4,11 @@
  */
 import { PatinaClient } from "@patina/api/client";
 import { must } from "@patina/base";
+import { type Answer, API } from "@patina/contract";
 import type { FleetAgent } from "./fleet-file.js";
 import { lastingFindings } from "./repeated-check.js";
 
-interface Report {
-  readonly tables: Readonly<Record<string, string>>;
-  readonly holdings: Readonly<Record<string, number>>;
-  readonly gaps: number;
-  readonly buckets?: Readonly<Record<string, string>>;
-}
+type Report = Answer<typeof API.getDigest>;
 
 export interface DifferingBucket {
   readonly table: string;
@@ -61,7 +57,7 @@ function nameOf({ table, bucket }: DifferingBucket): string {
 
 /** Compares the digests once. */
 async function differencesOf(agents: readonly FleetAgent[]): Promise<Differences> {
-  const reports = await Promise.all(agents.map((agent) => reportOf(agent, "")));
+  const reports = await Promise.all(agents.map((agent) => reportOf(agent)));
   let sameHoldings = haveSameHoldings(reports);
   const tables = new Set(reports.flatMap((report) => Object.keys(report.tables)));
   const differing = [...tables].filter((table) => new Set(reports.map((report) => report.tables[table])).size > 1);
@@ -71,7 +67,7 @@ async function differencesOf(agents: readonly FleetAgent[]): Promise<Differences
     const detailed = await Promise.all(
       reports.map(async (report, i) => {
         const agent = must(agents[i], "an agent");
-        return report.tables[table] === undefined ? report : reportOf(agent, `?buckets=${encodeURIComponent(table)}`);
+        return report.tables[table] === undefined ? report : reportOf(agent, table);
       }),
     );
     sameHoldings &&= haveSameHoldings(detailed);
@@ -80,8 +76,8 @@ async function differencesOf(agents: readonly FleetAgent[]): Promise<Differences
   return { sameHoldings, buckets };
 }
 
-async function reportOf({ api }: FleetAgent, query: string): Promise<Report> {
-  return new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).request<Report>(`/v1/digest${query}`);
+async function reportOf({ api }: FleetAgent, buckets?: string): Promise<Report> {
+  return new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.getDigest, { query: { buckets } });
 }
 
 function haveSameHoldings(reports: readonly Report[]): boolean {

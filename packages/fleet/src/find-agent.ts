@@ -1,19 +1,21 @@
 /** Finds an agent that answers, so that commands work while any agent of a cluster is up. */
 import { AppError, asAppError, messageOf } from "@patina/base";
 import { isUntrusted, PatinaClient } from "@patina/api/client";
+import { API } from "@patina/contract";
 import { agentsOf, type Fleet, type FleetAgent } from "./fleet-file.js";
 
 const PROBE_TIMEOUT_MS = 2000;
+/** Agents that one call may try. */
+const AGENTS_MAX = 3;
 
-/** Returns a client of the first agent that answers. Throws `region-unreachable` with the errors of all. */
+/** Returns a client of the first agent that answers, which turns to the next ones if that fails. Throws `region-unreachable` with the errors of all. */
 export async function findAgent(agents: readonly FleetAgent[], what: string): Promise<PatinaClient> {
   const tried: string[] = [];
   let hint = "Are they running, and is the port open? `npm start` starts a local fleet.";
-  for (const { name, api } of agents) {
-    const client = new PatinaClient(api);
+  for (const [at, { name, api }] of agents.entries()) {
     try {
-      await client.request("/livez", { timeoutMs: PROBE_TIMEOUT_MS });
-      return client;
+      await new PatinaClient(api).call(API.getLiveness, { timeoutMs: PROBE_TIMEOUT_MS });
+      return new PatinaClient(agents.slice(at, at + AGENTS_MAX).map((agent) => agent.api));
     } catch (thrown) {
       if (isUntrusted(thrown)) hint = asAppError(thrown).hint ?? hint;
       tried.push(`${name}: ${messageOf(thrown)}`);

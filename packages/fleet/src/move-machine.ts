@@ -3,6 +3,7 @@
  * have at that moment. So an interrupted move continues when it is started again, and two movers cannot both win.
  */
 import { AppError, must } from "@patina/base";
+import { API } from "@patina/contract";
 import { isUnfinished, type MovePlan, type MoveStep, planMove, WORKER_COLUMN } from "@patina/endpoints";
 import { isUnreachable } from "./find-agent.js";
 import type { Fleet } from "./fleet-file.js";
@@ -104,10 +105,10 @@ async function takeSteps(
   });
 }
 
-/** Even a cancel writes a note in the target's region. An agent checks the caller's right before it refuses an empty step. */
+/** Even a cancel writes a note in the target's region. An agent checks the caller's right before it refuses a step without an id. */
 async function assertMayWrite(target: Region): Promise<void> {
   try {
-    await post(target, {});
+    await post(target, { kind: "take", id: "" });
   } catch (thrown) {
     if (!(thrown instanceof AppError) || isDenied(thrown) || !isRefusal(thrown)) throw thrown;
   }
@@ -147,7 +148,7 @@ async function warningsOf({ name, client, drained }: Region, worker: string): Pr
   const ofRegion =
     drained === true ? [`region ${name} is drained, ${unlisted}. \`patina region resume ${name}\` ends that`] : [];
   try {
-    const { out } = await client.request<{ out?: string | null }>(`/v1/workers/${encodeURIComponent(worker)}`);
+    const { out } = await client.call(API.getWorker, { path: { name: worker } });
     if (typeof out !== "string" || out === "region-drained") return ofRegion;
     const remedy = `If it is drained or removed, \`patina workers resume ${worker}\` ends that`;
     return [...ofRegion, `worker ${worker} gets no traffic (${out}), ${unlisted}. ${remedy}`];

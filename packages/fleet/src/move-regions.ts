@@ -1,7 +1,8 @@
 /** The regions as a mover reaches them: what each has of a machine, and the steps that it takes. */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, ERRORS, must } from "@patina/base";
-import type { MachineAt, MachineRow, MoveNote, MoveStep } from "@patina/endpoints";
+import { type Answer, API, type Arguments } from "@patina/contract";
+import type { MachineAt, MoveStep } from "@patina/endpoints";
 import { systemNow } from "@patina/system";
 import { learnApi } from "./caller.js";
 import { findAgent } from "./find-agent.js";
@@ -12,11 +13,7 @@ export interface MachineKey {
   readonly id: string;
 }
 
-export interface WorkerDocument {
-  readonly worker: string;
-  readonly api: string | null;
-  readonly state: "up" | "dead" | "left";
-}
+export type WorkerDocument = Answer<typeof API.listWorkers>["workers"][number];
 
 export interface Region {
   readonly name: string;
@@ -27,22 +24,9 @@ export interface Region {
 }
 
 /** What a region has of the machine. Agents of earlier releases lack the optional fields, and refuse newer ones in a step. */
-export interface Found {
-  readonly region: string;
-  readonly row: MachineRow | null;
-  /** The machine's worker. */
-  readonly worker: string | null;
-  readonly note: MoveNote | null;
-  /** The version of the note. */
-  readonly seen: string | null;
-  readonly app?: string;
-  readonly written_at?: number;
-  readonly note_app?: string;
-  readonly noted_at?: number;
-  readonly now?: number;
-  readonly worker_column?: string;
-  readonly app_column?: string;
-}
+export type Found = Answer<typeof API.getMove>;
+
+type Step = Arguments<typeof API.stepMove>["body"];
 
 /** Four steps, and some more for rivals and for earlier moves that were interrupted. */
 export const STEPS_MAX = 30;
@@ -56,10 +40,9 @@ export const NOTES = "_patina_rows__patina_moves";
 export async function openRegion(fleet: Fleet, name: string, failed: ReadonlySet<string> = new Set()): Promise<Region> {
   const rank = (api: string): number => Number(failed.has(new PatinaClient(api).url));
   const agents = agentsOf(fleet, name).toSorted((a, b) => rank(a.api) - rank(b.api));
-  const client = await findAgent(agents, `region ${name}`);
-  const { workers, drained } = await ask({ name, client }, async () =>
-    client.request<Pick<Region, "workers" | "drained">>("/v1/workers"),
-  );
+  // A move reads and writes at one agent, and starts over if that fails.
+  const client = new PatinaClient((await findAgent(agents, `region ${name}`)).url);
+  const { workers, drained } = await ask({ name, client }, async () => client.call(API.listWorkers));
   return { name, client, workers, drained };
 }
 
@@ -107,7 +90,7 @@ export async function read(region: Region, key: MachineKey): Promise<Found> {
 }
 
 async function readAt(client: PatinaClient, { id, table }: MachineKey): Promise<Found> {
-  const found = await client.request<Found>(`/v1/moves/${encodeURIComponent(id)}?table=${encodeURIComponent(table)}`);
+  const found = await client.call(API.getMove, { path: { id }, query: { table } });
   if (found.now !== undefined || found.note === null) return found;
   // Without its age, a note that has outlived its other half would look like a lost arrival.
   const [stored] = (await client.query([`SELECT app, at FROM ${NOTES} WHERE tbl = ? AND id = ?`, [table, id]])).rows;
@@ -136,7 +119,8 @@ export async function perform(
     now === undefined
       ? { note: { number, state, region, row: copy } }
       : { note, app, read: row && { app: row.app, written_at: row.writtenMs } };
-  const body = { kind, id, table, seen, ...noted, ...(kind === "arrive" && { row: step.row }) };
+  const common = { id, table, seen, ...noted };
+  const body: Step = kind === "arrive" ? { ...common, kind, row: step.row } : { ...common, kind };
   try {
     await post(place, body);
     return true;
@@ -147,8 +131,8 @@ export async function perform(
   }
 }
 
-export async function post(region: Region, body: object): Promise<void> {
-  await ask(region, async (client) => client.request("/v1/moves", { method: "POST", body }));
+export async function post(region: Region, body: Step): Promise<void> {
+  await ask(region, async (client) => client.call(API.stepMove, { body }));
 }
 
 /** What a step did to the machine's rows, in words. */

@@ -1,6 +1,7 @@
 /** Copies the replicated tables of a Corrosion agent's database into a region. It reads one snapshot, so Corrosion may go on running. */
 import { type PatinaClient, stringifyExactly } from "@patina/api";
 import { AppError, asAppError, messageOf, type SqlValue, valueToJson } from "@patina/base";
+import { API } from "@patina/contract";
 import { parseSchema, quoteName, type TableSchema } from "@patina/store";
 import { Database } from "@patina/sqlite";
 import { gapsIn } from "./corrosion-gaps.js";
@@ -37,7 +38,7 @@ export async function copyCorrosion(
   const { db, names } = open(path);
   try {
     checkGaps(db, path, options);
-    const { tables } = parseSchema((await (await connect()).request<{ sql: string }>("/v1/schema")).sql);
+    const { tables } = parseSchema((await (await connect()).call(API.getSchema)).sql);
     const copied: CopiedTable[] = [];
     for (const { table, columns } of matchAll(db, chosenOf(names, options.without), tables)) {
       const { name } = table;

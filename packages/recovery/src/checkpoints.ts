@@ -42,12 +42,12 @@ export class Checkpoints implements CheckpointsPort {
     return manifest;
   }
 
-  async list(): Promise<unknown> {
+  async list(): ReturnType<CheckpointsPort["list"]> {
     const { objects, cluster } = this.#configured();
     return listCheckpoints(objects, cluster);
   }
 
-  async show(id: string): Promise<unknown> {
+  async show(id: string): Promise<Manifest> {
     const { objects, cluster } = this.#configured();
     return readManifest(objects, cluster, id);
   }

@@ -3,6 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import type { PatinaClient } from "@patina/api/client";
 import { messageOf, printable } from "@patina/base";
+import { API } from "@patina/contract";
 import type { SourceName } from "./listing.js";
 import { isRefusal } from "./refusal.js";
 
@@ -10,8 +11,6 @@ const RENEW_EVERY_MS = 2000;
 const ANSWER_WITHIN_MS = 4000;
 /** The agent takes no more. Further failing rows have no reason, further problems are counted, and longer texts are cut. */
 const [FAILING_MAX, PROBLEMS_MAX, TEXT_CHARS_MAX] = [100, 20, 300];
-/** An agent of an earlier release has no leases. */
-const UNKNOWN_ROUTE = [404];
 
 export interface Statement {
   /** By the id of a row, why it is stopped. */
@@ -37,14 +36,14 @@ export function shortLine(text: string): string {
 
 export class Lease {
   readonly #client: PatinaClient;
-  readonly #path: string;
+  readonly #path: { readonly source: string };
   #statement: Statement | undefined;
   #hasAsked = false;
   #woken = new AbortController();
 
   constructor(client: PatinaClient, source: SourceName) {
     this.#client = client;
-    this.#path = `/v1/registrars/${source}`;
+    this.#path = { source };
   }
 
   /**
@@ -80,10 +79,10 @@ export class Lease {
   }
 
   async #send(body: Statement): Promise<void> {
-    await this.#client.request(this.#path, { method: "PUT", body, accept: UNKNOWN_ROUTE, timeoutMs: ANSWER_WITHIN_MS });
+    await this.#client.callIfThere(API.renewRegistrar, { path: this.#path, body, timeoutMs: ANSWER_WITHIN_MS });
   }
 
   async end(): Promise<void> {
-    await this.#client.request(this.#path, { method: "DELETE", accept: UNKNOWN_ROUTE });
+    await this.#client.callIfThere(API.forgetRegistrar, { path: this.#path });
   }
 }

@@ -1,5 +1,6 @@
 /** `/endpoints` over HTTP: its filters, its ETag, and that prepared answers equal fresh ones. */
-import { endpointsDocument, type Port, problemResponse, serveApi } from "@patina/api";
+import { type Port, problemResponse, serveApi } from "@patina/api";
+import { API } from "@patina/contract";
 import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { Hono } from "hono";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
@@ -43,7 +44,10 @@ async function get(path: string, headers: Record<string, string> = {}): Promise<
 }
 
 async function idsOf(query: string): Promise<string[] | undefined> {
-  return endpointsDocument.parse(await (await get(`web/endpoints${query}`)).json()).endpoints?.map(({ id }) => id);
+  return API.getEndpoints
+    .answer()
+    .parse(await (await get(`web/endpoints${query}`)).json())
+    .endpoints?.map(({ id }) => id);
 }
 
 test("lists the started machines, by tags and by number", async () => {

@@ -4,7 +4,8 @@
  */
 import { createHash } from "node:crypto";
 import type { IncomingMessage } from "node:http";
-import { type DirectAnswer, type DirectRoute, endpointsDocument, type Operation } from "@patina/api";
+import { type DirectAnswer, type DirectRoute, serve } from "@patina/api";
+import { API } from "@patina/contract";
 import { monotonicMs } from "@patina/system";
 import type { Seen, View } from "@patina/view";
 import type { Hono } from "hono";
@@ -18,24 +19,6 @@ import {
 } from "./endpoint-list.js";
 import { PLACEMENT_STATUS } from "./resolve-options.js";
 import { settled } from "./settled.js";
-
-export const endpointsOperation: Operation = {
-  right: "discover",
-  summary: "Lists where to connect to an app, in all regions, from memory.",
-  query: {
-    near: "A region, or latitude,longitude: the nearest goes first. At a worker, its own region by default.",
-    regions: "Only these, by commas.",
-    tag: "Only machines with this tag; may be repeated.",
-    nearest: "Only so many machines, the nearest first.",
-    max_age: "Answers `unknown` instead of data that is older than so many seconds.",
-  },
-  answer: endpointsDocument,
-  answers: {
-    304: "The list has the ETag of If-None-Match. Patina-Age-Ms has its age.",
-    404: "The app runs nowhere.",
-    503: "No region could answer for the app. Keep the last list, and retry.",
-  },
-};
 
 export interface EndpointsParts extends Omit<ListParts, "places"> {
   readonly view: View;
@@ -67,7 +50,7 @@ export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute
     maxSize: PREPARED_BYTES_MAX,
     sizeCalculation: ({ headBytes }, url) => headBytes + url.length + ENTRY_BYTES,
   });
-  app.get("/v1/apps/:app/endpoints", async (c) => {
+  serve(app, API.getEndpoints, async (c) => {
     const { pathname, search, searchParams } = new URL(c.req.url);
     const query = endpointsQuery(searchParams);
     const seen = await settled(view, c.req.param("app"));

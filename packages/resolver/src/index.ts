@@ -1,5 +1,5 @@
 /** Connects a view to the world, in both tiers: its links over WebSockets, and the routes that format it. */
-export { addEndpointsRoute, endpointsOperation } from "./endpoints-route.js";
+export { addEndpointsRoute } from "./endpoints-route.js";
 export { requestAny } from "./links/any-agent.js";
 export { connectToRegions, connectToRouters } from "./links/connect.js";
 export { LINK_PATH, linkSocket } from "./links/link-socket.js";

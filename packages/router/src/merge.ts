@@ -54,7 +54,7 @@ export interface LastAnswer extends Circumstances {
 export interface PlacedRegion extends Circumstances {
   readonly region: string;
   /** The class from the index; undefined if only the region itself reported the app. */
-  readonly class: PlacementClass | undefined;
+  readonly class?: PlacementClass | undefined;
   readonly grade: Grade;
   readonly ageMs: number;
   readonly source: "region" | "kept" | "index";

@@ -36,7 +36,7 @@ interface Ranked {
   readonly region: string;
   readonly source: string;
   readonly grade: string;
-  readonly class: string | undefined;
+  readonly class?: string | undefined;
 }
 
 /** Orders the regions of a placement for another caller, as a plan for that caller would. Ties keep their order. */

@@ -1,4 +1,5 @@
 /** What this agent knows about an app, and how reliable that is, for `patina explain`. */
+import type { Api, GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { type EndpointRules, whyOut } from "@patina/endpoints";
 import type { BorderDriver } from "./border-driver.js";
@@ -21,7 +22,7 @@ const NAMED_MAX = 100;
 export function explainApp(
   { daemon, border, detail, vouching, endpointRules }: ExplainParts,
   app: string,
-): Readonly<Record<string, unknown>> {
+): GivenAnswer<Api["explainInRegion"]> {
   const { store, nodeId, hasSynced } = daemon;
   const { name: region, generation } = store.cluster;
   const { isPublishing, doubts } = border.counts;

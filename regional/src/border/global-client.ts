@@ -4,6 +4,7 @@
  */
 import { PatinaClient, type Sign } from "@patina/api";
 import { must } from "@patina/base";
+import { type Answer, API } from "@patina/contract";
 import type { Heartbeat, IndexedRow, PublishedHeartbeat, SummaryRow } from "@patina/summary";
 import type { PlacementClass } from "../machines/detail.js";
 import type { RevokedHosts } from "./revoked-hosts.js";
@@ -20,26 +21,10 @@ export interface GlobalClientOptions {
   readonly revokedHosts: RevokedHosts;
 }
 
-interface IndexPage {
-  readonly rows: readonly WireRow[];
-  readonly withdrawn?: readonly WireRow[];
-  readonly next: string | null;
-}
+type IndexPage = Answer<typeof API.listPlacements>;
 
-interface WireRow {
-  readonly app: string;
-  /** Undefined for a removed row. */
-  readonly class?: PlacementClass;
-  readonly generation: number;
-  readonly high_water: string;
-}
-
-interface WireRegion {
-  readonly region: string;
-  readonly generation: number;
-  readonly ageMs: number;
-  readonly apis: readonly string[];
-}
+/** A removed row has no class. */
+type WireRow = NonNullable<IndexPage["withdrawn"]>[number] & { readonly class?: string };
 
 export class GlobalClient {
   readonly #options: GlobalClientOptions;
@@ -55,21 +40,21 @@ export class GlobalClient {
       generation,
       rows: rows.map(({ app, class: cls, highWater }) => ({ app, class: cls ?? null, high_water: String(highWater) })),
     };
-    await this.#client(to).request("/v1/placements", { method: "POST", body });
+    await this.#client(to).call(API.publish, { body });
   }
 
   async heartbeat(to: number, { highWater, ...beat }: Heartbeat): Promise<void> {
     const { region, generation, location = null } = this.#options;
     const body = { generation, high_water: String(highWater), ...beat, location };
     const client = this.#client(to);
-    const { revoked } = await client.request<{ revoked?: string }>(`/v1/regions/${region}`, { method: "POST", body });
+    const { revoked } = await client.call(API.heartbeat, { path: { region }, body });
     void this.#options.revokedHosts.compare(client.url, revoked);
   }
 
   /** The region's last heartbeat at the global tier, if it is of this generation or a newer one. */
   async readStanding(to: number): Promise<PublishedHeartbeat | undefined> {
     const { region, generation } = this.#options;
-    const { regions } = await this.#client(to).request<{ regions: readonly WireRegion[] }>("/v1/regions");
+    const { regions } = await this.#client(to).call(API.listRegions);
     const known = regions.find((each) => each.region === region);
     if (known === undefined || known.generation < generation) return undefined;
     return { ageMs: known.ageMs, by: known.apis[0] ?? "" };
@@ -80,14 +65,14 @@ export class GlobalClient {
     const client = this.#client(to);
     const read: WireRow[] = [];
     for (let after: string | null | undefined = undefined; after !== null;) {
-      const from: string = after === undefined ? "&withdrawn=true" : `&after=${encodeURIComponent(after)}`;
-      const path = `/v1/placements?region=${this.#options.region}${from}`;
-      const { rows, withdrawn = [], next }: IndexPage = await client.request<IndexPage>(path);
+      const from: { withdrawn?: true; after?: string } = after === undefined ? { withdrawn: true } : { after };
+      const query = { region: this.#options.region, ...from };
+      const { rows, withdrawn = [], next }: IndexPage = await client.call(API.listPlacements, { query });
       read.push(...withdrawn, ...rows);
       after = next;
     }
     return read.map(({ app, class: cls, generation, high_water: highWater }) => {
-      return { app, class: cls, generation, highWater: BigInt(highWater) };
+      return { app, class: cls as PlacementClass | undefined, generation, highWater: BigInt(highWater) };
     });
   }
 

@@ -1,7 +1,8 @@
 /** Exchanges revoked hosts with the routers, so that each tier refuses those of the other one. */
 import { PatinaClient } from "@patina/api";
 import { messageOf } from "@patina/base";
-import { type Daemon, REVOKED_HOSTS_PATH, revokedDigest, revokedHosts } from "@patina/daemon";
+import { API } from "@patina/contract";
+import { type Daemon, revokedDigest } from "@patina/daemon";
 import { GLOBAL_CLUSTER } from "@patina/fleet";
 import { BORDER } from "../tier.js";
 
@@ -25,7 +26,7 @@ export class RevokedHosts {
     try {
       const body = { nodes: access.revocations.hostsOf(region) };
       const client = new PatinaClient(router, { timeoutMs: BORDER.answerMs });
-      const { nodes } = revokedHosts.parse(await client.request(REVOKED_HOSTS_PATH, { method: "POST", body }));
+      const { nodes } = API.exchangeRevokedHosts.answer().parse(await client.call(API.exchangeRevokedHosts, { body }));
       await access.learnRevoked(GLOBAL_CLUSTER, nodes, router);
       [this.#exchanged, this.#problem] = [ours + theirs, ""];
     } catch (thrown) {

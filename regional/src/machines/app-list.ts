@@ -1,5 +1,6 @@
 /** The answer of `GET /v1/apps`. A long list is read in a reader process and passed on in pieces, so that it holds up nothing else. */
 import { asAppError, type SqlValue } from "@patina/base";
+import type { Api, GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { ALL_APPS, type Detail, placementOf } from "./detail.js";
 
@@ -7,10 +8,10 @@ import { ALL_APPS, type Detail, placementOf } from "./detail.js";
 const AT_ONCE_MAX = 2000;
 const DEADLINE_MS = 60_000;
 
-export async function appList(daemon: Daemon, detail: Detail): Promise<Response> {
+export async function appList(daemon: Daemon, detail: Detail): Promise<GivenAnswer<Api["listRegionApps"]> | Response> {
   const { name: region, generation } = daemon.store.cluster;
   const pieces = detail.hasMoreAppsThan(AT_ONCE_MAX) ? await readElsewhere(daemon) : undefined;
-  if (pieces === undefined) return Response.json({ region, generation, apps: detail.apps() });
+  if (pieces === undefined) return { region, generation, apps: detail.apps() };
   const start = `{"region":${JSON.stringify(region)},"generation":${generation},"apps":[`;
   const body = Buffer.concat([Buffer.from(start), ...pieces, Buffer.from("]}")]);
   return new Response(body, { headers: { "content-type": "application/json" } });

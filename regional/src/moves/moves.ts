@@ -1,85 +1,48 @@
 /**
  * Moves a machine's row between workers and regions, one step at a time. `patina move` decides the steps (`packages/endpoints/src/moves-plan.ts`) and
- * sends each to one region, where it is a single transaction:
- *
- *   GET  /v1/moves/:id?table=TABLE  a machine's row and the note of its last move
- *   POST /v1/moves                  one step, on condition that the note and the row have not changed since they were read
+ * sends each to one region, where it is a single transaction.
  *
  * The step that gives the machine to a worker must be sent to that worker's agent, which then owns the row.
  */
-import { jsonBody, toValues } from "@patina/api";
+import { bodyOf, serve, toValues } from "@patina/api";
 import { AppError, hlcToMs, type RowCondition, type RowWrite, type SqlValue, valueToJson } from "@patina/base";
+import { API, type Body, type GivenAnswer, MOVED_TABLE } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { isAsRead, isExpired, isUnfinished, type MachineAt, type MoveNote, WORKER_COLUMN } from "@patina/endpoints";
 import { quoteName, rowsTable } from "@patina/store";
 import { systemNow } from "@patina/system";
 import type { Hono } from "hono";
-import { z } from "zod";
 
 const MOVES = "_patina_moves";
-const TABLE = "machines";
 /** Notes deleted with one step. */
 const FORGOTTEN_MAX = 100;
 const UNFINISHED_AFTER_MS = 600_000;
 const NAMED_MAX = 5;
 
-const object = z.record(z.string(), z.unknown());
-const note = z.strictObject({
-  number: z.number().int().positive(),
-  state: z.enum(["leaving", "gone", "here"]),
-  region: z.string().min(1),
-  row: object.optional(),
-  life: z.number().int().optional(),
-  origin: z.string().min(1).optional(),
-  open: z.literal(true).optional(),
-  copied: z.number().int().optional(),
-});
-const place = { id: z.string().min(1), table: z.string().min(1).default(TABLE) };
-const noted = {
-  ...place,
-  note,
-  seen: z.string().nullable(),
-  /** The note's app, and the row that the mover has read. Earlier releases send neither. */
-  app: z.string().optional(),
-  read: z.strictObject({ app: z.string(), written_at: z.number().optional() }).nullable().optional(),
-};
-const step = z.discriminatedUnion("kind", [
-  /** Changes the note only. */
-  z.strictObject({ ...noted, kind: z.enum(["leave", "stay"]) }),
-  /** Writes the row for the worker of this agent. */
-  z.strictObject({ ...noted, kind: z.literal("arrive"), row: object }),
-  /** Deletes the row. */
-  z.strictObject({ ...noted, kind: z.literal("depart") }),
-  /** Gives a machine of this region to the worker of this agent. */
-  z.strictObject({ ...place, kind: z.literal("take"), set: object.default({}) }),
-]);
-type Step = z.infer<typeof step>;
+type Step = Body<typeof API.stepMove>;
 type NotedStep = Exclude<Step, { kind: "take" }>;
 type Store = Daemon["store"];
 type Values = Readonly<Record<string, SqlValue>>;
 
 export function addMoveRoutes(app: Hono, daemon: Daemon): void {
-  app.get("/v1/moves/:id", (c) => c.json(stateOf(daemon, c.req.query("table") ?? TABLE, c.req.param("id"))));
-  app.post("/v1/moves", async (c) => {
-    const parsed = step.safeParse(await jsonBody(c));
-    if (!parsed.success)
-      throw new AppError("bad-request", `the body is no step of a move: ${z.prettifyError(parsed.error)}`, {
-        hint: "Use `patina move`.",
-      });
-    const outcome = await daemon.write({ kind: "rows", rows: writesOf(daemon, parsed.data) });
+  serve(app, API.getMove, (c) => stateOf(daemon, c.req.query("table") ?? MOVED_TABLE, c.req.param("id")));
+  serve(app, API.stepMove, async (c) => {
+    const step = await bodyOf(c, API.stepMove);
+    const outcome = await daemon.write({ kind: "rows", rows: writesOf(daemon, step) });
     if (!outcome.ok) throw outcome.error;
-    return c.json(stateOf(daemon, parsed.data.table, parsed.data.id));
+    return stateOf(daemon, step.table, step.id);
   });
   daemon.watchFault("unfinished-moves", () => unfinishedText(daemon));
 }
 
-function stateOf({ store }: Daemon, table: string, id: string): object {
+function stateOf({ store }: Daemon, table: string, id: string): GivenAnswer<typeof API.getMove> {
   const { region, row, note, app, writtenMs, noteApp, notedMs, nowMs } = machineAt(store, table, id);
   const column = store.apps.worker(table, WORKER_COLUMN);
+  const worker = column === undefined ? undefined : row?.[column];
   return {
     region,
     row: row ?? null,
-    worker: (column !== undefined && row?.[column]) || null,
+    worker: typeof worker === "string" && worker !== "" ? worker : null,
     note: note ?? null,
     seen: store.readObject(MOVES, { tbl: table, id })?.tag ?? null,
     app,

@@ -2,8 +2,9 @@
  * Answers `/placement` at a worker: from its own region if the app is there, and otherwise through a router. So programs on the same machine
  * have one address. Without any router it answers from the view: its own region, and followed apps as last known.
  */
-import { errorOf, PatinaClient } from "@patina/api";
+import { PatinaClient } from "@patina/api";
 import { appNameProblem, asAppError } from "@patina/base";
+import { API } from "@patina/contract";
 import type { EndpointRules } from "@patina/endpoints";
 import { requestAny, resolveOptions } from "@patina/resolver";
 import { nearestFirst, type PlacedRegion, type Placement, type ResolveOptions, withEndpoints } from "@patina/router";
@@ -119,16 +120,12 @@ export class PlacementFinder {
 
   async #askRouters(app: string, query: URLSearchParams): Promise<Placement | { readonly reason: string }> {
     const { region, link, onFailure } = this.#options;
-    const parameters = new URLSearchParams(query);
-    parameters.delete("everywhere"); // A router always looks everywhere.
-    if (!parameters.has("near")) parameters.set("near", region);
-    const path = `/v1/apps/${encodeURIComponent(app)}/placement?${parameters.toString()}`;
+    // A router always looks everywhere.
+    const parameters = { near: region, ...Object.fromEntries([...query].reverse()), everywhere: undefined };
     const reasons: string[] = [];
     const ask = async (api: string, signal: AbortSignal): Promise<Placement> => {
       const router = new PatinaClient(api, { timeoutMs: ROUTER_TIMEOUT_MS });
-      const answer = await router.request<Placement | object>(path, { accept: [404, 503], signal });
-      if ("result" in answer) return answer;
-      throw errorOf(answer, `${router.url} answered without a result or a reason`);
+      return router.call(API.getPlacement, { path: { app }, query: parameters, signal });
     };
     const isOfOneAgent = (thrown: unknown): boolean => {
       reasons.push(asAppError(thrown).message);

@@ -5,6 +5,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, Rng, usableApi } from "@patina/base";
+import { API, type Route } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { type KnownHere, OtherAgents, type RegionAtRouter } from "@patina/summary";
 import { newSeed, systemNow } from "@patina/system";
@@ -76,7 +77,7 @@ export class RegionFinder {
   /** Returns the error of the first router if none has answered. */
   async #look(): Promise<AppError | undefined> {
     const { name, generation } = this.#daemon.store.cluster;
-    const asking = this.#routers.inOrder(name).map(async (api) => this.#ask(api, "/v1/regions", regionsDocument));
+    const asking = this.#routers.inOrder(name).map(async (api) => this.#ask(api, API.listRegions, regionsDocument));
     const answer = await Promise.any(asking).catch((thrown: unknown) =>
       asAppError((thrown as AggregateError).errors[0]),
     );
@@ -106,7 +107,7 @@ export class RegionFinder {
     const hasSeeds = config.gossip.seeds.some((seed) => seed !== (config.gossip.advertise ?? config.gossip.address));
     const api = this.#rng.pick(this.#others.strangers);
     if (api === undefined || (joining.beganEmpty && hasSeeds && !hasSynced)) return;
-    const found = await this.#ask(api, "/v1/members", membersDocument).catch(() => undefined); // The next round tries another.
+    const found = await this.#ask(api, API.listMembers, membersDocument).catch(() => undefined); // The next round tries another.
     if (found?.cluster.name === store.cluster.name && !this.#stopped.signal.aborted) joining.call(found.self.address);
   }
 
@@ -132,9 +133,9 @@ export class RegionFinder {
     return `the region is divided: ${rival} publishes for it, and does not reach this agent. ${remedy}`;
   }
 
-  async #ask<T>(api: string, path: string, schema: z.ZodType<T>): Promise<T> {
+  async #ask<T>(api: string, route: Route, schema: z.ZodType<T>): Promise<T> {
     return schema.parse(
-      await new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).request(path, { signal: this.#stopped.signal }),
+      await new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(route, { signal: this.#stopped.signal }),
     );
   }
 }

@@ -7,6 +7,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { PatinaClient } from "@patina/api";
 import { Rng } from "@patina/base";
+import { API, type Route } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { afterAnswers, type RouterAnswers, type RouterList, routersInOrder, withRouters } from "@patina/summary";
 import { newSeed, readJsonFile, systemNow, writeDurably } from "@patina/system";
@@ -103,7 +104,7 @@ export class Routers {
       return;
     }
     const peer = this.#rng.pick(peers);
-    const heard = peer && (await this.#ask(peer.meta.api, "/v1/fleet", fleetDocument));
+    const heard = peer && (await this.#ask(peer.meta.api, API.getFleet, fleetDocument));
     if (heard !== undefined) this.#use(withRouters(this.#list, heard.global));
   }
 
@@ -111,8 +112,8 @@ export class Routers {
     const answers = new Map<string, string[]>();
     const asking = [...this.#list.configured, ...this.#list.learned].map(async (api) => {
       // An address may have passed to a worker, whose members are no routers.
-      if ((await this.#ask(api, "/v1/index", z.object({}))) === undefined) return;
-      const answer = await this.#ask(api, "/v1/members", membersDocument);
+      if ((await this.#ask(api, API.getIndex, z.object({}))) === undefined) return;
+      const answer = await this.#ask(api, API.listMembers, membersDocument);
       if (answer === undefined) return;
       const running = [answer.self, ...answer.members].filter(({ state }) => state === "alive" || state === "suspect");
       answers.set(
@@ -125,8 +126,8 @@ export class Routers {
   }
 
   /** Undefined after any failure. The border and placements meet the same failures, and report them. */
-  async #ask<T>(api: string, path: string, schema: z.ZodType<T>): Promise<T | undefined> {
-    const answer = new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).request(path);
+  async #ask<T>(api: string, route: Route, schema: z.ZodType<T>): Promise<T | undefined> {
+    const answer = new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(route);
     return schema.safeParse(await answer.catch(() => undefined)).data;
   }
 

@@ -1,7 +1,8 @@
 /** Waits until a drain has reached the other agents of this region, and the lists of all routers. */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api";
-import { asAppError } from "@patina/base";
+import { appNameProblem, asAppError } from "@patina/base";
+import { API, urlOf } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { type Endpoint, WHOLE_REGION } from "@patina/endpoints";
 import { mapLimited } from "@patina/fleet";
@@ -63,7 +64,7 @@ export async function untilDrained(wait: DrainWait): Promise<DrainProgress> {
 }
 
 function pathOf(worker: string): string {
-  return worker === WHOLE_REGION ? "/v1/region" : `/v1/workers/${encodeURIComponent(worker)}`;
+  return worker === WHOLE_REGION ? API.getRegion.path : urlOf(API.getWorker, { path: { name: worker } });
 }
 
 /** An agent's own lists follow its database at once, so its copy of the order is enough. */
@@ -79,10 +80,10 @@ function ofRouters({ daemon, routers, worker, apps }: DrainWait): Question[] {
   const region = daemon.store.cluster.name;
   const isDrained = (it: Endpoint): boolean =>
     it.region === region && (worker === WHOLE_REGION || it.worker === worker);
-  return apps.slice(0, APPS_MAX).flatMap((app) => {
-    const path = `/v1/apps/${encodeURIComponent(app)}/endpoints`;
+  const published = apps.filter((app) => appNameProblem(app) === undefined);
+  return published.slice(0, APPS_MAX).flatMap((app) => {
     const isListing = async (client: PatinaClient): Promise<boolean> => {
-      const { endpoints = [] } = await client.request<{ endpoints?: Endpoint[] }>(path, { accept: [400, 404, 503] });
+      const { endpoints = [] } = await client.call(API.getEndpoints, { path: { app } });
       return endpoints.some(isDrained);
     };
     return routers.map((api) => ({ api, isListing }));

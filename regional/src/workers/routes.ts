@@ -1,6 +1,7 @@
-/** The routes of a worker's life cycle, of a region's drain, and of registrars' leases. `operations.ts` describes them. */
-import { jsonBody } from "@patina/api";
+/** The routes of a worker's life cycle, of a region's drain, and of registrars' leases. */
+import { bodyOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
+import { API, DRAIN_WAIT_MS_MAX, type GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { WHOLE_REGION } from "@patina/endpoints";
 import type { Context, Hono } from "hono";
@@ -20,27 +21,10 @@ export interface WorkerRouteParts {
   readonly routers: Routers;
 }
 
-const WAIT_MS_MAX = 20_000;
-/** A shorter time would remove a worker whose agent is only restarted. */
-const AWAY_SECONDS_MIN = 60;
-const AWAY_SECONDS_MAX = 365 * 86_400;
-const TEXT_MAX = 1000;
-const FAILING_MAX = 100;
-const PROBLEMS_MAX = 20;
+type WorkerState = GivenAnswer<typeof API.getWorker>;
 
-const waitMs = z.coerce.number().min(0).max(WAIT_MS_MAX).optional();
-const autoRemove = z.strictObject({
-  after_seconds: z.number().int().min(AWAY_SECONDS_MIN).max(AWAY_SECONDS_MAX).nullable(),
-});
+const waitMs = z.coerce.number().min(0).max(DRAIN_WAIT_MS_MAX).optional();
 const source = z.enum(["docker", "file", "consul"]);
-const text = z.string().max(TEXT_MAX);
-const report = z.object({
-  failing: z
-    .record(text, text)
-    .refine((it) => Object.keys(it).length <= FAILING_MAX, `has more than ${FAILING_MAX} entries`)
-    .default({}),
-  problems: z.array(text).max(PROBLEMS_MAX).default([]),
-});
 
 export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
   const { lifeCycle, registrars } = parts.workers;
@@ -50,69 +34,70 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
     lifeCycle.assertKnown(worker);
     return worker;
   };
-  app.get("/v1/workers", (c) => c.json(workerList(parts, c.req.query("details") === "true")));
-  app.get("/v1/workers/:name", (c) => {
+  serve(app, API.listWorkers, (c) => workerList(parts, c.req.query("details") === "true"));
+  serve(app, API.getWorker, (c) => {
     const worker = named(c);
     const apps = c.req.query("apps") === "true" ? { apps: appsOn(parts.daemon.store, [worker]) } : {};
-    return c.json({ ...workerState(parts, worker), ...apps });
+    return { ...workerState(parts, worker), ...apps };
   });
-  app.post("/v1/workers/:name/drain", async (c) => c.json(await drain(c, parts, named(c), "drain")));
-  app.post("/v1/workers/:name/resume", async (c) => {
+  serve(app, API.drainWorker, async (c) => drain(c, parts, named(c), "drain", workerState));
+  serve(app, API.resumeWorker, async (c) => {
     const worker = named(c);
     await lifeCycle.resume(worker);
-    return c.json(workerState(parts, worker));
+    return workerState(parts, worker);
   });
-  app.delete("/v1/workers/:name", async (c) => {
+  serve(app, API.removeWorker, async (c) => {
     const worker = named(c);
-    return c.json({ ...(await lifeCycle.remove(worker)), ...workerState(parts, worker) });
+    return { ...(await lifeCycle.remove(worker)), ...workerState(parts, worker) };
   });
-  app.post("/v1/host/drain", async (c) => c.json(await drain(c, parts, self, "shutdown")));
-  app.post("/v1/host/resume", async (c) => {
+  serve(app, API.drainHost, async (c) => drain(c, parts, self, "shutdown", workerState));
+  serve(app, API.resumeHost, async () => {
     await lifeCycle.lift(self, ["shutdown"]);
-    return c.json(workerState(parts, self));
+    return workerState(parts, self);
   });
   addRegionRoutes(app, parts);
-  app.put("/v1/registrars/:source", async (c) => {
-    await registrars.renew(valid(source, c.req.param("source"), "source"), valid(report, await jsonBody(c), "report"));
-    return c.json({ worker: self });
+  serve(app, API.renewRegistrar, async (c) => {
+    await registrars.renew(valid(source, c.req.param("source"), "source"), await bodyOf(c, API.renewRegistrar));
+    return { worker: self };
   });
-  app.delete("/v1/registrars/:source", async (c) => {
+  serve(app, API.forgetRegistrar, async (c) => {
     await registrars.forget(valid(source, c.req.param("source"), "source"));
-    return c.json({ worker: self });
+    return { worker: self };
   });
 }
 
 function addRegionRoutes(app: Hono, parts: WorkerRouteParts): void {
   const { lifeCycle } = parts.workers;
-  app.get("/v1/region", (c) => {
+  serve(app, API.getRegion, () => {
     const isCutOff = parts.workers.workers.cutOffSinceMs !== undefined || !parts.daemon.hasSynced;
-    return c.json({ ...regionState(parts), cut_off: isCutOff });
+    return { ...regionState(parts), cut_off: isCutOff };
   });
-  app.post("/v1/region/drain", async (c) => c.json(await drain(c, parts, WHOLE_REGION, "drain")));
-  app.post("/v1/region/resume", async (c) => {
+  serve(app, API.drainRegion, async (c) => drain(c, parts, WHOLE_REGION, "drain", regionState));
+  serve(app, API.resumeRegion, async () => {
     await lifeCycle.lift(WHOLE_REGION, ["drain"]);
-    return c.json(regionState(parts));
+    return regionState(parts);
   });
-  app.put("/v1/region/auto-remove", async (c) => {
-    const { after_seconds: seconds } = valid(autoRemove, await jsonBody(c), "setting");
+  serve(app, API.setAutoRemove, async (c) => {
+    const { after_seconds: seconds } = await bodyOf(c, API.setAutoRemove);
     await (seconds === null
       ? lifeCycle.lift(WHOLE_REGION, ["auto-remove"])
       : lifeCycle.order(WHOLE_REGION, "auto-remove", String(seconds)));
-    return c.json(regionState(parts));
+    return regionState(parts);
   });
 }
 
-async function drain(
+async function drain<State>(
   c: Context,
   parts: WorkerRouteParts,
   worker: string,
   kind: "drain" | "shutdown",
-): Promise<object & Partial<DrainProgress>> {
+  stateOf: (parts: WorkerRouteParts, worker: string) => State,
+): Promise<State | (State & DrainProgress)> {
   const { daemon, detail, routers, workers } = parts;
   const withinMs = valid(waitMs, c.req.query("wait_ms"), "wait_ms");
   await workers.lifeCycle.order(worker, kind);
   const isRegion = worker === WHOLE_REGION;
-  const state = isRegion ? regionState(parts) : workerState(parts, worker);
+  const state = stateOf(parts, worker);
   if (withinMs === undefined) return state;
   const apps = isRegion ? await appNames(daemon, detail) : appsOn(daemon.store, [worker]);
   const { signal } = c.req.raw;
@@ -122,13 +107,16 @@ async function drain(
   };
 }
 
-function regionState({ daemon: { store }, workers }: WorkerRouteParts): object {
+function regionState({ daemon: { store }, workers }: WorkerRouteParts): GivenAnswer<typeof API.getRegion> {
   const seconds = store.orders.of(WHOLE_REGION)["auto-remove"]?.detail;
   const drained = workers.vouching.isRegionDrained;
   return { region: store.cluster.name, drained, auto_remove_seconds: seconds === undefined ? null : Number(seconds) };
 }
 
-function workerState({ daemon: { store }, workers: { workers, vouching } }: WorkerRouteParts, worker: string): object {
+function workerState(
+  { daemon: { store }, workers: { workers, vouching } }: WorkerRouteParts,
+  worker: string,
+): WorkerState {
   const states = workers.agentsOf(worker).map(({ state }) => state);
   const isRunning = states.includes("alive") || states.includes("suspect");
   const isDown = workers.down.has(worker);
@@ -146,12 +134,17 @@ function workerState({ daemon: { store }, workers: { workers, vouching } }: Work
 }
 
 /** `workers` has one entry for each agent. `details` has one for each name, also for workers without an agent. */
-function workerList(parts: WorkerRouteParts, isDetailed: boolean): object {
+function workerList(parts: WorkerRouteParts, isDetailed: boolean): GivenAnswer<typeof API.listWorkers> {
   const { daemon, workers } = parts;
   const { store, nodeId, apiUrl } = daemon;
   const apis = new Map([...daemon.members().map((it) => [it.nodeId, it.meta.api] as const), [nodeId, apiUrl]]);
   const agents = [...store.workers.all()].map(([node, worker]) => {
-    return { worker, node, api: apis.get(node) ?? null, state: workers.workers.down.get(worker)?.state ?? "up" };
+    return {
+      worker,
+      node,
+      api: apis.get(node) ?? null,
+      state: workers.workers.down.get(worker)?.state ?? ("up" as const),
+    };
   });
   const list = { ...regionState(parts), self: store.owners.self.worker, workers: agents };
   if (!isDetailed) return list;

@@ -2,41 +2,16 @@
 import { authorizedFetch, PatinaClient } from "@patina/api/client";
 import { AppError, type ErrorCode, messageOf, EXIT, printable } from "@patina/base";
 import { connect, PatinaError } from "@patina/client";
-import { type DownWorkers, formatAddress, type MachineRow, type Out, reasonFor } from "@patina/endpoints";
+import { type Answer, API, urlOf } from "@patina/contract";
+import { formatAddress, type MachineRow, reasonFor } from "@patina/endpoints";
 import { agentsOf, findAgent, findRouter } from "@patina/fleet";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
-import { appSegment } from "../app-segment.js";
 import { note, print, printJson, printText, renderTable } from "../output.js";
 import { resolvePast, TIME_HELP } from "./history.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
-interface AppsDocument {
-  readonly total: number;
-  readonly next: string | null;
-  readonly apps: readonly {
-    readonly app: string;
-    readonly regions: readonly { readonly region: string; readonly class: string }[];
-  }[];
-}
-
-interface PlacementDocument {
-  readonly result: "found" | "absent" | "unknown";
-  readonly complete: boolean;
-  readonly regions: readonly {
-    readonly region: string;
-    readonly class?: string;
-    readonly grade: string;
-    readonly ageMs: number;
-    readonly source: string;
-    readonly instances: readonly Record<string, unknown>[];
-    /** By column, the workers that are down. */
-    readonly hosts?: DownWorkers;
-    readonly out?: Out;
-    readonly note?: string;
-  }[];
-  readonly missing: readonly { readonly region: string; readonly reason: string }[];
-}
+type PlacementDocument = Answer<typeof API.getPlacement>;
 
 const INSTANCES_SHOWN = 8;
 
@@ -77,10 +52,7 @@ export function addApps(program: Command): void {
 /** Asks every agent of the region, since each holds the removals back and any of them may publish next. */
 async function withdrawApps(options: CommonOptions & { region: string }): Promise<void> {
   const agents = agentsOf(await fleetOf(options), options.region);
-  const asked = agents.map(async ({ api }) => {
-    const path = "/v1/border/withdrawals/confirm";
-    return new PatinaClient(api).request<{ confirmed: number }>(path, { method: "POST" });
-  });
+  const asked = agents.map(async ({ api }) => new PatinaClient(api).call(API.confirmWithdrawals));
   const outcomes = await Promise.allSettled(asked);
   const answered = outcomes.flatMap((outcome) => (outcome.status === "fulfilled" ? [outcome.value.confirmed] : []));
   outcomes.forEach((outcome, i) => {
@@ -97,8 +69,7 @@ async function withdrawApps(options: CommonOptions & { region: string }): Promis
 
 async function listApps(options: CommonOptions & { limit: string; after: string }): Promise<void> {
   const router = await findRouter(await fleetOf(options));
-  const query = new URLSearchParams({ limit: options.limit, after: options.after });
-  const document = await router.request<AppsDocument>(`/v1/apps?${query.toString()}`);
+  const document = await router.call(API.listIndexedApps, { query: { limit: options.limit, after: options.after } });
   print(options.output, document, () =>
     renderTable(
       ["app", "regions"],
@@ -126,16 +97,15 @@ async function resolveApp(app: string, options: ResolveFlags): Promise<void> {
   // A worker asks its routers itself, for a token that knows none.
   const workers = fleet.global.length === 0 ? Object.values(fleet.regions).flat() : [];
   const router = await (workers.length === 0 ? findRouter(fleet) : findAgent(workers, "the fleet"));
-  const query = new URLSearchParams({
+  const query = {
     ...(workers.length === 0 ? {} : { everywhere: "true" }),
     ...(options.near === undefined ? {} : { near: options.near }),
     ...(options.regions === undefined ? {} : { regions: options.regions }),
     ...(options.maxAge === undefined ? {} : { max_age: options.maxAge }),
     ...(options.wait === undefined ? {} : { wait: options.wait }),
     ...(options.live === true ? { require: "live" } : {}),
-  });
-  const path = `/v1/apps/${appSegment(app)}/placement?${query.toString()}`;
-  const placement = await router.request<PlacementDocument>(path, { accept: [404, 503] });
+  };
+  const placement = await router.call(API.getPlacement, { path: { app }, query });
   print(options.output, placement, () => placementText(app, placement));
   if (placement.result === "absent") process.exitCode = EXIT.absent;
   if (placement.result === "unknown") process.exitCode = EXIT.unreachable;
@@ -143,7 +113,7 @@ async function resolveApp(app: string, options: ResolveFlags): Promise<void> {
 
 /** Goes on at another router when one fails. Prints nothing while no region has told its machines. */
 async function watchApp(app: string, options: CommonOptions): Promise<void> {
-  appSegment(app);
+  urlOf(API.watchApp, { path: { app } }); // Refuses a name that no URL can have.
   const fleet = await fleetOf(options);
   await findRouter(fleet);
   const routers = connect(

@@ -1,6 +1,7 @@
 /** Options and helpers of all checkpoint commands: the clusters to work on, and the checkpoints that their members remember. */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
+import { API } from "@patina/contract";
 import { agentsOf, findRegionAgent, findRouter, type Fleet } from "@patina/fleet";
 import type { Command } from "commander";
 import { type CommonOptions, withCommon } from "./options.js";
@@ -50,7 +51,7 @@ export function expectedInStore(notes: readonly CheckpointNote[]): string[] {
 export async function notesOf(fleet: Fleet, cluster: string): Promise<readonly CheckpointNote[] | undefined> {
   try {
     const client = await findClusterAgent(fleet, cluster);
-    return (await client.request<{ notes: CheckpointNote[] }>("/v1/checkpoint-notes")).notes;
+    return (await client.call(API.listCheckpointNotes)).notes;
   } catch (thrown) {
     if (thrown instanceof AppError && thrown.code === "region-unreachable") return undefined;
     throw thrown;

@@ -1,5 +1,6 @@
 /** `patina checkpoint drill` and `info`: test restores, the age of checkpoints, and how long a restore takes. */
 import { listCheckpoints, type Manifest, type Proof, readChain, readProofs } from "@patina/checkpoint";
+import { API } from "@patina/contract";
 import type { Fleet } from "@patina/fleet";
 import { checkpointStoreOf } from "@patina/recovery";
 import type { Command } from "commander";
@@ -53,8 +54,7 @@ async function drill(id: string, options: ClusterFlags): Promise<void> {
   const proofs: Proof[] = [];
   for (const cluster of clustersOf(fleet, options)) {
     const client = await findClusterAgent(fleet, cluster);
-    const path = `/v1/checkpoints/${encodeURIComponent(id)}/drill`;
-    proofs.push(await client.request<Proof>(path, { method: "POST", timeoutMs: DRILL_TIMEOUT_MS }));
+    proofs.push(await client.call(API.drillCheckpoint, { path: { id }, timeoutMs: DRILL_TIMEOUT_MS }));
   }
   print(options.output, proofs, () =>
     renderTable(

@@ -14,6 +14,7 @@ import {
   type VerifyReport,
   UPLOAD_MS_MAX,
 } from "@patina/checkpoint";
+import { API } from "@patina/contract";
 import type { Fleet } from "@patina/fleet";
 import { checkpointStoreOf, restoreAside, testRestorePrefix, verifyByRestore } from "@patina/recovery";
 import { systemNow } from "@patina/system";
@@ -66,7 +67,7 @@ async function create(options: ClusterFlags): Promise<void> {
   for (const cluster of clustersOf(fleet, options)) {
     const client = await findClusterAgent(fleet, cluster);
     const began = systemNow().monotonicMs;
-    taken.push(await client.request<Manifest>("/v1/checkpoints", { method: "POST", timeoutMs: UPLOAD_MS_MAX }));
+    taken.push((await client.call(API.createCheckpoint, { timeoutMs: UPLOAD_MS_MAX })) as Manifest);
     note(pc.dim(`${cluster}: ${seconds(systemNow().monotonicMs - began)}`));
   }
   print(options.output, taken, () =>

@@ -1,23 +1,16 @@
 /** The summary that `patina dev` prints when the fleet is ready: regions, apps, addresses and commands to try. */
 import { must } from "@patina/base";
+import { API } from "@patina/contract";
 import { findRouter } from "@patina/fleet";
 import { pc } from "../colours.js";
 import type { Layout } from "../dev/layout.js";
 import { renderTable } from "../output.js";
 
-interface AppsDocument {
-  readonly total: number;
-  readonly apps: readonly {
-    readonly app: string;
-    readonly regions: readonly { readonly region: string; readonly class: string }[];
-  }[];
-}
-
 const APPS_SHOWN = 8;
 
 export async function devSummary({ fleet, dir }: Layout): Promise<string> {
   const router = await findRouter(fleet);
-  const { total, apps } = await router.request<AppsDocument>("/v1/apps");
+  const { total, apps } = await router.call(API.listIndexedApps);
   const byRegion = Object.entries(fleet.regions).map(([region, agents]) => {
     const here = apps.filter(({ regions }) => regions.some((placed) => placed.region === region)).length;
     return [region, agents.length, here, agents.map(({ api }) => api).join(" ")];

@@ -2,6 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, appNameProblem, durationMs, messageOf } from "@patina/base";
+import { type Answer, API, DRAIN_WAIT_MS_MAX } from "@patina/contract";
 import type { Endpoint } from "@patina/endpoints";
 import { agentsOf, findRegionAgent, findRouter, type Fleet, isUnreachable, mapLimited } from "@patina/fleet";
 import { monotonicMs } from "@patina/system";
@@ -15,14 +16,11 @@ export interface WaitFlags {
   readonly timeout: number;
 }
 
-interface Progress {
-  readonly listing?: readonly string[];
-  readonly unasked?: readonly string[];
-  readonly silent?: { readonly apis: readonly string[]; readonly path: string };
-}
+type Progress = Pick<Answer<typeof API.drainRegion>, "listing" | "unasked" | "silent">;
 
-/** The agent waits at most this long for one request. */
-const ROUND_MS = 20_000;
+/** Orders a drain with these options. */
+type Order<T> = (options: { readonly query?: { readonly wait_ms: number }; readonly timeoutMs?: number }) => Promise<T>;
+
 /** An agent that has restarted and finds no peer holds writes back for 15 s. */
 const ANSWER_WITHIN_MS = 30_000;
 /** Longer than the DNS's records and the guides' proxies keep an endpoint. */
@@ -52,9 +50,7 @@ export async function orderingAgent(fleet: Fleet, region: string, worker?: strin
   const agents = agentsOf(fleet, region).toSorted((a, b) => Number(a.name === worker) - Number(b.name === worker));
   for (const { api } of agents) {
     const client = new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS });
-    const state = await client
-      .request<{ cut_off: boolean }>("/v1/region", { timeoutMs: PROBE_TIMEOUT_MS })
-      .catch(() => undefined); // If no agent is right, the request below meets the error again.
+    const state = await client.call(API.getRegion, { timeoutMs: PROBE_TIMEOUT_MS }).catch(() => undefined); // If no agent is right, the request below meets the error again.
     if (state?.cut_off === false) return client;
   }
   return new PatinaClient((await findRegionAgent(fleet, region)).url, { timeoutMs: ANSWER_WITHIN_MS });
@@ -74,14 +70,13 @@ async function askSilent({ silent }: Progress): Promise<{ listing: string[]; una
   return found;
 }
 
-/** Orders the drain at `path`. Throws `not-ready` if a list still has the machines after the timeout. */
-export async function drainAt<T extends object>(client: PatinaClient, path: string, flags: WaitFlags): Promise<T> {
-  if (flags.wait !== true) return client.request<T>(path, { method: "POST" });
+/** Throws `not-ready` if a list still has the machines after the timeout. */
+export async function drainWith<T extends Progress>(order: Order<T>, flags: WaitFlags): Promise<T> {
+  if (flags.wait !== true) return order({});
   const deadlineMs = monotonicMs() + flags.timeout;
   for (;;) {
-    const waitMs = Math.ceil(Math.max(1, Math.min(ROUND_MS, deadlineMs - monotonicMs())));
-    const options = { method: "POST", timeoutMs: waitMs + ANSWER_WITHIN_MS } as const;
-    const answer = await client.request<T & Progress>(`${path}?wait_ms=${waitMs}`, options);
+    const waitMs = Math.ceil(Math.max(1, Math.min(DRAIN_WAIT_MS_MAX, deadlineMs - monotonicMs())));
+    const answer = await order({ query: { wait_ms: waitMs }, timeoutMs: waitMs + ANSWER_WITHIN_MS });
     const behindCut = await askSilent(answer);
     const [listing, unasked] = [
       [...(answer.listing ?? []), ...behindCut.listing],
@@ -115,8 +110,7 @@ export async function strandedApps(
     const stranded = await mapLimited(
       apps.filter((app) => appNameProblem(app) === undefined),
       async (app) => {
-        const path = `/v1/apps/${encodeURIComponent(app)}/placement`;
-        const { endpoints = [] } = await router.request<{ endpoints?: Endpoint[] }>(path, { accept: [404, 503] });
+        const { endpoints = [] } = await router.call(API.getPlacement, { path: { app } });
         return endpoints.length > 0 && endpoints.every(isDrained) ? [app] : [];
       },
     );

@@ -2,65 +2,14 @@
  * `patina explain APP`: shows on one screen what each tier knows about an app, how old that is, and which rows are quarantined.
  */
 import { EXIT, printable } from "@patina/base";
+import { type Answer, API } from "@patina/contract";
 import { findRouter } from "@patina/fleet";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
-import { appSegment } from "../app-segment.js";
 import { print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
-interface Explained {
-  readonly app: string;
-  readonly verdict: {
-    readonly result: string;
-    readonly complete: boolean;
-    readonly missing: readonly { readonly region: string; readonly reason: string }[];
-  };
-  readonly router: {
-    readonly node: string;
-    readonly synced: boolean;
-    readonly peers: number;
-    readonly index: readonly {
-      readonly region: string;
-      readonly class: string;
-      readonly generation: number;
-      readonly high_water: string;
-      readonly high_water_ms: number;
-      readonly origin: string;
-      readonly version: number;
-    }[];
-    readonly map: readonly { readonly region: string; readonly class: string; readonly high_water: string }[];
-    readonly asks: readonly string[];
-    readonly quarantine: readonly { readonly region: string; readonly app: string | null; readonly reason: string }[];
-  };
-  readonly regions: readonly {
-    readonly region: string;
-    readonly generation: number;
-    readonly grade: string;
-    readonly ageMs: number;
-    readonly circuit: string;
-    readonly rttMs: number | null;
-    readonly problem?: string;
-    readonly says: {
-      readonly generation: number;
-      readonly class: string | null;
-      readonly advertised: string | null;
-      readonly machines: number;
-      readonly high_water: string;
-      readonly publishes: boolean;
-      readonly synced: boolean;
-      readonly gaps: number;
-      readonly quarantined: number;
-      /** Why changes of this app's rows are in quarantine there. */
-      readonly quarantine_reasons?: readonly string[];
-      /** These two are missing from agents of an earlier release. */
-      readonly not_passing?: number;
-      readonly not_passing_machines?: readonly { readonly id: string; readonly why: string }[];
-      /** Why the app is not published. */
-      readonly problem?: string;
-    } | null;
-  }[];
-}
+type Explained = Answer<typeof API.explain>;
 
 const TIMEOUT_MS = 10_000;
 
@@ -72,9 +21,7 @@ export function addExplain(program: Command): void {
 
 async function explain(app: string, options: CommonOptions): Promise<void> {
   const router = await findRouter(await fleetOf(options));
-  const explained = await router.request<Explained>(`/v1/explain/${appSegment(app)}`, {
-    timeoutMs: TIMEOUT_MS,
-  });
+  const explained = await router.call(API.explain, { path: { app }, timeoutMs: TIMEOUT_MS });
   print(options.output, explained, () => text(explained));
   if (explained.verdict.result === "absent") process.exitCode = EXIT.absent;
   if (explained.verdict.result === "unknown") process.exitCode = EXIT.unreachable;

@@ -1,6 +1,7 @@
 /** `patina handoff` and `patina claim` change the owner of a row. `handoff list` shows disputed rows and rejected writes. */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, messageOf } from "@patina/base";
+import { type Answer, API, type Arguments } from "@patina/contract";
 import { agentsOf, findAgent, type Fleet, type FleetAgent } from "@patina/fleet";
 import type { Command } from "commander";
 import { askEach } from "./ask-each.js";
@@ -12,16 +13,7 @@ interface RowFlags extends CommonOptions {
   readonly agent?: string;
 }
 
-interface HandoffResult {
-  readonly rows: readonly { table: string; key: unknown[]; owner: string | null; epoch: number | null }[];
-  readonly version: number | null;
-}
-
-interface HandoffReport {
-  readonly worker: string;
-  readonly doubtful: readonly Contested[];
-  readonly fenced: readonly (Contested & { readonly version: number })[];
-}
+type HandoffResult = Answer<typeof API.handOff>;
 
 interface Contested {
   readonly table: string;
@@ -88,8 +80,8 @@ async function claim(table: string, key: string[], options: RowFlags): Promise<v
   printResult(options, await send(client, { table, key: keyOf(key), claim: true }));
 }
 
-async function send(client: PatinaClient, body: object): Promise<HandoffResult> {
-  return client.request<HandoffResult>("/v1/handoffs", { method: "POST", body });
+async function send(client: PatinaClient, body: Arguments<typeof API.handOff>["body"]): Promise<HandoffResult> {
+  return client.call(API.handOff, { body });
 }
 
 function printResult({ output }: CommonOptions, result: HandoffResult): void {
@@ -106,7 +98,7 @@ async function list(_none: unknown, command: Command): Promise<void> {
   const fleet = await fleetOf(options);
   const regions = options.region === undefined ? Object.keys(fleet.regions) : [options.region];
   const asked = regions.map(async (region) => {
-    const reports = await askEach(agentsOf(fleet, region), (client) => client.request<HandoffReport>("/v1/handoffs"));
+    const reports = await askEach(agentsOf(fleet, region), (client) => client.call(API.listHandoffs));
     return reports.map((report) => ({ region, ...report }));
   });
   const reports = (await Promise.all(asked)).flat();

@@ -1,10 +1,10 @@
 /** `patina history` and `patina apps resolve --at`: how an app's machines have changed, and where they ran at a time. */
 import { EXIT } from "@patina/base";
-import type { HistoryChange, HistoryEnd, PastMachines } from "@patina/endpoints";
+import { API } from "@patina/contract";
+import type { HistoryChange, HistoryEnd } from "@patina/endpoints";
 import { findRegionAgent, findRouter } from "@patina/fleet";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
-import { appSegment } from "../app-segment.js";
 import { note, print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
@@ -30,7 +30,6 @@ export function addHistory(program: Command): void {
 
 async function history(app: string, options: HistoryFlags): Promise<void> {
   const { since, until, limit, region } = options;
-  appSegment(app);
   const fleet = await fleetOf(options);
   const client = region === undefined ? await findRouter(fleet) : await findRegionAgent(fleet, region);
   const found = await client.history(app, {
@@ -49,9 +48,7 @@ async function history(app: string, options: HistoryFlags): Promise<void> {
 /** Exits like `apps resolve`: 3 if the app was absent, 4 if that is unknown. */
 export async function resolvePast(app: string, at: string, options: CommonOptions): Promise<void> {
   const router = await findRouter(await fleetOf(options));
-  const past = await router.request<PastMachines>(
-    `/v1/apps/${appSegment(app)}/history/machines?at=${encodeURIComponent(zoned(at))}`,
-  );
+  const past = await router.call(API.getPastMachines, { path: { app }, query: { at: zoned(at) } });
   const rows = past.machines.map(({ region, id, state, worker, address }) => [region, id, state, worker, address]);
   print(
     options.output,

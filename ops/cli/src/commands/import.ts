@@ -3,6 +3,7 @@ import { createReadStream, statSync } from "node:fs";
 import type { Readable } from "node:stream";
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, messageOf, EXIT } from "@patina/base";
+import { API } from "@patina/contract";
 import { agentsOf, findRegionAgent, findRouter, type Fleet } from "@patina/fleet";
 import {
   copyCorrosion,
@@ -190,7 +191,7 @@ function connectorOf(fleet: Fleet, { region, global }: ImportFlags): () => Promi
 }
 
 async function tableOf(client: PatinaClient, name: string): Promise<TableSchema> {
-  const { sql } = await client.request<{ sql: string }>("/v1/schema");
+  const { sql } = await client.call(API.getSchema);
   const { tables } = parseSchema(sql);
   const table = tables.find((it) => it.name === name);
   if (table !== undefined) return table;

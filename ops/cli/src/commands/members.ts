@@ -1,11 +1,13 @@
 /** `patina members` lists the members of a cluster as one of its agents sees them; `patina members evict` removes one. */
 import { AppError, messageOf, EXIT } from "@patina/base";
+import { type Answer, API } from "@patina/contract";
 import { findRegionAgent, findRouter, type Fleet, isUnreachable } from "@patina/fleet";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
-import type { MembersDocument } from "./members-document.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+
+type MembersDocument = Answer<typeof API.listMembers>;
 
 export function addMembers(program: Command): void {
   const command = withCommon(program.command("members").description("list the members of a cluster and their states"))
@@ -24,10 +26,8 @@ async function evict(prefix: string, options: CommonOptions & { region?: string;
   const clusters = clustersOf(fleet, options);
   for (const cluster of clusters) {
     const client = cluster === "global" ? await findRouter(fleet) : await findRegionAgent(fleet, cluster);
-    const { members: known, unheard = [] } = await client.request<MembersDocument>("/v1/members");
-    const { workers = [] } = await client.request<{ workers?: { worker: string; node: string }[] }>("/v1/workers", {
-      accept: [404],
-    });
+    const { members: known, unheard = [] } = await client.call(API.listMembers);
+    const { workers = [] } = (await client.callIfThere(API.listWorkers)) ?? {};
     const named = workers.filter(({ worker }) => worker === prefix).map(({ node: id }) => id);
     const isMeant = (id: string): boolean => (named.length > 0 ? named.includes(id) : id.startsWith(prefix));
     const [node, ...others] = [...known, ...unheard].map(({ nodeId }) => nodeId).filter(isMeant);
@@ -37,7 +37,7 @@ async function evict(prefix: string, options: CommonOptions & { region?: string;
         hint: "Give more digits of the node's id.",
       });
     }
-    await client.request(`/v1/members/${node}/evict`, { method: "POST" });
+    await client.call(API.evictMember, { path: { node } });
     return print(options.output, { cluster, evicted: node }, () => `${cluster} gave up ${node}\n`);
   }
   throw new AppError("member-unknown", `no member of ${clusters.join(", ")} begins with ${prefix}`, {
@@ -51,7 +51,7 @@ async function members(options: CommonOptions & { region?: string; global?: bool
   for (const cluster of clustersOf(fleet, options)) {
     try {
       const client = cluster === "global" ? await findRouter(fleet) : await findRegionAgent(fleet, cluster);
-      documents.push(await client.request<MembersDocument>("/v1/members"));
+      documents.push(await client.call(API.listMembers));
     } catch (thrown) {
       if (!isUnreachable(thrown)) throw thrown;
       note(`missing ${cluster}: ${messageOf(thrown)}`);

@@ -4,6 +4,7 @@
  */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, EXIT } from "@patina/base";
+import { type Answer, API } from "@patina/contract";
 import { agentsOf, type Fleet, type FleetAgent } from "@patina/fleet";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
@@ -16,23 +17,9 @@ interface QuarantineFlags extends CommonOptions {
   readonly global?: boolean;
 }
 
-interface QuarantinedChange {
-  readonly origin: string;
-  readonly version: number;
-  readonly written_ms: number;
-  readonly reason: string;
-  readonly tables: readonly string[];
-  readonly bytes: number;
-}
+type QuarantinedChange = Answer<typeof API.listQuarantine>["changes"][number];
 
-interface QuarantinedRow {
-  readonly table: string;
-  readonly app: string | null;
-  readonly region: string;
-  readonly reason: string;
-  readonly since_ms: number;
-  readonly serves_last_good: boolean;
-}
+type QuarantinedRow = Answer<typeof API.listMapQuarantine>["rows"][number];
 
 /** Changes listed per agent. The first ones nearly always show the cause. */
 const LISTED_MAX = 100;
@@ -58,11 +45,10 @@ export function addQuarantine(program: Command): void {
 
 async function list(options: QuarantineFlags): Promise<void> {
   const answers = await askEach(agentsIn(await fleetOf(options), options), async (client) => {
-    const path = `/v1/quarantine?limit=${LISTED_MAX}`;
-    return client.request<{ changes: QuarantinedChange[]; next: string | null }>(path);
+    return client.call(API.listQuarantine, { query: { limit: LISTED_MAX } });
   });
   const kept = await askEach(routersIn(await fleetOf(options), options), async (client) => {
-    return client.request<{ rows: QuarantinedRow[] }>("/v1/map/quarantine");
+    return client.call(API.listMapQuarantine);
   });
   print(options.output, [...answers, ...kept], () => {
     const rows = answers.flatMap(({ agent, changes }) =>
@@ -90,14 +76,12 @@ function mapText(kept: readonly { readonly agent: string; readonly rows: readonl
 }
 
 async function retry(options: QuarantineFlags): Promise<void> {
-  const retryAt = (path: string) => async (client: PatinaClient) => {
-    const request = { method: "POST", timeoutMs: RETRY_TIMEOUT_MS } as const;
-    return client.request<{ applied: number; remaining: number }>(path, request);
-  };
+  const retryAt = (route: typeof API.retryQuarantine | typeof API.retryMapQuarantine) => async (client: PatinaClient) =>
+    client.call(route, { timeoutMs: RETRY_TIMEOUT_MS });
   const fleet = await fleetOf(options);
   const answers = [
-    ...(await askEach(agentsIn(fleet, options), retryAt("/v1/quarantine/retry"))),
-    ...(await askEach(routersIn(fleet, options), retryAt("/v1/map/quarantine/retry"))).map((answer) => {
+    ...(await askEach(agentsIn(fleet, options), retryAt(API.retryQuarantine))),
+    ...(await askEach(routersIn(fleet, options), retryAt(API.retryMapQuarantine))).map((answer) => {
       return { ...answer, agent: `${answer.agent} (map)` };
     }),
   ];
@@ -115,8 +99,8 @@ async function discard(origin: string, version: string, options: DiscardFlags): 
     const found = await findChange(client, wanted);
     if (found === undefined) return { found: false, discarded: false };
     if (options.yes !== true) return { found: true, discarded: false };
-    const request = { method: "POST", body: { origin: found.origin, version: found.version } } as const;
-    return { found: true, ...(await client.request<{ discarded: boolean }>("/v1/quarantine/discards", request)) };
+    const body = { origin: found.origin, version: found.version };
+    return { found: true, ...(await client.call(API.discardQuarantined, { body })) };
   });
   print(options.output, answers, () => {
     const rows = answers.map(({ agent, found, discarded }) => [
@@ -147,10 +131,9 @@ async function findChange(
   client: PatinaClient,
   { origin, version }: { readonly origin: string; readonly version: number },
 ): Promise<QuarantinedChange | undefined> {
-  let after: string | null = "";
+  let after: string | null | undefined;
   while (after !== null) {
-    const path: string = `/v1/quarantine?limit=${LISTED_MAX}${after === "" ? "" : `&after=${after}`}`;
-    const page: { changes: QuarantinedChange[]; next: string | null } = await client.request(path);
+    const page = await client.call(API.listQuarantine, { query: { limit: LISTED_MAX, after } });
     const found = page.changes.find((it) => it.version === version && it.origin.startsWith(origin));
     if (found !== undefined) return found;
     after = page.next;

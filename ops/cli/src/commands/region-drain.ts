@@ -1,9 +1,10 @@
 /** `patina region drain|resume`: sends a region's traffic to the other regions, and back. */
 import { AppError } from "@patina/base";
+import { API } from "@patina/contract";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { note, print } from "../output.js";
-import { drainAt, orderingAgent, strandedApps, strandedText, type WaitFlags, withWait } from "./draining.js";
+import { drainWith, orderingAgent, strandedApps, strandedText, type WaitFlags, withWait } from "./draining.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
 interface DrainFlags extends CommonOptions, WaitFlags {
@@ -28,7 +29,7 @@ export function addRegionDrain(region: Command): void {
 async function drain(region: string, options: DrainFlags): Promise<void> {
   const fleet = await fleetOf(options);
   const agent = await orderingAgent(fleet, region);
-  const { apps } = await agent.request<{ apps: { app: string }[] }>("/v1/apps", { timeoutMs: LIST_TIMEOUT_MS });
+  const { apps } = await agent.call(API.listRegionApps, { timeoutMs: LIST_TIMEOUT_MS });
   const names = apps.map(({ app }) => app);
   const stranded = await strandedApps(fleet, names, (endpoint) => endpoint.region === region);
   const found = { only_here: stranded ?? null };
@@ -47,12 +48,12 @@ async function drain(region: string, options: DrainFlags): Promise<void> {
     }
     note(`${pc.yellow("warning")} ${strandedText(stranded)}`);
   }
-  const state = await drainAt<object>(agent, "/v1/region/drain", options);
+  const state = await drainWith(async (how) => agent.call(API.drainRegion, how), options);
   print(options.output, { ...state, ...found }, () => `${region} is drained\n`);
 }
 
 async function resume(region: string, options: CommonOptions): Promise<void> {
   const agent = await orderingAgent(await fleetOf(options), region);
-  const state = await agent.request<object>("/v1/region/resume", { method: "POST" });
+  const state = await agent.call(API.resumeRegion);
   print(options.output, state, () => `${region} gets traffic again\n`);
 }

@@ -1,5 +1,6 @@
 /** `patina region split|retire`: gives a region's machines to a new region, and removes a region from the global tier. */
 import { AppError } from "@patina/base";
+import { API } from "@patina/contract";
 import { findRegionAgent, findRouter, type Fleet, moveMachine } from "@patina/fleet";
 import { quoteName } from "@patina/store";
 import type { Command } from "commander";
@@ -61,9 +62,8 @@ async function split(from: string, to: string, options: SplitFlags): Promise<voi
 /** By membership, because `/v1/workers` counts a stopped agent as running for another minute. */
 async function runningWorkers(fleet: Fleet, region: string): Promise<string[]> {
   const client = await findRegionAgent(fleet, region);
-  const { workers } = await client.request<{ workers: { worker: string; node: string }[] }>("/v1/workers");
-  type Member = { nodeId: string; state: string };
-  const { self, members } = await client.request<{ self: Member; members: Member[] }>("/v1/members");
+  const { workers } = await client.call(API.listWorkers);
+  const { self, members } = await client.call(API.listMembers);
   const running = [self, ...members].filter(({ state }) => state === "alive" || state === "suspect");
   const nodes = new Set(running.map(({ nodeId }) => nodeId));
   return workers.filter(({ node }) => nodes.has(node)).map(({ worker }) => worker);
@@ -71,7 +71,6 @@ async function runningWorkers(fleet: Fleet, region: string): Promise<string[]> {
 
 async function retire(region: string, options: CommonOptions): Promise<void> {
   const router = await findRouter(await fleetOf(options));
-  const path = `/v1/regions/${encodeURIComponent(region)}`;
-  const done = await router.request<{ apps: number }>(path, { method: "DELETE", timeoutMs: RETIRE_TIMEOUT_MS });
+  const done = await router.call(API.retireRegion, { path: { region }, timeoutMs: RETIRE_TIMEOUT_MS });
   print(options.output, done, () => `${region} is retired: ${counted(done.apps, "app")} left the index\n`);
 }

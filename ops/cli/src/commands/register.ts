@@ -1,6 +1,7 @@
 /** `patina register`: keeps rows for this worker's containers and services, until it is stopped. */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, messageOf } from "@patina/base";
+import { API } from "@patina/contract";
 import { parseAddress } from "@patina/endpoints";
 import { learnApi, useCaller } from "@patina/fleet";
 import { keepRegistered, leave, type Worker } from "@patina/registrar";
@@ -106,14 +107,14 @@ async function register(flags: RegisterFlags): Promise<void> {
 
 async function identify(client: PatinaClient, address: string | undefined): Promise<Worker["self"]> {
   useCaller({ regions: {}, global: [] }, process.env);
-  const { cluster: region = "" } = await client.request<{ cluster?: string }>("/livez");
+  const { cluster: region = "" } = await client.call(API.getLiveness);
   learnApi(client.url, region);
-  const { self: worker } = await client.request<{ self?: string }>("/v1/workers", { accept: [404] });
+  const { self: worker } = (await client.callIfThere(API.listWorkers)) ?? {};
   if (worker === undefined)
     throw new AppError("bad-request", `${client.url} is not a regional agent of this release`, {
       hint: "Name this worker's own agent.",
     });
-  const text = address ?? (await client.request<{ self: { address: string } }>("/v1/members")).self.address;
+  const text = address ?? (await client.call(API.listMembers)).self.address;
   const host = parseAddress(text)?.host;
   if (host === undefined) throw new AppError("bad-request", `--address ${text}: must be a name or an address`);
   return { datacenter: region, node: worker, host };

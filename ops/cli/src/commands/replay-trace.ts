@@ -3,6 +3,7 @@
  * changes.
  */
 import { PatinaClient } from "@patina/api/client";
+import { API } from "@patina/contract";
 import { findRegionAgent, findRouter, type Fleet, waitUntilConsistent } from "@patina/fleet";
 import { systemNow } from "@patina/system";
 import { pc } from "../colours.js";
@@ -51,15 +52,12 @@ async function misresolved(fleet: Fleet, apps: ReadonlySet<string>): Promise<str
   const router = await findRouter(fleet);
   const here = new Map<string, string[]>();
   for (const region of Object.keys(fleet.regions)) {
-    const { apps: list } = await (
-      await findRegionAgent(fleet, region)
-    ).request<{ apps: { app: string }[] }>("/v1/apps");
+    const { apps: list } = await (await findRegionAgent(fleet, region)).call(API.listRegionApps);
     for (const { app } of list) here.set(app, [...(here.get(app) ?? []), region]);
   }
   const wrong: string[] = [];
   for (const app of apps) {
-    const path = `/v1/apps/${encodeURIComponent(app)}/placement`;
-    const { regions } = await router.request<{ regions: { region: string }[] }>(path, { accept: [404, 503] });
+    const { regions } = await router.call(API.getPlacement, { path: { app } });
     const [is, shouldBe] = [regions.map(({ region }) => region).sort(), (here.get(app) ?? []).toSorted()];
     if (is.join() !== shouldBe.join())
       wrong.push(`${app} in ${is.join(" ") || "none"}, not ${shouldBe.join(" ") || "none"}`);
@@ -82,14 +80,14 @@ interface RowCounts {
 async function countRows(fleet: Fleet): Promise<RowCounts> {
   const told = { transitions: 0, repaired: 0, unanswered: 0 };
   for (const { api } of Object.values(fleet.regions).flat()) {
-    const border = await new PatinaClient(api).request<typeof told>("/v1/border");
+    const border = await new PatinaClient(api).call(API.getBorder);
     told.transitions += border.transitions;
     told.repaired += border.repaired;
     told.unanswered += border.unanswered;
   }
   let rowsWritten = 0;
   for (const { api } of fleet.global) {
-    rowsWritten += (await new PatinaClient(api).request<{ rows_written: number }>("/v1/index")).rows_written;
+    rowsWritten += (await new PatinaClient(api).call(API.getIndex)).rows_written;
   }
   return { ...told, rowsWritten };
 }

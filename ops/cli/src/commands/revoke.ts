@@ -3,6 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { idInToken } from "@patina/api";
 import { AppError, isNodeId } from "@patina/base";
+import { API } from "@patina/contract";
 import { agentsOfCluster, certificateFor, findAgent, type Fleet, GLOBAL_CLUSTER } from "@patina/fleet";
 import { replacedSerials, showFile } from "@patina/provisioning";
 import { certificateId, idInJoinToken, readJoinToken, tokenId } from "@patina/security";
@@ -10,7 +11,6 @@ import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { note, print, renderTable } from "../output.js";
 import { clusterOf, type ClusterOptions, withCluster } from "./cluster-option.js";
-import type { MembersDocument } from "./members-document.js";
 import { fleetOf } from "./options.js";
 import { revokeCredential, type Revoked, revokedText, revokeHost } from "./revoking.js";
 
@@ -50,7 +50,7 @@ async function token(given: string, options: ClusterOptions & { join?: boolean }
 /** Agents take any id, so a typing mistake would look like a success. A token that is gone may still be the issuer of others. */
 async function assertKnown(fleet: Fleet, cluster: string, id: string): Promise<void> {
   const client = await findAgent(agentsOfCluster(fleet, cluster), cluster);
-  const { tokens } = await client.request<{ tokens: { id: string; issuers?: string[] }[] }>("/v1/tokens");
+  const { tokens } = await client.call(API.listTokens);
   if (tokens.some((it) => it.id === id || it.issuers?.includes(tokenId(id)) === true)) return;
   throw new AppError("row-absent", `${cluster} has no token ${id.slice(0, 16)}`, {
     hint: "`patina token list` shows its tokens. For the id of a token for joining, add --join.",
@@ -109,10 +109,8 @@ async function findHost(
     agents.toSorted((a, b) => Number(a.name === given) - Number(b.name === given)),
     cluster,
   );
-  const { self, members, unheard = [], evicted = [] } = await client.request<MembersDocument>("/v1/members");
-  const { workers = [] } = await client.request<{ workers?: { worker: string; node: string }[] }>("/v1/workers", {
-    accept: [404],
-  });
+  const { self, members, unheard = [], evicted = [] } = await client.call(API.listMembers);
+  const { workers = [] } = (await client.callIfThere(API.listWorkers)) ?? {};
   const apis = new Map([self, ...members].map(({ nodeId, meta }) => [nodeId, meta.api]));
   const namedApi = agents.find(({ name }) => name === given)?.api;
   const named = [
@@ -139,9 +137,7 @@ async function findHost(
 async function list(options: ClusterOptions): Promise<void> {
   const cluster = clusterOf(options);
   const client = await findAgent(agentsOfCluster(await fleetOf(options), cluster), cluster);
-  const { revocations } = await client.request<{ revocations: { id: string; at: string; by: string }[] }>(
-    "/v1/revocations",
-  );
+  const { revocations } = await client.call(API.listRevocations);
   print(options.output, revocations, () =>
     renderTable(
       ["credential", "revoked", "by"],

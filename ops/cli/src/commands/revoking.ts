@@ -1,6 +1,7 @@
 /** Takes a revocation to every agent that has to know it, because gossip does not reach an agent behind a cut. */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, messageOf, printable } from "@patina/base";
+import { type Answer, API } from "@patina/contract";
 import {
   agentsOfCluster,
   certificateFor,
@@ -15,13 +16,9 @@ import { note } from "../output.js";
 
 const TELL_WITHIN_MS = 3000;
 
-export interface Revoked {
-  readonly revoked: string;
-  /** The tokens that ended with it. Agents of earlier releases name none. */
-  readonly tokens?: readonly { readonly id: string; readonly name: string; readonly right: string }[];
-}
+export type Revoked = Answer<typeof API.revoke>;
 
-type Request = Parameters<PatinaClient["request"]>;
+type Request = (client: PatinaClient) => Promise<Revoked>;
 
 /** The first agent that answers, and knows the request, decides. The others are then told, and named on stderr if they do not answer. */
 export async function revokeAtEach(agents: readonly FleetAgent[], cluster: string, request: Request): Promise<Revoked> {
@@ -48,7 +45,7 @@ export async function revokeHost(
   await tellEach(otherTier, request, "until the next heartbeat between the tiers");
   if (api !== undefined && certificateFor(fleet, cluster, process.env) !== undefined) {
     // Once the host knows, its agent stops serving outdated data.
-    await new PatinaClient(api, { timeoutMs: TELL_WITHIN_MS }).request(...request).catch(() => undefined);
+    await request(new PatinaClient(api, { timeoutMs: TELL_WITHIN_MS })).catch(() => undefined);
   }
   if (own.status === "rejected") throw own.reason;
   return own.value;
@@ -69,7 +66,7 @@ async function decide(agents: readonly FleetAgent[], cluster: string, request: R
       });
     });
     try {
-      return await client.request<Revoked>(...request);
+      return await request(client);
     } catch (thrown) {
       if (!isOfEarlierRelease(thrown)) throw thrown;
       left = left.filter(({ api }) => new PatinaClient(api).url !== client.url);
@@ -93,20 +90,18 @@ async function anyAgent(agents: readonly FleetAgent[], cluster: string): Promise
 }
 
 function revocationOf(id: string): Request {
-  return ["/v1/revocations", { method: "POST", body: { id } }];
+  return async (client) => client.call(API.revoke, { body: { id } });
 }
 
-async function tellEach(agents: readonly FleetAgent[], [path, options]: Request, until: string): Promise<void> {
+async function tellEach(agents: readonly FleetAgent[], request: Request, until: string): Promise<void> {
   await mapLimited(agents, async ({ name, api }) => {
-    const isToken = options?.method === "DELETE";
-    await new PatinaClient(api, { timeoutMs: TELL_WITHIN_MS })
-      .request(path, { ...options, accept: isToken ? [404] : [] })
-      .catch((thrown: unknown) => {
-        const { code, message } = asAppError(thrown);
-        // A credential that has revoked itself is refused by the agents that know.
-        if (code === "credential-refused" && message.includes("revoked")) return;
-        const isOld = isOfEarlierRelease(thrown);
-        note(`${name} may accept it ${isOld ? "until it is upgraded" : `${until}: ${messageOf(thrown)}`}`);
-      });
+    await request(new PatinaClient(api, { timeoutMs: TELL_WITHIN_MS })).catch((thrown: unknown) => {
+      const { code, message } = asAppError(thrown);
+      if (code === "row-absent") return; // Gossip has removed the token there already.
+      // A credential that has revoked itself is refused by the agents that know.
+      if (code === "credential-refused" && message.includes("revoked")) return;
+      const isOld = isOfEarlierRelease(thrown);
+      note(`${name} may accept it ${isOld ? "until it is upgraded" : `${until}: ${messageOf(thrown)}`}`);
+    });
   });
 }

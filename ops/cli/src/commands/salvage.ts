@@ -1,6 +1,7 @@
 /** `patina salvage list|replay|dismiss`: the rows that a rollback took back, or that an agent of an earlier release put aside. */
 import { statSync } from "node:fs";
 import { AppError, EXIT, messageOf } from "@patina/base";
+import { API } from "@patina/contract";
 import { agentsOfCluster, findAgent, type Fleet } from "@patina/fleet";
 import {
   countSalvage,
@@ -159,9 +160,7 @@ async function sourcesOf(
       hint: "Leave out them, or the files.",
     });
   const client = await findAgent(agentsOfCluster(fleet, flags.region), flags.region);
-  const { workers = [] } = await client.request<{ workers?: { node: string; worker: string }[] }>("/v1/workers", {
-    accept: [404],
-  });
+  const { workers = [] } = (await client.callIfThere(API.listWorkers)) ?? {};
   const sources = files.length > 0 ? files : await selectedFiles(fleet, flags);
   return { sources, workers: new Map(workers.map(({ node, worker }) => [node, worker])) };
 }

@@ -1,4 +1,5 @@
 /** `patina schema types`: prints a region's tables as a TypeScript type for `connect<Schema>()`. */
+import { API } from "@patina/contract";
 import { findRegionAgent } from "@patina/fleet";
 import { type Column, parseSchema } from "@patina/store";
 import type { Command } from "commander";
@@ -24,7 +25,7 @@ export function addSchemaTypes(schema: Command): void {
     .requiredOption("--region <region>", "of this region")
     .action(async (options: CommonOptions & { readonly region: string }) => {
       const client = await findRegionAgent(await fleetOf(options), options.region);
-      const { tables } = parseSchema((await client.request<{ sql: string }>("/v1/schema")).sql);
+      const { tables } = parseSchema((await client.call(API.getSchema)).sql);
       const texts = tables.map(
         ({ name, columns }) => `  ${JSON.stringify(name)}: {\n${columns.map(fieldOf).join("")}  };\n`,
       );

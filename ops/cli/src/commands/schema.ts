@@ -1,12 +1,12 @@
 /** `patina schema`: shows the tables of a cluster, plans changes from a schema file, and applies them to all agents. */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, printable } from "@patina/base";
+import { type Answer, API } from "@patina/contract";
 import { agentsOf, findAgent, type Fleet, type FleetAgent, waitUntil } from "@patina/fleet";
 import { readSqlFiles } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
-import type { MembersDocument } from "./members-document.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { addSchemaTypes } from "./schema-types.js";
 
@@ -20,25 +20,7 @@ interface SchemaFlags extends CommonOptions {
   readonly wait: string;
 }
 
-interface SchemaDocument {
-  readonly sql: string;
-  readonly hash: string;
-  readonly history: readonly { readonly version: number; readonly author: string; readonly sql: string }[];
-}
-
-interface Applied {
-  readonly plan: {
-    readonly adds: readonly string[];
-    readonly removes: readonly string[];
-    /** Missing from agents of an earlier release. */
-    readonly apps?: readonly string[];
-    readonly warnings?: readonly string[];
-  };
-  readonly version: number;
-  readonly applied: boolean;
-  readonly hash: string;
-  readonly node: string;
-}
+type Applied = Answer<typeof API.applySchema>;
 
 interface Adoption {
   readonly agent: string;
@@ -72,7 +54,7 @@ async function drop(names: readonly string[], options: SchemaFlags): Promise<voi
     });
   }
   const client = await findAgent(agents, name);
-  const answer = await client.request<Applied>("/v1/schema/drops", { method: "POST", body: names });
+  const answer = await client.call(API.dropHidden, { body: names });
   const adopted = await waitForAll(agents, answer, Number(options.wait) * 1000);
   print(options.output, { ...answer, adopted }, () => {
     return `${pc.green("dropped")} ${names.join(", ")} as version ${answer.version}, adopted by ${adopted.length} of ${agents.length} agents\n`;
@@ -91,7 +73,7 @@ function targetOf(fleet: Fleet, { region, global }: SchemaFlags): { name: string
 
 async function show(options: SchemaFlags): Promise<void> {
   const { name, agents } = targetOf(await fleetOf(options), options);
-  const document = await (await findAgent(agents, name)).request<SchemaDocument>("/v1/schema");
+  const document = await (await findAgent(agents, name)).call(API.getSchema);
   const adopted = await adoptions(agents);
   print(options.output, { cluster: name, ...document, agents: adopted }, () => {
     const rows = adopted.map(({ agent, version, hash }) => [agent, version, hash?.slice(0, 16)]);
@@ -101,7 +83,7 @@ async function show(options: SchemaFlags): Promise<void> {
 
 async function plan(files: readonly string[], options: SchemaFlags): Promise<void> {
   const { name, agents } = targetOf(await fleetOf(options), options);
-  const answer = await send(await findAgent(agents, name), "/v1/schema?plan=true", files, options);
+  const answer = await send(await findAgent(agents, name), { plan: true }, files, options);
   print(options.output, answer, () => planText(answer));
 }
 
@@ -110,14 +92,14 @@ const ANSWER_WITHIN_MS = 180_000;
 
 async function send(
   client: PatinaClient,
-  path: string,
+  query: { readonly plan?: true },
   files: readonly string[],
   options: SchemaFlags,
 ): Promise<Applied> {
   const { sql, locate } = readSqlFiles(files, { code: "bad-request", hint: "Name a file of SQL." });
   const body = { sql, ignore: ignored(options) };
   try {
-    const answer = await client.request<Applied>(path, { method: "POST", body, timeoutMs: ANSWER_WITHIN_MS });
+    const answer = await client.call(API.applySchema, { query, body, timeoutMs: ANSWER_WITHIN_MS });
     for (const warning of answer.plan.warnings ?? []) note(`${pc.yellow("warning")}: ${warning}`);
     warnWithoutApps(answer, options);
     return answer;
@@ -133,7 +115,7 @@ function warnWithoutApps({ plan: { apps } }: Applied, { region }: SchemaFlags): 
 
 async function apply(files: readonly string[], options: SchemaFlags): Promise<void> {
   const { name, agents } = targetOf(await fleetOf(options), options);
-  const answer = await send(await bestConnected(agents, name), "/v1/schema", files, options);
+  const answer = await send(await bestConnected(agents, name), {}, files, options);
   if (!answer.applied) return print(options.output, { ...answer, adopted: [] }, () => planText(answer));
   note(planText(answer).trimEnd());
   const adopted = await waitForAll(agents, answer, Number(options.wait) * 1000);
@@ -167,7 +149,7 @@ async function waitForAll(
 async function adoptions(agents: readonly FleetAgent[]): Promise<Adoption[]> {
   return Promise.all(
     agents.map(async ({ name: agent, api }) => {
-      const document = await new PatinaClient(api).request<SchemaDocument>("/v1/schema").catch(() => undefined);
+      const document = await new PatinaClient(api).call(API.getSchema).catch(() => undefined);
       return { agent, version: document && (document.history[0]?.version ?? 0), hash: document?.hash };
     }),
   );
@@ -194,7 +176,7 @@ function joined(names: string, before: string | undefined): string {
 async function bestConnected(agents: readonly FleetAgent[], name: string): Promise<PatinaClient> {
   const asking = agents.slice(0, COMPARED_MAX).map(async (agent) => {
     const client = new PatinaClient(agent.api, { timeoutMs: COMPARE_WITHIN_MS });
-    const answer = await client.request<MembersDocument>("/v1/members").catch(() => undefined);
+    const answer = await client.call(API.listMembers).catch(() => undefined);
     return { agent, alive: answer?.members.filter(({ state }) => state === "alive").length ?? -1 };
   });
   const best = (await Promise.all(asking)).sort((a, b) => b.alive - a.alive).map(({ agent }) => agent);

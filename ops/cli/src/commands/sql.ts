@@ -4,9 +4,9 @@
  */
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, messageOf, EXIT } from "@patina/base";
+import { API } from "@patina/contract";
 import { agentsOf, findAgent, findRegionAgent, findRouter, type Fleet, isUnreachable } from "@patina/fleet";
 import type { Command } from "commander";
-import { appSegment } from "../app-segment.js";
 import { counted, note, print, renderTable, seconds } from "../output.js";
 import { sqlOf } from "../sql-argument.js";
 import { parametersOf } from "../sql-parameters.js";
@@ -90,8 +90,7 @@ async function targetsOf(fleet: Fleet, { region, app, all, global }: QueryFlags)
 
 async function regionsOf(fleet: Fleet, app: string): Promise<string[]> {
   const router = await findRouter(fleet);
-  const path = `/v1/apps/${appSegment(app)}/placement`;
-  const { regions } = await router.request<{ regions: { region: string }[] }>(path, { accept: [404, 503] });
+  const { regions } = await router.call(API.getPlacement, { path: { app } });
   if (regions.length === 0) throw new AppError("app-absent", `no region is known to have app ${app}`);
   return regions.map(({ region }) => region);
 }

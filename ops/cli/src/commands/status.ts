@@ -2,27 +2,23 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { isUntrusted, PatinaClient } from "@patina/api/client";
 import { EXIT } from "@patina/base";
+import { type Answer, API } from "@patina/contract";
 import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, mapLimited } from "@patina/fleet";
 import { hostId } from "@patina/security";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { print, renderTable, seconds } from "../output.js";
-import type { MembersDocument } from "./members-document.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+
+type MembersDocument = Answer<typeof API.listMembers>;
 
 const TIMEOUT_MS = 3000;
 /** A region that has just started gets the time of one heartbeat, in so many looks. */
 const HEARTBEAT_LOOKS_MAX = 12;
 const LOOK_EVERY_MS = 500;
 
-interface Readiness {
-  readonly ready: boolean;
-  readonly reasons?: readonly string[];
-  readonly warnings?: readonly string[];
-  /** Some of the warnings. */
-  readonly problems?: readonly string[];
-}
+type Readiness = Answer<typeof API.getReadiness>;
 
 interface AgentState {
   readonly agent: string;
@@ -109,15 +105,13 @@ async function stateOf(cluster: string, agents: readonly FleetAgent[]): Promise<
   return { cluster, agents: agents.length, ready, apps, checkpoint_age_ms: age, problems, warnings };
 }
 
-interface RegionsDocument {
-  readonly regions: readonly { readonly region: string; readonly grade: string; readonly ageMs: number }[];
-}
+type RegionsDocument = Answer<typeof API.listRegions>;
 
 /** Problems by region, for regions that run but do not publish. The index then lacks their new apps. */
 async function silentRegions({ global }: Fleet, states: readonly ClusterState[]): Promise<Map<string, string[]>> {
   const running = new Set(states.filter(({ ready }) => ready > 0).map(({ cluster }) => cluster));
   const ask = async ({ api }: FleetAgent): Promise<RegionsDocument> =>
-    new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).request("/v1/regions");
+    new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.listRegions);
   for (let look = 1; running.has(GLOBAL_CLUSTER); look++) {
     const { regions } = await Promise.any(global.map(ask)).catch((): RegionsDocument => ({ regions: [] }));
     const silent = regions.filter(({ region, grade }) => grade !== "fresh" && running.has(region));
@@ -138,7 +132,7 @@ async function silentRegions({ global }: Fleet, states: readonly ClusterState[])
 
 async function readinessOf({ name, api }: FleetAgent): Promise<AgentState> {
   const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
-  return client.request<Readiness>("/readyz", { accept: [503] }).then(
+  return client.call(API.getReadiness).then(
     (readiness) => ({ agent: name, readiness }),
     (thrown: unknown) => ({ agent: name, readiness: undefined, isUntrusted: isUntrusted(thrown) }),
   );
@@ -154,7 +148,7 @@ async function appsIn(cluster: string, agents: readonly FleetAgent[]): Promise<n
       if (found !== undefined) return Number(found);
       continue;
     }
-    const answer = await client.request<{ apps: unknown[] }>("/v1/apps").catch(() => undefined);
+    const answer = await client.call(API.listRegionApps).catch(() => undefined);
     if (answer !== undefined) return answer.apps.length;
   }
   return null;
@@ -164,7 +158,7 @@ async function appsIn(cluster: string, agents: readonly FleetAgent[]): Promise<n
 async function membershipProblems(cluster: string, up: readonly FleetAgent[]): Promise<string[]> {
   for (const agent of up) {
     const client = new PatinaClient(agent.api, { timeoutMs: TIMEOUT_MS });
-    const answer = await client.request<MembersDocument>("/v1/members").catch(() => undefined);
+    const answer = await client.call(API.listMembers).catch(() => undefined);
     if (answer === undefined) continue;
     const revoked = await revokedIn(cluster, client, answer);
     const others = answer.members.filter((member) => !revoked.includes(member));
@@ -188,7 +182,7 @@ function isAt(api: string): (member: Member) => boolean {
 async function revokedIn(cluster: string, client: PatinaClient, { members }: MembersDocument): Promise<Member[]> {
   const dead = members.filter(({ state }) => state === "dead");
   if (dead.length === 0) return [];
-  const answer = await client.request<{ revocations: { id: string }[] }>("/v1/revocations").catch(() => undefined);
+  const answer = await client.call(API.listRevocations).catch(() => undefined);
   const ids = new Set(answer?.revocations.map(({ id }) => id));
   return dead.filter(({ nodeId }) => ids.has(hostId(cluster, nodeId)));
 }
@@ -223,9 +217,7 @@ function cutsIn(
 async function checkpointAgeMs(agents: readonly FleetAgent[]): Promise<number | null> {
   for (const { api } of agents) {
     const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
-    const answer = await client
-      .request<{ notes: { level: string; atMs: number }[] }>("/v1/checkpoint-notes")
-      .catch(() => undefined);
+    const answer = await client.call(API.listCheckpointNotes).catch(() => undefined);
     if (answer === undefined) continue;
     const taken = answer.notes.filter(({ level }) => level !== "verified").map(({ atMs }) => atMs);
     return taken.length === 0 ? null : Math.max(0, systemNow().wallMs - Math.max(...taken));

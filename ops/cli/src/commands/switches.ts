@@ -2,16 +2,13 @@
  * `patina switch list|off|on`: makes the routers ignore the rows of a table or origin, or switches off a feature. The command
  * calls each global agent directly, so that it needs neither gossip nor a restart.
  */
+import { type Answer, API } from "@patina/contract";
 import { type Command, Argument } from "commander";
 import { askEach } from "./ask-each.js";
 import { print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
-interface Switches {
-  readonly tables: readonly string[];
-  readonly origins: readonly string[];
-  readonly features: readonly string[];
-}
+type Switches = Answer<typeof API.getSwitches>;
 
 const KINDS = { table: "tables", origin: "origins", feature: "features" } as const;
 type Kind = keyof typeof KINDS;
@@ -31,15 +28,15 @@ export function addSwitch(program: Command): void {
 const TURN_TIMEOUT_MS = 120_000;
 
 async function list(options: CommonOptions): Promise<void> {
-  show(options, await askEach((await fleetOf(options)).global, (client) => client.request<Switches>("/v1/switches")));
+  show(options, await askEach((await fleetOf(options)).global, (client) => client.call(API.getSwitches)));
 }
 
 async function turn(state: "on" | "off", kind: Kind, name: string, options: CommonOptions): Promise<void> {
   const answers = await askEach((await fleetOf(options)).global, async (client) => {
-    const now = await client.request<Switches>("/v1/switches");
+    const now = await client.call(API.getSwitches);
     const others = now[KINDS[kind]].filter((each) => each !== name);
     const body = { ...now, [KINDS[kind]]: state === "off" ? [...others, name] : others };
-    return client.request<Switches>("/v1/switches", { method: "PUT", body, timeoutMs: TURN_TIMEOUT_MS });
+    return client.call(API.setSwitches, { body, timeoutMs: TURN_TIMEOUT_MS });
   });
   show(options, answers);
 }

@@ -2,6 +2,7 @@
 import { hashOf, idInToken, LEVELS, newTokenText } from "@patina/api";
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, durationMs } from "@patina/base";
+import { type Answer, API, type Arguments, type Level } from "@patina/contract";
 import { agentsOfCluster, certificateFor, findAgent, type Fleet } from "@patina/fleet";
 import { type KeyPair, signGrant } from "@patina/security";
 import { newBytes, systemNow } from "@patina/system";
@@ -13,20 +14,10 @@ import { clusterOf, type ClusterOptions, withCluster } from "./cluster-option.js
 import { fleetOf } from "./options.js";
 import { revokeAtEach, revokedText } from "./revoking.js";
 
-interface TokenDocument {
-  readonly id: string;
-  readonly name: string;
-  readonly right: string;
-  readonly apps?: readonly string[];
-  readonly expires: string;
-  readonly created?: string;
-  readonly by?: string;
-  readonly problem?: string;
-  readonly token?: string;
-}
+type TokenDocument = Answer<typeof API.createToken>;
 
 interface CreateOptions extends ClusterOptions {
-  readonly right: string;
+  readonly right: Level;
   readonly apps?: string;
   readonly expires: string;
   readonly name: string;
@@ -65,9 +56,7 @@ async function create(options: CreateOptions): Promise<void> {
   const fleet = await fleetOf(options);
   const client = await agentOf(fleet, options);
   const pair = right === "operate" ? certificateFor(fleet, clusterOf(options), process.env) : undefined;
-  const made =
-    (pair && (await createSigned(client, body, pair))) ??
-    (await client.request<TokenDocument>("/v1/tokens", { method: "POST", body }));
+  const made = (pair && (await createSigned(client, body, pair))) ?? (await client.call(API.createToken, { body }));
   print(output, made, () => `${made.token}\n`);
   if (output === "table")
     note(pc.dim(`${made.id} may ${right} until ${made.expires}. This is the only time it is shown.`));
@@ -76,7 +65,7 @@ async function create(options: CreateOptions): Promise<void> {
 /** The agent gets only the token's hash. Undefined at an agent of an earlier release, which knows no signatures. */
 async function createSigned(
   client: PatinaClient,
-  wanted: { readonly expires_in_seconds: number },
+  wanted: Arguments<typeof API.createToken>["body"],
   pair: KeyPair,
 ): Promise<TokenDocument | undefined> {
   const { id, token } = newTokenText(newBytes);
@@ -84,7 +73,7 @@ async function createSigned(
   const grant = signGrant(pair, { id, hash, expiresMs: at + wanted.expires_in_seconds * 1000 }, at);
   const body = { ...wanted, signed: { id, hash, ...grant } };
   try {
-    return { ...(await client.request<TokenDocument>("/v1/tokens", { method: "POST", body })), token };
+    return { ...(await client.call(API.createToken, { body })), token };
   } catch (thrown) {
     if (/Unrecognized key.*"signed"/.test(asAppError(thrown).message)) return undefined;
     throw thrown;
@@ -93,7 +82,7 @@ async function createSigned(
 
 async function list(options: ClusterOptions): Promise<void> {
   const client = await agentOf(await fleetOf(options), options);
-  const { tokens } = await client.request<{ tokens: readonly TokenDocument[] }>("/v1/tokens");
+  const { tokens } = await client.call(API.listTokens);
   print(options.output, tokens, () => {
     const rows = tokens.map(({ id, name, right, expires, apps = ["all"], created = "-", by = "-", problem = "-" }) => {
       return [id, name || "-", right, expires, apps.join(), created, by, problem];
@@ -104,27 +93,15 @@ async function list(options: ClusterOptions): Promise<void> {
 
 async function revoke(given: string, options: ClusterOptions & { keepIssued?: boolean }): Promise<void> {
   const [id, cluster] = [idInToken(given) ?? given, clusterOf(options)];
-  const path = `/v1/tokens/${encodeURIComponent(id)}${options.keepIssued === true ? "?issued=keep" : ""}`;
+  const asked = { path: { id }, query: { issued: options.keepIssued === true ? "keep" : undefined } };
   const agents = agentsOfCluster(await fleetOf(options), cluster);
-  const answer = await revokeAtEach(agents, cluster, [path, { method: "DELETE" }]);
+  const answer = await revokeAtEach(agents, cluster, async (client) => client.call(API.revokeToken, asked));
   print(options.output, answer, () => revokedText(id, answer));
-}
-
-interface CallersDocument {
-  readonly callers: readonly {
-    readonly from: string;
-    readonly name: string | null;
-    readonly route: string;
-    readonly requests: number;
-    readonly problem: string;
-    readonly last: string;
-  }[];
-  readonly left_out: number;
 }
 
 async function callers(options: ClusterOptions): Promise<void> {
   const agents = agentsOfCluster(await fleetOf(options), clusterOf(options));
-  const answers = await askEach(agents, async (client) => client.request<CallersDocument>("/v1/callers"));
+  const answers = await askEach(agents, async (client) => client.call(API.listCallers));
   print(options.output, answers, () => {
     const rows = answers.flatMap(({ agent, callers: found }) =>
       found.map(({ from, name, route, requests, problem }) => [agent, from, name ?? "-", route, requests, problem]),

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, must } from "@patina/base";
-import type { Manifest } from "@patina/checkpoint";
+import { API } from "@patina/contract";
 import { digestsOf, findRegionAgent, findRouter, isEqual, waitUntilConsistent } from "@patina/fleet";
 import { restoreCluster } from "@patina/recovery";
 import { systemNow } from "@patina/system";
@@ -80,7 +80,7 @@ class Tour {
     const digest = await this.#digest(fleet);
     const manifest = await this.#timed(`take a checkpoint of ${REGION}`, async () => {
       const client = await findRegionAgent(file, REGION);
-      return client.request<Manifest>("/v1/checkpoints", { method: "POST", timeoutMs: 120_000 });
+      return client.call(API.createCheckpoint, { timeoutMs: 120_000 });
     });
     check(manifest.digest === digest, "the checkpoint has the digest of the region");
     await this.#destroy(fleet);
@@ -122,7 +122,7 @@ class Tour {
   async #resolve(fleet: LocalFleet, app: string, what: string): Promise<Placement> {
     const router = await findRouter(fleet.layout.fleet);
     const placement = await this.#timed(what, () =>
-      router.request<Placement>(`/v1/apps/${app}/placement?near=${REGION}`),
+      router.call(API.getPlacement, { path: { app }, query: { near: REGION } }),
     );
     check(placement.result === "found", `${app} is found`);
     this.#say(`${app}: ${regionsText(placement)}`);

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { problemResponse, serveApi } from "@patina/api";
 import { authorizedFetch } from "@patina/api/client";
 import { AppError } from "@patina/base";
+import { API } from "@patina/contract";
 import { findRouter } from "@patina/fleet";
 import { listenError, newKey } from "@patina/system";
 import type { Command } from "commander";
@@ -30,7 +31,7 @@ async function ui(options: CommonOptions & { readonly port: string }): Promise<v
     throw new AppError("bad-request", `--port ${options.port}: not a number from 0 to 65535`);
   const fleet = await fleetOf(options);
   let router = await findRouter(fleet);
-  await router.request("/v1/overview"); // Reports a missing right here, and not in the browser.
+  await router.call(API.getFleetOverview); // Reports a missing right here, and not in the browser.
   // Other users of this machine, and pages of other sites, reach the port too. They lack the key.
   const key = Buffer.from(newKey()).toString("base64url");
   const app = new Hono().onError((thrown) => problemResponse(thrown));

@@ -3,9 +3,9 @@
  * table and bucket of each difference. It also names moves between regions that were left open. `--scrub` makes every agent recompute its digests from its rows; `--repair` also repairs
  * what differs.
  */
-import type { RepairReport } from "@patina/api";
 import { PatinaClient } from "@patina/api/client";
 import { messageOf, EXIT, printable } from "@patina/base";
+import { API } from "@patina/contract";
 import {
   type AgentDigest,
   agentsOf,
@@ -154,7 +154,7 @@ async function scrubAll(agents: readonly FleetAgent[], { repair }: VerifyFlags):
 async function repairBucket({ name, api }: FleetAgent, { table, bucket }: ScrubFinding): Promise<void> {
   const client = new PatinaClient(api, { timeoutMs: SCRUB_TIMEOUT_MS });
   const body = { table, bucket };
-  const { repaired, unresolved } = await client.request<RepairReport>("/v1/repairs", { method: "POST", body });
+  const { repaired, unresolved } = await client.call(API.repairBucket, { body });
   const rest = unresolved === 0 ? "" : pc.red(`, ${unresolved} that no peer has`);
   note(`${name}: ${table}, bucket ${bucket}: ${repaired} rows repaired${rest}`);
 }
@@ -162,7 +162,7 @@ async function repairBucket({ name, api }: FleetAgent, { table, bucket }: ScrubF
 async function scrub({ name, api }: FleetAgent): Promise<AgentScrub> {
   try {
     const client = new PatinaClient(api, { timeoutMs: SCRUB_TIMEOUT_MS });
-    const { findings } = await client.request<{ findings: ScrubFinding[] }>("/v1/scrubs", { method: "POST" });
+    const { findings } = await client.call(API.scrub);
     return { agent: name, findings };
   } catch (thrown) {
     note(`${name} was not scrubbed: ${messageOf(thrown)}`);

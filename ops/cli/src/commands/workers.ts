@@ -2,13 +2,22 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, ERRORS, EXIT, messageOf, printable } from "@patina/base";
+import { type Answer, API } from "@patina/contract";
 import { type Fleet, isUnreachable, learnApi, useCaller } from "@patina/fleet";
 import { monotonicMs } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { localAgent } from "../contexts/local-agent.js";
 import { counted, note, print, renderTable } from "../output.js";
-import { drainAt, duration, orderingAgent, strandedApps, strandedText, type WaitFlags, withWait } from "./draining.js";
+import {
+  drainWith,
+  duration,
+  orderingAgent,
+  strandedApps,
+  strandedText,
+  type WaitFlags,
+  withWait,
+} from "./draining.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
 interface Flags extends CommonOptions {
@@ -17,22 +26,7 @@ interface Flags extends CommonOptions {
   readonly agent?: string;
 }
 
-interface WorkerState {
-  readonly region: string;
-  readonly worker: string;
-  readonly agent: string;
-  /** Why its machines get no traffic. */
-  readonly out: string | null;
-  readonly registrars: Readonly<Record<string, string>>;
-}
-
-interface RegionWorkers {
-  readonly region: string;
-  readonly drained?: boolean;
-  readonly auto_remove_seconds?: number | null;
-  /** Missing from agents of an earlier release. */
-  readonly details?: readonly (WorkerState & { readonly machines: number })[];
-}
+type WorkerState = Answer<typeof API.getWorker>;
 
 /** After a boot the agent may first have to catch up, or to restore its region. */
 const AGENT_UP_WITHIN_MS = 120_000;
@@ -68,14 +62,17 @@ export function addWorkers(program: Command): void {
 }
 
 async function list(options: Flags & { readonly all?: boolean }): Promise<void> {
-  const answers = await askRegions<RegionWorkers>(await fleetOf(options), options, "/v1/workers?details=true");
+  const answers = await askRegions(await fleetOf(options), options, async (client) =>
+    client.callIfThere(API.listWorkers, { query: { details: true } }),
+  );
   if (answers.isAnyMissing) process.exitCode = EXIT.unreachable;
   const isShown = ({ agent, out, machines }: WorkerState & { readonly machines: number }): boolean =>
     options.all === true ||
     machines > 0 ||
     agent === "running" ||
     !["removed", "evicted", "renamed"].includes(out ?? "");
-  const regions = answers.found.map(({ answer: { region, drained = false, auto_remove_seconds = null, details } }) => {
+  const regions = answers.found.map(({ region, answer }) => {
+    const { drained = false, auto_remove_seconds = null, details } = answer ?? {};
     if (details === undefined) note(`left out ${region}: its agent runs an earlier release`);
     return { region, drained, auto_remove_seconds, workers: (details ?? []).filter(isShown) };
   });
@@ -105,14 +102,15 @@ async function list(options: Flags & { readonly all?: boolean }): Promise<void> 
 async function drain(name: string | undefined, options: Flags & WaitFlags): Promise<void> {
   const worker = nameOrSelf(name, options);
   if (worker === undefined) {
-    const state = await drainAt<WorkerState>(await ownAgent(options), "/v1/host/drain", options);
+    const own = await ownAgent(options);
+    const state = await drainWith(async (how) => own.call(API.drainHost, how), options);
     return print(options.output, state, () => `${printable(state.worker)} is drained for its shutdown\n`);
   }
   const fleet = await fleetOf(options);
   const { client, path, region, apps = [] } = await find(fleet, worker, options);
   const stranded = await strandedApps(fleet, apps, (it) => it.region === region && it.worker === worker);
   if (stranded?.length !== 0) note(`${pc.yellow("warning")} ${strandedText(stranded)}`);
-  const state = await drainAt<WorkerState>(client, `${path}/drain`, options);
+  const state = await drainWith(async (how) => client.call(API.drainWorker, { path, ...how }), options);
   print(
     options.output,
     { ...state, only_here: stranded ?? null },
@@ -123,8 +121,7 @@ async function drain(name: string | undefined, options: Flags & WaitFlags): Prom
 async function resume(name: string | undefined, options: Flags): Promise<void> {
   const worker = nameOrSelf(name, options);
   const found = worker === undefined ? undefined : await find(await fleetOf(options), worker, options);
-  const state = await (found?.client.request<WorkerState>(`${found.path}/resume`, { method: "POST" }) ??
-    resumeSelf(options));
+  const state = await (found?.client.call(API.resumeWorker, { path: found.path }) ?? resumeSelf(options));
   const result = state.out === null ? "gets traffic again" : `still gets no traffic: ${state.out}`;
   print(options.output, state, () => `${printable(state.worker)} in ${state.region} ${result}\n`);
 }
@@ -132,7 +129,7 @@ async function resume(name: string | undefined, options: Flags): Promise<void> {
 async function resumeSelf(options: Flags): Promise<WorkerState> {
   for (const deadlineMs = monotonicMs() + AGENT_UP_WITHIN_MS; ; await delay(RETRY_AFTER_MS)) {
     try {
-      return await (await ownAgent(options)).request<WorkerState>("/v1/host/resume", { method: "POST" });
+      return await (await ownAgent(options)).call(API.resumeHost);
     } catch (thrown) {
       const { code } = asAppError(thrown);
       const isStarting = code === "fleet-unknown" || isUnreachable(thrown) || ERRORS[code].http === 503;
@@ -146,10 +143,10 @@ async function remove(names: readonly string[], options: Flags): Promise<void> {
   const fleet = await fleetOf(options);
   const found = [];
   for (const name of names) found.push(await find(fleet, name, options));
-  const removed: (WorkerState & { readonly rows: number })[] = [];
+  const removed: Answer<typeof API.removeWorker>[] = [];
   try {
     for (const { client, path } of found)
-      removed.push(await client.request(path, { method: "DELETE", timeoutMs: REMOVE_TIMEOUT_MS }));
+      removed.push(await client.call(API.removeWorker, { path, timeoutMs: REMOVE_TIMEOUT_MS }));
   } finally {
     const lines = removed.map(
       (it) => `${printable(it.worker)} in ${it.region} is removed, with ${counted(it.rows, "row")}\n`,
@@ -166,10 +163,7 @@ async function autoRemove(region: string, afterMs: number, options: CommonOption
   }
   const agent = await orderingAgent(await fleetOf(options), region);
   const seconds = afterMs === Infinity ? null : Math.ceil(afterMs / 1000);
-  const state = await agent.request<object>("/v1/region/auto-remove", {
-    method: "PUT",
-    body: { after_seconds: seconds },
-  });
+  const state = await agent.call(API.setAutoRemove, { body: { after_seconds: seconds } });
   const what = seconds === null ? "keeps workers that stay away" : `removes workers that stay away for ${seconds} s`;
   print(options.output, state, () => `${region} ${what}\n`);
 }
@@ -185,21 +179,17 @@ function nameOrSelf(name: string | undefined, { self = false }: Flags): string |
 async function ownAgent({ agent }: Flags): Promise<PatinaClient> {
   useCaller({ regions: {}, global: [] }, process.env);
   const client = new PatinaClient(agent ?? localAgent());
-  const { cluster = "" } = await client.request<{ cluster?: string }>("/livez");
+  const { cluster = "" } = await client.call(API.getLiveness);
   learnApi(client.url, cluster); // Chooses the credential.
   return client;
 }
 
 /** Throws `member-unknown`, and `bad-request` for a name that several regions have. */
 async function find(fleet: Fleet, worker: string, options: Flags) {
-  const path = `/v1/workers/${encodeURIComponent(worker)}`;
-  const answers = await askRegions<Partial<WorkerState> & { apps?: string[] }>(
-    fleet,
-    options,
-    `${path}?apps=true`,
-    worker,
-  );
-  const all = answers.found.filter(({ answer }) => answer.worker !== undefined);
+  const path = { name: worker };
+  const ask = async (client: PatinaClient) => client.callIfThere(API.getWorker, { path, query: { apps: true } });
+  const answers = await askRegions(fleet, options, ask, worker);
+  const all = answers.found.filter(({ answer }) => answer !== undefined);
   const [first] = all;
   if (first !== undefined && all.length === 1)
     return { ...first.answer, client: first.client, region: first.region, path };
@@ -216,11 +206,16 @@ async function find(fleet: Fleet, worker: string, options: Flags) {
   );
 }
 
-async function askRegions<T>(fleet: Fleet, { region: only }: Flags, path: string, worker?: string) {
+async function askRegions<T>(
+  fleet: Fleet,
+  { region: only }: Flags,
+  ask: (client: PatinaClient) => Promise<T>,
+  worker?: string,
+) {
   const asked = (only === undefined ? Object.keys(fleet.regions) : [only]).map(async (region) => {
     try {
       const client = await orderingAgent(fleet, region, worker);
-      return { region, client, answer: await client.request<T>(path, { accept: [404] }) };
+      return { region, client, answer: await ask(client) };
     } catch (thrown) {
       if (!isUnreachable(thrown)) throw thrown;
       note(`missing ${region}: ${messageOf(thrown)}`);

@@ -5,6 +5,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, printable } from "@patina/base";
+import { type Answer, API } from "@patina/contract";
 import {
   type Fleet,
   type FleetAgent,
@@ -21,29 +22,9 @@ const TIMEOUT_MS = 3000;
 /** Agents of a cluster that are asked for its members. If all of them are silent, the cluster counts as down. */
 const ASKED_MAX = 5;
 
-interface Member {
-  readonly nodeId: string;
-  readonly state: string;
-  readonly meta: { readonly api: string };
-}
+type Member = MembersDocument["self"];
 
-interface MembersDocument {
-  readonly cluster: { readonly name: string };
-  readonly self: Member;
-  readonly members: readonly Member[];
-  readonly unheard?: readonly { readonly nodeId: string }[];
-}
-
-/** Missing at agents of the first release. */
-interface FleetDocument {
-  readonly global?: readonly string[];
-  readonly checkpoints?: string | null;
-  readonly down?: readonly string[];
-}
-
-interface WorkersDocument {
-  readonly workers?: readonly { readonly node: string; readonly worker: string }[];
-}
+type MembersDocument = Answer<typeof API.listMembers>;
 
 interface Cluster {
   readonly name: string;
@@ -99,9 +80,7 @@ export async function discoverFleet(url: string): Promise<Fleet> {
 
 /** A token that may only resolve apps, or touch some, finds no other agent. The command then works at this one. */
 async function onlyAgentAt(api: string): Promise<Fleet> {
-  const { cluster = "" } = await new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).request<{ cluster?: string }>(
-    "/livez",
-  );
+  const { cluster = "" } = await new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.getLiveness);
   const agents = [{ name: new URL(api).host, api }];
   return cluster === GLOBAL_CLUSTER ? { regions: {}, global: agents } : { regions: { [cluster]: agents }, global: [] };
 }
@@ -143,9 +122,9 @@ async function nodeAt(api: string): Promise<string | undefined> {
 
 async function membersAt(api: string, options: { signal?: AbortSignal }): Promise<MembersDocument> {
   const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
-  const { cluster } = await client.request<{ cluster?: string }>("/livez", options);
+  const { cluster } = await client.call(API.getLiveness, options);
   if (cluster !== undefined) learnApi(api, cluster); // Chooses the credential.
-  return client.request<MembersDocument>("/v1/members", options);
+  return client.call(API.listMembers, options);
 }
 
 /** A cluster as the first agent that answers knows it, or else as it was last seen. */
@@ -172,8 +151,8 @@ async function clusterAt(api: string, signal?: AbortSignal): Promise<Cluster> {
   const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
   const options = signal === undefined ? {} : { signal };
   const { cluster, self, members, unheard: enlisted = [] } = await membersAt(api, options);
-  const setup = await client.request<FleetDocument>("/v1/fleet", { ...options, accept: [404] });
-  const { workers = [] } = await client.request<WorkersDocument>("/v1/workers", { ...options, accept: [404] });
+  const setup = await client.callIfThere(API.getFleet, options);
+  const { workers = [] } = (await client.callIfThere(API.listWorkers, options)) ?? {};
   const names = new Map(workers.map(({ node, worker }) => [node, worker]));
   const nameOf = (node: string): string => names.get(node) ?? node.slice(0, 8);
   const unheard = new Map(enlisted.map(({ nodeId }) => [nodeId, nameOf(nodeId)]));
@@ -182,9 +161,9 @@ async function clusterAt(api: string, signal?: AbortSignal): Promise<Cluster> {
       .map(({ nodeId, meta }) => ({ name: nameOf(nodeId), api: meta.api }))
       .toSorted((a, b) => a.name.localeCompare(b.name));
   const up = [self, ...members.filter(({ state }) => state === "alive" || state === "suspect")];
-  const awaited = new Set(setup.down);
+  const awaited = new Set(setup?.down);
   const down = members.filter(({ nodeId }) => awaited.has(nodeId));
-  const [store, routers] = [setup.checkpoints ?? undefined, setup.global ?? []];
+  const [store, routers] = [setup?.checkpoints ?? undefined, setup?.global ?? []];
   return { name: cluster.name, up: agentsOf(up), down: agentsOf(down), unheard, store, routers, answered: api };
 }
 
@@ -192,6 +171,6 @@ async function clusterAt(api: string, signal?: AbortSignal): Promise<Cluster> {
 async function regionsAt({ answered }: Cluster): Promise<Map<string, readonly string[]> | undefined> {
   if (answered === undefined) return undefined;
   const client = new PatinaClient(answered, { timeoutMs: TIMEOUT_MS });
-  const { regions } = await client.request<{ regions: { region: string; apis: string[] }[] }>("/v1/regions");
+  const { regions } = await client.call(API.listRegions);
   return new Map(regions.map(({ region, apis }) => [region, apis]));
 }

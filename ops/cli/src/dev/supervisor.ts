@@ -3,6 +3,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, must } from "@patina/base";
+import { API } from "@patina/contract";
 import { PROGRAMS } from "@patina/provisioning";
 import type { Layout, PlacedAgent } from "./layout.js";
 
@@ -113,7 +114,7 @@ export class Supervisor {
     child.failure = undefined;
     for (let waitedMs = 0; waitedMs < READY_WITHIN_MS; waitedMs += POLL_MS) {
       if (child.failure !== undefined) throw new AppError("agent-unreachable", child.failure);
-      const readiness = await client.request<{ ready: boolean }>("/readyz", { accept: [503] }).catch(() => undefined);
+      const readiness = await client.call(API.getReadiness).catch(() => undefined);
       if (readiness?.ready === true) return;
       await new Promise((resolve) => setTimeout(resolve, POLL_MS));
     }

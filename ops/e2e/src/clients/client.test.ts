@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { authorizedFetch } from "@patina/api/client";
 import { must } from "@patina/base";
-import { connect, type ConnectOptions, type Patina, PatinaError, type Placement } from "@patina/client";
+import { connect, type ConnectOptions, type Patina, PatinaError, type Placement, withOptions } from "@patina/client";
 import { CHECKOUT, type Fleet, outputOf, runCommand, succeeds, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
@@ -173,8 +173,8 @@ test("an agent that has not caught up says so, and its rows are taken only by ch
   emptied.launch();
   const local = connect(emptied.api, { fetch: authorizedFetch }); // By the operator's certificate, which needs no row.
   const counting = async (patina: Pick<Patina<Tables>, "query">) => patina.query`SELECT count(*) AS n FROM machines`;
-  await until("it answers", async () => succeeds(counting(local.with({ acceptBehind: true }))), 60_000);
-  expect(await counting(local.with({ acceptBehind: true }))).toEqual([{ n: 0 }]);
+  await until("it answers", async () => succeeds(counting(withOptions(local, { acceptBehind: true }))), 60_000);
+  expect(await counting(withOptions(local, { acceptBehind: true }))).toEqual([{ n: 0 }]);
   await expect(counting(local)).rejects.toMatchObject({ code: "not-ready", retryable: true });
   await expect(local.table("machines").get({ id: "m-1" })).rejects.toMatchObject({ code: "not-ready" });
   const plain = await emptied.fetch("/v1/queries", { method: "POST", body: '"SELECT 1"' });

@@ -1,6 +1,7 @@
 /** The main features on real processes: two regions and a global tier, while agents and regions fail. */
-import { PatinaClient, placementDocument } from "@patina/api";
+import { PatinaClient } from "@patina/api";
 import { must } from "@patina/base";
+import { API } from "@patina/contract";
 import { checkIndex, findRouter } from "@patina/fleet";
 import { type Fleet, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -80,7 +81,9 @@ describe("a region's agents", { timeout: 60_000 }, () => {
 /** Parses the answer with the schema from `/v1/openapi.json`, so that an undocumented answer fails. */
 async function resolve(app: string, query = "", of?: PatinaClient) {
   const asked = of ?? (await findRouter(file()));
-  return placementDocument.parse(await asked.request(`/v1/apps/${app}/placement${query}`, { accept: [404, 503] }));
+  return API.getPlacement
+    .answer()
+    .parse(await asked.request(`/v1/apps/${app}/placement${query}`, { accept: [404, 503] }));
 }
 
 describe("the placement of an app", { timeout: 60_000 }, () => {

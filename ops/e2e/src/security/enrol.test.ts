@@ -5,7 +5,8 @@ import { type AddressInfo, connect, createServer } from "node:net";
 import { join } from "node:path";
 import { createServer as createTlsServer } from "node:tls";
 import { must } from "@patina/base";
-import { callSigner, ENROL_PATH, RENEW_PATH } from "@patina/daemon";
+import { API } from "@patina/contract";
+import { callSigner } from "@patina/daemon";
 import { issueClient, openAuthorityDir } from "@patina/provisioning";
 import {
   type Authority,
@@ -64,7 +65,7 @@ async function call(path: string, more: { identity?: KeyPair; body?: () => Promi
 /** Applies from this process, whose address is 127.0.0.1. */
 async function apply(wanted: { token?: string; name?: string; address?: string }): Promise<unknown> {
   const application = { token, name: "applicant", address: "127.0.0.1", ...wanted };
-  return call(ENROL_PATH, { body: async () => signApplication(application, await createMemberKey()) });
+  return call(API.enrol.path, { body: async () => signApplication(application, await createMemberKey()) });
 }
 
 async function tokenBy(authority: Authority, more: object = {}): Promise<string> {
@@ -170,16 +171,16 @@ test("a host gets no name and no address that is another's", async () => {
 
 test("only an enrolled host renews, and a signer's key makes no operator", async () => {
   const identity = { certificate: keyFileOf(worker, "member.crt"), key: keyFileOf(worker, "member.key") };
-  expect(await call(RENEW_PATH, { identity })).toMatchObject({
+  expect(await call(API.renew.path, { identity })).toMatchObject({
     certificate: identity.certificate,
     signers: [signer.api],
   });
   const listed = await issueCertificate(root, { role: "regional", node: newNodeId() }, validity, newNodeId());
-  await expect(call(RENEW_PATH, { identity: listed })).rejects.toMatchObject(
+  await expect(call(API.renew.path, { identity: listed })).rejects.toMatchObject(
     refusal("credential-refused", "only enrolled"),
   );
   const global = await issueCertificate(signers, { role: "global", node: newNodeId() }, validity, newNodeId());
-  await expect(call(RENEW_PATH, { identity: global })).rejects.toMatchObject({ code: "credential-refused" });
+  await expect(call(API.renew.path, { identity: global })).rejects.toMatchObject({ code: "credential-refused" });
 
   const dir = join(fleet.dir, "false-operator");
   const from = { authority: signers, trusted: keyFileOf(worker, "ca.crt"), keyring: "" };
@@ -197,7 +198,7 @@ test("a revoked token enrols no host, and a revoked host neither renews nor enro
 
   await outputOf(fleet.patina("revoke", "host", nodeOf(host), "--region", "iad"));
   const identity = { certificate: keyFileOf(host, "member.crt"), key: keyFileOf(host, "member.key") };
-  await expect(call(RENEW_PATH, { identity })).rejects.toMatchObject(refusal("credential-refused", "revoked"));
+  await expect(call(API.renew.path, { identity })).rejects.toMatchObject(refusal("credential-refused", "revoked"));
   const again = await enrol(host, signer, token);
   expect([again.status, again.stderr]).toEqual([1, expect.stringContaining("was revoked")]);
 });

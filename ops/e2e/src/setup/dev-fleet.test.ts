@@ -2,8 +2,9 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { PatinaClient, placementDocument } from "@patina/api";
+import { PatinaClient } from "@patina/api";
 import { must } from "@patina/base";
+import { API } from "@patina/contract";
 import { digestsOf, isEqual, readFleet, waitUntilConsistent } from "@patina/fleet";
 import { DevFleet, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -22,7 +23,9 @@ const insert = (id: string, app: string) => [
 const equal = async (region: string) =>
   until(`${region} is equal`, async () => isEqual(await digestsOf(region, agents(region))));
 const resolve = async (app: string) =>
-  placementDocument.parse(await client("global", 0).request(`/v1/apps/${app}/placement`, { accept: [404, 503] }));
+  API.getPlacement
+    .answer()
+    .parse(await client("global", 0).request(`/v1/apps/${app}/placement`, { accept: [404, 503] }));
 
 beforeAll(async () => {
   fleet = await DevFleet.start(dir, 300, { PATINA__CHECKPOINT__SCHEDULE: "off" });

@@ -1,9 +1,10 @@
-/** Applies the guard to each route, by the right that its description names. */
+/** Applies the guard to each route, by the right that its declaration names. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { matchesApp, must } from "@patina/base";
+import type { Tier } from "@patina/contract";
 import type { Context, MiddlewareHandler } from "hono";
 import { matchedRoutes } from "hono/route";
-import type { Operations } from "../openapi/document.js";
+import { declarationOf } from "../serve.js";
 import { type Guard, rightMissing } from "./guard.js";
 import { ANONYMOUS } from "./identify.js";
 import { type Lease, leaseOn } from "./lease.js";
@@ -24,23 +25,16 @@ const AUDIT = "patina-audit";
 const OF_ONE_APP = /^\/v1\/apps\/:app\//;
 
 export interface TierAccess {
-  /** The routes that members of other clusters may call. */
-  readonly guests?: ReadonlySet<string> | undefined;
   /** For routes with `isSigned`: checks the header before the body is read, and returns the name under which the signer shares budgets. */
   readonly checkSigned?: ((c: Context) => Promise<string>) | undefined;
 }
 
-export function guardRoutes(
-  guard: Guard,
-  operations: Operations,
-  { guests, checkSigned }: TierAccess,
-): MiddlewareHandler {
+export function guardRoutes(guard: Guard, tier: Tier, { checkSigned }: TierAccess): MiddlewareHandler {
   return async (c, next) => {
     const matched = matchedRoutes(c).find(({ method }) => method !== "ALL");
-    const route = `${matched?.method} ${matched?.path}`;
-    const operation = operations[route];
-    if (matched === undefined || operation === undefined) return c.notFound(); // Its body stays unread.
-    const { right, isSigned, checksApps } = operation;
+    const declared = matched && declarationOf(matched);
+    if (declared === undefined) return c.notFound(); // Its body stays unread.
+    const { at: route, path, right, isSigned, checksApps, guestsAt } = declared;
     const { incoming, outgoing, anonymous } = c.env as ServerBindings;
     if (isSigned === true) {
       guard.assertServes();
@@ -49,13 +43,13 @@ export function guardRoutes(
       return next();
     }
     const request = apiRequestOf(incoming, anonymous, outgoing);
-    const app = OF_ONE_APP.test(matched.path) ? appIn(c) : undefined;
+    const app = OF_ONE_APP.test(path) ? appIn(c) : undefined;
     const lease = await guard.admit(request, {
       right,
       route,
       checksApps,
       app,
-      isForGuests: guests?.has(route) === true,
+      isForGuests: guestsAt === tier,
     });
     c.set(LEASE, lease);
     if (right === "public")

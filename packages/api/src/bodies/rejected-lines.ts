@@ -2,19 +2,10 @@
  * The lines that a load left out, each with its error. The report has a limited size for any input: only the first lines are listed, and
  * their texts are cut, since an error may quote a value or a column name of the line.
  */
-import type { AppError, ErrorCode } from "@patina/base";
+import type { AppError } from "@patina/base";
+import type { Answer, Api } from "@patina/contract";
 
-export interface RejectedLine {
-  /** From 1. */
-  readonly line: number;
-  readonly code: ErrorCode;
-  readonly detail: string;
-  readonly hint: string;
-  /** The position of a syntax error, from 1. */
-  readonly column?: number;
-  /** The column of the table, if the error names one. */
-  readonly field?: string;
-}
+type RejectedLine = NonNullable<Answer<Api["putObjects"]>["rejected"]>[number];
 
 export interface Rejected {
   readonly count: number;

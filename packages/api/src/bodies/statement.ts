@@ -3,36 +3,24 @@
  *   `"SQL"` · `["SQL", [positional…]]` · `["SQL", {named}]` · `{"query": "SQL", "params": […], "named_params": {…}}`
  */
 import { AppError, quoted, type SqlValue, type Statement } from "@patina/base";
-import { z } from "zod";
+import { API, type Body } from "@patina/contract";
+import { checked, mismatch } from "./declared-body.js";
 import { LongNumber, stringifyExactly } from "./exact-json.js";
 
 /** Twice as many as may touch a row. */
 const STATEMENTS_MAX = 100_000;
 
-const params = z.union([z.array(z.unknown()), z.record(z.string(), z.unknown())]);
-export const statement = z.union([
-  z.string(),
-  z.tuple([z.string()]),
-  z.tuple([z.string(), params]),
-  z.object({
-    query: z.string(),
-    params: z.array(z.unknown()).nullish(),
-    named_params: z.record(z.string(), z.unknown()).nullish(),
-  }),
-]);
-export const transaction = z.array(statement).min(1, "a transaction has at least one statement");
-
 /** Throws `bad-request` unless the body is one statement. */
 export function parseStatement(body: unknown, parametersMax: number): Statement {
-  return toStatement(parse(statement, body), parametersMax);
+  return toStatement(checked(API.query, body), parametersMax);
 }
 
 /** Throws `bad-request` unless the body is a list of at least one statement. */
 export function parseTransaction(body: unknown, parametersMax: number): Statement[] {
   // One at a time: a check of the whole list would describe every mistake in it.
-  const items = Array.isArray(body) && body.length > 0 ? (body as unknown[]) : parse(transaction, body);
+  const items = Array.isArray(body) && body.length > 0 ? (body as unknown[]) : checked(API.transact, body);
   assertFewStatements(items.length);
-  return items.map((item, at) => ({ ...toStatement(parse(statement, item, at), parametersMax), typed: true }));
+  return items.map((item, at) => ({ ...toStatement(statementAt(item, at), parametersMax), typed: true }));
 }
 
 /** Throws `transaction-too-large`. */
@@ -42,16 +30,13 @@ export function assertFewStatements(count: number): void {
   throw new AppError("transaction-too-large", message, { hint: "Split it into smaller transactions." });
 }
 
-function parse<T>(schema: z.ZodType<T>, body: unknown, at?: number): T {
-  const parsed = schema.safeParse(body);
+function statementAt(item: unknown, at: number): Body<typeof API.query> {
+  const parsed = API.query.body().safeParse(item);
   if (parsed.success) return parsed.data;
-  const place = at === undefined ? "" : `\n  → at [${at}]`;
-  throw new AppError("bad-request", `the body does not match this route: ${z.prettifyError(parsed.error)}${place}`, {
-    hint: 'A statement is "SQL", ["SQL", [params]], ["SQL", {named}] or {"query", "params"}; a transaction is a list of them.',
-  });
+  throw mismatch(API.transact, parsed.error, `\n  → at [${at}]`);
 }
 
-function toStatement(item: z.infer<typeof statement>, parametersMax: number): Statement {
+function toStatement(item: Body<typeof API.query>, parametersMax: number): Statement {
   if (typeof item === "string") return { sql: item, params: [] };
   const [sql, given] = Array.isArray(item)
     ? [item[0], item[1] ?? []]

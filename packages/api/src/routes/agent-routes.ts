@@ -3,10 +3,12 @@
  * own.
  */
 import { AppError, shortened, type WriteOutcome } from "@patina/base";
+import { API, type GivenAnswer, NDJSON, openApiDocument, type Tier } from "@patina/contract";
 import { type Context, Hono } from "hono";
 import { stream } from "hono/streaming";
 import type { Guard } from "../access/guard.js";
 import { guardRoutes, isReader, leaseOf, type TierAccess } from "../access/middleware.js";
+import { routesOf, serve } from "../serve.js";
 import { limitBodies } from "../server/body-limit.js";
 import { type BulkLimits, defaultBulkLimits } from "../bodies/bulk-load.js";
 import { endBodyOfHead } from "../server/head-body.js";
@@ -17,8 +19,6 @@ import { tellIfBehind } from "./caught-up.js";
 import { addHandoffRoutes } from "./handoff-routes.js";
 import { addIntegrityRoutes } from "./integrity-routes.js";
 import { addMemberRoutes } from "./member-routes.js";
-import { agentOperations } from "../openapi/agent-operations.js";
-import { openApiDocument, type Operations } from "../openapi/document.js";
 import { addObjectRoutes, isObjectStream } from "./object-routes.js";
 import type {
   AgentPort,
@@ -64,11 +64,7 @@ export interface AgentRoutes extends TierAccess {
   readonly limits?: ApiLimits;
   /** The tier's own routes, which take precedence. */
   readonly tierRoutes?: Hono;
-  /** The descriptions of the tier's own routes. */
-  readonly tierOperations?: Operations;
 }
-
-const NDJSON = "application/x-ndjson";
 
 export function agentRoutes(parts: AgentRoutes): Hono {
   const limits = parts.limits ?? defaultApiLimits;
@@ -80,11 +76,11 @@ export function agentRoutes(parts: AgentRoutes): Hono {
       status: 404,
     });
   });
-  const operations = { ...agentOperations, ...parts.tierOperations };
+  const { role: tier } = parts.agent.fleet;
   if (parts.onAnswered !== undefined) app.use(timeRoutes(parts.monotonicMs, parts.onAnswered));
   app.use(endBodyOfHead);
   app.use(tellIfBehind(parts.hasCaughtUp)); // Before the guard, which may not know a token yet.
-  if (parts.guard !== undefined) app.use(guardRoutes(parts.guard, operations, parts));
+  if (parts.guard !== undefined) app.use(guardRoutes(parts.guard, tier, parts));
   app.use(limitBodies(limits.bodyBytesMax, isObjectStream));
   if (parts.tierRoutes !== undefined) app.route("/", parts.tierRoutes);
   addSqlRoutes(app, parts, limits);
@@ -98,20 +94,29 @@ export function agentRoutes(parts: AgentRoutes): Hono {
   addMemberRoutes(app, parts.agent);
   addCheckpointRoutes(app, parts.checkpoints, parts.generations);
   addAccessRoutes(app, parts.access);
-  app.get("/v1/openapi.json", (c) => c.json(document));
-  const document = openApiDocument(app.routes, operations, parts.guests);
+  addDocumentRoute(app, tier);
   return app;
 }
 
+/** Call it last. The document is made for its first reader, and kept as text, since anybody may ask for it. */
+function addDocumentRoute(app: Hono, tier: Tier): void {
+  let text: string | undefined;
+  serve(app, API.getDocument, (c) => {
+    text ??= JSON.stringify(openApiDocument(routes, tier));
+    return c.body(text, 200, { "content-type": "application/json" });
+  });
+  const routes = routesOf(app);
+}
+
 function addSqlRoutes(app: Hono, { agent, monotonicMs }: AgentRoutes, limits: ApiLimits): void {
-  app.post("/v1/transactions", async (c) => {
+  serve(app, API.transact, async (c) => {
     const began = monotonicMs();
     const statements = parseTransaction(await jsonBody(c), limits.parametersMax);
     const outcome = await agent.write({ kind: "statements", statements }, leaseOf(c));
-    return transactionResponse(c, outcome, agent.origin, (monotonicMs() - began) / 1000);
+    return transactionAnswer(outcome, agent.origin, (monotonicMs() - began) / 1000);
   });
 
-  app.post("/v1/queries", async (c) => {
+  serve(app, API.query, async (c) => {
     const began = monotonicMs();
     const { sql, params } = parseStatement(await jsonBody(c), limits.parametersMax);
     const { columns, batches } = await agent.query(sql, params, timeoutMs(c), leaseOf(c));
@@ -130,22 +135,26 @@ function addSqlRoutes(app: Hono, { agent, monotonicMs }: AgentRoutes, limits: Ap
   });
 }
 
-function transactionResponse(c: Context, outcome: WriteOutcome, origin: string, time: number): Response {
+function transactionAnswer(
+  outcome: WriteOutcome,
+  origin: string,
+  time: number,
+): GivenAnswer<typeof API.transact> | Response {
   if (!outcome.ok) return problemResponse(outcome.error, { results: [{ error: shortened(outcome.error.message) }] });
-  return c.json({
+  return {
     results: outcome.rowsAffected.map((rows) => ({ rows_affected: rows, time })),
     time,
     version: outcome.change?.version ?? null,
     actor_id: origin,
-  });
+  };
 }
 
 function addSubscriptionRoutes(app: Hono, { liveQueries }: AgentRoutes, limits: ApiLimits): void {
-  app.post("/v1/subscriptions", async (c) => {
+  serve(app, API.subscribe, async (c) => {
     const { sql, params } = parseStatement(await jsonBody(c), limits.parametersMax);
     return streamLive(c, await liveQueries.open(sql, params, attachOptions(c), leaseOf(c).signal));
   });
-  app.get("/v1/subscriptions/:id", async (c) => {
+  serve(app, API.resumeSubscription, async (c) => {
     return streamLive(c, await liveQueries.attach(c.req.param("id"), attachOptions(c)));
   });
 }
@@ -163,32 +172,35 @@ function streamLive(c: Context, { id, hash, lines }: LiveQuery): Response {
 }
 
 function addStateRoutes(app: Hono, { agent }: AgentRoutes): void {
-  app.get("/v1/digest", (c) => {
-    return c.json({ cluster: agent.cluster, node: agent.nodeId, ...agent.digest(c.req.query("buckets")) });
+  serve(app, API.getDigest, (c) => {
+    return { cluster: agent.cluster, node: agent.nodeId, ...agent.digest(c.req.query("buckets")) };
   });
   // The name tells a client which of its credentials to use.
-  app.get("/livez", (c) => c.json({ status: "ok", cluster: agent.cluster.name }));
-  app.get("/readyz", (c) => {
+  serve(app, API.getLiveness, () => ({ status: "ok" as const, cluster: agent.cluster.name }));
+  serve(app, API.getReadiness, (c) => {
     const readiness = agent.readiness();
     // The reasons name addresses and data, so a health check without a credential gets only the result.
     const shown = isReader(c) ? readiness : { ready: readiness.ready };
-    return c.json(shown, readiness.ready ? 200 : 503);
+    if (!readiness.ready) c.status(503);
+    return shown;
   });
-  app.get("/metrics", async (c) => c.text(await agent.metrics(), 200, { "content-type": "text/plain; version=0.0.4" }));
+  serve(app, API.getMetrics, async (c) =>
+    c.text(await agent.metrics(), 200, { "content-type": "text/plain; version=0.0.4" }),
+  );
 }
 
 function addCheckpointRoutes(app: Hono, checkpoints: CheckpointsPort, generations: GenerationsPort | undefined): void {
-  app.get("/v1/checkpoints", async (c) => c.json({ checkpoints: await checkpoints.list() }));
-  app.post("/v1/checkpoints", async (c) => c.json(await checkpoints.create(), 201));
-  app.get("/v1/checkpoints/:id", async (c) => c.json(await checkpoints.show(c.req.param("id"))));
-  app.post("/v1/checkpoints/:id/verify", async (c) => {
-    return c.json(await checkpoints.verify(c.req.param("id"), c.req.query("data") !== "false"));
+  serve(app, API.listCheckpoints, async () => ({ checkpoints: await checkpoints.list() }));
+  serve(app, API.createCheckpoint, async () => checkpoints.create());
+  serve(app, API.getCheckpoint, async (c) => checkpoints.show(c.req.param("id")));
+  serve(app, API.verifyCheckpoint, async (c) => {
+    return await checkpoints.verify(c.req.param("id"), c.req.query("data") !== "false");
   });
-  app.post("/v1/checkpoints/:id/drill", async (c) => c.json(await checkpoints.drill(c.req.param("id")), 201));
-  app.get("/v1/checkpoint-notes", (c) => c.json({ notes: checkpoints.notes() }));
-  app.get("/v1/checkpoints/:id/beyond", async (c) => c.json({ rows: await checkpoints.beyond(c.req.param("id")) }));
-  app.post("/v1/checkpoint-probes", async (c) => c.json({ key: await checkpoints.probe() }));
-  app.post("/v1/generation/check", async (c) => c.json({ generation: await generations?.check() }));
+  serve(app, API.drillCheckpoint, async (c) => checkpoints.drill(c.req.param("id")));
+  serve(app, API.listCheckpointNotes, () => ({ notes: checkpoints.notes() }));
+  serve(app, API.countBeyondCheckpoint, async (c) => ({ rows: await checkpoints.beyond(c.req.param("id")) }));
+  serve(app, API.probeStore, async () => ({ key: await checkpoints.probe() }));
+  serve(app, API.checkGeneration, async () => ({ generation: await generations?.check() }));
 }
 
 function timeoutMs(c: Context): number | undefined {

@@ -1,10 +1,12 @@
 /** Lists the cluster's members, evicts a dead one, and tells commands how to reach the rest of the fleet. */
 import { AppError } from "@patina/base";
+import { API } from "@patina/contract";
 import type { Hono } from "hono";
 import type { AgentPort } from "../ports.js";
+import { serve } from "../serve.js";
 
 export function addMemberRoutes(app: Hono, agent: AgentPort): void {
-  app.get("/v1/members", (c) => {
+  serve(app, API.listMembers, () => {
     const members = agent.members();
     const known = new Set([agent.nodeId, ...members.map(({ nodeId }) => nodeId)]);
     // Gossip forgets a member after two days, and never hears of those from before a restore. The cluster still waits for them.
@@ -12,19 +14,19 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
     const evicted = members
       .filter((it) => (it.state === "dead" || it.state === "left") && agent.eviction(it.nodeId) === undefined)
       .map(({ nodeId }) => nodeId);
-    return c.json({ cluster: agent.cluster, self: agent.self(), members, unheard, evicted });
+    return { cluster: agent.cluster, self: agent.self(), members, unheard, evicted };
   });
 
-  app.get("/v1/fleet", (c) => {
+  serve(app, API.getFleet, () => {
     const { role, globalApis, checkpoints = null } = agent.fleet;
     const gone = agent.members().filter(({ state }) => state === "dead" || state === "left");
     // The cluster waits for these members until they are evicted.
     const down = gone.map(({ nodeId }) => nodeId).filter((node) => agent.eviction(node) !== undefined);
-    return c.json({ cluster: agent.cluster.name, role, global: globalApis(), checkpoints, down });
+    return { cluster: agent.cluster.name, role, global: globalApis(), checkpoints, down };
   });
 
   // The cluster stops waiting for the member, for example to forget deletions. If it returns, it enlists again.
-  app.post("/v1/members/:node/evict", async (c) => {
+  serve(app, API.evictMember, async (c) => {
     const node = c.req.param("node");
     const isUp = agent.members().some(({ nodeId, state }) => nodeId === node && state === "alive");
     if (isUp || node === agent.nodeId) {
@@ -40,6 +42,6 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
     }
     const outcome = await agent.write({ kind: "rows", rows: [write] });
     if (!outcome.ok) throw outcome.error;
-    return c.json({ evicted: node });
+    return { evicted: node };
   });
 }

@@ -4,20 +4,19 @@
  * both take a stream of any length, in many transactions; `on_error=continue` leaves out its invalid lines and reports them.
  */
 import { AppError, asAppError, type RowWrite, valueToJson } from "@patina/base";
+import { API, type GivenAnswer } from "@patina/contract";
 import type { Context, Hono } from "hono";
 import pLimit from "p-limit";
-import { z } from "zod";
 import { rightMissing } from "../access/guard.js";
 import { assertOwnApp, leaseOf } from "../access/middleware.js";
 import { BulkLoad, type BulkLimits, type OnError } from "../bodies/bulk-load.js";
 import { conditionOf, etagOf, refuseTagsOfMany } from "../bodies/condition.js";
+import { checked } from "../bodies/declared-body.js";
 import { jsonBody } from "../bodies/json-body.js";
 import { toValues } from "../bodies/object-line.js";
 import type { AgentPort } from "../ports.js";
 import { problemResponse } from "../problem.js";
-
-const object = z.record(z.string(), z.unknown());
-const objects = z.union([object.transform((one) => [one]), z.array(object).min(1, "send at least one object")]);
+import { serve } from "../serve.js";
 
 /** Rows are read by the exact name of their table. */
 const TOKENS_TABLE = "_patina_tokens";
@@ -30,18 +29,20 @@ export function isObjectStream(c: Context): boolean {
   return NDJSON.has(type.trim().toLowerCase()) && /^\/v1\/tables\/[^/]+\/rows$/.test(c.req.path);
 }
 
+type Written = GivenAnswer<typeof API.putObjects>;
+
 /** The part of an agent that objects need. */
 export type ObjectsPort = Pick<AgentPort, "object" | "write" | "origin">;
 
 export function addObjectRoutes(app: Hono, agent: ObjectsPort, limits: BulkLimits): void {
   const loads = new Loads(agent, limits);
-  const write = async (c: Context, deleted: boolean): Promise<Response> => {
+  const write = async (c: Context, deleted: boolean): Promise<Written | Response> => {
     refuseEngineTable(c.req.param("table") ?? "");
     return isObjectStream(c) ? loads.run(c, deleted) : writeObjects(c, agent, deleted);
   };
-  app.get("/v1/tables/:table/rows", (c) => readObject(c, agent));
-  app.put("/v1/tables/:table/rows", (c) => write(c, false));
-  app.delete("/v1/tables/:table/rows", (c) => write(c, true));
+  serve(app, API.getObject, (c) => readObject(c, agent));
+  serve(app, API.putObjects, (c) => write(c, false));
+  serve(app, API.deleteObjects, (c) => write(c, true));
 }
 
 /** Schema and members are rows as well, but have routes of their own that check them. */
@@ -52,7 +53,7 @@ function refuseEngineTable(table: string): void {
   });
 }
 
-function readObject(c: Context, agent: ObjectsPort): Response {
+function readObject(c: Context, agent: ObjectsPort): GivenAnswer<typeof API.getObject> {
   const table = c.req.param("table") ?? "";
   if (table === TOKENS_TABLE && !leaseOf(c).mayReadSecrets) throw rightMissing(leaseOf(c).caller, { right: "operate" });
   const found = agent.object(table, c.req.query());
@@ -61,11 +62,10 @@ function readObject(c: Context, agent: ObjectsPort): Response {
   }
   assertOwnApp(leaseOf(c).caller, found.app);
   if (found.tag !== undefined) c.header("etag", etagOf(found.tag));
-  const values = Object.entries(found.values).map(([column, value]) => [column, valueToJson(value)]);
-  return c.json(Object.fromEntries(values));
+  return Object.fromEntries(Object.entries(found.values).map(([column, value]) => [column, valueToJson(value)]));
 }
 
-async function writeObjects(c: Context, agent: ObjectsPort, deleted: boolean): Promise<Response> {
+async function writeObjects(c: Context, agent: ObjectsPort, deleted: boolean): Promise<Written> {
   const table = c.req.param("table") ?? "";
   const condition = conditionOf(c);
   if (onErrorOf(c) === "continue") {
@@ -75,24 +75,19 @@ async function writeObjects(c: Context, agent: ObjectsPort, deleted: boolean): P
   }
   const body = await jsonBody(c);
   // Only up to the first item that is no object, since zod would describe every mistake.
-  const wrongAt = Array.isArray(body) ? body.findIndex((it) => !object.safeParse(it).success) : -1;
-  const parsed = objects.safeParse(Array.isArray(body) && wrongAt !== -1 ? body.slice(0, wrongAt + 1) : body);
-  if (!parsed.success) {
-    throw new AppError("bad-request", `the body does not match this route: ${z.prettifyError(parsed.error)}`, {
-      hint: "Send one JSON object of column names and values, or a list of such objects.",
-    });
-  }
-  if (parsed.data.length > 1) refuseTagsOfMany(condition);
+  const wrongAt = Array.isArray(body) ? body.findIndex((it) => !API.getObject.answer().safeParse(it).success) : -1;
+  const objects = checked(API.putObjects, Array.isArray(body) && wrongAt !== -1 ? body.slice(0, wrongAt + 1) : body);
+  if (objects.length > 1) refuseTagsOfMany(condition);
   const row = rowPart(c, deleted, condition);
-  const rows = parsed.data.map((values): RowWrite => ({ table, values: toValues(values), ...row }));
+  const rows = objects.map((values): RowWrite => ({ table, values: toValues(values), ...row }));
   const outcome = await agent.write({ kind: "rows", rows, apps: leaseOf(c).caller.apps });
   if (!outcome.ok) throw outcome.error;
   if (outcome.tag !== undefined) c.header("etag", etagOf(outcome.tag));
-  return c.json({
+  return {
     rows_changed: outcome.rows.length,
     version: outcome.change?.version ?? null,
     actor_id: agent.origin,
-  });
+  };
 }
 
 function onErrorOf(c: Context): OnError {
@@ -125,7 +120,7 @@ class Loads {
     this.#limits = limits;
   }
 
-  async run(c: Context, deleted: boolean): Promise<Response> {
+  async run(c: Context, deleted: boolean): Promise<Written | Response> {
     const limits = this.#limits;
     const condition = conditionOf(c);
     refuseTagsOfMany(condition);
@@ -146,10 +141,10 @@ class Loads {
       limits,
       onError,
     });
-    const said = (): object => ({ ...report(load, onError), actor_id: this.#agent.origin });
+    const said = (): Written => ({ ...report(load, onError), actor_id: this.#agent.origin });
     try {
-      await load.run(bodyOf(c, limits.idleMs));
-      return c.json(said());
+      await load.run(chunksOf(c, limits.idleMs));
+      return said();
     } catch (thrown) {
       const error = asAppError(thrown);
       const line = error.details["line"];
@@ -161,7 +156,7 @@ class Loads {
   }
 }
 
-function report({ progress, rejected }: BulkLoad, onError: OnError): object {
+function report({ progress, rejected }: BulkLoad, onError: OnError): Omit<Written, "actor_id"> {
   const { count, lines } = rejected;
   return {
     committed_lines: progress.committedLines,
@@ -174,7 +169,7 @@ function report({ progress, rejected }: BulkLoad, onError: OnError): object {
 }
 
 /** The body's chunks. Throws `bad-request` when none arrives for `idleMs`, or the client disconnects. */
-async function* bodyOf(c: Context, idleMs: number): AsyncGenerator<Uint8Array, void, void> {
+async function* chunksOf(c: Context, idleMs: number): AsyncGenerator<Uint8Array, void, void> {
   const reader = c.req.raw.body?.getReader();
   // The reader is released, not cancelled, since that would close the connection before the answer is sent.
   try {

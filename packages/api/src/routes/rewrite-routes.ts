@@ -1,25 +1,12 @@
-/**
- * The agent's part of `patina region undo` and `patina salvage`.
- *
- *   POST   /v1/rewrites      gives rows an earlier state, each unless it has a newer write
- *   GET    /v1/salvage       the salvage files on this host that wait for an operator
- *   GET    /v1/salvage/:id   the rows of one
- *   DELETE /v1/salvage/:id   dismisses it; the file stays on the disk
- */
-import { AppError } from "@patina/base";
+/** The agent's part of `patina region undo` and `patina salvage`. */
+import { type Answer, API, type Body, NDJSON } from "@patina/contract";
 import type { Hono } from "hono";
-import { z } from "zod";
-import { jsonBody } from "../bodies/json-body.js";
-import { type RewriteAnswer, type RewriteBatch, rewriteBatch } from "../bodies/rewrite-batch.js";
+import { bodyOf } from "../bodies/declared-body.js";
+import { serve } from "../serve.js";
 
-export interface SalvageFile {
-  /** The SHA-256 of its content, so that a copy of the file has the same id. */
-  readonly id: string;
-  readonly path: string;
-  readonly bytes: number;
-  /** The generation that an operator's rollback or restore opened; null if the agent put the rows aside on its own. */
-  readonly rollback: number | null;
-}
+export type SalvageFile = Answer<typeof API.listSalvage>["files"][number];
+export type RewriteBatch = Body<typeof API.rewrite>;
+export type RewriteAnswer = Answer<typeof API.rewrite>;
 
 export interface SalvagePort {
   list(): Promise<readonly SalvageFile[]>;
@@ -32,19 +19,13 @@ export interface SalvagePort {
 export type RewritePort = (batch: RewriteBatch) => Promise<RewriteAnswer>;
 
 export function addRewriteRoutes(app: Hono, rewrite: RewritePort, salvage: SalvagePort): void {
-  app.post("/v1/rewrites", async (c) => {
-    const parsed = rewriteBatch.safeParse(await jsonBody(c));
-    if (parsed.success) return c.json(await rewrite(parsed.data));
-    throw new AppError("bad-request", `the body is not a batch of rewrites: ${z.prettifyError(parsed.error)}`, {
-      hint: "Use `patina region undo` or `patina salvage replay`.",
-    });
+  serve(app, API.rewrite, async (c) => rewrite(await bodyOf(c, API.rewrite)));
+  serve(app, API.listSalvage, async () => ({ files: await salvage.list() }));
+  serve(app, API.getSalvage, async (c) => {
+    return c.body(await salvage.read(c.req.param("id")), 200, { "content-type": NDJSON });
   });
-  app.get("/v1/salvage", async (c) => c.json({ files: await salvage.list() }));
-  app.get("/v1/salvage/:id", async (c) => {
-    return c.body(await salvage.read(c.req.param("id")), 200, { "content-type": "application/x-ndjson" });
-  });
-  app.delete("/v1/salvage/:id", async (c) => {
+  serve(app, API.dismissSalvage, async (c) => {
     await salvage.dismiss(c.req.param("id"));
-    return c.json({ dismissed: c.req.param("id") });
+    return { dismissed: c.req.param("id") };
   });
 }

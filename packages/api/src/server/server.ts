@@ -50,11 +50,8 @@ export function httpProtocol(app: Hono, extra: ExtraHandlers = {}): Protocol {
     guard === undefined || guard.isReader(quickRequestOf(request, anonymous));
   const limits = { ...defaultServerLimits, ...extra.limits };
   const listener = inFront(direct, limitPipelining(framework, limits.pipelinedMax), isReader);
-  const admit: AdmitSocket = async (request, path, need) => {
-    const route = `GET ${path}`;
-    const asked = { ...need, route, isForGuests: extra.guests?.has(route) === true };
-    return guard?.admit(apiRequestOf(request, anonymous, request.socket), asked);
-  };
+  const admit: AdmitSocket = async (request, path, need) =>
+    guard?.admit(apiRequestOf(request, anonymous, request.socket), { ...need, route: `GET ${path}` });
   const { headerBytesMax } = limits;
   const server = createServer(
     { requestTimeout: REQUEST_MS_MAX, keepAliveTimeout: IDLE_MS_MAX, maxHeaderSize: headerBytesMax },

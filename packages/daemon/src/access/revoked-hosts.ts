@@ -3,15 +3,8 @@
  * lists, and the border exchanges the lists when its own digest differs. No cluster can revoke a host of another one in this way.
  */
 import { hashOf } from "@patina/api";
-import { isNodeId } from "@patina/base";
 import { GLOBAL_CLUSTER } from "@patina/fleet";
-import { z } from "zod";
 import type { Revocations } from "./revocations.js";
-
-export const REVOKED_HOSTS_PATH = "/v1/revoked-hosts";
-
-/** The body in both directions. */
-export const revokedHosts = z.object({ nodes: z.array(z.string().refine(isNodeId)) });
 
 export function revokedDigest(revocations: Pick<Revocations, "hostsOf">, region: string): string {
   return hashOf(JSON.stringify([revocations.hostsOf(region), revocations.hostsOf(GLOBAL_CLUSTER)])).slice(0, 16);

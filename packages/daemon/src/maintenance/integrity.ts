@@ -1,6 +1,7 @@
 /** Finds and repairs damage in this agent's copy, with its store and its maintenance thread. */
 import { type BucketDocument, type IntegrityPort, PatinaClient, type RepairReport } from "@patina/api";
 import { AppError, messageOf } from "@patina/base";
+import { API } from "@patina/contract";
 import type { Bucket, BucketRow } from "@patina/store";
 import type { AgentDriver } from "../agent-driver.js";
 import type { Maintenance } from "./maintenance.js";
@@ -50,6 +51,7 @@ export class Integrity implements IntegrityPort {
   }
 
   async repair(table: string, bucket: number): Promise<RepairReport> {
+    this.#driver.store.bucketDigests(table); // Throws `table-unknown`, for which the peers would get the blame.
     const { from, rows: theirs } = await this.#fetch(table, bucket);
     const mine = await this.#maintenance.readBucket(table, bucket);
     const { rows, unresolved } = this.#driver.repair(table, mine.rows, theirs);
@@ -74,8 +76,7 @@ export class Integrity implements IntegrityPort {
       if (state !== "alive") continue;
       try {
         const client = new PatinaClient(meta.api, { timeoutMs: BUCKET_TIMEOUT_MS });
-        const path = `/v1/tables/${encodeURIComponent(table)}/buckets/${bucket}`;
-        return { from: nodeId, rows: rowsOf(await client.request<BucketDocument>(path)) };
+        return { from: nodeId, rows: rowsOf(await client.call(API.getBucket, { path: { table, bucket } })) };
       } catch (thrown) {
         tried.push(`${meta.api}: ${messageOf(thrown)}`);
       }

@@ -7,6 +7,7 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Answer, Api } from "@patina/contract";
 import { authoritiesIn, parseCredentials, parseKeyring, type SecurityPaths } from "@patina/security";
 import { readJsonFile, writePublic, writeSecret } from "@patina/system";
 import { z } from "zod";
@@ -14,16 +15,7 @@ import { z } from "zod";
 const urls = z.array(z.url({ protocol: /^https$/ })).min(1);
 
 /** A signer's answer. */
-export const issuedDocument = z.object({
-  certificate: z.string(),
-  ca: z.string(),
-  keyring: z.string(),
-  /** The authorities of the global tier. */
-  routers: z.string(),
-  signers: urls,
-});
-
-export type Issued = z.infer<typeof issuedDocument>;
+export type Issued = Answer<Api["renew"]>;
 
 export function enrolledPaths(dir: string): SecurityPaths & { readonly routers: string; readonly signers: string } {
   return {

@@ -12,9 +12,6 @@ import { formatAddress } from "@patina/endpoints";
 import { canonicalHost, expiryOf, hasSignerMark, hostNamesOf, type KeyPair, memberNameOf } from "@patina/security";
 import { systemNow } from "@patina/system";
 
-export const ENROL_PATH = "/v1/enrolments";
-export const RENEW_PATH = "/v1/renewals";
-
 /** For the whole call. After it, the signer counts as unreachable. */
 const TIMEOUT_MS = 15_000;
 /** A longer answer counts as none. The list of a fleet's machines is its largest part. */

@@ -1,5 +1,7 @@
 /** Serves Consul's catalog and health routes at a listener of their own. Manual: ops/guide/from-consul.md. */
+import { serve } from "@patina/api";
 import { AppError } from "@patina/base";
+import { API } from "@patina/contract";
 import { addressSchema, type Feature } from "@patina/daemon";
 import { systemNow } from "@patina/system";
 import { z } from "zod";
@@ -22,23 +24,18 @@ const sections = {
 
 export const consul: Feature<RegionalContext | GlobalContext, typeof sections> = {
   sections,
-  operations: {
-    "GET /v1/consul": {
-      right: "read",
-      summary: "Answers one read of Consul's API, as status, headers and body. `patina register --consul` asks here.",
-      query: { request: "The path and query of Consul's request." },
-    },
-  },
   async start(context, config) {
     const open = lazy(async () => openApi(context));
     const relay = lazy(async () => (await import("./relay.js")).relayTo(await open()));
-    context.routes.get("/v1/consul", async (c) => {
+    serve(context.routes, API.relayConsul, async (c) => {
       // A worker has its region's machines anyway. A router would have to fetch all regions' ones, which is its operator's choice.
       if ("rib" in context && config.consul === undefined)
         throw new AppError("switched-off", "this router does not answer Consul's clients", {
           hint: "Add the section [consul] to its configuration, or ask a regional agent.",
         });
-      return c.json(await (await relay())(c.req.query("request"), c.req.raw.signal));
+      return await (
+        await relay()
+      )(c.req.query("request"), c.req.raw.signal);
     });
     if (config.consul === undefined) return;
     const [api, { consulListener }] = await Promise.all([open(), import("./listener.js")]);

@@ -1,6 +1,8 @@
 /** Signers give certificates to hosts that enrol, and those hosts renew them. Manual: ops/guide/enrol.md. */
+import { serve } from "@patina/api";
 import { AppError } from "@patina/base";
-import { ENROL_PATH, type Feature, RENEW_PATH } from "@patina/daemon";
+import { API } from "@patina/contract";
+import type { Feature } from "@patina/daemon";
 import { z } from "zod";
 import type { AgentContext } from "../context.js";
 import type { Signer } from "./signer.js";
@@ -16,18 +18,6 @@ const sections = {
 
 export const enrolment: Feature<AgentContext, typeof sections> = {
   sections,
-  operations: {
-    [`POST ${ENROL_PATH}`]: {
-      right: "public",
-      summary: "At a signer, over HTTPS: gives a certificate and the region's keys to a host with a join token.",
-      takes: "application/jose",
-    },
-    [`POST ${RENEW_PATH}`]: {
-      right: "member",
-      summary:
-        "At a signer, over HTTPS with an enrolled host's certificate: gives it the present keys, and a new certificate when one is due.",
-    },
-  },
   async start({ daemon, routes }, config) {
     const running = config.signer && (await (await import("./signer.js")).Signer.open(daemon, config.signer));
     const signer = (): Signer => {
@@ -36,8 +26,8 @@ export const enrolment: Feature<AgentContext, typeof sections> = {
         hint: "Ask a signer: `patina fleet list` shows them. One that has just become a signer needs a restart.",
       });
     };
-    routes.post(ENROL_PATH, async (c) => c.json(await signer().enrol(c)));
-    routes.post(RENEW_PATH, async (c) => c.json(await signer().renew(c)));
+    serve(routes, API.enrol, async (c) => signer().enrol(c));
+    serve(routes, API.renew, async (c) => signer().renew(c));
     if (config.renewal !== undefined) new (await import("./renewer.js")).Renewer(daemon, config.renewal.dir).start();
   },
 };

@@ -1,15 +1,8 @@
 /** Keeps an enrolled host's certificate and keys up to date. It only writes the files, which the agent then loads like any others. */
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf, must, Rng } from "@patina/base";
-import {
-  callSigner,
-  type Daemon,
-  enrolledPaths,
-  issuedDocument,
-  readSigners,
-  RENEW_PATH,
-  storeIssued,
-} from "@patina/daemon";
+import { API } from "@patina/contract";
+import { callSigner, type Daemon, enrolledPaths, readSigners, storeIssued } from "@patina/daemon";
 import { authoritiesIn, hostId, isEarlierRing, isSignersAuthority, parseKeyring, readSecurity } from "@patina/security";
 import { newSeed, systemNow } from "@patina/system";
 import { type Asking, isOver, isOverdue, pauseMs } from "./schedule.js";
@@ -79,14 +72,14 @@ export class Renewer {
     const { credentials, keyring } = await readSecurity(enrolledPaths(this.#dir), region, "regional");
     const answer = await callSigner({
       url,
-      path: RENEW_PATH,
+      path: API.renew.path,
       region,
       authorityKeys: authoritiesIn(credentials).flatMap((each) => (isSignersAuthority(each) ? [] : each.publicKey)),
       isRevoked: (signer) => access.revocations.has(hostId(region, signer)),
       identity: credentials,
       signal: this.#stopped.signal,
     });
-    const issued = issuedDocument.parse(answer);
+    const issued = API.renew.answer().parse(answer);
     if (isEarlierRing(parseKeyring(issued.keyring, url), keyring))
       throw new Error(`${url} lacks the last files of \`patina fleet rotate\``);
     storeIssued(this.#dir, issued, credentials.key);

@@ -7,7 +7,7 @@ import { notConfigured } from "../on-demand.js";
 import { changesIn, machinesAt } from "./answers.js";
 import { fleetHistory } from "./fleet-history.js";
 import type { HistoryJournal } from "./journal.js";
-import { addHistoryRoutes, historyOperations, type HistoryPort } from "./routes.js";
+import { addHistoryRoutes, type HistoryPort } from "./routes.js";
 
 const DAY_MS = 86_400_000;
 const wallMs = (): number => systemNow().wallMs;
@@ -25,7 +25,6 @@ const sections = {
 
 export const regionalHistory: Feature<RegionalContext, typeof sections> = {
   sections,
-  operations: historyOperations,
   async start({ daemon, routes, endpointRules }, config) {
     const { enabled, days, changes_max: changesMax } = config.history;
     const options = { keepMs: days * DAY_MS, changesMax, addressColumn: endpointRules.addressColumn };
@@ -46,6 +45,5 @@ export const regionalHistory: Feature<RegionalContext, typeof sections> = {
 
 export const globalHistory: Feature<GlobalContext> = {
   sections: {},
-  operations: historyOperations,
   start: ({ routes, agents, regions }) => addHistoryRoutes(routes, fleetHistory(agents, regions), wallMs),
 };

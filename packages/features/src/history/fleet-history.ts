@@ -1,7 +1,8 @@
 /** Merges an app's history from all regions, because the index does not know where an app used to run. */
 import type { PatinaClient } from "@patina/api";
 import { messageOf } from "@patina/base";
-import type { HistoryEnd, PastMachines } from "@patina/endpoints";
+import { API } from "@patina/contract";
+import type { HistoryEnd } from "@patina/endpoints";
 import type { RegionRequests } from "../context.js";
 import type { HistoryPort } from "./routes.js";
 
@@ -35,8 +36,9 @@ export function fleetHistory(agents: RegionRequests, regions: () => readonly str
     },
     async machinesAt(app, atMs) {
       const at = new Date(atMs).toISOString();
-      const path = `/v1/apps/${encodeURIComponent(app)}/history/machines?at=${at}`;
-      const { parts, end } = await gather(async (client) => client.request<PastMachines>(path));
+      const { parts, end } = await gather(async (client) =>
+        client.call(API.getPastMachines, { path: { app }, query: { at } }),
+      );
       const complete = parts.length > 0 && end.missing.length === 0 && parts.every((part) => part.complete);
       return { at, complete, machines: parts.flatMap((part) => part.machines), ...end };
     },

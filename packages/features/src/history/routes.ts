@@ -1,6 +1,7 @@
 /** The routes for an app's history, which a region answers from its journal and a router from all regions. */
-import type { Operations } from "@patina/api";
+import { serve } from "@patina/api";
 import { AppError, durationMs } from "@patina/base";
+import { API, HISTORY_PAGE } from "@patina/contract";
 import type { History, PastMachines } from "@patina/endpoints";
 import type { Hono } from "hono";
 
@@ -15,32 +16,15 @@ export interface HistoryPort {
   machinesAt(app: string, atMs: number): Promise<PastMachines>;
 }
 
-const LIMIT_DEFAULT = 500;
-const LIMIT_MAX = 10_000;
 /** A larger age is no date any more. */
 const AGE_MS_MAX = 100_000 * 86_400_000;
-const TIME = "A time with its zone, or an age such as 90s, 2h or 3d.";
-
-export const historyOperations: Operations = {
-  "GET /v1/apps/:app/history": {
-    right: "read",
-    summary: "Lists the changes of an app's machines, the newest first. The last line says what is missing.",
-    query: { since: `${TIME} Default: 2h.`, until: TIME, limit: `Changes given, up to ${LIMIT_MAX}.` },
-    gives: "application/x-ndjson",
-  },
-  "GET /v1/apps/:app/history/machines": {
-    right: "read",
-    summary: "Lists an app's machines as they were at a time.",
-    query: { at: TIME },
-  },
-};
 
 export function addHistoryRoutes(app: Hono, history: HistoryPort, wallMs: () => number): void {
-  app.get("/v1/apps/:app/history", async (c) => {
+  serve(app, API.getHistory, async (c) => {
     const { since = "2h", until, limit: text } = c.req.query();
-    const limit = Number(text ?? LIMIT_DEFAULT);
-    if (!Number.isInteger(limit) || limit < 1 || limit > LIMIT_MAX) {
-      throw new AppError("bad-request", `limit=${text} is not a number from 1 to ${LIMIT_MAX}`);
+    const limit = Number(text ?? HISTORY_PAGE.usual);
+    if (!Number.isInteger(limit) || limit < 1 || limit > HISTORY_PAGE.max) {
+      throw new AppError("bad-request", `limit=${text} is not a number from 1 to ${HISTORY_PAGE.max}`);
     }
     const range = {
       sinceMs: timeIn(since, wallMs()),
@@ -52,8 +36,8 @@ export function addHistoryRoutes(app: Hono, history: HistoryPort, wallMs: () => 
       "content-type": "application/x-ndjson",
     });
   });
-  app.get("/v1/apps/:app/history/machines", async (c) => {
-    return c.json(await history.machinesAt(c.req.param("app"), timeIn(c.req.query("at") ?? "0s", wallMs())));
+  serve(app, API.getPastMachines, async (c) => {
+    return await history.machinesAt(c.req.param("app"), timeIn(c.req.query("at") ?? "0s", wallMs()));
   });
 }
 

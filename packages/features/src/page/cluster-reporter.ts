@@ -1,5 +1,6 @@
 /** Sums up all members of this cluster in one document, since a browser cannot ask 5,000 agents. It works only while somebody asks. */
-import { PatinaClient, type Readiness } from "@patina/api";
+import { PatinaClient } from "@patina/api";
+import { type Answer, API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { systemNow } from "@patina/system";
 import type { ClusterReport, WorkerState } from "./documents.js";
@@ -16,7 +17,7 @@ export class ClusterReporter {
   readonly #daemon: Daemon;
   readonly #differing: ReadonlySet<string>;
   /** By node. A member that refuses this agent's certificate gives no reasons. */
-  readonly #readiness = new Map<string, Partial<Readiness>>();
+  readonly #readiness = new Map<string, Answer<typeof API.getReadiness>>();
   /** Changed rows by second. */
   readonly #changes = new Map<number, number>();
   readonly #firstSecond = second();
@@ -93,8 +94,8 @@ export class ClusterReporter {
     this.#roundMs = monotonicMs;
     if (this.#turn >= running.size) this.#turn = 0;
     for (const [node, api] of [...running].slice(this.#turn, (this.#turn += ASKED_PER_ROUND))) {
-      new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).request<Readiness | null>("/readyz", { accept: [503] }).then(
-        (readiness) => readiness && this.#readiness.set(node, readiness),
+      new PatinaClient(api, { timeoutMs: TIMEOUT_MS }).call(API.getReadiness).then(
+        (readiness) => this.#readiness.set(node, readiness),
         () => this.#readiness.delete(node), // Membership decides whether the agent is dead.
       );
     }

@@ -1,6 +1,8 @@
 /** Collects the web page's data from the regions. All open pages share each request, and no page waits for a dead region. */
 import { setTimeout as delay } from "node:timers/promises";
+import type { PatinaClient } from "@patina/api";
 import { AppError, messageOf } from "@patina/base";
+import { API } from "@patina/contract";
 import { defaultRouterConfig, gradeOf, type Rib } from "@patina/router";
 import { systemNow } from "@patina/system";
 import { LRUCache } from "lru-cache";
@@ -20,7 +22,7 @@ const REPORT_EVERY_MS = 1000;
 const PATIENCE_MS = 250;
 /** Listing an object store costs money. */
 const RESTORE_POINTS_EVERY_MS = 5000;
-const STORE_TIMEOUT_MS = 20_000;
+const OF_STORE = { timeoutMs: 20_000 };
 /** The entries used longest ago are dropped, and fetched again. */
 const KEPT_MAX = 1000;
 
@@ -59,16 +61,18 @@ export class PageData {
   async restorePoints(region: string): Promise<RestorePoints> {
     const ownStore = async (): Promise<RestorePoints> => (await this.#parts.own.restorePoints()).list(region);
     return this.#once(region, "", async () =>
-      this.#ask<RestorePoints>(region, "/v1/restore-points").then(async (found) => found ?? ownStore()),
+      this.#ask(region, async (client) => client.call(API.listRestorePoints, OF_STORE)).then(
+        async (found) => found ?? ownStore(),
+      ),
     );
   }
 
   async preview(region: string, id: string): Promise<RestorePreview> {
     return this.#once(region, id, async () => {
-      const name = encodeURIComponent(id);
+      const options = { path: { id }, ...OF_STORE };
       const [sizes, beyond] = await Promise.all([
-        this.#ask<Omit<RestorePreview, "beyond">>(region, `/v1/restore-points/${name}`),
-        this.#ask<{ rows: Record<string, number> }>(region, `/v1/checkpoints/${name}/beyond`),
+        this.#ask(region, async (client) => client.call(API.previewRestore, options)),
+        this.#ask(region, async (client) => client.call(API.countBeyondCheckpoint, options)),
       ]);
       return {
         ...(sizes ?? (await (await this.#parts.own.restorePoints()).preview(region, id))),
@@ -78,10 +82,10 @@ export class PageData {
   }
 
   /** Undefined for a region that is down. Its checkpoints matter most then, and the router's own store usually has them. */
-  async #ask<T>(region: string, path: string): Promise<T | undefined> {
+  async #ask<T>(region: string, request: (client: PatinaClient) => Promise<T>): Promise<T | undefined> {
     const { failure, grade } = await this.#overview(region, false);
     if (failure !== null || grade !== "fresh") return undefined;
-    return this.#parts.agents.ask(region, async (client) => client.request<T>(path, { timeoutMs: STORE_TIMEOUT_MS }));
+    return this.#parts.agents.ask(region, request);
   }
 
   async #once<T extends object>(region: string, id: string, make: () => Promise<T>): Promise<T> {
@@ -129,7 +133,7 @@ export class PageData {
     asked.askedMs = Infinity; // One request at a time.
     try {
       const report = await this.#parts.agents.ask(region, async (client) =>
-        client.request<ClusterReport>(`/v1/overview?workers=${isDetailed}`),
+        client.call(API.getClusterReport, { query: { workers: isDetailed } }),
       );
       const atMs = systemNow().monotonicMs;
       asked.last = { report, atMs, tookMs: Math.ceil(atMs - beganMs) };

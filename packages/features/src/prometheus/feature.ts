@@ -1,6 +1,8 @@
 /** Lists machines as targets for Prometheus' `http_sd`. Manual: ops/guide/prometheus.md. */
 import { setImmediate } from "node:timers/promises";
+import { serve } from "@patina/api";
 import { AppError } from "@patina/base";
+import { API } from "@patina/contract";
 import type { Feature } from "@patina/daemon";
 import { z } from "zod";
 import type { FollowedCatalog, RegionalContext } from "../context.js";
@@ -13,21 +15,9 @@ const sections = { prometheus: z.strictObject({ discovery: z.boolean().default(f
 
 export const prometheus: Feature<RegionalContext, typeof sections> = {
   sections,
-  operations: {
-    "GET /v1/discovery/prometheus": {
-      right: "discover",
-      summary: "Lists machines as targets for Prometheus' http_sd.",
-      query: {
-        app: "Only this app; may be repeated.",
-        region: "Only this region; may be repeated.",
-        port: "Replaces the machines' ports.",
-        all: "true: also stopped machines, and those whose worker is down.",
-      },
-    },
-  },
   start({ routes, followCatalog }, config) {
     const followed = config.prometheus.discovery ? followCatalog() : undefined;
-    routes.get("/v1/discovery/prometheus", async (c) => {
+    serve(routes, API.listPrometheusTargets, async (c) => {
       if (followed === undefined) throw notConfigured("discovery for Prometheus", "prometheus.discovery");
       await followed.untilLoaded();
       const json = await targetsJson(followed, new URL(c.req.url).searchParams);

@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { type Claimant, foreignStore, manifestKey, type ObjectStore, standingOf } from "@patina/checkpoint";
+import { API } from "@patina/contract";
 import type { DaemonConfig } from "@patina/daemon";
 import { openStore } from "@patina/recovery";
 import { parseAddress, whyUnreachable } from "@patina/system";
@@ -43,10 +44,6 @@ export async function checkSeeds({ gossip }: Pick<DaemonConfig, "gossip">): Prom
 }
 
 type Members = Pick<DaemonConfig, "cluster" | "gossip" | "api">;
-
-interface Notes {
-  readonly notes: readonly { readonly level: string; readonly manifest: string; readonly atMs: number }[];
-}
 
 /** Opens the store, and looks there for the newest checkpoint that a peer knows. `members` and `claimant` are undefined if they have mistakes. */
 export async function checkStore(
@@ -94,7 +91,7 @@ async function checkShared(objects: ObjectStore, { cluster, gossip, api }: Membe
     // Agents of a cluster have the same ports, unless somebody has chosen others.
     const url = `${scheme}://${seed.slice(0, seed.lastIndexOf(":"))}:${parseAddress(api.address).port}`;
     const client = new PatinaClient(url, { timeoutMs: PEER_TIMEOUT_MS });
-    const answer = await client.request<Notes>("/v1/checkpoint-notes").catch(() => undefined);
+    const answer = await client.call(API.listCheckpointNotes).catch(() => undefined);
     if (answer === undefined) continue;
     const newest = answer.notes.filter(({ level }) => level !== "verified").toSorted((a, b) => b.atMs - a.atMs)[0];
     if (newest === undefined) return [];

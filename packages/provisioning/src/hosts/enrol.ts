@@ -14,15 +14,8 @@ import {
 import { join, resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError, asAppError, type ErrorCode, messageOf, type NodeId, Rng } from "@patina/base";
-import {
-  callSigner,
-  ENROL_PATH,
-  enrolledPaths,
-  type Issued,
-  issuedDocument,
-  loadConfig,
-  storeIssued,
-} from "@patina/daemon";
+import { API } from "@patina/contract";
+import { callSigner, enrolledPaths, type Issued, loadConfig, storeIssued } from "@patina/daemon";
 import { DataDir } from "@patina/data-dir";
 import {
   canonicalHost,
@@ -71,7 +64,7 @@ const OF_ONE_SIGNER: ReadonlySet<ErrorCode> = new Set([
   "config-invalid",
 ]);
 
-const enrolledDocument = issuedDocument.extend({ fleet: planSchema });
+const enrolledDocument = () => API.renew.answer().extend({ fleet: planSchema });
 
 interface Applicant {
   readonly token: JoinToken;
@@ -80,7 +73,7 @@ interface Applicant {
   readonly address: string | undefined;
 }
 
-type Accepted = z.infer<typeof enrolledDocument> & { readonly address: string };
+type Accepted = z.infer<ReturnType<typeof enrolledDocument>> & { readonly address: string };
 
 /** A host that has enrolled before keeps its key, and so its node. A refusal changes no file. */
 export async function enrol(enrolment: Enrolment): Promise<Installed & { readonly cluster: string }> {
@@ -187,7 +180,7 @@ async function ask(url: string, text: string, { token, key, name, address: wante
   let address = "";
   const answer = await callSigner({
     url,
-    path: ENROL_PATH,
+    path: API.enrol.path,
     region: token.region,
     authorityKeys: [token.authorityKey],
     body: async (localAddress) => {
@@ -195,7 +188,7 @@ async function ask(url: string, text: string, { token, key, name, address: wante
       return signApplication({ token: text, name, address }, key);
     },
   });
-  return { ...enrolledDocument.parse(answer), address };
+  return { ...enrolledDocument().parse(answer), address };
 }
 
 /**

@@ -6,6 +6,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { PatinaClient, useIdentity } from "@patina/api/client";
 import { asAppError, messageOf } from "@patina/base";
+import { API } from "@patina/contract";
 import { GLOBAL_CLUSTER, mapLimited } from "@patina/fleet";
 import {
   formatKeyring,
@@ -111,7 +112,7 @@ async function enrolledHosts(
     try {
       const [api, authorize] = [apiOf(signer), await asMemberOf(fleet, signer.cluster)];
       const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS, sign: async () => authorize(api) });
-      const answer = await client.request("/v1/members");
+      const answer = await client.call(API.listMembers);
       for (const { state, meta } of membersDocument.parse(answer).members) {
         const { host, hostname } = new URL(meta.api);
         if ((state !== "alive" && state !== "suspect") || known.has(host)) continue;

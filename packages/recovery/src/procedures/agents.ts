@@ -3,6 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, messageOf } from "@patina/base";
 import { claimStore, foreignStore, newestGeneration, type ObjectStore, standingOf } from "@patina/checkpoint";
+import { API } from "@patina/contract";
 import { agentsOfCluster, type Fleet, type FleetAgent, isUnreachable, mapLimited } from "@patina/fleet";
 import { ORDERS, TOKENS } from "@patina/store";
 import { systemNow } from "@patina/system";
@@ -15,12 +16,6 @@ export interface AskedAgent extends FleetAgent {
   readonly generation: number;
   /** Equal at agents with the same tokens and drains. */
   readonly lastingDigest: string;
-}
-
-interface DigestReport {
-  readonly node: string;
-  readonly cluster: { readonly name: string; readonly generation: number };
-  readonly tables: Readonly<Record<string, string>>;
 }
 
 const ANSWER_WITHIN_MS = 5000;
@@ -40,7 +35,7 @@ export async function askAgents(fleet: Fleet, cluster: string): Promise<AskedAge
 async function ask(agent: FleetAgent, name: string): Promise<AskedAgent | undefined> {
   try {
     const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
-    const { node, cluster, tables } = await client.request<DigestReport>("/v1/digest");
+    const { node, cluster, tables } = await client.call(API.getDigest);
     if (cluster.name !== name) return undefined;
     return {
       ...agent,
@@ -57,7 +52,7 @@ async function ask(agent: FleetAgent, name: string): Promise<AskedAgent | undefi
 /** The agent reads the generation in its store, and restarts if that is not its own. */
 async function checkGeneration({ api }: FleetAgent): Promise<number> {
   const client = new PatinaClient(api, { timeoutMs: CHECK_WITHIN_MS });
-  return (await client.request<{ generation?: number }>("/v1/generation/check", { method: "POST" })).generation ?? 0;
+  return (await client.call(API.checkGeneration)).generation ?? 0;
 }
 
 /** Throws `store-foreign` if the operator's files or the running agents show that the store is another fleet's. */
@@ -161,7 +156,7 @@ async function advance(agent: FleetAgent, { cluster, generation }: RestorePlan):
       return `finds no generation ${generation}: compare its checkpoint.store with this command's`;
     }
     const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
-    const { ready } = await client.request<{ ready: boolean }>("/readyz", { accept: [503] });
+    const { ready } = await client.call(API.getReadiness);
     return ready ? READY : "has the data, and looks for the other members";
   } catch (thrown) {
     return isUnreachable(thrown) ? RESTARTING : `answers ${asAppError(thrown).code}: ${messageOf(thrown)}`;

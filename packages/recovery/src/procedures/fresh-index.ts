@@ -1,7 +1,8 @@
 /** Builds the global index from what the regions say now. An index that started empty would hide running apps until they publish again. */
 import { appNameProblem, messageOf, type RowWrite } from "@patina/base";
+import { API } from "@patina/contract";
 import { agentsOf, findRegionAgent, findRouter, type Fleet, GLOBAL_CLUSTER, mapLimited } from "@patina/fleet";
-import { heartbeatWrite, type PlacementClass, placementWrites } from "@patina/router";
+import { heartbeatWrite, placementWrites } from "@patina/router";
 import { createImage } from "@patina/store";
 import { newNodeId } from "@patina/system";
 import type { RestoreCluster } from "./request.js";
@@ -17,7 +18,7 @@ const EARLIEST = 1n;
 export async function createFreshIndex(path: string, { fleet, say }: RestoreCluster, wallMs: number): Promise<void> {
   const router = await findRouter(fleet);
   const known = await regionsAt(router);
-  const { sql } = await router.request<{ sql: string }>("/v1/schema");
+  const { sql } = await router.call(API.getSchema);
   const rows = await mapLimited(Object.keys(fleet.regions), async (region) =>
     rowsOf(fleet, region, wallMs).catch((thrown: unknown) => {
       say(`the index lacks the apps of ${region} until it publishes again: ${messageOf(thrown)}`);
@@ -35,10 +36,8 @@ function silentRegion(fleet: Fleet, { region, heartbeatMs }: KnownRegion, wallMs
 
 async function rowsOf(fleet: Fleet, region: string, wallMs: number): Promise<RowWrite[]> {
   const client = await findRegionAgent(fleet, region);
-  const { generation } = await client.request<{ generation: number }>("/v1/border");
-  const { apps } = await client.request<{ apps: { app: string; class: PlacementClass }[] }>("/v1/apps", {
-    timeoutMs: LIST_WITHIN_MS,
-  });
+  const { generation } = await client.call(API.getBorder);
+  const { apps } = await client.call(API.listRegionApps, { timeoutMs: LIST_WITHIN_MS });
   const rows = apps
     .filter(({ app }) => appNameProblem(app) === undefined)
     .map((it) => ({ ...it, highWater: EARLIEST }));

@@ -1,6 +1,7 @@
 /** Describes the state that a restore gives a cluster. The rows are counted in the restored database itself. */
 import { PatinaClient } from "@patina/api/client";
 import { OPENING } from "@patina/checkpoint";
+import { API } from "@patina/contract";
 import { describeImage, parseSchema, quoteName } from "@patina/store";
 import { tipOf } from "../restoring/restore-aside.js";
 import type { AskedAgent } from "./agents.js";
@@ -60,9 +61,9 @@ async function changedRows(
   };
   const count = async ({ api }: AskedAgent): Promise<void> => {
     const client = new PatinaClient(api, { timeoutMs: COUNTED_WITHIN_MS });
-    const { rows } = await client.request<{ rows: Record<string, number> }>(`/v1/checkpoints/${checkpoint}/beyond`);
+    const { rows } = await client.call(API.countBeyondCheckpoint, { path: { id: checkpoint } });
     for (const [table, beyond] of Object.entries(rows)) raise(table, beyond);
-    for (const { name } of parseSchema((await client.request<{ sql: string }>("/v1/schema")).sql).tables) {
+    for (const { name } of parseSchema((await client.call(API.getSchema)).sql).tables) {
       // Busy readers must not keep a region from being restored.
       const now = await client.query(`SELECT count(*) FROM ${quoteName(name)}`).catch(() => undefined);
       if (now !== undefined) raise(name, Math.abs(Number(now.rows[0]?.[0]) - (restored[name] ?? 0)));

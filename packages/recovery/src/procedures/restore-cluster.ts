@@ -2,7 +2,8 @@
  * The procedure behind `restore`, `rollback`, `rebuild` and `readmit`. One write decides: the record of the next generation. Before it
  * nothing has changed. After it every agent restores itself, even if this command is killed.
  */
-import { type Manifest, UPLOAD_MS_MAX } from "@patina/checkpoint";
+import { UPLOAD_MS_MAX } from "@patina/checkpoint";
+import { API } from "@patina/contract";
 import { findRegionAgent } from "@patina/fleet";
 import { askAgents, refuseForeignStore, refuseUnfit, tellAgents } from "./agents.js";
 import { checkpointStoreOf, readOnly } from "./checkpoint-store.js";
@@ -66,6 +67,6 @@ export async function readmitRegion(
   region: Omit<RestoreCluster, "from" | "mode" | "reason">,
 ): Promise<RestoredCluster> {
   const client = await findRegionAgent(region.fleet, region.cluster);
-  const { id } = await client.request<Manifest>("/v1/checkpoints", { method: "POST", timeoutMs: UPLOAD_MS_MAX });
+  const { id } = await client.call(API.createCheckpoint, { timeoutMs: UPLOAD_MS_MAX });
   return restoreCluster({ ...region, from: id, mode: "rollback", reason: "started over without checkpoints" });
 }

@@ -2,6 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
+import { API } from "@patina/contract";
 import {
   checkIndex,
   findRouter,
@@ -28,7 +29,7 @@ const FOLLOWED_WITHIN_MS = 60_000;
 const POLL_MS = 500;
 
 export async function regionsAt(router: PatinaClient): Promise<readonly KnownRegion[]> {
-  return (await router.request<{ regions: KnownRegion[] }>("/v1/regions")).regions;
+  return (await router.call(API.listRegions)).regions;
 }
 
 /** Whether a router gets an answer from the region. A firewall or an outdated list of hosts may hide its agents from the operator. */

@@ -5,6 +5,7 @@
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
 import { foreignStore, manifestKey, type ObjectStore, standingOf } from "@patina/checkpoint";
+import { API } from "@patina/contract";
 import { type FleetAgent, isUnreachable, mapLimited } from "@patina/fleet";
 import type { AskedAgent } from "./agents.js";
 import type { RestoreCluster } from "./request.js";
@@ -43,7 +44,7 @@ export async function refuseOtherStore(
 async function storeOf(agent: FleetAgent): Promise<[string, FleetAgent][]> {
   try {
     const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
-    const { checkpoints } = await client.request<{ checkpoints?: string | null }>("/v1/fleet", { accept: [404] });
+    const { checkpoints } = (await client.callIfThere(API.getFleet)) ?? {};
     return typeof checkpoints === "string" ? [[checkpoints, agent]] : [];
   } catch (thrown) {
     if (isUnreachable(thrown)) return [];
@@ -54,8 +55,8 @@ async function storeOf(agent: FleetAgent): Promise<[string, FleetAgent][]> {
 /** An agent of an earlier release writes no probe. Its newest checkpoint still reveals a copy that is behind. */
 async function newestKeyAt({ api }: FleetAgent, cluster: string): Promise<string | undefined> {
   const client = new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS });
-  const { key } = await client.request<{ key?: string }>("/v1/checkpoint-probes", { method: "POST", accept: [404] });
+  const { key } = (await client.callIfThere(API.probeStore)) ?? {};
   if (key !== undefined) return key;
-  const newest = (await client.request<{ checkpoints: { id: string }[] }>("/v1/checkpoints")).checkpoints.at(-1);
+  const newest = (await client.call(API.listCheckpoints)).checkpoints.at(-1);
   return newest && manifestKey(cluster, newest.id);
 }

@@ -2,6 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, type Hlc, must } from "@patina/base";
+import { type Answer, API } from "@patina/contract";
 import { agentsOfCluster, type Fleet, type FleetAgent, isUnreachable, mapLimited } from "@patina/fleet";
 import { parseSchema, type Schema } from "@patina/store";
 
@@ -17,12 +18,7 @@ export interface LiveCluster {
   readonly agents: ReadonlyMap<string, PatinaClient>;
 }
 
-interface Digest {
-  readonly cluster: { readonly name: string; readonly generation: number };
-  readonly node: string;
-  readonly holdings: Readonly<Record<string, number>>;
-  readonly hlc: string;
-}
+type Digest = Answer<typeof API.getDigest>;
 
 interface Answering extends Digest {
   readonly client: PatinaClient;
@@ -43,7 +39,7 @@ export async function openLiveCluster(fleet: Fleet, name: string): Promise<LiveC
   const generation = Math.max(...asked.map(({ cluster }) => cluster.generation));
   const agents = asked.filter(({ cluster }) => cluster.generation === generation);
   const reader = await caughtUp(name, agents);
-  const { sql } = await reader.request<{ sql: string }>("/v1/schema");
+  const { sql } = await reader.call(API.getSchema);
   return {
     name,
     generation,
@@ -57,8 +53,8 @@ export async function openLiveCluster(fleet: Fleet, name: string): Promise<LiveC
 async function ask({ api }: FleetAgent): Promise<Answering[]> {
   const client = new PatinaClient(api);
   try {
-    const digest = await client.request<Digest>("/v1/digest");
-    const { worker } = await client.request<{ worker: string }>("/v1/handoffs");
+    const digest = await client.call(API.getDigest);
+    const { worker } = await client.call(API.listHandoffs);
     return [{ ...digest, client, worker }];
   } catch (thrown) {
     if (isUnreachable(thrown) || (thrown instanceof AppError && thrown.code === "not-ready")) return [];
@@ -71,8 +67,8 @@ async function caughtUp(name: string, agents: readonly Answering[]): Promise<Pat
   let lack = "";
   for (let look = 0; look < CATCH_UP_LOOKS_MAX; look++) {
     const { client, worker } = must(agents[look % agents.length], "an agent");
-    const { holdings } = await client.request<Digest>("/v1/digest");
-    const { ready } = await client.request<{ ready: boolean }>("/readyz", { accept: [503] });
+    const { holdings } = await client.call(API.getDigest);
+    const { ready } = await client.call(API.getReadiness);
     const ahead = agents.find((it) =>
       Object.entries(it.holdings).some(
         ([origin, head]) => origin.startsWith(it.node) && head > (holdings[origin] ?? 0),

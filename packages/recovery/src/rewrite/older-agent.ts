@@ -1,6 +1,7 @@
 /** Lets a replay write at agents of the first two releases, which lack `/v1/rewrites`. Rows are checked just before their write, not inside it. */
 import type { PatinaClient, RewriteAnswer } from "@patina/api";
 import { valueToJson } from "@patina/base";
+import { API } from "@patina/contract";
 import { decodeKey, type TableSchema } from "@patina/store";
 import { columnsOf, presentRows } from "./live-rows.js";
 import type { WaitingRow } from "./plan.js";
@@ -21,15 +22,14 @@ export async function writeAtOlderAgent(
     decoded.map(({ cell }) => table.key.map(cell)),
   );
   const newer = decoded.filter(({ row, unlessAfter }) => (present[row]?.stamp?.hlc ?? 0n) > BigInt(unlessAfter));
-  for (const [method, names] of [
-    ["PUT", columns],
-    ["DELETE", table.key],
+  for (const [route, names] of [
+    [API.putObjects, columns],
+    [API.deleteObjects, table.key],
   ] as const) {
     const body = decoded
-      .filter((it) => !newer.includes(it) && (it.outcome === "delete") === (method === "DELETE"))
+      .filter((it) => !newer.includes(it) && (it.outcome === "delete") === (route === API.deleteObjects))
       .map(({ cell }) => Object.fromEntries(names.map((name) => [name, valueToJson(cell(name))])));
-    if (body.length > 0)
-      await client.request(`/v1/tables/${encodeURIComponent(table.name)}/rows?types=sqlite`, { method, body });
+    if (body.length > 0) await client.call(route, { path: { table: table.name }, query: { types: "sqlite" }, body });
   }
   return { left: newer.map(({ row }) => ({ row, why: "newer" })) };
 }

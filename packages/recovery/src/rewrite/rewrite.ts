@@ -6,8 +6,9 @@
  * No transaction spans agents. So whatever can be known to fail is found before the first write, and a second run finds only the rest.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { type PatinaClient, REWRITE_ROWS_MAX, type RewriteAnswer, type RewriteBatch } from "@patina/api";
+import { type PatinaClient, type RewriteAnswer, type RewriteBatch } from "@patina/api";
 import { AppError, asAppError, type ErrorCode, must } from "@patina/base";
+import { API, REWRITE_ROWS_MAX } from "@patina/contract";
 import pLimit from "p-limit";
 import { compare, type WantedTable } from "./compare.js";
 import type { LiveCluster } from "./live-cluster.js";
@@ -139,7 +140,7 @@ async function send(
   for (let attempt = 1; ; attempt++) {
     try {
       if (isOlder === true) return await writeAtOlderAgent(client, table, rows);
-      return await client.request<RewriteAnswer>("/v1/rewrites", { method: "POST", body, timeoutMs: WRITE_WITHIN_MS });
+      return await client.call(API.rewrite, { body, timeoutMs: WRITE_WITHIN_MS });
     } catch (thrown) {
       if (attempt === ATTEMPTS_MAX || !PASSING.includes(asAppError(thrown).code)) throw thrown;
       await delay(RETRY_AFTER_MS);

@@ -3,6 +3,7 @@ import { createReadStream } from "node:fs";
 import { deadlineSignal, errorOf, linesOf, type SalvageFile } from "@patina/api";
 import { authorizedFetch, PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, messageOf } from "@patina/base";
+import { API } from "@patina/contract";
 import { type FleetAgent, isUnreachable, mapLimited } from "@patina/fleet";
 import type { SalvagedRow } from "@patina/store";
 import { openText } from "@patina/system";
@@ -38,7 +39,7 @@ export async function heldFiles(agents: readonly FleetAgent[]): Promise<{ files:
   const lists = await mapLimited(agents, async (agent) => {
     try {
       const client = new PatinaClient(agent.api, { timeoutMs: LIST_WITHIN_MS });
-      const { files } = await client.request<{ files?: SalvageFile[] }>("/v1/salvage", { accept: [404] });
+      const { files } = (await client.callIfThere(API.listSalvage)) ?? {};
       if (files === undefined) silent.push(`${agent.name} runs an older release: copy its salvage files from its host`);
       return (files ?? []).map((file) => ({ ...file, agent }));
     } catch (thrown) {
@@ -51,7 +52,7 @@ export async function heldFiles(agents: readonly FleetAgent[]): Promise<{ files:
 }
 
 export async function dismissFile({ agent, id }: HeldFile): Promise<void> {
-  await new PatinaClient(agent.api).request(`/v1/salvage/${id}`, { method: "DELETE" });
+  await new PatinaClient(agent.api).call(API.dismissSalvage, { path: { id } });
 }
 
 /** Throws `bad-request` with the place of a line that is not a salvaged row. */

@@ -1,7 +1,8 @@
 /** Where the registrar gets its answers for clients that also look services up. */
 import { type PatinaClient, trustingFetch } from "@patina/api/client";
 import { AppError } from "@patina/base";
-import { RELAY_PATH, relayed, type RelayedAnswer } from "@patina/consul-protocol";
+import { relayed, type RelayedAnswer } from "@patina/consul-protocol";
+import { API } from "@patina/contract";
 
 export type CatalogRelay = (request: Request) => Promise<RelayedAnswer>;
 
@@ -14,9 +15,9 @@ export function ownAgent(client: PatinaClient): CatalogRelay {
   return async ({ url, signal }) => {
     const { pathname, searchParams } = new URL(url);
     searchParams.delete("token");
-    const request = encodeURIComponent(`${pathname}?${searchParams.toString()}`);
+    const request = `${pathname}?${searchParams.toString()}`;
     const timeoutMs = searchParams.has("index") ? BLOCKING_WITHIN_MS : ANSWER_WITHIN_MS;
-    return client.request<RelayedAnswer>(`${RELAY_PATH}?request=${request}`, { signal, timeoutMs });
+    return client.call(API.relayConsul, { query: { request }, signal, timeoutMs });
   };
 }
 

@@ -5,6 +5,8 @@ import { z } from "zod";
 import { Frames } from "./frames.js";
 
 export const LINK_PATH = "/v1/link";
+/** Links join the two tiers. */
+const NEED = { right: "read", isForGuests: true } as const;
 
 /** Unread bytes of one reader. Beyond this its changes wait, and only the latest state of each app is sent. */
 const BUFFERED_BYTES_MAX = 4 << 20;
@@ -29,7 +31,7 @@ const request = z.union([
 ]);
 
 export function linkSocket(feed: Feed): SocketHandler {
-  return Object.assign((socket: ApiSocket) => serve(feed, socket), { messageBytesMax: MESSAGE_BYTES_MAX });
+  return Object.assign((socket: ApiSocket) => serve(feed, socket), { messageBytesMax: MESSAGE_BYTES_MAX, need: NEED });
 }
 
 function serve(feed: Feed, socket: ApiSocket): void {

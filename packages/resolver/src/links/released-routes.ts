@@ -1,6 +1,6 @@
 /** What a link needs, from the HTTP routes that every release has. */
 import { errorOf, PatinaClient } from "@patina/api";
-import type { Placement, RegionState } from "@patina/router";
+import { API, urlOf } from "@patina/contract";
 import { defaultViewConfig, type FleetPart, type LinkReply, type RegionPart } from "@patina/view";
 import type { PolledAgent } from "./polling-channel.js";
 
@@ -24,15 +24,10 @@ interface CatalogLine extends Pick<RegionPart, "hosts" | "moves" | "out" | "left
 export function polledRegion(api: string): PolledAgent<RegionPart> {
   const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
   const instances = async (app: string, query: Record<string, string>): Promise<InstancesDocument> =>
-    client.request(`/v1/apps/${encodeURIComponent(app)}/instances?${new URLSearchParams(query).toString()}`, {
-      accept: [404],
-    });
+    client.request(urlOf(API.listInstances, { path: { app }, query }), { accept: [404] }); // Its error has the generation.
   return {
     async status() {
-      const [{ generation }, isReady] = await Promise.all([
-        client.request<{ generation: number }>("/v1/border"),
-        readinessOf(client),
-      ]);
+      const [{ generation }, isReady] = await Promise.all([client.call(API.getBorder), readinessOf(client)]);
       return isReady ? { generation } : { generation, behind: true };
     },
     async read(app, { wait, wait_ms: waitMs = 0 }) {
@@ -52,7 +47,10 @@ export function polledRegion(api: string): PolledAgent<RegionPart> {
     },
     async *all(signal): AsyncGenerator<LinkReply<RegionPart> | undefined> {
       let generation = 0;
-      for await (const line of client.events("/v1/catalog", { timeoutMs: 0, signal }) as AsyncIterable<CatalogLine>) {
+      for await (const line of client.events(API.followCatalog.path, {
+        timeoutMs: 0,
+        signal,
+      }) as AsyncIterable<CatalogLine>) {
         const { app, instances: machines, synced } = line;
         generation = line.generation ?? generation;
         // The stream has no classes. The index has them, so here one only says that the region has the app.
@@ -68,7 +66,7 @@ export function polledRouter(api: string): PolledAgent<FleetPart> {
   const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
   return {
     async status() {
-      const listing = client.request<{ regions: readonly RegionState[] }>("/v1/regions");
+      const listing = client.call(API.listRegions);
       const [listed, isReady] = await Promise.all([listing, readinessOf(client)]);
       const regions = listed.regions.map(({ region, location }) =>
         location === undefined ? { region } : { region, location },
@@ -76,10 +74,7 @@ export function polledRouter(api: string): PolledAgent<FleetPart> {
       return { generation: 0, regions, ...(isReady ? {} : { behind: true }) };
     },
     async read(app, { without }) {
-      const path = `/v1/apps/${encodeURIComponent(app)}/placement`;
-      const placement = await client.request<Placement | object>(path, { accept: [404, 503] });
-      if (!("result" in placement)) throw errorOf(placement, `${api} answered without a result or a reason`);
-      const { regions, missing, complete } = placement;
+      const { regions, missing, complete } = await client.call(API.getPlacement, { path: { app } });
       const isOther = ({ region }: { readonly region: string }): boolean => region !== without;
       const isBlind = !complete && missing.length === 0 && regions.every(({ leftOut }) => leftOut === undefined);
       return {
@@ -94,7 +89,7 @@ export function polledRouter(api: string): PolledAgent<FleetPart> {
 }
 
 async function readinessOf(client: PatinaClient): Promise<boolean> {
-  return (await client.request<{ ready: boolean }>("/readyz", { accept: [503] })).ready;
+  return (await client.call(API.getReadiness)).ready;
 }
 
 function only<T extends object, K extends keyof T>(document: T, keys: readonly K[]): Pick<T, K> {

@@ -1,0 +1,29 @@
+/** Every route of the HTTP API by its name. An agent serves those of its tier and its features. */
+import { accessRoutes } from "./routes/access.js";
+import { appRoutes } from "./routes/apps.js";
+import { clusterRoutes } from "./routes/cluster.js";
+import { dataRoutes } from "./routes/data.js";
+import { pageRoutes } from "./routes/page.js";
+import { recoveryRoutes } from "./routes/recovery.js";
+import { tierRoutes } from "./routes/tiers.js";
+import { workerRoutes } from "./routes/workers.js";
+
+export type Api = typeof appRoutes &
+  typeof dataRoutes &
+  typeof clusterRoutes &
+  typeof workerRoutes &
+  typeof recoveryRoutes &
+  typeof accessRoutes &
+  typeof tierRoutes &
+  typeof pageRoutes;
+
+export const API: Api = {
+  ...appRoutes,
+  ...dataRoutes,
+  ...clusterRoutes,
+  ...workerRoutes,
+  ...recoveryRoutes,
+  ...accessRoutes,
+  ...tierRoutes,
+  ...pageRoutes,
+};

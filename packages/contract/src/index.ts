@@ -1,0 +1,22 @@
+/** The contract of the HTTP API. Each route is declared once, with its right, its schemas, and whether it may be repeated. */
+export { API, type Api } from "./all-routes.js";
+export { openApiDocument } from "./openapi.js";
+export { type Level, LEVELS, type Right, RIGHTS, type RouteRight } from "./rights.js";
+export {
+  type Addressed,
+  type Answer,
+  type Arguments,
+  type Body,
+  type GivenAnswer,
+  type Method,
+  NDJSON,
+  type PathOf,
+  type Route,
+  type Tier,
+  urlOf,
+} from "./route.js";
+export { APPS_PAGE_MAX, HISTORY_PAGE, INSTANCES_PAGE } from "./routes/apps.js";
+export { QUARANTINE_PAGE } from "./routes/cluster.js";
+export { REWRITE_ROWS_MAX } from "./routes/recovery.js";
+export { PUBLISHED_ROWS_MAX, sentStamp } from "./routes/tiers.js";
+export { DRAIN_WAIT_MS_MAX, MOVED_TABLE } from "./routes/workers.js";

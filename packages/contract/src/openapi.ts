@@ -1,0 +1,111 @@
+/** Builds the OpenAPI 3.1 document of the routes that an agent serves. */
+import { z } from "zod";
+import { NDJSON, type Parameter, type Route, type Tier } from "./route.js";
+import type { Schema } from "./schema.js";
+import { problem } from "./shapes/values.js";
+
+type Json = Record<string, unknown>;
+
+const JSON_TYPE = "application/json";
+const NOT_MODIFIED = "304";
+
+const ABOUT =
+  "Where apps run, across regions. Answers may gain fields. The schema of an NDJSON answer describes each of its lines. " +
+  "After a lost answer, send a request again only if its operation has `x-patina-repeatable`.";
+
+export function openApiDocument(routes: readonly Route[], tier: Tier): Json {
+  const schemas: Json = {};
+  const paths: Record<string, Json> = {};
+  for (const route of routes) {
+    const item = (paths[route.path.replaceAll(/:(\w+)/g, "{$1}")] ??= {});
+    item[route.method.toLowerCase()] = operationOf(route, tier, schemas);
+  }
+  return {
+    openapi: "3.1.0",
+    info: { title: "Patina", version: "1", description: ABOUT },
+    paths,
+    components: {
+      schemas,
+      securitySchemes: {
+        token: { type: "http", scheme: "bearer", description: "A token of `patina token create`." },
+        certificate: { type: "mutualTLS", description: "A certificate of `patina tls client`, or a member's." },
+      },
+    },
+  };
+}
+
+function operationOf(route: Route, tier: Tier, named: Json): Json {
+  const { name, summary, right, path, query, headers, body, takes } = route;
+  const inPath = [...path.matchAll(/:(\w+)/g)].map(([, parameter]) => {
+    return { name: parameter, in: "path", required: true, schema: { type: "string" } };
+  });
+  const parameters = [...inPath, ...parametersIn("query", query), ...parametersIn("header", headers)];
+  const content = {
+    ...(body && { [JSON_TYPE]: { schema: jsonSchemaOf(body, "input", named) } }),
+    ...(takes !== undefined && { [takes]: { schema: { type: "string" } } }),
+  };
+  return {
+    operationId: name,
+    summary,
+    security: right === "public" ? [] : [{ token: [right] }, { certificate: [right] }],
+    "x-patina-right": right,
+    ...(route.guestsAt === tier && { "x-patina-guests": true }),
+    ...(route.isRepeatable && { "x-patina-repeatable": true }),
+    ...(route.isEndless && { "x-patina-endless": true }),
+    ...(parameters.length > 0 && { parameters }),
+    ...(Object.keys(content).length > 0 && { requestBody: { required: true, content } }),
+    responses: responsesOf(route, named),
+  };
+}
+
+function parametersIn(place: string, parameters: Readonly<Record<string, Parameter>> = {}): Json[] {
+  return Object.entries(parameters).map(([name, { about, schema }]) => ({
+    name,
+    in: place,
+    description: about,
+    schema,
+  }));
+}
+
+function responsesOf({ answer, lines, gives, status, answers = {} }: Route, named: Json): Json {
+  const content = {
+    ...(answer && { [JSON_TYPE]: { schema: jsonSchemaOf(answer, "output", named) } }),
+    ...(lines && { [NDJSON]: { schema: jsonSchemaOf(lines, "output", named) } }),
+    ...(gives !== undefined && { [gives]: { schema: { type: "string" } } }),
+  };
+  const failed = { "application/problem+json": { schema: jsonSchemaOf(problem, "output", named) } };
+  const others = Object.entries(answers).map(([other, description]): [string, Json] => [
+    other,
+    other === NOT_MODIFIED ? { description } : { description, content: { ...content, ...failed } },
+  ]);
+  return {
+    [status ?? 200]: { description: "The answer.", ...(Object.keys(content).length > 0 && { content }) },
+    ...Object.fromEntries(others),
+    default: { description: "A problem document (RFC 9457).", content: failed },
+  };
+}
+
+/** Adds the named schemas that it uses to `named`. */
+function jsonSchemaOf(schema: Schema, io: "input" | "output", named: Json): unknown {
+  // Inside a list, a named schema becomes a reference like any other.
+  const list = z.toJSONSchema(z.array(schema()), {
+    io,
+    unrepresentable: "any",
+    override: ({ zodSchema, jsonSchema }) => {
+      const { def } = zodSchema._zod;
+      if (def.type === "bigint") jsonSchema.type = "integer";
+      // A client that refused unknown fields would break with the next release.
+      if (def.type === "object" && def.catchall === undefined) delete jsonSchema.additionalProperties;
+      // Some generators cannot read a schema that is a boolean.
+      if (def.type === "tuple" && jsonSchema.items === false) {
+        jsonSchema.maxItems = def.items.length;
+        delete jsonSchema.items;
+      }
+      if (jsonSchema.minimum === Number.MIN_SAFE_INTEGER) delete jsonSchema.minimum;
+      if (jsonSchema.maximum === Number.MAX_SAFE_INTEGER) delete jsonSchema.maximum;
+    },
+  });
+  const { items, $defs } = JSON.parse(JSON.stringify(list).replaceAll("#/$defs/", "#/components/schemas/")) as Json;
+  Object.assign(named, $defs);
+  return items;
+}

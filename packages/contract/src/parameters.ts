@@ -1,0 +1,21 @@
+/** Kinds of parameters in a query or a header. */
+import type { Parameter } from "./route.js";
+
+export const text = (about: string): Parameter => ({ about, schema: { type: "string" } });
+
+export const texts = (about: string): Parameter => ({ about, schema: { type: "array", items: { type: "string" } } });
+
+export const flag = (about: string): Parameter => ({ about, schema: { type: "boolean" } });
+
+export const amount = (about: string): Parameter => ({ about, schema: { type: "number", minimum: 0 } });
+
+export function whole(about: string, minimum: number, maximum?: number): Parameter {
+  return { about, schema: { type: "integer", minimum, ...(maximum === undefined ? {} : { maximum }) } };
+}
+
+export const oneOf = (about: string, ...values: readonly string[]): Parameter => ({
+  about,
+  schema: { type: "string", enum: values },
+});
+
+export const AFTER = text("`next` of the page before.");

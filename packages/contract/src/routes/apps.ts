@@ -1,0 +1,206 @@
+/** Routes that say where apps run, now and earlier. */
+import { z } from "zod";
+import { AFTER, amount, flag, oneOf, text, texts, whole } from "../parameters.js";
+import { declare } from "../route.js";
+import { named } from "../schema.js";
+import { circumstances, endpointList, instancesFields, keepAlive, placement, watchLine } from "../shapes/placement.js";
+import { missingRegion, placementClass, row, strings, time } from "../shapes/values.js";
+
+export const INSTANCES_PAGE = { usual: 100, max: 10_000 } as const;
+export const APPS_PAGE_MAX = 1000;
+export const HISTORY_PAGE = { usual: 500, max: 10_000 } as const;
+
+const NEAR = text("A region, or latitude,longitude: the nearest goes first. At a worker, its own region by default.");
+const REGIONS = text("Only these, by commas.");
+const WAIT = text("ACTOR_ID:VERSION of a write: the answer waits until the region has it.");
+const WAIT_MS = amount("At a worker: how long to wait for that write.");
+const MACHINES = whole(`Machines given; ${INSTANCES_PAGE.usual} when left out.`, 1, INSTANCES_PAGE.max);
+const TIME = "A time with its zone, or an age such as 90s, 2h or 3d.";
+
+const machineState = () => ({ state: z.string(), worker: z.string(), address: z.string() });
+
+const historyEnd = () => {
+  const gap = z.object({ from: time(), to: time() }).describe("The region's agent did not run.");
+  return {
+    regions: z.array(z.object({ region: z.string(), complete_since: time(), gaps: z.array(gap) })),
+    missing: z.array(missingRegion()),
+    more: z.boolean().describe("The limit has cut the list off."),
+  };
+};
+
+export const appRoutes = declare({
+  getPlacement: {
+    at: "GET /v1/apps/:app/placement",
+    summary: "Resolves where an app runs now. A worker looks in other regions if its own lacks the app.",
+    right: "discover",
+    guestsAt: "global",
+    query: {
+      near: NEAR,
+      regions: REGIONS,
+      max_age: amount("Accepts cached answers up to this age in seconds, and nothing older."),
+      require: oneOf("Accepts only answers that regions give now.", "live"),
+      wait: WAIT,
+      wait_ms: WAIT_MS,
+      everywhere: flag("At a worker: in all regions."),
+    },
+    answer: placement,
+    answers: { 404: "The app runs nowhere.", 503: "No region could answer for the app. Retry later." },
+  },
+  getEndpoints: {
+    at: "GET /v1/apps/:app/endpoints",
+    summary: "Lists where to connect to an app, in all regions, from memory.",
+    right: "discover",
+    guestsAt: "global",
+    query: {
+      near: NEAR,
+      regions: REGIONS,
+      tag: texts("Only machines with these tags."),
+      nearest: whole("Only so many machines, the nearest first.", 1),
+      max_age: amount("Answers `unknown` instead of data that is older than so many seconds."),
+    },
+    headers: { "if-none-match": text("The ETag of the last list.") },
+    answer: endpointList,
+    answers: {
+      304: "The list has that ETag. Patina-Age-Ms has its age.",
+      404: "The app runs nowhere.",
+      503: "No region could answer for the app. Keep the last list, and retry.",
+    },
+  },
+  watchApp: {
+    at: "GET /v1/apps/:app/watch",
+    summary: "Streams where an app runs, with every change.",
+    right: "discover",
+    guestsAt: "regional",
+    query: {
+      from: text("The token of the last line that was seen."),
+      everywhere: flag("At a worker: in all regions, as at a router."),
+      limit: MACHINES,
+    },
+    lines: watchLine,
+    isEndless: true,
+  },
+  listInstances: {
+    at: "GET /v1/apps/:app/instances",
+    summary: "Lists an app's machines in this region, in pages.",
+    right: "discover",
+    guestsAt: "regional",
+    query: { limit: MACHINES, after: AFTER, wait: WAIT, wait_ms: WAIT_MS },
+    answer: named("Instances", () =>
+      z.object({
+        app: z.string(),
+        ...instancesFields(),
+        next: z.string().nullable().optional(),
+        waited: z.boolean().optional().describe("With `wait`: the write is of this region, and has arrived."),
+      }),
+    ),
+  },
+  listRegionApps: {
+    at: "GET /v1/apps",
+    summary: "Lists the apps of this region.",
+    right: "discover",
+    answer: named("RegionApps", () =>
+      z.object({
+        region: z.string(),
+        generation: z.int(),
+        apps: z.array(z.object({ app: z.string(), class: placementClass() })),
+      }),
+    ),
+  },
+  listIndexedApps: {
+    at: "GET /v1/apps",
+    summary: "Lists the indexed apps and their regions, in pages.",
+    right: "discover",
+    query: {
+      limit: whole("Apps of a page.", 1, APPS_PAGE_MAX),
+      after: AFTER,
+      contains: text("Only names with this text, in any case."),
+    },
+    answer: named("IndexedApps", () => {
+      const regions = z.array(z.object({ region: z.string(), class: placementClass() }));
+      return z.object({
+        total: z.int(),
+        apps: z.array(z.object({ app: z.string(), regions })),
+        next: z.string().nullable(),
+      });
+    }),
+  },
+  followCatalog: {
+    at: "GET /v1/catalog",
+    summary: "Streams the machines of all apps of this region, with every change.",
+    right: "discover",
+    guestsAt: "regional",
+    lines: named("CatalogLine", () =>
+      z.union([
+        z.object({ generation: z.int() }).describe("The first line."),
+        z.object({
+          app: z.string(),
+          instances: z.array(row()).optional().describe("Absent for an app that is gone."),
+          left_out: z.int().optional(),
+          ...circumstances(),
+        }),
+        z.object({ synced: z.literal(true) }).describe("Every app has been sent once."),
+        keepAlive(),
+      ]),
+    ),
+    isEndless: true,
+  },
+  getHistory: {
+    at: "GET /v1/apps/:app/history",
+    summary: "Lists the changes of an app's machines, the newest first. The last line says what is missing.",
+    right: "read",
+    guestsAt: "regional",
+    query: {
+      since: text(`${TIME} Default: 2h.`),
+      until: text(TIME),
+      limit: whole(`Changes given; ${HISTORY_PAGE.usual} when left out.`, 1, HISTORY_PAGE.max),
+    },
+    lines: named("HistoryLine", () => {
+      const state = z.object(machineState()).nullable();
+      const change = z.string().describe("The new state, `moved` or `removed`.");
+      return z.union([
+        z.object({ at: time(), region: z.string(), id: z.string(), change, from: state, to: state }),
+        z.object({ end: z.object(historyEnd()) }),
+      ]);
+    }),
+  },
+  getPastMachines: {
+    at: "GET /v1/apps/:app/history/machines",
+    summary: "Lists an app's machines as they were at a time.",
+    right: "read",
+    guestsAt: "regional",
+    query: { at: text(TIME) },
+    answer: named("PastMachines", () =>
+      z.object({
+        at: time(),
+        complete: z.boolean().describe("False if a region is missing, had a gap at that time, or has more machines."),
+        machines: z.array(z.object({ region: z.string(), id: z.string(), ...machineState() })),
+        ...historyEnd(),
+      }),
+    ),
+  },
+  listPrometheusTargets: {
+    at: "GET /v1/discovery/prometheus",
+    summary: "Lists machines as targets for Prometheus' http_sd.",
+    right: "discover",
+    query: {
+      app: texts("Only these apps."),
+      region: texts("Only these regions."),
+      port: whole("Replaces the machines' ports.", 1, 65_535),
+      all: flag("Also stopped machines, and those whose worker is down."),
+    },
+    answer: () => z.array(targetGroup()),
+  },
+  relayConsul: {
+    at: "GET /v1/consul",
+    summary: "Answers one read of Consul's API. `patina register --consul` asks here.",
+    right: "read",
+    query: { request: text("The path and query of Consul's request.") },
+    answer: named("ConsulAnswer", () =>
+      z.object({ status: z.int(), headers: z.record(z.string(), z.string()), body: z.string() }),
+    ),
+  },
+});
+
+const targetGroup = named("TargetGroup", () =>
+  z.object({ targets: strings(), labels: z.record(z.string(), z.string()) }),
+);

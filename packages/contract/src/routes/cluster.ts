@@ -1,0 +1,177 @@
+/** Routes of every agent about its health, its cluster's members, and damage in its copy. */
+import { z } from "zod";
+import { AFTER, text, whole } from "../parameters.js";
+import { declare } from "../route.js";
+import { lazy, named } from "../schema.js";
+import { cluster, counts, NEWER, retried, row, stamp, strings } from "../shapes/values.js";
+
+export const QUARANTINE_PAGE = { usual: 100, max: 1000 } as const;
+
+const member = named("Member", () =>
+  z.object({
+    nodeId: z.string(),
+    boot: z.int(),
+    incarnation: z.int(),
+    state: z.enum(["alive", "suspect", "dead", "left"]),
+    address: z.string().describe("HOST:PORT of its gossip."),
+    meta: z.object({ api: z.string() }),
+  }),
+);
+
+const bucketRow = () =>
+  z.object({
+    key: z.string().describe("In base64, like the state."),
+    state: z.string(),
+    stamp: z
+      .object({ epoch: z.int(), hlc: stamp(), origin: z.string(), version: z.int() })
+      .nullable()
+      .describe("Null for a row that was written around Patina."),
+    is_sound: z.boolean(),
+  });
+
+export const clusterRoutes = declare({
+  getDocument: { at: "GET /v1/openapi.json", summary: "This document.", right: "public", answer: row },
+  getLiveness: {
+    at: "GET /livez",
+    summary: "Answers while the process runs.",
+    right: "public",
+    answer: named("Liveness", () =>
+      z.object({ status: z.literal("ok"), cluster: z.string().optional().describe(NEWER) }),
+    ),
+  },
+  getReadiness: {
+    at: "GET /readyz",
+    summary: "Tells whether this agent is in step with the others. Callers that may read also learn why not.",
+    right: "public",
+    answer: named("Readiness", () =>
+      z.object({
+        ready: z.boolean(),
+        reasons: strings().optional(),
+        unconfirmed: z.literal(true).optional().describe("Since the start, no peer has confirmed this agent's data."),
+        warnings: strings().optional().describe("Faults of the setup that an operator has to correct."),
+        problems: strings().optional().describe("Those of the warnings that make `patina status` fail."),
+        code: z.string().optional().describe("With `hint`, if an operator has to act."),
+        hint: z.string().optional(),
+      }),
+    ),
+    answers: { 503: "Not ready." },
+  },
+  getMetrics: { at: "GET /metrics", summary: "Prometheus metrics.", right: "discover", gives: "text/plain" },
+  listMembers: {
+    at: "GET /v1/members",
+    summary: "Lists the cluster's members, as this agent sees them.",
+    right: "read",
+    guestsAt: "global",
+    answer: named("Members", () =>
+      z.object({
+        cluster: cluster(),
+        self: member(),
+        members: z.array(member()),
+        unheard: z
+          .array(z.object({ nodeId: z.string(), worker: z.string().nullable() }))
+          .optional()
+          .describe(`Members that gossip does not know, and that the cluster still waits for. ${NEWER}`),
+        evicted: strings().optional().describe(NEWER),
+      }),
+    ),
+  },
+  getFleet: {
+    at: "GET /v1/fleet",
+    summary: "Names the global agents and the checkpoint store that this agent uses.",
+    right: "read",
+    answer: named("FleetSetup", () =>
+      z.object({
+        cluster: z.string(),
+        role: z.enum(["regional", "global"]),
+        global: strings(),
+        checkpoints: z.string().nullable(),
+        down: strings().describe("Members that are gone, and not evicted."),
+      }),
+    ),
+  },
+  evictMember: {
+    at: "POST /v1/members/:node/evict",
+    summary: "Evicts a member that will not return.",
+    right: "operate",
+    isRepeatable: true,
+    answer: named("Evicted", () => z.object({ evicted: z.string() })),
+  },
+  getDigest: {
+    at: "GET /v1/digest",
+    summary: "Summarizes this agent's data as digests.",
+    right: "read",
+    query: { buckets: text("Also the digests of this table's buckets.") },
+    answer: named("Digest", () =>
+      z.object({
+        cluster: cluster(),
+        node: z.string(),
+        digest: z.string(),
+        tables: z.record(z.string(), z.string()),
+        holdings: counts().describe("By origin, the last version."),
+        gaps: z.int().describe("Versions known to be missing."),
+        hlc: stamp(),
+        quarantined: z.int(),
+        buckets: z.record(z.string(), z.string()).optional().describe("By number, without empty buckets."),
+      }),
+    ),
+  },
+  listQuarantine: {
+    at: "GET /v1/quarantine",
+    summary: "Lists the changes that could not be applied, and why.",
+    right: "read",
+    query: { limit: whole(`${QUARANTINE_PAGE.usual} when left out.`, 1, QUARANTINE_PAGE.max), after: AFTER },
+    answer: named("QuarantinePage", () => {
+      const about = { reason: z.string(), tables: strings(), bytes: z.int(), written_ms: z.number() };
+      const change = z.object({ origin: z.string(), version: z.int(), ...about });
+      return z.object({ changes: z.array(change), next: z.string().nullable() });
+    }),
+  },
+  retryQuarantine: {
+    at: "POST /v1/quarantine/retry",
+    summary: "Retries the quarantined changes.",
+    right: "operate",
+    isRepeatable: true,
+    answer: retried,
+  },
+  discardQuarantined: {
+    at: "POST /v1/quarantine/discards",
+    summary: "Discards a quarantined change, also for agents that fetch it from here.",
+    right: "operate",
+    isRepeatable: true,
+    body: lazy(() => z.strictObject({ origin: z.string().regex(/^[0-9a-f]{48}$/), version: z.int().min(1) })),
+    hint: 'Send {"origin": "…", "version": 17}, as GET /v1/quarantine names it.',
+    answer: named("Discarded", () => z.object({ discarded: z.boolean() })),
+  },
+  scrub: {
+    at: "POST /v1/scrubs",
+    summary: "Recomputes every digest from the tables, and lists the buckets whose rows do not match.",
+    right: "operate",
+    isRepeatable: true,
+    answer: named("Scrubbed", () => {
+      const finding = z.object({ table: z.string(), bucket: z.int(), expected: z.string(), found: z.string() });
+      return z.object({ findings: z.array(finding) });
+    }),
+  },
+  getBucket: {
+    at: "GET /v1/tables/:table/buckets/:bucket",
+    summary: "Lists the rows in one bucket of the digest, for a peer's repair.",
+    right: "member",
+    answer: named("Bucket", () => z.object({ rows: z.array(bucketRow()) })),
+  },
+  repairBucket: {
+    at: "POST /v1/repairs",
+    summary: "Repairs a bucket from the other members.",
+    right: "operate",
+    isRepeatable: true,
+    body: lazy(() => z.strictObject({ table: z.string(), bucket: z.int().min(0).max(255) })),
+    hint: 'Send {"table": "machines", "bucket": 17}, as `patina verify --scrub` names it.',
+    answer: named("Repaired", () =>
+      z.object({
+        repaired: z.int().describe("Rows restored or removed."),
+        unresolved: z.int().describe("Wrong rows that no peer could correct."),
+        from: z.string().describe("The peer whose rows were used."),
+        sound: z.boolean().describe("The bucket's rows now match its digest."),
+      }),
+    ),
+  },
+});

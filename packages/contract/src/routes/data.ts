@@ -1,0 +1,240 @@
+/** Routes of every agent that read and write rows: SQL, live queries, objects, owners and the schema. */
+import { z } from "zod";
+import { amount, flag, oneOf, text, whole } from "../parameters.js";
+import { declare, NDJSON } from "../route.js";
+import { lazy, named } from "../schema.js";
+import { liveLine, queryLine, statement, transaction } from "../shapes/statements.js";
+import { NEWER, row, strings, written } from "../shapes/values.js";
+
+const STATEMENT_HINT =
+  'A statement is "SQL", ["SQL", [params]], ["SQL", {named}] or {"query", "params"}; a transaction is a list of them.';
+
+const CAUGHT_UP = {
+  "patina-caught-up": oneOf(
+    "An agent that has not caught up then refuses, instead of saying so in this header.",
+    "required",
+  ),
+};
+
+const RESUMING = {
+  from: whole("The last change id that was seen.", 0),
+  skip_rows: flag("Changes only."),
+  marks: flag("A mark line follows wherever the rows are the query's result at one commit."),
+  reset: flag("If the changes after `from` are gone, sends a reset line and all rows instead of status 404."),
+};
+
+export const rejectedLine = named("RejectedLine", () =>
+  z.object({
+    line: z.int().describe("From 1."),
+    code: z.string(),
+    detail: z.string(),
+    hint: z.string(),
+    column: z.int().optional().describe("The position of a syntax error, from 1."),
+    field: z.string().optional().describe("The column of the table, if the error names one."),
+  }),
+);
+
+const WRITING_OBJECTS = {
+  right: "write",
+  checksApps: true,
+  // A repeated write would undo another writer's change in between.
+  isRepeatable: false,
+  query: {
+    on_error: oneOf(
+      "For NDJSON: the first invalid line ends the load, or the answer lists invalid lines.",
+      "stop",
+      "continue",
+    ),
+    types: oneOf(
+      "sqlite: stores values as SQLite would, without the rule for each type of column.",
+      "checked",
+      "sqlite",
+    ),
+  },
+  headers: {
+    "if-match": text("The object's ETag, or * for an object that exists."),
+    "if-none-match": oneOf("Only creates the object.", "*"),
+  },
+  body: lazy(() => z.union([row().transform((one) => [one]), z.array(row()).min(1, "send at least one object")])),
+  hint: "Send one JSON object of column names and values, or a list of such objects.",
+  takes: NDJSON,
+  answer: named("ObjectsWritten", () =>
+    z.object({
+      rows_changed: z.int(),
+      ...written(),
+      committed_lines: z.int().optional().describe("This field and the next two come only for NDJSON."),
+      rows_read: z.int().optional(),
+      versions: z.int().optional(),
+      rows_rejected: z.int().optional().describe("This field and the next two come only with on_error=continue."),
+      rejected: z.array(rejectedLine()).optional(),
+      left_out: z.int().optional().describe("Rejected lines that are not listed."),
+    }),
+  ),
+} as const;
+
+const handoffs = lazy(() => {
+  const value = z.union([z.string(), z.number(), z.bigint(), z.boolean()]);
+  const key = z.union([value.transform((one) => [one]), z.array(value).min(1), z.record(z.string(), value)]);
+  const ofRow = { table: z.string().min(1), key };
+  const handoff = z.union([
+    z.strictObject({ ...ofRow, to: z.string().min(1, "name a worker") }),
+    z.strictObject({ ...ofRow, claim: z.literal(true) }),
+  ]);
+  return z.union([handoff.transform((one) => [one]), z.array(handoff).min(1, "send at least one")]);
+});
+
+const ownedRow = () => ({ table: z.string(), key: z.array(z.unknown()), owner: z.string().nullable() });
+
+const schemaChange = named("SchemaChange", () =>
+  z.object({
+    plan: z.object({
+      adds: strings(),
+      removes: strings(),
+      conflicts: strings().optional().describe("Changes that no schema may make."),
+      apps: strings().optional().describe(`The tables that name apps. ${NEWER}`),
+      warnings: strings().optional(),
+    }),
+    version: z.int(),
+    applied: z.boolean(),
+    hash: z.string().describe("Of this agent's schema afterwards."),
+    node: z.string(),
+  }),
+);
+
+export const dataRoutes = declare({
+  transact: {
+    at: "POST /v1/transactions",
+    summary: "Runs write statements in one transaction.",
+    right: "write",
+    isRepeatable: false,
+    body: transaction,
+    hint: STATEMENT_HINT,
+    answer: named("Transaction", () =>
+      z.object({
+        results: z.array(z.object({ rows_affected: z.int(), time: z.number() })),
+        time: z.number().describe("In seconds."),
+        ...written(),
+      }),
+    ),
+  },
+  query: {
+    at: "POST /v1/queries",
+    summary: "Runs one SELECT and streams its columns and rows.",
+    right: "read",
+    guestsAt: "regional",
+    isRepeatable: true,
+    query: {
+      timeout: amount("The time limit in seconds."),
+      scope: text("At a router: all, region:NAME or app:NAME asks these regions. The first column is then the region."),
+    },
+    headers: CAUGHT_UP,
+    body: statement,
+    hint: STATEMENT_HINT,
+    lines: queryLine,
+  },
+  subscribe: {
+    at: "POST /v1/subscriptions",
+    summary: "Subscribes to a SELECT: streams its rows, then every change of the result.",
+    right: "read",
+    isRepeatable: true,
+    query: { ...RESUMING, ordered: flag("Under ORDER BY, each row and change ends with a number to sort by.") },
+    headers: CAUGHT_UP,
+    body: statement,
+    hint: STATEMENT_HINT,
+    lines: liveLine,
+    isEndless: true,
+  },
+  resumeSubscription: {
+    at: "GET /v1/subscriptions/:id",
+    summary: "Resumes the subscription with this id, which is in the header corro-query-id.",
+    right: "read",
+    query: RESUMING,
+    headers: CAUGHT_UP,
+    lines: liveLine,
+    isEndless: true,
+  },
+  getObject: {
+    at: "GET /v1/tables/:table/rows",
+    summary: "Reads one object by its primary key. The ETag names its version.",
+    right: "read",
+    checksApps: true,
+    query: {
+      key: {
+        about: "One parameter for each column of the key.",
+        schema: { type: "object", additionalProperties: { type: "string" } },
+      },
+    },
+    headers: CAUGHT_UP,
+    answer: row,
+  },
+  putObjects: {
+    at: "PUT /v1/tables/:table/rows",
+    summary: "Writes objects: one, a list, or any number as NDJSON.",
+    ...WRITING_OBJECTS,
+  },
+  deleteObjects: {
+    at: "DELETE /v1/tables/:table/rows",
+    summary: "Deletes objects by their keys: one, a list, or any number as NDJSON.",
+    ...WRITING_OBJECTS,
+  },
+  listHandoffs: {
+    at: "GET /v1/handoffs",
+    summary: "Lists rows that two workers claimed, and this agent's writes that lost to another owner.",
+    right: "read",
+    answer: named("OwnerConflicts", () =>
+      z.object({
+        worker: z.string(),
+        counts: z.object({ doubtful: z.int(), fenced: z.int() }),
+        doubtful: z.array(z.object({ ...ownedRow(), epoch: z.int(), other: z.string().nullable() })),
+        fenced: z.array(z.object({ ...ownedRow(), epoch: z.int(), version: z.int() })),
+      }),
+    ),
+  },
+  handOff: {
+    at: "POST /v1/handoffs",
+    summary: "Hands rows over to another worker, or claims them, in one transaction.",
+    right: "write",
+    isRepeatable: false,
+    body: handoffs,
+    hint: 'Send {"table", "key", "to": "worker"} or {"table", "key", "claim": true}, or a list of these.',
+    answer: named("HandedOff", () =>
+      z.object({ rows: z.array(z.object({ ...ownedRow(), epoch: z.int().nullable() })), ...written() }),
+    ),
+  },
+  getSchema: {
+    at: "GET /v1/schema",
+    summary: "Shows the current schema, and the applied versions, the latest first.",
+    right: "read",
+    checksApps: true,
+    answer: named("TableSchema", () =>
+      z.object({
+        hash: z.string(),
+        sql: z.string(),
+        history: z.array(z.object({ version: z.int(), sql: z.string(), author: z.string() })),
+      }),
+    ),
+  },
+  applySchema: {
+    at: "POST /v1/schema",
+    summary: "Applies a new schema to the whole cluster.",
+    right: "operate",
+    isRepeatable: false,
+    query: { plan: flag("Reports what would change, without changing anything.") },
+    body: lazy(() => {
+      const sql = z.string().min(1, "the schema is empty");
+      const alone = sql.transform((given) => ({ sql: given, ignore: [] as string[] }));
+      return z.union([alone, z.strictObject({ sql, ignore: strings().default([]) })]);
+    }),
+    hint: 'Send the SQL text as a JSON string, or {"sql": "…", "ignore": ["table.column"]}.',
+    answer: schemaChange,
+  },
+  dropHidden: {
+    at: "POST /v1/schema/drops",
+    summary: "Deletes the data of hidden tables and columns.",
+    right: "operate",
+    isRepeatable: false,
+    body: lazy(() => strings().min(1)),
+    hint: 'Send ["table.column", "table"]: names that an applied schema has hidden.',
+    answer: schemaChange,
+  },
+});

@@ -1,0 +1,138 @@
+/** Routes of the web page. Routers serve it, and each region reports its own health to them. Durations are ages, so that the browser's clock does not matter. */
+import { z } from "zod";
+import { flag } from "../parameters.js";
+import { declare } from "../route.js";
+import { named } from "../schema.js";
+import { counts, indexGrade, location, NEWER } from "../shapes/values.js";
+
+export const tileState = named("TileState", () =>
+  z
+    .enum(["alive", "suspect", "behind", "differs", "stopped", "dead"])
+    .describe("`behind`: its agent is not ready. `differs`: it has the reporting agent's versions, but other rows."),
+);
+
+const reportFields = () => {
+  const isProblem = z.boolean().optional().describe(`It makes \`patina status\` fail. ${NEWER}`);
+  return {
+    by: z.string(),
+    workers: z.partialRecord(tileState(), z.int()),
+    notices: z
+      .array(z.object({ worker: z.string(), text: z.string(), isProblem }))
+      .describe("The first reasons and warnings of the members' `/readyz`."),
+    checkpoints: z
+      .object({ ageMs: z.number().nullable(), provedAgeMs: z.number().nullable() })
+      .nullable()
+      .describe("Null without an object store. An age is null without such a checkpoint."),
+    tiles: z
+      .array(z.tuple([z.string(), tileState()]))
+      .optional()
+      .describe("On request: each worker's name and state."),
+    changes: z
+      .array(z.int())
+      .optional()
+      .describe("On request: rows changed in each of the last seconds, the oldest first."),
+  };
+};
+
+const clusterReport = named("ClusterReport", () => z.object(reportFields()));
+
+const regionOverview = named("RegionOverview", () =>
+  z.object({
+    region: z.string(),
+    generation: z.int(),
+    apps: z.int(),
+    location: location().nullable(),
+    grade: indexGrade(),
+    heardAgeMs: z.number().nullable().describe("Null for a region that may publish and never has."),
+    report: z
+      .object({ ...reportFields(), ageMs: z.number(), tookMs: z.number() })
+      .nullable()
+      .describe("The last report, even if the region has fallen silent since."),
+    failure: z.string().nullable().describe("Why the last request for a report failed."),
+  }),
+);
+
+const restorePoints = named("RestorePoints", () => {
+  const isProved = z.boolean().describe("A test restore of it has succeeded.");
+  const point = z.object({ id: z.string(), atMs: z.number(), generation: z.int(), isBase: z.boolean(), isProved });
+  return z.object({
+    nowMs: z.number().describe("By the object store's clock, like the points."),
+    total: z.int(),
+    points: z.array(point).describe("A selection, the oldest first."),
+    lastDrill: z.object({ tookMs: z.number(), bytes: z.int() }).nullable(),
+  });
+});
+
+const restoreSizes = named("RestoreSizes", () =>
+  z.object({
+    checkpoint: z.string(),
+    checkpoints: z.int().describe("A base and the deltas after it."),
+    bytes: z.int(),
+    storedBytes: z.int(),
+  }),
+);
+
+const restorePreview = named("RestorePreview", () =>
+  z.object({
+    ...restoreSizes().shape,
+    beyond: counts().nullable().describe("By table, the rows that were written since. Null while the region is down."),
+  }),
+);
+
+export const pageRoutes = declare({
+  getRoot: { at: "GET /", summary: "Leads to the web page at /ui/.", right: "public", status: 302 },
+  getPageFile: {
+    at: "GET /ui/*",
+    summary: "Serves the web page, whose files have no data.",
+    right: "public",
+    gives: "text/html",
+  },
+  getFleetOverview: {
+    at: "GET /v1/overview",
+    summary: "Sums up the health of every region.",
+    right: "read",
+    answer: named("FleetOverview", () =>
+      z.object({ apps: z.int(), regions: z.array(regionOverview()), routers: clusterReport() }),
+    ),
+  },
+  getRegionOverview: {
+    at: "GET /v1/regions/:region/overview",
+    summary: "Shows the health of a region's workers.",
+    right: "read",
+    answer: regionOverview,
+  },
+  listRegionRestorePoints: {
+    at: "GET /v1/regions/:region/restore-points",
+    summary: "Lists times to which a region can be restored.",
+    right: "read",
+    answer: restorePoints,
+  },
+  previewRegionRestore: {
+    at: "GET /v1/regions/:region/restore-points/:id",
+    summary: "Shows what a restore would fetch and undo.",
+    right: "read",
+    answer: restorePreview,
+  },
+  getClusterReport: {
+    at: "GET /v1/overview",
+    summary: "Sums up the health of this region.",
+    right: "read",
+    guestsAt: "regional",
+    query: { workers: flag("Lists every worker.") },
+    answer: clusterReport,
+  },
+  listRestorePoints: {
+    at: "GET /v1/restore-points",
+    summary: "Lists times to which this region can be restored.",
+    right: "read",
+    guestsAt: "regional",
+    answer: restorePoints,
+  },
+  previewRestore: {
+    at: "GET /v1/restore-points/:id",
+    summary: "Shows what a restore of a checkpoint would fetch.",
+    right: "read",
+    guestsAt: "regional",
+    answer: restoreSizes,
+  },
+});

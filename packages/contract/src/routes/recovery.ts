@@ -1,0 +1,196 @@
+/** Routes of every agent for checkpoints, restores, undo and salvage. */
+import { z } from "zod";
+import { flag } from "../parameters.js";
+import { declare, NDJSON } from "../route.js";
+import { lazy, named } from "../schema.js";
+import { counts, stamp, strings } from "../shapes/values.js";
+
+/** One transaction, short enough for the thread that also answers requests. */
+export const REWRITE_ROWS_MAX = 250;
+
+const level = named("CheckpointLevel", () =>
+  z
+    .enum(["base", "d2", "d1", "d0"])
+    .describe("A base is a full image. The others are deltas, and `d0` is the shortest."),
+);
+
+const chunk = () =>
+  z.object({
+    id: z.string(),
+    bytes: z.int(),
+    stored: z.int(),
+    codec: z.enum(["brotli", "none"]),
+    copy: z.int().optional(),
+  });
+
+const manifest = named("Manifest", () =>
+  z.object({
+    fmt: z.literal(1),
+    minReader: z.int(),
+    cluster: z.string(),
+    generation: z.int(),
+    id: z.string(),
+    level: level(),
+    parent: z.string().nullable().describe("The checkpoint that a delta applies to."),
+    takenAtMs: z.int(),
+    by: z.object({ node: z.string(), origin: z.string() }),
+    app: z.string().describe("The release of Patina that took it."),
+    schema: z.object({ hash: z.string(), sql: z.string() }),
+    holdings: z.record(z.string(), z.string()).describe("The versions held of each origin, such as `1-4,7`."),
+    hlc: stamp(),
+    digest: z.string(),
+    tables: z.record(z.string(), z.object({ rows: z.int().nullable(), digest: z.string() })),
+    content: z.object({ bytes: z.int(), sha256: z.string(), chunks: z.array(chunk()) }),
+  }),
+);
+
+const damage = named("Damage", () =>
+  z.object({ object: z.string(), problem: z.enum(["missing", "damaged"]), expected: z.string(), got: z.string() }),
+);
+
+const rewriteBatch = lazy(() => {
+  const rewritten = z.strictObject({
+    values: z
+      .base64()
+      .describe("In the order of `columns` and in the encoding of changes: JSON cannot tell 1 from 1.0."),
+    deleted: z.boolean(),
+    unless_after: z
+      .string()
+      .regex(/^\d{1,20}$/)
+      .describe("The row is left alone if it was written or deleted after this stamp."),
+  });
+  return z.strictObject({
+    generation: z.int(),
+    table: z.string().min(1),
+    columns: strings(),
+    stand_in: z.boolean().describe("Writes for owners that have no running agent."),
+    rows: z.array(rewritten).max(REWRITE_ROWS_MAX),
+  });
+});
+
+export const recoveryRoutes = declare({
+  listCheckpoints: {
+    at: "GET /v1/checkpoints",
+    summary: "Lists the checkpoints of this cluster.",
+    right: "read",
+    answer: named("Checkpoints", () => {
+      const facts = { generation: z.int(), takenAtMs: z.int(), level: level(), manifestBytes: z.int() };
+      return z.object({ checkpoints: z.array(z.object({ id: z.string(), ...facts })) });
+    }),
+  },
+  createCheckpoint: {
+    at: "POST /v1/checkpoints",
+    summary: "Takes a checkpoint now.",
+    right: "operate",
+    isRepeatable: true,
+    status: 201,
+    answer: manifest,
+  },
+  getCheckpoint: {
+    at: "GET /v1/checkpoints/:id",
+    summary: "Shows one checkpoint, by its id, by a time, or as `latest`.",
+    right: "read",
+    answer: manifest,
+  },
+  verifyCheckpoint: {
+    at: "POST /v1/checkpoints/:id/verify",
+    summary: "Checks that a checkpoint can be restored.",
+    right: "operate",
+    isRepeatable: true,
+    query: { data: flag("false: checks only the manifest.") },
+    answer: named("Verified", () =>
+      z.object({
+        chain: z.array(manifest()).optional().describe("The checkpoints to restore in order, unless one is damaged."),
+        objects: z.int(),
+        findings: z.array(damage()).describe("Empty if the checkpoint can be restored."),
+        spared: z.array(damage()).describe("Damaged objects that have an intact copy."),
+      }),
+    ),
+  },
+  drillCheckpoint: {
+    at: "POST /v1/checkpoints/:id/drill",
+    summary: "Test-restores a checkpoint and compares it with the recorded digest.",
+    right: "operate",
+    isRepeatable: true,
+    status: 201,
+    answer: named("Drill", () =>
+      z.object({
+        fmt: z.literal(1),
+        cluster: z.string(),
+        base: z.string(),
+        checkpoint: z.string(),
+        atMs: z.int(),
+        by: z.string(),
+        tookMs: z.int(),
+        bytes: z.int(),
+        rows: z.int().nullable().describe("Null for a delta."),
+        sampled: z.int().describe("Rows that were compared with this agent's."),
+      }),
+    ),
+  },
+  listCheckpointNotes: {
+    at: "GET /v1/checkpoint-notes",
+    summary: "Lists the checkpoints that the members know, without reading the object store.",
+    right: "read",
+    answer: named("CheckpointNotes", () =>
+      z.object({ notes: z.array(z.object({ level: z.string(), manifest: z.string(), atMs: z.number() })) }),
+    ),
+  },
+  countBeyondCheckpoint: {
+    at: "GET /v1/checkpoints/:id/beyond",
+    summary: "Counts, by table, the rows newer than a checkpoint.",
+    right: "read",
+    guestsAt: "regional",
+    answer: named("RowsBeyond", () => z.object({ rows: counts() })),
+  },
+  probeStore: {
+    at: "POST /v1/checkpoint-probes",
+    summary: "Writes a small object, by which the caller recognizes this agent's store.",
+    right: "operate",
+    isRepeatable: true,
+    answer: named("StoreProbe", () => z.object({ key: z.string() })),
+  },
+  checkGeneration: {
+    at: "POST /v1/generation/check",
+    summary: "Checks now whether a newer generation exists. If so, the agent restarts from it.",
+    right: "operate",
+    isRepeatable: true,
+    answer: named("Generation", () => z.object({ generation: z.int().optional().describe("Absent without a store.") })),
+  },
+  rewrite: {
+    at: "POST /v1/rewrites",
+    summary: "Gives rows an earlier state, each unless it has a newer write.",
+    right: "write",
+    isRepeatable: true,
+    body: rewriteBatch,
+    hint: "Use `patina region undo` or `patina salvage replay`.",
+    answer: named("Rewritten", () => {
+      const left = z.object({ row: z.int(), why: z.enum(["newer", "refused"]), detail: z.string().optional() });
+      return z.object({
+        left: z.array(left).describe("The rows without the wanted state, by their place in the batch."),
+      });
+    }),
+  },
+  listSalvage: {
+    at: "GET /v1/salvage",
+    summary: "Lists the salvage files that wait for an operator.",
+    right: "read",
+    answer: named("SalvageFiles", () => {
+      const file = z.object({
+        id: z.string().describe("The SHA-256 of its content, so that a copy of the file has the same id."),
+        path: z.string(),
+        bytes: z.int(),
+        rollback: z.int().nullable().describe("The generation that an operator opened; null if the agent acted alone."),
+      });
+      return z.object({ files: z.array(file) });
+    }),
+  },
+  getSalvage: { at: "GET /v1/salvage/:id", summary: "Reads a salvage file.", right: "read", gives: NDJSON },
+  dismissSalvage: {
+    at: "DELETE /v1/salvage/:id",
+    summary: "Stops reporting a salvage file, which stays on the disk.",
+    right: "operate",
+    isRepeatable: true,
+    answer: named("Dismissed", () => z.object({ dismissed: z.string() })),
+  },
+});

@@ -1,0 +1,284 @@
+/** Routes between the tiers, and those that show and steer them: borders publish, and routers keep the index. */
+import { FEATURES, REGION_NAME, SWITCHES_MAX } from "@patina/router";
+import { z } from "zod";
+import { AFTER, flag, text } from "../parameters.js";
+import { declare } from "../route.js";
+import { lazy, named } from "../schema.js";
+import { result } from "../shapes/placement.js";
+import {
+  indexGrade,
+  location,
+  missingRegion,
+  NEWER,
+  placementClass,
+  retried,
+  stamp,
+  strings,
+} from "../shapes/values.js";
+
+/** Rows in one message of a border. */
+export const PUBLISHED_ROWS_MAX = 1000;
+/** Agents of a region that routers ask. */
+const APIS_MAX = 64;
+const DOUBTS_MAX = 1000;
+const TEXT_MAX = 1024;
+
+const FROM_BORDERS = {
+  right: "member",
+  guestsAt: "global",
+  isSigned: true,
+  isRepeatable: true,
+  hint: "Regional agents send this request: do they run the same release as this router?",
+} as const;
+
+export const sentStamp = lazy(() => z.string().regex(/^\d{1,18}$/));
+
+const switchFields = () => {
+  const names = z.array(z.string().min(1).max(255)).max(SWITCHES_MAX).default([]);
+  return { tables: names, origins: names, features: z.array(z.enum(FEATURES)).max(SWITCHES_MAX).default([]) };
+};
+const switches = named("Switches", () => z.object(switchFields()));
+
+const regionHealth = () => ({
+  grade: indexGrade(),
+  ageMs: z.number().describe("Since its last heartbeat."),
+  rttMs: z.number().nullable(),
+  circuit: z.enum(["open", "closed"]).describe("`open`: this router does not reach the region."),
+});
+
+const indexRow = () => ({ generation: z.int(), high_water: stamp() });
+
+export const quarantinedRow = named("QuarantinedRow", () =>
+  z.object({
+    table: z.string(),
+    app: z.string().nullable(),
+    region: z.string(),
+    reason: z.string(),
+    origin: z.string(),
+    since_ms: z.number(),
+    serves_last_good: z.boolean(),
+  }),
+);
+
+const regionExplanation = named("RegionExplanation", () =>
+  z.object({
+    region: z.string(),
+    generation: z.int(),
+    node: z.string(),
+    class: z.enum(["serving", "standby", "unreadable"]).nullable(),
+    machines: z.int(),
+    not_passing: z.int().optional().describe(NEWER),
+    not_passing_machines: z.array(z.object({ id: z.string(), why: z.string() })).optional(),
+    high_water: stamp(),
+    advertised: placementClass().nullable(),
+    problem: z.string().optional().describe("Why the app cannot be published."),
+    publishes: z.boolean(),
+    doubts: z.int(),
+    synced: z.boolean(),
+    peers: z.int(),
+    gaps: z.int(),
+    quarantined: z.int(),
+    quarantine_reasons: strings().optional(),
+    hlc: stamp(),
+  }),
+);
+
+const explanation = named("Explanation", () => {
+  const stored = { high_water_ms: z.number(), origin: z.string(), version: z.int() };
+  const router = z.object({
+    node: z.string(),
+    synced: z.boolean(),
+    peers: z.int(),
+    index: z.array(z.object({ region: z.string(), class: z.string(), ...indexRow(), ...stored })),
+    map: z.array(z.object({ region: z.string(), class: placementClass(), ...indexRow() })),
+    asks: strings(),
+    quarantine: z.array(quarantinedRow()),
+  });
+  const region = z.object({
+    region: z.string(),
+    generation: z.int().nullable(),
+    ...regionHealth(),
+    says: regionExplanation().nullable(),
+    problem: z.string().optional().describe("Why the region says nothing."),
+  });
+  const verdict = z.object({ result: result(), complete: z.boolean(), missing: z.array(missingRegion()) });
+  return z.object({ app: z.string(), verdict, router, regions: z.array(region) });
+});
+
+export const tierRoutes = declare({
+  explainInRegion: {
+    at: "GET /v1/explain/:app",
+    summary: "Shows what this agent knows about an app, and why.",
+    right: "read",
+    guestsAt: "regional",
+    answer: regionExplanation,
+  },
+  explain: {
+    at: "GET /v1/explain/:app",
+    summary: "Shows what each tier knows about an app, and why.",
+    right: "read",
+    answer: explanation,
+  },
+  getBorder: {
+    at: "GET /v1/border",
+    summary: "Counts what this agent has published to the global tier.",
+    right: "read",
+    guestsAt: "regional",
+    answer: named("Border", () =>
+      z.object({
+        region: z.string(),
+        generation: z.int(),
+        isPublishing: z.boolean(),
+        transitions: z.int().describe("Published changes."),
+        repaired: z.int().describe("Rows that an audit found missing, wrong, or of an older generation."),
+        held: z.int().describe("Removals that wait for a confirmation."),
+        published: z.int(),
+        unanswered: z.int(),
+        waiting: z.int(),
+        doubts: z.int(),
+        examined: z.int(),
+      }),
+    ),
+  },
+  confirmWithdrawals: {
+    at: "POST /v1/border/withdrawals/confirm",
+    summary: "Confirms that many apps are gone, and publishes it.",
+    right: "operate",
+    isRepeatable: false,
+    answer: named("Confirmed", () => z.object({ confirmed: z.int() })),
+  },
+  introduceRouters: {
+    at: "POST /v1/border/routers",
+    summary: "Takes the addresses of the running routers, for an agent that reaches none.",
+    right: "member",
+    guestsAt: "regional",
+    isRepeatable: true,
+    body: lazy(() => z.object({ global: z.array(z.string().max(TEXT_MAX)) })),
+    answer: named("Routers", () => z.object({ global: strings() })),
+  },
+  reportDoubts: {
+    at: "POST /v1/border/doubts",
+    summary: "Takes a router's report of invalid rows of this region.",
+    right: "member",
+    guestsAt: "regional",
+    isRepeatable: true,
+    body: lazy(() => {
+      const doubt = z.object({ app: z.string().max(TEXT_MAX).nullable(), reason: z.string().max(TEXT_MAX) });
+      return z.object({ rows: z.array(doubt).max(DOUBTS_MAX) });
+    }),
+    answer: named("DoubtsTaken", () => z.object({ taken: z.boolean().describe("This agent publishes.") })),
+  },
+  publish: {
+    at: "POST /v1/placements",
+    summary: "Takes a region's signed placement rows.",
+    ...FROM_BORDERS,
+    body: lazy(() =>
+      z.strictObject({
+        region: z.string().regex(REGION_NAME),
+        generation: z.int().positive(),
+        rows: z
+          .array(z.unknown())
+          .max(PUBLISHED_ROWS_MAX)
+          .describe("{app, class, high_water}. Each row is judged alone, so that one bad name holds up no other app."),
+      }),
+    ),
+    answer: named("Published", () =>
+      z.object({ written: z.int(), refused: z.array(z.object({ app: z.string(), reason: z.string() })).optional() }),
+    ),
+  },
+  heartbeat: {
+    at: "POST /v1/regions/:region",
+    summary: "Takes a region's signed heartbeat.",
+    ...FROM_BORDERS,
+    body: lazy(() =>
+      z.strictObject({
+        generation: z.int().positive(),
+        high_water: sentStamp(),
+        apis: z.array(z.unknown()).max(APIS_MAX),
+        agents: z.int().nonnegative(),
+        apps: z.int().nonnegative(),
+        location: z.strictObject({ lat: z.number().min(-90).max(90), lon: z.number().min(-180).max(180) }).nullable(),
+      }),
+    ),
+    answer: named("Heard", () =>
+      z.object({
+        written: z.int(),
+        revoked: z.string().optional().describe(`A digest of the revoked hosts. ${NEWER}`),
+      }),
+    ),
+  },
+  listPlacements: {
+    at: "GET /v1/placements",
+    summary: "Lists a region's rows in the index, in pages.",
+    right: "read",
+    guestsAt: "global",
+    query: { region: text("Whose."), withdrawn: flag("The first page also lists withdrawn rows."), after: AFTER },
+    answer: named("IndexPage", () =>
+      z.object({
+        rows: z.array(z.object({ app: z.string(), class: z.string(), ...indexRow() })),
+        withdrawn: z.array(z.object({ app: z.string(), ...indexRow() })).optional(),
+        next: z.string().nullable(),
+      }),
+    ),
+  },
+  getIndex: {
+    at: "GET /v1/index",
+    summary: "Counts the rows that this agent has written to the index.",
+    right: "read",
+    guestsAt: "global",
+    answer: named("IndexCounts", () => z.object({ rows_written: z.int() })),
+  },
+  listRegions: {
+    at: "GET /v1/regions",
+    summary: "Lists every region with the age of its data.",
+    right: "discover",
+    guestsAt: "global",
+    answer: named("Regions", () => {
+      const region = z.object({
+        region: z.string(),
+        generation: z.int(),
+        heartbeatMs: z.number(),
+        apps: z.int(),
+        apis: strings().describe("Some of its agents, the publishing one first."),
+        location: location().optional(),
+        ...regionHealth(),
+      });
+      return z.object({ regions: z.array(region) });
+    }),
+  },
+  retireRegion: {
+    at: "DELETE /v1/regions/:region",
+    summary: "Removes a retired region and its apps from the index.",
+    right: "operate",
+    isRepeatable: true,
+    answer: named("Retired", () => z.object({ region: z.string(), apps: z.int() })),
+  },
+  listMapQuarantine: {
+    at: "GET /v1/map/quarantine",
+    summary: "Lists quarantined rows, which placements ignore, and why.",
+    right: "read",
+    answer: named("MapQuarantine", () => z.object({ rows: z.array(quarantinedRow()) })),
+  },
+  retryMapQuarantine: {
+    at: "POST /v1/map/quarantine/retry",
+    summary: "Retries the quarantined rows.",
+    right: "operate",
+    isRepeatable: true,
+    answer: retried,
+  },
+  getSwitches: {
+    at: "GET /v1/switches",
+    summary: "Shows what is switched off at this router.",
+    right: "read",
+    answer: switches,
+  },
+  setSwitches: {
+    at: "PUT /v1/switches",
+    summary: "Switches features, tables and origins off or on, at once. Restarts keep the setting.",
+    right: "operate",
+    isRepeatable: true,
+    body: lazy(() => z.strictObject(switchFields())),
+    hint: `Send {"tables": [], "origins": [], "features": []}; the features are ${FEATURES.join(", ")}.`,
+    answer: switches,
+  },
+});

@@ -1,0 +1,233 @@
+/** Routes of a regional agent for its workers' life cycle, the region's drain, registrars' leases and moves. */
+import { z } from "zod";
+import { amount, flag, text } from "../parameters.js";
+import { declare } from "../route.js";
+import { lazy, named } from "../schema.js";
+import { bar, moveNote, moveNoteFields } from "../shapes/placement.js";
+import { NEWER, row, strings } from "../shapes/values.js";
+
+export const DRAIN_WAIT_MS_MAX = 20_000;
+export const MOVED_TABLE = "machines";
+/** A shorter time would remove a worker whose agent is only restarted. */
+const AWAY_SECONDS_MIN = 60;
+const AWAY_SECONDS_MAX = 365 * 86_400;
+const TEXT_MAX = 1000;
+const FAILING_MAX = 100;
+const PROBLEMS_MAX = 20;
+
+const DRAINING = {
+  isRepeatable: true,
+  query: { wait_ms: amount(`Waits up to this long, at most ${DRAIN_WAIT_MS_MAX}, until the lists have followed.`) },
+} as const;
+
+const progress = () => ({
+  listing: strings().optional().describe("With `wait_ms`: agents that still list machines."),
+  unasked: strings().optional().describe("Agents that cannot be asked, each with the reason."),
+  silent: z
+    .object({ apis: strings(), path: z.string() })
+    .optional()
+    .describe("Members that count as dead, and the path at which the caller can ask them whether they have the order."),
+});
+
+const workerFields = () => ({
+  region: z.string(),
+  worker: z.string(),
+  agent: z.enum(["running", "dead", "left", "unheard", "none"]),
+  drained: z.boolean(),
+  out: z
+    .enum([...bar().options, "region-drained", "down"])
+    .nullable()
+    .describe("Why its machines get no traffic."),
+  registrars: z.record(z.string(), z.enum(["running", "silent"])),
+});
+
+const regionFields = () => ({
+  region: z.string(),
+  drained: z.boolean(),
+  auto_remove_seconds: z.int().nullable().describe("Workers that stay away this long are removed."),
+});
+
+export const workerState = named("Worker", () =>
+  z.object({ ...workerFields(), apps: strings().optional().describe("With `apps`."), ...progress() }),
+);
+
+export const regionState = named("Region", () =>
+  z.object({
+    ...regionFields(),
+    cut_off: z.boolean().optional().describe("When read: this agent may lack changes of its region."),
+    ...progress(),
+  }),
+);
+
+const registrarReport = lazy(() => {
+  const words = z.string().max(TEXT_MAX);
+  const isFew = (failing: object): boolean => Object.keys(failing).length <= FAILING_MAX;
+  return z.object({
+    failing: z.record(words, words).refine(isFew, `has more than ${FAILING_MAX} entries`).default({}),
+    problems: z.array(words).max(PROBLEMS_MAX).default([]),
+  });
+});
+
+const leased = named("Leased", () => z.object({ worker: z.string() }));
+
+const moveStep = lazy(() => {
+  const place = { id: z.string().min(1), table: z.string().min(1).default(MOVED_TABLE) };
+  const noted = {
+    ...place,
+    note: z.strictObject(moveNoteFields()),
+    seen: z.string().nullable(),
+    // The note's app, and the row that the mover has read. Earlier releases send neither.
+    app: z.string().optional(),
+    read: z.strictObject({ app: z.string(), written_at: z.number().optional() }).nullable().optional(),
+  };
+  return z.discriminatedUnion("kind", [
+    z.strictObject({ ...noted, kind: z.enum(["leave", "stay"]) }).describe("Changes the note only."),
+    z
+      .strictObject({ ...noted, kind: z.literal("arrive"), row: row() })
+      .describe("Writes the row for this agent's worker."),
+    z.strictObject({ ...noted, kind: z.literal("depart") }).describe("Deletes the row."),
+    z
+      .strictObject({ ...place, kind: z.literal("take"), set: row().default({}) })
+      .describe("Gives a machine of this region to this agent's worker."),
+  ]);
+});
+
+const moveState = named("MoveState", () =>
+  z.object({
+    region: z.string(),
+    row: row().nullable(),
+    worker: z.string().nullable(),
+    note: moveNote().nullable(),
+    seen: z.string().nullable().describe("The note's version, for the next step."),
+    app: z.string().optional(),
+    written_at: z.number().optional(),
+    note_app: z.string().optional(),
+    noted_at: z.number().optional(),
+    now: z.number().optional().describe(`The region's clock. ${NEWER}`),
+    worker_column: z.string().optional(),
+    app_column: z.string().optional(),
+  }),
+);
+
+export const workerRoutes = declare({
+  listWorkers: {
+    at: "GET /v1/workers",
+    summary: "Lists the region's workers and the state of their agents.",
+    right: "read",
+    query: { details: flag("Adds each worker's drain, registrars and number of machines.") },
+    answer: named("Workers", () => {
+      const state = z.enum(["up", "dead", "left"]);
+      const agent = z.object({ worker: z.string(), node: z.string(), api: z.string().nullable(), state });
+      return z.object({
+        ...z.object(regionFields()).partial({ drained: true, auto_remove_seconds: true }).shape,
+        self: z.string().optional().describe(`This agent's worker. ${NEWER}`),
+        workers: z.array(agent).describe("One entry for each agent."),
+        details: z
+          .array(z.object({ ...workerFields(), machines: z.int() }))
+          .optional()
+          .describe("One entry for each name, also for workers without an agent."),
+      });
+    }),
+  },
+  getWorker: {
+    at: "GET /v1/workers/:name",
+    summary: "Shows whether a worker's machines get traffic.",
+    right: "read",
+    query: { apps: flag("Lists their apps.") },
+    answer: workerState,
+  },
+  drainWorker: {
+    at: "POST /v1/workers/:name/drain",
+    summary: "Takes a worker's machines out of all lists.",
+    right: "operate",
+    ...DRAINING,
+    answer: workerState,
+  },
+  resumeWorker: {
+    at: "POST /v1/workers/:name/resume",
+    summary: "Ends a worker's drain or removal.",
+    right: "operate",
+    isRepeatable: true,
+    answer: workerState,
+  },
+  removeWorker: {
+    at: "DELETE /v1/workers/:name",
+    summary: "Evicts a stopped worker's agent, and deletes its rows.",
+    right: "operate",
+    isRepeatable: true,
+    answer: named("RemovedWorker", () => z.object({ ...workerFields(), evicted: z.int(), rows: z.int() })),
+  },
+  drainHost: {
+    at: "POST /v1/host/drain",
+    summary: "Drains this agent's worker for a shutdown.",
+    right: "write",
+    ...DRAINING,
+    answer: workerState,
+  },
+  resumeHost: {
+    at: "POST /v1/host/resume",
+    summary: "Ends the drain of a shutdown. An operator's drain stays.",
+    right: "write",
+    isRepeatable: true,
+    answer: workerState,
+  },
+  getRegion: {
+    at: "GET /v1/region",
+    summary: "Shows whether the region is drained, and when it removes workers.",
+    right: "read",
+    answer: regionState,
+  },
+  drainRegion: {
+    at: "POST /v1/region/drain",
+    summary: "Takes the region's machines out of all lists.",
+    right: "operate",
+    ...DRAINING,
+    answer: regionState,
+  },
+  resumeRegion: {
+    at: "POST /v1/region/resume",
+    summary: "Ends the region's drain.",
+    right: "operate",
+    isRepeatable: true,
+    answer: regionState,
+  },
+  setAutoRemove: {
+    at: "PUT /v1/region/auto-remove",
+    summary: "Removes workers that stay away for so long, or with null never.",
+    right: "operate",
+    isRepeatable: true,
+    body: lazy(() => z.strictObject({ after_seconds: z.int().min(AWAY_SECONDS_MIN).max(AWAY_SECONDS_MAX).nullable() })),
+    answer: regionState,
+  },
+  renewRegistrar: {
+    at: "PUT /v1/registrars/:source",
+    summary: "Renews the lease of this worker's registrar for docker, file or consul. `patina register` sends it.",
+    right: "write",
+    isRepeatable: true,
+    body: registrarReport,
+    answer: leased,
+  },
+  forgetRegistrar: {
+    at: "DELETE /v1/registrars/:source",
+    summary: "Forgets a registrar whose rows are deleted.",
+    right: "write",
+    isRepeatable: true,
+    answer: leased,
+  },
+  getMove: {
+    at: "GET /v1/moves/:id",
+    summary: "Shows a machine's row and its last move between regions.",
+    right: "read",
+    query: { table: text(`The machine's table; default: ${MOVED_TABLE}.`) },
+    answer: moveState,
+  },
+  stepMove: {
+    at: "POST /v1/moves",
+    summary: "Performs one step of a move, if the note and the row have not changed since they were read.",
+    right: "write",
+    isRepeatable: false,
+    body: moveStep,
+    hint: "Use `patina move`.",
+    answer: moveState,
+  },
+});

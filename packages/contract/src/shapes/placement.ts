@@ -1,0 +1,146 @@
+/** Where an app runs: its regions, their machines, and the endpoints that follow from them. */
+import { z } from "zod";
+import { named } from "../schema.js";
+import { missingRegion, placementClass, row, strings } from "./values.js";
+
+export const bar = named("Bar", () => z.enum(["removed", "drained", "shut-down", "evicted", "left", "renamed"]));
+
+const out = named("Out", () =>
+  z
+    .object({
+      drained: z.literal(true).optional().describe("The whole region is drained."),
+      workers: z.record(z.string(), bar()).optional().describe("Workers whose machines are in no list."),
+      registrars: strings().optional().describe("Silent registrars, as the beginnings of their rows' ids."),
+      checks: z.record(z.string(), z.string()).optional().describe("By id, the failed check of a stopped machine."),
+    })
+    .describe("Why machines get no traffic. `endpoints` takes it into account."),
+);
+
+export const moveNoteFields = () => ({
+  number: z.int().positive(),
+  state: z.enum(["leaving", "gone", "here"]),
+  region: z.string().min(1).describe("The destination, or for `here` the source."),
+  row: row().optional(),
+  life: z.int().optional(),
+  origin: z.string().min(1).optional(),
+  open: z.literal(true).optional(),
+  copied: z.int().optional(),
+});
+
+export const moveNote = named("MoveNote", () => z.object({ ...moveNoteFields(), late: z.literal(true).optional() }));
+
+/** What a region says about an app's machines, apart from their rows. */
+export const circumstances = () => ({
+  hosts: z
+    .record(z.string(), z.record(z.string(), z.enum(["dead", "left"])))
+    .optional()
+    .describe("By column, the workers in it that are down or drained. `endpoints` takes them into account."),
+  out: out().optional(),
+  moves: z
+    .record(z.string(), moveNote())
+    .optional()
+    .describe("Machines that moved from or to another region, by id. `endpoints` lists each of them once."),
+});
+
+const placedRegion = named("PlacedRegion", () =>
+  z.object({
+    region: z.string(),
+    class: placementClass().optional().describe("From the index; absent when only the region reports the app."),
+    grade: z.enum(["live", "fresh", "stale", "expired"]),
+    ageMs: z.int().min(0).describe("Rounded up. 0 if the region has just confirmed it."),
+    source: z
+      .enum(["region", "kept", "index"])
+      .describe("The source: the region now, an earlier answer of the region, or the index."),
+    instances: z.array(row()).describe("The region's rows, started machines first; empty if the source is the index."),
+    leftOut: z
+      .int()
+      .positive()
+      .optional()
+      .describe("Further machines of the region. `/instances` at one of its agents lists them in pages."),
+    ...circumstances(),
+    note: z.string().optional().describe("A limitation of this part of the answer."),
+  }),
+);
+
+const endpoint = named("Endpoint", () =>
+  z.object({
+    id: z.string().describe("The machine's id, or else its address."),
+    region: z.string(),
+    host: z.string().describe("An IP address or a host name."),
+    port: z.int().optional(),
+    worker: z.string().optional(),
+    health: z.enum(["passing", "critical"]).describe("`critical`: the machine's worker or registrar is silent."),
+    tags: strings().optional().describe("Only at `/endpoints`."),
+  }),
+);
+
+export const result = named("Result", () =>
+  z.enum(["found", "absent", "unknown"]).describe("`absent` is certain. After `unknown`, retry."),
+);
+
+export const placement = named("Placement", () =>
+  z.object({
+    app: z.string(),
+    result: result(),
+    complete: z.boolean().describe("Every region that may have the app has answered, or is known not to have it."),
+    regions: z.array(placedRegion()).describe("Regions that answered for themselves come first, sorted by distance."),
+    missing: z
+      .array(missingRegion())
+      .describe("Regions that did not answer. `regions` may list them too, from the index."),
+    endpoints: z
+      .array(endpoint())
+      .optional()
+      .describe("Where to connect: the started machines that pass. Absent if no region has told its machines."),
+    hasWaited: z.boolean().optional().describe("With `wait`: whether a region with that write has answered."),
+  }),
+);
+
+export const endpointList = named("EndpointList", () =>
+  z.object({
+    app: z.string(),
+    result: result(),
+    complete: z.boolean().describe("Whether every region that has the app sends its changes."),
+    endpoints: z
+      .array(endpoint())
+      .optional()
+      .describe("Where to connect, the nearest region first. Absent if the result is `unknown`."),
+    missing: z
+      .array(missingRegion())
+      .optional()
+      .describe("Regions that do not answer. Their last known machines may still be listed."),
+    ageMs: z.int().min(0).describe("The list has every change that is older than this."),
+  }),
+);
+
+export const instancesFields = () => ({
+  region: z.string(),
+  generation: z.int(),
+  class: placementClass(),
+  age_ms: z.number().describe("More than 0 while this agent has not caught up."),
+  machines: z.array(row()).describe("Started machines come first."),
+  left_out: z.int().optional(),
+  ...circumstances(),
+});
+
+export const keepAlive = named("KeepAlive", () => z.strictObject({}).describe("Keeps a quiet stream open."));
+
+export const watchLine = named("WatchLine", () => {
+  const after = { token: z.string().describe("For `from`."), endpoints: z.array(endpoint()).optional() };
+  const snapshot = z.object({
+    app: z.string(),
+    regions: z.array(placedRegion()),
+    endpoints: after.endpoints,
+    missing: z.array(missingRegion()).optional().describe("Only if no region could say where the app is."),
+  });
+  return z.union([
+    z.object({ snapshot, token: after.token }),
+    z.object({ region: placedRegion(), ...after }).describe("The new state of one region."),
+    z.object({ gone: z.string(), ...after }).describe("This region no longer has the app."),
+    z.object({ lagged: z.int() }).describe("The watcher has missed so many changes. A snapshot follows."),
+    z.object({ reset: z.string() }).describe("`from` is unknown here. A snapshot follows."),
+    z
+      .object({ ...instancesFields(), class: placementClass().nullable(), age_ms: z.number().optional() })
+      .describe("The only form at a worker without `everywhere`: the app in its region."),
+    keepAlive(),
+  ]);
+});

@@ -18,6 +18,8 @@ const { Daemon } = (await import(new URL("../../dist/daemon.js", import.meta.url
 
 export interface Wanted {
   readonly seed?: WholeAgent;
+  /** Does not wait until the agent has caught up, which it cannot while its seed is stopped. */
+  readonly isBehind?: boolean;
   /** Also gives the agent a certificate, whose authority is `ca.crt` in its directory. */
   readonly isEnforced?: boolean;
   readonly feature?: Feature<{ readonly daemon: Built.Daemon; readonly routes: Hono }>;
@@ -46,7 +48,7 @@ export class WholeAgent {
   /** The schema is the file `schema/1.sql` of the agent's directory. */
   static async start(
     schemaSql: string,
-    { seed, isEnforced = false, feature, sections }: Wanted = {},
+    { seed, isBehind = false, isEnforced = false, feature, sections }: Wanted = {},
   ): Promise<WholeAgent> {
     const dir = mkdtempSync(join(tmpdir(), "patina-whole-"));
     mkdirSync(join(dir, "schema"));
@@ -67,7 +69,7 @@ export class WholeAgent {
         query: { deadline_ms: 600_000 },
         log: { level: "silent" },
       });
-    return new WholeAgent(dir, port + 2, await run(config, feature), feature);
+    return new WholeAgent(dir, port + 2, await run(config, feature, isBehind), feature);
   }
 
   async write(sql: string, params: readonly SqlValue[] = []): Promise<void> {
@@ -86,11 +88,11 @@ export class WholeAgent {
   }
 }
 
-async function run(config: DaemonConfig, feature: Wanted["feature"]): Promise<Built.Daemon> {
+async function run(config: DaemonConfig, feature: Wanted["feature"], isBehind = false): Promise<Built.Daemon> {
   const tier = { role: "regional", schemaSql: readSchema(config.schema?.paths ?? []) } as const;
   const daemon = await Daemon.start({ config, tier, version: "test", onFatal: ({ message }) => expect.fail(message) });
   await daemon.serve({ daemon, routes: new Hono() }, feature ? [feature] : []);
-  await eventually(() => expect(daemon.hasSynced).toBe(true));
+  if (!isBehind) await eventually(() => expect(daemon.hasSynced).toBe(true));
   return daemon;
 }
 

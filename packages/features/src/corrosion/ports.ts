@@ -66,6 +66,8 @@ export interface CorrosionAgent {
   readonly limits: CorrosionLimits;
   now(): { readonly wallMs: number; readonly monotonicMs: number };
   origin(): OriginId;
+  /** False while the agent may lack any row. */
+  hasCaughtUp(): boolean;
   /** Throws the refusal. */
   admit(caller: Caller, right: "read" | "write", route: string): Promise<Lease>;
   write(statements: readonly Statement[], asker: Asker): Promise<WriteOutcome>;

@@ -3,6 +3,7 @@ import { createServer } from "node:http";
 import { createServer as createHttp2Server, type ServerHttp2Session } from "node:http2";
 import type { Socket } from "node:net";
 import type { CorrosionAgent } from "../ports.js";
+import { tellingIfBehind } from "./caught-up.js";
 import { requestListener } from "./routes.js";
 import type { TableUpdates } from "./table-updates.js";
 
@@ -19,7 +20,7 @@ export interface HttpConnections {
 
 export function httpConnections(agent: CorrosionAgent, updates: TableUpdates): HttpConnections {
   const { silentMs, streamsMax } = agent.limits;
-  const listener = requestListener(agent, updates);
+  const listener = tellingIfBehind(agent, requestListener(agent, updates));
   const first = createServer({ requestTimeout: silentMs, keepAliveTimeout: silentMs }, listener);
   const settings = { maxConcurrentStreams: streamsMax };
   const second = createHttp2Server({ settings, maxSessionMemory: SESSION_MEGABYTES_MAX }, listener);

@@ -16,6 +16,7 @@ export interface Request extends Readable {
 
 export interface Response extends Writable {
   readonly headersSent: boolean;
+  setHeader(name: string, value: string): unknown;
   writeHead(status: number, headers: OutgoingHttpHeaders): unknown;
   flushHeaders?(): void;
 }

@@ -14,6 +14,7 @@ export async function startListener(daemon: Daemon, wanted: Wanted): Promise<voi
   const agentOf = (auth: ListenerAuth): PostgresAgent => ({
     limits,
     needsPassword: auth.needsCredential,
+    hasCaughtUp: () => daemon.hasSynced,
     admit: async ({ password, socket, held }) => {
       const authorization = password === undefined ? undefined : `Bearer ${password}`;
       const connection = { from: socket.remoteAddress, to: socket.localAddress, socket, held };

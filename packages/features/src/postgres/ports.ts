@@ -44,6 +44,8 @@ export interface Rows {
 export interface PostgresAgent {
   readonly limits: PostgresLimits;
   readonly needsPassword: boolean;
+  /** False while the agent may lack any row. */
+  hasCaughtUp(): boolean;
   /** Throws the refusal. */
   admit(caller: Caller): Promise<Lease>;
   /** Runs a query with `PostgresDialect`. */

@@ -19,7 +19,11 @@ export function text(value: string): Buffer {
   return Buffer.from(`${value.replaceAll("\0", "")}\0`);
 }
 
-export function errorMessage({ state, message: cause, hint }: PostgresError, severity: "ERROR" | "FATAL"): Buffer {
+/** A warning travels as a notice, which has the same fields and ends nothing. */
+export function errorMessage(
+  { state, message: cause, hint }: PostgresError,
+  severity: "WARNING" | "ERROR" | "FATAL",
+): Buffer {
   const fields = [
     `S${severity}`,
     `V${severity}`,
@@ -28,7 +32,7 @@ export function errorMessage({ state, message: cause, hint }: PostgresError, sev
     ...(hint === undefined ? [] : [`H${hint}`]),
     "",
   ];
-  return message("E", ...fields.map(text));
+  return message(severity === "WARNING" ? "N" : "E", ...fields.map(text));
 }
 
 export function violation(what: string): PostgresError {

@@ -22,6 +22,13 @@ interface Portal {
   result?: Result;
 }
 
+/** Of the class of warnings: drivers and pools take the codes of other classes for a failure. */
+const BEHIND = new PostgresError(
+  "01000",
+  "this agent has not caught up with its cluster, so it may lack rows",
+  "Ask another agent, or again in a moment.",
+);
+
 export class Session {
   readonly #agent: PostgresAgent;
   readonly #wire: Wire;
@@ -197,6 +204,9 @@ export class Session {
     this.#assertUsable();
     const { signal } = this.#running; // A cancel may arrive during the check.
     const { share, mayReadSecrets } = await this.#agent.admit(this.#caller);
+    // Before the run, since the agent may catch up after the rows were read. A description has no values, and reads no rows.
+    if (request.values !== undefined && !this.#agent.hasCaughtUp())
+      await this.#wire.send(errorMessage(BEHIND, "WARNING"));
     return this.#agent.query({ sql, params: packed(request) }, { share, mayReadSecrets, signal });
   }
 

@@ -5,6 +5,7 @@ import { API } from "@patina/contract";
 import { parseSchema, quoteName, type TableSchema } from "@patina/store";
 import { Database } from "@patina/sqlite";
 import { gapsIn } from "./corrosion-gaps.js";
+import { assertRealsAreKept } from "./corrosion-reals.js";
 import { loadTable, type LoadOptions } from "./load-table.js";
 
 export interface CopiedTable {
@@ -29,7 +30,7 @@ const REPLICATED = `SELECT name FROM sqlite_schema AS own WHERE type = 'table'
   AND EXISTS (SELECT 1 FROM sqlite_schema WHERE name = own.name || '__crsql_clock') ORDER BY name`;
 const KEYS_PER_PAGE = 1000;
 
-/** Writes nothing unless every column has its place. */
+/** Writes nothing unless every column has its place, and every number keeps its type. */
 export async function copyCorrosion(
   path: string,
   connect: () => Promise<PatinaClient>,
@@ -40,7 +41,9 @@ export async function copyCorrosion(
     checkGaps(db, path, options);
     const { tables } = parseSchema((await (await connect()).call(API.getSchema)).sql);
     const copied: CopiedTable[] = [];
-    for (const { table, columns } of matchAll(db, chosenOf(names, options.without), tables)) {
+    const matches = matchAll(db, chosenOf(names, options.without), tables);
+    assertRealsAreKept(db, path, matches);
+    for (const { table, columns } of matches) {
       const { name } = table;
       const load = {
         table: name,

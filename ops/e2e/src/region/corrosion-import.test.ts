@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Database } from "@patina/sqlite";
-import { Runbook } from "@patina/testkit";
+import { outputOf, Runbook } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 
@@ -54,4 +54,35 @@ test("a running cluster's rows arrive exactly, and so do its later changes", { t
   expect(await again(...without)).toEqual([0, expect.stringContaining("5000 missing, 1 partly received")]);
   expect(await again(...without, "--prune")).toEqual([4, expect.stringContaining("Nothing was written")]);
   expect(await again(...without, "--prune", "--allow-gaps")).toEqual([0, expect.stringMatching(/tasks +1475 +0 +10/)]);
+});
+
+test("a REAL keeps its type, or nothing is written", async () => {
+  const schema = `CREATE TABLE early (id TEXT NOT NULL PRIMARY KEY, ratio REAL);
+    CREATE TABLE loose (id TEXT NOT NULL PRIMARY KEY, anything, bytes BLOB);
+    CREATE TABLE tight (id TEXT NOT NULL PRIMARY KEY, anything ANY) STRICT;`;
+  const fleet = await startQuietFleet({ iad: 1 });
+  const [file, state] = [join(fleet.dir, "schema.sql"), join(fleet.dir, "corrosion.db")];
+  const corrosion = new Database(state);
+  onTestFinished(async () => (corrosion.close(), fleet.stop()));
+  writeFileSync(file, schema);
+  await outputOf(fleet.patina("schema", "apply", file, "--region", "iad", "--ignore", "machines"));
+  corrosion.exec(`${schema} ${["early", "loose", "tight"].map((name) => `CREATE TABLE ${name}__crsql_clock (key);`).join("")}
+    INSERT INTO early VALUES ('a', 1.0), ('b', 1e20), ('c', 9e999);
+    INSERT INTO loose VALUES ('a', 1.0, 9e999), ('b', -1e20, 0.5), ('c', 1, '1.0'), ('d', 0.1 + 0.2, 1e-300);
+    INSERT INTO tight VALUES ('a', 2.0)`);
+  const importing = async () => fleet.patina("import", "--corrosion", state, "--region", "iad");
+  const all = `SELECT id, quote(ratio), '' FROM early UNION ALL SELECT id, quote(anything), quote(bytes) FROM loose
+    UNION ALL SELECT id, quote(anything), '' FROM tight ORDER BY 1, 2`;
+
+  const { status, stderr } = await importing();
+  expect([status, stderr]).toEqual([
+    2,
+    expect.stringContaining("2 in loose.anything, 1 in loose.bytes, 1 in tight.anything"),
+  ]);
+  expect((await fleet.client("iad-1").query(all)).rows).toEqual([]);
+
+  corrosion.exec(`UPDATE loose SET anything = CAST(anything AS TEXT), bytes = NULL WHERE id < 'c';
+    UPDATE tight SET anything = CAST(anything AS INTEGER)`);
+  await outputOf(importing());
+  expect((await fleet.client("iad-1").query(all)).rows).toEqual(corrosion.prepare(all).raw().all());
 });

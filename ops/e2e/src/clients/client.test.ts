@@ -5,9 +5,10 @@ import { pathToFileURL } from "node:url";
 import { authorizedFetch } from "@patina/api/client";
 import { must } from "@patina/base";
 import { connect, type ConnectOptions, type Patina, PatinaError, type Placement, withOptions } from "@patina/client";
-import { CHECKOUT, type Fleet, outputOf, runCommand, succeeds, until } from "@patina/testkit";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { CHECKOUT, type Fleet, outputOf, runCommand, startProgram, succeeds, until } from "@patina/testkit";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
+import { compileWithClient } from "../testing/installed-client.js";
 
 interface Tables extends Readonly<Record<string, object>> {
   readonly machines: { readonly id: string; readonly app: string; readonly state: string; readonly worker: string };
@@ -163,6 +164,24 @@ test("the guide's example runs as printed", async () => {
   writeFileSync(file, `${given}\n${example}\nconsole.log("done");`);
   const { token, ca } = optionsFor("iad");
   expect(await outputOf(runCommand(process.execPath, [file], { ...fleet.env, token, ca: String(ca) }))).toBe("done\n");
+});
+
+test("a program for the client of b5eda3d compiles and runs unchanged", async () => {
+  const dir = join(fleet.dir, "released");
+  const program = await compileWithClient(join(import.meta.dirname, "released/b5eda3d.ts.txt"), dir);
+  // That client has no option `ca`, so its programs trust a fleet through Node.
+  const authorities = join(dir, "authorities.crt");
+  writeFileSync(authorities, ["iad", "global"].map((cluster) => String(optionsFor(cluster).ca)).join("\n"));
+  const given = {
+    workers: fleet.hosts("iad").map(({ api }) => api),
+    token: tokens["iad"],
+    router: fleet.host("global-2").api,
+    routerToken: tokens["global"],
+  };
+  const env = { ...fleet.env, NODE_EXTRA_CA_CERTS: authorities };
+  const running = startProgram(process.execPath, [program, JSON.stringify(given)], env);
+  onTestFinished(async () => running.stop());
+  expect(await outputOf(running.ended)).toBe("done\n");
 });
 
 test("an agent that has not caught up says so, and its rows are taken only by choice", async () => {

@@ -36,5 +36,6 @@ export { needsPodman, startPodman } from "./tools/podman.js";
 export { guideBlock, PROXIES, type RunningTool, startTool, TOOLS } from "./tools/proxies.js";
 export { Runbook } from "./tools/runbook.js";
 export { SteadyRequests } from "./tools/steady-requests.js";
+export { Terminal } from "./tools/terminal.js";
 export { ExpectationFailed, expectThat, seconds, succeeds, until } from "./until.js";
 export { buildRelease, hasRelease } from "./processes/releases.js";

@@ -1,14 +1,17 @@
 /** The fleet of `npm start`, whose data directories and supervisor are at hand: a restore stops, replaces and starts its agents. */
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PatinaClient } from "@patina/api";
 import { must } from "@patina/base";
+import { needs } from "@patina/base/testing";
 import { API } from "@patina/contract";
 import { digestsOf, isEqual, readFleet, waitUntilConsistent } from "@patina/fleet";
-import { DevFleet, until } from "@patina/testkit";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { CHECKOUT, DevFleet, Runbook, type Started, succeeds, Terminal, until } from "@patina/testkit";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { callOf } from "../testing/callers.js";
+
+const SETTLES_WITHIN_MS = 60_000;
 
 const dir = mkdtempSync(join(tmpdir(), "patina-dev-"));
 let fleet: DevFleet;
@@ -41,6 +44,117 @@ test("its agents also serve HTTPS as localhost", async () => {
   const url = `${fleet.api("iad", 0).replace("http://127.0.0.1", "https://localhost")}/livez`;
   const ca = readFileSync(join(dir, "fleet/iad/authority/ca.crt"), "utf8");
   expect(await callOf({ method: "GET", url, ca })).toMatchObject({ status: 200 });
+});
+
+describe("the guide's examples run as printed", () => {
+  /** A terminal in a directory like the user's clone, in which `npm start` runs. */
+  function open(name: string): { page: Runbook; terminal: Terminal } {
+    const clone = mkdtempSync(join(dir, "clone-"));
+    symlinkSync(join(dir, "fleet"), join(clone, ".patina"));
+    symlinkSync(join(CHECKOUT, "regional"), join(clone, "regional"));
+    const places = Object.fromEntries(
+      [7107, 7109, 7111].map((port, i) => [`http://127.0.0.1:${port}`, fleet.api("iad", i)]),
+    );
+    const page = new Runbook(`../guide/${name}`, fleet.patina);
+    return { page, terminal: new Terminal(page, clone, places) };
+  }
+
+  const prints = async (stream: Started, text: string) =>
+    until(
+      () => `${text} in ${stream.output()}`,
+      () => stream.output().includes(text),
+      SETTLES_WITHIN_MS,
+    );
+
+  test("live queries", needs("curl"), async () => {
+    const { page, terminal } = open("live-queries");
+    await client("iad", 0).transact([insert("m-live", "web")]);
+    const stream = terminal.follow("curl");
+    onTestFinished(async () => stream.stop());
+    await prints(stream, "eoq");
+    await client("iad", 0).transact(["UPDATE machines SET state = 'stopped' WHERE id = 'm-live'"]);
+    for (const text of ['"update"', '"insert"']) await prints(stream, text);
+    const printed = /^```\n({[^`]*)```/m.exec(readFileSync(join(CHECKOUT, "ops/guide/live-queries.md"), "utf8"))?.[1];
+    // The changes of one transaction have no fixed order.
+    const shapeOf = (lines = "") =>
+      lines
+        .replaceAll(/\d[\d.e-]*/g, "0")
+        .replaceAll(" ", "")
+        .split("\n")
+        .toSorted();
+    expect([shapeOf(stream.output()), page.left]).toEqual([shapeOf(printed), []]);
+  });
+
+  test("data in a region", needs("curl", "sqlite3", "cat"), async () => {
+    const { page, terminal } = open("data");
+    await readAndWrite(terminal);
+    await changeSchema(terminal);
+    await writeObjects(terminal);
+    await changeOwners(terminal);
+    expect(await waitUntilConsistent(file(), client("global", 0), SETTLES_WITHIN_MS)).toBeUndefined();
+    for (const flag of ["--all", "--scrub", "--repair"]) await terminal.next(`npx patina verify ${flag}`);
+    await terminal.next("npx patina quarantine list");
+    expect(page.left).toEqual([]);
+  });
+
+  async function readAndWrite(terminal: Terminal): Promise<void> {
+    await terminal.next("npx patina exec");
+    await equal("iad");
+    expect(await terminal.next("npx patina query")).toMatch(/m-1 +hello/);
+    const { rows } = await client("iad", 0).query("SELECT count(*) FROM machines");
+    expect(await terminal.next("curl")).toContain(`{"row":[1,${JSON.stringify(rows[0])}]}`);
+    const stream = terminal.follow("curl -sN");
+    onTestFinished(async () => stream.stop());
+    await prints(stream, '["m-1","started"]');
+    await stream.stop();
+    expect(await terminal.next("sqlite3")).toContain("m-1|hello|");
+  }
+
+  async function changeSchema(terminal: Terminal): Promise<void> {
+    const hasNotes = async () => {
+      await equal("iad");
+      return succeeds(client("iad", 0).query("SELECT body FROM notes"));
+    };
+    expect(await terminal.next("npx patina schema show")).toContain("machines");
+    await terminal.next("cat");
+    await terminal.next("(cat");
+    expect(await terminal.next("npx patina schema plan")).toContain("notes");
+    await terminal.next("npx patina schema apply wider.sql");
+    expect(await hasNotes()).toBe(true);
+    await terminal.next("npx patina schema apply was.sql");
+    expect(await hasNotes()).toBe(false);
+    await terminal.next("npx patina schema drop");
+    await equal("iad");
+  }
+
+  /** `curl -s` also succeeds when the agent refuses, so its answers are checked. */
+  async function writeObjects(terminal: Terminal): Promise<void> {
+    await terminal.next("ROWS=");
+    const tag = must(/^etag: "(.+)"/im.exec(await terminal.next("curl -si"))?.[1], "an ETag");
+    await terminal.next("curl -s -X PUT", { "<etag>": tag });
+    await terminal.next("echo");
+    expect(JSON.parse(await terminal.next("curl -s -T"))).toMatchObject({ committed_lines: 1 });
+    await terminal.next("printf");
+    await terminal.next("npx patina import");
+    expect(JSON.parse(await terminal.next("curl -s -T"))).toMatchObject({ committed_lines: 1, rows_rejected: 0 });
+    await terminal.next("npx patina import");
+    await equal("iad");
+    const { rows } = await client("iad", 0).query("SELECT id, address FROM machines WHERE app = 'hello' ORDER BY id");
+    expect(rows.map(String)).toEqual(["m-1,10.0.0.8:8080", "m-2,", "m-3,"]);
+  }
+
+  async function changeOwners(terminal: Terminal): Promise<void> {
+    const row = { "TABLE KEY": "machines m-2" };
+    expect(await terminal.next("npx patina handoff", row)).toMatch(/m-2 +iad-2/);
+    await equal("iad");
+    expect(await terminal.next("npx patina claim", row)).toMatch(/m-2 +iad-3/);
+    await until("a router knows the app", async () => (await resolve("hello")).result === "found", SETTLES_WITHIN_MS);
+    await terminal.next("npx patina move");
+    await equal("iad");
+    expect((await client("iad", 0).query("SELECT worker FROM machines WHERE id = 'm-1'")).rows).toEqual([["iad-2"]]);
+    await terminal.next("npx patina handoff list");
+    await terminal.next("npx patina schema apply regional");
+  }
 });
 
 describe("restoring a region from a checkpoint", { timeout: 90_000 }, () => {

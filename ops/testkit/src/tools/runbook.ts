@@ -18,7 +18,12 @@ export class Runbook {
     const text = readFileSync(fileURLToPath(new URL(`${name}.md`, RUNBOOKS)), "utf8");
     const blocks = [...text.matchAll(/^ *```sh\n([\s\S]*?)^ *```$/gm)].map(([, block = ""]) => block);
     this.#commands = blocks
-      .flatMap((block) => block.split("\n").map((line) => line.trim()))
+      .flatMap((block) =>
+        block
+          .replaceAll("\\\n", "")
+          .split("\n")
+          .map((line) => line.trim()),
+      )
       .filter((line) => line !== "");
     this.#patina = patina;
   }
@@ -44,9 +49,15 @@ export class Runbook {
     throw new Error(`${command}: no problem found\n${stdout}`);
   }
 
-  async #run(expected: string, variables: Variables): Promise<CommandResult & { readonly command: string }> {
+  /** Returns the next command, which must begin with `expected`, for the caller to run. */
+  take(expected: string): string {
     const command = this.#commands.shift() ?? "nothing";
-    if (!command.startsWith(COMMAND + expected)) throw new Error(`the runbook says ${command}, not ${expected}`);
+    if (!command.startsWith(expected)) throw new Error(`the runbook says ${command}, not ${expected}`);
+    return command;
+  }
+
+  async #run(expected: string, variables: Variables): Promise<CommandResult & { readonly command: string }> {
+    const command = this.take(COMMAND + expected);
     const words = command.slice(COMMAND.length).match(/"[^"]*"|\S+/g) ?? [];
     const args = words.flatMap((word): string[] => {
       const bare = word.replace(/^"|"$/g, "");

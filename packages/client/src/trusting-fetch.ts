@@ -38,7 +38,10 @@ export function fetchTrusting(ca: string | Uint8Array): Fetch {
 async function answerTo(request: ClientRequest): Promise<IncomingMessage> {
   let isConnected = false;
   request.once("socket", (socket) => {
-    if (!request.reusedSocket) socket.once("secureConnect", () => (isConnected = true));
+    if (request.reusedSocket) return;
+    socket.once("secureConnect", () => (isConnected = true));
+    // If a signal ends an answer that has arrived but is unread, Node emits that at a socket without a listener, and ends the program.
+    socket.on("error", () => undefined);
   });
   return new Promise((resolve, reject) => {
     request.once("response", resolve).on("error", (error) => {

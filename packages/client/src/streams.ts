@@ -37,7 +37,12 @@ export async function* follow<T>(follower: Follower, stream: Stream): AsyncGener
       // Each failure doubles the time, so that a live query with a slow first run still opens.
       for await (const lines of open(follower, url, stream, Math.min(OPEN_MAX_MS, timeoutMs * 2 ** failures))) {
         [failures, unusable] = [0, undefined];
-        yield lines.map((line) => JSON.parse(line) as T);
+        const events = lines.map((line) => JSON.parse(line) as T);
+        yield events; // The consumer throws if an error among them will last.
+        const told = errorLineOf(events.at(-1));
+        if (told === undefined) continue;
+        error = told;
+        break;
       }
     } catch (thrown) {
       signal?.throwIfAborted();
@@ -51,6 +56,16 @@ export async function* follow<T>(follower: Follower, stream: Stream): AsyncGener
     agents.demote(url);
     await pause(Math.min(RETRY_MAX_MS, RETRY_MIN_MS * 2 ** failures) * (0.5 + Math.random() / 2), signal);
   }
+}
+
+/** An agent says in its last line why it ends a stream. The status makes the error retryable, since the stream is opened again. */
+function errorLineOf(event: unknown): PatinaError | undefined {
+  const {
+    error,
+    code = "agent-unreachable",
+    hint,
+  } = (event ?? {}) as { error?: unknown; code?: string; hint?: string };
+  return typeof error === "string" ? new PatinaError(code, error, { status: 503, hint }) : undefined;
 }
 
 /** Node's own warning, which a program can listen to or silence. Browsers report failed requests themselves. */

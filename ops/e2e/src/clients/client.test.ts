@@ -184,6 +184,31 @@ test("a program for the client of b5eda3d compiles and runs unchanged", async ()
   expect(await outputOf(running.ended)).toBe("done\n");
 });
 
+test("a live query that its agent ends reports the agent's own reason, and goes on", async () => {
+  const { sql } = await fleet.client("iad-1").request<{ sql: string }>("/v1/schema");
+  const applyWith = async (columns: string): Promise<void> => {
+    const file = join(fleet.dir, "notes.sql");
+    writeFileSync(file, `${sql}\nCREATE TABLE notes (id TEXT NOT NULL PRIMARY KEY${columns});`);
+    await outputOf(fleet.patina("schema", "apply", file, "--region", "iad"));
+    await fleet.untilEqual("iad");
+  };
+  await applyWith("");
+  const retried: PatinaError[] = [];
+  const patina = connect(fleet.host("iad-1").api, { ...optionsFor("iad"), onRetry: (error) => retried.push(error) });
+  await patina.execute`INSERT INTO notes (id) VALUES ('n-1')`;
+  const notes = patina.live`SELECT * FROM notes`;
+  onTestFinished(async () => void (await notes.return()));
+  expect((await notes.next()).value).toEqual([{ id: "n-1" }]);
+  retried.length = 0; // A slow first run may have needed a second try.
+  const [next] = await Promise.all([notes.next(), applyWith(", body TEXT")]);
+  expect(next.value).toEqual([{ id: "n-1", body: null }]);
+  expect(retried[0]).toMatchObject({
+    code: "subscription-unknown",
+    message: expect.stringContaining("schema"),
+    retryable: true,
+  });
+});
+
 test("an agent that has not caught up says so, and its rows are taken only by choice", async () => {
   const emptied = fleet.host("iad-2");
   await emptied.loseDisk();

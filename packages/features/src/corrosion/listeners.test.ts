@@ -7,7 +7,7 @@ import { eventually, type WholeAgent } from "@patina/daemon/testing";
 import { resultOf } from "@patina/queries/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startAgent, urlOf } from "./testing/corrosion-agent.js";
-import { CorrosionClient } from "./testing/corrosion-client.js";
+import { type Answer, CorrosionClient } from "./testing/corrosion-client.js";
 
 const TABLES = `
 CREATE TABLE hosts (id TEXT NOT NULL PRIMARY KEY, info TEXT NOT NULL DEFAULT '{}', name TEXT AS (json_extract(info, '$.name')));
@@ -51,6 +51,43 @@ test("numbers keep their type and all their digits, over both versions of HTTP",
   expect(answer.text).toContain(values.map((value, i) => `{"row":[${i + 1},[${value}]]}\n`).join(""));
   await eventually(() => expect(live.text.match(/(?<=,\[).*(?=\],)/g)).toEqual(values));
   expect(live.text).not.toContain("columns");
+});
+
+test("the requests of `corrosion template` get rows, and then the change that makes it render again", async () => {
+  const sql = "SELECT id FROM hosts WHERE id LIKE";
+  await here.write("INSERT INTO hosts (id) VALUES ('tpl-b')");
+  const headers = { accept: "application/json" };
+  const render = async (statement: unknown): Promise<Answer[]> => {
+    const first = await client.open({
+      path: "/v1/subscriptions?skip_rows=false",
+      headers,
+      body: JSON.stringify(statement),
+    });
+    // A template that reads a result twice asks for it by its id.
+    const path = `/v1/subscriptions/${String(first.headers["corro-query-id"])}?skip_rows=false`;
+    return [first, await client.open({ method: "GET", path, headers })];
+  };
+  const statements = [`${sql} 'tpl-%'`, [`${sql} ?`, ["tpl-%"]], [`${sql} :id`, { ":id": "tpl-%" }]];
+  const answers = (await Promise.all(statements.map(render))).flat();
+  for (const answer of answers) await eventually(() => expect(answer.text).toContain("eoq"));
+  await here.write("INSERT INTO hosts (id) VALUES ('tpl-a')");
+  for (const answer of answers) {
+    await eventually(() => expect(answer.text).toMatch(/"change":.*\n/));
+    const lines = answer.text
+      .trim()
+      .split("\n")
+      .map((line) => JSON.parse(line) as { eoq?: { change_id: number } });
+    const last = Number(lines[2]?.eoq?.change_id);
+    // Its client takes no other field or line, and no gap in the numbers of changes.
+    expect(lines).toEqual([
+      { columns: ["id"] },
+      { row: [1, ["tpl-b"]] },
+      { eoq: { time: expect.any(Number), change_id: last } },
+      { change: ["insert", 2, ["tpl-a"], last + 1] },
+    ]);
+    answer.stream.close();
+  }
+  await here.write("DELETE FROM hosts WHERE id LIKE 'tpl-%'");
 });
 
 test("text in double quotes is a string only where no column has its name", async () => {

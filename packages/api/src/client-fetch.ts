@@ -96,5 +96,5 @@ function clustersOf(certificate: DetailedPeerCertificate): string[] {
 async function fetchWith(connect: buildConnector.BuildOptions): Promise<Fetch> {
   const { Agent, fetch: fetchBy } = await import("undici");
   const dispatcher = new Agent({ headersTimeout: 0, bodyTimeout: 0, connect });
-  return (async (url: string, init: object) => fetchBy(url, { ...init, dispatcher })) as unknown as Fetch;
+  return async (url: string, init: object) => fetchBy(url, { ...init, dispatcher });
 }

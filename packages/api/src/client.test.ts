@@ -1,17 +1,19 @@
 /** The client with servers that disconnect or send invalid answers: always the same clear error, never a part of an answer. */
+import { once } from "node:events";
 import { createServer, type RequestListener, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import tls from "node:tls";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { API } from "@patina/contract";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { PatinaClient, useIdentity } from "./client.js";
 
 let server: Server | undefined;
-afterEach(() => server?.close());
 
 async function clientOf(answer: RequestListener): Promise<PatinaClient> {
   const listening = (server = createServer(answer));
+  onTestFinished(() => void listening.close());
   await new Promise<void>((resolve) => listening.listen(0, "127.0.0.1", resolve));
   return new PatinaClient(`http://127.0.0.1:${(listening.address() as AddressInfo).port}`);
 }
@@ -78,6 +80,69 @@ test("a transaction without an answer is sent once, and its error says that it m
   expect(requests).toBe(1);
   server?.close();
   await expect(client.transact(["DELETE FROM c"])).rejects.toThrow(/^http.*ECONNREFUSED/);
+});
+
+test("a result without its last line is an error", async () => {
+  const client = await clientOf((_request, response) => void response.end('{"columns":["id"]}\n{"row":[1,["a"]]}\n'));
+  await expect(client.query("SELECT 1")).rejects.toThrow("broke off");
+});
+
+test("a caller that leaves a stream closes its connection", async () => {
+  let closed: Promise<unknown> | undefined;
+  const client = await clientOf((_request, response) => {
+    closed = once(response, "close");
+    response.write('{"n":1}\n');
+  });
+  const events = client.events("/", { timeoutMs: 0 });
+  expect((await events.next()).value).toEqual({ n: 1 });
+  await events.return();
+  await expect(closed).resolves.toEqual([]);
+});
+
+const problem =
+  (status: number, code: string): RequestListener =>
+  (_request, response) => {
+    response
+      .writeHead(status, { "content-type": "application/problem+json" })
+      .end(JSON.stringify({ code, detail: code, line: 7 }));
+  };
+
+test.each([
+  { first: breakingOff, goesOn: true },
+  { first: problem(503, "not-ready"), goesOn: true },
+  { first: problem(503, "switched-off"), goesOn: false },
+  { first: problem(404, "row-absent"), goesOn: false },
+])("a repeatable call goes on after a silence or a refusal, and a write never: %#", async ({ first, goesOn }) => {
+  const methods: unknown[] = [];
+  const second = await clientOf(({ method }, response) => void response.end(String(methods.push(method))));
+  const urls = [(await clientOf(first)).url, second.url];
+  await new PatinaClient(urls).call(API.listMembers).catch(() => undefined);
+  await expect(new PatinaClient(urls).transact(["DELETE FROM c"])).rejects.toHaveProperty("code");
+  expect(methods).toEqual(goesOn ? ["GET"] : []);
+});
+
+test("an agent's own error keeps its details, and counts more than the next agent's silence", async () => {
+  const urls = [(await clientOf(problem(503, "not-ready"))).url, (await clientOf(breakingOff)).url];
+  await expect(new PatinaClient(urls).call(API.listMembers)).rejects.toMatchObject({
+    code: "not-ready",
+    details: { line: 7 },
+  });
+});
+
+test("a declared status is an answer, unless it comes with a problem document", async () => {
+  const revoked = { ready: false, code: "agent-unreachable" };
+  const unready = await clientOf((_request, response) => {
+    response.writeHead(503, { "content-type": "application/json" }).end(JSON.stringify(revoked));
+  });
+  expect(await unready.call(API.getReadiness)).toEqual(revoked);
+  const lacking = await clientOf(problem(404, "bad-request"));
+  await expect(lacking.call(API.getPlacement, { path: { app: "web" } })).rejects.toMatchObject({ code: "bad-request" });
+  expect(await lacking.callIfThere(API.listWorkers)).toBeUndefined();
+});
+
+test.each(["", ".", ".."])("the name %j is refused, since a URL would drop it", async (name) => {
+  const client = await clientOf(breakingOff);
+  await expect(client.call(API.removeWorker, { path: { name } })).rejects.toMatchObject({ code: "bad-request" });
 });
 
 test("the authorities are parsed once for all connections", async () => {

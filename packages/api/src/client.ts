@@ -112,12 +112,14 @@ export class PatinaClient {
   /** Returns all rows of a query at once, for small results. */
   async query(statement: unknown): Promise<{ columns: string[]; rows: unknown[][] }> {
     const result = { columns: [] as string[], rows: [] as unknown[][] };
+    let isWhole = false;
     for await (const event of this.events(API.query.path, { method: "POST", body: statement })) {
       if (event["columns"] !== undefined) result.columns = event["columns"] as string[];
       if (event["row"] !== undefined) result.rows.push((event["row"] as [number, unknown[]])[1]);
       if (event["error"] !== undefined) throw errorOf({ ...event, detail: event["error"] }, "the query failed");
-      if (event["eoq"] !== undefined) return result;
+      isWhole ||= event["eoq"] !== undefined;
     }
+    if (isWhole) return result;
     throw brokenOff(this.url, "the last row is missing");
   }
 
@@ -168,7 +170,8 @@ export class PatinaClient {
   async *events(path: string, options: RequestOptions = {}): AsyncGenerator<Record<string, unknown>, void, void> {
     const { url } = this;
     const { timeoutMs = this.#timeoutMs, signal } = options;
-    const over = anyOf(signal, timeoutMs === 0 ? undefined : deadlineSignal(timeoutMs));
+    const left = new AbortController();
+    const over = anyOf(signal, left.signal, timeoutMs === 0 ? undefined : deadlineSignal(timeoutMs));
     let response: Response;
     try {
       response = await this.#agents.fetch(url, this.#askOf(path, options), over);
@@ -181,6 +184,8 @@ export class PatinaClient {
         for (const text of lines) yield this.#documentOf({ text }, path) as Record<string, unknown>;
     } catch (thrown) {
       throw signal?.aborted === true || thrown instanceof AppError ? thrown : brokenOff(url, thrown);
+    } finally {
+      left.abort(); // Closes the connection if the caller has stopped reading.
     }
   }
 

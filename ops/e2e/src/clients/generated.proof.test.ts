@@ -77,6 +77,6 @@ test(
     const python = 'exec "$(dirname "$(readlink -f "$(command -v openapi-python-client)")")/python3" "$@"';
     const args = [join(fleet.dir, "program.py"), url, await fleet.token("iad", "write")];
     const printed = await outputOf(runCommand("sh", ["-c", python, "sh", ...args]));
-    expect(printed.trim().split("\n")).toEqual(["1", "found iad 10.0.0.2 81", "1", "True sql-error"]);
+    expect(printed.trim().split("\n")).toEqual(["1", "found iad 10.0.0.2 81", "1", "True sql-not-allowed"]);
   },
 );

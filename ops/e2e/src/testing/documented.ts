@@ -1,9 +1,8 @@
 /** Calls an agent, and checks each answer against the OpenAPI document that this agent serves. */
 import { must } from "@patina/base";
 import { type Addressed, type Answer, API, NDJSON, type Route, urlOf } from "@patina/contract";
-import type { Host } from "@patina/testkit";
+import { expectThat, type Host } from "@patina/testkit";
 import { Ajv2020 } from "ajv/dist/2020.js";
-import { expect } from "vitest";
 
 interface Operation {
   readonly operationId: string;
@@ -57,10 +56,11 @@ export class Documented {
       ...Object.keys(route === (API.getObject as Route) ? {} : (asked.query ?? {})),
       ...Object.keys(asked.headers ?? {}),
     ];
-    expect(
-      parameters.map((it) => it.name),
-      name,
-    ).toEqual(expect.arrayContaining(sent));
+    for (const given of sent)
+      expectThat(
+        parameters.some((it) => it.name === given),
+        `${name} has no parameter ${given}`,
+      );
     const body = asked.text ?? (asked.body === undefined ? undefined : JSON.stringify(asked.body));
     const headers = { "content-type": asked.text === undefined ? "application/json" : (takes ?? ""), ...asked.headers };
     const response = await this.#host.fetch(urlOf(route, asked), {
@@ -71,14 +71,18 @@ export class Documented {
     });
     const [type = ""] = (response.headers.get("content-type") ?? "").split(";");
     const texts = await textsOf(response, type === NDJSON, asked.isLast);
-    expect(response.status, `${name}: ${texts[0]}`).toBe(asked.status ?? route.status ?? 200);
+    const status = asked.status ?? route.status ?? 200;
+    expectThat(response.status === status, `${name} answered ${response.status}, not ${status}: ${texts[0]}`);
     this.headers = response.headers;
     (type === "application/problem+json" ? this.refused : this.answered).add(name);
     const { content } = must(responses[response.status] ?? responses["default"], "a response");
     if (content === undefined) return undefined as Answer<R>;
     const { schema } = must(content[type], `${type} as an answer of ${name}`);
     const values = texts.map((text): unknown => (type.includes("json") ? JSON.parse(text) : text));
-    for (const value of values) expect(this.faultsOf(schema, value), `${name}: ${JSON.stringify(value)}`).toEqual([]);
+    for (const value of values) {
+      const faults = this.faultsOf(schema, value);
+      expectThat(faults.length === 0, `${name}: ${faults.join("; ")} in ${JSON.stringify(value)}`);
+    }
     return values[0] as Answer<R>;
   }
 

@@ -40,7 +40,7 @@ const newToken = lazy(() => {
     });
 });
 
-export const token = named("Token", () =>
+const token = named("Token", () =>
   z.object({
     id: z.string(),
     name: z.string(),

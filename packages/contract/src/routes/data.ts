@@ -23,7 +23,7 @@ const RESUMING = {
   reset: flag("If the changes after `from` are gone, sends a reset line and all rows instead of status 404."),
 };
 
-export const rejectedLine = named("RejectedLine", () =>
+const rejectedLine = named("RejectedLine", () =>
   z.object({
     line: z.int().describe("From 1."),
     code: z.string(),

@@ -5,7 +5,7 @@ import { declare } from "../route.js";
 import { named } from "../schema.js";
 import { counts, indexGrade, location, NEWER } from "../shapes/values.js";
 
-export const tileState = named("TileState", () =>
+const tileState = named("TileState", () =>
   z
     .enum(["alive", "suspect", "behind", "differs", "stopped", "dead"])
     .describe("`behind`: its agent is not ready. `differs`: it has the reporting agent's versions, but other rows."),

@@ -48,7 +48,7 @@ const regionHealth = () => ({
 
 const indexRow = () => ({ generation: z.int(), high_water: stamp() });
 
-export const quarantinedRow = named("QuarantinedRow", () =>
+const quarantinedRow = named("QuarantinedRow", () =>
   z.object({
     table: z.string(),
     app: z.string().nullable(),

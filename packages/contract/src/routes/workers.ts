@@ -47,11 +47,11 @@ const regionFields = () => ({
   auto_remove_seconds: z.int().nullable().describe("Workers that stay away this long are removed."),
 });
 
-export const workerState = named("Worker", () =>
+const workerState = named("Worker", () =>
   z.object({ ...workerFields(), apps: strings().optional().describe("With `apps`."), ...progress() }),
 );
 
-export const regionState = named("Region", () =>
+const regionState = named("Region", () =>
   z.object({
     ...regionFields(),
     cut_off: z.boolean().optional().describe("When read: this agent may lack changes of its region."),

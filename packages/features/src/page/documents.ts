@@ -3,7 +3,6 @@ import type { Answer, Api } from "@patina/contract";
 
 export type ClusterReport = Answer<Api["getClusterReport"]>;
 export type WorkerState = keyof ClusterReport["workers"];
-export type Notice = ClusterReport["notices"][number];
 export type RegionOverview = Answer<Api["getRegionOverview"]>;
 export type FleetOverview = Answer<Api["getFleetOverview"]>;
 export type RestorePoints = Answer<Api["listRestorePoints"]>;

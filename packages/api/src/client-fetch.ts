@@ -40,19 +40,28 @@ export async function authorizedFetch(url: string, init: RequestInit): Promise<R
 export function identifiedFetch(urls: readonly string[], sign: Sign | undefined, isPatient: boolean): Fetch {
   const apis = urls.map((url) => url.replace(/\/$/, ""));
   let viaSocket: Promise<Fetch> | undefined;
-  return async (url, init) => {
+  const prepare = async (url: string, { method = "GET", body }: RequestInit) => {
     const api = apis.find((it) => url.startsWith(`${it}/`)) ?? "";
     const path = url.slice(api.length);
+    const signed = await sign?.({ method, path, body: (body as Uint8Array | undefined) ?? new Uint8Array() });
     const socketPath = /^unix:(.+)/.exec(api)?.[1];
-    const { method = "GET", body = new Uint8Array() } = init;
-    const authorize = async (): Promise<string | undefined> =>
-      (await sign?.({ method, path, body: body as Uint8Array })) ??
-      (socketPath === undefined ? currentIdentity()?.authorize(api) : undefined);
-    const authorization = await authorize().catch((thrown: unknown) => Promise.reject(ownError(thrown)));
-    const headers = { ...(init.headers as object), ...(authorization === undefined ? {} : { authorization }) };
+    if (socketPath !== undefined)
+      return {
+        way: await (viaSocket ??= fetchWith({ socketPath })),
+        to: `http://localhost${path}`,
+        authorization: signed,
+      };
+    const authorization = signed ?? (await currentIdentity()?.authorize(api));
     const isBuiltIn = !isPatient && !(api.startsWith("https:") && currentIdentity()?.authorities());
-    if (socketPath === undefined) return (isBuiltIn ? fetch : await patientFetch(api))(url, { ...init, headers });
-    return (await (viaSocket ??= fetchWith({ socketPath })))(`http://localhost${path}`, { ...init, headers });
+    return { way: isBuiltIn ? fetch : await patientFetch(api), to: url, authorization };
+  };
+  return async (url, init) => {
+    // A credential that cannot be read is no fault of the agent.
+    const { way, to, authorization } = await prepare(url, init).catch((thrown: unknown) =>
+      Promise.reject(ownError(thrown)),
+    );
+    const headers = { ...(init.headers as object), ...(authorization === undefined ? {} : { authorization }) };
+    return way(to, { ...init, headers });
   };
 }
 

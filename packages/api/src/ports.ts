@@ -72,6 +72,7 @@ export interface SchemaVersion {
   readonly version: number;
   readonly sql: string;
   readonly author: NodeId;
+  readonly dropped: readonly string[];
 }
 
 export interface SchemaPlan {

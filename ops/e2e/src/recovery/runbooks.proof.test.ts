@@ -77,6 +77,11 @@ async function latestBase(cluster: string): Promise<Manifest> {
   return must((await readChain(objects, cluster, "latest"))[0], "a base");
 }
 
+async function scheduleIn(region: string, schedule: "off" | undefined): Promise<void> {
+  for (const host of fleet.hosts(region)) await host.restart({ "checkpoint.schedule": schedule });
+  await fleet.untilEqual(region, NOTICED_WITHIN_MS);
+}
+
 function checkpointIn(output: string): string {
   return must(/g\d{6}-\S+/.exec(output)?.[0], "a checkpoint's id");
 }
@@ -195,6 +200,8 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
   });
 
   test("damaged-checkpoint", async (context) => {
+    // Agents would take bases of their own for so much new data, and the newest checkpoint might not have the damaged object.
+    await scheduleIn("fra", "off");
     const { page, judge } = await follow(context);
     const { client } = fleet.host("fra-1");
     const rows = Array.from({ length: BALLAST.rows }, (_, n) =>
@@ -205,7 +212,6 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
     // The next runbooks count the rows.
     onTestFinished(async () => void (await client.transact([NO_BALLAST])));
     const { id } = await client.request<{ id: string }>("/v1/checkpoints", { method: "POST" });
-    await until("deltas follow the base", async () => (await latestBase("fra")).id === id, NOTICED_WITHIN_MS);
     const damaged = must((await readManifest(objects, "fra", id)).content.chunks[1], "a second object").id;
     const key = `v1/fra/img/${damaged.slice(0, 2)}/${damaged}`;
     const bytes = must(await objects.get(key), key);
@@ -214,13 +220,16 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
     expect(await page.nextFails("checkpoint drill", FRA)).toContain(damaged);
     const base = await readManifest(objects, "fra", checkpointIn(await page.next("checkpoint create", FRA)));
     await page.next("checkpoint drill", { ...FRA, BASE: base.id });
-    await until("deltas follow the new base", async () => (await latestBase("fra")).id === base.id, NOTICED_WITHIN_MS);
     const older = { ...FRA, CHECKPOINT: id };
     const isShared = base.content.chunks.some((chunk) => chunk.id === damaged);
     if (isShared) expect(await page.next("checkpoint verify", older)).toContain("whole");
     else expect(await page.nextFails("checkpoint verify", older)).toContain(damaged);
     await client.transact([NO_BALLAST]);
     await judge({});
+
+    await scheduleIn("fra", undefined);
+    await untilCheckpointed(fleet.host("fra-1"));
+    expect((await latestBase("fra")).takenAtMs).toBeGreaterThanOrEqual(base.takenAtMs);
   });
 
   test("copied-node", async (context) => {

@@ -1,11 +1,14 @@
 /** Three workers delete 10,000 rows by mistake, on the fleet that users have, and good writes go on. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { API } from "@patina/contract";
 import { Fleet, FLAWLESS, type Host, Observer, PATINA, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { agreedRows, checkpointOf, outcomesOf } from "../testing/undoing.js";
 
 const ROWS = 10_000;
+/** Thousands of rows in one transaction, on cores that the whole fleet shares. */
+const DELETED_WITHIN_MS = 60_000;
 const ALL = "SELECT * FROM machines WHERE app = 'bank' ORDER BY id";
 
 let fleet: Fleet;
@@ -34,7 +37,10 @@ afterAll(async () => fleet.stop());
 
 async function deleteByMistake(): Promise<void> {
   for (const { client, name } of fleet.hosts("iad"))
-    await client.transact([`DELETE FROM machines WHERE app = 'bank' AND worker = '${name}'`]);
+    await client.call(API.transact, {
+      body: [`DELETE FROM machines WHERE app = 'bank' AND worker = '${name}'`],
+      timeoutMs: DELETED_WITHIN_MS,
+    });
 }
 
 /** Signals the command as soon as it has printed `step`. */
@@ -62,10 +68,9 @@ describe("10,000 deleted rows", { timeout: 180_000 }, () => {
       while (!done.signal.aborted) await fleet.machines.start([{ app: "good", worker }]);
     };
     const writing = Promise.all(fleet.hosts("iad").map(keepWriting));
-    await deleteByMistake();
-    const result = await fleet.patina(...undoing);
-    done.abort();
-    await writing;
+    const mistake = deleteByMistake().then(async () => fleet.patina(...undoing));
+    // The writers also stop after a failure, since they would disturb the next test.
+    const [result] = await Promise.all([mistake.finally(() => done.abort()), writing]);
     expect(outcomesOf(result)).toEqual({ status: 0, insert: ROWS });
     expect(await agreedRows(fleet, ALL)).toEqual(before);
     const good = fleet.machines.running("good").map(({ id }) => id);

@@ -210,7 +210,7 @@ export const dataRoutes = declare({
       z.object({
         hash: z.string(),
         sql: z.string(),
-        history: z.array(z.object({ version: z.int(), sql: z.string(), author: z.string() })),
+        history: z.array(z.object({ version: z.int(), sql: z.string(), author: z.string(), dropped: strings() })),
       }),
     ),
   },

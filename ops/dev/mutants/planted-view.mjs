@@ -79,15 +79,22 @@ export const PLANTED_VIEW = [
   {
     name: "view: a region that falls silent loses its machines",
     file: `${VIEW}/sources/region-answers.ts`,
-    from: "if (silentMs > keepMs) return answer;",
-    to: "if (silentMs > 0) return answer;",
+    from: "const untilMs = nowMs + keepMs - ",
+    to: "const untilMs = nowMs - ",
     test: LINK,
   },
   {
     name: "view: machines of a generation that was rolled back are kept",
     file: `${VIEW}/sources/region-answers.ts`,
-    from: " || held.part.generation < generation) return answer;",
-    to: ") return answer;",
+    from: "Math.min(untilMs, link.handoverEndMs(generation))",
+    to: "untilMs",
+    test: LINK,
+  },
+  {
+    name: "view: a restored region loses its machines until the link reaches it",
+    file: `${VIEW}/sources/region-answers.ts`,
+    from: "Math.min(untilMs, link.handoverEndMs(generation))",
+    to: "-Infinity",
     test: LINK,
   },
   {

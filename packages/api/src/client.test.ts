@@ -84,7 +84,15 @@ test("a transaction without an answer is sent once, and its error says that it m
 
 test("a result without its last line is an error", async () => {
   const client = await clientOf((_request, response) => void response.end('{"columns":["id"]}\n{"row":[1,["a"]]}\n'));
-  await expect(client.query("SELECT 1")).rejects.toThrow("broke off");
+  await expect(client.query("SELECT 1")).rejects.toThrow("ends before the last row");
+});
+
+test("a query goes on to the next agent if its result breaks off", async () => {
+  const whole = await clientOf(
+    (_request, response) => void response.end('{"columns":["n"]}\n{"row":[1,[7]]}\n{"eoq":{}}\n'),
+  );
+  const client = new PatinaClient([(await clientOf(breakingOff)).url, whole.url]);
+  expect(await client.query("SELECT 7 AS n")).toEqual({ columns: ["n"], rows: [[7]] });
 });
 
 test("a caller that leaves a stream closes its connection", async () => {
@@ -129,7 +137,7 @@ test("an agent's own error keeps its details, and counts more than the next agen
   });
 });
 
-test("a declared status is an answer, unless it comes with a problem document", async () => {
+test("a declared status is an answer, unless an agent or a proxy sends an error with it", async () => {
   const revoked = { ready: false, code: "agent-unreachable" };
   const unready = await clientOf((_request, response) => {
     response.writeHead(503, { "content-type": "application/json" }).end(JSON.stringify(revoked));
@@ -137,6 +145,10 @@ test("a declared status is an answer, unless it comes with a problem document", 
   expect(await unready.call(API.getReadiness)).toEqual(revoked);
   const lacking = await clientOf(problem(404, "bad-request"));
   await expect(lacking.call(API.getPlacement, { path: { app: "web" } })).rejects.toMatchObject({ code: "bad-request" });
+  const proxy = await clientOf((_request, response) => {
+    response.writeHead(503, { "content-type": "application/json" }).end('{"message":"no upstream"}');
+  });
+  await expect(proxy.call(API.getPlacement, { path: { app: "web" } })).rejects.toThrow("answered 503");
   expect(await lacking.callIfThere(API.listWorkers)).toBeUndefined();
 });
 

@@ -12,6 +12,7 @@ import {
   errorIn,
   isRefusal,
   linesOf,
+  resultIn,
   PatinaError,
 } from "@patina/client/transport";
 import {
@@ -30,7 +31,6 @@ import { stringifyExactly } from "./bodies/exact-json.js";
 import { appErrorOf, brokenOff, notJson } from "./client-errors.js";
 import { type Fetch, identifiedFetch, type Sign } from "./client-fetch.js";
 import { deadlineSignal } from "./deadline.js";
-import { errorOf } from "./problem.js";
 
 export { isUntrusted } from "./client-errors.js";
 export { authorizedFetch, type Sign, trustingFetch } from "./client-fetch.js";
@@ -62,6 +62,13 @@ export interface RequestOptions extends CallOptions {
 /** A route without parameters in its path and without a body needs no options. */
 type Rest<R extends Route> =
   object extends Arguments<R> ? [options?: Arguments<R> & CallOptions] : [options: Arguments<R> & CallOptions];
+
+interface Reading<T> {
+  /** It may not run twice. */
+  readonly isWrite?: boolean;
+  readonly isAnswer?: (answer: Answered) => boolean;
+  readonly read: (answer: Answered) => T;
+}
 
 export type TransactionResult = Answer<typeof API.transact>;
 
@@ -111,16 +118,7 @@ export class PatinaClient {
 
   /** Returns all rows of a query at once, for small results. */
   async query(statement: unknown): Promise<{ columns: string[]; rows: unknown[][] }> {
-    const result = { columns: [] as string[], rows: [] as unknown[][] };
-    let isWhole = false;
-    for await (const event of this.events(API.query.path, { method: "POST", body: statement })) {
-      if (event["columns"] !== undefined) result.columns = event["columns"] as string[];
-      if (event["row"] !== undefined) result.rows.push((event["row"] as [number, unknown[]])[1]);
-      if (event["error"] !== undefined) throw errorOf({ ...event, detail: event["error"] }, "the query failed");
-      isWhole ||= event["eoq"] !== undefined;
-    }
-    if (isWhole) return result;
-    throw brokenOff(this.url, "the last row is missing");
+    return this.#fetch(API.query.path, { method: "POST", body: statement }, { read: resultIn });
   }
 
   /**
@@ -148,22 +146,16 @@ export class PatinaClient {
 
   /** For paths that no route declares, and for tests that send what no route allows. Only a GET is repeated. */
   async request<T>(path: string, options: RequestOptions = {}): Promise<T> {
-    const isWrite = (options.method ?? "GET") !== "GET";
-    try {
-      return await this.#send(path, options, isWrite, (answer) => this.#documentOf(answer, path) as T);
-    } catch (thrown) {
-      // The transport takes a refusal for a failure, whatever the caller accepts.
-      const isAccepted = thrown instanceof PatinaError && options.accept?.includes(thrown.status) === true;
-      if (isAccepted && thrown.cause !== undefined) return thrown.cause as T;
-      throw appErrorOf(thrown, this.url, path);
-    }
+    return this.#fetch(path, options, {
+      isWrite: (options.method ?? "GET") !== "GET",
+      isAnswer: ({ status }) => options.accept?.includes(status) === true,
+      read: (answer) => this.#documentOf(answer, path) as T,
+    });
   }
 
   /** Returns an answer as text, such as the metrics. Throws like `call`. */
   async text(path: string, options: CallOptions = {}): Promise<string> {
-    return this.#send(path, options, false, ({ text }) => text).catch((thrown: unknown) => {
-      throw appErrorOf(thrown, this.url, path);
-    });
+    return this.#fetch(path, options, { read: ({ text }) => text });
   }
 
   /** Yields the NDJSON events of the first agent as they arrive. After a cancellation it throws the given reason. */
@@ -190,29 +182,32 @@ export class PatinaClient {
   }
 
   async #call(route: Route, options: Addressed & RequestOptions = {}, mayLack = false): Promise<unknown> {
-    const { method, isRepeatable, answers = {} } = route;
+    const { method, isRepeatable, answers = {}, knownBy } = route;
     const path = urlOf(route, options);
-    const accept = Object.keys(answers).map(Number);
-    const read = (answer: Answered): unknown => {
-      const isProblem = answer.status >= 400 && answer.headers.get("content-type") !== "application/json";
-      if (isProblem) throw errorIn(answer, answer.text);
-      return this.#documentOf(answer, path);
-    };
+    const isAnswer = ({ status, text }: Answered): boolean => status in answers && hasField(text, knownBy);
+    const read = (answer: Answered): unknown => this.#documentOf(answer, path);
     try {
-      return await this.#send(path, { ...options, method, accept }, !isRepeatable, read);
+      return await this.#send(path, { ...options, method }, { isWrite: !isRepeatable, isAnswer, read });
     } catch (thrown) {
       if (mayLack && thrown instanceof PatinaError && thrown.status === 404) return undefined;
       throw appErrorOf(thrown, this.url, path);
     }
   }
 
-  async #send<T>(path: string, options: RequestOptions, isWrite: boolean, read: (answer: Answered) => T): Promise<T> {
-    const { timeoutMs: wantedMs = this.#timeoutMs, signal, accept = [] } = options;
+  async #send<T>(path: string, options: RequestOptions, { isWrite = false, ...reading }: Reading<T>): Promise<T> {
+    const { timeoutMs: wantedMs = this.#timeoutMs, signal } = options;
     const timeoutMs = wantedMs === 0 ? Infinity : wantedMs;
     const caller = { agents: this.#agents, timeoutMs, deadlineMs: timeoutMs + DEADLINE_MARGIN_MS, signal };
     // A write stays at its agent, since that agent's worker becomes the owner of new rows.
     const goesOn = (error: PatinaError): boolean => !isWrite && (error.status === 0 || isRefusal(error));
-    return call(caller, { ...this.#askOf(path, options), ...(isWrite && { isWrite }), accept, goesOn, read });
+    return call(caller, { ...this.#askOf(path, options), ...(isWrite && { isWrite }), goesOn, ...reading });
+  }
+
+  /** Throws like `call`. */
+  async #fetch<T>(path: string, options: RequestOptions, reading: Reading<T>): Promise<T> {
+    return this.#send(path, options, reading).catch((thrown: unknown) => {
+      throw appErrorOf(thrown, this.url, path);
+    });
   }
 
   #askOf(path: string, { method = "GET", body, lines, timeoutMs = this.#timeoutMs }: RequestOptions): Ask {
@@ -230,5 +225,13 @@ export class PatinaClient {
     } catch {
       throw notJson(this.url, path);
     }
+  }
+}
+
+function hasField(text: string, field: string | undefined): boolean {
+  try {
+    return field !== undefined && field in (JSON.parse(text) as object);
+  } catch {
+    return false; // The status decides then.
   }
 }

@@ -174,3 +174,14 @@ test("a live query stays at the next agent, although that one does not know its 
   for await (const rows of connect([a.url, b.url]).live`SELECT n FROM c`) if (seen.push(...rows) === 2) break;
   expect([seen, a.requests, b.requests]).toEqual([[{ n: 1 }, { n: 2 }], 1, 2]);
 });
+
+test("mistakes of the program are refused before anything is sent, and no error shows the token", async () => {
+  const refusal = expect.objectContaining({ code: "bad-request", message: expect.not.stringContaining("secret") });
+  const url = "http://127.0.0.1:1";
+  for (const options of [{ token: "secret\nsecret" }, { token: "secret€" }, { timeoutMs: NaN }, { timeoutMs: -1 }])
+    expect(() => connect(url, options)).toThrow(refusal);
+  const patina = connect(url, { token: "read from a file\n" });
+  await expect(patina.query`SELECT '\u'`).rejects.toEqual(refusal);
+  await expect(patina.resolve("..")).rejects.toEqual(refusal);
+  await expect(patina.watch("..").next()).rejects.toEqual(refusal);
+});

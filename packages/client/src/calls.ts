@@ -22,6 +22,8 @@ export interface Call<T> extends Ask {
   readonly isWrite?: true;
   /** Statuses that are answers, besides those below 300. */
   readonly accept?: readonly number[];
+  /** True for an answer with such a status that is no error, even if it has the code of one. */
+  readonly isAnswer?: (answer: Answer) => boolean;
   /** Whether the next agent is asked after this error. By default, after every retryable one. */
   readonly goesOn?: (error: PatinaError) => boolean;
   /** If this throws a retryable error, the next agent is asked. */
@@ -55,10 +57,6 @@ export async function call<T>(caller: Caller, request: Call<T>): Promise<T> {
   throw failed ?? noAgent();
 }
 
-function isPlainJson({ headers }: Answer): boolean {
-  return headers.get("content-type")?.startsWith("application/json") === true;
-}
-
 async function askOne<T>(
   { agents, signal }: Caller,
   url: string,
@@ -71,9 +69,7 @@ async function askOne<T>(
   try {
     const response = await agents.fetch(url, request, anyOf(signal, late.signal));
     const answer = { status: response.status, headers: response.headers, text: await response.text() };
-    // A readiness may have the code of a refusal, but is no problem document.
-    const isAnswer = request.accept?.includes(answer.status) === true && isPlainJson(answer);
-    if (answer.status >= 300 && !isAnswer) {
+    if (answer.status >= 300 && request.isAnswer?.(answer) !== true) {
       const error = errorIn(answer, answer.text);
       if (isRefusal(error)) return { error, mayHaveRun: false };
       if (request.accept?.includes(answer.status) !== true) return { error, mayHaveRun: true };

@@ -83,6 +83,14 @@ export function connect<Tables extends Schema = Record<string, Record<string, un
     const hint = "Let your fetch trust the authority, and leave ca out.";
     throw new PatinaError("bad-request", "ca has no effect on a fetch of your own", { status: 400, hint });
   }
+  // `fetch` would refuse it with an error that quotes it, and looks like a failure of the network.
+  if (token !== undefined && /[^ -~]/.test(token.trim())) {
+    const hint = "Pass only the line that `patina token create` has printed.";
+    throw new PatinaError("bad-request", "the token has a line break or another character that no token has", {
+      status: 400,
+      hint,
+    });
+  }
   const way = ca === undefined ? (fetch ?? globalThis.fetch) : fetchTrusting(ca);
   return clientOf(new Agents(typeof urls === "string" ? [urls] : urls, token, way), options);
 }
@@ -98,6 +106,10 @@ export function withOptions<Tables extends Schema>(patina: Patina<Tables>, optio
 
 function clientOf<Tables extends Schema>(agents: Agents, options: CallOptions): Patina<Tables> {
   const { timeoutMs = TIMEOUT_MS, deadlineMs = Infinity, acceptBehind = false, signal, onRetry } = options;
+  if (!(timeoutMs >= 0)) {
+    const hint = "Pass milliseconds, or Infinity.";
+    throw new PatinaError("bad-request", `timeoutMs cannot be ${timeoutMs}`, { status: 400, hint });
+  }
   const reader: Reader = { agents, timeoutMs, deadlineMs, acceptBehind, signal, onRetry };
   const until = (own: AbortSignal | undefined): Reader => ({ ...reader, signal: anyOf(signal, own) });
   const patina: Patina<Tables> = {

@@ -2,7 +2,7 @@
 import type { Ask } from "./agents.js";
 import { type Answer, call } from "./calls.js";
 import { errorOf, PatinaError } from "./patina-error.js";
-import { type Cells, type LiveEvent, LiveRows, objectOf } from "./rows.js";
+import { type LiveEvent, LiveRows, objectOf } from "./rows.js";
 import { follow, type Follower } from "./streams.js";
 import { keyQueryOf, type Statement } from "./values.js";
 
@@ -12,7 +12,7 @@ export interface Reader extends Follower {
 
 interface QueryEvent {
   readonly columns?: string[];
-  readonly row?: [number, Cells];
+  readonly row?: [number, unknown[]];
   readonly eoq?: object;
   readonly error?: string;
   readonly code?: string;
@@ -27,16 +27,21 @@ export async function query<Row>(reader: Reader, statement: Statement): Promise<
   return call(reader, { path: "/v1/queries", method: "POST", body: statement, headers, read: rowsIn<Row> });
 }
 
-function rowsIn<Row>({ text }: Answer): Row[] {
-  let columns: readonly string[] = [];
-  const rows: Row[] = [];
+function rowsIn<Row>(answer: Answer): Row[] {
+  const { columns, rows } = resultIn(answer);
+  return rows.map((cells) => objectOf<Row>(columns, cells));
+}
+
+/** Throws the error of the last line, and fails for a result that is not whole. */
+export function resultIn({ text }: Answer): { columns: string[]; rows: unknown[][] } {
+  const result = { columns: [] as string[], rows: [] as unknown[][] };
   // A proxy may end an answer tidily in the middle of a line.
   for (const line of text.split("\n").slice(0, -1)) {
     const { error, code = "sql-error", hint, ...event } = JSON.parse(line) as QueryEvent;
     if (error !== undefined) throw new PatinaError(code, error, { status: code === "not-ready" ? 503 : 400, hint });
-    if (event.columns !== undefined) columns = event.columns;
-    if (event.row !== undefined) rows.push(objectOf<Row>(columns, event.row[1]));
-    if (event.eoq !== undefined) return rows;
+    if (event.columns !== undefined) result.columns = event.columns;
+    if (event.row !== undefined) result.rows.push(event.row[1]);
+    if (event.eoq !== undefined) return result;
   }
   throw new Error("its answer ends before the last row");
 }

@@ -4,6 +4,7 @@ import { type Answer, call, type Caller } from "./calls.js";
 import { errorOf, PatinaError } from "./patina-error.js";
 import { type Placement, placementAfter, type WatchEvent } from "./placement.js";
 import { follow, type Follower } from "./streams.js";
+import { segmentOf } from "./values.js";
 
 export async function resolve(
   caller: Caller,
@@ -14,7 +15,7 @@ export async function resolve(
     ...(near === undefined ? {} : { near }),
     ...(maxAge === undefined ? {} : { max_age: String(maxAge) }),
   };
-  const path = `/v1/apps/${encodeURIComponent(app)}/placement?${new URLSearchParams(wanted).toString()}`;
+  const path = `/v1/apps/${segmentOf(app)}/placement?${new URLSearchParams(wanted).toString()}`;
   return call(caller, { path, accept: [404, 503], read: (answer) => placementIn(answer, app) });
 }
 
@@ -30,7 +31,7 @@ export async function* watch(follower: Follower, app: string): AsyncGenerator<Pl
   let state: Placement | undefined;
   const next = (): Ask => {
     const from = token === undefined ? "" : `&from=${encodeURIComponent(token)}`;
-    return { path: `/v1/apps/${encodeURIComponent(app)}/watch?everywhere=true${from}` };
+    return { path: `/v1/apps/${segmentOf(app)}/watch?everywhere=true${from}` };
   };
   for await (const events of follow<WatchEvent>(follower, { next })) {
     for (const event of events) {

@@ -4,3 +4,4 @@ export { type Answer, call } from "./calls.js";
 export { errorIn, isRefusal, unanswered } from "./failure.js";
 export { linesOf } from "./lines.js";
 export { PatinaError } from "./patina-error.js";
+export { resultIn } from "./reading.js";

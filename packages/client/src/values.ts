@@ -10,12 +10,19 @@ const GAP = String.raw`(?:\s|--[^\n]*\n|/\*(?:[^*]|\*(?!/))*\*/)*`;
 const [LIST_START, LIST_END] = [new RegExp(String.raw`\bIN${GAP}\(${GAP}$`, "i"), new RegExp(String.raw`^${GAP}\)`)];
 
 /** Values become parameters, so that they cannot change the statement. A list in `IN (…)` becomes one parameter for each item. */
-export function statementOf(sql: readonly string[], values: readonly unknown[]): Statement {
+export function statementOf(sql: readonly (string | undefined)[], values: readonly unknown[]): Statement {
+  if (sql.includes(undefined)) {
+    const hint = "Write each backslash twice, or pass the text as a value.";
+    throw new PatinaError("bad-request", "the statement has an escape that JavaScript cannot read", {
+      status: 400,
+      hint,
+    });
+  }
   const lists = values.map((value, i): readonly unknown[] => {
     const isInList = Array.isArray(value) && LIST_START.test(sql[i] ?? "") && LIST_END.test(sql[i + 1] ?? "");
     return isInList ? Array.from(value) : [value];
   });
-  return [sql.map((text, i) => text + (lists[i] ?? []).map(() => "?").join()).join(""), lists.flat()];
+  return [sql.map((text = "", i) => text + (lists[i] ?? []).map(() => "?").join()).join(""), lists.flat()];
 }
 
 /** Throws `bad-request`. As in `JSON.stringify`, a property that is undefined is left out. */
@@ -45,6 +52,15 @@ function objectJsonOf(value: object, partJson: (part: unknown) => string): strin
   if (kind !== "Object") throw refused(`a ${kind}`);
   const defined = Object.entries(value).filter(([, part]) => part !== undefined);
   return `{${defined.map(([name, part]) => `${JSON.stringify(name)}:${partJson(part)}`).join()}}`;
+}
+
+/** A name as a part of a path. Throws `bad-request` for those that a URL drops. */
+export function segmentOf(name: string): string {
+  if (name !== "" && name !== "." && name !== "..") return encodeURIComponent(name);
+  throw new PatinaError("bad-request", `no URL can name ${JSON.stringify(name)}`, {
+    status: 400,
+    hint: "Check the name.",
+  });
 }
 
 /** A key as the query of a URL, which has only text. Throws `bad-request`. */

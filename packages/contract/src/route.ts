@@ -43,6 +43,8 @@ export interface Described {
   readonly status?: 201 | 302;
   /** Further statuses with the same kind of answer. Errors are problem documents, also under these statuses. */
   readonly answers?: Readonly<Record<number, string>>;
+  /** Under those statuses, the field that tells an answer from an error, also from that of a proxy. */
+  readonly knownBy?: string;
 }
 
 /** A route that is no GET has to say whether a client may send it again after a lost answer. */

@@ -35,8 +35,15 @@ export function learnApi(api: string, cluster: string): void {
 
 function callerIn(env: Environment): Identity | undefined {
   const [dir, ca] = [env["PATINA_IDENTITY"], env["PATINA_CA"]].map((path) => (path === "" ? undefined : path));
-  const hasToken = Object.keys(env).some((name) => name.startsWith("PATINA_TOKEN"));
-  if (dir === undefined && ca === undefined && !hasToken) return undefined;
+  const tokens = Object.entries(env).filter(([name]) => name.startsWith("PATINA_TOKEN"));
+  // `fetch` would refuse it with an error that quotes it, and looks like an outage.
+  const [broken] = tokens.find(([, token = ""]) => /[^ -~]/.test(token.trim())) ?? [];
+  if (broken !== undefined) {
+    throw new AppError("config-invalid", `${broken} has a line break or another character that no token has`, {
+      hint: "Set it to the line that `patina token create` has printed on standard output.",
+    });
+  }
+  if (dir === undefined && ca === undefined && tokens.length === 0) return undefined;
   let texts: string | undefined;
   return {
     authorities: () => (texts ??= authoritiesIn(dir) + (ca === undefined ? "" : textOf(ca, "PATINA_CA"))),

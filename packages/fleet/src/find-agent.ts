@@ -29,6 +29,11 @@ export function isUnreachable(thrown: unknown): boolean {
   return thrown instanceof AppError && (thrown.code === "region-unreachable" || thrown.code === "agent-unreachable");
 }
 
+/** True if an agent has refused the caller. */
+export function isDenied({ code }: AppError): boolean {
+  return code === "credential-missing" || code === "credential-refused" || code === "right-missing";
+}
+
 export async function findRegionAgent(fleet: Fleet, region: string): Promise<PatinaClient> {
   return findAgent(agentsOf(fleet, region), `region ${region}`);
 }

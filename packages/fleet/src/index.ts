@@ -13,7 +13,7 @@ export {
   waitUntilConsistent,
 } from "./consistency.js";
 export { agentsUnlikeMost, type Differences, lastingDifferences } from "./differences.js";
-export { findAgent, findRegionAgent, findRouter, isUnreachable } from "./find-agent.js";
+export { findAgent, findRegionAgent, findRouter, isDenied, isUnreachable } from "./find-agent.js";
 export {
   agentsOf,
   agentsOfCluster,

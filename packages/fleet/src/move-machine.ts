@@ -2,10 +2,11 @@
  * Moves a machine to another worker, in its region or in another one. Each step is one transaction in one region, decided from what the regions
  * have at that moment. So an interrupted move continues when it is started again, and two movers cannot both win.
  */
+import { isUntrusted } from "@patina/api/client";
 import { AppError, must } from "@patina/base";
 import { API } from "@patina/contract";
 import { isUnfinished, type MovePlan, type MoveStep, planMove, WORKER_COLUMN } from "@patina/endpoints";
-import { isUnreachable } from "./find-agent.js";
+import { isDenied, isUnreachable } from "./find-agent.js";
 import type { Fleet } from "./fleet-file.js";
 import {
   APP_COLUMN,
@@ -13,7 +14,6 @@ import {
   atWorker,
   effectOf,
   type Found,
-  isDenied,
   isRefusal,
   type MachineKey,
   openRegion,
@@ -176,6 +176,8 @@ async function openRegions({ fleet, say }: MoveMachine): Promise<Region[]> {
       return [await openRegion(fleet, name)];
     } catch (thrown) {
       if (!isUnreachable(thrown)) throw thrown;
+      if (isUntrusted(thrown))
+        say(`region ${name} has a certificate of an unknown authority: check PATINA_IDENTITY or PATINA_CA`);
       say(`region ${name} does not answer, and is left out. When it is back, run \`patina move --settle\``);
       return [];
     }
@@ -183,7 +185,7 @@ async function openRegions({ fleet, say }: MoveMachine): Promise<Region[]> {
   return (await Promise.all(opened)).flat();
 }
 
-function targetOf(regions: readonly Region[], { to, region }: MoveMachine): Region {
+function targetOf(regions: readonly Region[], { to, region, fleet }: MoveMachine): Region {
   const having = regions.filter(
     (it) => (region ?? it.name) === it.name && it.workers.some(({ worker }) => worker === to),
   );
@@ -194,6 +196,12 @@ function targetOf(regions: readonly Region[], { to, region }: MoveMachine): Regi
   const up = having[0] && atWorker(having[0], to);
   if (up !== undefined) return up;
   if (having.length > 0) throw new AppError("agent-unreachable", `worker ${to} is down, so it cannot take a machine`);
+  const silent = Object.keys(fleet.regions).filter((name) => !regions.some((it) => it.name === name));
+  if (silent.length > 0) {
+    throw new AppError("region-unreachable", `no region that answers has a worker ${to}`, {
+      hint: `It may be in ${silent.join(" or ")}: see \`patina status\`.`,
+    });
+  }
   const known = regions.flatMap(({ workers }) => workers.map(({ worker }) => worker));
   throw new AppError("row-absent", `no region has a worker ${to}`, {
     hint:

@@ -5,7 +5,7 @@ import { type Answer, API, type Arguments } from "@patina/contract";
 import type { MachineAt, MoveStep } from "@patina/endpoints";
 import { systemNow } from "@patina/system";
 import { learnApi } from "./caller.js";
-import { findAgent } from "./find-agent.js";
+import { findAgent, isDenied } from "./find-agent.js";
 import { agentsOf, type Fleet } from "./fleet-file.js";
 
 export interface MachineKey {
@@ -61,10 +61,6 @@ export async function ask<T>(
     const own = `PATINA_TOKEN_${name.toUpperCase().replaceAll("-", "_")} holds the token for ${name}.`;
     throw new AppError(code, `region ${name}: ${message}`, { details, hint: `${hint ?? ""} ${own}`.trim() });
   }
-}
-
-export function isDenied({ code }: AppError): boolean {
-  return code === "credential-missing" || code === "credential-refused" || code === "right-missing";
 }
 
 /** Whether the agent has certainly not done what it was asked, and would refuse it again. */

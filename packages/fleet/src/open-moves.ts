@@ -2,6 +2,7 @@
 import { AppError, messageOf, must } from "@patina/base";
 import { type MoveStep, planSettling, type Settling, WORKER_COLUMN } from "@patina/endpoints";
 import { systemNow } from "@patina/system";
+import { isDenied } from "./find-agent.js";
 import type { Fleet } from "./fleet-file.js";
 import { mapLimited } from "./map-limited.js";
 import { Reach } from "./move-reach.js";
@@ -10,7 +11,6 @@ import {
   atWorker,
   effectOf,
   type Found,
-  isDenied,
   isRefusal,
   type MachineKey,
   perform,

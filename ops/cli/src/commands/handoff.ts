@@ -1,9 +1,10 @@
 /** `patina handoff` and `patina claim` change the owner of a row. `handoff list` shows disputed rows and rejected writes. */
 import { PatinaClient } from "@patina/api/client";
-import { AppError, messageOf } from "@patina/base";
+import { AppError, messageOf, printable } from "@patina/base";
 import { type Answer, API, type Arguments } from "@patina/contract";
 import { agentsOf, findAgent, type Fleet, type FleetAgent } from "@patina/fleet";
 import type { Command } from "commander";
+import { pc } from "../colours.js";
 import { askEach } from "./ask-each.js";
 import { note, print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
@@ -61,17 +62,30 @@ async function handOver(
   }
   const agents = chosen(await fleetOf(options), region, agent);
   let refused: AppError | undefined;
+  const tried: string[] = [];
   for (const { name, api } of agents) {
     try {
-      return printResult(options, await send(new PatinaClient(api), { table, key: keyOf(key), to }));
+      const client = new PatinaClient(api);
+      printResult(options, await send(client, { table, key: keyOf(key), to }));
+      return await warnIfAbsent(client, to);
     } catch (thrown) {
       // Only the owner's agent can give a row away, so the next agent is tried.
       if (!(thrown instanceof AppError) || !/^(not-owner|agent-unreachable)$/.test(thrown.code)) throw thrown;
       if (thrown.code === "not-owner" || refused === undefined) refused = thrown;
-      if (agents.length > 1) note(`${name}: ${messageOf(thrown)}`);
+      tried.push(`${name}: ${messageOf(thrown)}`);
     }
   }
+  if (agents.length > 1) note(tried.join("\n"));
   throw refused ?? new AppError("region-unreachable", `region ${region} has no agents`);
+}
+
+/** A row may go to a worker that is still to come, so a misspelt name is no error. */
+async function warnIfAbsent(client: PatinaClient, worker: string): Promise<void> {
+  const known = await client.callIfThere(API.listWorkers).catch(() => undefined); // The caller may lack the right.
+  if (known === undefined || known.workers.some((it) => it.worker === worker)) return;
+  note(
+    `${pc.yellow("warning")} no agent runs as worker ${printable(worker)}. If that is a mistake, take the row back with \`patina claim\``,
+  );
 }
 
 async function claim(table: string, key: string[], options: RowFlags): Promise<void> {

@@ -1,9 +1,9 @@
 /** `patina status`: the state of a whole fleet on one screen, and what needs attention. */
 import { setTimeout as delay } from "node:timers/promises";
 import { isUntrusted, PatinaClient } from "@patina/api/client";
-import { EXIT } from "@patina/base";
+import { AppError, asAppError, EXIT } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, mapLimited } from "@patina/fleet";
+import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, isDenied, mapLimited } from "@patina/fleet";
 import { hostId } from "@patina/security";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
@@ -36,6 +36,8 @@ interface ClusterState {
   readonly apps: number | null;
   /** Since the newest checkpoint, in ms. Null without one. */
   readonly checkpoint_age_ms: number | null;
+  /** The cluster does not show its state to this caller. */
+  readonly refused?: true;
   readonly problems: readonly string[];
   readonly warnings: readonly string[];
 }
@@ -56,13 +58,13 @@ async function status(options: CommonOptions): Promise<void> {
   const silent = await silentRegions(fleet, states);
   const clusters = states.map((it) => ({ ...it, problems: [...it.problems, ...(silent.get(it.cluster) ?? [])] }));
   print(options.output, clusters, () => {
-    const rows = clusters.map(({ cluster, agents, ready, apps, checkpoint_age_ms: age }) => {
+    const rows = clusters.map(({ cluster, agents, ready, apps, checkpoint_age_ms: age, refused }) => {
       const count = `${ready} of ${agents}`;
       return [
         cluster,
         ready === agents ? pc.green(count) : pc.red(count),
         apps ?? "?",
-        age === null ? "none" : `${seconds(age)} ago`,
+        age === null ? (refused === true ? "?" : "none") : `${seconds(age)} ago`,
       ];
     });
     const lines = clusters.flatMap(({ problems, warnings }) => [
@@ -96,13 +98,16 @@ async function stateOf(cluster: string, agents: readonly FleetAgent[]): Promise<
       (readiness?.problems?.includes(text) === true ? problems : warnings).push(`${cluster} ${agent}: ${text}`);
   }
   const ready = states.filter(({ readiness }) => readiness?.ready === true).length;
-  const [apps, age, ofMembers] = await Promise.all([
+  const [apps, { age, refusal }, ofMembers] = await Promise.all([
     appsIn(cluster, up),
-    checkpointAgeMs(up),
+    checkpointAge(up),
     membershipProblems(cluster, up),
   ]);
   problems.push(...ofMembers);
-  return { cluster, agents: agents.length, ready, apps, checkpoint_age_ms: age, problems, warnings };
+  const state = { cluster, agents: agents.length, ready, apps, checkpoint_age_ms: age, problems, warnings };
+  if (refusal === undefined) return state;
+  const unchecked = `${cluster} refuses this credential, so only the readiness of its agents is checked: ${refusal}`;
+  return { ...state, refused: true, warnings: [...warnings, unchecked] };
 }
 
 type RegionsDocument = Answer<typeof API.listRegions>;
@@ -214,13 +219,18 @@ function cutsIn(
   ];
 }
 
-async function checkpointAgeMs(agents: readonly FleetAgent[]): Promise<number | null> {
+/** `refusal`: why the agents do not tell this caller. */
+async function checkpointAge(agents: readonly FleetAgent[]): Promise<{ age: number | null; refusal?: string }> {
+  let refusal: string | undefined;
   for (const { api } of agents) {
     const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
-    const answer = await client.call(API.listCheckpointNotes).catch(() => undefined);
-    if (answer === undefined) continue;
+    const answer = await client.call(API.listCheckpointNotes).catch(asAppError);
+    if (answer instanceof AppError) {
+      if (isDenied(answer)) refusal = answer.message;
+      continue;
+    }
     const taken = answer.notes.filter(({ level }) => level !== "verified").map(({ atMs }) => atMs);
-    return taken.length === 0 ? null : Math.max(0, systemNow().wallMs - Math.max(...taken));
+    return { age: taken.length === 0 ? null : Math.max(0, systemNow().wallMs - Math.max(...taken)) };
   }
-  return null;
+  return refusal === undefined ? { age: null } : { age: null, refusal };
 }

@@ -152,6 +152,7 @@ test("placements, with a machine that has moved and a worker that is drained", a
   await worker.call(API.explainInRegion, web);
   await router.call(API.explain, web);
   await router.call(API.query, { body: "SELECT id FROM machines", query: { scope: "all" } });
+  await worker.call(API.query, { body: "SELECT id FROM machines", query: { scope: "all" }, status: 400 });
 });
 
 test("the tiers and the page", async () => {

@@ -85,7 +85,10 @@ describe("the command line", { timeout: 60_000 }, () => {
     const taken = await fleet.patina("claim", "jobs", "cli", "--region", "iad", "--agent", "iad-2");
     expect([taken.status, taken.stdout]).toEqual([0, expect.stringMatching(/cli\s+iad-2\s+2/)]);
     const pair = await fleet.patina("handoff", "volumes", "h,1", "--to", "iad-2", "--region", "iad");
-    expect(pair.status).toBe(0);
+    expect([pair.status, pair.stderr]).toEqual([0, ""]);
+    await fleet.untilEqual("iad");
+    const misspelt = await fleet.patina("handoff", "volumes", "h,1", "--to", "iad-22", "--region", "iad");
+    expect([misspelt.status, misspelt.stderr]).toEqual([0, expect.stringContaining("no agent runs as worker iad-22")]);
     const usage = [
       ["claim", "jobs", "none", "--region", "iad"],
       ["handoff", "jobs", "cli", "--region", "iad"],

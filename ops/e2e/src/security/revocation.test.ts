@@ -108,6 +108,26 @@ test("a person's certificate ends with its tokens and theirs, and a replaced tok
   await expect(asAlice("token", "list", "--region", "iad")).rejects.toThrow("its certificate was revoked");
 }, 90_000);
 
+test("a token of two lines is refused, and not shown", async () => {
+  const env = { ...fleet.env, PATINA_TOKEN: "secret\nsecret" };
+  const { stdout, stderr } = await runCommand(process.execPath, [PATINA, "members"], env);
+  expect(stdout + stderr).toContain("PATINA_TOKEN has a line break");
+  expect(stdout + stderr).not.toContain("secret");
+});
+
+test("status says that it could not check a cluster that refuses its token", async () => {
+  const listed = fileIn(fleet, "listed.json", JSON.stringify(agentsIn(fleet)));
+  const env = {
+    ...fleet.env,
+    PATINA_ADDR: undefined,
+    PATINA_FLEET: listed,
+    PATINA_TOKEN: await fleet.token("iad", "read"),
+  };
+  const { stdout } = await runCommand(process.execPath, [PATINA, "status"], env);
+  expect(stdout).toMatch(/^global +\d of \d +\? +\?\s*$/m);
+  expect(stdout).toContain("global refuses this credential");
+});
+
 test("a wrong PATINA_IDENTITY is not reported as an outage", async () => {
   const listed = fileIn(fleet, "listed.json", JSON.stringify(agentsIn(fleet)));
   const byFile = { PATINA_ADDR: undefined, PATINA_FLEET: listed };

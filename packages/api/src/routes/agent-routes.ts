@@ -118,6 +118,11 @@ function addSqlRoutes(app: Hono, { agent, monotonicMs }: AgentRoutes, limits: Ap
 
   serve(app, API.query, async (c) => {
     const began = monotonicMs();
+    // A router has taken such a query before it gets here.
+    if (c.req.query("scope") !== undefined)
+      throw new AppError("bad-request", "a worker cannot query other regions", {
+        hint: "Ask a router, or leave scope out.",
+      });
     const { sql, params } = parseStatement(await jsonBody(c), limits.parametersMax);
     const { columns, batches } = await agent.query(sql, params, timeoutMs(c), leaseOf(c));
     c.header("content-type", NDJSON);

@@ -90,7 +90,7 @@ export const accessRoutes = declare({
   },
   revokeToken: {
     at: "DELETE /v1/tokens/:id",
-    summary: "Revokes a token at every agent, with the tokens that it made.",
+    summary: "Revokes a token at every agent, with the tokens that it made. A second request gets status 404.",
     right: "operate",
     isRepeatable: true,
     query: { issued: oneOf("The tokens that it made stay valid.", "keep") },

@@ -44,6 +44,7 @@ export const appRoutes = declare({
       everywhere: flag("At a worker: in all regions."),
     },
     answer: placement,
+    knownBy: "result",
     answers: { 404: "The app runs nowhere.", 503: "No region could answer for the app. Retry later." },
   },
   getEndpoints: {
@@ -60,6 +61,7 @@ export const appRoutes = declare({
     },
     headers: { "if-none-match": text("The ETag of the last list.") },
     answer: endpointList,
+    knownBy: "result",
     answers: {
       304: "The list has that ETag. Patina-Age-Ms has its age.",
       404: "The app runs nowhere.",

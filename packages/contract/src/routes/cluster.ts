@@ -54,6 +54,7 @@ export const clusterRoutes = declare({
         hint: z.string().optional(),
       }),
     ),
+    knownBy: "ready",
     answers: { 503: "Not ready." },
   },
   getMetrics: { at: "GET /metrics", summary: "Prometheus metrics.", right: "discover", gives: "text/plain" },

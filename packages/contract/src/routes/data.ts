@@ -1,6 +1,6 @@
 /** Routes of every agent that read and write rows: SQL, live queries, objects, owners and the schema. */
 import { z } from "zod";
-import { amount, flag, oneOf, text, whole } from "../parameters.js";
+import { flag, oneOf, text, whole } from "../parameters.js";
 import { declare, NDJSON } from "../route.js";
 import { lazy, named } from "../schema.js";
 import { liveLine, queryLine, statement, transaction } from "../shapes/statements.js";
@@ -124,8 +124,13 @@ export const dataRoutes = declare({
     guestsAt: "regional",
     isRepeatable: true,
     query: {
-      timeout: amount("The time limit in seconds."),
-      scope: text("At a router: all, region:NAME or app:NAME asks these regions. The first column is then the region."),
+      timeout: {
+        about: "The time limit in seconds; with `scope` at most 300.",
+        schema: { type: "number", exclusiveMinimum: 0, maximum: 3600 },
+      },
+      scope: text(
+        "Only at a router: all, region:NAME or app:NAME asks these regions. The first column is then the region.",
+      ),
     },
     headers: CAUGHT_UP,
     body: statement,

@@ -80,7 +80,7 @@ export const recoveryRoutes = declare({
   },
   createCheckpoint: {
     at: "POST /v1/checkpoints",
-    summary: "Takes a checkpoint now.",
+    summary: "Takes a base now. A second request takes another, which shares its unchanged objects.",
     right: "operate",
     isRepeatable: true,
     status: 201,

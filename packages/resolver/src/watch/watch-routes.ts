@@ -11,14 +11,32 @@ import type { Context } from "hono";
 import { stream } from "hono/streaming";
 import type { Watches } from "./watches.js";
 
-export async function streamWatch(c: Context, watches: Watches, app: string): Promise<Response> {
+/** Clients open a stream again after 35 s of silence. A space before the next line disturbs no reader of JSON, as in live queries. */
+const KEEP_ALIVE_MS = 15_000;
+
+export async function streamWatch(
+  c: Context,
+  watches: Watches,
+  app: string,
+  keepAliveMs = KEEP_ALIVE_MS,
+): Promise<Response> {
   const watcher = await watches.open(app, c.req.query("from"));
   c.header("content-type", "application/x-ndjson");
   return stream(c, async (out) => {
     out.onAbort(() => watcher.close());
     if (c.req.raw.signal.aborted) watcher.close(); // The client has left while the watch was opening.
-    for (let events = await watcher.next(); events.length > 0; events = await watcher.next()) {
-      await out.write(events.map((event) => `${JSON.stringify(event)}\n`).join(""));
+    let isWriting = false;
+    const keepAlive = setInterval(() => (isWriting ? undefined : void write(" ")), keepAliveMs);
+    const write = async (text: string): Promise<void> => {
+      isWriting = true;
+      await out.write(text);
+      isWriting = false;
+    };
+    try {
+      for (let events = await watcher.next(); events.length > 0; events = await watcher.next())
+        await write(events.map((event) => `${JSON.stringify(event)}\n`).join(""));
+    } finally {
+      clearInterval(keepAlive);
     }
   });
 }

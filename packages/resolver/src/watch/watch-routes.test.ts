@@ -1,0 +1,28 @@
+/** A watch over HTTP while its app does not change. */
+import { must } from "@patina/base";
+import { defaultEndpointRules as rules } from "@patina/endpoints";
+import { Hono } from "hono";
+import { expect, onTestFinished, test } from "vitest";
+import { serveRegion } from "../testing/served-region.js";
+import { streamWatch } from "./watch-routes.js";
+import { Watches } from "./watches.js";
+
+test("a quiet watch shows that it is alive, and its next line is still JSON", async () => {
+  const region = await serveRegion();
+  const watches = new Watches({ view: region.router.view, rules, isOff: () => false });
+  onTestFinished(async () => {
+    watches.close();
+    await region.close();
+  });
+  region.place("web", [{ id: "a", address: "10.0.0.1:80" }]);
+  const app = new Hono().get("/", async (c) => streamWatch(c, watches, "web", 10));
+  let text = "";
+  for await (const piece of must((await app.request("/")).body, "a body").pipeThrough(new TextDecoderStream())) {
+    text += piece;
+    if (text.endsWith("\n   ")) region.place("web", [{ id: "b", address: "10.0.0.2:80" }]);
+    if (text.includes("10.0.0.2")) break;
+  }
+  const last = must(text.trimEnd().split("\n").at(-1), "a line");
+  expect(last).toMatch(/^ {3,}\{/);
+  expect(JSON.parse(last)).toMatchObject({ endpoints: [{ id: "b" }] });
+});

@@ -11,7 +11,7 @@ import { hasPostgres, type RealPostgres, startPostgres } from "./testing/real-po
 const [BIGINT, DOUBLE, TEXT] = [20, 701, 25];
 /** The guide documents these: the listener has one type each for integers, other numbers and text. */
 const ANNOUNCED: Readonly<Record<number, number>> = { 21: BIGINT, 23: BIGINT, 1700: DOUBLE, 19: TEXT, 1043: TEXT };
-const LINE = /^(.*?)(?: -- (refused|fails|differs)?(?:: (.*)| ?(\[.*))?)?$/;
+const LINE = /^(.*?)(?: -- (refused|fails|invalid|differs)?(?:: (.*)| ?(\[.*))?)?$/;
 const guide = readFileSync(new URL("../../../../ops/guide/postgres.md", import.meta.url), "utf8")
   .replaceAll("`", "")
   .toLowerCase();
@@ -65,11 +65,12 @@ describe("beside PostgreSQL", skipBecause(hasPostgres ? undefined : "not install
     for (const { sql, verdict, reason, values } of casesIn(file)) {
       test(`${verdict}: ${sql}`, async () => {
         const expected = await answerOf(real.client, sql, values).catch((thrown: unknown) => thrown);
-        expect(expected instanceof Error, String(expected)).toBe(verdict === "fails");
+        expect(expected instanceof Error, String(expected)).toBe(verdict === "fails" || verdict === "invalid");
         const answer = answerOf(listener, sql, values);
-        if (expected instanceof pg.DatabaseError) await expect(answer).rejects.toMatchObject({ code: expected.code });
-        else if (verdict === "refused")
+        if (verdict === "refused" || verdict === "invalid")
           await expect(answer).rejects.toMatchObject({ code: "0A000", hint: expect.any(String) });
+        else if (expected instanceof pg.DatabaseError)
+          await expect(answer).rejects.toMatchObject({ code: expected.code });
         else if (verdict === "equal") expect(await answer).toEqual(expected);
         else {
           expect(await answer).not.toEqual(expected);

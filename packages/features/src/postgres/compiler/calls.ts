@@ -3,11 +3,18 @@ import { quoteName } from "@patina/store/threads";
 import { refusal, unsupported } from "../refusals.js";
 import type { Call, Sort, Window } from "../syntax/tree.js";
 import { itemOf, type SqlType } from "../values/sql-types.js";
-import { converted } from "./casts.js";
+import { converted, jsonText } from "./casts.js";
 import { compileOperator } from "./operators.js";
-import { compile, type Scope } from "./scope.js";
+import { compile, isSameName, type Scope } from "./scope.js";
 import { type Signature, SIGNATURES } from "./signatures.js";
 import { coerce, condition, oneOf, SCALE_MAX, settled, sqlOf, type Typed, typeOf, widens } from "./typed.js";
+import { forEachRow, isVolatile, stable } from "./volatile.js";
+
+/** SQLite takes a row out of a frame by undoing its step, which for these loses digits or cuts text in the wrong place. */
+const CANNOT_UNDO = /^(sum|avg|total|median|string_agg|group_concat|array_agg|json_group_\w+)$/;
+const MOVING_START = /^ \w+ (?!(between )?unbounded)/;
+/** The offset of lag is written twice, so each level of nesting would double the SQL. */
+const OFFSET_CHARS_MAX = 10_000;
 
 export function compileCall(call: Call, scope: Scope): Typed {
   const args = call.args.map((arg) => compile(arg, scope));
@@ -15,7 +22,8 @@ export function compileCall(call: Call, scope: Scope): Typed {
   const hasClauses =
     call.isDistinct === true || (call.order ?? []).length > 0 || (call.filter ?? call.over) !== undefined;
   if (result.aggregated === undefined) {
-    if (!hasClauses) return result;
+    if (!hasClauses)
+      return /^random(blob)?$/.test(call.name) ? { ...result, sql: forEachRow(result.sql, scope) } : result;
     throw refusal("42809", `${call.name} is no aggregate function`, "Leave out DISTINCT, ORDER BY, FILTER and OVER.");
   }
   const { aggregated, ...typed } = result;
@@ -23,10 +31,24 @@ export function compileCall(call: Call, scope: Scope): Typed {
   if (call.name === "string_agg" && call.isDistinct === true) {
     const order =
       call.order?.length === 0 ? call.args.slice(0, 1).map((by) => ({ by, direction: "" })) : (call.order ?? []);
-    const items = `json_group_array${clauses({ ...call, order }, aggregated.slice(0, 1), scope)}`;
-    return { sql: `patina_array_to_string(nullif(nullif(${items}, '[]'), '[null]'), ${aggregated[1]})`, type: "text" };
+    const [value = "", separator] = aggregated;
+    const items = `json_group_array${clauses({ ...call, order }, [stable(value, "in string_agg with DISTINCT")], scope)}`;
+    const sql = `patina_array_to_string(nullif(nullif(${items}, '[]'), '[null]'), coalesce(${separator}, ''))`;
+    return { sql, type: "text" };
   }
-  return { ...typed, sql: typed.sql.replace("(#)", () => clauses(call, aggregated, scope)) };
+  // SQLite computes the arguments of these again for each frame.
+  if (call.over !== undefined && typed.sql.includes("json_group_"))
+    stable(aggregated.join(), `in ${call.name} with OVER`);
+  const isExact = /^(sum|avg)$/.test(call.name) && args.every((arg) => ["int8", "interval"].includes(typeOf(arg)));
+  const over = CANNOT_UNDO.test(call.name) && !isExact ? recomputed(call.over, scope) : call.over;
+  return { ...typed, sql: typed.sql.replace("(#)", () => clauses({ ...call, over }, aggregated, scope)) };
+}
+
+/** With any EXCLUDE, SQLite computes each frame from its rows. */
+function recomputed(over: Call["over"], scope: Scope): Call["over"] {
+  const window = typeof over === "string" ? scope.windows?.find(({ name }) => isSameName(name, over))?.window : over;
+  if (window === undefined || !MOVING_START.test(window.frame) || window.frame.includes("exclude")) return over;
+  return { ...window, frame: `${window.frame} exclude no others` };
 }
 
 /** With `aggregated`, the SQL still has `(#)` in the place of these arguments. */
@@ -35,7 +57,7 @@ type Called = Typed & { readonly aggregated?: readonly string[] };
 /** The functions whose types no signature can tell. */
 function ofAnyType({ name }: Call, args: readonly Typed[], { context }: Scope): Called | undefined {
   const [first, second, third] = args;
-  if (/^(now|(current|transaction|statement|clock)_timestamp)$/.test(name))
+  if (/^(now|(current|transaction|statement|clock)_timestamp)$/.test(name) && first === undefined)
     return { sql: sqlOf(context.now), type: "timestamptz" };
   if (name === "current_date") return { sql: sqlOf(context.now.slice(0, 10)), type: "date" };
   if (first === undefined) return undefined;
@@ -43,11 +65,7 @@ function ofAnyType({ name }: Call, args: readonly Typed[], { context }: Scope): 
   if (name === "greatest" || name === "least") return oneOf(args, (sqls) => `patina_${name}(${sqls.join()})`);
   if (name === "concat") return { sql: `concat(${args.map(asWritten).join()})`, type: "text" };
   if (name === "concat_ws") return { sql: `patina_concat_ws(${args.map(asWritten).join()})`, type: "text" };
-  if (name === "format") {
-    if (!/^(?:[^%]|%[s%])*$/.test(first.literal ?? "%"))
-      throw unsupported("this format", "Give a literal with only %s, or use printf.");
-    return { sql: `printf(${args.map(asWritten).join()})`, type: "text" };
-  }
+  if (name === "format") return formatted(first, args.slice(1));
   if (name === "date" && second === undefined && first.literal !== "now") return converted(first, "date");
   if (second === undefined) return undefined;
   if (/^(nullif|min|max)$/.test(name)) return oneOf(args, (sqls) => `${name}(${sqls.join()})`);
@@ -56,13 +74,35 @@ function ofAnyType({ name }: Call, args: readonly Typed[], { context }: Scope): 
     const results = args.slice(1).map((value) => (typeof value.literal === "string" ? settled(value) : value));
     return oneOf(results, (sqls) => `iif(${condition(first)}, ${sqls.join()})`);
   }
-  if (third === undefined || (name !== "lag" && name !== "lead")) return undefined;
+  return (name === "lag" || name === "lead") && args.length <= 3 ? shifted(name, first, second, third) : undefined;
+}
+
+function formatted(format: Typed, values: readonly Typed[]): Typed {
+  const text = format.literal ?? "%";
+  if (!/^(?:[^%]|%[s%])*$/.test(text)) throw unsupported("this format", "Give a literal with only %s, or use printf.");
+  if (text.replaceAll("%%", "").split("%s").length - 1 > values.length)
+    throw refusal("22023", "too few arguments for format()", "Give a value for each %s.");
+  // SQLite gives NULL in the place of an empty text.
+  return { sql: `coalesce(printf(${[format, ...values].map(asWritten).join()}), '')`, type: "text" };
+}
+
+/** SQLite's lag sees no later rows, while its lead sees the whole partition. */
+function shifted(name: string, value: Typed, count: Typed, fallback: Typed | undefined): Called {
+  const offset = coerce(count, "int8").sql;
+  const isPlain = /^\d+$/.test(offset);
   const aggregated: string[] = [];
-  const shifted = oneOf([first, third], ([value = "", fallback = ""]) => {
-    aggregated.push(value, coerce(second, "int8").sql, fallback);
-    return `${name}(#)`;
+  const result = oneOf(fallback === undefined ? [value] : [value, fallback], ([sql = "", otherwise]) => {
+    aggregated.push(sql, isPlain || name === "lead" ? offset : `-(${offset})`);
+    if (otherwise !== undefined) aggregated.push(isPlain ? otherwise : nullWith(offset, otherwise));
+    return `${isPlain ? name : "lead"}(#)`;
   });
-  return { ...shifted, aggregated };
+  return { ...result, aggregated };
+}
+
+/** SQLite gives the default for an offset of NULL. */
+function nullWith(offset: string, fallback: string): string {
+  if (offset.length > OFFSET_CHARS_MAX) throw unsupported("an offset this long", "Compute it in a subquery in FROM.");
+  return `iif(${stable(offset, "as an offset")} IS NULL, NULL, ${fallback})`;
 }
 
 function asWritten(value: Typed): string {
@@ -74,6 +114,7 @@ function bySignature(call: Call, given: readonly Typed[]): Called {
   const { takes, result, sql } = signatureFor(call.name, given.map(typeOf));
   const args = given.map((arg, i) => {
     const type = takes[i] ?? takes.at(-1) ?? "*";
+    if (type === "json" && typeOf(arg) === "text") return { sql: jsonText(arg.sql), type };
     return type === "*" ? settled(arg) : coerce(arg, type);
   });
   const sqls = args.map((arg) => arg.sql);
@@ -121,6 +162,8 @@ function signatureFor(name: string, types: readonly SqlType[]): Signature {
 function clauses({ isDistinct, order = [], filter, over }: Call, args: readonly string[], scope: Scope): string {
   let sql = `(${isDistinct === true ? "DISTINCT " : ""}${args.join()}${orderSql(order, scope)})`;
   if (filter !== undefined) sql += ` FILTER (WHERE ${condition(compile(filter, scope))})`;
+  // SQLite computes aggregates with the same SQL only once, so a filter that always holds sets this one apart.
+  else if (over === undefined && isVolatile(sql)) sql += ` FILTER (WHERE ${++scope.context.used.names})`;
   if (over === undefined) return sql;
   return `${sql} OVER ${typeof over === "string" ? quoteName(over) : windowSql(over, scope)}`;
 }

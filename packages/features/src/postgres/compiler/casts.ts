@@ -13,7 +13,7 @@ export function compileCast(value: Typed, { name, modifiers, isArray }: TypeName
   }
   const result = converted(value, isArray ? `${scalar}[]` : scalar);
   const [size, scale = 0] = modifiers;
-  if (result.type === "text" && name === "uuid") return { sql: `lower(${result.sql})`, type: "text" };
+  if (result.type === "text" && name === "uuid") return { sql: `patina_uuid(${result.sql})`, type: "text" };
   if (size === undefined) return result;
   if (result.type === "text") return { sql: `substr(${result.sql}, 1, ${size})`, type: "text" };
   if (result.type !== "numeric" || scale > SCALE_MAX) throw unsupported(`this precision of ${name}`, "Leave it out.");
@@ -35,7 +35,8 @@ export function converted(value: Typed, type: SqlType): Typed {
   }
   // A column may hold what its type does not allow, and a cast to text is the way to read that.
   if (from === type && type !== "int8" && type !== "float8") return settled(value);
-  if (type === "json" && from === "text") return { sql: `json(${value.sql})`, type };
+  if (type === "json" && from === "text")
+    return { sql: `json(patina_cast(${jsonText(value.sql)}, 'text', 'json', -1))`, type };
   if (from === "json" && type === "text") throw unsupported("a cast of JSON to text", "Take a value out with ->>.");
   if (itemOf(from) !== undefined && widens(from, type)) return coerce(value, type);
   if (!isCastable(from, type))
@@ -43,6 +44,11 @@ export function converted(value: Typed, type: SqlType): Typed {
   if (type === "text") assertWritable(value);
   const sql = `patina_cast(${value.stored ?? value.sql}, '${from}', '${type}', ${value.scale ?? -1})`;
   return { sql, type, scale: scaleOf(value) };
+}
+
+/** A column may hold JSON in SQLite's binary form. */
+export function jsonText(sql: string): string {
+  return /^patina_\d+\.(c\d+|"[^"]*")$/.test(sql) ? `iif(typeof(${sql}) = 'blob', json(${sql}), ${sql})` : sql;
 }
 
 function isCastable(from: SqlType, to: SqlType): boolean {

@@ -4,6 +4,7 @@ import type { Expression, Query } from "../syntax/tree.js";
 import { itemOf, type SqlType } from "../values/sql-types.js";
 import { assertWidth, type Column, compile, type Scope } from "./scope.js";
 import { bool, coerce, commonType, condition, settled, type Typed, typeOf } from "./typed.js";
+import { stable } from "./volatile.js";
 
 /** As Grafana's time filter writes its ends, whichever type the column has. */
 const INSTANT = /^\d{4}-\d\d-\d\dT[\d:.]+Z$/;
@@ -49,8 +50,8 @@ export function compileBetween({ operand, low, high }: Extract<Expression, { kin
   const types = typesFor(rows).map((type) =>
     isOfInstants && (type === "text" || type === "any") ? "timestamptz" : type,
   );
-  const [value, from, to] = rows.map((row) => rowSql(row, types));
-  return bool(`${value} BETWEEN ${from} AND ${to}`);
+  const [value = "", from, to] = rows.map((row) => rowSql(row, types));
+  return bool(`${stable(value, "before BETWEEN")} BETWEEN ${from} AND ${to}`);
 }
 
 export function compileInList(operand: Expression, items: readonly Expression[], scope: Scope): Typed {

@@ -2,6 +2,7 @@
 import { refusal, unsupported } from "../refusals.js";
 import type { Case, Expression } from "../syntax/tree.js";
 import { isNumber, itemOf, type SqlType } from "../values/sql-types.js";
+import { inNumericRange } from "../values/numbers.js";
 import { fromText } from "../values/text-forms.js";
 import { intervalOf } from "../values/times.js";
 import { compileCall } from "./calls.js";
@@ -10,11 +11,12 @@ import { comparable, compileBetween, compileInArray, compileInList, compileInQue
 import { compileOperator, shiftedBy } from "./operators.js";
 import { assertWidth, compile, fieldIn, isSameName, type Scope, tableFrom } from "./scope.js";
 import { bool, coerce, condition, oneOf, SCALE_MAX, settled, sqlOf, type Typed, typeOf } from "./typed.js";
+import { stable } from "./volatile.js";
 
 type Node<Kind> = Extract<Expression, { kind: Kind }>;
 
 /** Functions without parentheses. A column of the same name comes first. */
-const BARE_CALL = /^(user|session_user|current_(user|schema|catalog|date|time|timestamp))$/;
+const BARE_CALL = /^(user|session_user|localtime(stamp)?|current_(user|role|schema|catalog|date|time|timestamp))$/;
 
 export function compileExpression(node: Expression, scope: Scope): Typed {
   switch (node.kind) {
@@ -72,6 +74,7 @@ export function compileExpression(node: Expression, scope: Scope): Typed {
 
 function number(text: string): Typed {
   if (/^(\d+|0x.*)$/.test(text) && BigInt(text) < 2n ** 63n) return { sql: String(BigInt(text)), type: "int8" };
+  inNumericRange(Number(text), !/^[^e]*[1-9]/.test(text));
   const scale = /^\d*\.?(\d*)$/.exec(text)?.[1]?.length ?? Infinity;
   return { sql: text, type: "numeric", scale: scale > SCALE_MAX ? undefined : scale };
 }
@@ -89,8 +92,13 @@ function column({ table, name }: Node<"column">, scope: Scope): Typed {
   }
   if (table === undefined) {
     const item = scope.items.find((it) => it.kind === "value" && isSameName(it.alias, name));
-    if (item?.kind === "value") return compile(item.value, { ...scope, items: [] });
+    if (item?.kind === "value") {
+      const value = compile(item.value, { ...scope, items: [] });
+      return { ...value, sql: stable(value.sql, "behind an alias in this place") };
+    }
     if (BARE_CALL.test(name)) return compileCall({ kind: "call", name, args: [] }, scope);
+    if (scope.fields.some((field) => isSameName(field.table, name)))
+      throw unsupported("a whole row as a value", "Name one of its columns.");
   }
   const cause = `column "${table === undefined ? "" : `${table}.`}${name}" does not exist`;
   throw refusal("42703", cause, "Check its name. Text goes in single quotes.");

@@ -1,13 +1,16 @@
 /** Compiles arithmetic, concatenation and the other operators that make a value from two. */
 import { refusal, unsupported } from "../refusals.js";
 import { isNumber, isTime, type SqlType } from "../values/sql-types.js";
-import { converted } from "./casts.js";
+import { converted, jsonText } from "./casts.js";
 import { bool, coerce, commonType, scaleOf, SCALE_MAX, settled, type Typed, typeOf } from "./typed.js";
 
 export function compileOperator(operator: string, left: Typed, right: Typed): Typed {
   const both = (type: SqlType): string[] => [coerce(left, type).sql, coerce(right, type).sql];
   if (/^[-+*/%]$/.test(operator)) return arithmetic(operator, left, right);
-  if (/^([&|]|<<|>>)$/.test(operator)) return { sql: `(${both("int8").join(` ${operator} `)})`, type: "int8" };
+  if (/^([&|]|<<|>>)$/.test(operator)) {
+    const [one, other] = both("int8");
+    return { sql: `(${one} ${operator} ${operator.length === 1 ? other : `patina_bits(${other})`})`, type: "int8" };
+  }
   if (operator === "^") return { sql: `patina_power(${both("float8").join()})`, type: "float8" };
   if (operator === "~" || operator === "~*") return bool(`patina_matches(${both("text").join()}, '${operator}')`);
   if (operator === "glob") return bool(both("text").join(" GLOB "));
@@ -15,8 +18,12 @@ export function compileOperator(operator: string, left: Typed, right: Typed): Ty
   if (operator !== "->" && operator !== "->>") {
     throw unsupported(`the operator ${operator}`, "Use -> and ->> for JSON, and = ANY for arrays.");
   }
-  const member = `(${coerce(left, typeOf(left) === "json" ? "json" : "text").sql} -> ${settled(right).sql})`;
-  return operator === "->" ? { sql: member, type: "json" } : { sql: `patina_json_text${member}`, type: "text" };
+  const json = jsonText(coerce(left, typeOf(left) === "json" ? "json" : "text").sql);
+  const key = settled(right);
+  if (!["text", "int8", "any"].includes(key.type)) throw missing(operator, left, right);
+  if (operator === "->>") return { sql: `patina_member_text(${json}, ${key.sql})`, type: "text" };
+  // SQLite's own functions would take the member for a string without json().
+  return { sql: `json(patina_member(${json}, ${key.sql}))`, type: "json" };
 }
 
 function settledBeside(value: Typed, other: Typed): Typed {
@@ -38,14 +45,22 @@ function arithmetic(operator: string, left: Typed, right: Typed): Typed {
   if (common === "unknown") throw missing(operator, left, right);
   const type = common === "bool" ? "int8" : common;
   const [one, other] = [coerce(left, type), coerce(right, type)];
-  const divisor = /^[1-9][\d.]*$/.test(other.sql) ? other.sql : `patina_divisor(${other.sql})`;
-  // A real may be held as an integer, which SQLite would divide as one.
-  const first = type === "float8" || (type === "numeric" && operator === "/") ? `CAST(${one.sql} AS REAL)` : one.sql;
-  let sql = `(${first} ${operator} ${"/%".includes(operator) ? divisor : other.sql})`;
-  if (operator === "%" && type !== "int8") sql = `mod(${first}, ${divisor})`;
-  if (type !== "numeric") return { sql, type: type === "any" ? "float8" : type };
-  const scale = scaleAfter(operator, scaleOf(one), scaleOf(other));
-  return { sql: `patina_decimal(${sql}, ${scale ?? -1})`, type, scale };
+  const args = `'${operator}', ${one.sql}, ${other.sql}`;
+  if (type === "float8") return { sql: `patina_float(${args})`, type };
+  if (type === "numeric") {
+    const scale = scaleAfter(operator, scaleOf(one), scaleOf(other));
+    return { sql: `patina_decimal(${args}, ${scale ?? -1})`, type, scale };
+  }
+  const divides = operator === "/" || operator === "%";
+  if (type !== "any") {
+    const cannotFail = divides && /^[1-9]\d*$/.test(other.sql);
+    return { sql: cannotFail ? `(${one.sql} ${operator} ${other.sql})` : `patina_integer(${args})`, type };
+  }
+  const second = divides ? `patina_divisor(${other.sql})` : other.sql;
+  return {
+    sql: operator === "%" ? `mod(${one.sql}, ${second})` : `(${one.sql} ${operator} ${second})`,
+    type: "float8",
+  };
 }
 
 function scaleAfter(operator: string, left: number | undefined, right: number | undefined): number | undefined {
@@ -73,9 +88,9 @@ function ofTimes(operator: string, left: Typed, right: Typed): Typed {
   }
   if (isTime(one) || isTime(other) || operator === "%") throw missing(operator, left, right);
   const [first, second] = [coerce(left, "interval").sql, coerce(right, isSum ? "interval" : "float8").sql];
-  if (isSum) return { sql: `(${first} ${operator} ${second})`, type: "interval" };
-  const factor = operator === "*" ? second : `1.0 / patina_divisor(${second})`;
-  return { sql: `CAST(round(${first} * ${factor}) AS INTEGER)`, type: "interval" };
+  const args = `'${operator}', ${first}, ${second}`;
+  const sql = isSum ? `patina_integer(${args})` : `patina_cast(patina_float(${args}), 'float8', 'int8', -1)`;
+  return { sql, type: "interval" };
 }
 
 export function shiftedBy(time: Typed, months: number, microsSql: string): Typed {

@@ -2,14 +2,16 @@
 import { foldName } from "@patina/store/threads";
 import { refusal, unsupported } from "../refusals.js";
 import type { Alias, Body, Expression, Query } from "../syntax/tree.js";
+import { converted } from "./casts.js";
 import { assertWidth, type Column, compile, deeper, newName, type Relation, type Scope, tableFrom } from "./scope.js";
 import { compileSelect, placeOf } from "./select.js";
 import { coerce, commonShape } from "./typed.js";
+import { fenced, isVolatile } from "./volatile.js";
 
 export function compileQuery(query: Query, outer: Scope): Relation {
   return deeper(outer, () => {
     const named = new Map(outer.named);
-    const scope = { ...outer, named };
+    const scope = { ...outer, named, isFilter: false };
     const definitions = query.named.map(({ alias, query: inner }) => {
       const sql = newName(scope);
       const anchor = query.isRecursive && inner.body.kind === "set" ? anchorOf(inner, scope) : undefined;
@@ -23,13 +25,18 @@ export function compileQuery(query: Query, outer: Scope): Relation {
         );
       }
       named.set(foldName(alias.name), { sql, columns: renamed(table.columns, alias) });
-      return `${sql} AS (${table.sql})`;
+      // A subquery would compute it again for each row. But a recursion may have no end other than the LIMIT of its reader.
+      const isKept = isVolatile(table.sql) && (anchor === undefined || query.limit === undefined);
+      return `${sql} AS ${isKept ? "MATERIALIZED " : ""}(${table.sql})`;
     });
     const { body, order } = query;
     const relation = body.kind === "select" ? compileSelect(body, order, scope) : sorted(query, scope);
     const head = definitions.length === 0 ? "" : `WITH RECURSIVE ${definitions.join()} `;
     const page = pageOf(query, scope);
-    return { columns: relation.columns, sql: (types) => head + relation.sql(types) + page };
+    return {
+      columns: relation.columns,
+      sql: (types) => head + (page === "" ? fenced(relation.sql(types)) : relation.sql(types) + page),
+    };
   });
 }
 
@@ -48,13 +55,14 @@ function renamed(columns: readonly Column[], alias: Alias): Column[] {
 
 function pageOf({ limit, offset }: Query, scope: Scope): string {
   if (limit === undefined && offset === undefined) return "";
-  const count = (node: Expression | undefined, fallback: number): string => {
+  const count = (node: Expression | undefined, clause: string, fallback: number): string => {
     if (node === undefined) return String(fallback);
     const value = compile(node, scope);
-    const { sql } = value.type === "numeric" || value.type === "float8" ? value : coerce(value, "int8");
-    return /^\d+$/.test(sql) ? sql : `coalesce(${sql}, ${fallback})`;
+    const { sql } =
+      value.type === "numeric" || value.type === "float8" ? converted(value, "int8") : coerce(value, "int8");
+    return /^\d+$/.test(sql) ? sql : `coalesce(patina_rows(${sql}, '${clause}'), ${fallback})`;
   };
-  return ` LIMIT ${count(limit, -1)} OFFSET ${count(offset, 0)}`;
+  return ` LIMIT ${count(limit, "LIMIT", -1)} OFFSET ${count(offset, "OFFSET", 0)}`;
 }
 
 function sorted({ body, order }: Query, scope: Scope): Relation {

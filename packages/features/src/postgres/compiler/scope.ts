@@ -55,6 +55,9 @@ export interface Scope {
   readonly named: ReadonlyMap<string, Table>;
   /** SQLite lets the clauses after FROM use the aliases of these. */
   readonly items: Select["items"];
+  readonly windows?: Select["windows"];
+  /** In WHERE or ON. */
+  readonly isFilter?: boolean;
 }
 
 export function compile(node: Expression, scope: Scope): Typed {

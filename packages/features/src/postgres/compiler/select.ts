@@ -8,6 +8,7 @@ import { columnNameOf } from "./column-names.js";
 import { type Column, compile, fieldIn, isSameName, type Relation, type Scope } from "./scope.js";
 import { compileFrom } from "./sources.js";
 import { coerce, condition, type Typed } from "./typed.js";
+import { stable } from "./volatile.js";
 
 /** SQLite's own limit. */
 const COLUMNS_MAX = 2000;
@@ -15,7 +16,7 @@ const COLUMNS_MAX = 2000;
 type Output = Typed & Column;
 
 export function compileSelect(select: Select, order: readonly Sort[], outer: Scope): Relation {
-  const empty: Scope = { ...outer, outer, fields: [], items: [] };
+  const empty: Scope = { ...outer, outer, fields: [], items: [], windows: select.windows };
   const from = compileFrom(select.from, empty);
   const scope = { ...empty, fields: from.fields };
   const columns: Output[] = [];
@@ -59,12 +60,19 @@ function outputsOf(item: Item, scope: Scope): Output[] {
 function clausesOf(select: Select, order: readonly Sort[], columns: readonly Output[], scope: Scope): string {
   const key = (node: Expression): string => String(placeOf(node, columns) ?? keySql(compile(node, scope)));
   // A name in GROUP BY means a column of the tables first, and in ORDER BY one of the result.
-  const group = (node: Expression): string =>
-    node.kind === "column" && fieldIn(scope.fields, node.table, node.name) ? keySql(compile(node, scope)) : key(node);
-  const test = (node: Expression | undefined): string[] =>
-    node === undefined ? [] : [condition(compile(node, scope))];
+  const group = (node: Expression): string => {
+    const isField = node.kind === "column" && fieldIn(scope.fields, node.table, node.name) !== undefined;
+    const place = isField ? undefined : placeOf(node, columns);
+    if (place === undefined) return stable(keySql(compile(node, scope)), "in GROUP BY");
+    stable(columns[place - 1]?.sql ?? "", "in GROUP BY");
+    return String(place);
+  };
+  // SQLite may turn these two into GROUP BY, which computes a key again for the result.
+  if (select.isDistinct && order.length > 0) for (const { sql } of columns) stable(sql, "with DISTINCT and ORDER BY");
+  const test = (node: Expression | undefined, isFilter = false): string[] =>
+    node === undefined ? [] : [condition(compile(node, { ...scope, isFilter }))];
   const clauses = {
-    WHERE: test(select.where),
+    WHERE: test(select.where, true),
     "GROUP BY": select.groups.map(group),
     HAVING: test(select.having),
     WINDOW: select.windows.map(({ name, window }) => `${quoteName(name)} AS ${windowSql(window, scope)}`),

@@ -20,24 +20,24 @@ const AGGREGATES = `
   count() int8 = count(#)
   count(*) int8 = count(#)
   sum(int8) int8 = sum(#)
-  sum(numeric) same = patina_decimal(sum(#), -1)
-  sum(float8) float8 = sum(#)
+  sum(numeric) same = patina_sum_numeric(#)
+  sum(float8) float8 = patina_sum_float8(#)
   sum(any) float8 = sum(#)
   sum(interval) interval = sum(#)
   avg(int8) numeric = avg(#)
-  avg(numeric) numeric = avg(#)
-  avg(float8) float8 = avg(#)
+  avg(numeric) numeric = patina_avg_numeric(#)
+  avg(float8) float8 = patina_avg_float8(#)
   min|max(*) same = @(#)
   bool_and|every(bool) bool = min(#)
   bool_or(bool) bool = max(#)
-  string_agg(text, text) text = string_agg(#)
+  string_agg(text, text) text = patina_joined(string_agg(#))
   array_agg(text) text[] = nullif(json_group_array(#), '[]')
   array_agg(int8) int8[] = nullif(json_group_array(#), '[]')
   row_number|rank|dense_rank() int8 = @(#)
   percent_rank|cume_dist() float8 = @(#)
   ntile(int8) int8 = ntile(#)
   lag|lead|first_value|last_value(*) same = @(#)
-  lag|lead|nth_value(*, int8) same = @(#)`;
+  nth_value(*, int8) same = @(#)`;
 
 const NUMBERS = `
   abs(float8) same
@@ -61,7 +61,7 @@ const TEXTS = `
   btrim(text, text) text = trim($*)
   ltrim|rtrim(text) text
   ltrim|rtrim(text, text) text
-  replace(text, text, text) text
+  replace(text, text, text) text = patina_replace($*)
   substr|substring(text, int8) text = patina_substr($*)
   substr|substring(text, int8, int8) text = patina_substr($*)
   left|right|repeat(text, int8) text = patina_@($*)
@@ -71,18 +71,20 @@ const TEXTS = `
   strpos|instr(text, text) int8 = instr($*)
   position(text, text) int8 = instr($2, $1)
   starts_with(text, text) bool = (instr($*) = 1)
-  ascii|unicode(text) int8 = unicode($1)
-  chr(int8) text = char($1)
+  ascii(text) int8 = patina_ascii($1)
+  chr(int8) text = patina_chr($1)
+  substr(bytea, int8) bytea = patina_subbytes($*)
+  substr(bytea, int8, int8) bytea = patina_subbytes($*)
   encode(bytea, text) text = patina_encode($*)
-  operator like(text, text, text) bool = ($1 LIKE $2 ESCAPE $3)
-  operator ilike(text, text, text) bool = (patina_lower($1) LIKE patina_lower($2) ESCAPE $3)
+  operator like(text, text, text) bool = ($1 LIKE patina_like_pattern($2, $3) ESCAPE '\\')
+  operator ilike(text, text, text) bool = (patina_lower($1) LIKE patina_lower(patina_like_pattern($2, $3)) ESCAPE '\\')
   string_to_array(text, text) text[] = patina_string_to_array($*)
   parse_ident(text) text[] = patina_parse_ident($1)
   array_to_string(text[], text) text = patina_array_to_string($*)
   array_to_string(int8[], text) text = patina_array_to_string($*)
   array_length|array_upper(text[], int8) int8 = iif($2 = 1, nullif(json_array_length($1), 0), NULL)
   array_lower(text[], int8) int8 = iif($2 = 1 AND json_array_length($1), 1, NULL)
-  jsonb_array_length|json_array_length(json) int8 = json_array_length($1)`;
+  jsonb_array_length|json_array_length(json) int8 = patina_json_array_length($1)`;
 
 const TIMES = `
   extract(text, timestamptz) numeric = patina_field($*)
@@ -102,9 +104,9 @@ const CATALOGS = `
   current_setting(text) text = patina_setting($1)
   current_database|current_catalog|current_user|session_user|user() text = 'patina'
   current_schema() text = 'public'
-  pg_get_userbyid(int8) text = 'patina'
-  pg_table_is_visible(int8) bool = 1
-  pg_encoding_to_char(int8) text = 'UTF8'
+  pg_get_userbyid(int8) text = iif($1 IS NULL, NULL, 'patina')
+  pg_table_is_visible(int8) bool = iif($1 IS NULL, NULL, 1)
+  pg_encoding_to_char(int8) text = iif($1 IS NULL, NULL, 'UTF8')
   pg_get_expr(text, *, …) text = $1
   pg_table_size(*) int8 = NULL
   pg_size_pretty(numeric) text = patina_size_pretty($1)
@@ -115,7 +117,8 @@ const CATALOGS = `
 const SQLITE = `
   total(*) float8 = total(#)
   median(float8) float8 = median(#)
-  group_concat|json_group_array|json_group_object(*, …) text = @(#)
+  group_concat(*, …) text = patina_joined(group_concat(#))
+  json_group_array|json_group_object(*, …) text = @(#)
   date(*, …) date
   datetime(*, …) timestamptz = patina_time(datetime($*), 'timestamptz')
   date() date
@@ -129,11 +132,12 @@ const SQLITE = `
   sqlite_version() text
   json|json_array|json_object|json_insert|json_replace|json_set|json_remove|json_patch|json_quote|json_pretty(*, …) text
   json_extract(*, …) any
-  json_array_length|json_error_position(*, …) int8
+  json_array_length(*, *) int8
+  json_error_position(*, …) int8
   json_valid|like|glob(*, …) bool
   zeroblob|randomblob(int8) bytea
   unhex(text, …) bytea
-  substr(bytea, int8, …) bytea
+  unicode(text) int8
   likely|unlikely(*) same`;
 
 export const SIGNATURES: ReadonlyMap<string, readonly Signature[]> = readSignatures();

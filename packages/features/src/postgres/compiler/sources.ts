@@ -15,6 +15,7 @@ import {
   tableFrom,
 } from "./scope.js";
 import { coerce, commonType, condition, oneOf, settled, type Typed, typeOf } from "./typed.js";
+import { fenced } from "./volatile.js";
 
 export interface From {
   readonly sql: string;
@@ -84,7 +85,7 @@ function called(call: Call, alias: Alias, scope: Scope): From {
     );
   }
   const { sql, type } = settled(compile(call, scope));
-  return single(`(SELECT ${sql} AS value)`, type);
+  return single(`(${fenced(`SELECT ${sql} AS value`)})`, type);
 }
 
 function joined({ side, on, using, ...sources }: Join, scope: Scope): From {
@@ -114,7 +115,7 @@ function joined({ side, on, using, ...sources }: Join, scope: Scope): From {
     );
     return pair.map(({ value }) => coerce(value, type).sql).join(" = ");
   });
-  if (on !== undefined) tests.push(condition(compile(on, { ...scope, fields })));
+  if (on !== undefined) tests.push(condition(compile(on, { ...scope, fields, isFilter: true })));
   const rightSql = sources.right.kind === "join" ? `(${right.sql})` : right.sql;
   return {
     sql: `${left.sql} ${side} JOIN ${rightSql}${tests.length === 0 ? "" : ` ON ${tests.join(" AND ")}`}`,

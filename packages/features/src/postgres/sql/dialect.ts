@@ -1,22 +1,26 @@
 /** Queries of PostgreSQL's clients. This runs in a reader process, and gives each cell the text that PostgreSQL would. */
 import { must, type SqlValue, type Statement } from "@patina/base";
-import type { Database } from "@patina/sqlite";
+import type { Database, PreparedStatement } from "@patina/sqlite";
 import { assertReadStatement, quoteName } from "@patina/store/threads";
 import { announcedFor } from "../column-types.js";
 import type { Column } from "../compiler/scope.js";
 import { compileStatement } from "../compiler/statement.js";
-import { refusal } from "../refusals.js";
+import { refusal, unsupported } from "../refusals.js";
 import { unpacked } from "../request.js";
 import { type Token, tokensOf } from "../syntax/tokens.js";
 import { parameterOf } from "../values/parameters.js";
 import { oidOf, typeWithOid } from "../values/sql-types.js";
 import { fromText, toText } from "../values/text-forms.js";
+import { addAggregates } from "./aggregates.js";
 import { CATALOG, readsEmptyCatalog } from "./catalog.js";
 import { addFunctions } from "./functions.js";
 import { Schema } from "./schema.js";
 
 /** The ids with which a client leaves a parameter's type open. */
 const UNTYPED = [0, 705];
+
+/** What SQLite says of a query that PostgreSQL finds wrong too. */
+const MISTAKE = /^(misuse of|aggregate functions are not allowed|no such (table|window))|syntax error$/;
 
 export class PostgresDialect {
   #schema: Schema | undefined;
@@ -25,6 +29,7 @@ export class PostgresDialect {
     const schema = new Schema(db);
     this.#schema = schema;
     addFunctions(db);
+    addAggregates(db);
     db.function("patina_type", { safeIntegers: true }, (table: string, place: bigint) => {
       return BigInt(announcedFor(schema.known(table)?.columns[Number(place)]?.type ?? "any").oid);
     });
@@ -58,7 +63,7 @@ export class PostgresDialect {
     );
     if (/pg_attribute|_columns/i.test(sql)) schema.readAll();
     assertReadStatement(sql);
-    const statement = db.prepare(sql).raw().safeIntegers();
+    const statement = prepared(db, sql).raw().safeIntegers();
     const settled = oids.map((oid, i) => (UNTYPED.includes(oid) ? oidOf(parameters[i] ?? "text") : oid));
     const heading = {
       columns: columns.map(({ name }) => name),
@@ -71,6 +76,17 @@ export class PostgresDialect {
 
   line(_: number, cells: SqlValue[]): string {
     return `${JSON.stringify(cells)}\n`;
+  }
+}
+
+/** The compiler has checked the names and the types, so what else SQLite rejects is beyond SQLite. */
+function prepared(db: Database, sql: string): PreparedStatement {
+  try {
+    return db.prepare(sql);
+  } catch (thrown) {
+    const isRejected = thrown instanceof Error && "code" in thrown && thrown.code === "SQLITE_ERROR";
+    if (!isRejected || MISTAKE.test(thrown.message)) throw thrown;
+    throw unsupported(`a query that SQLite cannot run (${thrown.message})`, "Compute that part in a subquery in FROM.");
   }
 }
 

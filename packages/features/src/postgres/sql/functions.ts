@@ -8,9 +8,11 @@ import { COLUMN_TYPES } from "../column-types.js";
 import { refusal, unsupported } from "../refusals.js";
 import { SETTINGS } from "../settings.js";
 import { tokensOf } from "../syntax/tokens.js";
+import { decimalResult, divisor, floatResult, integerResult } from "../values/arithmetic.js";
 import { fieldOf, formatted, truncated } from "../values/calendar.js";
-import { roundDecimal, roundFloat } from "../values/numbers.js";
-import { regExpOf } from "../values/patterns.js";
+import { lengthOfArray, memberOf, memberText } from "../values/json.js";
+import { outOfRange, roundDecimal, roundFloat } from "../values/numbers.js";
+import { likePatternOf, regExpOf } from "../values/patterns.js";
 import type { SqlType } from "../values/sql-types.js";
 import { arrayOf, cast, fromText, type Value } from "../values/text-forms.js";
 import { microsOf, SECOND, shifted, timeText } from "../values/times.js";
@@ -35,14 +37,24 @@ const OF_TEXT: Functions<string> = {
   format_type: (oid) => COLUMN_TYPES.find((type) => type.oid === Number(oid))?.sqlName ?? null,
   size_pretty: sizeText,
   quote_ident: (name) => (/^[a-z_][a-z\d_]*$/.test(name) ? name : quoteName(name)),
-  parse_ident: (text) => arrayOf([...tokensOf(text)].filter(({ kind }) => kind !== "symbol").map(({ value }) => value)),
-  string_to_array: (text, separator) => arrayOf(text === "" ? [] : split(text, separator)),
+  parse_ident: namesIn,
   array_to_string: (array, separator) => itemsOf(array).join(separator),
-  json_text: (json) => (json === "null" ? null : json.startsWith('"') ? (JSON.parse(json) as string) : json),
+  // Before OVER, SQLite's string_agg gives a NUL character in the place of an empty text.
+  joined: (text) => (text === "\0" ? "" : text),
+  json_array_length: lengthOfArray,
+  like_pattern: likePatternOf,
   matches: (text, pattern, operator) => patterns.memo(`${operator === "~*" ? "i" : " "}${pattern}`).test(text),
   lower,
   upper,
-  initcap: (text) => lower(text).replace(/(?<![\p{L}\d])\p{L}/gu, upper),
+  initcap: (text) =>
+    text.replace(
+      /([\p{Alphabetic}\p{Nd}])([\p{Alphabetic}\p{Nd}]*)/gu,
+      (_, first: string, rest: string) => upper(first) + lower(rest),
+    ),
+  ascii: (text) => BigInt(text.codePointAt(0) ?? 0),
+  chr: (code) => characterOf(Number(code)),
+  uuid: uuidOf,
+  replace: (text, from, to) => split(text, from).join(to),
   reverse: (text) => Array.from(text).toReversed().join(""),
   md5: (text) => createHash("md5").update(text).digest("hex"),
   substr,
@@ -51,13 +63,15 @@ const OF_TEXT: Functions<string> = {
   repeat: (text, count) => repeated(text, Number(count)),
   lpad: (text, length, fill) => padded(text, length, fill).join(""),
   rpad: (text, length, fill) => padded(text, length, fill).toReversed().join(""),
-  split_part: (text, separator, place) =>
-    split(text, separator).at(place.startsWith("-") ? Number(place) : Number(place) - 1) ?? "",
+  split_part: (text, separator, place) => {
+    if (place === "0") throw refusal("22023", "field position must not be zero", "Count the parts from 1.");
+    return split(text, separator).at(place.startsWith("-") ? Number(place) : Number(place) - 1) ?? "";
+  },
   time: (text, type) => (type !== "date" && PLAIN_TIME.test(text) ? text : fromText(text, type as SqlType)),
   shift: (time, months, micros) => shifted(time, Number(months), BigInt(micros)),
   elapsed: (to, from) => microsOf(to) - microsOf(from),
   date_trunc: (field, time) => truncated(field.toLowerCase(), time),
-  to_char: formatted,
+  to_char: (time, format) => (format === "" ? null : formatted(time, format)),
   in_utc: (zone, time) => {
     if (/^(etc\/)?(utc|gmt)$/i.test(zone)) return time;
     throw unsupported(`the time zone ${zone}`, "Use UTC, and convert times in the client.");
@@ -66,7 +80,8 @@ const OF_TEXT: Functions<string> = {
 
 // oxfmt-ignore
 const OF_NUMBERS: Functions<number> = {
-  sqrt: Math.sqrt, ln: Math.log, log: Math.log10, log10: Math.log10, log2: Math.log2, exp: Math.exp, power: Math.pow, pow: Math.pow,
+  sqrt: Math.sqrt, ln: Math.log, log: Math.log10, log10: Math.log10, log2: Math.log2, power, pow: power,
+  exp: (exponent) => notZero(Math.exp(exponent)),
   sin: Math.sin, cos: Math.cos, tan: Math.tan, asin: Math.asin, acos: Math.acos, atan: Math.atan, atan2: Math.atan2,
   degrees: (angle) => angle / (Math.PI / 180), radians: (angle) => angle * (Math.PI / 180), round_float: roundFloat,
   to_timestamp: (time) => timeText(BigInt(Math.floor(time)) * SECOND + BigInt(Math.round((time - Math.floor(time)) * 1e6))),
@@ -77,25 +92,34 @@ const OF_VALUES: Functions<Value> = {
     cast(value, { type: type as SqlType, scale: scale === -1n ? undefined : Number(scale) }, to as SqlType),
   round: (value, digits) => rounded(value, digits, Math.round),
   trunc: (value, digits) => rounded(value, digits, Math.trunc),
-  // Takes off the error of binary fractions, so that 0.1 + 0.2 is 0.3.
-  decimal: (value, scale) =>
-    scale === -1n ? cast(value, { type: "float8" }, "numeric") : rounded(value, scale, Math.round),
+  integer: (operator, left, right) => integerResult(String(operator), left, right),
+  float: (operator, left, right) => floatResult(String(operator), left, right),
+  decimal: (operator, left, right, scale) =>
+    decimalResult(String(operator), left, right, scale === -1n ? undefined : Number(scale)),
   numeric: (value, size, scale) => {
     const result = rounded(value, scale, Math.round);
     if (Math.abs(Number(result)) < 10 ** (Number(size) - Number(scale))) return result;
     throw refusal("22003", "numeric field overflow", "Give the type more digits.");
   },
-  divisor: (value) => {
-    if (Number(value) === 0) throw refusal("22012", "division by zero", "Divide by nullif(value, 0).");
-    return value;
+  divisor,
+  bits: (count) => {
+    if (Number(count) >= 0 && Number(count) < 64) return count;
+    throw unsupported(`a shift by ${String(count)} bits`, "Shift by 0 to 63.");
   },
+  rows: (count, clause) => {
+    if (Number(count) >= 0) return count;
+    throw refusal(clause === "LIMIT" ? "2201W" : "2201X", `${String(clause)} must not be negative`, "Leave it out.");
+  },
+  member: (json, key) => memberOf(String(json), keyOf(key)),
+  member_text: (json, key) => memberText(String(json), keyOf(key)),
+  subbytes: (value, start, length = Infinity) => bytesOf(value).subarray(...rangeOf(Number(start), Number(length))),
   field: (field, value) => {
     if (typeof value === "string") return fieldOf(String(field).toLowerCase(), value);
     if (String(field).toLowerCase() === "epoch") return Number(value) / 1e6;
     throw unsupported(`the field "${String(field)}" of an interval`, "Divide its epoch, which is in seconds.");
   },
   encode: (value, format) => {
-    const bytes = Buffer.from(value instanceof Uint8Array ? value : String(value));
+    const bytes = bytesOf(value);
     if (format === "hex") return bytes.toString("hex");
     if (format === "base64") return bytes.toString("base64").replace(/.{76}/g, "$&\n");
     throw unsupported(`the encoding "${String(format)}"`, "Use hex or base64.");
@@ -108,6 +132,11 @@ const OF_NULLS: Functions<SqlValue> = {
   least: (...values) => inOrder(values)[0] ?? null,
   concat_ws: (separator, ...values) =>
     separator === null ? null : values.filter((it) => it !== null).join(String(separator)),
+  string_to_array: (text, separator) => {
+    if (text === null) return null;
+    if (text === "") return arrayOf([]);
+    return arrayOf(separator === null ? Array.from(String(text)) : split(String(text), String(separator)));
+  },
   single: (count, value) => {
     if (Number(count) <= 1) return value;
     throw refusal("21000", "more than one row returned by a subquery used as an expression", "Add LIMIT 1.");
@@ -131,7 +160,7 @@ export function addFunctions(db: Database): void {
     }
   };
   add(OF_TEXT, String);
-  add(OF_NUMBERS, Number);
+  add(OF_NUMBERS, finite);
   add(OF_VALUES, (value) => value ?? "");
   add(OF_NULLS, (value) => value);
   db.table("generate_series", {
@@ -139,7 +168,7 @@ export function addFunctions(db: Database): void {
     parameters: ["start", "stop", "step"],
     safeIntegers: true,
     *rows(start: unknown, stop: unknown, step: unknown = 1n) {
-      if (start === null || stop === null) return;
+      if (start === null || stop === null || step === null) return;
       if (typeof start !== "bigint" || typeof stop !== "bigint" || typeof step !== "bigint" || step === 0n) {
         throw new Error("generate_series takes integers, and a step that is not 0");
       }
@@ -154,9 +183,57 @@ function setting(name: string): string {
   return value;
 }
 
+function finite(value: SqlValue): number {
+  if (Number.isFinite(Number(value))) return Number(value);
+  throw unsupported(`${String(value)} as the argument of this function`, "Leave such values out.");
+}
+
+/** For a result that is 0 only if it is too small for a double. */
+function notZero(result: number): number {
+  if (result === 0) throw outOfRange();
+  return result;
+}
+
+function power(base: number, exponent: number): number {
+  return base === 0 ? base ** exponent : notZero(base ** exponent);
+}
+
+function keyOf(key: Value): string | number {
+  return typeof key === "bigint" ? Number(key) : String(key);
+}
+
+function bytesOf(value: Value): Buffer {
+  return Buffer.from(value instanceof Uint8Array ? value : String(value));
+}
+
+function characterOf(code: number): string {
+  if (code > 0 && code <= 0x10_ffff && (code < 0xd8_00 || code > 0xdf_ff)) return String.fromCodePoint(code);
+  throw refusal(code < 0 ? "22023" : "54000", `there is no character ${code}`, "Give a code point other than 0.");
+}
+
+function uuidOf(text: string): string {
+  const digits = text.replace(/^\{(.*)\}$/, "$1").toLowerCase();
+  if (!/^[\da-f]{4}(-?[\da-f]{4}){7}$/.test(digits))
+    throw refusal(
+      "22P02",
+      `invalid input syntax for type uuid: "${text}"`,
+      "Correct the value, or leave out the cast.",
+    );
+  return digits.replaceAll("-", "").replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
+}
+
+function namesIn(text: string): string {
+  const tokens = [...tokensOf(text)];
+  const fits = tokens.every(({ kind, value }, i) =>
+    i % 2 === 0 ? (kind === "word" || kind === "quoted") && value !== "" : kind === "symbol" && value === ".",
+  );
+  if (fits && tokens.length % 2 === 1) return arrayOf(tokens.filter((_, i) => i % 2 === 0).map(({ value }) => value));
+  throw refusal("22023", `string is not a valid identifier: "${text}"`, "Put the name in double quotes.");
+}
+
 function sizeText(bytes: string): string {
-  for (const [power, unit] of ["bytes", "kB", "MB", "GB", "TB"].entries()) {
-    const size = roundDecimal(Number(bytes) / 1024 ** power, 0);
+  for (const [step, unit] of ["bytes", "kB", "MB", "GB", "TB"].entries()) {
+    const size = roundDecimal(Number(bytes) / 1024 ** step, 0);
     if (Math.abs(size) < 10_240) return `${size} ${unit}`;
   }
   return `${roundDecimal(Number(bytes) / 1024 ** 5, 0)} PB`;
@@ -184,11 +261,14 @@ function upper(text: string): string {
   );
 }
 
+function rangeOf(start: number, length: number): [from: number, to: number] {
+  if (length < 0) throw refusal("22011", "negative substring length not allowed", "Use left or right.");
+  return [Math.max(start - 1, 0), Math.max(start - 1 + length, 0)];
+}
+
 function substr(text: string, start: string, length = "Infinity"): string {
-  if (Number(length) < 0) throw refusal("22011", "negative substring length not allowed", "Use left or right.");
-  const from = Number(start) - 1;
   return Array.from(text)
-    .slice(Math.max(from, 0), Math.max(from + Number(length), 0))
+    .slice(...rangeOf(Number(start), Number(length)))
     .join("");
 }
 
@@ -210,7 +290,6 @@ function rounded(value: Value, digits: Value, round: (it: number) => number): Va
 }
 
 function inOrder(values: readonly SqlValue[]): Value[] {
-  const bytesOf = (value: Value): Uint8Array => (value instanceof Uint8Array ? value : Buffer.from(String(value)));
   const isNumeric = (value: Value): boolean => typeof value === "number" || typeof value === "bigint";
   return values
     .filter((value) => value !== null)

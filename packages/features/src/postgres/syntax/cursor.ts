@@ -13,6 +13,25 @@ const RESERVED = new Set(
    outer regexp right select similar some tablesample then union using values when where window with`.split(/\s+/),
 );
 const LEFT_OUT = new Set("lateral similar tablesample for into within array any all some symmetric sets".split(" "));
+/** More of PostgreSQL's syntax, as it looks around the mark at which the parser stops. */
+const LEFT_OUT_PHRASES: readonly (readonly [RegExp, string])[] = [
+  [/select (distinct |all )?‸ (from|where|union|limit|\)|$)/, "a SELECT without columns"],
+  [/\. ‸ \*/, "a whole row as a value"],
+  [/\) ‸ \./, "a field of a row"],
+  [/\) ‸ (union|intersect|except|order|limit)/, "a subquery that begins with a parenthesis"],
+  [/‸ with ordinality/, "WITH ORDINALITY"],
+  [/‸ overlaps|overlaps ‸/, "OVERLAPS"],
+  [/‸ placing/, "OVERLAY"],
+  [/\) ‸ (search|cycle)/, "SEARCH or CYCLE"],
+  [/‸ using [<>]/, "ORDER BY with USING"],
+  [/group by (‸ distinct|\( ‸ \))/, "this GROUP BY"],
+  [/rows ‸ from/, "ROWS FROM"],
+  [/variadic ‸|= ‸ >|‸ : =/, "a named or variadic argument"],
+  [/\[ (\S+ )?‸ :/, "a slice of an array"],
+  [/(year|day|hour|minute) (‸ to|to ‸)/, "an interval with TO"],
+  [/‸ (@|\| \/|\|\| \/)|\| ‸ \//, "this operator"],
+  [/[a-z]\w* ‸ '/, "a type or a letter before this string"],
+];
 
 export class Cursor {
   readonly #sql: string;
@@ -102,6 +121,13 @@ export class Cursor {
   unexpected(): Error {
     const token = this.peek();
     if (LEFT_OUT.has(this.word())) return unsupported(`${this.word().toUpperCase()} in this place`);
+    const around = [-3, -2, -1, 0, 1].map((i) => {
+      const { kind } = this.peek(i) ?? {};
+      const text = kind === undefined ? "" : kind === "string" ? "'" : this.word(i) || "_";
+      return i === 0 ? `‸ ${text}` : text;
+    });
+    const phrase = LEFT_OUT_PHRASES.find(([pattern]) => pattern.test(around.join(" ").replace(/ $/, "")));
+    if (phrase !== undefined) return unsupported(phrase[1]);
     const place = token === undefined ? "end of input" : `or near "${this.#sql.slice(token.start, token.end)}"`;
     return refusal("42601", `syntax error at ${place}`, "Use the SQL that ops/guide/postgres.md lists.");
   }

@@ -82,9 +82,14 @@ export class ExpressionReader {
       const partition = this.#in.take("partition", "by") ? this.list() : [];
       const order = this.order();
       let frame = "";
-      while (FRAME.test(this.#in.peek()?.value ?? "")) frame += ` ${this.#in.next().value}`;
-      if (this.#in.word() === "interval")
-        throw unsupported("a frame of an interval", "Order by extract(epoch from …).");
+      const piece = (): string =>
+        this.#in.peek()?.kind === "number" ? (this.#in.peek()?.value ?? "") : this.#in.word();
+      while (FRAME.test(piece())) frame += ` ${this.#in.next().value}`;
+      if (frame !== "" && this.#in.word() !== ")")
+        throw unsupported(
+          "a frame with anything but plain integers",
+          "For an interval, order by extract(epoch from …).",
+        );
       return { base, partition, order, frame };
     });
   }
@@ -129,6 +134,11 @@ export class ExpressionReader {
       case "is":
         return this.#is(operand, tighter);
       case "between":
+        if (/^a?symmetric$/.test(this.#in.word()))
+          throw unsupported(
+            `BETWEEN ${this.#in.word().toUpperCase()}`,
+            "Put the ends in order with least and greatest.",
+          );
         return {
           kind: "between",
           operand,
@@ -154,6 +164,8 @@ export class ExpressionReader {
 
   #is(operand: Expression, tighter: number): Expression {
     const isNegated = this.#in.take("not") !== this.#in.take("distinct", "from");
+    if (this.#in.word(-1) !== "from" && /^(document|normalized|nfk?[cd])$/.test(this.#in.word()))
+      throw unsupported(`IS ${this.#in.word().toUpperCase()}`);
     const test = binary("is", operand, this.#in.take("unknown") ? { kind: "null" } : this.read(tighter));
     return isNegated ? not(test) : test;
   }

@@ -149,6 +149,7 @@ class QueryReader {
       return { kind: "query", query: this.#in.inParentheses(() => this.query()), alias: this.#alias("") };
     }
     if (!this.#in.isAtName()) throw this.#in.unexpected();
+    if (this.#in.word() === "only") throw unsupported("ONLY", "Leave it out: no table inherits from another.");
     let [schema, name]: [string | undefined, string] = [undefined, this.#in.name()];
     while (this.#in.take(".")) [schema, name] = [name, this.#in.name()];
     if (this.#in.word() === "(") return { kind: "function", call: this.#values.call(name), alias: this.#alias(name) };

@@ -62,6 +62,8 @@ function scan(sql: string, start: number, isAfterValue: boolean): Scanned {
   if (first === "[" && !isAfterValue) return quoted("quoted", sql, start, "]");
   if (prefix === "x") return quoted("blob", sql, start + 1, "'");
   if (prefix === "e") return quoted("string", sql, start + 1, "'", true);
+  if (/^u&['"]/i.test(sql.slice(start, start + 3)))
+    throw unsupported("U& before a quote", "Write the characters themselves.");
   const tag = first === "$" ? matchAt(DOLLAR_QUOTE, sql, start) : "";
   if (tag !== "") {
     const close = sql.indexOf(tag, start + tag.length);

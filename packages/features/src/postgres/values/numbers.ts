@@ -1,4 +1,5 @@
 /** PostgreSQL's rounding and writing of numbers. */
+import { refusal, unsupported } from "../refusals.js";
 
 /** Halves go away from zero, as for a numeric. The decimal digits decide, so 1.005 becomes 1.01. */
 export function roundDecimal(value: number, digits: number, round: (it: number) => number = Math.round): number {
@@ -30,4 +31,14 @@ export function decimalText(value: number | bigint, scale: number | undefined): 
   if (text.includes("e")) return Number(value).toFixed(scale);
   const [whole, fraction = ""] = text.split(".");
   return `${whole}.${fraction.padEnd(scale, "0")}`;
+}
+
+export function outOfRange(): Error {
+  return refusal("22003", "value out of range for type double precision", "Leave such values out.");
+}
+
+/** A numeric is held as a double, whose range is smaller than PostgreSQL's. */
+export function inNumericRange(value: number, mayBeZero = true): number {
+  if (Number.isFinite(value) && (mayBeZero || value !== 0)) return value;
+  throw unsupported("a numeric beyond the range of double precision", "Leave such values out.");
 }

@@ -1,4 +1,4 @@
-/** Turns PostgreSQL's regular expressions into JavaScript's. What has no sure equivalent is refused. */
+/** Turns PostgreSQL's regular expressions into JavaScript's, and its patterns of LIKE into SQLite's. What has no sure equivalent is refused. */
 import { refusal, unsupported } from "../refusals.js";
 
 const LETTER = String.raw`\p{Alphabetic}`;
@@ -58,4 +58,18 @@ function escaped(piece: string): string {
 
 function refuse(piece: string): never {
   throw unsupported(`${piece} in a regular expression`, String.raw`Use \d, \s, \w, \y or a list in brackets.`);
+}
+
+/** The same pattern with a backslash as its escape. SQLite's LIKE cannot do without one. */
+export function likePatternOf(pattern: string, escape: string): string {
+  if (Array.from(escape).length > 1) throw refusal("22025", "invalid escape string", "Give one character, or none.");
+  let [result, isEscaped] = ["", false];
+  for (const character of pattern) {
+    const escapes: boolean = !isEscaped && character === escape;
+    if (!escapes) result += isEscaped || character === "\\" ? `\\${character}` : character;
+    isEscaped = escapes;
+  }
+  // PostgreSQL fails or finds no match, depending on how far it gets in the text.
+  if (isEscaped) throw unsupported("a LIKE pattern that ends in its escape character", "Write that character twice.");
+  return result;
 }

@@ -1,7 +1,8 @@
 /** Reads and writes the text of each type as PostgreSQL does, and casts between types. */
 import type { SqlValue } from "@patina/base";
 import { refusal, unsupported } from "../refusals.js";
-import { decimalText, floatText, roundDecimal, roundFloat } from "./numbers.js";
+import { parsedJson } from "./json.js";
+import { decimalText, floatText, inNumericRange, outOfRange, roundDecimal, roundFloat } from "./numbers.js";
 import { isNumber, isTime, itemOf, type Shape, type SqlType } from "./sql-types.js";
 import { elapsedText, intervalOf, looksLikeTime, microsOf, timeText } from "./times.js";
 
@@ -37,10 +38,10 @@ function scalarOf(text: string, type: SqlType): Value | undefined {
       return /^[-+]?\d{1,40}$/.test(word) ? checked(BigInt(word)) : undefined;
     case "numeric":
     case "float8":
-      if (word === "nan") throw unsupported("NaN", "Use NULL.");
-      if (/^[-+]?inf(inity)?$/.test(word)) return word.startsWith("-") ? -Infinity : Infinity;
-      if (type === "numeric" && /^-?\d{1,18}$/.test(word)) return BigInt(word);
-      return /^[-+]?(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?$/.test(word) ? Number(word) : undefined;
+      return fractionOf(word, type);
+    case "json":
+      parsedJson(text);
+      return text;
     case "bytea":
       if (!text.includes("\\")) return Buffer.from(text);
       return /^\\x[\da-f]*$/.test(word) && word.length % 2 === 0 ? Buffer.from(word.slice(2), "hex") : undefined;
@@ -53,12 +54,26 @@ function scalarOf(text: string, type: SqlType): Value | undefined {
   }
 }
 
+function fractionOf(word: string, type: "numeric" | "float8"): Value | undefined {
+  if (word === "nan") throw unsupported("NaN", "Use NULL.");
+  if (/^[-+]?inf(inity)?$/.test(word)) {
+    const infinity = word.startsWith("-") ? -Infinity : Infinity;
+    return type === "numeric" ? inNumericRange(infinity) : infinity;
+  }
+  if (type === "numeric" && /^-?\d{1,18}$/.test(word)) return BigInt(word);
+  if (!/^[-+]?(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?$/.test(word)) return undefined;
+  const [value, isZero] = [Number(word), !/^[^e]*[1-9]/.test(word)];
+  if (type === "numeric") return inNumericRange(value, isZero);
+  if (Number.isFinite(value) && (isZero || value !== 0)) return value;
+  throw outOfRange();
+}
+
 export function withoutMonths(months: number, micros: bigint): bigint {
   if (months === 0) return checked(micros);
   throw unsupported("an interval of months or years in this place", "Add it to a time as a literal, or count in days.");
 }
 
-function checked(integer: bigint): bigint {
+export function checked(integer: bigint): bigint {
   if (BigInt.asIntN(64, integer) === integer) return integer;
   throw refusal("22003", "bigint out of range", "Use double precision.");
 }
@@ -127,7 +142,7 @@ export function cast(value: Value, from: Shape, to: SqlType): Value {
   if (!isNumber(to)) return fromText(String(value), to);
   if (to === "float8") return Number(value);
   if (typeof value === "bigint") return value;
-  if (to === "numeric") return Number(value.toPrecision(15));
+  if (to === "numeric") return inNumericRange(Number(value.toPrecision(15)));
   if (!Number.isFinite(value)) return fromText(String(value), to);
   return checked(BigInt(from.type === "numeric" ? roundDecimal(value, 0) : roundFloat(value)));
 }

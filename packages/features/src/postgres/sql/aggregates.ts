@@ -1,0 +1,60 @@
+/** Sums and averages of fractions. SQLite's round in another way than PostgreSQL's, give NULL for NaN, and never overflow. */
+import type { SqlValue } from "@patina/base";
+import type { Database } from "@patina/sqlite";
+import {
+  type Decimal,
+  decimalOf,
+  floatResult,
+  nearest,
+  ofDecimals,
+  quotientOf,
+  withoutNoise,
+} from "../values/arithmetic.js";
+import type { Value } from "../values/text-forms.js";
+
+interface Summing<Sum> {
+  readonly zero: Sum;
+  readonly add: (sum: Sum, value: Value) => Sum;
+  readonly results: Readonly<Record<"sum" | "avg", (sum: Sum, count: number) => Value>>;
+}
+
+const FLOATS: Summing<number> = {
+  zero: 0,
+  add: (sum, value) => floatResult("+", sum, value),
+  results: { sum: (sum) => sum, avg: (sum, count) => sum / count },
+};
+
+const DECIMALS: Summing<Decimal> = {
+  zero: decimalOf(0),
+  add: (sum, value) => ofDecimals("+", sum, decimalOf(value)),
+  results: {
+    sum: (sum) => withoutNoise(nearest(sum)),
+    avg: (sum, count) => quotientOf(sum, decimalOf(count)),
+  },
+};
+
+export function addAggregates(db: Database): void {
+  addSumming(db, "float8", FLOATS);
+  addSumming(db, "numeric", DECIMALS);
+}
+
+function addSumming<Sum>(db: Database, type: string, { zero, add, results }: Summing<Sum>): void {
+  for (const [name, result] of Object.entries(results)) {
+    db.aggregate<{ sum: Sum; count: number }>(`patina_${name}_${type}`, {
+      deterministic: true,
+      safeIntegers: true,
+      start: () => ({ sum: zero, count: 0 }),
+      step: (state, given: unknown) => {
+        const value = given as SqlValue;
+        if (value === null) return;
+        state.sum = add(state.sum, value);
+        state.count++;
+      },
+      // Only a function that has this step may stand before OVER. The compiler has each moving frame computed anew.
+      inverse: () => {
+        throw new Error(`${name} cannot take a row out of its frame`);
+      },
+      result: ({ sum, count }) => (count === 0 ? null : result(sum, count)),
+    });
+  }
+}

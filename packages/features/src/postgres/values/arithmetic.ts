@@ -1,0 +1,122 @@
+/** Arithmetic by PostgreSQL's rules. SQLite's never fails: it goes on with a real, an infinity or NULL. */
+import { refusal, unsupported } from "../refusals.js";
+import { inNumericRange, outOfRange, roundDecimal } from "./numbers.js";
+import { checked, fromText, type Value } from "./text-forms.js";
+
+/** The number `digits` × 10 ^ `exponent`. */
+export interface Decimal {
+  readonly digits: bigint;
+  readonly exponent: number;
+}
+
+/** Leaves a quotient more digits than a double holds, even after a divisor of 19. */
+const QUOTIENT_DIGITS = 40;
+/** A double holds these exactly, as it does the integers up to `SAFE`. One division of such numbers rounds correctly. */
+const POWERS = Array.from({ length: 23 }, (_, i) => Number(`1e${i}`));
+const SAFE = BigInt(Number.MAX_SAFE_INTEGER);
+
+export function divisor<T extends Value>(value: T): T {
+  if (Number(value) === 0) throw refusal("22012", "division by zero", "Divide by nullif(value, 0).");
+  return value;
+}
+
+/** SQLite lets a column of numbers hold text. */
+function numberOf(value: Value): number | bigint {
+  return typeof value === "number" || typeof value === "bigint" ? value : numberOf(fromText(String(value), "numeric"));
+}
+
+function integerOf(value: Value): bigint {
+  const number = numberOf(value);
+  if (typeof number === "bigint" || Number.isSafeInteger(number)) return BigInt(number);
+  throw refusal("42804", `the value ${number} is no bigint`, "Cast the column to float8, or correct the row.");
+}
+
+function ofIntegers(operator: string, left: bigint, right: bigint): bigint {
+  if (operator === "+") return left + right;
+  if (operator === "-") return left - right;
+  if (operator === "*") return left * right;
+  return operator === "/" ? left / divisor(right) : left % divisor(right);
+}
+
+export function integerResult(operator: string, left: Value, right: Value): bigint {
+  return checked(ofIntegers(operator, integerOf(left), integerOf(right)));
+}
+
+function ofFloats(operator: string, left: number, right: number): number {
+  if (operator === "+") return left + right;
+  if (operator === "-") return left - right;
+  if (operator === "*") return left * right;
+  return operator === "/" ? left / divisor(right) : left % divisor(right);
+}
+
+export function floatResult(operator: string, one: Value, other: Value): number {
+  const [left, right] = [Number(numberOf(one)), Number(numberOf(other))];
+  const result = ofFloats(operator, left, right);
+  if (Number.isNaN(result)) throw unsupported("NaN", "Leave out infinite values.");
+  const underflows = result === 0 && left !== 0 && right !== 0 && (operator === "*" || operator === "/");
+  if (Number.isFinite(left) && Number.isFinite(right) && (underflows || !Number.isFinite(result))) throw outOfRange();
+  return result;
+}
+
+/** The shortest digits that give a double are those that it was made from. */
+export function decimalOf(value: Value): Decimal {
+  const number = numberOf(value);
+  if (typeof number === "bigint" || Number.isSafeInteger(number)) return { digits: BigInt(number), exponent: 0 };
+  const text = String(inNumericRange(number));
+  const [point, mark] = [text.indexOf("."), text.indexOf("e")];
+  const [end, exponent] = mark === -1 ? [text.length, 0] : [mark, Number(text.slice(mark + 1))];
+  return {
+    digits: BigInt(text.slice(0, end).replace(".", "")),
+    exponent: point === -1 ? exponent : exponent - (end - point - 1),
+  };
+}
+
+function digitsAt({ digits, exponent }: Decimal, lower: number): bigint {
+  return exponent === lower ? digits : digits * 10n ** BigInt(exponent - lower);
+}
+
+function isSafe(digits: bigint): boolean {
+  return digits <= SAFE && digits >= -SAFE;
+}
+
+export function quotientOf(left: Decimal, right: Decimal): number {
+  const exponent = Math.min(left.exponent, right.exponent);
+  const [one, other] = [digitsAt(left, exponent), divisor(digitsAt(right, exponent))];
+  if (isSafe(one) && isSafe(other)) return Number(one) / Number(other) + 0;
+  const finer = left.exponent - QUOTIENT_DIGITS;
+  return Number(nearest({ digits: digitsAt(left, finer) / right.digits, exponent: finer - right.exponent }));
+}
+
+/** Exact, for any operator but division. */
+export function ofDecimals(operator: string, left: Decimal, right: Decimal): Decimal {
+  if (operator === "*") return { digits: left.digits * right.digits, exponent: left.exponent + right.exponent };
+  const exponent = Math.min(left.exponent, right.exponent);
+  return { digits: ofIntegers(operator, digitsAt(left, exponent), digitsAt(right, exponent)), exponent };
+}
+
+export function nearest({ digits, exponent }: Decimal): number | bigint {
+  if (exponent === 0 && BigInt.asIntN(64, digits) === digits) return digits;
+  const power = POWERS[-exponent];
+  if (power !== undefined && isSafe(digits)) return Number(digits) / power;
+  return inNumericRange(Number(`${digits}e${exponent}`), digits === 0n);
+}
+
+/** An epoch with microseconds has 16 digits. More come from binary fractions, such as an average. */
+export function withoutNoise(value: number | bigint): number | bigint {
+  return typeof value === "bigint" || Number(value.toPrecision(16)) === value ? value : Number(value.toPrecision(15));
+}
+
+export function decimalResult(operator: string, left: Value, right: Value, scale: number | undefined): number | bigint {
+  if (operator === "/") return shortened(quotientOf(decimalOf(left), decimalOf(right)));
+  const exact = ofDecimals(operator, decimalOf(left), decimalOf(right));
+  const result = nearest(exact);
+  if (scale === undefined) return withoutNoise(result);
+  // A column may hold more digits than its type allows.
+  return -exact.exponent > scale ? roundDecimal(Number(result), scale) : result;
+}
+
+function shortened(quotient: number): number {
+  // Rounding must not make a quotient a round number, which floor would put into the next bucket.
+  const short = quotient.toExponential(14);
+  return short.includes("0e") ? quotient : Number(short);
+}

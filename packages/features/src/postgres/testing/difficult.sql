@@ -118,10 +118,12 @@ SELECT count(*) FROM generate_series(1, 3, NULL)
 SELECT NULL::int / 0, NULL::float8 / 0, NULL::numeric % 0
 
 -- Keys of JSON
-SELECT j->>'$.a', j->>'$', j->>'$ref', j->>'', j->>'[0]', j->>'a"b', j->>'a\b', j->>'length', j->>0 FROM (SELECT '{"$":4,"a":1,"$ref":2,"":3,"[0]":5,"a\"b":6,"a\\b":7}'::jsonb) v(j)
+SELECT '{"a":1}'::jsonb->>'$.a' -- refused
+SELECT '{"$.a":1}'::jsonb->>'$.a', j->>'$', j->>'$ref', j->>'', j->>'[0]', j->>'a"b', j->>'a\b', j->>'length', j->>0 FROM (SELECT '{"$":4,"a":1,"$ref":2,"":3,"[0]":5,"a\"b":6,"a\\b":7}'::jsonb) v(j)
 SELECT '{"a":[7]}'::jsonb->'a'->>'[0]', '[7]'::jsonb->>'length', '[7]'::jsonb->>-2, '[]'::jsonb->>0, '"a"'::jsonb->>'a', '[[1, 2], {"a": ","}, 1.50 ]'::jsonb->>-1
 SELECT '{"a":1,"a":2}'::jsonb->>'a', '{"a":{"b":1},"\u0061":{"b":2},"c":"a"}'::json->'a'->>'b', '{"a":12345678901234567890}'::jsonb->>'a'
-SELECT meta->>$1 FROM machines -- ["$.port"]
+SELECT meta->>$1 FROM machines -- ["$ref"]
+SELECT meta->>$1 FROM machines -- refused ["$.port"]
 SELECT '{a:1}'::json->>'a' -- fails
 SELECT ('[1,' || ']')::jsonb IS NULL -- fails
 SELECT $1::jsonb IS NULL -- fails [""]

@@ -40,6 +40,9 @@ export function memberOf(json: string, key: string | number): string | null {
     if (key !== 0 && key !== -1) return null;
     throw unsupported("an item of a JSON value that is no array", "Keep the rows where json_type(value) = 'array'.");
   }
+  // Earlier releases read such a key as a path, and NULL would hide the change from their programs.
+  if (typeof key === "string" && /^\$[.[]/.test(key) && !Object.hasOwn(whole, key))
+    throw unsupported("a path after -> or ->>", "Give one key for each operator, or use json_extract.");
   if (Array.isArray(whole) !== (typeof key === "number")) return null;
   const place = typeof key === "number" && key < 0 ? key + (whole as unknown[]).length : key;
   if (!Object.hasOwn(whole, place)) return null;

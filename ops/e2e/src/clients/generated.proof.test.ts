@@ -1,8 +1,8 @@
 /** Tools that know Patina only by its OpenAPI document. Install both with `pip install schemathesis openapi-python-client`. */
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { needs } from "@patina/base/testing";
-import { Fleet, type Host, outputOf, runCommand, withoutTls } from "@patina/testkit";
+import { CHECKOUT, Fleet, type Host, outputOf, runCommand, withoutTls } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 
 const WITHIN_MS = 600_000;
@@ -72,11 +72,15 @@ test(
     const url = urlOf(fleet.host("iad-1"));
     const into = ["--meta", "none", "--output-path", join(fleet.dir, "patina_client")];
     await outputOf(runCommand("openapi-python-client", ["generate", "--url", `${url}/v1/openapi.json`, ...into]));
-    writeFileSync(join(fleet.dir, "program.py"), PROGRAM);
+    const [, example] = /```python\n([^]*?)```/.exec(readFileSync(join(CHECKOUT, "ops/guide/api.md"), "utf8")) ?? [];
+    writeFileSync(join(fleet.dir, "program.py"), `${PROGRAM}\nurl, token = sys.argv[1:]\n${example}`);
     // The generator's own Python has the packages that its clients need.
     const python = 'exec "$(dirname "$(readlink -f "$(command -v openapi-python-client)")")/python3" "$@"';
     const args = [join(fleet.dir, "program.py"), url, await fleet.token("iad", "write")];
     const printed = await outputOf(runCommand("sh", ["-c", python, "sh", ...args]));
-    expect(printed.trim().split("\n")).toEqual(["1", "found iad 10.0.0.2 81", "1", "True sql-not-allowed"]);
+    const lines = printed.trim().split("\n");
+    expect(lines.slice(0, 4)).toEqual(["1", "found iad 10.0.0.2 81", "1", "True sql-not-allowed"]);
+    const running = fleet.machines.running("web").map(({ address }) => address.replace(":", " "));
+    expect(lines.slice(4).toSorted()).toEqual(running.toSorted());
   },
 );

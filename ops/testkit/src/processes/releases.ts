@@ -1,6 +1,6 @@
 /** Builds an earlier release from this repository's history, once, so that real agents of it can run beside today's. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { cpSync, existsSync, mkdirSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { CHECKOUT } from "./programs.js";
 
@@ -17,10 +17,24 @@ export function hasRelease(commit: Release): boolean {
 /** Returns its directory. Needs git and an npm registry. */
 export function buildRelease(commit: Release): string {
   const dir = join(CHECKOUT, "release", commit);
-  if (existsSync(join(dir, "ops/cli/bundle/main.js"))) return dir;
+  const isBuilt = (): boolean => existsSync(join(dir, "ops/cli/bundle/main.js"));
+  if (isBuilt()) return dir;
   process.stdout.write(`building ${commit} in ${dir}\n`);
-  rmSync(dir, { recursive: true, force: true });
-  mkdirSync(dir, { recursive: true });
+  mkdirSync(join(CHECKOUT, "release"), { recursive: true });
+  // Two tests may want the release at once. Each builds its own, and the first whole one gets the name.
+  const own = mkdtempSync(`${dir}-`);
+  try {
+    buildIn(own, commit);
+    renameSync(own, dir);
+  } catch (thrown) {
+    if (!isBuilt()) throw thrown;
+  } finally {
+    rmSync(own, { recursive: true, force: true });
+  }
+  return dir;
+}
+
+function buildIn(dir: string, commit: Release): void {
   const inDir = { cwd: dir, stdio: "inherit" } as const;
   execFileSync("git", ["-C", CHECKOUT, "archive", "--output", join(dir, "source.tar"), commit], inDir);
   execFileSync("tar", ["-xf", "source.tar"], inDir);
@@ -28,5 +42,4 @@ export function buildRelease(commit: Release): string {
   // Saves minutes. Its build compiles the module if this one is missing.
   if (existsSync(join(CHECKOUT, COMPILED))) cpSync(join(CHECKOUT, COMPILED), join(dir, SQLITE));
   execFileSync(process.execPath, ["ops/dev/ready.mjs"], inDir);
-  return dir;
 }

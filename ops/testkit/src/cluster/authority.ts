@@ -37,8 +37,8 @@ export class ClusterAuthority {
   }
 
   /** Creates a new member, and writes its files to a directory. */
-  async issue(dir: string, role: Role): Promise<MemberFiles> {
-    const name = { role, node: newNodeId() };
+  async issue(dir: string, role: Role, node = newNodeId()): Promise<MemberFiles> {
+    const name = { role, node };
     const { certificate, key } = await issueCertificate(this.#authority, name, this.#validity, newNodeId());
     const [ca, cert, keyFile, keyring] = ["ca.crt", "member.crt", "member.key", "keyring.json"].map((file) =>
       join(dir, file),

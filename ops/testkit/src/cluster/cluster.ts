@@ -27,41 +27,57 @@ export interface ClusterOptions {
   readonly firstPlace?: number;
   /** Further sections of each member's configuration. */
   readonly config?: Readonly<Record<string, unknown>>;
+  /** The directory of an earlier release that the members run. */
+  readonly release?: string | undefined;
+}
+
+interface Setup extends ClusterOptions {
+  readonly places: Places;
+  readonly dir: string;
+  readonly seeds: readonly string[];
 }
 
 export class Cluster {
-  readonly members: readonly Member[];
+  readonly members: Member[] = [];
+  readonly authority: ClusterAuthority;
+  readonly #setup: Setup;
 
-  private constructor(members: readonly Member[]) {
-    this.members = members;
+  private constructor(authority: ClusterAuthority, setup: Setup) {
+    this.authority = authority;
+    this.#setup = setup;
   }
 
   /** Writes the files of all members, without starting them. */
   static async create(places: Places, size: number, dir: string, options: ClusterOptions = {}): Promise<Cluster> {
-    const { takesCheckpoints = false, role = "regional", firstPlace = 0, config: more } = options;
-    const cluster = NAMES[role];
-    const authority = await ClusterAuthority.create(cluster);
+    const { role = "regional", firstPlace = 0 } = options;
     const seeds = Array.from({ length: Math.min(SEEDS, size) }, (_, n) => places.gossipOf(firstPlace + n));
-    const members: Member[] = [];
-    for (let n = 0; n < size; n++) {
-      const port = firstPlace + n;
-      const [name, api] = [`${cluster}-${n + 1}`, places.apiOf(port)];
-      const home = join(dir, name);
-      await mkdir(home);
-      const config = {
-        node_dir: join(home, "disk", "node"), // A scenario may mount a disk at `disk`.
-        worker: name,
-        cluster: { name: cluster },
-        gossip: { address: places.gossipOf(port), seeds, ...(await authority.issue(join(home, "tls"), role)) },
-        api: { address: api },
-        query: { readers: 1 },
-        ...(takesCheckpoints ? { checkpoint: { store: pathToFileURL(join(dir, "checkpoints")).href } } : {}),
-        ...more,
-      };
-      writeFileSync(join(home, "agent.toml"), stringify(config));
-      members.push(new Member({ name, role, port, dir: home, api: `http://${api}`, within: places.within(port) }));
-    }
-    return new Cluster(members);
+    const cluster = new Cluster(await ClusterAuthority.create(NAMES[role]), { ...options, places, dir, seeds });
+    for (let n = 0; n < size; n++) await cluster.add();
+    return cluster;
+  }
+
+  /** Writes the files of a member with a new node id, at the next place. */
+  async add(): Promise<Member> {
+    const { places, dir, seeds, takesCheckpoints = false, role = "regional", firstPlace = 0, release } = this.#setup;
+    const port = firstPlace + this.members.length;
+    const [name, api] = [`${NAMES[role]}-${this.members.length + 1}`, places.apiOf(port)];
+    const home = join(dir, name);
+    await mkdir(home);
+    const config = {
+      node_dir: join(home, "disk", "node"), // A scenario may mount a disk at `disk`.
+      worker: name,
+      cluster: { name: NAMES[role] },
+      gossip: { address: places.gossipOf(port), seeds, ...(await this.authority.issue(join(home, "tls"), role)) },
+      api: { address: api },
+      query: { readers: 1 },
+      ...(takesCheckpoints ? { checkpoint: { store: pathToFileURL(join(dir, "checkpoints")).href } } : {}),
+      ...this.#setup.config,
+    };
+    writeFileSync(join(home, "agent.toml"), stringify(config));
+    const within = places.within(port);
+    const member = new Member({ name, role, port, dir: home, api: `http://${api}`, within, release });
+    this.members.push(member);
+    return member;
   }
 
   member(index: number): Member {

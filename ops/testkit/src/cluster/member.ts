@@ -15,6 +15,8 @@ export interface MemberPlace {
   readonly api: string;
   /** The command prefix that runs a program where the member runs. */
   readonly within: readonly string[];
+  /** The directory of an earlier release to run. */
+  readonly release?: string | undefined;
 }
 
 export class Member extends Agent {
@@ -22,8 +24,8 @@ export class Member extends Agent {
   readonly dir: string;
   #node: string | undefined;
 
-  constructor({ name, role, port, dir, api, within }: MemberPlace) {
-    const [program = "", ...args] = [...within, ...agentCommand(role, join(dir, "agent.toml"))];
+  constructor({ name, role, port, dir, api, within, release }: MemberPlace) {
+    const [program = "", ...args] = [...within, ...agentCommand(role, join(dir, "agent.toml"), release)];
     super({ name, api, command: [program, ...args], log: join(dir, "agent.log"), restarts: false });
     this.port = port;
     this.dir = dir;

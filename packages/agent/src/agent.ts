@@ -82,7 +82,8 @@ export class Agent {
     this.#rotatingSync = new RotatingSync(node, this.#streams, config);
     const downAtLastStopMs = new Map(remembered.map(({ nodeId, goneForMs = 0 }) => [nodeId, goneForMs]));
     this.#joining = new Joining(store, isNewcomer, seeds);
-    this.#replica = new Replica(store, config, rng, { downAtLastStopMs, seeds, joining: this.#joining });
+    const readsBrief = (peer: NodeId): boolean => this.#streams.readsBrief(peer);
+    this.#replica = new Replica(store, config, rng, { downAtLastStopMs, seeds, joining: this.#joining, readsBrief });
     this.#hasSynced = seeds.length === 0;
   }
 
@@ -100,7 +101,7 @@ export class Agent {
   }
 
   /** Members with a stream that is ready for frames. */
-  reachable(): NodeId[] {
+  reachable(): readonly NodeId[] {
     return this.#streams.reachable();
   }
 
@@ -141,6 +142,11 @@ export class Agent {
    */
   get stableRounds(): number {
     return this.#replica.stableRounds;
+  }
+
+  /** Whether a round at this time would sync the disk. */
+  syncsAt(now: Now): boolean {
+    return this.#replica.syncsAt(now);
   }
 
   handle(input: Input, now: Now): Effect[] {
@@ -244,7 +250,7 @@ export class Agent {
   #updateStreams(): Effect[] {
     this.#isStreamUpdateDue = false;
     const effects = this.#delivery.updateStreams(this.#peers.up(), (node) => this.#peers.isFit(node));
-    this.#replica.announcesHeads = this.#delivery.isRelayed;
+    this.#replica.isRelayed = this.#delivery.isRelayed;
     return effects;
   }
 
@@ -326,7 +332,7 @@ export class Agent {
         this.#reachability.onAnswer(from, frame);
         return [];
       default: {
-        if (frame.kind === "holdings") this.#joining.onHoldings(frame.holdings);
+        if (frame.kind === "holdings" || frame.kind === "recent") this.#joining.onHoldings(frame.holdings);
         const heard = this.#nameConflicts.isSignOfLife(stream, member) ? this.#peers.heard(from, now) : [];
         return [...heard, ...this.#replicate(this.#replica.onFrame(from, frame, now)), ...this.#releaseWrites(now)];
       }
@@ -358,7 +364,7 @@ export class Agent {
         case "frame":
           return this.#delivery.sendFrame(effect.to, effect.frame);
         case "broadcast":
-          return this.#delivery.broadcast(effect.changes, effect.isUrgent);
+          return this.#delivery.broadcast(effect.changes, effect.isUrgent, this.#replica.isBusy);
         case "forward":
           return this.#delivery.forward(effect.changes, effect.interval);
         case "announce-heads":

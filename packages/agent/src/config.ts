@@ -50,6 +50,8 @@ export interface AgentConfig {
    * yet.
    */
   readonly tombstoneTtlMinMs: number;
+  /** For each origin, so much time lies between two searches for tombstones that can be forgotten. */
+  readonly restPerOriginMs: number;
   /**
    * Members that are dead, missing or unreachable for this long are evicted, so that their copy no longer delays
    * forgetting tombstones.
@@ -99,6 +101,7 @@ export const defaultAgentConfig: AgentConfig = {
   syncEveryMs: 10_000,
   tombstoneTtlMs: 2 * 3_600_000,
   tombstoneTtlMinMs: 180_000,
+  restPerOriginMs: 2,
   evictAfterMs: 24 * 3_600_000,
   evictSettleMs: 600_000,
   lostWriterRepairEveryMs: 30_000,

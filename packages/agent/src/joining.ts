@@ -36,8 +36,10 @@ export class Joining {
   /** The first host of a cluster has no other seed. It learns from a peer that it had a database before. */
   onHoldings(theirs: Holdings): void {
     if (!this.#isNew) return;
-    const [node, mine] = [originNode(this.#store.origin), this.#store.holdings()];
-    this.#hasLostDisk ||= [...theirs.keys()].some((origin) => originNode(origin) === node && !mine.has(origin));
+    const [node, mine] = [originNode(this.#store.origin), this.#store.held];
+    this.#hasLostDisk ||= [...theirs.keys()].some(
+      (origin) => originNode(origin) === node && mine.get(origin) === undefined,
+    );
     this.#hasWaited ||= this.#seeds.length === 0; // Such an agent has no timer for it.
   }
 

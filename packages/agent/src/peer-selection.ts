@@ -15,6 +15,9 @@ export class PeerSelection {
   readonly #members = new Map<NodeId, Member>();
   /** Members that membership does not know, although they may run behind a long cut. The next start calls them. */
   readonly #former = new Map<NodeId, Member>();
+  /** Rounds read these lists far more often than members change. */
+  #sorted: readonly Member[] | undefined;
+  #up: ReadonlyMap<NodeId, Member> | undefined;
   readonly #unfit = new Set<NodeId>();
   readonly #store: Pick<StorePort, "isComplete">;
   /** When membership was last told that a member is alive because one of its frames arrived. */
@@ -32,6 +35,7 @@ export class PeerSelection {
 
   onMember(member: Member): void {
     this.#members.set(member.nodeId, member);
+    this.#sorted = this.#up = undefined;
     this.#former.delete(member.nodeId);
   }
 
@@ -50,6 +54,7 @@ export class PeerSelection {
     const member = this.#members.get(node);
     if (member !== undefined) this.noteFormer(member);
     this.#members.delete(node);
+    this.#sorted = this.#up = undefined;
     this.#unfit.delete(node);
     this.#lost.delete(node);
   }
@@ -85,15 +90,15 @@ export class PeerSelection {
 
   /** Dead ones included, by node id. */
   members(): readonly Member[] {
-    return [...this.#members.values()].sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
+    return (this.#sorted ??= [...this.#members.values()].sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1)));
   }
 
   get isAnyUp(): boolean {
-    return [...this.#members.values()].some(isUp);
+    return this.up().size > 0;
   }
 
-  up(): Map<NodeId, Member> {
-    return new Map([...this.#members].filter(([, member]) => isUp(member)));
+  up(): ReadonlyMap<NodeId, Member> {
+    return (this.#up ??= new Map([...this.#members].filter(([, member]) => isUp(member))));
   }
 
   /**
@@ -106,7 +111,7 @@ export class PeerSelection {
   }
 
   /** Peers for anti-entropy: fit ones if there are any. A repair of lost data needs the rows of all members, fit or not. */
-  syncPeers(): NodeId[] {
+  syncPeers(): readonly NodeId[] {
     const reachable = this.#streams.reachable();
     const fit = this.#store.isComplete ? reachable.filter((node) => !this.#unfit.has(node)) : [];
     return fit.length > 0 ? fit : reachable;
@@ -116,7 +121,7 @@ export class PeerSelection {
    * When each live member was last heard of. Without a stream to a member, we rely on membership's word that it is up.
    */
   lastHeardOfLive({ monotonicMs }: Now): Map<NodeId, number> {
-    const up = [...this.#members.values()].filter(isUp).map(({ nodeId }) => nodeId);
+    const up = [...this.up().keys()];
     return new Map(
       up.map((node) => [node, this.#delivery.keepsStreamTo(node) ? this.#lastHeardMs(node) : monotonicMs]),
     );

@@ -7,6 +7,7 @@ import type {
   ClusterId,
   EmptyVersions,
   Heads,
+  HeldVersions,
   Hlc,
   Holdings,
   NodeId,
@@ -20,11 +21,11 @@ import type {
 /** The cluster's list of enlisted members, kept as replicated rows. */
 export interface MembersPort {
   /** All enlisted nodes, whether they are up or not. */
-  roster(): NodeId[];
+  roster(): readonly NodeId[];
   /** The databases that these nodes are enlisted with. */
   copies(): readonly OriginId[];
   /** The enlisted nodes without a recorded departure. Majorities are counted among these. */
-  voters(): NodeId[];
+  voters(): readonly NodeId[];
   /** The nodes that were evicted and have not enlisted again. */
   evicted(): NodeId[];
   /** The other members no longer wait for this database. */
@@ -53,7 +54,7 @@ export interface DeletionsPort {
   noteStable(heads: Heads, before: Hlc, beforeIfMany: Hlc, settled?: Heads): void;
   /** Forgets nothing until the next `noteStable`. */
   pause(): void;
-  /** See `Forgetting.heads`. It includes what merged peers had forgotten. Throws `store-failed`. */
+  /** See `Forgetting.heads`. It includes what merged peers had forgotten, and stays the same map until more is forgotten. Throws `store-failed`. */
   forgotten(): Heads;
   /** See `Forgetting.horizon`; 0 if nothing is forgotten. Throws `store-failed`. */
   readonly horizon: Hlc;
@@ -121,6 +122,8 @@ export interface StorePort {
    * read back from these rows.
    */
   dependencies(): Heads;
+  readonly held: HeldVersions;
+  /** All of `held`. That takes longer with every origin, so it is not for work that each change or frame causes. */
   holdings(): Holdings;
   /** The latest timestamp issued or observed. */
   highWater(): Hlc;

@@ -27,6 +27,7 @@ export type AgentTimer =
   | { readonly kind: "pull" }
   | { readonly kind: "update-streams" }
   | { readonly kind: "apply" }
+  | { readonly kind: "gathered" }
   | { readonly kind: "due" }
   | { readonly kind: "sync" }
   | { readonly kind: "alone" }

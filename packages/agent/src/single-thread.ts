@@ -54,7 +54,7 @@ export class SingleThread {
     return this.#membership.self();
   }
 
-  reachable(): NodeId[] {
+  reachable(): readonly NodeId[] {
     return this.#agent.reachable();
   }
 

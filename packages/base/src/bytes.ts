@@ -217,9 +217,15 @@ export class ByteReader {
 
   /** Reads `digits` hex digits. */
   hex(digits: number): string {
-    let text = "";
-    for (const byte of this.raw(digits / 2)) text += HEX[byte];
-    return text;
+    const bytes = this.raw(digits / 2);
+    // In one piece: a text that is joined from pairs must be copied before it can be a key of a map.
+    const codes = new Array<number>(digits);
+    for (let i = 0; i < bytes.length; i++) {
+      const byte = bytes[i] as number;
+      codes[2 * i] = HEX.charCodeAt(byte >> 4);
+      codes[2 * i + 1] = HEX.charCodeAt(byte & 15);
+    }
+    return String.fromCharCode(...codes);
   }
 
   /**
@@ -245,7 +251,7 @@ export class ByteReader {
 }
 
 /** Two hex digits for every byte. */
-const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
+const HEX = "0123456789abcdef";
 
 function varintBytes(value: number): number {
   let bytes = 1;

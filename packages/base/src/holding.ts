@@ -19,6 +19,9 @@ export interface Holding {
 
 export type Holdings = ReadonlyMap<OriginId, Holding>;
 
+/** For code that looks up single origins, and never goes through all of them. */
+export type HoldingLookup = Pick<Holdings, "get">;
+
 /** A version per origin. All versions up to it are held, or needed. */
 export type Heads = ReadonlyMap<OriginId, number>;
 
@@ -37,9 +40,20 @@ export function holdsUpTo({ head, gaps }: Holding, version: number): boolean {
   return version <= head && (gaps.spans[0]?.[0] ?? Infinity) > version;
 }
 
-/** Per origin, the version up to which none is missing. */
+/** The version up to which none is missing. */
+export function gaplessHead({ head, gaps }: Holding = NO_HOLDING): number {
+  return (gaps.spans[0]?.[0] ?? head + 1) - 1;
+}
+
+/** The versions of `holding` that `other` lacks. */
+export function versionsBeyond(holding: Holding, other: Holding = NO_HOLDING): Ranges {
+  if (holding.gaps.isEmpty && other.gaps.isEmpty) return Ranges.of(other.head + 1, holding.head);
+  return heldVersions(holding).subtract(heldVersions(other));
+}
+
+/** The `gaplessHead` of each origin. */
 export function headsOf(holdings: Holdings): Heads {
-  return new Map([...holdings].map(([origin, { head, gaps }]) => [origin, (gaps.spans[0]?.[0] ?? head + 1) - 1]));
+  return new Map([...holdings].map(([origin, holding]) => [origin, gaplessHead(holding)]));
 }
 
 /** The greater version of each origin. */
@@ -68,6 +82,7 @@ export function holdAlso(holding: Holding, versions: Ranges): Holding {
   const last = versions.spans.at(-1);
   if (last === undefined) return holding;
   const head = Math.max(holding.head, last[1]);
+  if (holding.gaps.isEmpty && last[0] <= holding.head + 1) return { head, gaps: holding.gaps };
   const opened = Ranges.of(holding.head + 1, head);
   return { head, gaps: holding.gaps.union(opened).subtract(versions) };
 }
@@ -93,11 +108,21 @@ function holdingWithin(holding: Holding, spansMax: number): Holding {
 export function holdingsHash(holdings: Holdings): string {
   let high = 0;
   let low = 0;
-  for (const [origin, { head, gaps }] of holdings) {
-    const text = `${origin}:${head}:${gaps.toString()}`;
-    high = (high + hash32(text, 1)) >>> 0;
-    low = (low + hash32(text, 2)) >>> 0;
+  for (const [origin, holding] of holdings) {
+    const share = holdingHash(origin, holding);
+    high = (high + share[0]) >>> 0;
+    low = (low + share[1]) >>> 0;
   }
+  return hashText(high, low);
+}
+
+/** One origin's share of `holdingsHash`, which is the sum of all shares. */
+export function holdingHash(origin: OriginId, { head, gaps }: Holding): readonly [high: number, low: number] {
+  const text = `${origin}:${head}:${gaps.toString()}`;
+  return [hash32(text, 1), hash32(text, 2)];
+}
+
+export function hashText(high: number, low: number): string {
   return high.toString(16).padStart(8, "0") + low.toString(16).padStart(8, "0");
 }
 
@@ -120,7 +145,7 @@ export function readRanges(reader: ByteReader, spansMax: number): Ranges {
     spans.push([low, high]);
     last = high;
   }
-  return Ranges.from(spans);
+  return spans.length === 0 ? Ranges.empty : Ranges.from(spans);
 }
 
 export function writeHoldings(writer: ByteWriter, holdings: Holdings): void {

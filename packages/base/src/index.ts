@@ -7,9 +7,13 @@ export { ByteReader, ByteWriter, MalformedError } from "./bytes.js";
 export { type Change, changeBytes, HLC_MAX, readChange, readHlc, VERSION_MAX, writeChange } from "./change.js";
 export { exactInteger, exactReal, isDecimal, plainNumber } from "./decimal.js";
 export { hash32, rendezvous } from "./hash.js";
+export { HeldTable, type HeldVersions } from "./held-versions.js";
 export { type Hlc, HlcClock, hlcFromMs, hlcToMs } from "./hlc.js";
 export {
+  gaplessHead,
   heldVersions,
+  type HoldingLookup,
+  versionsBeyond,
   holdAlso,
   headsOf,
   greatestHeads,

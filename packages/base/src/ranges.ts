@@ -111,7 +111,7 @@ export class Ranges {
   }
 
   equals(other: Ranges): boolean {
-    return this.toString() === other.toString();
+    return this === other || this.toString() === other.toString();
   }
 
   /** `1-4,7` */

@@ -2,50 +2,24 @@
  * Connects the pure agent to the world: streams, the membership thread, timers and the clock. Everything that happens becomes
  * an input, every effect is performed in order.
  */
-import {
-  Agent,
-  type AgentConfig,
-  type AgentEvent,
-  type AgentTimer,
-  type Effect,
-  type Input,
-  memberOf,
-} from "@patina/agent";
-import { AppError, asAppError, must, originNode, Rng, type Write, type WriteOutcome } from "@patina/base";
+import { Agent, type AgentEvent, type AgentTimer, type Effect, type Input } from "@patina/agent";
+import { AppError, asAppError, must, Rng, type Write, type WriteOutcome } from "@patina/base";
 import type { DataDir } from "@patina/data-dir";
 import type { Member } from "@patina/membership";
-import type { Credentials, Security, SealerOptions } from "@patina/security";
+import type { Credentials, Security } from "@patina/security";
 import type { BucketRow, QuarantineCursor, Repaired, SqliteStore } from "@patina/store";
-import { systemNow, syncAhead, newCounter, newSeed } from "@patina/system";
+import { everySeconds, newSeed, type Stop, syncAhead, systemNow } from "@patina/system";
+import { type AgentDriverOptions, seedsOf, startMembership } from "./driver-options.js";
 import { supersededError } from "./replaced-errors.js";
 import { GroupCommit } from "./io/group-commit.js";
 import { PausableQueue } from "./io/pausable-queue.js";
 import { BlackBox } from "./membership/black-box.js";
 import type { MembershipStatus } from "./membership/protocol.js";
-import { type MembershipListener, MembershipThread } from "./membership/thread.js";
-import { defaultWatchdogConfig, type WatchdogConfig } from "./membership/watchdog.js";
+import type { MembershipThread } from "./membership/thread.js";
 import { type StreamEvents, Streams } from "./io/streams.js";
-import { SWEEP_ENTRIES, SWEEP_EVERY_MS, sweepPauseMs } from "./log-sweeping.js";
+import { startSweeping, SWEEP_ENTRIES } from "./log-sweeping.js";
 
-export interface AgentDriverOptions {
-  readonly dataDir: DataDir;
-  readonly store: SqliteStore;
-  readonly gossip: { readonly address: string; readonly advertise: string; readonly seeds: readonly string[] };
-  /** The URL of this node's HTTP API, as other members see it. */
-  readonly api: string;
-  readonly config: AgentConfig;
-  /** Seals datagrams and authenticates streams. Without it members use plaintext. */
-  readonly security?: Security;
-  /** Shared memory in which this thread records its current step, for the watchdog. Pass the store the same one. */
-  readonly blackBox?: BlackBox;
-  readonly watchdog?: WatchdogConfig;
-}
-
-/** Twice the largest cluster. If a sender were forgotten, its old datagrams could be replayed. */
-const SENDERS_REMEMBERED = 10_000;
-const REMEMBER_PEERS_EVERY_MS = 30_000;
-/** Pause after a sweep that found nothing. A look is cheap, but waking an idle thread is not. */
-const SWEEP_AGAIN_MS = 500;
+const REMEMBER_PEERS_EVERY_SECONDS = 30;
 
 export type AgentListener = (event: AgentEvent) => void;
 /** Sees every step, for metrics only. */
@@ -58,6 +32,7 @@ export class AgentDriver {
   readonly #listeners = new Set<AgentListener>();
   readonly #observers = new Set<StepObserver>();
   readonly #timers = new Set<NodeJS.Timeout>();
+  readonly #chores: Stop[] = [];
   readonly #writes = new GroupCommit((writes) => this.#step({ kind: "write", writes }));
   readonly #blackBox: BlackBox;
   readonly #inlet = new PausableQueue<Input>(
@@ -67,6 +42,7 @@ export class AgentDriver {
   #membership: MembershipThread | undefined;
   #streams: Streams | undefined;
   #isStopped = false;
+  #isRoundDue = false;
   /** The database had not caught up with any member when this process began. */
   readonly beganEmpty: boolean;
 
@@ -76,9 +52,9 @@ export class AgentDriver {
     this.#blackBox = blackBox;
     const remembered = dataDir.rememberedPeers();
     // A member or a seed that restored itself may be all that is left. Any other host with only a checkpoint may have a wrong seed.
-    const wasMember = [...store.holdings().keys()].some((origin) => originNode(origin) === dataDir.identity.nodeId);
+    const wasMember = store.held.originsOf(dataDir.identity.nodeId).length > 0;
     const isStranger = remembered.length === 0 && !wasMember && !gossip.seeds.includes(gossip.advertise);
-    const isNew = store.holdings().size === 0 || (store.deletions.isFromCheckpoint && isStranger);
+    const isNew = store.held.size === 0 || (store.deletions.isFromCheckpoint && isStranger);
     const isNewcomer = isNew || dataDir.isJoining;
     this.beganEmpty = isNewcomer;
     dataDir.noteJoining(isNewcomer);
@@ -109,8 +85,7 @@ export class AgentDriver {
       throw thrown;
     }
     driver.#step({ kind: "start" });
-    driver.#rememberPeers();
-    driver.#maintainStore();
+    driver.#beginChores();
     return driver;
   }
 
@@ -269,6 +244,7 @@ export class AgentDriver {
     } finally {
       this.#isStopped = true;
       for (const timer of this.#timers) clearTimeout(timer);
+      for (const stop of this.#chores) stop();
       await this.#membership?.leave();
       await this.#streams?.stop();
     }
@@ -302,6 +278,7 @@ export class AgentDriver {
   #perform(effect: Effect): void {
     switch (effect.kind) {
       case "heard":
+        return this.#membership?.noteHeard(effect.node);
       case "unreachable":
         return this.#membership?.tell(effect);
       case "open-stream":
@@ -311,7 +288,7 @@ export class AgentDriver {
       case "close-stream":
         return this.#streams?.close(effect.stream);
       case "wake":
-        return this.#after(effect.afterMs, () => this.#wake(effect.timer));
+        return this.#schedule(effect.timer, effect.afterMs);
       case "outcome":
         return this.#writes.settle(effect.ticket, effect.outcome);
       case "event":
@@ -319,10 +296,22 @@ export class AgentDriver {
     }
   }
 
+  /** Rounds share the wake-up of all regular work. Agents have theirs at different times, so rounds still spread out. */
+  #schedule(timer: AgentTimer, afterMs: number): void {
+    if (timer.kind === "sync" && Math.round(afterMs / 1000) === 1) this.#isRoundDue = true;
+    else this.#after(afterMs, () => this.#wake(timer));
+  }
+
+  #wakeForRound(): void {
+    if (!this.#isRoundDue) return;
+    this.#isRoundDue = false;
+    this.#wake({ kind: "sync" });
+  }
+
   /** A background thread flushes most of the log first, so that this thread waits only for the rest. */
   #wake(timer: AgentTimer): void {
     const wake = (): void => this.#step({ kind: "wake", timer });
-    if (timer.kind !== "sync" || this.store.isDurable) wake();
+    if (timer.kind !== "sync" || !this.#agent.syncsAt(systemNow())) wake();
     else void syncAhead(`${this.#dataDir.databasePath}-wal`).then(wake);
   }
 
@@ -366,13 +355,14 @@ export class AgentDriver {
     }
   }
 
-  #maintainStore(afterMs = SWEEP_EVERY_MS): void {
-    this.#after(afterMs, () => {
-      const startMs = systemNow().monotonicMs;
-      const isIdle = !this.#inlet.isHeld && this.#orFail(() => this.store.maintain(SWEEP_ENTRIES)) === false;
-      const pauseMs = sweepPauseMs(systemNow().monotonicMs - startMs);
-      this.#maintainStore(isIdle ? SWEEP_AGAIN_MS : pauseMs);
-    });
+  #beginChores(): void {
+    const remember = (): void => this.#dataDir.rememberPeers(this.#agent.remember(systemNow()));
+    const sweep = (): boolean => this.#inlet.isHeld || this.#orFail(() => this.store.maintain(SWEEP_ENTRIES)) !== false;
+    this.#chores.push(
+      everySeconds(1, () => this.#wakeForRound()),
+      everySeconds(REMEMBER_PEERS_EVERY_SECONDS, () => this.#orFail(remember)),
+      startSweeping(sweep),
+    );
   }
 
   #noteWhenJoined(): void {
@@ -383,55 +373,6 @@ export class AgentDriver {
       this.#orFail(() => this.#dataDir.noteJoining(isNoted));
     });
   }
-
-  #rememberPeers(): void {
-    this.#after(REMEMBER_PEERS_EVERY_MS, () => {
-      this.#orFail(() => this.#dataDir.rememberPeers(this.#agent.remember(systemNow())));
-      this.#rememberPeers();
-    });
-  }
-}
-
-async function startMembership(
-  options: AgentDriverOptions,
-  blackBox: BlackBox,
-  listener: MembershipListener,
-): Promise<MembershipThread> {
-  const { dataDir, store, gossip, api, config, watchdog = defaultWatchdogConfig } = options;
-  return MembershipThread.start(
-    {
-      cluster: store.cluster,
-      self: { ...dataDir.identity, address: gossip.advertise, meta: { api } },
-      seeds: seedsOf(gossip),
-      remembered: dataDir.rememberedPeers().map(memberOf),
-      config: config.membership,
-      address: gossip.address,
-      seal: sealOf(options),
-      randomSeed: newSeed(),
-      watchdog,
-      recordDir: dataDir.path,
-    },
-    blackBox,
-    listener,
-  );
-}
-
-function sealOf({ dataDir, store, config, security }: AgentDriverOptions): SealerOptions | undefined {
-  if (security === undefined) return undefined;
-  const { nodeId: node, boot } = dataDir.identity;
-  return {
-    cluster: store.cluster,
-    node,
-    boot,
-    keyring: security.keyring,
-    firstCounter: newCounter(),
-    sendersMax: SENDERS_REMEMBERED,
-    bootAheadMs: config.membership.bootAheadMs,
-  };
-}
-
-function seedsOf({ seeds, advertise }: AgentDriverOptions["gossip"]): string[] {
-  return seeds.filter((seed) => seed !== advertise);
 }
 
 function crowdedError(): AppError {

@@ -9,6 +9,8 @@ export {
   endpointsConfigSchema,
 } from "./config/config.js";
 export { Daemon } from "./daemon.js";
+export { Datagrams } from "./io/datagrams.js";
+export { type StreamEvents, Streams } from "./io/streams.js";
 export { SWEEP_ENTRIES, sweepPauseMs } from "./log-sweeping.js";
 export { Maintenance } from "./maintenance/maintenance.js";
 export { BlackBox } from "./membership/black-box.js";

@@ -1,8 +1,9 @@
 /** Limits log sweeping to a 25th of the main thread's time. */
+import { everySeconds, monotonicMs, type Stop } from "@patina/system";
 
 /** About two milliseconds of work. */
 export const SWEEP_ENTRIES = 200;
-export const SWEEP_EVERY_MS = 50;
+const SWEEP_EVERY_MS = 50;
 const PAUSE_PER_SWEEP = 25;
 /** A process that is frozen for an hour in the middle of a sweep must not rest for a day. */
 const PAUSE_MAX_MS = 5000;
@@ -10,4 +11,18 @@ const PAUSE_MAX_MS = 5000;
 /** The pause after a sweep that took `tookMs`. */
 export function sweepPauseMs(tookMs: number): number {
   return Math.min(PAUSE_MAX_MS, Math.max(SWEEP_EVERY_MS, PAUSE_PER_SWEEP * tookMs));
+}
+
+/** Calls `sweep` every second, and more often while it returns true because work is left. */
+export function startSweeping(sweep: () => boolean): Stop {
+  let pause: NodeJS.Timeout | undefined;
+  const run = (): void => {
+    const startMs = monotonicMs();
+    pause = sweep() ? setTimeout(run, sweepPauseMs(monotonicMs() - startMs)) : undefined;
+  };
+  const stop = everySeconds(1, () => (pause === undefined ? run() : undefined));
+  return () => {
+    stop();
+    clearTimeout(pause);
+  };
 }

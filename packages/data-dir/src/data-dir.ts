@@ -29,6 +29,7 @@ export class DataDir {
   readonly path: string;
   readonly identity: Identity;
   readonly #lock: Database;
+  #peersWritten: string | undefined;
 
   /**
    * Locks the directory for this process. A certificate fixes the node's id: `nodeId` names a new directory, and must match an
@@ -75,7 +76,9 @@ export class DataDir {
   }
 
   rememberPeers(members: readonly Remembered[]): void {
-    writeText(join(this.path, "peers.json"), JSON.stringify(members));
+    const text = JSON.stringify(members);
+    if (text !== this.#peersWritten) writeText(join(this.path, "peers.json"), text);
+    this.#peersWritten = text;
   }
 
   /** Throws `data-dir-in-use` when a process uses the directory. A missing directory is free. */

@@ -51,12 +51,18 @@ export class WorkerHealth {
   readonly #config: WorkerHealthConfig;
   /** Since when an agent has been away without being dead. */
   readonly #awaySince = new Map<string, number>();
+  #isWaiting = false;
 
   constructor(config: WorkerHealthConfig = defaultWorkerHealthConfig) {
     this.#config = config;
   }
 
-  /** `agents` includes this agent. Call it every second: the answer also changes with time. */
+  /** The last look has given an absent agent more time, so the answer will change by itself. */
+  get isWaiting(): boolean {
+    return this.#isWaiting;
+  }
+
+  /** `agents` are all enlisted ones with this agent, and any others together with all agents of the same worker. */
   look(agents: readonly AgentSeen[], nowMs: number): WorkersDown {
     // An agent that sees fewer than half of its region may be the isolated one. Agents that have departed say nothing about that.
     const enlisted = agents.filter(
@@ -65,9 +71,11 @@ export class WorkerHealth {
     const isInDoubt = enlisted.filter(isVisible).length * 2 < enlisted.length;
     const down = new Map<string, Absence>();
     const up = new Set<string>();
+    this.#isWaiting = false;
     for (const agent of agents) {
       const { worker } = agent;
       const absence = this.#isUp(agent, nowMs) ? undefined : absenceOf(agent);
+      this.#isWaiting ||= absence === undefined && !isVisible(agent);
       if (worker === undefined) continue;
       if (absence === undefined || (isInDoubt && !absence.isRecorded)) up.add(worker);
       else if (isLikelier(absence, down.get(worker))) down.set(worker, absence);

@@ -33,6 +33,7 @@ export class AntiEntropy {
   readonly #silent = new Set<NodeId>();
   readonly #requested = new Map<OriginId, OpenRequest[]>();
   #requestCount = 0;
+  #quietRounds = 0;
   #round: { readonly peer: NodeId; readonly untilMs: number } | undefined;
 
   constructor(config: GossipConfig, rng: Rng) {
@@ -42,6 +43,13 @@ export class AntiEntropy {
 
   nextRoundAfterMs(): number {
     return this.#rng.between(this.#config.syncIntervalMinMs, this.#config.syncIntervalMaxMs);
+  }
+
+  /** Counts a round. Returns whether it can be left out, because nothing has happened for long. */
+  skipsRound(hasNews: boolean): boolean {
+    const { quietAfterRounds, quietRoundsPerSync } = this.#config;
+    this.#quietRounds = hasNews || this.#round !== undefined ? 0 : this.#quietRounds + 1;
+    return this.#quietRounds > quietAfterRounds && this.#quietRounds % quietRoundsPerSync !== 0;
   }
 
   /**
@@ -91,15 +99,15 @@ export class AntiEntropy {
    * requests stay open: if one answer closed them all, each answer would trigger them anew, without end.
    */
   onRepaired(peer: NodeId): void {
-    const requests = [...this.#requested.values()]
-      .flat()
-      .filter((it) => it.peer === peer)
-      .map(({ request }) => request);
-    this.#closeRequests(peer, Math.min(...requests));
+    let oldest = Infinity;
+    for (const asked of this.#requested.values())
+      for (const it of asked) if (it.peer === peer && it.request < oldest) oldest = it.request;
+    this.#closeRequests(peer, oldest);
   }
 
   #closeRequests(peer: NodeId, upTo: number): void {
     for (const [origin, asked] of this.#requested) {
+      if (!asked.some((it) => it.peer === peer)) continue;
       const rest = asked.filter((it) => it.peer !== peer || it.request > upTo);
       if (rest.length === 0) this.#requested.delete(origin);
       else this.#requested.set(origin, rest);

@@ -22,27 +22,35 @@ export class Broadcast {
   #gatheredBytes = 0;
   #isUrgent = false;
   #isOpen = false;
+  #isBusy = false;
 
   constructor(config: GossipConfig) {
     this.#config = config;
   }
 
-  offer(changes: readonly Change[], isUrgent = false): BroadcastStep {
+  /** A busy writer collects for longer, since each frame wakes every other member. Deletions do not wait that long. */
+  offer(changes: readonly Change[], isUrgent = false, isBusy = false): BroadcastStep {
     if (changes.length === 0) return NOTHING;
+    this.#isBusy = isBusy;
     this.#gathered.push(...changes);
     this.#isUrgent ||= isUrgent;
     for (const change of changes) this.#gatheredBytes += changeBytes(change);
     if (!this.#isOpen) {
       this.#isOpen = true;
-      return this.#take(this.#config.coalesceMs);
+      return this.#take(this.#windowMs);
     }
-    return this.#gatheredBytes >= this.#config.coalesceBytesMax ? this.#take(undefined) : NOTHING;
+    const isDue = this.#gatheredBytes >= this.#config.coalesceBytesMax || (isUrgent && isBusy);
+    return isDue ? this.#take(undefined) : NOTHING;
   }
 
   onWake(): BroadcastStep {
-    if (this.#gathered.length > 0) return this.#take(this.#config.coalesceMs);
+    if (this.#gathered.length > 0) return this.#take(this.#windowMs);
     this.#isOpen = false;
     return NOTHING;
+  }
+
+  get #windowMs(): number {
+    return this.#isBusy ? this.#config.gatherMs : this.#config.coalesceMs;
   }
 
   #take(wakeAfterMs: number | undefined): BroadcastStep {

@@ -4,11 +4,22 @@ export interface GossipConfig {
   readonly coalesceMs: number;
   /** A batch larger than this is sent without waiting. */
   readonly coalesceBytesMax: number;
+  /** A member is busy if so many frames, or its own commits, bring new changes within a window. */
+  readonly busyFromFrames: number;
+  readonly busyWindowMs: number;
+  /** A busy member sends the changes of this time in one frame, and applies them in one transaction. */
+  readonly gatherMs: number;
+  /** With more origins, a report names only those that have changed in this period or the one before. */
+  readonly wholeOriginsMax: number;
+  readonly recentPeriodMs: number;
   /**
    * Anti-entropy starts a round after a random delay between these two, so that the rounds of many nodes spread out.
    */
   readonly syncIntervalMinMs: number;
   readonly syncIntervalMaxMs: number;
+  /** After so many rounds without a change or a difference, only one round in `quietRoundsPerSync` compares. */
+  readonly quietAfterRounds: number;
+  readonly quietRoundsPerSync: number;
   /** A round ends when the peer has not answered by then. It may be unable to send, so the next round tries another. */
   readonly syncTimeoutMs: number;
   /**
@@ -33,7 +44,7 @@ export interface GossipConfig {
   /** Per foreign group: contacts with a stream, and how many of them relay a change. */
   readonly contactsMax: number;
   readonly relaysPerGroup: number;
-  /** The second relay of a group gets only the heads of a batch larger than this. */
+  /** The second relay of a group gets only the heads of a batch larger than this, and of any batch of a busy member. */
   readonly relayTwiceBytesMax: number;
   /** Number of relayed versions remembered, so that none is relayed twice. */
   readonly relayedVersionsMax: number;
@@ -72,8 +83,15 @@ export interface GossipConfig {
 export const defaultGossipConfig: GossipConfig = {
   coalesceMs: 2,
   coalesceBytesMax: 64 << 10,
+  busyFromFrames: 125,
+  busyWindowMs: 500,
+  gatherMs: 20,
+  wholeOriginsMax: 32,
+  recentPeriodMs: 30_000,
   syncIntervalMinMs: 500,
   syncIntervalMaxMs: 1500,
+  quietAfterRounds: 30,
+  quietRoundsPerSync: 4,
   syncTimeoutMs: 2000,
   wantVersionsMax: 20_000,
   wantTimeoutMs: 2000,
@@ -108,6 +126,10 @@ export const defaultGossipConfig: GossipConfig = {
 export const testGossipConfig: GossipConfig = {
   ...defaultGossipConfig,
   coalesceBytesMax: 256,
+  busyFromFrames: 4,
+  busyWindowMs: 40,
+  wholeOriginsMax: 2,
+  recentPeriodMs: 1000,
   wantVersionsMax: 7,
   repairBytesMax: 2 << 10,
   frameBytesMax: 512,

@@ -6,7 +6,8 @@ import { MalformedError, must, Ranges, Rng } from "@patina/base";
 import { mutateBytes, randomBytes, weightMax, weightOf } from "@patina/base/testing";
 import { expect, test } from "vitest";
 import { defaultGossipConfig } from "./config.js";
-import { decodeFrame, encodeFrame, type Frame } from "./frame.js";
+import { decodeFrame, encodeFrame } from "./frame-codec.js";
+import type { Frame } from "./frame.js";
 
 const CASES = 30_000;
 const origin = "0a".repeat(24);
@@ -36,6 +37,25 @@ const FRAMES: readonly Frame[] = [
   { kind: "heads", heads: new Map([[origin, 7]]) },
   { kind: "horizon", stamp: 5n, applied: new Map([[origin, 7]]) },
   { kind: "links", links: [{ origin, version: 3, chain: 4n }] },
+  {
+    kind: "recent",
+    holdings: new Map([[origin, { head: 400, gaps: versions }]]),
+    restHash: "0d".repeat(8),
+    isReply: false,
+    isDurable: true,
+  },
+  { kind: "holdings-want", isReply: true, isDurable: true },
+  { kind: "piece-want", after: new Uint8Array(9), previous: 300 },
+  {
+    kind: "piece",
+    number: 301,
+    previous: 300,
+    holdings: new Map(),
+    dependencies: new Map([[origin, 401]]),
+    changes: [],
+    after: new Uint8Array(9),
+    next: new Uint8Array(30),
+  },
   { kind: "snapshot-want", after: new Uint8Array(9) },
   {
     kind: "snapshot",

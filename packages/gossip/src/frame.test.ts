@@ -4,7 +4,8 @@ import { FUZZ_TEST, searchOf } from "@patina/base/testing";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { defaultGossipConfig as roomy, testGossipConfig as config } from "./config.js";
-import { decodeFrame, encodeFrame, type Frame } from "./frame.js";
+import { decodeFrame, encodeFrame } from "./frame-codec.js";
+import type { Frame } from "./frame.js";
 
 const hex = (bytes: number): fc.Arbitrary<string> =>
   fc.uint8Array({ minLength: bytes, maxLength: bytes }).map((it) => Buffer.from(it).toString("hex"));
@@ -95,6 +96,31 @@ describe("frames", () => {
     [9, 9],
   ]);
   const golden: [Frame, string][] = [
+    [
+      {
+        kind: "recent",
+        holdings: new Map([[origin, { head: 5, gaps: Ranges.empty }]]),
+        restHash: "0d".repeat(8),
+        isReply: true,
+        isDurable: true,
+      },
+      `0c01${origin}0500${"0d".repeat(8)}03`,
+    ],
+    [{ kind: "holdings-want", isReply: false, isDurable: true }, "0d02"],
+    [{ kind: "piece-want", after: new Uint8Array([7]), previous: 4 }, "0e040107"],
+    [
+      {
+        kind: "piece",
+        number: 5,
+        previous: 4,
+        holdings: new Map(),
+        dependencies: new Map([[origin, 6]]),
+        changes: [],
+        after: new Uint8Array([7]),
+        next: new Uint8Array([8]),
+      },
+      `0f05040001${origin}060001070108`,
+    ],
     [
       {
         kind: "hello",

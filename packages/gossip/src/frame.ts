@@ -15,6 +15,8 @@
  *   sum ──►             a round of anti-entropy: hash of the sender's version vector, and digest of its rows
  *   ◄── sum             if the hashes are equal: the digests must be equal, too
  *   ◄── holdings        otherwise: the whole version vector
+ *   ◄── recent          or only its origins that have changed lately, and a hash of the others (protocol 2)
+ *   holdings-want ──►   the others differ, too
  *   want ──►            requests versions
  *   ◄── repairing       the following rows may depend on versions up to these
  *   ◄── changes, empty, repaired
@@ -22,6 +24,8 @@
  *
  *   snapshot-want ──►   requests a piece of all rows, to merge them
  *   ◄── snapshot
+ *   piece-want ──►      the same in protocol 2, where a piece does not repeat what the previous one has said
+ *   ◄── piece
  *   differs ──►         asks the receiver to merge the sender's rows, which its versions do not explain
  *
  *   ◄── horizon         before an answer: the latest timestamp of a deletion that the sender has forgotten
@@ -32,33 +36,7 @@
  *   reach-want ──►      asks whether the receiver has streams to these nodes
  *   ◄── reach
  */
-import {
-  ByteReader,
-  ByteWriter,
-  type Change,
-  type ClusterId,
-  type Heads,
-  type Hlc,
-  type Holdings,
-  MalformedError,
-  type NodeId,
-  NODE_ID_LENGTH,
-  type OriginId,
-  ORIGIN_ID_LENGTH,
-  type Ranges,
-  readChange,
-  readHeads,
-  readHlc,
-  readHoldings,
-  readRanges,
-  unreachable,
-  VERSION_MAX,
-  writeChange,
-  writeHeads,
-  writeHoldings,
-  writeRanges,
-} from "@patina/base";
-import type { GossipConfig } from "./config.js";
+import type { Change, ClusterId, Heads, Hlc, Holdings, NodeId, OriginId, Ranges } from "@patina/base";
 import type { Interval } from "./groups.js";
 import type { ProtocolRange } from "./protocol-range.js";
 
@@ -76,7 +54,7 @@ export interface OriginLink {
 }
 
 /** Flags of a member's report of what it holds. */
-interface Report {
+export interface Report {
   readonly isReply: boolean;
   /**
    * The reported versions are on disk and survive a power loss. Only then may others forget tombstones because of them.
@@ -109,6 +87,17 @@ export type Frame =
   | { readonly kind: "changes"; readonly changes: readonly Change[] }
   | ({ readonly kind: "sum"; readonly holdingsHash: string; readonly digest: string } & Report)
   | ({ readonly kind: "holdings"; readonly holdings: Holdings } & Report)
+  /** `restHash` covers all origins that `holdings` does not name. */
+  | ({ readonly kind: "recent"; readonly holdings: Holdings; readonly restHash: string } & Report)
+  /** Requests the `holdings` for a `recent` with these flags. */
+  | ({ readonly kind: "holdings-want" } & Report)
+  /** `previous` is the number of the last piece that the sender has merged, or 0. */
+  | { readonly kind: "piece-want"; readonly after: Uint8Array; readonly previous: number }
+  /**
+   * With a `previous` above 0, the holdings and announcements of that piece still hold and are left out, and `dependencies`
+   * has only the origins that have changed since.
+   */
+  | ({ readonly kind: "piece"; readonly number: number; readonly previous: number } & SnapshotPiece)
   | { readonly kind: "want"; readonly wants: readonly OriginRanges[] }
   | { readonly kind: "empty"; readonly empties: readonly OriginRanges[] }
   | { readonly kind: "repaired"; readonly isComplete: boolean }
@@ -133,273 +122,4 @@ export type Frame =
 /** An optional frame of a newer release. */
 export interface UnknownFrame {
   readonly kind: "unknown";
-}
-
-const KINDS = [
-  "hello",
-  "changes",
-  "sum",
-  "holdings",
-  "want",
-  "empty",
-  "repaired",
-  "repairing",
-  "relay",
-  "heads",
-  "snapshot-want",
-  "snapshot",
-] as const;
-/** Frames that a release may ignore. Their order defines their types. */
-const OPTIONAL_KINDS = [
-  "start",
-  "outlived",
-  "reach-want",
-  "reach",
-  "forgotten",
-  "horizon",
-  "links",
-  "settled",
-  "differs",
-] as const;
-const OPTIONAL_FROM = 128;
-
-const HASH_HEX = 16;
-const DIGEST_HEX = 64;
-/**
- * Takes the place of the digest while the sender's rows cannot be compared, for example with a change in quarantine.
- */
-export const NOT_COMPARABLE = "0".repeat(DIGEST_HEX);
-const NAME_BYTES_MAX = 256;
-const ADDRESS_BYTES_MAX = 256;
-/** Nodes in one `reach-want`. Only clusters small enough for direct streams ask. */
-const NODES_MAX = 1024;
-const CURSOR_BYTES_MAX = 2 << 20;
-/** Databases of one node whose hash chains are reported to it. */
-export const LINKS_MAX = 16;
-/** Far above the limit of a transaction. The store checks the content. */
-const CHANGE_BYTES_MAX = 16 << 20;
-
-/** One buffer for all frames: allocating one per frame would take a good part of the encoding time. */
-const scratch = new ByteWriter(4096);
-
-export function encodeFrame(frame: Frame): Uint8Array {
-  const writer = scratch.reset().u8(typeOf(frame.kind));
-  switch (frame.kind) {
-    case "hello":
-      return writer
-        .varint(frame.protocol.oldest)
-        .varint(frame.protocol.newest)
-        .text(frame.cluster.name)
-        .varint(frame.cluster.generation)
-        .hex(frame.node)
-        .done();
-    case "changes":
-      return writeChanges(writer, frame.changes).done();
-    case "relay":
-      return writeChanges(writer.u32(frame.interval.low).u32(frame.interval.high - 1), frame.changes).done();
-    case "sum":
-      return writer.hex(frame.holdingsHash).hex(frame.digest).u8(flagsOf(frame)).done();
-    case "holdings":
-      writeHoldings(writer, frame.holdings);
-      return writer.u8(flagsOf(frame)).done();
-    case "want":
-      return writeOriginRanges(writer, frame.wants).done();
-    case "empty":
-      return writeOriginRanges(writer, frame.empties).done();
-    case "repairing":
-      writeHeads(writer, frame.dependencies);
-      return writer.done();
-    case "differs":
-      return writer.done();
-    case "heads":
-    case "settled":
-      writeHeads(writer, frame.heads);
-      return writer.done();
-    case "forgotten":
-      writeHeads(writer, frame.heads);
-      return frame.copy === undefined ? writer.u8(0).done() : writer.u8(1).hex(frame.copy).done();
-    case "horizon":
-      writeHeads(writer.u64(frame.stamp), frame.applied);
-      return writer.done();
-    case "links":
-      writer.varint(frame.links.length);
-      for (const { origin, version, chain } of frame.links) writer.hex(origin).varint(version).u64(chain);
-      return writer.done();
-    case "snapshot-want":
-      return writer.bytes(frame.after).done();
-    case "snapshot":
-      writeHoldings(writer, frame.holdings);
-      writeHeads(writer, frame.dependencies);
-      return writeChanges(writer, frame.changes).bytes(frame.after).bytes(frame.next).done();
-    case "repaired":
-      return writer.u8(frame.isComplete ? 1 : 0).done();
-    case "start":
-      return writer.varint(frame.boot).text(frame.address).done();
-    case "outlived":
-      return writer
-        .varint(frame.boot)
-        .text(frame.address)
-        .u8(frame.isThere ? 1 : 0)
-        .done();
-    case "reach-want":
-      return writeNodes(writer, frame.nodes).done();
-    case "reach":
-      return writeNodes(writeNodes(writer, frame.reached), frame.unreached).done();
-    default:
-      return unreachable(frame);
-  }
-}
-
-function typeOf(kind: Frame["kind"]): number {
-  const optional = (OPTIONAL_KINDS as readonly string[]).indexOf(kind);
-  return optional >= 0 ? OPTIONAL_FROM + optional : (KINDS as readonly string[]).indexOf(kind);
-}
-
-function kindOf(type: number): Frame["kind"] | undefined {
-  return type >= OPTIONAL_FROM ? OPTIONAL_KINDS[type - OPTIONAL_FROM] : KINDS[type];
-}
-
-/** The cursor before the first piece of a snapshot and after the last. */
-export const NO_CURSOR = new Uint8Array();
-
-export function isSameCursor(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && a.every((byte, at) => byte === b[at]);
-}
-
-/** The kind of an encoded frame, read from its first byte. Undefined for an unknown type. */
-export function frameKind(bytes: Uint8Array): Frame["kind"] | undefined {
-  return kindOf(bytes[0] ?? -1);
-}
-
-/** Throws `MalformedError`, and nothing else, if the bytes are not a frame. */
-export function decodeFrame(bytes: Uint8Array, config: GossipConfig): Frame | UnknownFrame {
-  const reader = new ByteReader(bytes);
-  const type = reader.u8();
-  const kind = kindOf(type);
-  if (type >= OPTIONAL_FROM && kind === undefined) return { kind: "unknown" };
-  const frame = readBody(kind, reader, config);
-  if (!reader.isAtEnd) throw new MalformedError(`bytes after a ${frame.kind} frame`);
-  return frame;
-}
-
-function readBody(kind: Frame["kind"] | undefined, reader: ByteReader, config: GossipConfig): Frame {
-  switch (kind) {
-    case "hello": {
-      const protocol = { oldest: reader.varint(), newest: reader.varint() };
-      const name = reader.text(NAME_BYTES_MAX);
-      return { kind, protocol, cluster: { name, generation: reader.varint() }, node: reader.hex(NODE_ID_LENGTH) };
-    }
-    case "changes":
-      return { kind, changes: readChanges(reader) };
-    case "relay":
-      return { kind, interval: { low: reader.u32(), high: reader.u32() + 1 }, changes: readChanges(reader) };
-    case "differs":
-      return { kind };
-    case "heads":
-    case "settled":
-      return { kind, heads: readHeads(reader, config.originsMax) };
-    case "forgotten": {
-      const heads = readHeads(reader, config.originsMax);
-      return { kind, heads, copy: reader.u8() === 1 ? reader.hex(ORIGIN_ID_LENGTH) : undefined };
-    }
-    case "horizon":
-      return { kind, stamp: readHlc(reader), applied: readHeads(reader, config.originsMax) };
-    case "links":
-      return { kind, links: Array.from({ length: reader.count(LINKS_MAX) }, () => readLink(reader)) };
-    case "snapshot-want":
-      return { kind, after: reader.bytes(CURSOR_BYTES_MAX) };
-    case "snapshot": {
-      const holdings = readHoldings(reader, config.originsMax, config.spansMax);
-      const dependencies = readHeads(reader, config.originsMax);
-      const changes = readChanges(reader);
-      const after = reader.bytes(CURSOR_BYTES_MAX);
-      return { kind, holdings, dependencies, changes, after, next: reader.bytes(CURSOR_BYTES_MAX) };
-    }
-    case "sum":
-      return { kind, holdingsHash: reader.hex(HASH_HEX), digest: reader.hex(DIGEST_HEX), ...readReport(reader) };
-    case "holdings":
-      return { kind, holdings: readHoldings(reader, config.originsMax, config.spansMax), ...readReport(reader) };
-    case "want":
-      return { kind, wants: readOriginRanges(reader, config) };
-    case "empty":
-      return { kind, empties: readOriginRanges(reader, config) };
-    case "repairing":
-      return { kind, dependencies: readHeads(reader, config.originsMax) };
-    case "repaired":
-      return { kind, isComplete: reader.u8() === 1 };
-    case "start":
-      return { kind, ...readStart(reader) };
-    case "outlived":
-      return { kind, ...readStart(reader), isThere: reader.u8() === 1 };
-    case "reach-want":
-      return { kind, nodes: readNodes(reader) };
-    case "reach":
-      return { kind, reached: readNodes(reader), unreached: readNodes(reader) };
-    case undefined:
-      throw new MalformedError("unknown frame type");
-    default:
-      return unreachable(kind);
-  }
-}
-
-function readLink(reader: ByteReader): OriginLink {
-  const origin = reader.hex(ORIGIN_ID_LENGTH);
-  const version = reader.varint();
-  if (version < 1 || version > VERSION_MAX) throw new MalformedError(`version ${version} in a link`);
-  return { origin, version, chain: reader.u64() };
-}
-
-function readStart(reader: ByteReader): Start {
-  return { boot: reader.varint(), address: reader.text(ADDRESS_BYTES_MAX) };
-}
-
-function writeNodes(writer: ByteWriter, nodes: readonly NodeId[]): ByteWriter {
-  writer.varint(nodes.length);
-  for (const node of nodes) writer.hex(node);
-  return writer;
-}
-
-function readNodes(reader: ByteReader): NodeId[] {
-  return Array.from({ length: reader.count(NODES_MAX) }, () => reader.hex(NODE_ID_LENGTH));
-}
-
-const REPLY = 1;
-const DURABLE = 2;
-
-function flagsOf({ isReply, isDurable }: Report): number {
-  return (isReply ? REPLY : 0) | (isDurable ? DURABLE : 0);
-}
-
-function readReport(reader: ByteReader): Report {
-  const flags = reader.u8();
-  return { isReply: (flags & REPLY) !== 0, isDurable: (flags & DURABLE) !== 0 };
-}
-
-function writeChanges(writer: ByteWriter, changes: readonly Change[]): ByteWriter {
-  writer.varint(changes.length);
-  for (const change of changes) writeChange(writer, change);
-  return writer;
-}
-
-function readChanges(reader: ByteReader): Change[] {
-  const changes: Change[] = [];
-  for (let left = reader.count(reader.remaining); left > 0; left--) changes.push(readChange(reader, CHANGE_BYTES_MAX));
-  return changes;
-}
-
-function writeOriginRanges(writer: ByteWriter, items: readonly OriginRanges[]): ByteWriter {
-  writer.varint(items.length);
-  for (const { origin, versions } of items) {
-    writer.hex(origin);
-    writeRanges(writer, versions);
-  }
-  return writer;
-}
-
-function readOriginRanges(reader: ByteReader, config: GossipConfig): OriginRanges[] {
-  const items: OriginRanges[] = [];
-  for (let left = reader.count(config.originsMax); left > 0; left--) {
-    items.push({ origin: reader.hex(ORIGIN_ID_LENGTH), versions: readRanges(reader, config.spansMax) });
-  }
-  return items;
 }

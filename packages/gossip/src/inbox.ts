@@ -14,7 +14,7 @@ import {
   heldVersions,
   type Hlc,
   type Holding,
-  type Holdings,
+  type HoldingLookup,
   NO_HOLDING,
   type OriginId,
   Ranges,
@@ -65,7 +65,7 @@ export class Inbox {
   }
 
   /** Adds a change. The caller has checked that it is not held yet. */
-  offer(change: Change, holdings: Holdings): void {
+  offer(change: Change, holdings: HoldingLookup): void {
     const parked = this.#parkedOf(change.origin);
     if (parked.has(change.version)) return;
     const isNext = change.version === nextVersion(holdings.get(change.origin) ?? NO_HOLDING);
@@ -78,7 +78,7 @@ export class Inbox {
   }
 
   /** Adds versions known to be empty. Beyond the limit, only the first ranges and the one that comes next are kept. */
-  offerEmpty({ origin, versions }: OriginRanges, holdings: Holdings): void {
+  offerEmpty({ origin, versions }: OriginRanges, holdings: HoldingLookup): void {
     const parked = this.#parkedOf(origin);
     const all = parked.empties.union(versions);
     const room = this.#config.parkedVersionsMax - (this.#emptySpans - parked.emptySpans);
@@ -106,7 +106,7 @@ export class Inbox {
    * Removes and returns the changes that can be applied now, in order per origin. An origin whose next change is
    * stamped later than `latest` waits; the others do not. A slice has at most `bytesMax`, or a single larger change.
    */
-  takeReady(holdings: Holdings, bytesMax: number, latest: Hlc, served: SliceScope = "all"): Ready {
+  takeReady(holdings: HoldingLookup, bytesMax: number, latest: Hlc, served: SliceScope = "all"): Ready {
     if (served === "all") this.#slices++; // A `fresh` slice skips no other origin, so it does not count.
     const arrivals: Arrival[] = [];
     const early: Change[] = [];
@@ -133,9 +133,10 @@ export class Inbox {
   }
 
   /** Versions missing below the highest buffered change, per origin. */
-  knownGaps(holdings: Holdings): OriginRanges[] {
+  knownGaps(holdings: HoldingLookup, origins: Iterable<OriginId> = this.#byOrigin.keys()): OriginRanges[] {
     const gaps: OriginRanges[] = [];
-    for (const [origin, { versions }] of this.#byOrigin) {
+    for (const origin of new Set(origins)) {
+      const versions = this.parkedVersions(origin);
       const holding = holdings.get(origin) ?? NO_HOLDING;
       const last = versions.spans.at(-1)?.[1] ?? 0;
       const missing = Ranges.of(nextVersion(holding), last).subtract(versions).subtract(heldVersions(holding));

@@ -3,27 +3,24 @@ export { AntiEntropy } from "./anti-entropy.js";
 export { Broadcast, type BroadcastStep, packChanges } from "./broadcast.js";
 export { RateLimit } from "./rate-limit.js";
 export { defaultGossipConfig, type GossipConfig, testGossipConfig } from "./config.js";
+export type { Frame, OriginLink, OriginRanges, Report, SnapshotPiece, Start, UnknownFrame } from "./frame.js";
 export {
   decodeFrame,
   encodeFrame,
-  type Frame,
   frameKind,
   isSameCursor,
   LINKS_MAX,
   NO_CURSOR,
   NOT_COMPARABLE,
-  type OriginLink,
-  type OriginRanges,
-  type SnapshotPiece,
-  type Start,
-  type UnknownFrame,
-} from "./frame.js";
-export type { Interval } from "./groups.js";
+} from "./frame-codec.js";
+export { Gathering } from "./gathering.js";
+export { RecentOrigins } from "./recent-origins.js";
+export { groupCount, groupOf, type Interval, intervalOf } from "./groups.js";
 export { HeadGossip } from "./heads.js";
 export { Inbox, type SliceScope } from "./inbox.js";
 export { canHelp, needFrom } from "./need.js";
 export type { Arrival } from "./reorder-buffer.js";
-export { describeProtocol, haveCommonVersion, PROTOCOL, type ProtocolRange } from "./protocol-range.js";
+export { BRIEF_FROM, describeProtocol, haveCommonVersion, PROTOCOL, type ProtocolRange } from "./protocol-range.js";
 export { SeenCache } from "./seen-cache.js";
 export { Stability } from "./stability.js";
 export { type Relay, Topology } from "./topology.js";

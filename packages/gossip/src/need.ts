@@ -1,5 +1,13 @@
 /** Anti-entropy: which versions to request from a peer, given both version vectors. */
-import { assert, heldVersions, type Holdings, NO_HOLDING, type OriginId, type Ranges } from "@patina/base";
+import {
+  assert,
+  type Holding,
+  type HoldingLookup,
+  type Holdings,
+  type OriginId,
+  type Ranges,
+  versionsBeyond,
+} from "@patina/base";
 import type { OriginRanges } from "./frame.js";
 
 /**
@@ -7,7 +15,7 @@ import type { OriginRanges } from "./frame.js";
  * already on their way: in the reorder buffer, or requested from another peer.
  */
 export function needFrom(
-  mine: Holdings,
+  mine: HoldingLookup,
   theirs: Holdings,
   versionsMax: number,
   skip: (origin: OriginId) => Ranges,
@@ -17,7 +25,7 @@ export function needFrom(
   let budget = versionsMax;
   for (const [origin, holding] of theirs) {
     if (budget === 0) break; // The rest waits for the next round.
-    const missing = heldVersions(holding).subtract(heldVersions(mine.get(origin) ?? NO_HOLDING));
+    const missing = versionsBeyond(holding, mine.get(origin));
     const versions = missing.isEmpty ? missing : missing.subtract(skip(origin)).take(budget);
     if (versions.isEmpty) continue;
     need.push({ origin, versions });
@@ -27,10 +35,7 @@ export function needFrom(
 }
 
 /** Does `mine` hold any version that `theirs` lacks? */
-export function canHelp(mine: Holdings, theirs: Holdings): boolean {
-  for (const [origin, holding] of mine) {
-    const missing = heldVersions(holding).subtract(heldVersions(theirs.get(origin) ?? NO_HOLDING));
-    if (!missing.isEmpty) return true;
-  }
+export function canHelp(mine: Iterable<readonly [OriginId, Holding]>, theirs: HoldingLookup): boolean {
+  for (const [origin, holding] of mine) if (!versionsBeyond(holding, theirs.get(origin)).isEmpty) return true;
   return false;
 }

@@ -9,7 +9,10 @@ export interface ProtocolRange {
   readonly newest: number;
 }
 
-export const PROTOCOL: ProtocolRange = { oldest: 1, newest: 1 };
+export const PROTOCOL: ProtocolRange = { oldest: 1, newest: 2 };
+
+/** From this version on, frames may leave out origins that have not changed. */
+export const BRIEF_FROM = 2;
 
 /** Do both ends of a stream speak some common version? */
 export function haveCommonVersion(mine: ProtocolRange, theirs: ProtocolRange): boolean {

@@ -1,5 +1,5 @@
 /** Tombstones may be forgotten only when no older write can still arrive anywhere. */
-import { type Holdings, Ranges } from "@patina/base";
+import { HeldTable, type Holdings, Ranges } from "@patina/base";
 import { expect, test } from "vitest";
 import { Stability } from "./stability.js";
 
@@ -77,4 +77,28 @@ test("a version that only an evicted member held delays forgetting for a few rou
   round(stability, { [A]: all, [B]: held({ a: 5, b: 3 }) }); // No other member ever received b:3.
   const after = [1, 2, 3, 4, 5].map(() => round(stability, { [A]: all, [C]: all }));
   expect(after).toEqual([undefined, undefined, undefined, undefined, { a: 5 }]);
+});
+
+test("reports that refer to this member's holdings never make more stable than the whole reports would", () => {
+  const [a, b] = ["a".repeat(48), "b".repeat(48)];
+  const upTo = (head: number) => ({ head, gaps: Ranges.empty });
+  const mine = new HeldTable();
+  const stability = new Stability(0);
+  const round = (listed: number, meanwhile: () => void = () => undefined) => {
+    stability.noteAlike("peer", new Map([[a, upTo(listed)]]), mine);
+    meanwhile();
+    stability.noteHeld("self", mine.all());
+    return stability.advance(["peer", "self"], { monotonicMs: 0 });
+  };
+  mine.set(a, upTo(5));
+  mine.set(b, upTo(1));
+  // The peer is behind in `a`. It has not reported the version of `b` that arrives after its report.
+  expect(round(3, () => mine.set(b, upTo(2)))).toBeUndefined();
+  expect(round(4)).toBeUndefined();
+  expect(round(5)).toEqual(
+    new Map([
+      [a, 3],
+      [b, 1],
+    ]),
+  );
 });

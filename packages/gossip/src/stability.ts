@@ -15,10 +15,10 @@
  */
 import {
   coversHeads,
+  gaplessHead,
   type Heads,
-  type Holding,
+  type HeldVersions,
   type Holdings,
-  NO_HOLDING,
   type Now,
   type OriginId,
 } from "@patina/base";
@@ -56,13 +56,23 @@ export class Stability {
     this.#round.note(copy, holdings);
   }
 
+  /** The same for a copy that holds what this member holds now, except for the `listed` origins. */
+  noteAlike(copy: OriginId, listed: Holdings, mine: HeldVersions): void {
+    this.#round.noteAlike(copy, listed, mine);
+  }
+
+  /** Whether all `copies` have reported in this round. */
+  isRoundOver(copies: readonly OriginId[]): boolean {
+    return this.#round.isOf(copies);
+  }
+
   /**
    * Ends the round when all `copies` have reported, including those of members that are down. Returns the newly stable
    * version per origin, or undefined if there is none.
    */
   advance(copies: readonly OriginId[], { monotonicMs }: Pick<Now, "monotonicMs">): Heads | undefined {
     if (!this.#round.isOf(copies)) return undefined;
-    const { heldByAll, heldByAny } = this.#round;
+    const { heldByAll, heldByAny } = this.#round.end();
     this.#round = new Round();
     const before = this.#candidate;
     const isStable = before !== undefined && coversHeads(heldByAll, before.heldByAny);
@@ -81,29 +91,53 @@ class Round {
   readonly #reported = new Set<OriginId>();
   /** The previous report. In a quiet cluster all members report the same object. */
   #last: Holdings | undefined;
+  /** Set once a report has referred to this member's holdings. */
+  #mine: HeldVersions | undefined;
 
   note(copy: OriginId, holdings: Holdings): void {
     if (this.#reported.has(copy)) return;
-    const isFirst = this.#reported.size === 0;
     this.#reported.add(copy);
+    this.#add(holdings);
+  }
+
+  /**
+   * Holdings only grow. So for origins that such reports do not list, this member's holdings at the first of them are a lower bound,
+   * and those at the end of the round an upper bound. Both can only delay stability.
+   */
+  noteAlike(copy: OriginId, listed: Holdings, mine: HeldVersions): void {
+    if (this.#reported.has(copy)) return;
+    this.#reported.add(copy);
+    if (this.#mine === undefined) this.#add(mine.all());
+    this.#mine = mine;
+    for (const [origin, holding] of listed) {
+      if (holding.head > (this.heldByAny.get(origin) ?? 0)) this.heldByAny.set(origin, holding.head);
+      if (gaplessHead(holding) < (this.heldByAll.get(origin) ?? 0)) this.heldByAll.set(origin, gaplessHead(holding));
+    }
+  }
+
+  end(): this {
+    if (this.#mine !== undefined) this.#add(this.#mine.all());
+    return this;
+  }
+
+  #add(holdings: Holdings): void {
     if (holdings === this.#last) return;
+    const isFirst = this.#last === undefined;
     this.#last = holdings;
     for (const [origin, holding] of holdings) {
-      if (isFirst) this.heldByAll.set(origin, upToFirstGap(holding));
+      if (isFirst) this.heldByAll.set(origin, gaplessHead(holding));
       this.heldByAny.set(origin, Math.max(holding.head, this.heldByAny.get(origin) ?? 0));
     }
     if (isFirst) return;
     for (const [origin, head] of this.heldByAll) {
-      const theirs = upToFirstGap(holdings.get(origin) ?? NO_HOLDING);
+      const theirs = gaplessHead(holdings.get(origin));
       if (theirs < head) this.heldByAll.set(origin, theirs);
     }
   }
 
   isOf(copies: readonly OriginId[]): boolean {
-    return copies.length > 0 && copies.every((copy) => this.#reported.has(copy));
+    return (
+      copies.length > 0 && this.#reported.size >= copies.length && copies.every((copy) => this.#reported.has(copy))
+    );
   }
-}
-
-function upToFirstGap({ head, gaps }: Holding): number {
-  return (gaps.spans[0]?.[0] ?? head + 1) - 1;
 }

@@ -37,6 +37,7 @@ export class Roster {
   #hash: number;
   #forgotten: NodeId[] = [];
   #present: readonly Member[] | undefined; // A cache: probes and gossip read the list far more often than it changes.
+  #gone: readonly Member[] | undefined;
 
   constructor(config: MembershipConfig, self: Member) {
     this.#config = config;
@@ -80,8 +81,8 @@ export class Roster {
     return this.#present;
   }
 
-  gone(): Member[] {
-    return this.all().filter(isGone);
+  gone(): readonly Member[] {
+    return (this.#gone ??= this.all().filter(isGone));
   }
 
   /** Accepts the record if it wins and is credible. `firstHand`: it comes from the node itself, or from our own observation. */
@@ -194,7 +195,7 @@ export class Roster {
     const removed = before === undefined ? 0 : recordHash(before);
     const added = after === undefined ? 0 : recordHash(after);
     this.#hash = (this.#hash - removed + added) >>> 0;
-    this.#present = undefined;
+    this.#present = this.#gone = undefined;
   }
 }
 

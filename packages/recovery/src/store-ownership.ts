@@ -1,5 +1,6 @@
 /** Keeps an agent from writing to another fleet's store, and tells its own store of each new authority. */
 import { type Claimant, claimStore, foreignStore, type ObjectStore, type Standing } from "@patina/checkpoint";
+import { everySeconds, type Stop } from "@patina/system";
 
 export interface StoreOwnershipOptions {
   readonly objects: ObjectStore;
@@ -10,18 +11,18 @@ export interface StoreOwnershipOptions {
 }
 
 /** Costs no request while the store is this fleet's, and the authorities stay the same. */
-const LOOK_EVERY_MS = 5000;
+const LOOK_EVERY_SECONDS = 5;
 
 export class StoreOwnership {
   readonly #options: StoreOwnershipOptions;
-  readonly #timer: NodeJS.Timeout;
+  readonly #stopLooking: Stop;
   #known: { readonly standing: Standing; readonly authorities: string } | undefined;
   #asking: Promise<Standing> | undefined;
 
   constructor(options: StoreOwnershipOptions) {
     this.#options = options;
     const look = (): void => void this.permit().catch(options.onFailed);
-    this.#timer = setInterval(look, LOOK_EVERY_MS);
+    this.#stopLooking = everySeconds(LOOK_EVERY_SECONDS, look);
     look();
   }
 
@@ -53,6 +54,6 @@ export class StoreOwnership {
   }
 
   close(): void {
-    clearInterval(this.#timer);
+    this.#stopLooking();
   }
 }

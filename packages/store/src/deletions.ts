@@ -20,6 +20,7 @@ export class Deletions {
   readonly #context: StoreContext;
   readonly #read: PreparedStatement;
   #isFromCheckpoint: boolean;
+  #forgotten: { readonly revision: number; readonly heads: Heads } | undefined;
 
   constructor(context: StoreContext) {
     const { plain, limits } = context;
@@ -48,9 +49,15 @@ export class Deletions {
 
   /**
    * By origin, the latest version of which a deletion was forgotten, by this member or by a member whose rows it
-   * merged.
+   * merged. The map stays the same until more is forgotten.
    */
   forgotten(): Heads {
+    const { revision } = this.collector;
+    if (this.#forgotten?.revision !== revision) this.#forgotten = { revision, heads: this.#readForgotten() };
+    return this.#forgotten.heads;
+  }
+
+  #readForgotten(): Heads {
     const rows = this.#context.guard.read(() => this.#read.all()) as [origin: number, version: number][];
     return new Map(
       rows.map(([origin, version]): [OriginId, number] => [this.#context.origins.originOf(origin), version]),

@@ -29,8 +29,10 @@ export interface Repaired {
 
 export class Repairs {
   readonly #context: StoreContext;
+  readonly #onRepaired: (rows: Repaired["rows"]) => void;
 
-  constructor(context: StoreContext) {
+  constructor(context: StoreContext, onRepaired: (rows: Repaired["rows"]) => void) {
+    this.#onRepaired = onRepaired;
     this.#context = context;
   }
 
@@ -44,7 +46,9 @@ export class Repairs {
     const repaired = rows.get(table);
     if (repaired === undefined) throw tableUnknown(table, rows);
     const parts = { db, origins, digest, log };
-    return guard.write(() => transactions.run("FULL", () => repairRows(parts, repaired, mine, theirs)));
+    const outcome = guard.write(() => transactions.run("FULL", () => repairRows(parts, repaired, mine, theirs)));
+    this.#onRepaired(outcome.rows);
+    return outcome;
   }
 
   /** Sets the digest of a bucket to the sum of its rows. False if the digest has changed since they were added up. */

@@ -15,6 +15,7 @@ import {
   type DbId,
   type EmptyVersions,
   type Heads,
+  type HeldVersions,
   type Hlc,
   HlcClock,
   holds,
@@ -48,7 +49,7 @@ import { Members, MEMBERS_TABLE } from "./tables/members.js";
 import { MoveNotes, MOVES_TABLE } from "./tables/moves.js";
 import { ORDERS, WorkerOrders } from "./tables/orders.js";
 import { Registrars } from "./tables/registrars.js";
-import { Workers } from "./tables/workers.js";
+import { Workers, WORKERS_TABLE_NAME } from "./tables/workers.js";
 import { Chains } from "./log/kept-links.js";
 import { ActiveSchema } from "./active-schema.js";
 import { Adoption } from "./migration/adoption.js";
@@ -138,7 +139,7 @@ export class SqliteStore {
       this.#active = new ActiveSchema(context, adoption);
       this.schemas = new Schemas({ db: plain, author: options.node, adoption, context });
       this.apps = new Apps(context, (text, params) => this.read(text, params));
-      this.repairs = new Repairs(context);
+      this.repairs = new Repairs(context, (rows) => this.#onSystemRows(rows));
       this.deletions = new Deletions(context);
       this.chains = new Chains(context);
       this.merges = new Merges(context, this.deletions.collector, (rows) => this.#onSystemRows(rows));
@@ -222,6 +223,10 @@ export class SqliteStore {
     return this.#context.sync.isDurable;
   }
 
+  get held(): HeldVersions {
+    return this.#context.origins.held;
+  }
+
   holdings(): Holdings {
     return this.#context.origins.holdings();
   }
@@ -302,7 +307,10 @@ export class SqliteStore {
 
   /** Reacts to changes of the engine's own replicated tables. Returns rows that a new schema made visible. */
   #onSystemRows(rows: readonly ChangedRow[]): readonly ChangedRow[] {
-    if (rows.some(({ table }) => table === MEMBERS_TABLE.name)) this.members.reload();
+    for (const { table, key } of rows) {
+      if (table === MEMBERS_TABLE.name) this.members.reload(String(key[0]));
+      else if (table === WORKERS_TABLE_NAME) this.workers.reload(String(key[0]));
+    }
     if (rows.some(({ table }) => table === ORDERS.table)) this.orders.reload();
     if (rows.some(({ table }) => table === MOVES_TABLE.name)) this.moves.reload();
     return rows.some(({ table }) => table === SCHEMAS_TABLE.name) ? this.#active.adoptLatest() : [];

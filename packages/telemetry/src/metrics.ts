@@ -2,10 +2,11 @@
  * Prometheus metrics of one agent. Counters follow its inputs and effects; gauges are read when scraped. Labels have a fixed
  * set of values, never nodes, tables or SQL.
  */
-import { monitorEventLoopDelay } from "node:perf_hooks";
 import type { Agent, AgentEvent, Effect, Input } from "@patina/agent";
 import { Counter, Gauge, Registry } from "prom-client";
 import { watchDisk, watchRequests } from "./load-metrics.js";
+import { LoopDelay } from "./loop-delay.js";
+import { Tally } from "./tally.js";
 
 export interface MetricsSources {
   readonly cluster: { readonly name: string; readonly generation: number };
@@ -20,7 +21,7 @@ export interface MetricsSources {
     quarantinedCount(): number;
     readonly isComplete: boolean;
     readonly owners: { doubtfulCount(): number };
-    holdings(): ReadonlyMap<string, { readonly gaps: { readonly size: number } }>;
+    readonly held: { readonly size: number; readonly missingCount: number };
   };
   /** Undefined for plaintext. */
   readonly security?: { status(): SecurityStatus };
@@ -50,18 +51,30 @@ export interface CheckpointStanding {
   readonly failures: Readonly<Record<string, number>>;
 }
 
-/** Each measurement wakes the process. */
-const LOOP_LOOK_EVERY_MS = 50;
-
 export class AgentMetrics {
   readonly registry = new Registry();
   readonly onAnswered = watchRequests(this.registry);
-  readonly #inputs = this.#counter("patina_inputs_total", "Inputs that the agent handled, by kind.", "kind");
-  readonly #effects = this.#counter("patina_effects_total", "Effects that the agent requested, by kind.", "kind");
-  readonly #events = this.#counter("patina_events_total", "What happened, by kind.", "kind");
-  readonly #sentBytes = this.#counter("patina_sent_bytes_total", "Bytes sent to members, by transport.", "transport");
-  readonly #writes = this.#counter("patina_writes_total", "Local transactions, by result.", "result");
-  readonly #rows = this.#counter("patina_rows_changed_total", "Rows changed, by where the change came from.", "source");
+  readonly #inputs = new Tally(this.registry, "patina_inputs_total", "Inputs that the agent handled, by kind.", "kind");
+  readonly #effects = new Tally(
+    this.registry,
+    "patina_effects_total",
+    "Effects that the agent requested, by kind.",
+    "kind",
+  );
+  readonly #events = new Tally(this.registry, "patina_events_total", "What happened, by kind.", "kind");
+  readonly #sentBytes = new Tally(
+    this.registry,
+    "patina_sent_bytes_total",
+    "Bytes sent to members, by transport.",
+    "transport",
+  );
+  readonly #writes = new Tally(this.registry, "patina_writes_total", "Local transactions, by result.", "result");
+  readonly #rows = new Tally(
+    this.registry,
+    "patina_rows_changed_total",
+    "Rows changed, by where the change came from.",
+    "source",
+  );
   readonly #divergence = this.#counter(
     "patina_divergence_total",
     "Peers with the same versions but different rows. Must stay 0.",
@@ -111,23 +124,22 @@ export class AgentMetrics {
   }
 
   observe(input: Input, effects: readonly Effect[]): void {
-    this.#inputs.inc({ kind: input.kind });
+    this.#inputs.add(input.kind);
     if (input.kind === "refused") {
       const { transport, reason, times } = input;
       this.#refused.inc({ transport, reason }, times);
     }
     for (const effect of effects) {
-      this.#effects.inc({ kind: effect.kind });
-      if (effect.kind === "send") this.#sentBytes.inc({ transport: "stream" }, effect.bytes.length);
-      else if (effect.kind === "outcome")
-        this.#writes.inc({ result: effect.outcome.ok ? "ok" : effect.outcome.error.code });
+      this.#effects.add(effect.kind);
+      if (effect.kind === "send") this.#sentBytes.add("stream", effect.bytes.length);
+      else if (effect.kind === "outcome") this.#writes.add(effect.outcome.ok ? "ok" : effect.outcome.error.code);
       else if (effect.kind === "event") this.#onEvent(effect.event);
     }
   }
 
   async text(): Promise<string> {
-    const { sentBytes } = this.#membership(); // Counted in the membership thread, which reports regularly.
-    this.#sentBytes.inc({ transport: "udp" }, sentBytes - this.#datagramBytes);
+    const { sentBytes } = this.#membership(); // Counted in the membership thread.
+    this.#sentBytes.add("udp", sentBytes - this.#datagramBytes);
     this.#datagramBytes = sentBytes;
     for (const update of this.#beforeText) update();
     return this.registry.metrics();
@@ -217,14 +229,14 @@ export class AgentMetrics {
   }
 
   #onEvent(event: AgentEvent): void {
-    this.#events.inc({ kind: event.kind });
+    this.#events.add(event.kind);
     if (event.kind === "refused" && event.code !== undefined) {
       this.#refused.inc({ transport: "stream", reason: event.code });
     }
     if (event.kind === "divergence") this.#divergence.inc();
     if (event.kind === "fenced") this.#fenced.inc({ writer: event.isOurs ? "self" : "other" });
     if (event.kind === "doubtful") this.#doubtful.inc();
-    if (event.kind === "changed") this.#rows.inc({ source: event.source }, event.rows.length);
+    if (event.kind === "changed") this.#rows.add(event.source, event.rows.length);
   }
 
   #addGauges({ agent, membership, store }: MetricsSources): void {
@@ -278,12 +290,8 @@ export class AgentMetrics {
       () => (store.isComplete ? 1 : 0),
     );
     read("patina_doubtful_rows", "Rows that two workers claim now.", () => store.owners.doubtfulCount());
-    read("patina_origins", "Databases whose changes this agent knows.", () => store.holdings().size);
-    read("patina_gap_versions", "Versions known to be missing.", () => {
-      let gaps = 0;
-      for (const holding of store.holdings().values()) gaps += holding.gaps.size;
-      return gaps;
-    });
+    read("patina_origins", "Databases whose changes this agent knows.", () => store.held.size);
+    read("patina_gap_versions", "Versions known to be missing.", () => store.held.missingCount);
   }
 
   #addSecurityGauges(security: { status(): SecurityStatus }): void {
@@ -322,16 +330,13 @@ export class AgentMetrics {
 
   #addProcessGauges(): void {
     const registers = [this.registry];
-    const delay = monitorEventLoopDelay({ resolution: LOOP_LOOK_EVERY_MS });
-    delay.enable();
+    const delay = new LoopDelay();
     new Gauge({
       name: "patina_event_loop_delay_p99_seconds",
       help: "Event loop delay since the last scrape, 99th percentile.",
       registers,
       collect() {
-        // Measures the time between two scrapes.
-        this.set(Math.max(0, delay.percentile(99) / 1e6 - LOOP_LOOK_EVERY_MS) / 1000);
-        delay.reset();
+        this.set(delay.takeP99Seconds());
       },
     });
     new Gauge({

@@ -60,7 +60,9 @@ describe("metrics", () => {
     quarantinedCount: () => 5,
     isComplete: true,
     owners: { doubtfulCount: () => 4 },
-    holdings: () => held,
+    get held() {
+      return { size: held.size, missingCount: [...held.values()].reduce((sum, { gaps }) => sum + gaps.size, 0) };
+    },
   };
   let metrics: AgentMetrics;
   beforeEach(() => {

@@ -22,6 +22,8 @@ export class Detail {
   readonly #store: SqliteStore;
   readonly #lastClass: LastClass;
   readonly #definition: ViewDefinition;
+  /** Every changed app asks for it. */
+  #view: { readonly schema: string; readonly isThere: boolean } | undefined;
 
   constructor(store: SqliteStore, lastClass: LastClass = () => undefined) {
     this.#store = store;
@@ -31,8 +33,12 @@ export class Detail {
 
   /** False if the schema has no such view, so that there are no apps to publish. A later schema may have one. */
   get hasView(): boolean {
-    const sql = "SELECT 1 FROM sqlite_schema WHERE type = 'view' AND name = ?";
-    return this.#store.read(sql, [PLACEMENT_VIEW]).length > 0;
+    const schema = this.#store.schemas.sql;
+    if (this.#view?.schema !== schema) {
+      const sql = "SELECT 1 FROM sqlite_schema WHERE type = 'view' AND name = ?";
+      this.#view = { schema, isThere: this.#store.read(sql, [PLACEMENT_VIEW]).length > 0 };
+    }
+    return this.#view.isThere;
   }
 
   /** Changes when the view, or a column that it uses, changes; undefined without a view. */

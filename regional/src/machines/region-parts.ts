@@ -2,6 +2,7 @@
 import { appNameProblem, asAppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { SCHEMAS_TABLE_NAME } from "@patina/store";
+import { everySeconds, type Stop } from "@patina/system";
 import { type AppReply, defaultViewConfig, type RegionPart } from "@patina/view";
 import { AgingNotes } from "../moves/notes.js";
 import type { Detail } from "./detail.js";
@@ -17,7 +18,6 @@ export interface RegionPartsInputs {
 
 /** Beyond so many machines, destroyed ones are left out. */
 const USUAL_MAX = 1000;
-const LOOK_EVERY_MS = 1000;
 
 export class RegionParts {
   readonly #inputs: RegionPartsInputs;
@@ -26,7 +26,7 @@ export class RegionParts {
   /** No app was read yet. Changed rows are still told, for a router that turns to this agent later. */
   #isUnread = true;
   #hadSynced = false;
-  #looking: NodeJS.Timeout | undefined;
+  #stopLooking: Stop | undefined;
 
   constructor(inputs: RegionPartsInputs) {
     const { daemon, vouching } = inputs;
@@ -55,7 +55,7 @@ export class RegionParts {
     if (this.#isUnread) {
       this.#isUnread = false;
       this.#hadSynced = this.#inputs.daemon.hasSynced;
-      this.#looking = setInterval(() => this.#look(), LOOK_EVERY_MS).unref();
+      this.#stopLooking = everySeconds(1, () => this.#look());
     }
     return this.#inputs.daemon.hasSynced;
   }
@@ -69,7 +69,7 @@ export class RegionParts {
   }
 
   close(): void {
-    clearInterval(this.#looking);
+    this.#stopLooking?.();
   }
 
   #read(app: string): AppReply<RegionPart> {

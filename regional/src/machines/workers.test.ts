@@ -70,6 +70,6 @@ test("machines of a worker that goes down are named until it returns, and only r
   onEvent({ kind: "member", member: member("a", "dead"), previous: "alive" });
   expect([hosts(), told, appsOn(store, ["w-1"])]).toEqual([{ worker: { "w-1": "dead" } }, [["w-1"]], ["web"]]);
   members = [member("a", "alive"), member("b", "alive")];
-  workers.look();
+  onEvent({ kind: "member", member: member("a", "alive"), previous: "dead" });
   expect([hosts(), told]).toEqual([{ worker: {} }, [["w-1"], ["w-1"]]]);
 });

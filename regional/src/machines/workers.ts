@@ -5,8 +5,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { type ChangedRow, hlcToMs } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
-import { type AgentSeen, replacedNodes, WorkerHealth, type WorkersDown } from "@patina/endpoints";
-import { ORDERS, WORKERS_TABLE_NAME } from "@patina/store";
+import { type Absence, type AgentSeen, replacedNodes, WorkerHealth, type WorkersDown } from "@patina/endpoints";
+import { MEMBERS_TABLE_NAME, ORDERS, WORKERS_TABLE_NAME } from "@patina/store";
 import { systemNow } from "@patina/system";
 
 /** The parts of a daemon that this reads. */
@@ -20,6 +20,11 @@ export interface WorkersInputs extends Pick<Daemon, "nodeId" | "members" | "onEv
 /** A cut has usually lasted less than this when the members behind it are suspected. */
 const NOTICED_WITHIN_MS = 5000;
 
+/** In a larger region many members change at once, and one look serves all changes of this time. */
+const LOOK_AT_ONCE_MEMBERS_MAX = 64;
+const GATHER_MS = 50;
+const LOGGED_MAX = 100;
+
 /** Names and removals decide which agent speaks for a worker. */
 function isOfNames({ table, key }: ChangedRow): boolean {
   return table === WORKERS_TABLE_NAME || (table === ORDERS.table && key[1] === "removal");
@@ -29,8 +34,17 @@ export class Workers {
   readonly #daemon: WorkersInputs;
   readonly #health = new WorkerHealth();
   readonly #listeners = new Set<(workers: readonly string[]) => void>();
-  #down: WorkersDown = new Map();
-  #byWorker = new Map<string, readonly AgentSeen[]>();
+  readonly #down = new Map<string, Absence>();
+  /** The agents of each worker at the last look that included it. */
+  readonly #byWorker = new Map<string, { readonly agents: readonly AgentSeen[]; readonly wallMs: number }>();
+  /**
+   * The workers that the next look includes besides those of enlisted agents. A region remembers every host that it ever had, and
+   * nothing changes for those unless a row or a member's record does.
+   */
+  readonly #unsettled = new Set<string>();
+  #hasNews = false;
+  #membersAtLook = 0;
+  #gathering: NodeJS.Timeout | undefined;
   readonly #cutListeners = new Set<() => void>();
   #cutOffSinceMs: number | undefined;
   #isNaming = false;
@@ -56,7 +70,12 @@ export class Workers {
 
   /** The agents that have or had this worker's name. */
   agentsOf(worker: string): readonly AgentSeen[] {
-    return this.#byWorker.get(worker) ?? [];
+    const { agents = [], wallMs = 0 } = this.#byWorker.get(worker) ?? {};
+    return agents.map((agent) => {
+      const { departure } = agent;
+      if (departure === undefined) return agent;
+      return { ...agent, departure: { ...departure, agoMs: departure.agoMs + systemNow().wallMs - wallMs } };
+    });
   }
 
   /** The nodes that have this worker's name now. */
@@ -80,27 +99,42 @@ export class Workers {
   }
 
   start(): void {
+    const { workers } = this.#daemon.store;
     this.#daemon.onEvent((event) => {
-      if (event.kind === "member" || (event.kind === "changed" && event.rows.some(isOfNames))) this.look();
+      if (event.kind === "member") {
+        this.#noteNode(event.member.nodeId);
+        this.#lookSoon();
+      } else if (event.kind === "changed") {
+        for (const row of event.rows) this.#noteRow(row);
+        if (event.rows.some(isOfNames)) this.#lookSoon();
+      }
     });
+    for (const worker of workers.all().values()) this.#unsettled.add(worker);
     this.look();
   }
 
-  /** Call it every second. It also runs whenever a member's state or name changes. */
+  /** Call it every second. */
+  tick(): void {
+    if (this.#hasNews || this.#health.isWaiting) this.look();
+    else if (!this.#isNaming) this.#nameOwn();
+  }
+
+  /** Also runs whenever a member's state or name changes. */
   look(): void {
-    const { log } = this.#daemon;
     const { monotonicMs: nowMs, wallMs } = systemNow();
+    clearTimeout(this.#gathering);
+    this.#gathering = undefined;
+    this.#hasNews = false;
     const agents = this.#agentsAt(wallMs);
-    this.#byWorker = new Map();
-    for (const agent of agents)
-      if (agent.worker !== undefined) this.#byWorker.set(agent.worker, [...this.agentsOf(agent.worker), agent]);
-    const before = this.#down;
-    this.#down = this.#health.look(agents, nowMs);
-    const changed = [...new Set([...before.keys(), ...this.#down.keys()])].filter(
-      (worker) => !isDeepStrictEqual(before.get(worker), this.#down.get(worker)),
+    const down = this.#health.look(agents, nowMs);
+    const byWorker = new Map([...this.#unsettled].map((worker): [string, AgentSeen[]] => [worker, []]));
+    for (const agent of agents) if (agent.worker !== undefined) byWorker.get(agent.worker)?.push(agent);
+    const changed = [...byWorker].flatMap(([worker, own]) =>
+      this.#update(worker, own, down.get(worker), wallMs) ? worker : [],
     );
     if (changed.length > 0) {
-      log.info({ workers: changed, down: this.#down.size }, "workers went down or returned");
+      const workers = changed.slice(0, LOGGED_MAX);
+      this.#daemon.log.info({ workers, down: this.#down.size }, "workers went down or returned");
       for (const listener of this.#listeners) listener(changed);
     }
     const present = agents.filter(({ isEnlisted, departure, state }) => isEnlisted && !departure && state !== "left");
@@ -108,13 +142,48 @@ export class Workers {
     if (!this.#isNaming) this.#nameOwn();
   }
 
+  /** Returns whether the worker's absence has changed. */
+  #update(worker: string, agents: readonly AgentSeen[], absence: Absence | undefined, wallMs: number): boolean {
+    if (agents.length === 0) this.#byWorker.delete(worker);
+    else this.#byWorker.set(worker, { agents, wallMs });
+    const isSettled = agents.length === 0 || (absence !== undefined && agents.every(({ isEnlisted }) => !isEnlisted));
+    if (isSettled) this.#unsettled.delete(worker);
+    if (isDeepStrictEqual(this.#down.get(worker), absence)) return false;
+    if (absence === undefined) this.#down.delete(worker);
+    else this.#down.set(worker, absence);
+    return true;
+  }
+
+  #noteRow({ table, key }: ChangedRow): void {
+    if (table === MEMBERS_TABLE_NAME || table === WORKERS_TABLE_NAME)
+      this.#noteNode(String(key[0]).replace(/\/.*/s, ""));
+    else if (table === ORDERS.table && key[1] === "removal") this.#unsettled.add(String(key[0]));
+  }
+
+  #noteNode(node: string): void {
+    this.#noteName(this.#daemon.store.workers.all().get(node));
+    this.#hasNews = true;
+  }
+
+  #lookSoon(): void {
+    if (this.#membersAtLook <= LOOK_AT_ONCE_MEMBERS_MAX) this.look();
+    else this.#gathering ??= setTimeout(() => this.look(), GATHER_MS).unref();
+  }
+
+  /** The enlisted agents, and all agents of their workers and of unsettled ones. */
   #agentsAt(wallMs: number): AgentSeen[] {
     const { store, nodeId, deadAtLastStop } = this.#daemon;
-    const workers = store.workers.all();
+    const enlisted = new Set([...store.members.roster(), nodeId]);
+    const formerNames = store.workers.formerNames();
+    for (const node of enlisted) this.#noteName(store.workers.all().get(node));
+    for (const { worker } of formerNames) this.#noteName(worker);
+    const workers = new Map(
+      [...this.#unsettled].flatMap((worker) => store.workers.nodesNamed(worker).map((node) => [node, worker] as const)),
+    );
     const replaced = replacedNodes(workers, (worker) => store.orders.of(worker));
     this.#isReplaced = replaced.has(nodeId) && workers.get(nodeId) === store.owners.self.worker;
-    const enlisted = new Set([...store.members.roster(), nodeId]);
     const states = new Map(this.#daemon.members().map(({ nodeId: node, state }) => [node, state]));
+    this.#membersAtLook = Math.max(enlisted.size, states.size);
     const restoredForMs = this.#restoredForMs(wallMs);
     const present = [...new Set([...enlisted, ...workers.keys()])].map((node): AgentSeen => {
       const state = node === nodeId ? "alive" : states.get(node);
@@ -126,10 +195,14 @@ export class Workers {
       const awaitedForMs = isAwaited ? restoredForMs : undefined;
       return { node, worker, state, departure, wasDead, awaitedForMs, isEnlisted: enlisted.has(node) };
     });
-    const former = store.workers.formerNames().map(({ node, worker }): AgentSeen => {
+    const former = formerNames.map(({ node, worker }): AgentSeen => {
       return { node: `${node}/${worker}`, worker, state: undefined, isEnlisted: false, isFormerName: true };
     });
     return [...present, ...former];
+  }
+
+  #noteName(worker: string | undefined): void {
+    if (worker !== undefined) this.#unsettled.add(worker);
   }
 
   /** Undefined unless a restore has dropped this agent, too. A new host has no reason to expect the old ones. */

@@ -36,7 +36,7 @@ export class Waiting {
     const deadlineMs = systemNow().monotonicMs + Math.min(withinMs, WAIT_MS_MAX);
     this.#waiters++;
     try {
-      while (!holds(this.#daemon.store.holdings().get(origin), version)) {
+      while (!holds(this.#daemon.store.held.get(origin), version)) {
         if (systemNow().monotonicMs >= deadlineMs) throw notYet(origin, version);
         await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
       }
@@ -49,7 +49,7 @@ export class Waiting {
   /** If no write of the origin has arrived yet, its node may still be a known member. */
   #isOurs(origin: OriginId): boolean {
     const { store, nodeId } = this.#daemon;
-    if (store.holdings().has(origin)) return true;
+    if (store.held.get(origin) !== undefined) return true;
     const node = originNode(origin);
     return node === nodeId || this.#daemon.members().some((member) => member.nodeId === node);
   }

@@ -3,18 +3,17 @@
  * the routers that it knows, or its peers while none of these answers, and keeps the list for its next start.
  */
 import { join } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { PatinaClient } from "@patina/api";
 import { Rng } from "@patina/base";
 import { API, type Route } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { afterAnswers, type RouterAnswers, type RouterList, routersInOrder, withRouters } from "@patina/summary";
-import { newSeed, readJsonFile, systemNow, writeDurably } from "@patina/system";
+import { everySecondsAlone, newSeed, readJsonFile, systemNow, writeDurably } from "@patina/system";
 import { z } from "zod";
 
 /** The least pause between two rounds of questions. */
-const PAUSE_MIN_MS = 5000;
+const PAUSE_MIN_SECONDS = 5;
 /** While all is well, a router is asked by one worker of a region in this time, on average. */
 const PAUSE_PER_MEMBER_MS = 5000;
 const PAUSE_MAX_MS = 3_600_000;
@@ -82,15 +81,13 @@ export class Routers {
       }
     });
     agent.onStop(() => this.#stopped.abort());
-    void this.#follow(agent);
-  }
-
-  async #follow(agent: Agent): Promise<void> {
-    const { signal } = this.#stopped;
-    while (!signal.aborted) {
+    const follow = async (): Promise<void> => {
       if (systemNow().monotonicMs >= this.#nextRoundMs) await this.#round(agent);
-      await delay(PAUSE_MIN_MS, undefined, { signal }).catch(() => undefined); // A cancelled wait ends the loop.
-    }
+    };
+    void follow().then(() => {
+      if (this.#stopped.signal.aborted) return;
+      this.#stopped.signal.addEventListener("abort", everySecondsAlone(PAUSE_MIN_SECONDS, follow));
+    });
   }
 
   async #round(agent: Agent): Promise<void> {

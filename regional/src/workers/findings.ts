@@ -38,8 +38,9 @@ export function watchWorkers(daemon: Daemon, workers: Workers, vouching: Vouchin
       : undefined;
   });
   daemon.watchFault("renamed-worker", () => {
-    const former = store.workers.formerNames().flatMap(({ node, worker }) => (node === nodeId ? worker : []));
-    const [name] = renamed.among(former.filter((worker) => workers.down.has(worker)));
+    const former = (): string[] =>
+      store.workers.formerNames().flatMap(({ node, worker }) => (node === nodeId ? worker : []));
+    const [name] = renamed.among(() => former().filter((worker) => workers.down.has(worker)));
     return name === undefined
       ? undefined
       : `machines still have this worker's former name, and get no traffic. Register them again, then: patina workers remove ${shellWord(name)}`;
@@ -47,7 +48,7 @@ export function watchWorkers(daemon: Daemon, workers: Workers, vouching: Vouchin
   daemon.watchFault("abandoned-rows", () => {
     if (!lifeCycle.isInCharge) return undefined;
     const isGone = (worker: string): boolean => ["evicted", "removed"].includes(vouching.barOf(worker) ?? "");
-    const names = abandoned.among([...workers.down.keys()].filter(isGone));
+    const names = abandoned.among(() => [...workers.down.keys()].filter(isGone));
     return names.length === 0
       ? undefined
       : `workers that are gone still have rows, which get no traffic: ${named(names, ", ")}. Delete them with \`patina workers remove NAME\``;
@@ -89,19 +90,17 @@ function named(names: readonly string[], separator: string, max = NAMED_MAX): st
 /** Finds out which workers have machines: when the workers or their orders change, and otherwise now and then. */
 class WithMachines {
   readonly #store: Daemon["store"];
-  #last: { readonly key: string; readonly atMs: number; readonly found: readonly string[] } | undefined;
+  #last: { readonly atMs: number; readonly found: readonly string[] } | undefined;
 
   constructor({ store }: Daemon, vouching: Vouching) {
     this.#store = store;
-    vouching.onChanged((changed) => {
-      if (this.#last?.found.some((worker) => changed?.includes(worker)) === true) this.#last = undefined;
-    });
+    vouching.onChanged(() => (this.#last = undefined));
   }
 
-  among(workers: readonly string[]): readonly string[] {
-    const [key, nowMs] = [JSON.stringify(workers), monotonicMs()];
-    if (this.#last?.key !== key || nowMs - this.#last.atMs >= READ_EVERY_MS)
-      this.#last = { key, atMs: nowMs, found: withMachines(this.#store, workers) };
+  among(workers: () => readonly string[]): readonly string[] {
+    const nowMs = monotonicMs();
+    if (this.#last === undefined || nowMs - this.#last.atMs >= READ_EVERY_MS)
+      this.#last = { atMs: nowMs, found: withMachines(this.#store, workers()) };
     return this.#last.found;
   }
 }

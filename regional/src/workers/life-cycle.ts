@@ -23,6 +23,12 @@ export class LifeCycle {
     this.#daemon = daemon;
     this.#workers = workers;
     this.#vouching = vouching;
+    workers.onChanged((changed) => {
+      for (const worker of changed) {
+        if (!workers.down.has(worker)) this.#missedSince.delete(worker);
+        else if (!this.#missedSince.has(worker)) this.#missedSince.set(worker, systemNow().monotonicMs);
+      }
+    });
   }
 
   /** Work that one agent does for its region falls to the running agent with the lowest id. */
@@ -93,8 +99,6 @@ export class LifeCycle {
   tick(): void {
     const { down } = this.#workers;
     const { monotonicMs: nowMs } = systemNow();
-    for (const worker of this.#missedSince.keys()) if (!down.has(worker)) this.#missedSince.delete(worker);
-    for (const worker of down.keys()) if (!this.#missedSince.has(worker)) this.#missedSince.set(worker, nowMs);
     const seconds = this.#daemon.store.orders.of(WHOLE_REGION)["auto-remove"]?.detail;
     if (seconds === undefined || this.#isRemoving || !this.isInCharge) return;
     const [worker] = overdueWorkers(down, Number(seconds) * 1000, (it) => this.#awayOf(it, nowMs));
@@ -106,7 +110,7 @@ export class LifeCycle {
         (done) => log.info({ worker, ...done }, "removed a worker that has stayed away"),
         (err: unknown) => {
           // It counts as just missed, so the next attempt waits, and the other workers get their turn.
-          this.#missedSince.delete(worker);
+          if (down.has(worker)) this.#missedSince.set(worker, systemNow().monotonicMs);
           log.warn({ err, worker }, "cannot remove a worker that has stayed away");
         },
       )

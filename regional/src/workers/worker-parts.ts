@@ -1,20 +1,19 @@
 /** Assembles what an agent knows and does about the workers of its region. */
 import { AppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
+import { everySeconds, type Stop } from "@patina/system";
 import { REPLACED, REPLACED_REMEDY, watchWorkers } from "./findings.js";
 import { LifeCycle } from "./life-cycle.js";
 import { OwnRegistrars } from "./own-registrars.js";
 import { Vouching } from "../machines/vouching.js";
 import { Workers } from "../machines/workers.js";
 
-const TICK_EVERY_MS = 1000;
-
 export class WorkerParts {
   readonly workers: Workers;
   readonly vouching: Vouching;
   readonly lifeCycle: LifeCycle;
   readonly registrars: OwnRegistrars;
-  #ticking: NodeJS.Timeout | undefined;
+  #stopTicking: Stop | undefined;
 
   constructor(daemon: Daemon) {
     this.workers = new Workers(daemon);
@@ -32,14 +31,14 @@ export class WorkerParts {
   start(): void {
     this.workers.start();
     this.registrars.tick();
-    this.#ticking = setInterval(() => {
-      this.workers.look();
+    this.#stopTicking = everySeconds(1, () => {
+      this.workers.tick();
       this.registrars.tick();
       this.lifeCycle.tick();
-    }, TICK_EVERY_MS);
+    });
   }
 
   stop(): void {
-    clearInterval(this.#ticking);
+    this.#stopTicking?.();
   }
 }

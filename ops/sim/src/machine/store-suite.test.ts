@@ -152,6 +152,10 @@ class ReopeningStore implements StorePort {
     return this.fresh.dependencies();
   }
 
+  get held(): StorePort["held"] {
+    return this.fresh.held;
+  }
+
   holdings(): ReturnType<StorePort["holdings"]> {
     return this.fresh.holdings();
   }

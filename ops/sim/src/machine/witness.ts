@@ -189,6 +189,10 @@ export class Witness implements StorePort {
     return this.#store.dependencies();
   }
 
+  get held(): StorePort["held"] {
+    return this.#store.held;
+  }
+
   holdings(): Holdings {
     return this.#store.holdings();
   }

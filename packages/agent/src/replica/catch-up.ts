@@ -26,20 +26,22 @@ export class CatchUp {
   }
 
   /** A peer reports other versions than those held here. Returns true once, when this member has caught up. */
-  onHoldings(peer: NodeId, theirs: Holdings): boolean {
+  onHoldings(peer: NodeId, whole: () => Holdings): boolean {
     if (this.#isDone && !this.#joining.isWaiting) return false;
+    const theirs = whole();
     this.#isDone = this.#heard.size > 0 && this.#store.isComplete && this.#holdsGoals();
     if (!this.#heard.has(peer) && !canHelp(this.#atStart, theirs)) {
       this.#heard.add(peer);
       this.#goals.set(peer, theirs);
     }
+    // Each goal has all origins of the cluster.
+    if (this.#isDone && !this.#joining.isWaiting) this.#goals.clear();
     return this.#isDone;
   }
 
   #holdsGoals(): boolean {
-    const mine = this.#store.holdings();
     for (const [peer, goal] of this.#goals) {
-      if (canHelp(goal, mine)) return false;
+      if (canHelp(goal, this.#store.held)) return false;
       this.#goals.delete(peer);
     }
     return true;

@@ -1,14 +1,5 @@
 /** Hears which deletions peers have forgotten, and decides which copy is outdated. */
-import {
-  coversHeads,
-  type Forgetting,
-  greatestHeads,
-  type Heads,
-  headsOf,
-  type Hlc,
-  type Holdings,
-  type NodeId,
-} from "@patina/base";
+import { type Forgetting, gaplessHead, type Heads, type Hlc, type HoldingLookup, type NodeId } from "@patina/base";
 import type { Frame } from "@patina/gossip";
 import type { StorePort } from "../ports.js";
 
@@ -19,10 +10,11 @@ export type Announced = Pick<Forgetting, "heads"> & Partial<Forgetting>;
  * A copy is outdated if it lacks a deletion that another copy has forgotten. No version can tell it of that deletion any
  * more, so it may have a deleted row.
  */
-export function isOutdated(holdings: Holdings, forgottenThere: Heads, forgottenElsewhere: Heads): boolean {
-  return (
-    forgottenElsewhere.size > 0 && !coversHeads(greatestHeads(headsOf(holdings), forgottenThere), forgottenElsewhere)
-  );
+export function isOutdated(holdings: HoldingLookup, forgottenThere: Heads, forgottenElsewhere: Heads): boolean {
+  for (const [origin, version] of forgottenElsewhere) {
+    if (Math.max(gaplessHead(holdings.get(origin)), forgottenThere.get(origin) ?? 0) < version) return true;
+  }
+  return false;
 }
 
 /** What each peer has announced for the answer that it is sending. */
@@ -43,7 +35,7 @@ export class Announcements {
     const [horizon, before] = [this.#horizons.get(from), this.#announced.get(from)];
     if (frame.kind === "settled") return void (before && this.#announced.set(from, { ...before, settled: heads }));
     this.#announced.set(from, horizon === undefined ? { heads } : { heads, horizon });
-    if (isOutdated(this.#store.holdings(), this.#store.deletions.forgotten(), heads)) this.#outdating.add(from);
+    if (isOutdated(this.#store.held, this.#store.deletions.forgotten(), heads)) this.#outdating.add(from);
   }
 
   /** Whether the peer's present answer leaves out deletions that are missing here. Its versions must not count as held. */

@@ -1,6 +1,8 @@
 /** Questions about the versions that a store holds. */
 import {
+  type Change,
   heldVersions,
+  holds,
   holdAlso,
   type Holding,
   type Holdings,
@@ -14,15 +16,19 @@ import type { StorePort } from "../ports.js";
 export function appliedIn(store: StorePort): Holdings {
   const holdings = new Map<OriginId, Holding>();
   for (const [origin, holding] of store.holdings()) {
-    const applied = heldVersions(holding).subtract(store.quarantinedIn(origin));
-    if (!applied.isEmpty) holdings.set(origin, holdAlso(NO_HOLDING, applied));
+    const quarantined = store.quarantinedIn(origin);
+    const applied = quarantined.isEmpty ? holding : holdAlso(NO_HOLDING, heldVersions(holding).subtract(quarantined));
+    if (applied.head > 0) holdings.set(origin, applied);
   }
   return holdings;
+}
+
+export function isApplied(store: StorePort, { origin, version }: Change): boolean {
+  return holds(store.held.get(origin), version) && !store.quarantinedIn(origin).has(version);
 }
 
 /** Per origin with a missing dependency, the version up to which all are needed. */
 export function missingDependencies(store: StorePort): (readonly [OriginId, number])[] {
   if (store.isComplete) return [];
-  const holdings = store.holdings();
-  return [...store.dependencies()].filter(([origin, head]) => !holdsUpTo(holdings.get(origin) ?? NO_HOLDING, head));
+  return [...store.dependencies()].filter(([origin, head]) => !holdsUpTo(store.held.get(origin) ?? NO_HOLDING, head));
 }

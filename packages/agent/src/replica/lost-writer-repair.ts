@@ -10,7 +10,7 @@
 import {
   coversHeads,
   type Heads,
-  headsOf,
+  gaplessHead,
   heldVersions,
   holdAlso,
   type Holdings,
@@ -65,8 +65,8 @@ export class LostWriterRepair {
   noteOffer(theirs: Holdings, now: Now): void {
     const repair = this.#repair;
     if (repair === undefined) return;
-    const mine = headsOf(this.#store.holdings());
-    const isOffered = (origin: OriginId): boolean => holds(theirs.get(origin), (mine.get(origin) ?? 0) + 1);
+    const isOffered = (origin: OriginId): boolean =>
+      holds(theirs.get(origin), gaplessHead(this.#store.held.get(origin)) + 1);
     // An earlier release marks a loss with a version that never arrives, however many others do.
     if ([...this.#lost()].some(([origin, head]) => head !== VERSION_MAX && isOffered(origin))) {
       repair.nextMs = Math.max(repair.nextMs, now.monotonicMs + this.#config.lostAfterMs);

@@ -48,7 +48,7 @@ export class MemberWrites {
    */
   #enlistAgain(self: NodeId, now: Now): ReplicaEffect[] {
     const { members, origin } = this.#store;
-    const isRepair = !members.isNodeEvicted(self) && this.#store.holdings().has(origin);
+    const isRepair = !members.isNodeEvicted(self) && this.#store.held.get(origin) !== undefined;
     if (isRepair && this.#hasEnlistedAgain) return [];
     const row = members.enlistment();
     const written = this.#writes.writeOwn(row, now);

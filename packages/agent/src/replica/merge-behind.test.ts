@@ -30,7 +30,7 @@ test("a new member gets a snapshot, then continues with single versions", () => 
   const [a, b] = [net.add(1, longLived(1)), net.add(2)];
   net.run(5000);
   expectEqual(a.store, b.store);
-  expect([count("snapshot") >= 40, b.store.applied.length]).toEqual([true, 0]);
+  expect([count("piece") >= 40, b.store.applied.length]).toEqual([true, 0]);
   net.put(1, 1, "k1", "later");
   net.run(1000);
   expectEqual(a.store, b.store);
@@ -44,7 +44,7 @@ test("a member that lacks few enough versions gets no snapshot", () => {
   net.add(1, store);
   net.add(2);
   net.run(5000);
-  expect([count("snapshot"), count("empty") > 0]).toEqual([0, true]);
+  expect([count("piece"), count("empty") > 0]).toEqual([0, true]);
 });
 
 test("marks nothing as held before the last piece, and continues with another peer when the first falls silent", () => {
@@ -56,7 +56,7 @@ test("marks nothing as held before the last piece, and continues with another pe
   let pieces = 0;
   let silent: string | undefined;
   net.loses = (from, { kind }) => {
-    if (kind !== "snapshot") return false;
+    if (kind !== "piece") return false;
     silent ??= pieces++ === 20 ? from : undefined;
     return from === silent; // The peer falls silent after twenty pieces.
   };
@@ -68,9 +68,9 @@ test("marks nothing as held before the last piece, and continues with another pe
   }
   net.run(30_000);
   expect(silent).toBeDefined();
-  expect(new Set(net.frames.flatMap(({ from, frame }) => (frame.kind === "snapshot" ? [from] : []))).size).toBe(2);
+  expect(new Set(net.frames.flatMap(({ from, frame }) => (frame.kind === "piece" ? [from] : []))).size).toBe(2);
   expectEqual(a.store, b.store, c.store);
-  expect(count("snapshot")).toBeLessThan(2 * 45); // The snapshot did not start over.
+  expect(count("piece")).toBeLessThan(2 * 45); // The snapshot did not start over.
 });
 
 test("fetches versions written during the snapshot one by one, without a second snapshot", () => {
@@ -80,7 +80,7 @@ test("fetches versions written during the snapshot one by one, without a second 
   const states = (): string[] => b.events.flatMap((it) => (it.kind === "merge" ? [it.state] : []));
   let written = 0;
   net.loses = (_, { kind }) => {
-    if (kind === "snapshot") {
+    if (kind === "piece") {
       for (let i = 0; i < 2 && written < WRITES; i++) net.put(1, ++written, `k${written % 40}`, `during ${written}`);
     }
     return kind === "changes" && states().length === 1; // No pushed change arrives meanwhile.

@@ -1,5 +1,5 @@
 /** Decides when this member merges all rows of a peer, and of which. `merge.ts` names the reasons. */
-import { heldVersions, type Holdings, NO_HOLDING, type NodeId, type Now } from "@patina/base";
+import { type Holdings, type NodeId, type Now, versionsBeyond } from "@patina/base";
 import type { AgentConfig } from "../config.js";
 import type { StorePort } from "../ports.js";
 import { LostWriterRepair } from "./lost-writer-repair.js";
@@ -33,14 +33,13 @@ export class MergePlanner {
     return this.#merge.reason !== undefined && this.#merge.reason !== "differing";
   }
 
-  /** A peer reports what it holds. */
+  /** A peer reports what it holds, at least where it differs from this copy. */
   onHoldings(peer: NodeId, theirs: Holdings, now: Now): ReplicaEffect[] {
     this.#repair.noteOffer(theirs, now);
-    const mine = this.#store.holdings();
     let lacking = 0;
     for (const [origin, holding] of theirs) {
       if (origin === this.#store.origin) continue;
-      lacking += heldVersions(holding).subtract(heldVersions(mine.get(origin) ?? NO_HOLDING)).size;
+      lacking += versionsBeyond(holding, this.#store.held.get(origin)).size;
     }
     const { snapshotFromVersions, snapshotAgainFromVersions } = this.#config.gossip;
     if (lacking <= snapshotFromVersions) this.#isCatchingUp = false;

@@ -28,6 +28,15 @@ function copies(): [ModelStore, ModelStore] {
   return [ours, theirs];
 }
 
+let readsBrief = false;
+
+function inBothProtocols(name: string, body: () => void): void {
+  test.each([1, 2])(`protocol %i: ${name}`, (protocol) => {
+    readsBrief = protocol === 2;
+    body();
+  });
+}
+
 /** `onPiece` runs before each piece is read. */
 function merge(
   into: ModelStore,
@@ -35,7 +44,7 @@ function merge(
   reason: MergeReason,
   onPiece?: (n: number, merge: Merge) => void,
 ): void {
-  const merging = new Merge(into, config, new EarlyChanges(config));
+  const merging = new Merge(into, config, new EarlyChanges(config), () => readsBrief);
   const [heard, answerer] = [new Announcements(into), new WantAnswerer(from, config, new TombstoneGc(from, config))];
   const effects = merging.begin(from.node, reason, NOW);
   let pieces = 0;
@@ -43,17 +52,17 @@ function merge(
     if (effect.kind === "wake") effects.push(...merging.sweep(NOW).effects);
     if (effect.kind !== "frame") continue;
     const { frame } = effect;
-    if (frame.kind === "snapshot-want") {
+    if (frame.kind === "snapshot-want" || frame.kind === "piece-want") {
       onPiece?.(pieces++, merging);
-      effects.push(...answerer.piece(into.node, frame.after, NOW));
-    } else if (frame.kind === "snapshot")
+      effects.push(...answerer.piece(into.node, frame, NOW));
+    } else if (frame.kind === "snapshot" || frame.kind === "piece")
       effects.push(...merging.onPiece(from.node, frame, heard.take(from.node), NOW).effects);
     else if (frame.kind === "horizon" || frame.kind === "forgotten" || frame.kind === "settled")
       heard.onFrame(from.node, frame);
   }
 }
 
-test("two copies that have both forgotten deletions keep the writes and the deletions of both", () => {
+inBothProtocols("two copies that have both forgotten deletions keep the writes and the deletions of both", () => {
   const [ours, theirs] = copies();
   forgotten(ours, gone("a"), row("x", "1"));
   forgotten(theirs, gone("b"), row("y", "1"));
@@ -62,7 +71,7 @@ test("two copies that have both forgotten deletions keep the writes and the dele
   expect([keysOf(ours), keysOf(theirs), ours.holdings()]).toEqual(["cxy", "cxy", theirs.holdings()]);
 });
 
-test("a merge that is interrupted removes nothing, and holds nothing", () => {
+inBothProtocols("a merge that is interrupted removes nothing, and holds nothing", () => {
   const [ours, theirs] = copies();
   const held = ours.holdings();
   forgotten(theirs, gone("a"));
@@ -70,24 +79,27 @@ test("a merge that is interrupted removes nothing, and holds nothing", () => {
   expect([keysOf(ours), ours.holdings()]).toEqual(["abc", held]);
 });
 
-test("a row stays if the peer came to hold its version only after it forgot, since it may lack the row for another reason", () => {
-  const [ours, theirs] = copies();
-  made(ours, row("x", "1"));
-  made(theirs, row("c", "2"));
-  forgotten(theirs, gone("a"));
-  theirs.forget(ours.origin, Ranges.of(1, 1));
-  merge(ours, theirs, "outdated");
-  expect(keysOf(ours)).toBe("bcx");
-});
+inBothProtocols(
+  "a row stays if the peer came to hold its version only after it forgot, since it may lack the row for another reason",
+  () => {
+    const [ours, theirs] = copies();
+    made(ours, row("x", "1"));
+    made(theirs, row("c", "2"));
+    forgotten(theirs, gone("a"));
+    theirs.forget(ours.origin, Ranges.of(1, 1));
+    merge(ours, theirs, "outdated");
+    expect(keysOf(ours)).toBe("bcx");
+  },
+);
 
-test("a merge starts again if the peer forgets a deletion of a row that it has sent", () => {
+inBothProtocols("a merge starts again if the peer forgets a deletion of a row that it has sent", () => {
   const [ours, theirs] = copies();
   forgotten(theirs, gone("c"));
   merge(ours, theirs, "outdated", (n) => n === 1 && forgotten(theirs, gone("a")));
   expect(keysOf(ours)).toBe("b");
 });
 
-test("between copies with the same versions, a missing row is brought back and never removed", () => {
+inBothProtocols("between copies with the same versions, a missing row is brought back and never removed", () => {
   const [ours, theirs] = copies();
   give(ours, forgotten(theirs, gone("c")));
   theirs.put("t/a", undefined);
@@ -96,14 +108,14 @@ test("between copies with the same versions, a missing row is brought back and n
   expect([keysOf(ours), keysOf(theirs)]).toEqual(["ab", "ab"]);
 });
 
-test("an outdated peer does not bring a deleted row back", () => {
+inBothProtocols("an outdated peer does not bring a deleted row back", () => {
   const [ours, theirs] = copies();
   forgotten(ours, gone("a"));
   merge(ours, theirs, "lost-writer");
   expect(keysOf(ours)).toBe("bc");
 });
 
-test("a row stays whose version number the peer holds with other content", () => {
+inBothProtocols("a row stays whose version number the peer holds with other content", () => {
   const [ours, theirs] = copies();
   made(ours, row("x", "1"));
   give(theirs, made(new ModelStore(1), row("y", "1")));

@@ -18,7 +18,6 @@ import {
   type Heads,
   heldVersions,
   type Holdings,
-  holds,
   type NodeId,
   type Now,
   type OriginId,
@@ -30,7 +29,7 @@ import type { StorePort } from "../ports.js";
 import type { MergeReason } from "../protocol.js";
 import type { EarlyChanges } from "./early-changes.js";
 import { type Announced, isOutdated } from "./forgetting.js";
-import { appliedIn } from "./held.js";
+import { isApplied } from "./held.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
 
 type Versions = ReadonlyMap<OriginId, Ranges>;
@@ -42,6 +41,8 @@ interface Progress {
   readonly first: Pick<SnapshotPiece, "holdings" | "dependencies">;
   /** The versions that the senders of all pieces held. */
   held: Versions;
+  /** The holdings of the last piece that had any. */
+  senderHoldings: Holdings;
   /** Versions with rows that were stamped too far ahead, or that a table refused. They arrive again one by one. */
   readonly unjoined: Map<OriginId, Ranges>;
   announced: Announced | undefined;
@@ -56,7 +57,12 @@ interface Reading {
   readonly reason: MergeReason;
   untilMs: number;
   retries: number;
+  /** The number of the last piece that was merged, in protocol 2; otherwise 0. */
+  previous: number;
 }
+
+/** A piece of protocol 1 has no numbers. */
+export type Piece = SnapshotPiece & { readonly number?: number; readonly previous?: number };
 
 export type Merged = Pick<Reading, "peer" | "reason"> & Pick<Progress, "first" | "hasRecovered" | "unjoined">;
 
@@ -73,12 +79,14 @@ export class Merge {
   readonly #store: StorePort;
   readonly #config: AgentConfig;
   readonly #early: EarlyChanges;
+  readonly #readsBrief: (peer: NodeId) => boolean;
   #reading: Reading | undefined;
   #progress: Progress | undefined;
   /** Per earlier id of this database, the version after which peers may hold other content under our numbers. */
   readonly #forks = new Map<OriginId, number>();
 
-  constructor(store: StorePort, config: AgentConfig, early: EarlyChanges) {
+  constructor(store: StorePort, config: AgentConfig, early: EarlyChanges, readsBrief: (peer: NodeId) => boolean) {
+    this.#readsBrief = readsBrief;
     this.#store = store;
     this.#config = config;
     this.#early = early;
@@ -102,7 +110,7 @@ export class Merge {
   begin(peer: NodeId, reason: MergeReason, now: Now): ReplicaEffect[] {
     if (this.#reading !== undefined) return [];
     if (!isCatchUp(reason)) this.#reset();
-    this.#reading = { peer, reason, untilMs: 0, retries: 0 };
+    this.#reading = { peer, reason, untilMs: 0, retries: 0, previous: 0 };
     return [event({ kind: "merge", state: "begun", peer, reason, removed: 0 }), this.#want(this.#reading, now)];
   }
 
@@ -126,22 +134,30 @@ export class Merge {
   }
 
   /** Merges a piece and requests the next. Throws `store-failed`; the request is then repeated. */
-  onPiece(from: NodeId, piece: SnapshotPiece, announced: Announced | undefined, now: Now): MergeStep {
+  onPiece(from: NodeId, piece: Piece, announcedNow: Announced | undefined, now: Now): MergeStep {
     const reading = this.#reading;
     const isAwaited = !this.isSweeping && isSameCursor(piece.after, this.#progress?.after ?? NO_CURSOR);
     if (reading?.peer !== from || !isAwaited) return { effects: [] };
+    const isSequel = (piece.previous ?? 0) > 0;
+    if (isSequel && piece.previous !== reading.previous) return { effects: [] };
+    const announced = isSequel ? this.#progress?.announced : announcedNow;
     reading.retries = 0;
-    if (this.#progress !== undefined && hasForgottenMore(announced, this.#progress.announced)) {
+    reading.previous = 0; // If this piece fails, the next one has to say everything again.
+    if (this.#progress !== undefined && !isSequel && hasForgottenMore(announced, this.#progress.announced)) {
       this.#reset();
       return { effects: [this.#want(reading, now)] };
     }
     const progress = (this.#progress ??= progressAt(piece));
     progress.announced = announced;
-    progress.held = intersect(progress.held, piece.holdings);
+    if (!isSequel) {
+      progress.held = intersect(progress.held, piece.holdings);
+      progress.senderHoldings = piece.holdings;
+    }
     if (announced !== undefined) this.#store.merges.mark(piece.changes);
     const effects = this.#join(reading, progress, piece, now);
     if (piece.next.length > 0) {
       progress.after = piece.next;
+      reading.previous = piece.number ?? 0;
       return { effects: [...effects, this.#want(reading, now)] };
     }
     progress.forgetting = this.#missedIn(progress);
@@ -169,8 +185,7 @@ export class Merge {
 
   #join({ reason }: Reading, progress: Progress, piece: SnapshotPiece, now: Now): ReplicaEffect[] {
     const store = this.#store;
-    const applied = appliedIn(store);
-    const isHeld = ({ origin, version }: Change): boolean => holds(applied.get(origin), version);
+    const isHeld = (change: Change): boolean => isApplied(store, change);
     const effects = this.#joinRows(
       progress,
       piece.changes.filter((it) => !isHeld(it)),
@@ -179,7 +194,11 @@ export class Merge {
     );
     if (isCatchUp(reason)) return effects;
     // An outdated peer may still have rows that were deleted here.
-    const isSuspect = isOutdated(piece.holdings, progress.announced?.heads ?? new Map(), store.deletions.forgotten());
+    const isSuspect = isOutdated(
+      progress.senderHoldings,
+      progress.announced?.heads ?? new Map(),
+      store.deletions.forgotten(),
+    );
     const settled: Heads = isSuspect ? store.deletions.settled() : new Map();
     const held = piece.changes.filter((it) => isHeld(it) && it.version > (settled.get(it.origin) ?? 0));
     const before = store.digest();
@@ -215,7 +234,7 @@ export class Merge {
         announced.settled ? version : Math.min(version, last.get(origin) ?? 0),
       ]),
     );
-    if (!isOutdated(store.holdings(), store.deletions.forgotten(), heads)) return undefined;
+    if (!isOutdated(store.held, store.deletions.forgotten(), heads)) return undefined;
     return { heads, horizon: announced.horizon ?? store.highWater(), settled: announced.settled ?? last };
   }
 
@@ -241,11 +260,10 @@ export class Merge {
 
   #want(reading: Reading, now: Now): ReplicaEffect {
     reading.untilMs = now.monotonicMs + this.#config.gossip.wantTimeoutMs;
-    return {
-      kind: "frame",
-      to: reading.peer,
-      frame: { kind: "snapshot-want", after: this.#progress?.after ?? NO_CURSOR },
-    };
+    const { peer: to, previous } = reading;
+    const after = this.#progress?.after ?? NO_CURSOR;
+    if (this.#readsBrief(to)) return { kind: "frame", to, frame: { kind: "piece-want", after, previous } };
+    return { kind: "frame", to, frame: { kind: "snapshot-want", after } };
   }
 }
 
@@ -256,6 +274,7 @@ function progressAt({ holdings, dependencies }: SnapshotPiece): Progress {
     after: NO_CURSOR,
     first: { holdings, dependencies },
     held: new Map([...holdings].map(([origin, holding]) => [origin, heldVersions(holding)])),
+    senderHoldings: holdings,
     unjoined: new Map(),
     announced: undefined,
     hasRecovered: false,

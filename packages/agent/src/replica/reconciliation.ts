@@ -5,8 +5,7 @@
 import {
   type Heads,
   type Holdings,
-  holdingsHash,
-  holdingsWithin,
+  NO_HOLDING,
   type NodeId,
   type Now,
   type OriginId,
@@ -23,8 +22,10 @@ import {
   needFrom,
   NOT_COMPARABLE,
   type OriginRanges,
+  type Report,
 } from "@patina/gossip";
 import { CatchUp } from "./catch-up.js";
+import { Reports } from "./reports.js";
 import type { TombstoneGc } from "./tombstone-gc.js";
 import type { AgentConfig } from "../config.js";
 import type { EarlyChanges } from "./early-changes.js";
@@ -34,6 +35,7 @@ import type { StaleDiskCheck } from "./stale-disk-check.js";
 import { missingDependencies } from "./held.js";
 import type { MergePlanner } from "./merge-planner.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
+import { WholeReports } from "./whole-reports.js";
 
 export interface ReconciliationParts {
   readonly store: StorePort;
@@ -45,6 +47,7 @@ export interface ReconciliationParts {
   readonly planner: MergePlanner;
   readonly joining: Waiting;
   readonly rng: Rng;
+  readonly readsBrief: (peer: NodeId) => boolean;
 }
 
 export class Reconciliation {
@@ -63,12 +66,20 @@ export class Reconciliation {
   readonly #equal = new Set<NodeId>();
   /** Whether a peer had the same rows at the last comparison of the same versions. */
   readonly #haveAgreed = new Map<NodeId, boolean>();
-  /** The versions last reported to each peer as being on disk. */
-  readonly #reportedDurable = new Map<NodeId, Holdings>();
-  /** Hash of our versions when a peer was last asked for everything it can give. */
-  #hashAtRequest = "";
+  readonly #reports: Reports;
+  readonly #wholeReports: WholeReports;
+  /** The mark of our versions when a peer was last asked for everything it can give. */
+  #markAtRequest: number | undefined;
+  #markAtRound: number | undefined;
+  /** Since the last round, a peer has had other versions or rows. */
+  #hasDiffered = false;
+  /** On in a large cluster, where many peers have a stream for a single comparison. */
+  reportsDurableAtOnce = false;
 
-  constructor({ store, config, inbox, tombstoneGc, early, diskCheck, planner, joining, rng }: ReconciliationParts) {
+  constructor(parts: ReconciliationParts) {
+    const { store, config, inbox, tombstoneGc, early, diskCheck, planner, joining, rng } = parts;
+    this.#reports = new Reports(parts);
+    this.#wholeReports = new WholeReports(config.gossip.syncTimeoutMs);
     this.#diskCheck = diskCheck;
     this.#planner = planner;
     this.#store = store;
@@ -86,32 +97,28 @@ export class Reconciliation {
 
   /** Starts a round with one of these peers, unless one is in progress. */
   onRoundDue(servers: readonly NodeId[], now: Now): ReplicaEffect[] {
-    const peer = this.#antiEntropy.pickPeer(servers, now);
-    return [this.wakeForRound(), ...(peer === undefined ? [] : [this.#sum(peer, false), ...this.#reportDurable(peer)])];
-  }
-
-  /**
-   * Reports the versions on disk to a peer, once per disk sync. In a busy cluster two members never hold the same
-   * versions, and a `sum` with unequal hashes tells nothing about the disk.
-   */
-  #reportDurable(to: NodeId): ReplicaEffect[] {
-    const { durableHoldings } = this.#tombstoneGc;
-    if (durableHoldings === undefined || this.#equal.has(to) || this.#reportedDurable.get(to) === durableHoldings)
-      return [];
-    this.#reportedDurable.set(to, durableHoldings);
-    const holdings = holdingsWithin(durableHoldings, this.#config.gossip.spansMax);
-    return [{ kind: "frame", to, frame: { kind: "holdings", holdings, isReply: true, isDurable: true } }];
+    const { mark } = this.#store.held;
+    const hasNews = this.#hasDiffered || mark !== this.#markAtRound || !this.#store.isComplete;
+    [this.#hasDiffered, this.#markAtRound] = [false, mark];
+    const peer = this.#antiEntropy.skipsRound(hasNews) ? undefined : this.#antiEntropy.pickPeer(servers, now);
+    this.#reports.onRound(now);
+    if (peer === undefined) return [this.wakeForRound()];
+    const durable = this.#equal.has(peer) ? [] : this.#reports.durable(peer);
+    return [this.wakeForRound(), this.#reports.sum(peer, false), ...durable];
   }
 
   /** Compares with a peer at once: it became reachable, or its queue has emptied. */
   compareWith(peer: NodeId, now: Now): ReplicaEffect[] {
     this.#antiEntropy.begin(peer, now);
-    return [this.#sum(peer, false)];
+    return [this.#reports.sum(peer, false)];
   }
 
   forgetPeer(peer: NodeId): void {
     this.#antiEntropy.forgetPeer(peer);
-    this.#reportedDurable.delete(peer);
+    this.#reports.forgetPeer(peer);
+    this.#wholeReports.forgetPeer(peer);
+    // A disagreement is remembered, so that its end can be told.
+    if (this.#haveAgreed.get(peer) === true) this.#haveAgreed.delete(peer);
     this.#equal.delete(peer);
   }
 
@@ -125,23 +132,24 @@ export class Reconciliation {
   }
 
   onSum(from: NodeId, theirs: Extract<Frame, { kind: "sum" }>, now: Now): ReplicaEffect[] {
-    const holdings = this.#store.holdings();
     this.#planner.noteComparable(from, theirs.digest !== NOT_COMPARABLE);
-    if (holdingsHash(holdings) !== theirs.holdingsHash) {
+    if (this.#store.held.hash() !== theirs.holdingsHash) {
       this.#equal.delete(from);
-      if (!theirs.isReply) return [this.#sendHoldings(from, false)];
+      this.#hasDiffered = true;
+      if (!theirs.isReply)
+        return [this.#reports.present(from, false), ...(this.reportsDurableAtOnce ? this.#reports.durable(from) : [])];
       this.#antiEntropy.onAnswer(from, now);
       return []; // One of us has applied more versions meanwhile. The next round compares again.
     }
     this.#antiEntropy.onAnswer(from, now);
     this.#equal.add(from);
-    if (theirs.isDurable) this.#tombstoneGc.noteHeld(from, holdings);
-    const effects = [...this.#synced(from, now), ...this.#remind(from)];
-    this.#diskCheck.onHoldings(from, holdings, false, now);
+    if (theirs.isDurable) this.#tombstoneGc.noteAlike(from);
+    const effects = [...this.#synced(from, now), ...this.#remind(from), ...this.#comparePostponed(from)];
+    this.#diskCheck.onHoldings(from, this.#store.held, false, now);
     const ours = this.#store.comparableDigest();
     if (ours !== undefined && theirs.digest !== NOT_COMPARABLE)
       effects.push(...this.#compareRows(from, ours, theirs.digest));
-    return theirs.isReply ? effects : [...effects, this.#sum(from, true)];
+    return theirs.isReply ? effects : [...effects, this.#reports.sum(from, true)];
   }
 
   /** For equal versions, which must give equal rows. */
@@ -149,30 +157,59 @@ export class Reconciliation {
     const before = this.#haveAgreed.get(peer);
     this.#haveAgreed.set(peer, ours === theirs);
     this.#planner.noteCompared(peer, ours === theirs);
+    this.#hasDiffered ||= ours !== theirs;
     if (ours !== theirs) return [event({ kind: "divergence", peer, ours, theirs })];
     return before === true ? [] : [event({ kind: "agreed", peer, isAgain: before === false })];
   }
 
-  onHoldings(
-    from: NodeId,
-    { holdings: theirs, isReply, isDurable }: Extract<Frame, { kind: "holdings" }>,
-    now: Now,
-  ): ReplicaEffect[] {
-    this.#antiEntropy.onAnswer(from, now);
+  onHoldings(from: NodeId, frame: Extract<Frame, { kind: "holdings" }>, now: Now): ReplicaEffect[] {
+    const { holdings: theirs, isReply, isDurable } = frame;
     if (isDurable) this.#tombstoneGc.noteHeld(from, theirs);
-    const isBehind = canHelp(theirs, this.#store.holdings());
-    const found = this.#diskCheck.onHoldings(from, theirs, isBehind, now);
+    if (!canHelp(theirs, this.#store.held)) this.#wholeReports.onDone(from);
+    const effects = this.#onReport(from, theirs, () => theirs, now);
+    return !isReply && canHelp(this.#store.holdings(), theirs)
+      ? [...effects, this.#reports.present(from, true)]
+      : effects;
+  }
+
+  onRecent(from: NodeId, frame: Extract<Frame, { kind: "recent" }>, now: Now): ReplicaEffect[] {
+    const { holdings: listed, restHash, isReply, isDurable } = frame;
+    const { held } = this.#store;
+    if (held.hash(listed.keys()) !== restHash) {
+      this.#antiEntropy.onAnswer(from, now);
+      if (!this.#wholeReports.mayAsk(from, now)) return [];
+      return [{ kind: "frame", to: from, frame: { kind: "holdings-want", isReply, isDurable } }];
+    }
+    if (isDurable) this.#tombstoneGc.noteAlike(from, listed);
+    const effects = this.#onReport(from, listed, () => new Map([...held.all(), ...listed]), now);
+    effects.push(...this.#comparePostponed(from));
+    const mine = isReply ? [] : [...listed.keys()].map((origin) => [origin, held.get(origin) ?? NO_HOLDING] as const);
+    return canHelp(mine, listed) ? [...effects, this.#reports.present(from, true)] : effects;
+  }
+
+  onHoldingsWant(from: NodeId, flags: Report): ReplicaEffect[] {
+    return this.#reports.again(from, flags);
+  }
+
+  #comparePostponed(matched: NodeId): ReplicaEffect[] {
+    return this.#wholeReports.onMatched(matched).map((peer) => this.#reports.sum(peer, false));
+  }
+
+  /** `theirs` has at least the origins of which the peer holds more than this copy. */
+  #onReport(from: NodeId, theirs: Holdings, whole: () => Holdings, now: Now): ReplicaEffect[] {
+    const { held } = this.#store;
+    this.#hasDiffered = true;
+    this.#antiEntropy.onAnswer(from, now);
+    const found = this.#diskCheck.onHoldings(from, theirs, canHelp(theirs, held), now);
     found.push(...this.#planner.onHoldings(from, theirs, now));
-    const mine = this.#store.holdings();
-    const wants = needFrom(mine, theirs, this.#config.gossip.wantVersionsMax, (origin) =>
+    const wants = needFrom(held, theirs, this.#config.gossip.wantVersionsMax, (origin) =>
       this.#excludedVersions(from, origin, now),
     );
     const asked = this.want(from, wants, now);
-    if (asked.length > 0) this.#hashAtRequest = holdingsHash(mine);
+    if (asked.length > 0) this.#markAtRequest = held.mark;
     const effects = [...found, ...asked];
-    if (!this.#planner.isCopying && this.#catchUp.onHoldings(from, theirs)) effects.push(...this.#synced(from, now));
-    effects.push(...this.#remind(from));
-    return !isReply && canHelp(mine, theirs) ? [...effects, this.#sendHoldings(from, true)] : effects;
+    if (!this.#planner.isCopying && this.#catchUp.onHoldings(from, whole)) effects.push(...this.#synced(from, now));
+    return [...effects, ...this.#remind(from)];
   }
 
   #synced(peer: NodeId, now: Now): ReplicaEffect[] {
@@ -213,7 +250,9 @@ export class Reconciliation {
   onRepaired(from: NodeId, { isComplete }: Extract<Frame, { kind: "repaired" }>, now: Now): ReplicaEffect[] {
     this.#antiEntropy.onRepaired(from);
     this.#diskCheck.onAnswered(from, now);
-    return isComplete || !this.#hasAdvanced() ? [] : this.compareWith(from, now);
+    if (isComplete) this.#wholeReports.onDone(from);
+    const isAgain = (!isComplete || this.#wholeReports.isAnyPostponed) && this.#hasAdvanced();
+    return isAgain ? this.compareWith(from, now) : [];
   }
 
   /** Requests missing versions from a member, except those already on their way. */
@@ -244,7 +283,7 @@ export class Reconciliation {
 
   /** Whether the last request has brought anything new. If not, repeating it at once would loop. */
   #hasAdvanced(): boolean {
-    return holdingsHash(this.#store.holdings()) !== this.#hashAtRequest;
+    return this.#store.held.mark !== this.#markAtRequest;
   }
 
   /**
@@ -255,30 +294,5 @@ export class Reconciliation {
   #excludedVersions(from: NodeId, origin: OriginId, now: Now): Ranges {
     if (this.#early.has(origin)) return Ranges.of(1, VERSION_MAX);
     return this.#inbox.parkedVersions(origin).union(this.#antiEntropy.requested(origin, now, from));
-  }
-
-  #sendHoldings(to: NodeId, isReply: boolean): ReplicaEffect {
-    const isDurable = this.#isDurableAndComplete();
-    const holdings = holdingsWithin(this.#store.holdings(), this.#config.gossip.spansMax);
-    return { kind: "frame", to, frame: { kind: "holdings", holdings, isReply, isDurable } };
-  }
-
-  /**
-   * Whether everything held is on disk and no dependency is missing. Only then may others forget tombstones because of
-   * it.
-   */
-  #isDurableAndComplete(): boolean {
-    return this.#store.isDurable && this.#store.isComplete;
-  }
-
-  #sum(to: NodeId, isReply: boolean): ReplicaEffect {
-    const frame = {
-      kind: "sum",
-      holdingsHash: holdingsHash(this.#store.holdings()),
-      digest: this.#store.comparableDigest() ?? NOT_COMPARABLE,
-      isReply,
-      isDurable: this.#isDurableAndComplete(),
-    } as const;
-    return { kind: "frame", to, frame };
   }
 }

@@ -2,12 +2,12 @@
  * Applies what other members send: changes and empty versions in order and in slices, and pieces of snapshots.
  */
 import { asAppError, type Change, changeBytes, type EmptyVersions, holds, type NodeId, type Now } from "@patina/base";
-import type { Inbox, OriginRanges, SliceScope, SnapshotPiece } from "@patina/gossip";
+import { Gathering, type Inbox, type OriginRanges, type SliceScope } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import type { StorePort } from "../ports.js";
 import type { EarlyChanges } from "./early-changes.js";
 import type { Announced } from "./forgetting.js";
-import type { Merge, MergeStep } from "./merge.js";
+import type { Merge, MergeStep, Piece } from "./merge.js";
 import type { MergePlanner } from "./merge-planner.js";
 import type { Reconciliation } from "./reconciliation.js";
 import type { Spread } from "./spread.js";
@@ -29,10 +29,29 @@ interface SharedParts {
 
 export class RemoteChanges {
   readonly #shared: SharedParts;
+  readonly #gathering: Gathering;
   #isApplyScheduled = false;
+  /** Changes wait in the inbox for others, and a timer for that is set. */
+  #hasGathered = false;
+  #isGatherScheduled = false;
 
   constructor(shared: SharedParts) {
     this.#shared = shared;
+    this.#gathering = new Gathering(shared.config.gossip);
+  }
+
+  get isBusy(): boolean {
+    return this.#isGatherScheduled;
+  }
+
+  onGatherDue(now: Now): ReplicaEffect[] {
+    this.#isGatherScheduled = false;
+    return this.applyGathered(now);
+  }
+
+  /** Call it before any frame that compares holdings or ends an answer. */
+  applyGathered(now: Now): ReplicaEffect[] {
+    return this.#hasGathered && !this.#isApplyScheduled ? this.#applyReady(now) : [];
   }
 
   onSliceDue(now: Now): ReplicaEffect[] {
@@ -48,19 +67,32 @@ export class RemoteChanges {
   }
 
   onChanges(from: NodeId, changes: readonly Change[], now: Now): ReplicaEffect[] {
-    const { store, inbox, reconciliation } = this.#shared;
-    const holdings = store.holdings();
-    for (const change of changes) {
-      if (change.origin === store.origin) continue; // They were written here. `links` detect a database that lacks some.
-      if (!holds(holdings.get(change.origin), change.version)) inbox.offer(change, holdings);
+    const { store, config, inbox, reconciliation } = this.#shared;
+    // Own changes were written here. `links` detect a database that lacks some.
+    const news = changes.filter((it) => it.origin !== store.origin && !holds(store.held.get(it.origin), it.version));
+    for (const change of news) inbox.offer(change, store.held);
+    const waits = news.length === 0 ? this.#hasGathered : this.#gathering.onArrival(now);
+    if (waits && !this.#isApplyScheduled && inbox.parkedBytes < config.applyBytesMax) {
+      const gaps = inbox.knownGaps(
+        store.held,
+        news.map(({ origin }) => origin),
+      );
+      return [...this.#gather(), ...reconciliation.want(from, gaps, now)];
     }
     // Origins that wait for nothing yet are served at once, even if others have a backlog.
     const applied = this.#applyReady(now, this.#isApplyScheduled ? "fresh" : "all");
-    return [...applied, ...reconciliation.want(from, inbox.knownGaps(store.holdings()), now)];
+    return [...applied, ...reconciliation.want(from, inbox.knownGaps(store.held), now)];
+  }
+
+  #gather(): ReplicaEffect[] {
+    this.#hasGathered = true;
+    if (this.#isGatherScheduled) return [];
+    this.#isGatherScheduled = true;
+    return [{ kind: "wake", afterMs: this.#shared.config.gossip.gatherMs, timer: { kind: "gathered" } }];
   }
 
   /** Throws `store-failed`. */
-  onSnapshot(from: NodeId, piece: SnapshotPiece, announced: Announced | undefined, now: Now): ReplicaEffect[] {
+  onSnapshot(from: NodeId, piece: Piece, announced: Announced | undefined, now: Now): ReplicaEffect[] {
     const { store, diskCheck, merge } = this.#shared;
     const found = diskCheck.onOwnVersion(piece.dependencies.get(store.origin) ?? 0, now);
     diskCheck.onAnswered(from, now);
@@ -83,10 +115,9 @@ export class RemoteChanges {
 
   onEmpty(empties: readonly OriginRanges[], now: Now): ReplicaEffect[] {
     const { store, inbox } = this.#shared;
-    const holdings = store.holdings();
     for (const empty of empties) {
       const isOwn = empty.origin === store.origin; // Only this node writes these versions.
-      if (!isOwn && !empty.versions.isEmpty) inbox.offerEmpty(empty, holdings);
+      if (!isOwn && !empty.versions.isEmpty) inbox.offerEmpty(empty, store.held);
     }
     return this.#applyReady(now);
   }
@@ -95,9 +126,10 @@ export class RemoteChanges {
   #applyReady(now: Now, served: SliceScope = "all"): ReplicaEffect[] {
     const { store, config, inbox, early, merge } = this.#shared;
     if (merge.isSweeping) return [];
+    this.#hasGathered = false;
     const maxHlc = early.latestAccepted(now, store.highWater());
     const { applyBytesMax } = config;
-    const { arrivals, more, early: tooEarly } = inbox.takeReady(store.holdings(), applyBytesMax, maxHlc, served);
+    const { arrivals, more, early: tooEarly } = inbox.takeReady(store.held, applyBytesMax, maxHlc, served);
     const effects: ReplicaEffect[] = [];
     const changes = arrivals.flatMap((it) => (it.kind === "change" ? [it.change] : []));
     const empties = arrivals.flatMap((it) => (it.kind === "empty" ? [it.empty] : []));

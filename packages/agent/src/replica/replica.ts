@@ -27,7 +27,10 @@ import { RemoteChanges } from "./remote-changes.js";
 import { Spread } from "./spread.js";
 import { WantAnswerer } from "./want-answerer.js";
 
-export type ReplicaTimer = Extract<AgentTimer, { kind: "flush" | "heads" | "pull" | "apply" | "due" | "sync" }>;
+export type ReplicaTimer = Extract<
+  AgentTimer,
+  { kind: "flush" | "heads" | "pull" | "apply" | "gathered" | "due" | "sync" }
+>;
 
 type ReplicaFrame = Exclude<Frame, { kind: "hello" | "start" | "outlived" | "reach-want" | "reach" }> | UnknownFrame;
 
@@ -38,6 +41,8 @@ interface KnownPeers {
   /** The members that the configuration names. */
   readonly seeds?: readonly string[];
   readonly joining?: Waiting;
+  /** Whether a peer reads frames that leave out origins. */
+  readonly readsBrief?: (peer: NodeId) => boolean;
 }
 
 export class Replica {
@@ -62,7 +67,12 @@ export class Replica {
     store: StorePort,
     config: AgentConfig,
     rng: Rng,
-    { downAtLastStopMs = new Map<NodeId, number>(), seeds = [], joining = JOINED }: KnownPeers = {},
+    {
+      downAtLastStopMs = new Map<NodeId, number>(),
+      seeds = [],
+      joining = JOINED,
+      readsBrief = () => false,
+    }: KnownPeers = {},
   ) {
     this.#store = store;
     this.#announcements = new Announcements(store);
@@ -76,10 +86,10 @@ export class Replica {
     this.#eviction = new Eviction(store, config, downAtLastStopMs);
     this.#memberWrites = new MemberWrites(store, this.#writes, this.#diskCheck, this.#eviction);
     const early = new EarlyChanges(config);
-    this.#merge = new Merge(store, config, early);
+    this.#merge = new Merge(store, config, early, readsBrief);
     this.#planner = new MergePlanner(store, config, this.#merge);
     const parts = { store, config, inbox: this.#inbox, early, diskCheck: this.#diskCheck, planner: this.#planner };
-    this.#reconciliation = new Reconciliation({ ...parts, tombstoneGc: this.#tombstoneGc, joining, rng });
+    this.#reconciliation = new Reconciliation({ ...parts, tombstoneGc: this.#tombstoneGc, joining, rng, readsBrief });
     this.#remote = new RemoteChanges({
       ...parts,
       merge: this.#merge,
@@ -106,13 +116,24 @@ export class Replica {
     return this.#diskCheck.isPending;
   }
 
+  /** Whether a round at this time would sync the disk. */
+  syncsAt({ monotonicMs }: Now): boolean {
+    return !this.#store.isDurable && monotonicMs - this.#syncedMs >= this.#config.syncEveryMs;
+  }
+
   goneForMs(node: NodeId, now: Now): number | undefined {
     return this.#eviction.goneForMs(node, now);
   }
 
   /** On in a cluster that sends changes through relays. These may lose some, so the newest versions are announced as well. */
-  set announcesHeads(isOn: boolean) {
+  set isRelayed(isOn: boolean) {
     this.#spread.announcesHeads = isOn;
+    this.#reconciliation.reportsDurableAtOnce = isOn;
+  }
+
+  /** So many changes arrive that they are applied together. */
+  get isBusy(): boolean {
+    return this.#remote.isBusy;
   }
 
   /** The nodes that have to confirm this database after a restart. */
@@ -158,6 +179,8 @@ export class Replica {
         return this.#onPullDue(now);
       case "apply":
         return this.#remote.onSliceDue(now);
+      case "gathered":
+        return this.#remote.onGatherDue(now);
       case "due":
         return this.#remote.onEarlyDue(now);
       case "sync":
@@ -171,8 +194,8 @@ export class Replica {
 
   /** A peer became reachable: compares with it, and sends the hash of its latest version here, which reveals an old disk. */
   greet(peer: NodeId, now: Now): ReplicaEffect[] {
-    const links = [...this.#store.holdings().keys()].flatMap((origin) => {
-      const link = originNode(origin) === peer ? this.#store.chains.latest(origin) : undefined;
+    const links = this.#store.held.originsOf(peer).flatMap((origin) => {
+      const link = this.#store.chains.latest(origin);
       return link === undefined ? [] : [{ origin, ...link }];
     });
     // Buffered versions that follow a gap may have been lost with the peer's disk, and will then be issued again.
@@ -198,7 +221,8 @@ export class Replica {
   }
 
   onFrame(from: NodeId, frame: ReplicaFrame, now: Now): ReplicaEffect[] {
-    const effects = this.#dispatch(from, frame, now);
+    const isPush = frame.kind === "changes" || frame.kind === "relay" || frame.kind === "heads";
+    const effects = [...(isPush ? [] : this.#remote.applyGathered(now)), ...this.#dispatch(from, frame, now)];
     const fork = this.#diskCheck.takeFork();
     if (fork !== undefined) {
       this.#merge.noteFork(fork.origin, fork.after);
@@ -222,6 +246,10 @@ export class Replica {
         return this.#reconciliation.onSum(from, frame, now);
       case "holdings":
         return orStoreEvents(() => this.#reconciliation.onHoldings(from, frame, now));
+      case "recent":
+        return orStoreEvents(() => this.#reconciliation.onRecent(from, frame, now));
+      case "holdings-want":
+        return this.#reconciliation.onHoldingsWant(from, frame);
       case "want":
         return this.#wantAnswerer.answer(from, frame.wants);
       case "repairing":
@@ -242,8 +270,10 @@ export class Replica {
           return [];
         });
       case "snapshot-want":
-        return orStoreEvents(() => this.#wantAnswerer.piece(from, frame.after, now));
+      case "piece-want":
+        return orStoreEvents(() => this.#wantAnswerer.piece(from, frame, now));
       case "snapshot":
+      case "piece":
         return orStoreEvents(() => this.#remote.onSnapshot(from, frame, this.#announcements.take(from), now));
       case "differs":
         this.#planner.onDiffers(from);
@@ -266,11 +296,11 @@ export class Replica {
    */
   #syncToDisk(now: Now): ReplicaEffect[] {
     try {
-      if (!this.#store.isDurable && now.monotonicMs - this.#syncedMs >= this.#config.syncEveryMs) {
+      if (this.syncsAt(now)) {
         this.#store.makeDurable();
         this.#syncedMs = now.monotonicMs;
       }
-      if (this.#store.isDurable && this.#store.isComplete) this.#tombstoneGc.noteDurable();
+      if (this.#store.isDurable && this.#store.isComplete) this.#tombstoneGc.noteDurable(now);
       this.#tombstoneGc.run(now, this.#merge.reason !== undefined);
       return [];
     } catch (thrown) {

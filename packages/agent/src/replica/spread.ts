@@ -16,6 +16,7 @@ import {
 import {
   Broadcast,
   type BroadcastStep,
+  Gathering,
   RateLimit,
   type Frame,
   HeadGossip,
@@ -42,6 +43,7 @@ export class Spread {
   readonly #store: StorePort;
   readonly #config: AgentConfig["gossip"];
   readonly #broadcast: Broadcast;
+  readonly #commits: Gathering;
   readonly #rateLimit: RateLimit;
   readonly #heads: HeadGossip;
   readonly #seen: SeenCache;
@@ -53,6 +55,7 @@ export class Spread {
     this.#store = store;
     this.#config = gossip;
     this.#broadcast = new Broadcast(gossip);
+    this.#commits = new Gathering(gossip);
     this.#rateLimit = new RateLimit(gossip.originBytesPerSecond, gossip.originBurstBytes);
     this.#heads = new HeadGossip(gossip);
     this.#seen = new SeenCache(gossip.relayedVersionsMax);
@@ -77,6 +80,7 @@ export class Spread {
         this.#broadcast.offer(
           changes.map(({ change }) => change),
           isUrgent,
+          this.#commits.onArrival(now),
         ),
       ),
     ];
@@ -100,7 +104,7 @@ export class Spread {
 
   /** A member announces the latest versions that it holds. */
   onHeads(from: NodeId, heads: Heads, now: Now): ReplicaEffect[] {
-    const holdings = this.#store.holdings();
+    const holdings = this.#store.held;
     const effects: ReplicaEffect[] = [];
     for (const [origin, head] of heads) {
       if (origin === this.#store.origin || head <= (holdings.get(origin)?.head ?? 0)) continue;
@@ -112,13 +116,13 @@ export class Spread {
 
   /** Announces heads again, if some are due. */
   onHeadsDue(): ReplicaEffect[] {
-    const holdings = this.#store.holdings();
+    const holdings = this.#store.held;
     const heads = this.#heads.takeDue((origin) => holdings.get(origin)?.head ?? 0);
     return heads.size === 0 ? [] : [{ kind: "announce-heads", heads }, this.#wakeForHeads()];
   }
 
   onPullDue(now: Now): { asks: GapRequest[]; effects: ReplicaEffect[] } {
-    const holdings = this.#store.holdings();
+    const holdings = this.#store.held;
     const isHeld = (origin: OriginId, head: number): boolean => (holdings.get(origin)?.head ?? 0) >= head;
     const { pulls, wakeAfterMs } = this.#heads.pulls(isHeld, now);
     const asks = pulls.map(({ origin, head, from }) => {

@@ -14,7 +14,7 @@
  *                 ├── some have confirmed, the others not in time ──► new id ──► writing
  *                 └── no peer at all for `aloneAfterMs` ──► new id ──► writing, unconfirmed
  */
-import { type Holdings, type NodeId, type Now, type OriginId, originNode, VERSION_MAX } from "@patina/base";
+import { type HoldingLookup, type NodeId, type Now, type OriginId, originNode, VERSION_MAX } from "@patina/base";
 import type { OriginLink } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import type { StorePort } from "../ports.js";
@@ -64,8 +64,7 @@ export class StaleDiskCheck {
    */
   replaceUnusedId(): void {
     const node = originNode(this.#store.origin);
-    if (this.#issued === 0 && [...this.#store.holdings().keys()].some((it) => originNode(it) === node))
-      this.#store.renew();
+    if (this.#issued === 0 && this.#store.held.originsOf(node).length > 0) this.#store.renew();
   }
 
   /** Whether this database may issue versions. */
@@ -101,7 +100,7 @@ export class StaleDiskCheck {
   }
 
   /** A peer reports what it holds. `isAsked`: it was asked for versions that are missing here, and will answer. */
-  onHoldings(peer: NodeId, theirs: Holdings, isAsked: boolean, now: Now): ReplicaEffect[] {
+  onHoldings(peer: NodeId, theirs: HoldingLookup, isAsked: boolean, now: Now): ReplicaEffect[] {
     if (isAsked) this.#awaited.add(peer);
     else this.#confirm(peer, now);
     return this.onOwnVersion(theirs.get(this.#store.origin)?.head ?? 0, now);
@@ -161,7 +160,7 @@ export class StaleDiskCheck {
   }
 
   get #issued(): number {
-    return this.#store.holdings().get(this.#store.origin)?.head ?? 0;
+    return this.#store.held.get(this.#store.origin)?.head ?? 0;
   }
 
   #confirm(peer: NodeId, now: Now): void {

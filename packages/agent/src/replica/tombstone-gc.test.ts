@@ -20,7 +20,7 @@ test("reports count per database: those of a node's previous database do not cou
   const isStableAfter = (members: readonly NodeId[]): boolean => {
     const count = store.stable.length;
     for (const member of members) gc.noteHeld(member, store.holdings());
-    gc.noteDurable();
+    gc.noteDurable({ monotonicMs: 0, wallMs: 0 });
     gc.run({ monotonicMs: 0, wallMs: 0 });
     return store.stable.length > count;
   };
@@ -38,7 +38,7 @@ test("forgetting waits while the copy is joining, or a peer is reading its rows"
   const gc = new TombstoneGc(store, testAgentConfig, joining);
   const forgetsAt = (monotonicMs: number): boolean => {
     store.stable.length = 0;
-    gc.noteDurable();
+    gc.noteDurable({ monotonicMs: 0, wallMs: 0 });
     for (let round = 0; round < 2; round++) gc.run({ ...NOW, monotonicMs });
     return store.stable.length > 0;
   };
@@ -67,7 +67,7 @@ test("a peer that requests forgotten versions is told so, and whether its own co
   expect(told(B, wanting(4))).toEqual([horizon, { kind: "frame", to: B, frame }]);
   for (let round = 0; round < 2; round++) {
     gc.noteHeld(B, store.holdings());
-    gc.noteDurable();
+    gc.noteDurable({ monotonicMs: 0, wallMs: 0 });
     gc.run({ monotonicMs: 0, wallMs: 0 });
   }
   expect(told(B)).toEqual([horizon, { kind: "frame", to: B, frame: { ...frame, copy: theirs } }]);

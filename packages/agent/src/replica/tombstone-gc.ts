@@ -22,11 +22,21 @@ import type { StorePort } from "../ports.js";
 /** After this many disk syncs, every member has reported the versions that any member held before them. */
 const SYNCS_PER_ROUND_MAX = 4;
 
+/** Holdings that are on disk, and their mark. */
+export interface Durable {
+  readonly mark: number;
+  readonly holdings: Holdings;
+}
+
 export class TombstoneGc {
   readonly #store: StorePort;
   readonly #config: AgentConfig;
   readonly #stability: Stability;
-  #durableHoldings: Holdings | undefined;
+  #durable: Durable | undefined;
+  /** Copying the holdings and ending a round go through all origins, so both rest for longer with more of them. */
+  #copiedMs = -Infinity;
+  #endedMs = -Infinity;
+  #copyOf: { readonly copies: readonly OriginId[]; readonly byNode: ReadonlyMap<NodeId, OriginId> } | undefined;
   /** Peers that are reading all our rows, and how long their next request may take. */
   readonly #readUntilMs = new Map<NodeId, number>();
   /** The latest stable versions, and the copies that reported them. */
@@ -47,21 +57,44 @@ export class TombstoneGc {
 
   /** A member reports what it holds on disk. Reports of members that are not enlisted are ignored. */
   noteHeld(member: NodeId, holdings: Holdings): void {
-    const copy = this.#store.members.copies().find((each) => originNode(each) === member);
+    const copy = this.#enlistedCopy(member);
     if (copy !== undefined) this.#stability.noteHeld(copy, holdings);
   }
 
+  /** The same for a member that holds what this one holds, except for the `listed` origins. */
+  noteAlike(member: NodeId, listed: Holdings = new Map()): void {
+    const { held } = this.#store;
+    if (listed.size === 0 && held.size <= this.#config.gossip.wholeOriginsMax) return this.noteHeld(member, held.all());
+    const copy = this.#enlistedCopy(member);
+    if (copy !== undefined) this.#stability.noteAlike(copy, listed, held);
+  }
+
+  #enlistedCopy(member: NodeId): OriginId | undefined {
+    const copies = this.#store.members.copies();
+    if (this.#copyOf?.copies !== copies)
+      this.#copyOf = { copies, byNode: new Map(copies.map((copy) => [originNode(copy), copy])) };
+    return this.#copyOf.byNode.get(member);
+  }
+
   /** Records that everything held now is on disk, and that no dependency is missing. */
-  noteDurable(): void {
-    this.#durableHoldings = this.#store.holdings();
+  noteDurable(now: Now): void {
+    const { held } = this.#store;
+    if (this.#durable?.mark === held.mark || this.#isResting(this.#copiedMs, now)) return;
+    this.#durable = { mark: held.mark, holdings: held.all() };
+    this.#copiedMs = now.monotonicMs;
+  }
+
+  #isResting(sinceMs: number, { monotonicMs }: Now): boolean {
+    const { restPerOriginMs, gossip } = this.#config;
+    return monotonicMs - sinceMs < (this.#store.held.size - gossip.wholeOriginsMax) * restPerOriginMs;
   }
 
   /**
    * The versions held when that was last the case. In a busy cluster the latest versions are never on disk yet, but
    * other members may rely on these.
    */
-  get durableHoldings(): Holdings | undefined {
-    return this.#durableHoldings;
+  get durable(): Durable | undefined {
+    return this.#durable;
   }
 
   /** A peer's merge starts again if this copy forgets more meanwhile, so forgetting waits for it. */
@@ -74,10 +107,12 @@ export class TombstoneGc {
 
   /** Tells the store which tombstones may be forgotten. After a pause for a merge, that needs no further round. */
   run(now: Now, isMerging = false): void {
-    if (this.#durableHoldings === undefined) return;
-    this.noteHeld(originNode(this.#store.origin), this.#durableHoldings);
+    if (this.#durable === undefined) return;
+    this.noteHeld(originNode(this.#store.origin), this.#durable.holdings);
     const copies = this.#store.members.copies();
-    const heads = this.#stability.advance(copies, now);
+    const isEnding = !this.#isResting(this.#endedMs, now) && this.#stability.isRoundOver(copies);
+    if (isEnding) this.#endedMs = now.monotonicMs;
+    const heads = isEnding ? this.#stability.advance(copies, now) : undefined;
     if (heads !== undefined) {
       this.#store.deletions.noteCaughtUp();
       this.rounds++;
@@ -95,13 +130,13 @@ export class TombstoneGc {
       this.#stable.heads,
       before(tombstoneTtlMs),
       before(tombstoneTtlMinMs),
-      headsOf(this.#durableHoldings),
+      headsOf(this.#durable.holdings),
     );
   }
 
   /** The peer's database, if it has reported all these versions. The first release relies on that to detect an old disk. */
   copyHolding(peer: NodeId, versions: Heads): OriginId | undefined {
     const { heads, copies } = this.#stable;
-    return coversHeads(heads, versions) ? copies.find((each) => originNode(each) === peer) : undefined;
+    return coversHeads(heads, versions) ? copies.find((each) => each.startsWith(peer)) : undefined;
   }
 }

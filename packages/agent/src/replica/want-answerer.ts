@@ -1,11 +1,30 @@
 /** Answers a peer's requests for versions and for pieces of a snapshot, from the rows of this member. */
-import { asAppError, type EmptyVersions, holdingsWithin, must, type NodeId, type Now, type Ranges } from "@patina/base";
-import { type Frame, NO_CURSOR, type OriginRanges, packChanges } from "@patina/gossip";
+import {
+  asAppError,
+  type EmptyVersions,
+  type Heads,
+  holdingsWithin,
+  must,
+  type NodeId,
+  type Now,
+  type OriginId,
+  type Ranges,
+} from "@patina/base";
+import { type Frame, NO_CURSOR, type OriginRanges, packChanges, type SnapshotPiece } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import type { StorePort } from "../ports.js";
-import { appliedIn } from "./held.js";
+import { appliedIn, missingDependencies } from "./held.js";
 import { event, type ReplicaEffect, storeEvents } from "./replica-effect.js";
 import type { TombstoneGc } from "./tombstone-gc.js";
+
+/** The last piece that a peer was sent in protocol 2, and the state that it has described. */
+interface SentPiece {
+  readonly number: number;
+  readonly mark: number;
+  readonly forgotten: Heads;
+}
+
+type PieceWant = Extract<Frame, { kind: "snapshot-want" | "piece-want" }>;
 
 export class WantAnswerer {
   readonly #store: StorePort;
@@ -13,6 +32,8 @@ export class WantAnswerer {
   readonly #tombstoneGc: TombstoneGc;
   /** Peers for whose present merge our rows were counted. */
   readonly #readers = new Set<NodeId>();
+  readonly #sent = new Map<NodeId, SentPiece>();
+  #pieceCount = 0;
 
   constructor(store: StorePort, config: AgentConfig, tombstoneGc: TombstoneGc) {
     this.#store = store;
@@ -29,32 +50,52 @@ export class WantAnswerer {
   }
 
   /** Without an answer, the peer asks again or elsewhere. Throws `store-failed`. */
-  piece(to: NodeId, after: Uint8Array, now: Now): ReplicaEffect[] {
-    const store = this.#store;
-    const announced = this.#announce(to);
+  piece(to: NodeId, want: PieceWant, now: Now): ReplicaEffect[] {
+    const [store, { after }] = [this.#store, want];
+    const previous = this.#continued(to, want);
+    const announced = previous === undefined ? this.#announce(to) : [];
     const isUnchecked = announced.length > 0 && !this.#readers.has(to);
     if (isUnchecked && !store.merges.hasAllRows()) return [event({ kind: "rows-missing", peer: to })];
-    const { snapshotBytes, spansMax } = this.#config.gossip;
+    const { snapshotBytes } = this.#config.gossip;
     const { changes, next = NO_CURSOR } = store.snapshot(after.length === 0 ? undefined : after, snapshotBytes);
-    if (next.length === 0) this.#readers.delete(to);
+    if (next.length === 0) this.forgetPeer(to);
     else if (isUnchecked) this.#readers.add(to);
     this.#tombstoneGc.noteRead(to, next.length === 0, now);
-    const holdings = holdingsWithin(appliedIn(store), spansMax);
-    const frame = { kind: "snapshot", holdings, dependencies: store.dependencies(), changes, after, next } as const;
+    const piece = { ...this.#stateSince(previous), changes, after, next };
+    if (want.kind === "snapshot-want")
+      return [...announced, { kind: "frame", to, frame: { kind: "snapshot", ...piece } }];
+    const number = ++this.#pieceCount;
+    if (next.length > 0) this.#sent.set(to, { number, mark: store.held.mark, forgotten: store.deletions.forgotten() });
+    const frame = { kind: "piece", number, previous: previous?.number ?? 0, ...piece } as const;
     return [...announced, { kind: "frame", to, frame }];
   }
 
   forgetPeer(peer: NodeId): void {
     this.#readers.delete(peer);
+    this.#sent.delete(peer);
+  }
+
+  /** The last piece, if the peer has merged it and its announcements still hold. */
+  #continued(peer: NodeId, want: PieceWant): SentPiece | undefined {
+    const sent = this.#sent.get(peer);
+    if (want.kind !== "piece-want" || sent?.number !== want.previous) return undefined;
+    return sent.forgotten === this.#store.deletions.forgotten() ? sent : undefined;
+  }
+
+  #stateSince(previous: SentPiece | undefined): Pick<SnapshotPiece, "holdings" | "dependencies"> {
+    const store = this.#store;
+    if (previous === undefined) {
+      const holdings = holdingsWithin(appliedIn(store), this.#config.gossip.spansMax);
+      return { holdings, dependencies: store.dependencies() };
+    }
+    const heads = store.held.changedSince(previous.mark).map((it) => [it, store.held.get(it)?.head ?? 0] as const);
+    return { holdings: new Map(), dependencies: new Map([...heads, ...missingDependencies(store)]) };
   }
 
   /** The frames that precede an answer to `wants`, or without them a piece of all rows. Throws `store-failed`. */
   #announce(to: NodeId, wants?: readonly OriginRanges[]): ReplicaEffect[] {
     const { deletions } = this.#store;
-    const lowest = wants && new Map(wants.map(({ origin, versions }) => [origin, versions.spans[0]?.[0] ?? Infinity]));
-    const heads = new Map(
-      [...deletions.forgotten()].filter(([origin, version]) => !lowest || (lowest.get(origin) ?? Infinity) <= version),
-    );
+    const heads = wants === undefined ? deletions.forgotten() : forgottenAmong(wants, deletions.forgotten());
     if (heads.size === 0) return [];
     const frames: Frame[] = [
       { kind: "horizon", stamp: deletions.horizon, applied: new Map() },
@@ -66,7 +107,6 @@ export class WantAnswerer {
 
   #framesFor(from: NodeId, wants: readonly OriginRanges[]): ReplicaEffect[] {
     const { repairBytesMax, frameBytesMax, wantVersionsMax, spansMax } = this.#config.gossip;
-    const dependencies = this.#store.dependencies();
     const effects: ReplicaEffect[] = [];
     const empties: EmptyVersions[] = [];
     let budget = repairBytesMax;
@@ -92,13 +132,27 @@ export class WantAnswerer {
     }
     if (empties.length > 0) effects.push({ kind: "frame", to: from, frame: { kind: "empty", empties } });
     // Changes in their original form do not depend on our rows.
-    if (!isExact) effects.unshift({ kind: "frame", to: from, frame: { kind: "repairing", dependencies } });
+    if (!isExact)
+      effects.unshift({
+        kind: "frame",
+        to: from,
+        frame: { kind: "repairing", dependencies: this.#store.dependencies() },
+      });
     return [
       ...this.#announce(from, wants),
       ...effects,
       { kind: "frame", to: from, frame: { kind: "repaired", isComplete } },
     ];
   }
+}
+
+function forgottenAmong(wants: readonly OriginRanges[], forgotten: Heads): Heads {
+  const heads = new Map<OriginId, number>();
+  for (const { origin, versions } of wants) {
+    const version = forgotten.get(origin) ?? 0;
+    if ((versions.spans[0]?.[0] ?? Infinity) <= version) heads.set(origin, version);
+  }
+  return heads;
 }
 
 /**

@@ -3,7 +3,7 @@
  * streams as members come and go. A `heads` frame names only the newest version of each origin, and its receiver requests the
  * changes that it lacks.
  */
-import { type Change, changeBytes, type Heads, type NodeId, type Rng } from "@patina/base";
+import { type Change, changeBytes, type Heads, must, type NodeId, type Rng } from "@patina/base";
 import { encodeFrame, type Frame, type Interval, Topology } from "@patina/gossip";
 import type { Member } from "@patina/membership";
 import type { AgentConfig } from "../config.js";
@@ -21,6 +21,7 @@ const REPAIRS = new Set<Frame["kind"]>([
   "empty",
   "repaired",
   "snapshot",
+  "piece",
 ]);
 
 export class Delivery {
@@ -67,15 +68,19 @@ export class Delivery {
     return this.#streams.send(to, REPAIRS.has(frame.kind) ? "repair" : "control", encodeFrame(frame));
   }
 
-  /** Sends this member's own changes to everyone. A large batch goes through one relay; the second only gets its heads. */
-  broadcast(changes: readonly Change[], isUrgent: boolean): Effect[] {
+  /**
+   * Sends this member's own changes to everyone. A large batch goes through one relay, and the second only gets its
+   * heads. So do all changes but deletions in a busy cluster, where a second copy would double the frames of every member.
+   */
+  broadcast(changes: readonly Change[], isUrgent: boolean, isBusy = false): Effect[] {
     const lane: Lane = isUrgent ? "urgent" : "own";
     const { direct, relays } = this.#topology.routes((node) => this.#streams.isReachable(node));
     const effects = this.#pushAll(direct, lane, changes);
     const isLargeBatch =
       changes.reduce((sum, change) => sum + changeBytes(change), 0) > this.#config.gossip.relayTwiceBytesMax;
     for (const { to, interval, isSecond } of relays) {
-      if (isSecond && isLargeBatch) effects.push(...this.#streams.sendHeads(to, encodeHeads(changes)));
+      if (isSecond && (isLargeBatch || (isBusy && !isUrgent)))
+        effects.push(...this.#streams.sendHeads(to, encodeHeads(changes)));
       else effects.push(...this.#push(to, lane, encodeFrame({ kind: "relay", interval, changes }), changes));
     }
     return effects;
@@ -90,8 +95,11 @@ export class Delivery {
   /** Tells a few random members which versions exist, in case a relay lost some. */
   announceHeads(heads: Heads): Effect[] {
     const bytes = encodeFrame({ kind: "heads", heads });
-    const targets = this.#rng.shuffle(this.#streams.reachable()).slice(0, this.#config.gossip.headsFanout);
-    return targets.flatMap((node) => this.#streams.send(node, "control", bytes));
+    const reachable = this.#streams.reachable();
+    const targets = new Set<NodeId>();
+    while (targets.size < Math.min(this.#config.gossip.headsFanout, reachable.length))
+      targets.add(must(this.#rng.pick(reachable), "a reachable member"));
+    return [...targets].flatMap((node) => this.#streams.send(node, "control", bytes));
   }
 
   #pushAll(nodes: readonly NodeId[], lane: Lane, changes: readonly Change[]): Effect[] {

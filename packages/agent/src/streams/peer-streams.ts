@@ -6,7 +6,15 @@
  *      └───────── too long ────────┴──► closed
  */
 import { type ClusterId, type NodeId, sameCluster } from "@patina/base";
-import { describeProtocol, encodeFrame, type Frame, haveCommonVersion, PROTOCOL, type Start } from "@patina/gossip";
+import {
+  BRIEF_FROM,
+  describeProtocol,
+  encodeFrame,
+  type Frame,
+  haveCommonVersion,
+  PROTOCOL,
+  type Start,
+} from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import { type Lane, Lanes } from "./lanes.js";
 import type { Effect, StreamFault, StreamId } from "../protocol.js";
@@ -23,6 +31,8 @@ interface Stream {
   isNamesake: boolean;
   /** Its frames are no longer read. */
   isRefused: boolean;
+  /** The other end reads frames that leave out origins. */
+  readsBrief?: boolean;
   readonly lanes: Lanes;
 }
 
@@ -51,6 +61,8 @@ export class PeerStreams {
   readonly #failures = new Map<NodeId, number>();
   /** Members with a pending redial. Each has one timer, however often it is dialed meanwhile. */
   readonly #redialing = new Set<NodeId>();
+  /** The result of `reachable`, until a stream becomes ready or ends. */
+  #reachable: readonly NodeId[] | undefined;
   #opened = 0;
 
   constructor(self: Self, cluster: ClusterId, config: AgentConfig) {
@@ -60,10 +72,11 @@ export class PeerStreams {
   }
 
   /** Members with a ready stream, in a stable order. */
-  reachable(): NodeId[] {
+  reachable(): readonly NodeId[] {
+    if (this.#reachable !== undefined) return this.#reachable;
     const nodes = new Set<NodeId>();
     for (const { node, isReady } of this.#streams.values()) if (isReady && node !== undefined) nodes.add(node);
-    return [...nodes].sort();
+    return (this.#reachable = [...nodes].sort());
   }
 
   /** Keeps a stream to a live member at this address. */
@@ -143,6 +156,8 @@ export class PeerStreams {
     }
     stream.node = hello.node;
     stream.isReady = true;
+    this.#reachable = undefined;
+    stream.readsBrief = hello.protocol.newest >= BRIEF_FROM;
     if (stream.direction === "out") this.#failures.delete(hello.node);
     return { effects: stream.direction === "in" ? this.#greet(stream) : [], node: hello.node };
   }
@@ -155,6 +170,7 @@ export class PeerStreams {
     const stream = this.#streams.get(id);
     if (stream === undefined) return [];
     [stream.isReady, stream.isRefused] = [false, true];
+    this.#reachable = undefined;
     this.#postpone(stream);
     stream.lanes.add("control", why);
     return [...leaving(stream), this.#awaitGreeting(id)];
@@ -188,6 +204,7 @@ export class PeerStreams {
   onClosed(id: StreamId, isRefused = false): { effects: Effect[]; node: NodeId | undefined } {
     const stream = this.#streams.get(id);
     this.#streams.delete(id);
+    this.#reachable = undefined;
     const node = stream?.node;
     if (node === undefined || stream?.direction !== "out") return { effects: [], node };
     if (this.#dialed.get(node) === id) this.#dialed.delete(node);
@@ -217,6 +234,10 @@ export class PeerStreams {
   /** Whether the member's queue is so long that more frames would only arrive later. */
   isLagging(node: NodeId): boolean {
     return this.#streamTo(node)?.lanes.isLagging === true;
+  }
+
+  readsBrief(node: NodeId): boolean {
+    return this.#streamTo(node)?.readsBrief === true;
   }
 
   isReachable(node: NodeId): boolean {

@@ -4,6 +4,7 @@ import {
   type Change,
   type ClusterId,
   type EmptyVersions,
+  HeldTable,
   heldVersions,
   holdAlso,
   type Holding,
@@ -34,6 +35,7 @@ class CountingStore implements StorePort {
   readonly cluster = cluster;
   readonly applied: Change[] = [];
   readonly #holdings = new Map<OriginId, Holding>();
+  readonly #held = new HeldTable();
 
   renew(): void {}
   readonly chains = new ModelStore(1).chains;
@@ -47,6 +49,11 @@ class CountingStore implements StorePort {
     for (const { origin, version } of changes) this.#hold(origin, Ranges.of(version, version));
     for (const { origin, versions } of empties) this.#hold(origin, versions);
     return { applied: changes.length, quarantined: [], forked: [], rows: [], conflicts: [] };
+  }
+
+  get held(): HeldTable {
+    for (const [origin, holding] of this.#holdings) this.#held.set(origin, holding);
+    return this.#held;
   }
 
   holdings(): ReadonlyMap<OriginId, Holding> {
@@ -142,7 +149,7 @@ describe("a refusal changes nothing else", () => {
     [
       "another protocol",
       { ...hello, protocol: { oldest: 98, newest: 99 } },
-      "it speaks protocols 98 to 99, and this member protocol 1",
+      "it speaks protocols 98 to 99, and this member protocols 1 to 2",
     ],
     ["a frame before any greeting", changes, "a changes frame before any greeting"],
     ["garbage", new Uint8Array([120, 1, 2]), "malformed: unknown frame type"],

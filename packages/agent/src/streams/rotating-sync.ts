@@ -28,8 +28,14 @@ export class RotatingSync {
   next(up: ReadonlyMap<NodeId, Member>, keepsStreamTo: (node: NodeId) => boolean, { monotonicMs }: Now): Effect[] {
     if (monotonicMs - this.#begunMs < this.#config.rotatingSyncEveryMs) return [];
     const ended = this.end(keepsStreamTo);
-    const targets = [...up.keys()].filter((node) => !keepsStreamTo(node) && !this.#streams.isReachable(node)).sort();
-    const target = targets.find((node) => node > this.#last) ?? targets[0];
+    const reachable = new Set(this.#streams.reachable());
+    let [first, next]: (NodeId | undefined)[] = [];
+    for (const node of up.keys()) {
+      if (keepsStreamTo(node) || reachable.has(node)) continue;
+      if (first === undefined || node < first) first = node;
+      if (node > this.#last && (next === undefined || node < next)) next = node;
+    }
+    const target = next ?? first;
     if (target === undefined) return ended;
     [this.#last, this.#begunMs, this.#isUnderWay] = [target, monotonicMs, true];
     return [...ended, ...this.#streams.connect(target, must(up.get(target), "a sync target").address)];

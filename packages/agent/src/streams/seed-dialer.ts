@@ -29,8 +29,9 @@ export class SeedDialer {
     this.#lastMs ??= monotonicMs;
     if (isAlone && monotonicMs - this.#lastMs < this.#config.dialSeedEveryMs) return [];
     this.#lastMs = monotonicMs;
+    if (!isAlone) return [];
     const addresses = [...new Set([...this.#contacts, ...gone.map(({ address }) => address)])];
-    const address = isAlone ? addresses[this.#turn++ % addresses.length] : undefined;
+    const address = addresses[this.#turn++ % addresses.length];
     return address === undefined ? [] : this.#streams.dialOnce(address);
   }
 }

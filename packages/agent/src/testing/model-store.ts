@@ -16,6 +16,7 @@ import {
   greatestHeads,
   hash32,
   type Heads,
+  HeldTable,
   heldVersions,
   type Hlc,
   HlcClock,
@@ -110,7 +111,7 @@ export class ModelStore implements StorePort {
   readonly #newDbId: () => DbId;
   readonly #recent = new Map<string, Change>();
   readonly #clock = new HlcClock();
-  #view: Holdings | undefined;
+  readonly held = new HeldTable();
   #digest: string | undefined;
 
   constructor(node: number, { disk, newDbId = () => "0".repeat(16), isEnlisting = false }: ModelOptions = {}) {
@@ -120,6 +121,7 @@ export class ModelStore implements StorePort {
     this.places = new Map(disk?.rows);
     this.log = new Map(disk?.log);
     this.origins = new Map(disk?.origins);
+    for (const [origin, { holding }] of this.origins) this.held.set(origin, holding);
     this.forgotten = disk?.collected ?? new Map();
     this.horizon = disk?.horizon ?? 0n;
     this.settled = disk?.settled ?? new Map();
@@ -267,10 +269,7 @@ export class ModelStore implements StorePort {
   }
 
   holdings(): Holdings {
-    this.#view ??= new Map(
-      [...this.origins].flatMap(([origin, { holding }]) => (holding.head > 0 ? [[origin, holding]] : [])),
-    );
-    return this.#view;
+    return this.held.all();
   }
 
   quarantinedIn(_origin?: OriginId): Ranges {
@@ -339,7 +338,7 @@ export class ModelStore implements StorePort {
 
   alter(origin: OriginId, what: Partial<ModelOrigin>): void {
     this.origins.set(origin, { ...this.known(origin), ...what });
-    this.#view = undefined;
+    this.held.set(origin, this.known(origin).holding);
   }
 
   /** Undefined removes the row, including its tombstone. */

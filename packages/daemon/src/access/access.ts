@@ -12,7 +12,7 @@ import {
 import { AppError, messageOf, type NodeId, type RowWrite } from "@patina/base";
 import { authoritiesIn, type Credentials, hostId } from "@patina/security";
 import { TOKENS } from "@patina/store";
-import { isLoopback, parseAddress, systemNow } from "@patina/system";
+import { everySeconds, isLoopback, parseAddress, type Stop, systemNow } from "@patina/system";
 import type { AgentMetrics, Logger } from "@patina/telemetry";
 import type { AgentDriver } from "../agent-driver.js";
 import type { DaemonConfig } from "../config/config.js";
@@ -22,7 +22,7 @@ import { Revocations } from "./revocations.js";
 import { Tokens } from "./tokens.js";
 
 /** Revocations that arrive without an event take effect after this time. */
-const LOOK_EVERY_MS = 2000;
+const LOOK_EVERY_SECONDS = 2;
 /** No other cluster may use up the room for this cluster's own revocations. */
 const LEARNED_PER_CLUSTER_MAX = 2000;
 
@@ -43,7 +43,7 @@ export class Access implements AccessPort {
   readonly revocations: Revocations;
   readonly guard: Guard;
   readonly #host: string;
-  #looking: NodeJS.Timeout | undefined;
+  #stopLooking: Stop | undefined;
   readonly #parts: AccessParts;
   readonly #authorities: AuthoritiesWatch;
   #own: { readonly ca: string; readonly certificates: ReturnType<typeof authoritiesIn> } | undefined;
@@ -152,7 +152,7 @@ export class Access implements AccessPort {
   close(): void {
     this.#release();
     this.#authorities.close();
-    clearInterval(this.#looking);
+    this.#stopLooking?.();
   }
 
   #followRevocations(): void {
@@ -171,7 +171,7 @@ export class Access implements AccessPort {
       if (missing.length > 0) await this.#commit(missing);
     };
     const onError = (thrown: unknown): void => log.warn({ error: messageOf(thrown) }, "cannot keep the revocations");
-    this.#looking = setInterval(() => void look().catch(onError), LOOK_EVERY_MS).unref();
+    this.#stopLooking = everySeconds(LOOK_EVERY_SECONDS, () => void look().catch(onError));
   }
 
   async #commit(rows: readonly RowWrite[]): Promise<void> {

@@ -1,11 +1,13 @@
 /** The authorities of other clusters, whose members may call this agent. The directory is read again when it changes. */
 import type { X509Certificate } from "node:crypto";
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
 import { messageOf } from "@patina/base";
 import { type Authorities, readAuthorities } from "@patina/security";
+import { everySecondsAlone, fileMark, type Stop } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 
-/** The files are few and small. */
-const LOOK_EVERY_MS = 2000;
+const LOOK_EVERY_SECONDS = 2;
 
 export class AuthoritiesWatch {
   readonly #dir: string | undefined;
@@ -13,8 +15,9 @@ export class AuthoritiesWatch {
   #authorities: Authorities = new Map();
   #texts = "";
   #fault: string | undefined;
-  #timer: NodeJS.Timeout | undefined;
-  #isClosed = false;
+  /** Of the files when they were last read without a problem. */
+  #mark: string | undefined;
+  #stopLooking: Stop | undefined;
 
   private constructor(dir: string | undefined, log: Logger) {
     this.#dir = dir;
@@ -25,6 +28,7 @@ export class AuthoritiesWatch {
   static async open(dir: string | undefined, log: Logger): Promise<AuthoritiesWatch> {
     const watch = new AuthoritiesWatch(dir, log);
     await watch.#look();
+    if (dir !== undefined) watch.#stopLooking = everySecondsAlone(LOOK_EVERY_SECONDS, async () => watch.#look());
     return watch;
   }
 
@@ -43,12 +47,13 @@ export class AuthoritiesWatch {
   }
 
   close(): void {
-    this.#isClosed = true;
-    clearTimeout(this.#timer);
+    this.#stopLooking?.();
   }
 
   async #look(): Promise<void> {
     if (this.#dir === undefined) return;
+    const mark = markOf(this.#dir);
+    if (mark !== undefined && mark === this.#mark) return;
     try {
       const { authorities, problems } = await readAuthorities(this.#dir, this.#authorities);
       this.#authorities = authorities;
@@ -58,11 +63,22 @@ export class AuthoritiesWatch {
     } catch (thrown) {
       this.#tell(messageOf(thrown));
     }
-    if (!this.#isClosed) this.#timer = setTimeout(() => void this.#look(), LOOK_EVERY_MS);
+    this.#mark = this.#fault === undefined ? mark : undefined;
   }
 
   #tell(problem: string | undefined): void {
     if (problem !== undefined && problem !== this.#fault) this.#log.warn({ problem }, "cannot read api.authorities");
     this.#fault = problem;
+  }
+}
+
+/** Undefined if a file cannot be reached. Reading then names the problem. */
+function markOf(dir: string): string | undefined {
+  try {
+    return readdirSync(dir)
+      .map((name) => `${name}:${fileMark(join(dir, name))}`)
+      .join();
+  } catch {
+    return undefined;
   }
 }

@@ -118,7 +118,11 @@ describe("between members of a cluster", () => {
 });
 
 describe("a peer that stops answering on an open stream", () => {
-  const IMPATIENT = { everyMs: 20, unansweredMax: 3 };
+  const eachUnit = (look: () => void): (() => void) => {
+    const timer = setInterval(look, 20);
+    return () => clearInterval(timer);
+  };
+  const IMPATIENT = { eachUnit, silentUnits: 1, unansweredMax: 3 };
 
   /** Accepts a stream and never sends anything, not even a close frame. */
   async function mute(): Promise<{ address: string; close: () => void }> {

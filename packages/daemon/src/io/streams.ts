@@ -8,7 +8,7 @@ import { TLSSocket } from "node:tls";
 import { messageOf, type NodeId } from "@patina/base";
 import { type Credentials, dialRefusalOf, MemberTls, refusalOf } from "@patina/security";
 import { type ClientOptions, type RawData, WebSocket, WebSocketServer } from "ws";
-import { listenError, parseAddress } from "@patina/system";
+import { everySeconds, listenError, parseAddress, type Stop } from "@patina/system";
 
 /** Larger than any frame: a batch of changes stays far below this, unless it is one very large change. */
 const FRAME_BYTES_MAX = 32 << 20;
@@ -16,16 +16,18 @@ const CONNECT_TIMEOUT_MS = 3000;
 /** The status that tells a member of its own revocation. */
 const REVOKED = 410;
 /**
- * Both ends ping every stream, and close it after this many pings without a single byte from the other end. TCP alone would wait
- * longer and longer between retries, and keep waiting after the path is back. Any byte counts, because on a slow link the answer
- * to a ping can wait minutes behind a large frame.
+ * An end pings a stream that has been silent in either direction for a while, and closes it after so many pings without a single byte from the other
+ * end. TCP alone would wait longer and longer between retries, and keep waiting after the path is back. Any byte counts, because on
+ * a slow link the answer to a ping can wait minutes behind a large frame. A ping tells both ends that the stream works.
  */
 export interface PingLimits {
-  readonly everyMs: number;
+  /** Calls back once for each unit of time. */
+  readonly eachUnit: (look: () => void) => Stop;
+  readonly silentUnits: number;
   readonly unansweredMax: number;
 }
 
-const defaultPings: PingLimits = { everyMs: 3000, unansweredMax: 3 };
+const defaultPings: PingLimits = { eachUnit: (look) => everySeconds(1, look), silentUnits: 3, unansweredMax: 3 };
 /** More than the largest cluster opens. Further connections are closed at once. */
 const CONNECTIONS_MAX = 16_384;
 const FRAMES = {
@@ -63,7 +65,7 @@ export class Streams {
   readonly #silences = new Map<WebSocket, Silence>();
   /** The other ends' certificates. */
   readonly #certificates = new Map<WebSocket, X509Certificate>();
-  readonly #pinging: NodeJS.Timeout;
+  readonly #stopPinging: Stop;
   #accepted = 0;
   /** A member with a valid certificate has said that this node is revoked. */
   isShutOut = false;
@@ -72,12 +74,12 @@ export class Streams {
     listener: Server | SecureServer,
     memberTls: MemberTls | undefined,
     events: StreamEvents,
-    { everyMs, unansweredMax }: PingLimits,
+    pings: PingLimits,
   ) {
     this.#listener = listener;
     this.#memberTls = memberTls;
     this.#events = events;
-    this.#pinging = setInterval(() => this.#pingAll(unansweredMax), everyMs);
+    this.#stopPinging = pings.eachUnit(() => this.#pingSilent(pings));
     listener.on("upgrade", (request, socket, head) => this.#accept(request, socket, head));
     listener.on("tlsClientError", (thrown: NodeJS.ErrnoException, socket: TLSSocket) => {
       events.onRefused(addressOf(socket), refusalOf(thrown, socket));
@@ -165,7 +167,7 @@ export class Streams {
   }
 
   async stop(): Promise<void> {
-    clearInterval(this.#pinging);
+    this.#stopPinging();
     for (const socket of this.#sockets.values()) socket.terminate();
     this.#listener.closeAllConnections();
     await new Promise<void>((resolve) => this.#listener.close(() => resolve()));
@@ -196,14 +198,12 @@ export class Streams {
     if (this.#memberTls?.isRevoked(certificate)) socket.terminate(); // The revocation arrived after the handshake.
   }
 
-  #pingAll(unansweredMax: number): void {
+  #pingSilent({ silentUnits, unansweredMax }: PingLimits): void {
     for (const [socket, silence] of this.#silences) {
       if (socket.readyState !== WebSocket.OPEN) continue;
-      if (silence.pings() >= unansweredMax) socket.terminate();
-      else {
-        silence.onPing();
-        socket.ping();
-      }
+      const { unread, unwritten } = silence.look();
+      if (unread >= silentUnits * (unansweredMax + 1)) socket.terminate();
+      else if ((unread > 0 && unread % silentUnits === 0) || unwritten >= silentUnits) socket.ping();
     }
   }
 
@@ -228,25 +228,21 @@ export class Streams {
   }
 }
 
-/** Counts pings since the last byte that arrived from the other end. */
+/** Counts looks since the last byte in each direction. */
 class Silence {
   readonly #transport: Socket;
-  #bytesRead = 0;
-  #pings = 0;
+  #last = { bytesRead: 0, bytesWritten: 0, unread: 0, unwritten: 0 };
 
   constructor(transport: Socket) {
     this.#transport = transport;
   }
 
-  pings(): number {
-    const { bytesRead } = this.#transport;
-    if (bytesRead !== this.#bytesRead) this.#pings = 0;
-    this.#bytesRead = bytesRead;
-    return this.#pings;
-  }
-
-  onPing(): void {
-    this.#pings++;
+  look(): { readonly unread: number; readonly unwritten: number } {
+    const [{ bytesRead, bytesWritten }, last] = [this.#transport, this.#last];
+    const unread = bytesRead === last.bytesRead ? last.unread + 1 : 0;
+    const unwritten = bytesWritten === last.bytesWritten ? last.unwritten + 1 : 0;
+    this.#last = { bytesRead, bytesWritten, unread, unwritten };
+    return this.#last;
   }
 }
 

@@ -1,13 +1,19 @@
 /** The maintenance thread: keeps the write-ahead log short without blocking writers, and checks the stored data. */
+import { statSync } from "node:fs";
+import { Database } from "@patina/sqlite";
 import type { Bucket, ScrubFinding } from "@patina/store";
-import { RpcWorker } from "@patina/system";
+import { everySecondsAlone, RpcWorker, type Stop } from "@patina/system";
 import type { MaintenanceRequest, WrittenBack } from "./protocol.js";
 
-const CHECKPOINT_WAL_EVERY_MS = 500;
-/** A shorter log can wait, because writing it back costs three disk syncs, which concurrent writes wait for. */
-const SHORT_WAL = { pages: 1000, againMs: 2000 };
+/**
+ * Pages of the log from which it is written back: once writes pause, and otherwise. A page that changes again and again is written
+ * back once, so waiting saves disk writes.
+ */
+const WRITE_BACK_FROM_PAGES = { quiet: 250, busy: 8000 };
 /** A longer log is truncated as soon as possible, long before the store refuses writes (`walBytesMax`). */
 const WAL_LONG_BYTES = 256 << 20;
+
+const PAGE_BYTES = 4096;
 
 export interface MaintenanceOptions {
   /** Pauses the writes of this process until the returned function is called. Otherwise they would block inside SQLite. */
@@ -21,7 +27,12 @@ export class Maintenance {
   #checks: RpcWorker<MaintenanceRequest> | undefined;
   readonly #startChecks: () => RpcWorker<MaintenanceRequest>;
   readonly #holdWrites: () => () => void;
-  #timer: NodeJS.Timeout | undefined;
+  readonly #path: string;
+  readonly #walLongBytes: number;
+  readonly #stopLooking: Stop;
+  /** Reads the length of the log, so that the thread runs only when it has work. */
+  #db: Database | undefined;
+  #pagesBefore = 0;
   #isClosed = false;
 
   constructor(path: string, { holdWrites, walLongBytes = WAL_LONG_BYTES }: MaintenanceOptions = {}) {
@@ -32,7 +43,10 @@ export class Maintenance {
     this.#holdWrites = holdWrites ?? (() => () => undefined);
     this.#thread = start("maintenance");
     this.#startChecks = () => start("checking");
-    this.#scheduleCheckpoint();
+    this.#path = path;
+    this.#walLongBytes = walLongBytes;
+    // If the database was busy, the next look does the work.
+    this.#stopLooking = everySecondsAlone(1, async () => this.#look().catch(() => undefined));
   }
 
   /** Recomputes every row's hash. No findings means that the file matches its digest. */
@@ -47,7 +61,8 @@ export class Maintenance {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    clearTimeout(this.#timer);
+    this.#stopLooking();
+    this.#db?.close();
     await Promise.all([this.#thread.close(), this.#checks?.close()]);
   }
 
@@ -56,22 +71,22 @@ export class Maintenance {
     return (this.#checks ??= this.#startChecks()).ask(request);
   }
 
-  #scheduleCheckpoint(afterMs = CHECKPOINT_WAL_EVERY_MS): void {
-    if (this.#isClosed) return;
-    this.#timer = setTimeout(() => {
-      this.#checkpoint().then(
-        (pages) => this.#scheduleCheckpoint(pages < SHORT_WAL.pages ? SHORT_WAL.againMs : undefined),
-        () => this.#scheduleCheckpoint(), // If the database was busy, the next run does the work.
-      );
-    }, afterMs);
-  }
-
-  /** Returns the number of pages in the log. */
-  async #checkpoint(): Promise<number> {
-    const { pages, mustStartOver } = (await this.#thread.ask({ kind: "write-back" })) as WrittenBack;
-    if (!mustStartOver) return pages;
+  async #look(): Promise<void> {
+    if (!this.#isDue()) return;
+    const { mustStartOver } = (await this.#thread.ask({ kind: "write-back" })) as WrittenBack;
+    if (!mustStartOver) return;
     const goOn = this.#holdWrites();
     await this.#thread.ask({ kind: "start-over" }).finally(goOn);
-    return pages;
+  }
+
+  #isDue(): boolean {
+    this.#db ??= new Database(this.#path, { fileMustExist: true, timeout: 0 });
+    const [state] = this.#db.pragma("wal_checkpoint(NOOP)") as { log: number; checkpointed: number }[];
+    const { log: pages = 0, checkpointed = 0 } = state ?? {};
+    const isQuiet = pages === this.#pagesBefore;
+    this.#pagesBefore = pages;
+    if (pages - checkpointed >= WRITE_BACK_FROM_PAGES[isQuiet ? "quiet" : "busy"]) return true;
+    const fileBytes = statSync(`${this.#path}-wal`, { throwIfNoEntry: false })?.size ?? 0;
+    return fileBytes > this.#walLongBytes || (!isQuiet && pages * PAGE_BYTES > this.#walLongBytes / 2);
   }
 }

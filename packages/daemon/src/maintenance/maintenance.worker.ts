@@ -31,7 +31,7 @@ function writeBack(): WrittenBack {
     [before, found, isRead] = [log, log - before, checkpointed < log];
   }
   // While a reader still needs old pages, the log cannot start over, so blocking writers would be useless.
-  return { pages, mustStartOver: isLong && !isRead && (found > 0 || isTooLong()) };
+  return { mustStartOver: isLong && !isRead && (found > 0 || isTooLong()) };
 }
 
 /** Writes back the last pages while writers are paused, so that the next write restarts the log. */

@@ -7,8 +7,6 @@ export type MaintenanceRequest =
 
 /** The result of writing the log back. */
 export interface WrittenBack {
-  /** Pages in the log at the start. */
-  readonly pages: number;
   /** Writes arrive so fast that writers must be paused for the log to start over. */
   readonly mustStartOver: boolean;
 }

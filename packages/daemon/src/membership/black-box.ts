@@ -1,6 +1,6 @@
 /**
- * Records the main thread's last activity in shared memory, for the watchdog to read when that thread is blocked: the time of
- * its last loop, its last input, and the last row it merged.
+ * Records the main thread's last activity in shared memory, for the watchdog to read when that thread is blocked: when its next
+ * beat is due, its last input, and the last row it merged.
  *
  *   beatNs i64 │ step: length u32, text ≤ 64 · length u32, bytes ≤ 4,096 │ row: length u32, table ≤ 256 · length u32, key ≤ 1,024
  *
@@ -42,14 +42,14 @@ export class BlackBox {
     this.#bytes = Buffer.from(memory);
   }
 
-  /** The main thread calls this in every turn of its loop. */
-  beat(): void {
-    Atomics.store(this.#beat, 0, machineNs());
+  /** The main thread calls this regularly, and says when it will again. */
+  beat(againInMs = 0): void {
+    Atomics.store(this.#beat, 0, machineNs() + BigInt(againInMs * 1e6));
   }
 
-  /** Time since the last beat. Both threads read the machine's clock. */
+  /** How long the next beat is overdue. Both threads read the machine's clock. */
   get silentMs(): number {
-    return Number(machineNs() - Atomics.load(this.#beat, 0)) / 1e6;
+    return Math.max(0, Number(machineNs() - Atomics.load(this.#beat, 0)) / 1e6);
   }
 
   noteStep(text: string, input = NOTHING): void {

@@ -5,10 +5,11 @@
 import { parentPort, workerData } from "node:worker_threads";
 import type { MemberInput } from "@patina/agent";
 import { asAppError, must, Rng } from "@patina/base";
-import { Membership, type MembershipEffect, type MembershipInput } from "@patina/membership";
+import { Membership, type MembershipEffect, type MembershipInput, type MembershipTimer } from "@patina/membership";
 import { systemNow } from "@patina/system";
 import { Datagrams } from "../io/datagrams.js";
 import { BlackBox } from "./black-box.js";
+import { NoticeBoard } from "./notice-board.js";
 import type { FromMembership, MembershipThreadData, ToMembership } from "./protocol.js";
 import { Refusals } from "./refusals.js";
 import { SilentSeeds } from "./silent-seeds.js";
@@ -23,7 +24,8 @@ const DRAIN_TURNS_MAX = 64;
 const { cluster, self, seeds, remembered, config } = data;
 const membership = new Membership({ cluster, self, seeds, remembered, config, rng: new Rng(data.randomSeed) });
 const blackBox = new BlackBox(data.blackBox);
-const watchdog = new Watchdog(data.watchdog);
+const noticeBoard = new NoticeBoard(data.noticeBoard);
+const watchdog = new Watchdog({ ...data.watchdog, everyMs: config.reconnectIntervalMs });
 const refusals = new Refusals((inputs) => tell({ kind: "inputs", inputs }));
 let datagrams: Datagrams | undefined;
 const silentSeeds = new SilentSeeds({
@@ -33,8 +35,7 @@ const silentSeeds = new SilentSeeds({
   onOwn: (seed) => tell({ kind: "inputs", inputs: [{ kind: "own-seed", seed }] }),
 });
 let received = 0;
-let receivedBytes = 0;
-let sentBytes = 0;
+let isWatching = true;
 let toldStatus = "";
 
 function tell(message: FromMembership): void {
@@ -42,6 +43,7 @@ function tell(message: FromMembership): void {
 }
 
 function step(input: MembershipInput): void {
+  for (const node of noticeBoard.takeHeard()) perform(membership.handle({ kind: "heard", node }, systemNow()));
   perform(membership.handle(input, systemNow()));
 }
 
@@ -50,11 +52,11 @@ function perform(effects: readonly MembershipEffect[]): void {
   for (const effect of effects) {
     switch (effect.kind) {
       case "datagram":
-        sentBytes += effect.bytes.length;
+        noticeBoard.addTraffic(effect.bytes.length, 0);
         datagrams?.send(effect.to, effect.bytes);
         break;
       case "wake":
-        setTimeout(() => whenDry(() => step({ kind: "wake", timer: effect.timer })), effect.afterMs);
+        setTimeout(() => whenDry(() => onTimer(effect.timer)), effect.afterMs);
         break;
       case "refused":
         refusals.note(effect.from, effect.reason);
@@ -83,8 +85,6 @@ function tellStatus(): void {
   const status = {
     self: membership.self(),
     localHealth: membership.localHealth,
-    sentBytes,
-    receivedBytes,
     silentSeeds: list,
   };
   const text = JSON.stringify(status);
@@ -93,16 +93,23 @@ function tellStatus(): void {
   tell({ kind: "status", ...status });
 }
 
+/** Membership looks for a dead member to call every second, so the watchdog needs no wake-up of its own. */
+function onTimer(timer: MembershipTimer): void {
+  step({ kind: "wake", timer });
+  if (timer.kind === "reconnect" && isWatching) watch();
+}
+
 function watch(): void {
   const { lagMs, isWedged } = watchdog.round(systemNow().monotonicMs, blackBox.silentMs);
   step({ kind: "lag", lagMs });
+  tellStatus();
   if (!isWedged) return;
-  clearInterval(watching);
+  isWatching = false;
   void recordWedge(data.recordDir, lagMs, blackBox.read()).finally(() => process.kill(process.pid, "SIGABRT"));
 }
 
 async function leave(): Promise<void> {
-  clearInterval(watching);
+  isWatching = false;
   step({ kind: "leave" });
   await datagrams?.close();
   tell({ kind: "left" });
@@ -110,18 +117,17 @@ async function leave(): Promise<void> {
 }
 
 port.on("message", (message: ToMembership) => {
-  if (message.kind === "heard" || message.kind === "unreachable" || message.kind === "call") step(message);
+  if (message.kind === "unreachable" || message.kind === "call") step(message);
   else if (message.kind === "keys") datagrams?.replaceKeys(message.keyring);
   else if (message.kind === "revoked") datagrams?.shutOut(message.nodes);
   else if (message.kind === "round-trips") tell({ kind: "round-trips", byNode: membership.roundTripsMs() });
   else void leave();
 });
 
-let watching: NodeJS.Timeout | undefined;
 try {
   const onDatagram = (from: string, bytes: Uint8Array): void => {
     received++;
-    receivedBytes += bytes.length;
+    noticeBoard.addTraffic(0, bytes.length);
     silentSeeds.onHeard(from);
     step({ kind: "datagram", from, bytes });
   };
@@ -133,8 +139,6 @@ try {
   tell({ kind: "ready" });
   step({ kind: "start" });
   tellStatus();
-  watching = setInterval(watch, data.watchdog.everyMs);
-  setInterval(tellStatus, config.probeIntervalMs).unref();
 } catch (thrown) {
   const { code, message, hint } = asAppError(thrown);
   tell({ kind: "cannot-listen", code, message, hint });

@@ -19,12 +19,13 @@ export interface MembershipThreadData {
   readonly watchdog: WatchdogConfig;
   /** The main thread's black box, in shared memory. */
   readonly blackBox: SharedArrayBuffer;
+  readonly noticeBoard: SharedArrayBuffer;
   /** The directory for records of a blocked main thread. */
   readonly recordDir: string;
 }
 
 export type ToMembership =
-  | { readonly kind: "heard" | "unreachable"; readonly node: NodeId }
+  | { readonly kind: "unreachable"; readonly node: NodeId }
   | { readonly kind: "call"; readonly address: string }
   /** Use these keys from now on. */
   | { readonly kind: "keys"; readonly keyring: Keyring }
@@ -44,11 +45,13 @@ export type FromMembership =
   /** Inputs for the agent, in order. */
   | { readonly kind: "inputs"; readonly inputs: readonly (MemberInput | RefusedInput)[] }
   | { readonly kind: "event"; readonly event: Extract<AgentEvent, { kind: "outlived" }> }
-  | ({ readonly kind: "status" } & MembershipStatus)
+  | ({ readonly kind: "status" } & ToldStatus)
   | { readonly kind: "round-trips"; readonly byNode: ReadonlyMap<NodeId, number> }
   | { readonly kind: "left" };
 
 /** Sent when it has changed. */
+export type ToldStatus = Omit<MembershipStatus, "sentBytes" | "receivedBytes">;
+
 export interface MembershipStatus {
   readonly self: Member;
   readonly localHealth: number;

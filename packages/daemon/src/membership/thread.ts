@@ -3,13 +3,12 @@ import { Worker } from "node:worker_threads";
 import type { AgentEvent, MemberInput, RefusedInput } from "@patina/agent";
 import { AppError, type NodeId } from "@patina/base";
 import type { Keyring } from "@patina/security";
+import { everySeconds, type Stop } from "@patina/system";
 import type { BlackBox } from "./black-box.js";
-import type { FromMembership, MembershipStatus, MembershipThreadData, ToMembership } from "./protocol.js";
+import { NoticeBoard } from "./notice-board.js";
+import type { FromMembership, MembershipStatus, MembershipThreadData, ToldStatus, ToMembership } from "./protocol.js";
 
-/** How often the main thread signals that it is not blocked. */
-const BEAT_EVERY_MS = 100;
-
-export type MembershipSetup = Omit<MembershipThreadData, "blackBox">;
+export type MembershipSetup = Omit<MembershipThreadData, "blackBox" | "noticeBoard">;
 
 export interface MembershipListener {
   readonly onInput: (input: MemberInput | RefusedInput) => void;
@@ -18,20 +17,23 @@ export interface MembershipListener {
 
 export class MembershipThread {
   readonly #worker: Worker;
-  readonly #beating: NodeJS.Timeout;
-  #status: MembershipStatus;
+  readonly #stopBeating: Stop;
+  readonly #noticeBoard = new NoticeBoard();
+  #status: ToldStatus;
 
   private constructor(data: MembershipSetup, blackBox: BlackBox, listener: MembershipListener) {
     this.#status = {
       self: { ...data.self, incarnation: 0, state: "alive" },
       localHealth: 0,
-      sentBytes: 0,
-      receivedBytes: 0,
       silentSeeds: [],
     };
-    blackBox.beat();
-    this.#beating = setInterval(() => blackBox.beat(), BEAT_EVERY_MS);
-    const workerData: MembershipThreadData = { ...data, blackBox: blackBox.memory };
+    blackBox.beat(1000);
+    this.#stopBeating = everySeconds(1, () => blackBox.beat(1000));
+    const workerData: MembershipThreadData = {
+      ...data,
+      blackBox: blackBox.memory,
+      noticeBoard: this.#noticeBoard.memory,
+    };
     this.#worker = new Worker(new URL("./membership.worker.js", import.meta.url), { workerData });
     // Without a listener for "error", a failed thread ends the process.
     this.#worker.on("message", (message: FromMembership) => this.#onMessage(message, listener));
@@ -54,11 +56,16 @@ export class MembershipThread {
   }
 
   get status(): MembershipStatus {
-    return this.#status;
+    return { ...this.#status, ...this.#noticeBoard.traffic };
+  }
+
+  /** A frame of the member has arrived. The thread learns of it before its next step. */
+  noteHeard(node: NodeId): void {
+    this.#noticeBoard.noteHeard(node);
   }
 
   /** Passes on what streams and routers reveal about a member. */
-  tell(sign: Extract<ToMembership, { kind: "heard" | "unreachable" | "call" }>): void {
+  tell(sign: Extract<ToMembership, { kind: "unreachable" | "call" }>): void {
     this.#post(sign);
   }
 
@@ -89,7 +96,7 @@ export class MembershipThread {
   }
 
   async #end(): Promise<void> {
-    clearInterval(this.#beating);
+    this.#stopBeating();
     await this.#worker.terminate();
   }
 

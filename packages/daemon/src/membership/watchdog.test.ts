@@ -18,16 +18,10 @@ describe("the watchdog", () => {
   });
 
   test("starts over when the whole process was paused", () => {
-    const found = rounds(
-      [0, 50],
-      [60_000, 60_050],
-      [60_250, 60_300],
-      [61_250, 61_300],
-      [62_000, 62_050],
-      [62_250, 62_300],
-    );
-    expect(found.map(({ lagMs }) => lagMs)).toEqual([50, 0, 250, 1250, 2000, 2250]);
-    expect(found.map(({ isWedged }) => isWedged)).toEqual([false, false, false, false, false, true]);
+    const after = [0, 500, 1000, 1500, 2000, 2250];
+    const found = rounds([0, 50], ...after.map((ms) => [60_000 + ms, 60_050 + ms] as const));
+    expect(found.map(({ lagMs }) => lagMs)).toEqual([50, ...after]);
+    expect(found.map(({ isWedged }) => isWedged)).toEqual([false, false, false, false, false, false, true]);
   });
 });
 

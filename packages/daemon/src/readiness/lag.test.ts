@@ -5,6 +5,11 @@ import { Lag } from "./lag.js";
 
 let nowMs: number;
 let holdings: Holdings;
+const held = {
+  get missingCount(): number {
+    return [...holdings.values()].reduce((sum, { gaps }) => sum + gaps.size, 0);
+  },
+};
 let peers: { up: number; reachable: number };
 let lag: Lag;
 
@@ -16,7 +21,7 @@ afterEach(() => lag.close());
 
 function lagOf(start: { boot: number; hasSeeds: boolean }): Lag {
   const now = () => ({ monotonicMs: nowMs, wallMs: nowMs });
-  return new Lag({ ...start, store: { holdings: () => holdings }, peers: () => peers, now });
+  return new Lag({ ...start, store: { held }, peers: () => peers, now });
 }
 
 function after(ms: number): readonly string[] {

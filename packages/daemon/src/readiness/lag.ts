@@ -2,13 +2,11 @@
  * Detects why this copy may be stale: versions are missing for longer than anti-entropy needs, no stream to any live member
  * exists, or other members reject this agent's start number as too far ahead of the clock.
  */
-import type { Now } from "@patina/base";
+import type { HeldVersions, Now } from "@patina/base";
 import { defaultMembershipConfig } from "@patina/membership";
-import type { SqliteStore } from "@patina/store";
-import { systemNow } from "@patina/system";
+import { everySeconds, type Stop, systemNow } from "@patina/system";
 import { type AgentDriver } from "../agent-driver.js";
 
-const LOOK_EVERY_MS = 1000;
 /** A dozen rounds of anti-entropy. */
 const BEHIND_MAX_MS = 15_000;
 
@@ -16,7 +14,7 @@ const BEHIND_MAX_MS = 15_000;
 const CUT_OFF_MAX_MS = 60_000;
 
 export interface LagOptions {
-  readonly store: Pick<SqliteStore, "holdings">;
+  readonly store: { readonly held: Pick<HeldVersions, "missingCount"> };
   /** Live members, and those of them with an open stream. */
   readonly peers: () => { readonly up: number; readonly reachable: number };
   /** The number of this start: the time in milliseconds, or one more than the last number if the clock was ahead before. */
@@ -28,7 +26,7 @@ export interface LagOptions {
 
 export class Lag {
   readonly #options: LagOptions;
-  readonly #looking: NodeJS.Timeout;
+  readonly #stopLooking: Stop;
   #behindSinceMs: number | undefined;
   #cutOffSinceMs: number | undefined;
   #gaps = 0;
@@ -36,7 +34,7 @@ export class Lag {
 
   constructor(options: LagOptions) {
     this.#options = options;
-    this.#looking = setInterval(() => this.look(), LOOK_EVERY_MS);
+    this.#stopLooking = everySeconds(1, () => this.look());
   }
 
   /** Empty while the copy is current. */
@@ -64,15 +62,14 @@ export class Lag {
   }
 
   close(): void {
-    clearInterval(this.#looking);
+    this.#stopLooking();
   }
 
   /** Runs every second. */
   look(): void {
     const { store, peers, now } = this.#options;
     const { monotonicMs } = now();
-    this.#gaps = 0;
-    for (const [, holding] of store.holdings()) this.#gaps += holding.gaps.size;
+    this.#gaps = store.held.missingCount;
     this.#behindSinceMs = this.#gaps === 0 ? undefined : (this.#behindSinceMs ?? monotonicMs);
     const { up, reachable } = peers();
     this.#up = up;

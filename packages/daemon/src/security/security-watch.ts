@@ -15,6 +15,7 @@ import {
   type SecurityPaths,
   validityProblem,
 } from "@patina/security";
+import { everySecondsAlone, type Stop } from "@patina/system";
 import type { Logger, SecurityStatus } from "@patina/telemetry";
 
 export interface SecurityWatchOptions {
@@ -29,7 +30,7 @@ export interface SecurityWatchOptions {
 }
 
 /** Comparing four small files is cheap, and also works for symbolic links. */
-const LOOK_EVERY_MS = 2000;
+const LOOK_EVERY_SECONDS = 2;
 const WARN_BEFORE_MS = 30 * 86_400_000;
 /** An enrolled host never has more than thirty days left, and renews when it has twenty. */
 const WARN_ENROLLED_BEFORE_MS = 14 * 86_400_000;
@@ -46,7 +47,7 @@ export class SecurityWatch {
   #problem: string | undefined;
   /** The last warning about each certificate. Its time is monotonic, since the wall clock may be wrong. */
   readonly #told = new Map<string, { readonly stage: Stage; readonly atMs: number }>();
-  #timer: NodeJS.Timeout | undefined;
+  readonly #stopLooking: Stop;
   #isClosed = false;
   readonly #followers: ((credentials: Credentials) => void)[] = [];
 
@@ -54,7 +55,7 @@ export class SecurityWatch {
     this.#options = options;
     this.#security = options.security;
     this.#warnOfExpiry();
-    this.#lookLater();
+    this.#stopLooking = everySecondsAlone(LOOK_EVERY_SECONDS, async () => this.look());
   }
 
   /** The current certificate and key. */
@@ -95,12 +96,7 @@ export class SecurityWatch {
 
   close(): void {
     this.#isClosed = true;
-    clearTimeout(this.#timer);
-  }
-
-  #lookLater(): void {
-    if (this.#isClosed) return;
-    this.#timer = setTimeout(() => void this.look().finally(() => this.#lookLater()), LOOK_EVERY_MS);
+    this.#stopLooking();
   }
 
   /** Runs every two seconds. */

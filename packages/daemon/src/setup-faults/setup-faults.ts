@@ -5,7 +5,7 @@
 import { usableApi } from "@patina/base";
 import type { Member } from "@patina/membership";
 import type { CheckpointService } from "@patina/recovery";
-import { systemNow } from "@patina/system";
+import { everySeconds, type Stop, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import type { AgentDriver } from "../agent-driver.js";
 import type { DaemonConfig } from "../config/config.js";
@@ -25,7 +25,6 @@ export interface SetupFaultsOptions {
   readonly monotonicMs?: () => number;
 }
 
-const LOOK_EVERY_MS = 1000;
 /** Agents of a new region are started one after the other. */
 const SEEDS_SILENT_AFTER_MS = 30_000;
 
@@ -33,7 +32,7 @@ export class SetupFaults {
   readonly #options: SetupFaultsOptions;
   readonly #monotonicMs: () => number;
   readonly #beganMs: number;
-  readonly #looking: NodeJS.Timeout;
+  readonly #stopLooking: Stop;
   readonly #sharedAddress = new SharedAddress();
   readonly #texts: Map<SetupFault, FaultText>;
   #found: ReadonlyMap<SetupFault, string> = new Map();
@@ -45,7 +44,7 @@ export class SetupFaults {
     this.watch("silent-seeds", () => this.#silence());
     this.#monotonicMs = options.monotonicMs ?? ((): number => systemNow().monotonicMs);
     this.#beganMs = this.#monotonicMs();
-    this.#looking = setInterval(() => this.look(), LOOK_EVERY_MS);
+    this.#stopLooking = everySeconds(1, () => this.look());
   }
 
   /** The present faults, in words. */
@@ -77,7 +76,7 @@ export class SetupFaults {
   }
 
   close(): void {
-    clearInterval(this.#looking);
+    this.#stopLooking();
   }
 
   #sharing(): string | undefined {
@@ -89,8 +88,8 @@ export class SetupFaults {
 
   #silence(): string | undefined {
     if (this.#monotonicMs() - this.#beganMs < SEEDS_SILENT_AFTER_MS) return undefined;
-    const known = new Set(this.#options.members().map(({ address }) => address));
-    const silent = this.#options.silentSeeds().filter((seed) => !known.has(seed));
+    const { members, silentSeeds } = this.#options;
+    const silent = silentSeeds().filter((seed) => !members().some(({ address }) => address === seed));
     if (silent.length === 0) return undefined;
     return `no answer from these seeds since the start: ${silent.join(", ")}. Check gossip.seeds, and that their port is open for UDP and TCP`;
   }

@@ -19,6 +19,8 @@ export interface ReaderPoolConfig extends TurnLimits {
   readonly deadlineMs: number;
   /** A plan may have to try a new CHECK on every row of a table. */
   readonly planDeadlineMs: number;
+  /** A process ends after this time without work. The next query waits for a new one to start. */
+  readonly idleMs: number;
 }
 
 export const defaultReaderPoolConfig: ReaderPoolConfig = {
@@ -31,6 +33,7 @@ export const defaultReaderPoolConfig: ReaderPoolConfig = {
   memoryBytesMax: 256 << 20,
   deadlineMs: 10_000,
   planDeadlineMs: 120_000,
+  idleMs: 120_000,
 };
 
 /** For whom work is done. */
@@ -84,7 +87,8 @@ export class ReaderPool {
   readonly #config: ReaderPoolConfig;
   readonly #program: URL;
   readonly #turns: Turns;
-  readonly #idle: Reader[] = [];
+  /** With the timers that end them. The process used last comes last. */
+  readonly #idle = new Map<Reader, NodeJS.Timeout>();
   readonly #all = new Set<Reader>();
   #isClosed = false;
 
@@ -190,7 +194,8 @@ export class ReaderPool {
     await granted.promise;
     if (this.#isClosed) end(stopping());
     if (isOver) throw this.#isClosed ? stopping() : cancelled();
-    reader = this.#idle.pop() ?? this.#spawn();
+    reader = [...this.#idle.keys()].at(-1) ?? this.#spawn();
+    this.#wake(reader);
     const { memoryBytesMax } = this.#config;
     stopWatching = watchMemory(reader.pid, memoryBytesMax, () => end(tooLarge(work, memoryBytesMax)));
     return { reader, kill: end, finish: () => end(undefined) };
@@ -201,7 +206,17 @@ export class ReaderPool {
     if (!this.#all.has(reader)) return;
     const isSpent = error !== undefined || memoryBytes(reader.pid) > this.#config.memoryBytesMax / 2;
     if (isSpent) void reader.end(error ?? stopping());
-    else this.#idle.push(reader);
+    else this.#idle.set(reader, setTimeout(() => this.#endIdle(reader), this.#config.idleMs).unref());
+  }
+
+  #wake(reader: Reader): void {
+    clearTimeout(this.#idle.get(reader));
+    this.#idle.delete(reader);
+  }
+
+  #endIdle(reader: Reader): void {
+    this.#wake(reader);
+    void reader.end(stopping());
   }
 
   #spawn(): Reader {
@@ -209,7 +224,7 @@ export class ReaderPool {
     const settings = { path: this.#path, rowsMax, rowBytesMax, batchRows };
     const reader: Reader = new Reader(this.#program, settings, () => {
       this.#all.delete(reader);
-      if (this.#idle.includes(reader)) this.#idle.splice(this.#idle.indexOf(reader), 1);
+      this.#wake(reader);
     });
     this.#all.add(reader);
     return reader;

@@ -2,7 +2,7 @@
  * Rings in the seconds that a cron expression names, however the wall clock jumps. node-cron only matches the expression here: its
  * own timer visits every second that a jump skipped, and sleeps for as long as the clock was set back.
  */
-import { systemNow } from "@patina/system";
+import { everySeconds, systemNow } from "@patina/system";
 import { createTask } from "node-cron";
 
 /** Skipped seconds are matched one by one up to this many. After a longer jump the alarm rings once, in case one of them matched. */
@@ -13,16 +13,13 @@ export function startAlarm(expression: string, ring: () => void): () => Promise<
   const pattern = createTask(expression, ring, { timezone: "UTC" });
   const matches = (second: number): boolean => pattern.match(new Date(second * 1000));
   let last = Math.floor(systemNow().wallMs / 1000);
-  const atNextSecond = (): NodeJS.Timeout => setTimeout(look, 1000 - (systemNow().wallMs % 1000));
-  const look = (): void => {
+  const stop = everySeconds(1, () => {
     const before = last;
     last = Math.floor(systemNow().wallMs / 1000);
-    timer = atNextSecond();
     if (isDue(before, last, matches)) ring();
-  };
-  let timer = atNextSecond();
+  });
   return async () => {
-    clearTimeout(timer);
+    stop();
     await pattern.destroy();
   };
 }

@@ -4,7 +4,7 @@
  */
 import { readFile, stat } from "node:fs/promises";
 import { AppError, messageOf } from "@patina/base";
-import { decodePem } from "@patina/system";
+import { decodePem, fileMark } from "@patina/system";
 import { type Credentials, parseCredentials } from "../certificates/credentials.js";
 import type { Role } from "../certificates/member-name.js";
 import type { Keyring } from "../keyring/keyring.js";
@@ -56,10 +56,8 @@ export async function readSecurity(paths: SecurityPaths, cluster: string, role: 
 
 /** Changes if one of the files is written, replaced or gets other permissions. Throws `config-invalid`. */
 export async function securityFingerprint({ ca, cert, key, keyring }: SecurityPaths): Promise<string> {
-  const marks = [ca, cert, key, keyring].map(async (path) => {
-    const { dev, ino, size, ctimeNs } = await orThrowInvalid(path, stat(path, { bigint: true }));
-    return [dev, ino, size, ctimeNs].join(":");
-  });
+  const markOf = async (path: string): Promise<string> => fileMark(path);
+  const marks = [ca, cert, key, keyring].map(async (path) => orThrowInvalid(path, markOf(path)));
   return (await Promise.all(marks)).join(" ");
 }
 

@@ -3,7 +3,6 @@
  * table was dropped. Applying such a change would leave this copy as it is. They must not stay long: while any change
  * is in quarantine, no peer compares digests with this member.
  */
-import type { Holdings } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import type { Origins } from "../log/origins.js";
 import type { Quarantine, QuarantineCursor } from "../log/quarantine.js";
@@ -23,8 +22,8 @@ export class QuarantineSweep {
   readonly #parts: QuarantineSweepParts;
   /** Where the current pass continues; undefined between passes. */
   #after: QuarantineCursor | undefined;
-  /** The holdings when the last pass began. Until they change, nothing can have been overwritten. */
-  #seen: Holdings | undefined;
+  /** The mark of the holdings when the last pass began. Until they change, nothing can have been overwritten. */
+  #seen: number | undefined;
 
   constructor(parts: QuarantineSweepParts) {
     this.#parts = parts;
@@ -32,13 +31,13 @@ export class QuarantineSweep {
 
   get isDue(): boolean {
     const { quarantine, origins } = this.#parts;
-    return quarantine.count > 0 && (this.#after !== undefined || this.#seen !== origins.holdings());
+    return quarantine.count > 0 && (this.#after !== undefined || this.#seen !== origins.held.mark);
   }
 
   /** Checks the next few changes. Call it inside a transaction of its connection. */
   sweep(): void {
     const { quarantine, origins, db } = this.#parts;
-    if (this.#after === undefined) this.#seen = origins.holdings();
+    if (this.#after === undefined) this.#seen = origins.held.mark;
     const changes = quarantine.next(this.#after, SLICE_CHANGES);
     for (const change of changes) {
       if (this.#parts.supersededRows.removeFrom(change) === undefined)

@@ -154,14 +154,15 @@ export class RemoteApplier {
 
   /** Undefined if the change was applied; otherwise it is in quarantine, if that has room. */
   #inSavepoint(change: Change, out: Effects, extent: Extent = "whole"): Refusal | undefined {
-    const { db, digest, origins, clock, transactions, fence } = this.#parts;
+    const { db, digest, origins, clock, transactions, fence, log } = this.#parts;
     const origin = origins.indexOf(change.origin, db); // Before the savepoint: a rollback must not take the number back.
     const refusal = fence.refusal(change);
     if (refusal !== undefined) return this.#refuse(change, origin, refusal, extent);
     try {
       const effects: Effects = { rows: [], conflicts: [] };
       const merged = transactions.inSavepoint(() => this.#applyRows(change, origin, effects, extent));
-      for (const { table, key, observed, difference } of merged) {
+      for (const { table, key, observed, difference, growth } of merged) {
+        log.noteGrowth(growth);
         clock.observe(observed);
         digest.add(table, key, difference);
       }

@@ -47,6 +47,8 @@ export interface MergedRow {
   readonly observed: Hlc;
   /** What the digest gains: the new hash less the old one. */
   readonly difference: bigint;
+  /** 1 for a new row, -1 for a deleted one, and otherwise 0. */
+  readonly growth: number;
   /** The change as readers of the table see it; undefined while the table is unknown. */
   readonly visible: ChangedRow | undefined;
 }
@@ -145,7 +147,8 @@ export class RowMerger {
     const hash = state === undefined ? 0n : rowHash(row.table, row.key, stamp, state);
     const difference = hash - ((local.stored?.clock ?? local.unknown?.clock)?.hash ?? 0n);
     const visible = this.#writeState(incoming, local, { epoch, hlc, origin, version, hash });
-    return { table: row.table, key: row.key, observed: row.hlc, difference, visible };
+    const growth = Number(state !== undefined) - Number((local.stored ?? local.unknown) !== undefined);
+    return { table: row.table, key: row.key, observed: row.hlc, difference, growth, visible };
   }
 
   #writeState(

@@ -41,7 +41,7 @@ export class ChangeLog {
   readonly #drop: PreparedStatement;
   readonly #lastPart: PreparedStatement;
   #keys: number;
-  /** Living keys when the last sweep ended. Before the first sweep this is an estimate. */
+  /** Living keys when the last sweep ended, and the growth since. Before the first sweep this is an estimate. */
   #alive: number;
   #swept: { readonly after: Place; readonly kept: number } | undefined;
 
@@ -92,6 +92,11 @@ export class ChangeLog {
     this.#keys += keys.length; // After a rollback this counts too many keys, which only starts a sweep earlier.
   }
 
+  /** Tells by how many rows the tables have grown or shrunk. A new row leaves no dead key, so it starts no sweep. */
+  noteGrowth(rows: number): void {
+    this.#alive = Math.max(0, this.#alive + rows);
+  }
+
   /** The rows that a merge has brought without their version, even if they were overwritten or deleted since. */
   unheld(): LoggedKey[] {
     const sql = `SELECT keys FROM _patina_origins AS known CROSS JOIN _patina_log AS log
@@ -116,7 +121,7 @@ export class ChangeLog {
     const entries = this.#entriesAfter(after, keysMax);
     const living = entries.map(([origin, version, , , bytes]) => {
       if (version > this.#origins.holding(this.#origins.originOf(origin)).head) return decodeKeys(bytes); // See `unheld`.
-      return decodeKeys(bytes).filter((key) => this.#reader.readIfCurrent(origin, version, key) !== undefined);
+      return decodeKeys(bytes).filter((key) => this.#reader.isCurrent(origin, version, key));
     });
     const lookedAt = entries.reduce((total, [, , , count]) => total + count, 0);
     const alive = living.reduce((total, { length }) => total + length, 0);

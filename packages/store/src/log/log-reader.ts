@@ -58,6 +58,13 @@ export class LogReader {
     return row && mark ? { ...row, ...mark } : row;
   }
 
+  /** Whether `readIfCurrent` would find the row. */
+  isCurrent(origin: number, version: number, logged: LoggedKey): boolean {
+    const [rows, columns] = [this.#rows.get(logged.table), decodeKey(logged.key, logged.key.length)];
+    const isIt = rows?.table.key.length === columns.length ? rows.isWrittenBy(columns, origin, version) : undefined;
+    return isIt ?? this.#readRow(origin, version, logged) !== undefined;
+  }
+
   #readRow(origin: number, version: number, { table, key }: LoggedKey): RowChange | undefined {
     const isOfVersion = (clock: Clock): boolean => clock.origin === origin && clock.version === version;
     const rows = this.#rows.get(table);

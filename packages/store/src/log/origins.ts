@@ -5,6 +5,8 @@
  */
 import {
   type Heads,
+  HeldTable,
+  type HeldVersions,
   type Hlc,
   holdAlso,
   type Holding,
@@ -24,6 +26,11 @@ const INSERT = new SharedStatement(
 );
 const UPDATE = new SharedStatement(
   "UPDATE _patina_origins SET head = ?, gaps = ?, owed = ?, hlc = ?, linked = ?, chain = ? WHERE idx = ?",
+);
+
+const COLUMNS = "idx, origin, head, gaps, owed, hlc, linked, chain";
+const READ = new SharedStatement(`SELECT ${COLUMNS} FROM _patina_origins WHERE origin = ?`, (it) =>
+  it.raw().safeIntegers(true),
 );
 
 type Stored = [bigint, string, bigint, string, bigint, bigint, linked: bigint | null, chain: bigint];
@@ -48,35 +55,42 @@ export class Origins {
   readonly #byOrigin = new Map<OriginId, Known>();
   readonly #byIndex = new Map<number, Known>();
   readonly #changed = new Set<Known>();
-  #view: Holdings | undefined;
+  /** The origins of the last `flush`, whose commit may still have failed. */
+  #flushed: readonly Known[] = [];
+  readonly #held = new HeldTable();
+  /** Origins with a dependency that is not held. */
+  readonly #incomplete = new Set<Known>();
 
   constructor(db: Database) {
     this.#db = db;
-    this.reload();
+    const statement = db.prepare(`SELECT ${COLUMNS} FROM _patina_origins ORDER BY idx`);
+    for (const row of statement.raw().safeIntegers(true).all() as Stored[]) this.#remember(knownOf(row));
   }
 
+  /** After a rollback, reads the origins again that the transaction may have changed. */
   reload(): void {
-    this.#byOrigin.clear();
-    this.#byIndex.clear();
+    const suspects = new Set([...this.#flushed, ...this.#changed]);
     this.#changed.clear();
-    this.#view = undefined;
-    const statement = this.#db.prepare(
-      "SELECT idx, origin, head, gaps, owed, hlc, linked, chain FROM _patina_origins ORDER BY idx",
-    );
-    for (const row of statement.raw().safeIntegers(true).all() as Stored[]) {
-      const [index, origin, head, gaps, dependsOn, hlc, linked, chain] = row;
-      const holding = { head: Number(head), gaps: Ranges.parse(gaps) };
-      const link = linked === null ? undefined : { version: Number(linked), chain: BigInt.asUintN(64, chain) };
-      this.#remember({ index: Number(index), origin, holding, dependsOn: Number(dependsOn), hlc, link });
+    this.#flushed = [];
+    for (const known of suspects) {
+      this.#byOrigin.delete(known.origin);
+      this.#byIndex.delete(known.index);
+      this.#incomplete.delete(known);
     }
+    for (const { origin } of suspects) {
+      const row = READ.on(this.#db).get(origin) as Stored | undefined;
+      if (row === undefined) this.#held.set(origin, NO_HOLDING);
+      else this.#remember(knownOf(row));
+    }
+  }
+
+  get held(): HeldVersions {
+    return this.#held;
   }
 
   /** The held versions by origin. The returned map never changes. */
   holdings(): Holdings {
-    this.#view ??= new Map(
-      [...this.#byOrigin.values()].filter(({ holding }) => holding.head > 0).map((it) => [it.origin, it.holding]),
-    );
-    return this.#view;
+    return this.#held.all();
   }
 
   holding(origin: OriginId): Holding {
@@ -96,7 +110,9 @@ export class Origins {
     if (known !== undefined) return known.index;
     const { lastInsertRowid } = INSERT.on(db).run(origin);
     const fresh = { origin, holding: NO_HOLDING, dependsOn: 0, hlc: 0n, link: FIRST_LINK };
-    return this.#remember({ index: Number(lastInsertRowid), ...fresh }).index;
+    const added = this.#remember({ index: Number(lastInsertRowid), ...fresh });
+    this.#changed.add(added); // A rollback takes the number back.
+    return added.index;
   }
 
   /** The dense number, if the origin has one. */
@@ -121,7 +137,7 @@ export class Origins {
     known.holding = holdAlso(known.holding, versions);
     if (hlc > known.hlc) known.hlc = hlc;
     this.#changed.add(known);
-    this.#view = undefined;
+    this.#follow(known);
   }
 
   /**
@@ -154,12 +170,12 @@ export class Origins {
     if (head <= known.dependsOn || holdsUpTo(known.holding, head)) return;
     known.dependsOn = head;
     this.#changed.add(known);
+    this.#follow(known);
   }
 
   /** Whether all versions are held that the rows depend on. */
   get isComplete(): boolean {
-    for (const { holding, dependsOn } of this.#byOrigin.values()) if (!holdsUpTo(holding, dependsOn)) return false;
-    return true;
+    return this.#incomplete.size === 0;
   }
 
   /** Written like `hold`. */
@@ -167,6 +183,7 @@ export class Origins {
     const known = must(this.#byOrigin.get(origin), "an origin with a dependency");
     known.dependsOn = 0;
     this.#changed.add(known);
+    this.#follow(known);
   }
 
   /** By origin, the last version that is held or that the rows depend on. */
@@ -181,12 +198,26 @@ export class Origins {
       const chain = BigInt.asIntN(64, link?.chain ?? 0n);
       statement.run(holding.head, holding.gaps.toString(), dependsOn, hlc, link?.version ?? null, chain, index);
     }
+    this.#flushed = [...this.#changed];
     this.#changed.clear();
+  }
+
+  #follow(known: Known): void {
+    this.#held.set(known.origin, known.holding);
+    if (holdsUpTo(known.holding, known.dependsOn)) this.#incomplete.delete(known);
+    else this.#incomplete.add(known);
   }
 
   #remember(known: Known): Known {
     this.#byOrigin.set(known.origin, known);
     this.#byIndex.set(known.index, known);
+    this.#follow(known);
     return known;
   }
+}
+
+function knownOf([index, origin, head, gaps, dependsOn, hlc, linked, chain]: Stored): Known {
+  const holding = { head: Number(head), gaps: Ranges.parse(gaps) };
+  const link = linked === null ? undefined : { version: Number(linked), chain: BigInt.asUintN(64, chain) };
+  return { index: Number(index), origin, holding, dependsOn: Number(dependsOn), hlc, link };
 }

@@ -71,6 +71,8 @@ export class TombstoneCollector {
   #after: readonly [tbl: string, key: Uint8Array] | undefined;
   /** The latest stamp that the current sweep has dropped. */
   #dropped: Hlc = 0n;
+  /** Grows whenever more may have been forgotten. */
+  revision = 0;
 
   /** Beyond `keptMax` tombstones, the oldest go if they may. */
   constructor(db: Database, keptMax: number) {
@@ -158,6 +160,7 @@ export class TombstoneCollector {
 
   /** Records that a deletion of this version is forgotten. Call it inside a transaction. */
   note(origin: number | bigint, version: number | bigint): void {
+    this.revision++;
     this.#noteCollected.run(origin, version);
   }
 
@@ -173,6 +176,7 @@ export class TombstoneCollector {
 
   /** Records the stamp of a forgotten deletion, and the versions held then. Call it inside a transaction. */
   raise(horizon: Hlc, settled: Heads): void {
+    this.revision++;
     const before = this.settled();
     if (!coversHeads(before, settled))
       writeMeta(this.#db, SETTLED, JSON.stringify(Object.fromEntries(greatestHeads(before, settled))));

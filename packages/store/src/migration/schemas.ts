@@ -45,6 +45,11 @@ export class Schemas {
     return { sql, hash, history: schemaHistory(this.#parts.db) };
   }
 
+  /** The text of `current`, without reading the history. */
+  get sql(): string {
+    return this.#schema.sql;
+  }
+
   /** What applying this schema would change. Throws like `planChange`, which an agent calls in a reader process instead. */
   plan(sql: string, ignored: readonly string[] = []): PlannedSchema {
     return planChange(this.#parts.db, { sql, ignored, author: this.#parts.author });

@@ -48,6 +48,7 @@ const UPDATES_CACHED_MAX = 64;
 export class TableRows {
   readonly table: Table;
   readonly #read: SharedStatement;
+  readonly #readWriter: SharedStatement;
   readonly #upsert: SharedStatement;
   readonly #stamp: SharedStatement;
   readonly #delete: SharedStatement;
@@ -71,6 +72,11 @@ export class TableRows {
     this.#read = new SharedStatement(
       `SELECT ${[...values, ...CLOCK_COLUMNS].join(", ")} FROM ${rows} WHERE ${where}`,
       raw,
+    );
+    const [, , origin, version, hash] = CLOCK_COLUMNS;
+    this.#readWriter = new SharedStatement(
+      `SELECT ${origin} = ? AND ${version} = ? FROM ${rows} WHERE ${where} AND ${hash} IS NOT NULL`,
+      (statement) => statement.pluck(),
     );
     this.#upsert = new SharedStatement(
       `INSERT INTO ${rows} (${all.join(", ")}) VALUES (${all.map(() => "?").join(", ")})
@@ -97,6 +103,12 @@ export class TableRows {
       clock: clockOf(row, values.length),
       unknownColumns: this.#unknownData.columns.read(this.#db, name, keyBytes),
     };
+  }
+
+  /** Whether this version wrote the row; undefined without a stamped row. Far quicker than `read`. */
+  isWrittenBy(key: readonly SqlValue[], origin: number, version: number): boolean | undefined {
+    const isIt = this.#readWriter.on(this.#db).get(origin, version, ...key) as number | undefined;
+    return isIt === undefined ? undefined : isIt === 1;
   }
 
   /** The row, if this table could not take it and it waits for a schema that can. */

@@ -24,6 +24,8 @@ export const MEMBERS_TABLE: TableSchema = must(
   "a table",
 );
 
+export const MEMBERS_TABLE_NAME = MEMBERS_TABLE.name;
+
 const GONE = "/gone";
 const DROPPED = "/dropped";
 
@@ -34,18 +36,28 @@ interface Enlisted {
   readonly hlc: Hlc;
 }
 
+type Row = { node: NodeId; db: DbId; evicted: bigint; hlc: Hlc };
+
+/** Lists of the enlisted members, in the order of their ids. */
+interface Lists {
+  readonly roster: readonly NodeId[];
+  readonly voters: readonly NodeId[];
+  readonly copies: readonly OriginId[];
+}
+
+/** Rows of evicted members stay for ever, so only `evicted` may go through them. */
 export class Members {
   readonly #read: PreparedStatement;
   readonly #self: { readonly node: NodeId; db: DbId };
-  #byNode: ReadonlyMap<NodeId, Enlisted> = new Map();
-  #copies: readonly OriginId[] = [];
+  readonly #byNode = new Map<NodeId, Enlisted>();
+  readonly #enlisted = new Map<NodeId, Enlisted>();
+  #lists: Lists | undefined;
 
   constructor(db: Database, self: { readonly node: NodeId; readonly db: DbId }) {
-    this.#read = db
-      .prepare(`SELECT node, db, evicted, _patina_hlc AS hlc FROM ${rowsTable(MEMBERS_TABLE.name)} ORDER BY node`)
-      .safeIntegers(true);
+    const select = `SELECT node, db, evicted, _patina_hlc AS hlc FROM ${rowsTable(MEMBERS_TABLE.name)}`;
+    this.#read = db.prepare(`${select} WHERE node = ?`).safeIntegers(true);
     this.#self = { ...self };
-    this.reload();
+    for (const row of db.prepare(select).safeIntegers(true).all() as Row[]) this.#put(row);
   }
 
   /** Sets this node's new database id. */
@@ -53,21 +65,37 @@ export class Members {
     this.#self.db = db;
   }
 
-  /** Call it after rows of the table have changed. */
-  reload(): void {
-    const rows = this.#read.all() as { node: NodeId; db: DbId; evicted: bigint; hlc: Hlc }[];
-    this.#byNode = new Map(rows.map(({ node, db, evicted, hlc }) => [node, { db, isEvicted: evicted !== 0n, hlc }]));
-    this.#copies = rows.flatMap(({ node, db, evicted }) => (evicted === 0n ? [originId(node, db)] : []));
+  /** Call it after the row with this key has changed. */
+  reload(node: string): void {
+    const row = this.#read.get(node) as Row | undefined;
+    this.#byNode.delete(node);
+    this.#enlisted.delete(node);
+    if (row !== undefined) this.#put(row);
+    this.#lists = undefined;
+  }
+
+  #put({ node, db, evicted, hlc }: Row): void {
+    const known = { db, isEvicted: evicted !== 0n, hlc };
+    this.#byNode.set(node, known);
+    if (!known.isEvicted) this.#enlisted.set(node, known);
+  }
+
+  get #current(): Lists {
+    if (this.#lists !== undefined) return this.#lists;
+    const roster = [...this.#enlisted.keys()].sort();
+    const voters = roster.filter((node) => this.departure(node) === undefined);
+    const copies = roster.map((node) => originId(node, this.#enlisted.get(node)?.db ?? ""));
+    return (this.#lists = { roster, voters, copies });
   }
 
   /** The nodes whose copies count, whether they are up or not. */
-  roster(): NodeId[] {
-    return [...this.#byNode].flatMap(([node, { isEvicted }]) => (isEvicted ? [] : [node]));
+  roster(): readonly NodeId[] {
+    return this.#current.roster;
   }
 
   /** The copies that count: the enlisted databases of these nodes. */
   copies(): readonly OriginId[] {
-    return this.#copies;
+    return this.#current.copies;
   }
 
   /** Whether the others evicted this database. */
@@ -78,12 +106,12 @@ export class Members {
   }
 
   /** The enlisted nodes without a recorded departure. Majorities are counted among these. */
-  voters(): NodeId[] {
-    return this.roster().filter((node) => this.departure(node) === undefined);
+  voters(): readonly NodeId[] {
+    return this.#current.voters;
   }
 
   evicted(): NodeId[] {
-    return [...this.#byNode].flatMap(([node, { isEvicted }]) => (isEvicted && !node.includes("/") ? [node] : []));
+    return [...this.#byNode.keys()].filter((node) => !this.#enlisted.has(node) && !node.includes("/")).sort();
   }
 
   /** How and when the node went away; undefined if it has returned since, or never went. */
@@ -100,7 +128,7 @@ export class Members {
   /** The stamp of the oldest enlistment that still holds; undefined without members. */
   firstEnlistment(): Hlc | undefined {
     let first: Hlc | undefined;
-    for (const { isEvicted, hlc } of this.#byNode.values()) if (!isEvicted && hlc < (first ?? Infinity)) first = hlc;
+    for (const { hlc } of this.#enlisted.values()) if (hlc < (first ?? Infinity)) first = hlc;
     return first;
   }
 

@@ -20,21 +20,45 @@ export const WORKERS_TABLE_NAME = WORKERS_TABLE.name;
 
 export class Workers {
   readonly #read: PreparedStatement;
+  readonly #present = new Map<NodeId, string>();
+  readonly #nodesByName = new Map<string, readonly NodeId[]>();
+  /** By the key of their rows. */
+  readonly #former = new Map<string, { readonly node: NodeId; readonly worker: string }>();
 
   constructor(db: Database) {
-    this.#read = db.prepare(`SELECT node, worker FROM ${rowsTable(WORKERS_TABLE.name)} ORDER BY node`).raw();
+    const table = rowsTable(WORKERS_TABLE.name);
+    this.#read = db.prepare(`SELECT worker FROM ${table} WHERE node = ?`).pluck();
+    const rows = db.prepare(`SELECT node, worker FROM ${table} ORDER BY node`).raw().all() as [string, string][];
+    for (const [key, worker] of rows) this.#put(key, worker);
   }
 
-  /** By node. */
+  /** Call it after the row with this key has changed. */
+  reload(key: string): void {
+    const worker = this.#read.get(key) as string | undefined;
+    const before = this.#present.get(key);
+    if (before !== undefined)
+      this.#nodesByName.set(
+        before,
+        this.nodesNamed(before).filter((node) => node !== key),
+      );
+    this.#present.delete(key);
+    this.#former.delete(key);
+    if (worker !== undefined) this.#put(key, worker);
+  }
+
+  /** By node. The map follows later changes. */
   all(): ReadonlyMap<NodeId, string> {
-    return new Map(this.#rows().filter(([node]) => !node.includes("/")));
+    return this.#present;
+  }
+
+  /** The nodes that `all` gives this name. */
+  nodesNamed(worker: string): readonly NodeId[] {
+    return this.#nodesByName.get(worker) ?? [];
   }
 
   /** The names that nodes had before their present ones. */
   formerNames(): { readonly node: NodeId; readonly worker: string }[] {
-    return this.#rows().flatMap(([key, worker]) =>
-      key.includes("/") ? [{ node: key.slice(0, key.indexOf("/")), worker }] : [],
-    );
+    return [...this.#former.values()];
   }
 
   /** The writes that name a node's worker; none if it is known already. */
@@ -45,7 +69,9 @@ export class Workers {
     return [{ node, worker }, ...former].map((values) => ({ table: WORKERS_TABLE.name, values }));
   }
 
-  #rows(): [string, string][] {
-    return this.#read.all() as [string, string][];
+  #put(key: string, worker: string): void {
+    if (key.includes("/")) return void this.#former.set(key, { node: key.slice(0, key.indexOf("/")), worker });
+    this.#present.set(key, worker);
+    this.#nodesByName.set(worker, this.nodesNamed(worker).concat(key).sort());
   }
 }

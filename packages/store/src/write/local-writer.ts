@@ -168,8 +168,9 @@ export class LocalWriter {
   }
 
   #remember(pending: readonly PendingRow[], hashes: readonly (bigint | undefined)[]): void {
-    const { digest } = this.#parts;
-    pending.forEach(({ rows, keyBytes, before }, i) => {
+    const { digest, log } = this.#parts;
+    pending.forEach(({ rows, keyBytes, before, state }, i) => {
+      log.noteGrowth(Number(state !== undefined) - Number(before !== undefined));
       const hash = (hashes[i] ?? 0n) - (before?.hash ?? 0n);
       digest.add(rows.table.name, keyBytes, hash);
     });

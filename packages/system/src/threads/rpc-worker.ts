@@ -1,6 +1,6 @@
 /**
  * A thread that answers one request at a time. It starts with the first request, and again with the next one after it has died.
- * Every request gets a result or an error.
+ * Every request gets a result or an error. An unused thread ends, since it takes about 8 MiB.
  */
 import { Worker } from "node:worker_threads";
 import { AppError, messageOf } from "@patina/base";
@@ -11,11 +11,14 @@ interface Waiting {
   readonly reject: (error: Error) => void;
 }
 
+const UNUSED_MS_MAX = 30_000;
+
 export class RpcWorker<Request> {
   readonly #spawn: () => Worker;
   readonly #what: string;
   readonly #waiting = new Map<number, Waiting>();
   #worker: Worker | undefined;
+  #unused: NodeJS.Timeout | undefined;
   #tickets = 0;
   #isClosed = false;
 
@@ -31,6 +34,7 @@ export class RpcWorker<Request> {
    */
   async ask(request: Request): Promise<unknown> {
     if (this.#isClosed) throw stopping();
+    clearTimeout(this.#unused);
     const ticket = ++this.#tickets;
     const worker = (this.#worker ??= this.#start());
     return new Promise((resolve, reject) => {
@@ -41,6 +45,7 @@ export class RpcWorker<Request> {
 
   async close(): Promise<void> {
     this.#isClosed = true;
+    clearTimeout(this.#unused);
     this.#failAll(stopping());
     await this.#worker?.terminate();
   }
@@ -64,9 +69,16 @@ export class RpcWorker<Request> {
   #onReply(reply: ThreadReply): void {
     const waiting = this.#waiting.get(reply.ticket);
     this.#waiting.delete(reply.ticket);
+    if (this.#waiting.size === 0) this.#unused = setTimeout(() => this.#endUnused(), UNUSED_MS_MAX).unref();
     if (reply.ok) return waiting?.resolve(reply.result);
     const hint = reply.hint === undefined ? {} : { hint: reply.hint };
     waiting?.reject(new AppError(reply.code, reply.message, hint));
+  }
+
+  #endUnused(): void {
+    const worker = this.#worker;
+    this.#worker = undefined;
+    void worker?.terminate();
   }
 
   #failAll(error: AppError): void {

@@ -1,0 +1,86 @@
+/** Tells peers which versions this member holds, as briefly as each of them can read. */
+import { holdingsWithin, type NodeId, type Now } from "@patina/base";
+import { type Frame, NOT_COMPARABLE, RecentOrigins, type Report } from "@patina/gossip";
+import type { AgentConfig } from "../config.js";
+import type { StorePort } from "../ports.js";
+import type { ReplicaEffect } from "./replica-effect.js";
+import type { Durable, TombstoneGc } from "./tombstone-gc.js";
+
+export interface ReportsParts {
+  readonly store: StorePort;
+  readonly config: AgentConfig;
+  readonly tombstoneGc: TombstoneGc;
+  /** Whether the peer reads frames that leave out origins. */
+  readonly readsBrief: (peer: NodeId) => boolean;
+}
+
+export class Reports {
+  readonly #parts: ReportsParts;
+  readonly #recent: RecentOrigins;
+  /** The mark of the versions last reported to each peer as being on disk. */
+  readonly #reportedDurable = new Map<NodeId, number>();
+
+  constructor(parts: ReportsParts) {
+    this.#parts = parts;
+    this.#recent = new RecentOrigins(parts.store.held, parts.config.gossip);
+  }
+
+  onRound(now: Now): void {
+    this.#recent.age(now);
+  }
+
+  forgetPeer(peer: NodeId): void {
+    this.#reportedDurable.delete(peer);
+  }
+
+  sum(to: NodeId, isReply: boolean): ReplicaEffect {
+    const { store } = this.#parts;
+    const digest = store.comparableDigest() ?? NOT_COMPARABLE;
+    return frameTo(to, { kind: "sum", holdingsHash: store.held.hash(), digest, isReply, isDurable: this.#isDurable });
+  }
+
+  present(to: NodeId, isReply: boolean): ReplicaEffect {
+    return this.#report(to, { isReply, isDurable: this.#isDurable });
+  }
+
+  /**
+   * Reports the versions on disk to a peer, once per disk sync. In a busy cluster two members never hold the same
+   * versions, and a `sum` with unequal hashes tells nothing about the disk.
+   */
+  durable(to: NodeId): ReplicaEffect[] {
+    const { durable } = this.#parts.tombstoneGc;
+    if (durable === undefined || this.#reportedDurable.get(to) === durable.mark) return [];
+    this.#reportedDurable.set(to, durable.mark);
+    return [this.#report(to, { isReply: true, isDurable: true }, durable)];
+  }
+
+  /** Answers a peer that differs in origins which a report with these flags has left out. */
+  again(to: NodeId, { isReply, isDurable }: Report): ReplicaEffect[] {
+    const { durable } = this.#parts.tombstoneGc;
+    const present = this.#whole(to, { isReply, isDurable: this.#isDurable });
+    if (!isDurable || this.#isDurable || durable === undefined) return [present];
+    return [present, this.#whole(to, { isReply: true, isDurable: true }, durable)];
+  }
+
+  /** Whether everything held is on disk and no dependency is missing. Only then may others forget tombstones because of it. */
+  get #isDurable(): boolean {
+    return this.#parts.store.isDurable && this.#parts.store.isComplete;
+  }
+
+  #report(to: NodeId, flags: Report, earlier?: Durable): ReplicaEffect {
+    const recent = this.#parts.readsBrief(to) ? this.#recent.describe(earlier) : undefined;
+    return recent === undefined
+      ? this.#whole(to, flags, earlier)
+      : frameTo(to, { kind: "recent", ...recent, ...flags });
+  }
+
+  #whole(to: NodeId, flags: Report, earlier?: Durable): ReplicaEffect {
+    const { store, config } = this.#parts;
+    const holdings = holdingsWithin(earlier?.holdings ?? store.holdings(), config.gossip.spansMax);
+    return frameTo(to, { kind: "holdings", holdings, ...flags });
+  }
+}
+
+function frameTo(to: NodeId, frame: Frame): ReplicaEffect {
+  return { kind: "frame", to, frame };
+}

@@ -1,0 +1,24 @@
+/** A counter with one label, for events that happen thousands of times a second. The library would check and hash the label each time. */
+import { Counter, type Registry } from "prom-client";
+
+export class Tally {
+  readonly #unscraped = new Map<string, number>();
+
+  constructor(registry: Registry, name: string, help: string, label: string) {
+    const unscraped = this.#unscraped;
+    new Counter({
+      name,
+      help,
+      labelNames: [label],
+      registers: [registry],
+      collect() {
+        for (const [value, count] of unscraped) this.inc({ [label]: value }, count);
+        unscraped.clear();
+      },
+    });
+  }
+
+  add(value: string, count = 1): void {
+    this.#unscraped.set(value, (this.#unscraped.get(value) ?? 0) + count);
+  }
+}

@@ -19,6 +19,7 @@ import { viewMemorySuite } from "./suites/resolve/memory.js";
 import { resolveSuite } from "./suites/resolve/suite.js";
 import { restoreSuite } from "./suites/restore.js";
 import { routerSuite } from "./suites/router.js";
+import { scaleParts, scaleSuite } from "./suites/scale/suite.js";
 import { securitySuite } from "./suites/security.js";
 import { storeLargeSuite } from "./suites/store/large.js";
 import { storeSuite } from "./suites/store/suite.js";
@@ -44,6 +45,8 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["growth", growthSuite],
   ["merge", mergeSuite],
   ["disruptions", disruptionsSuite],
+  ["scale", scaleSuite],
+  ...scaleParts,
 ]);
 /** These take minutes, so they run only when named. */
 const ONLY_WHEN_NAMED = [
@@ -58,6 +61,8 @@ const ONLY_WHEN_NAMED = [
   "drain",
   "growth",
   "disruptions",
+  "scale",
+  ...scaleParts.keys(),
 ];
 
 const USAGE = `usage: npm run bench -- [SUITE...] [--quick] [-o table|json]

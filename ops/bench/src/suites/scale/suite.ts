@@ -1,0 +1,16 @@
+/** What a worker pays for Patina, beside `b5eda3d`. The parts can also be run alone. */
+import type { Suite } from "../suite.js";
+import { crowdFigures } from "./crowded-agent.js";
+import { manyAgentsFigures, threeAgentsFigures } from "./real-region.js";
+
+export const scaleParts: ReadonlyMap<string, Suite> = new Map([
+  ["scale-three", threeAgentsFigures],
+  ["scale-many", manyAgentsFigures],
+  ["scale-crowd", crowdFigures],
+]);
+
+export const scaleSuite: Suite = async (options) => {
+  const figures = [];
+  for (const part of scaleParts.values()) figures.push(...(await part(options)));
+  return figures;
+};

@@ -1,0 +1,104 @@
+/** A region that runs for long must stop growing. Set PATINA_SOAK_MINUTES=60 to run this. */
+import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setInterval as every } from "node:timers/promises";
+import { Cluster, type Member, placesOnLoopback, succeeds, until, untilEqual } from "@patina/testkit";
+import { expect, onTestFinished, test } from "vitest";
+
+const MINUTES = Number(process.env["PATINA_SOAK_MINUTES"] ?? 0);
+const ROWS_PER_SECOND = 100;
+/** Rows are deleted after so many seconds. */
+const ROW_SECONDS = 30;
+const SECONDS_PER_HOST = 60;
+const SECONDS_PER_SAMPLE = 10;
+/** By how much the last third of the time may exceed the second one. The rows of former hosts stay, and take a few kilobytes. */
+const GROWTH_MAX = 1.1;
+
+type Usage = Record<"memory" | "descriptors" | "files" | "fileBytes", number>;
+
+function usageOf(member: Member): Usage {
+  const home = join(member.dir, "disk", "node");
+  const files = readdirSync(home, { recursive: true, encoding: "utf8" });
+  return {
+    memory: member.rssBytes(),
+    descriptors: readdirSync(`/proc/${member.pid}/fd`).length,
+    files: files.length,
+    fileBytes: files.reduce((sum, name) => sum + (statSync(join(home, name), { throwIfNoEntry: false })?.size ?? 0), 0),
+  };
+}
+
+async function writeAndDelete(member: Member, second: number): Promise<void> {
+  const idsOf = (at: number): string[] => Array.from({ length: ROWS_PER_SECOND }, (_, n) => `m-${at}-${n}`);
+  const meta = JSON.stringify({ note: "x".repeat(400) });
+  const rows = idsOf(second).map((id, n) => ({
+    id,
+    app: `app-${n % 20}`,
+    state: "started",
+    address: "10.0.0.1:80",
+    meta,
+  }));
+  const path = "/v1/tables/machines/rows";
+  while (rows.length > 0) await member.client.request(path, { method: "PUT", body: rows.splice(0, 25) });
+  await member.client.request(path, { method: "DELETE", body: idsOf(second - ROW_SECONDS).map((id) => ({ id })) });
+}
+
+/** A live query and a watch, which each leave after five seconds. */
+async function follow({ api }: Member, second: number): Promise<void> {
+  const app = `app-${second % 20}`;
+  const body = JSON.stringify(`SELECT id, state FROM machines WHERE app = '${app}'`);
+  const signal = AbortSignal.timeout(5000);
+  const answers = await Promise.all([
+    fetch(`${api}/v1/subscriptions`, { method: "POST", headers: { "content-type": "application/json" }, body, signal }),
+    fetch(`${api}/v1/apps/${app}/watch`, { signal }),
+  ]);
+  expect(answers.map(({ status }) => status)).toEqual([200, 200]);
+  for (const answer of answers) void answer.arrayBuffer().catch(() => undefined); // The signal ends it.
+}
+
+async function replace(cluster: Cluster, old: Member): Promise<Member> {
+  const fresh = await cluster.add();
+  await fresh.start();
+  await old.stop();
+  const removal = async (): Promise<boolean> =>
+    succeeds(cluster.member(0).client.request(`/v1/workers/${old.name}`, { method: "DELETE" }));
+  await until(`${old.name} is removed`, removal);
+  return fresh;
+}
+
+test.skipIf(MINUTES === 0)(
+  "with writes, deletions, followers and replaced hosts, memory, descriptors and files stop growing",
+  { timeout: (2 * MINUTES + 5) * 60_000 },
+  async () => {
+    const dir = mkdtempSync(join(tmpdir(), "patina-hour-"));
+    const cluster = await Cluster.create(await placesOnLoopback(MINUTES + 4), 3, dir, { takesCheckpoints: true });
+    onTestFinished(async () => {
+      await Promise.all(cluster.members.map(async (member) => member.kill()));
+      rmSync(dir, { recursive: true });
+    });
+    await cluster.start();
+    const [writer, reader] = [cluster.member(0), cluster.member(1)];
+    let passing = Promise.resolve(cluster.member(2));
+    const samples: Usage[][] = [];
+    let second = 0;
+    for await (const _ of every(1000)) {
+      if (++second > MINUTES * 60) break;
+      await writeAndDelete(writer, second);
+      if (second % 3 === 0) await follow(reader, second);
+      if (second % SECONDS_PER_HOST === 30) passing = passing.then(async (old) => replace(cluster, old));
+      if (second % SECONDS_PER_SAMPLE === 0) samples.push([writer, reader].map(usageOf));
+    }
+    await untilEqual([writer, reader, await passing]);
+
+    const peaks = [0, 1].flatMap((agent) =>
+      (["memory", "descriptors", "files", "fileBytes"] as const).map((what) => {
+        const values = samples.map((sample) => sample[agent]?.[what] ?? 0);
+        const thirds = [0, 1, 2].map((n) => values.slice((n * values.length) / 3, ((n + 1) * values.length) / 3));
+        return { agent, what, byThird: thirds.map((third) => Math.max(...third)) };
+      }),
+    );
+    process.stdout.write(`${peaks.map((it) => JSON.stringify(it)).join("\n")}\n`);
+    // A base or a test restore in progress has a few files open.
+    expect(peaks.filter(({ byThird: [, middle = 0, last = 0] }) => last > middle * GROWTH_MAX + 4)).toEqual([]);
+  },
+);

@@ -1,0 +1,61 @@
+/** As many real agents as two cores carry. Beyond 64 members, changes travel through relays. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir, totalmem } from "node:os";
+import { join } from "node:path";
+import { Cluster, type Member, placesOnLoopback, until, untilEqual } from "@patina/testkit";
+import { expect, onTestFinished, test } from "vitest";
+
+const SIZE = 150;
+const LOST = 10;
+const MINUTE_MS = 60_000;
+
+async function write(member: Member, id: string): Promise<void> {
+  const body = { id, app: `app-${member.port % 7}`, worker: member.name, state: "started" };
+  await member.client.request("/v1/tables/machines/rows", { method: "PUT", body });
+}
+
+/** One after the other, since the test needs the same cores. */
+async function untilEach(
+  members: readonly Member[],
+  what: string,
+  isMet: (member: Member) => Promise<boolean>,
+): Promise<void> {
+  for (const member of members)
+    await until(`${member.name} ${what}`, async () => isMet(member).catch(() => false), 4 * MINUTE_MS);
+}
+
+async function seenAs(member: Member, state: string): Promise<string[]> {
+  return (await member.members()).flatMap((it) => (it.state === state ? it.nodeId : [])).sort();
+}
+
+test.skipIf(totalmem() < 12 * 2 ** 30)(
+  "150 agents form one region, take writes, lose ten members, and end with equal rows",
+  { timeout: 30 * MINUTE_MS },
+  async () => {
+    const dir = mkdtempSync(join(tmpdir(), "patina-large-"));
+    const cluster = await Cluster.create(await placesOnLoopback(SIZE), SIZE, dir);
+    const { members } = cluster;
+    onTestFinished(async () => {
+      await Promise.all(members.map(async (member) => member.kill()));
+      rmSync(dir, { recursive: true });
+    });
+    for (let first = 0; first < SIZE; first += 10)
+      await Promise.all(members.slice(first, first + 10).map(async (member) => member.start()));
+    await untilEach(members, "sees all others", async (it) => (await seenAs(it, "alive")).length === SIZE - 1);
+    for (const member of members) await write(member, `first-${member.name}`);
+
+    const lost = members.filter((_, n) => n % (SIZE / LOST) === 0);
+    await untilEqual(members, 4 * MINUTE_MS);
+    await Promise.all(lost.map(async (member) => member.kill()));
+    const { running } = cluster;
+    for (const member of running) await write(member, `second-${member.name}`);
+    const dead = lost.map(({ node }) => node).sort();
+    await untilEach(running, "knows the dead", async (it) => (await seenAs(it, "dead")).join() === dead.join());
+
+    await untilEqual(running, 4 * MINUTE_MS);
+    const last = running.at(-1) as Member;
+    for (const member of members) await last.client.request(`/v1/tables/machines/rows?id=first-${member.name}`);
+    for (const member of running) await last.client.request(`/v1/tables/machines/rows?id=second-${member.name}`);
+    expect(members.flatMap(({ failures }) => failures)).toEqual([]);
+  },
+);

@@ -7,8 +7,8 @@ import { Hono } from "hono";
 import { expect, test } from "vitest";
 import { addAppList, firstAfter } from "./app-list.js";
 
-test("a page has the first names after the given one, whatever the map's order", async () => {
-  const names = fc.uniqueArray(fc.string({ maxLength: 3 }), { maxLength: 60 });
+test("a page has the first names after the given one, in whatever order they came", async () => {
+  const names = fc.uniqueArray(fc.string({ minLength: 1, maxLength: 3 }), { maxLength: 60 });
   const property = fc.asyncProperty(
     names,
     fc.string({ maxLength: 2 }),
@@ -16,7 +16,11 @@ test("a page has the first names after the given one, whatever the map's order",
     async (...asked) => {
       const [all, after, count] = asked;
       const sorted = all.filter((name) => name > after).sort();
-      expect(await firstAfter(all, after, count)).toEqual(sorted.slice(0, count));
+      const map = new Fib();
+      for (const name of all) map.set(name, [route]);
+      expect(await firstAfter(map, after, count)).toEqual(sorted.slice(0, count));
+      const withA = sorted.filter((name) => /a/i.test(name));
+      expect(await firstAfter(map, after, count, "a")).toEqual(withA.slice(0, count));
     },
   );
   await fc.assert(property);

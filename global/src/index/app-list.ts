@@ -1,7 +1,4 @@
-/**
- * Serves `GET /v1/apps?limit=&after=` in the order of names. The map has another order, and copying or sorting it for each page
- * would cost too much. So each request walks it once and keeps the names for its page.
- */
+/** Serves `GET /v1/apps?limit=&after=&contains=` in the order of names, which is that of the map. */
 import { setImmediate } from "node:timers/promises";
 import { serve } from "@patina/api";
 import { AppError } from "@patina/base";
@@ -9,18 +6,13 @@ import { API, APPS_PAGE_MAX } from "@patina/contract";
 import type { Fib } from "@patina/router";
 import type { Context, Hono } from "hono";
 
-/** Names per step of about two milliseconds. There may be a million, and resolutions must not wait. */
+/** Names per step of about two milliseconds. A search may pass millions, and resolutions must not wait. */
 const NAMES_PER_TURN = 5000;
 
 export function addAppList(app: Hono, fib: Fib): void {
   serve(app, API.listIndexedApps, async (c) => {
     const limit = limitOf(c);
-    const names = await firstAfter(
-      fib.apps(),
-      c.req.query("after") ?? "",
-      limit + 1,
-      c.req.query("contains")?.toLowerCase(),
-    );
+    const names = await firstAfter(fib, c.req.query("after") ?? "", limit + 1, c.req.query("contains")?.toLowerCase());
     const page = names.slice(0, limit);
     const apps = page.map((name) => {
       return { app: name, regions: fib.lookup(name).map(({ region, class: cls }) => ({ region, class: cls })) };
@@ -34,26 +26,15 @@ export function addAppList(app: Hono, fib: Fib): void {
 }
 
 /** The first `count` names after `after` that have `part`, which is in lower case. */
-export async function firstAfter(
-  names: Iterable<string>,
-  after: string,
-  count: number,
-  part = "",
-): Promise<readonly string[]> {
+export async function firstAfter(fib: Fib, after: string, count: number, part = ""): Promise<readonly string[]> {
+  if (part === "") return fib.appsAfter(after, count);
   const kept: string[] = [];
-  /** Names from here on do not belong to the page. */
-  let end: string | undefined;
-  let walked = 0;
-  for (const name of names) {
-    if (++walked % NAMES_PER_TURN === 0) await setImmediate();
-    if (name <= after || (end !== undefined && name >= end)) continue;
-    if (part !== "" && !name.toLowerCase().includes(part)) continue;
-    kept.push(name);
-    if (kept.length < 2 * count) continue;
-    kept.sort().splice(count);
-    end = kept.at(-1);
+  for (let last: string | undefined = after; last !== undefined && kept.length < count; await setImmediate()) {
+    const names = fib.appsAfter(last, NAMES_PER_TURN);
+    kept.push(...names.filter((name) => name.toLowerCase().includes(part)));
+    last = names.at(-1);
   }
-  return kept.sort().slice(0, count);
+  return kept.slice(0, count);
 }
 
 function limitOf(c: Context): number {

@@ -134,7 +134,7 @@ test("random rows among valid ones are left out, and every valid one is in the m
     });
     for (const app of names) write(rib, placement(app));
     for (const map of [rib, start().rib]) {
-      expect([...map.fib.apps()].toSorted()).toEqual(names.toSorted());
+      expect(map.fib.appsAfter("", Infinity).toSorted()).toEqual(names.toSorted());
       expect(names.every((app) => classes(map, app).join() === "iad serving")).toBe(true);
       const left = new Set(values.map(({ app, region }) => `${String(app)} ${String(region)}`));
       expect(new Set(map.quarantine.list().map(({ app, region }) => `${app} ${region}`))).toEqual(left);
@@ -214,7 +214,9 @@ test("a reload in steps neither loses nor reverts changes that happen between tw
   let seen = 0;
   while (pieces.next().done !== true) {
     expect(
-      [...rib.fib.apps()].every((app) => classes(rib, app).length === 2 || ["app-0601", "app-1299"].includes(app)),
+      rib.fib
+        .appsAfter("", Infinity)
+        .every((app) => classes(rib, app).length === 2 || ["app-0601", "app-1299"].includes(app)),
     ).toBe(true);
     if (seen++ > 0) continue;
     write(rib, { ...placement("app-0001"), deleted: true });
@@ -257,7 +259,7 @@ test("a reload removes apps whose rows disappeared unnoticed, however many", () 
   for (let i = 1; i < 1200; i++) write(undefined, { ...placement(`app-${i}`), deleted: true });
   const pieces = [...rib.reloading()];
   expect(pieces.length).toBeGreaterThan(2);
-  expect([...rib.fib.apps()]).toEqual(["app-0"]);
+  expect(rib.fib.appsAfter("", Infinity)).toEqual(["app-0"]);
 });
 
 test("a reload that is requested during another one starts it again", async () => {

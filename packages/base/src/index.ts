@@ -8,6 +8,7 @@ export { type Change, changeBytes, HLC_MAX, readChange, readHlc, VERSION_MAX, wr
 export { exactInteger, exactReal, isDecimal, plainNumber } from "./decimal.js";
 export { hash32, rendezvous } from "./hash.js";
 export { HeldTable, type HeldVersions } from "./held-versions.js";
+export { amongParts, INDEX_PARTS_MAX, type IndexParts, isPartCount, partOf, PartSums } from "./index-parts.js";
 export { type Hlc, HlcClock, hlcFromMs, hlcToMs } from "./hlc.js";
 export {
   gaplessHead,

@@ -1,4 +1,7 @@
 /** Finds apps for callers that ignore case, and the names above apps with dots. Most apps have neither, and take no memory here. */
+import { APP_CHARS_MAX } from "@patina/base";
+import { NameTable } from "./names/name-table.js";
+import { emptyBytes } from "./names/page.js";
 
 /** What else a name in lower case stands for. */
 export interface Spellings {
@@ -8,31 +11,42 @@ export interface Spellings {
   readonly isAbove?: true;
 }
 
+/** Apps that differ only in case. Callers that ignore case find no further ones. */
+const SPELLINGS_MAX = 64;
+const NOTHING = emptyBytes();
+
+/** Each table has a key for each pair of a name in lower case and an app. */
 export class AppNames {
-  /** By name in lower case. */
-  readonly #capitalized = new Map<string, readonly string[]>();
-  readonly #appsBelow = new Map<string, Set<string>>();
+  readonly #capitalized = new NameTable();
+  readonly #appsBelow = new NameTable();
 
   set(app: string, isThere: boolean): void {
+    if (app.length > APP_CHARS_MAX) return; // No caller can ask for it.
     const lower = app.toLowerCase();
-    for (const name of namesAbove(lower)) {
-      const below = this.#appsBelow.get(name) ?? new Set<string>();
-      if (isThere) this.#appsBelow.set(name, below.add(app));
-      else if (below.delete(app) && below.size === 0) this.#appsBelow.delete(name);
-    }
-    if (lower === app) return;
-    const others = (this.#capitalized.get(lower) ?? []).filter((other) => other !== app);
-    if (isThere) this.#capitalized.set(lower, [...others, app].sort());
-    else if (others.length > 0) this.#capitalized.set(lower, others);
-    else this.#capitalized.delete(lower);
+    const value = isThere ? NOTHING : undefined;
+    for (const name of namesAbove(lower)) this.#appsBelow.set(keyOf(name) + app, value);
+    if (lower !== app) this.#capitalized.set(keyOf(lower) + app, value);
   }
 
   /** Undefined if the name stands for nothing else. */
   spellingsOf(lower: string): Spellings | undefined {
-    const [others, isAbove] = [this.#capitalized.get(lower), this.#appsBelow.has(lower)];
-    if (others === undefined && !isAbove) return undefined;
-    return { ...(others === undefined ? {} : { others }), ...(isAbove ? { isAbove } : {}) };
+    const others = appsOf(this.#capitalized, lower, SPELLINGS_MAX);
+    const isAbove = appsOf(this.#appsBelow, lower, 1).length > 0;
+    if (others.length === 0 && !isAbove) return undefined;
+    return { ...(others.length === 0 ? {} : { others }), ...(isAbove ? { isAbove } : {}) };
   }
+}
+
+/** In quotes, no name is the start of another one. */
+function keyOf(lower: string): string {
+  return JSON.stringify(lower);
+}
+
+function appsOf(table: NameTable, lower: string, count: number): string[] {
+  if (table.size === 0) return [];
+  const start = keyOf(lower);
+  if (table.names(start, 1)[0]?.startsWith(start) !== true) return [];
+  return table.names(start, count).flatMap((key) => (key.startsWith(start) ? key.slice(start.length) : []));
 }
 
 /** The other names whose spellings depend on this app. */

@@ -1,62 +1,81 @@
 /**
- * The forwarding map: which regions have an app. It is built from the global tier's tables, and separate from them, so that a
- * lookup is a single hash access. Each app's routes are one frozen array that is replaced as a whole, so a reader never sees a
- * mixture of old and new.
+ * The forwarding map: which regions have an app. It is built from the global tier's tables, and separate from them, so that it can keep
+ * the last valid state of a row, and a lookup never waits for the disk. An app's routes are replaced as a whole, so a reader never sees
+ * a mixture of old and new.
  */
-import { assert, type Hlc } from "@patina/base";
+import { assert, PartSums } from "@patina/base";
 import { AppNames } from "./app-names.js";
+import { NameTable } from "./names/name-table.js";
+import { emptyBytes } from "./names/page.js";
+import { type Route, RouteCodec } from "./route-codec.js";
 
-export type PlacementClass = "serving" | "standby";
+export type { PlacementClass, Route } from "./route-codec.js";
 
-/** One row of the index: the region has the app. */
-export interface Route {
-  readonly region: string;
-  readonly class: PlacementClass;
-  /** The region's generation when it published the row. */
-  readonly generation: number;
-  readonly highWater: Hlc;
+/** Regions of one app. No fleet has so many: further routes come from damaged rows, and are left out. */
+const ROUTES_MAX = 2000;
+const NO_ROUTES: readonly Route[] = Object.freeze([]);
+const encoded = emptyBytes();
+
+interface RegionRoutes {
+  apps: number;
+  readonly sums: PartSums;
 }
 
-const NO_ROUTES: readonly Route[] = Object.freeze([]);
-
 export class Fib {
-  readonly #routesByApp = new Map<string, readonly Route[]>();
-  readonly #appsByRegion = new Map<string, number>();
+  readonly #table = new NameTable();
+  readonly #codec = new RouteCodec();
+  readonly #regions = new Map<string, RegionRoutes>();
   readonly names = new AppNames();
 
   /** Apps with at least one route. */
   get size(): number {
-    return this.#routesByApp.size;
+    return this.#table.size;
   }
 
   /** Apps with a route to this region. */
   appsIn(region: string): number {
-    return this.#appsByRegion.get(region) ?? 0;
+    return this.#regions.get(region)?.apps ?? 0;
+  }
+
+  /** The sums of the region's routes in `count` parts, for its border's audit. */
+  sumsOf(region: string, count: number): number[] {
+    return (this.#regions.get(region)?.sums ?? new PartSums()).folded(count);
   }
 
   /** Replaces all routes of the app, at most one per region. An empty list removes the app. */
-  set(app: string, routes: readonly Route[]): void {
-    assert(new Set(routes.map(({ region }) => region)).size === routes.length, "one route per app and region");
-    for (const { region } of this.lookup(app)) this.#count(region, -1);
-    for (const { region } of routes) this.#count(region, 1);
-    if (this.#routesByApp.has(app) !== routes.length > 0) this.names.set(app, routes.length > 0);
-    if (routes.length === 0) this.#routesByApp.delete(app);
-    else this.#routesByApp.set(app, Object.freeze([...routes]));
+  set(app: string, all: readonly Route[]): void {
+    const routes = all.length > ROUTES_MAX ? all.slice(0, ROUTES_MAX) : all;
+    assert(routes.every(isFirstOfRegion), "one route per app and region");
+    this.#codec.encode(routes, encoded);
+    const before = this.#table.set(app, routes.length === 0 ? undefined : encoded);
+    for (const route of routes) this.#count(app, route, 1);
+    for (const route of before === undefined ? NO_ROUTES : this.#codec.decode(before)) {
+      this.#count(app, route, -1);
+      this.#codec.release(route);
+    }
+    if ((before !== undefined) !== routes.length > 0) this.names.set(app, routes.length > 0);
   }
 
   /** The app's routes, empty for an unknown app. The returned array never changes. */
   lookup(app: string): readonly Route[] {
-    return this.#routesByApp.get(app) ?? NO_ROUTES;
+    const bytes = this.#table.get(app);
+    return bytes === undefined ? NO_ROUTES : this.#codec.decode(bytes);
   }
 
-  /** Apps whose names begin with `prefix`, in insertion order. */
-  *apps(prefix = ""): Generator<string, void, undefined> {
-    for (const app of this.#routesByApp.keys()) if (app.startsWith(prefix)) yield app;
+  /** The next `count` apps after this name, in the order of names. */
+  appsAfter(after: string, count: number): string[] {
+    return this.#table.names(`${after}\0`, count);
   }
 
-  #count(region: string, by: number): void {
-    const apps = this.appsIn(region) + by;
-    if (apps === 0) this.#appsByRegion.delete(region);
-    else this.#appsByRegion.set(region, apps);
+  #count(app: string, route: Route, by: 1 | -1): void {
+    let known = this.#regions.get(route.region);
+    if (known === undefined) this.#regions.set(route.region, (known = { apps: 0, sums: new PartSums() }));
+    known.apps += by;
+    known.sums.add(app, route, by);
+    if (known.apps === 0) this.#regions.delete(route.region);
   }
+}
+
+function isFirstOfRegion(route: Route, at: number, routes: readonly Route[]): boolean {
+  return at === 0 || routes.findIndex(({ region }) => region === route.region) === at;
 }

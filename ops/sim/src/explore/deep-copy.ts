@@ -19,6 +19,7 @@ export function deepCopy<T>(root: T, rules: CopyRules): T {
   const copyObject = (value: object): object => {
     const target = emptyLike(value);
     made.set(value, target);
+    if (value instanceof Uint8Array) return target;
     if (value instanceof Map) {
       for (const [key, item] of value as Map<unknown, unknown>)
         (target as Map<unknown, unknown>).set(copy(key), copy(item));
@@ -39,6 +40,7 @@ export function deepCopy<T>(root: T, rules: CopyRules): T {
 }
 
 function emptyLike(value: object): object {
+  if (value instanceof Uint8Array) return Uint8Array.from(value);
   if (value instanceof Map) return new Map();
   if (value instanceof Set) return new Set();
   return Array.isArray(value) ? [] : (Object.create(Object.getPrototypeOf(value) as object) as object);

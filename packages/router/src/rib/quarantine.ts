@@ -55,6 +55,10 @@ export class Quarantine {
     return this.#suspects.has(state);
   }
 
+  has(row: RowName): boolean {
+    return this.#find(row) !== undefined;
+  }
+
   /** What to serve instead of a quarantined row if the map has nothing. */
   lastGood(row: RowName): Route | RegionState | undefined {
     return this.#find(row)?.lastGood;

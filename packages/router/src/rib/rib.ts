@@ -6,12 +6,12 @@
  *                │            └──invalid──► quarantine: the map keeps the row's last valid state, and its region is told
  *                └──► the map keeps its present state
  */
-import { type ChangedRow, must, type SqlValue } from "@patina/base";
+import { type ChangedRow, must, partOf, type SqlValue } from "@patina/base";
 import { Fib, type Route } from "../fib.js";
 import type { RegionState } from "../grade.js";
 import { idOf, type Quarantine, type QuarantinedRow, type RowName } from "./quarantine.js";
 import { appOfState, stateOf } from "./row-state.js";
-import { type Judged, judgePlacement, judgeRegion, type PlacementRow, type RegionRow } from "./rows.js";
+import { type Judged, judgePlacement, judgeRegion, type PlacementRow, REGION_NAME, type RegionRow } from "./rows.js";
 import { switchedOff, type Switches } from "./switches.js";
 
 /** An unchecked row, with the origin that wrote it. A placement's clock is that of its region. */
@@ -53,7 +53,7 @@ export interface TakingJournal {
   during(states: readonly string[], take: () => void): void;
 }
 
-/** Apps per step while the map is loaded. A load holds these in memory beside the map, and a reload only their names. */
+/** Apps per step while the map is loaded. A load holds only these in memory beside the map. */
 const LOAD_APPS = 500;
 
 export interface RibOptions {
@@ -79,6 +79,8 @@ export class Rib {
   readonly quarantine: Quarantine;
   readonly #options: RibOptions;
   readonly #followers = new Set<(app: string) => void>();
+  /** By region, the parts with rows that the map has not taken, and that the quarantine does not list. A reload finds them anew. */
+  #ignored = new Map<string, Set<number>>();
 
   constructor(options: RibOptions) {
     this.#options = options;
@@ -89,6 +91,19 @@ export class Rib {
   follow(onApp: (app: string) => void): () => void {
     this.#followers.add(onApp);
     return () => this.#followers.delete(onApp);
+  }
+
+  /**
+   * The sums of the region's rows in `count` parts. They are those of the map. A part in which the table may differ from the map has
+   * none, so that the region's border reads and repairs it.
+   */
+  sumsOf(region: string, count: number): (number | null)[] {
+    const sums: (number | null)[] = this.fib.sumsOf(region, count);
+    for (const part of this.#ignored.get(region) ?? []) sums[part % count] = null;
+    for (const { app, region: of } of this.quarantine.list()) {
+      if (of === region && app !== undefined) sums[partOf(app) % count] = null;
+    }
+    return sums;
   }
 
   /** Loads all rows at the start, after the listeners were added. */
@@ -108,28 +123,38 @@ export class Rib {
       see(told);
       this.#takeRegion(told);
     }
+    this.#ignored = new Map();
     const doubtful = this.#takeInterrupted();
-    const gone = new Set(this.fib.apps());
+    const mayHaveGone = this.fib.size > 0;
+    let checked = "";
     for (let page = rows.placementsPage(undefined, LOAD_APPS); ; page = rows.placementsPage(page.next, LOAD_APPS)) {
       const told = toldByApp(page.rows);
-      for (const [app, ofApp] of told) {
-        gone.delete(app);
-        ofApp.forEach(see);
-      }
+      if (unseen.size > 0) for (const ofApp of told.values()) ofApp.forEach(see);
       this.#takeApps([...told].filter(([app]) => !doubtful.has(app)));
+      if (mayHaveGone) checked = yield* this.#reloadingGone(checked, told, page.next === undefined);
       if (page.next === undefined) break;
       yield;
     }
-    yield* this.#reloadingGone([...gone]);
     for (const row of this.quarantine.list()) if (unseen.get(idOf(row)) === row) this.quarantine.release(row);
   }
 
-  /** Apps whose rows were missing from their page. They are read again, because they may have returned between two steps. */
-  *#reloadingGone(gone: readonly string[]): Generator<void, void, undefined> {
-    for (let at = 0; at < gone.length; at += LOAD_APPS) {
-      yield;
-      const some = gone.slice(at, at + LOAD_APPS);
-      this.#takeApps(some.map((app) => [app, this.#options.rows.placements(app).map(placementOf)]));
+  /**
+   * Goes through the map's apps after `checked`, up to the last app of a page, or to the end for the last page. Those that the page
+   * lacks are read again: they may have returned between two steps, or SQLite may sort them into another page. Returns how far it got.
+   */
+  *#reloadingGone(
+    checked: string,
+    page: ReadonlyMap<string, unknown>,
+    isLast: boolean,
+  ): Generator<void, string, undefined> {
+    const last = isLast ? undefined : [...page.keys()].at(-1);
+    for (let after = checked; ; yield) {
+      const apps = this.fib.appsAfter(after, LOAD_APPS + 1).filter((app) => last === undefined || app <= last);
+      const gone = apps.filter((app) => !page.has(app));
+      if (gone.length > 0)
+        this.#takeApps(gone.map((app) => [app, this.#options.rows.placements(app).map(placementOf)]));
+      after = apps.at(-1) ?? after;
+      if (apps.length <= LOAD_APPS) return after;
     }
   }
 
@@ -191,6 +216,7 @@ export class Rib {
       return switchedOff(this.#options.switches(), { table: "placements", region, origin: "" }) !== undefined;
     };
     const kept = [...before.values()].filter(({ region }) => !there.has(region) && isOff(region));
+    for (const { region } of kept) this.#noteIgnored({ table: "placements", app, region });
     return [...rows.flatMap((told) => this.#admit(told, before.get(told.name.region)) ?? []), ...kept];
   }
 
@@ -213,7 +239,10 @@ export class Rib {
   #admit<T extends Route | RegionState>(told: Told<T>, before: T | undefined): T | undefined {
     const { name, state, origin, judged } = told;
     const inPlace = before ?? (this.quarantine.lastGood(name) as T | undefined);
-    if (switchedOff(this.#options.switches(), { ...name, origin }) !== undefined) return inPlace;
+    if (switchedOff(this.#options.switches(), { ...name, origin }) !== undefined) {
+      if (!isInPlace(judged, inPlace)) this.#noteIgnored(name);
+      return inPlace;
+    }
     const reason = this.quarantine.isSuspect(state)
       ? "the process ended while taking this row"
       : "bad" in judged
@@ -225,8 +254,20 @@ export class Rib {
     }
     const row = { ...name, reason, state, origin, sinceMs: this.#options.wallMs(), lastGood: inPlace };
     if (this.quarantine.put(row)) this.#options.onQuarantined(row);
+    if (!this.quarantine.has(name)) this.#noteIgnored(name);
     return inPlace;
   }
+
+  #noteIgnored({ app, region }: RowName): void {
+    if (app === undefined || !REGION_NAME.test(region)) return;
+    this.#ignored.set(region, (this.#ignored.get(region) ?? new Set<number>()).add(partOf(app)));
+  }
+}
+
+/** True if the row is a valid placement, and counts in the sums as the route in the map does. */
+function isInPlace(judged: Judged<Route | RegionState>, inPlace: Route | RegionState | undefined): boolean {
+  if ("bad" in judged || !("class" in judged.good) || inPlace === undefined || !("class" in inPlace)) return false;
+  return judged.good.class === inPlace.class && judged.good.generation === inPlace.generation;
 }
 
 function placementOf(row: StoredPlacement): Told<Route> {

@@ -26,6 +26,8 @@ const LEFT_OUT = new Set([
   "dropped",
   "parts",
   "options",
+  "fib",
+  "sums",
 ]);
 /** Numbers that only tell processes and calls apart. */
 const TAGS = new Set(["life", "call", "failures"]);

@@ -1,0 +1,36 @@
+/**
+ * Names as bytes that sort as JavaScript's strings do. Each UTF-16 unit is written as UTF-8 writes a character. Real UTF-8 would sort
+ * emoji differently, and would give two names with broken surrogates the same bytes.
+ */
+import { type Bytes, reserve } from "./page.js";
+
+export function encodeName(name: string, to: Bytes): void {
+  reserve(to, 3 * name.length);
+  const { bytes } = to;
+  let at = 0;
+  for (let i = 0; i < name.length; i++) {
+    const unit = name.charCodeAt(i);
+    if (unit < 0x80) bytes[at++] = unit;
+    else {
+      if (unit < 0x800) bytes[at++] = 0xc0 | (unit >> 6);
+      else {
+        bytes[at++] = 0xe0 | (unit >> 12);
+        bytes[at++] = 0x80 | ((unit >> 6) & 0x3f);
+      }
+      bytes[at++] = 0x80 | (unit & 0x3f);
+    }
+  }
+  to.length = at;
+}
+
+export function decodeName({ bytes, length }: Bytes): string {
+  const units: number[] = [];
+  for (let at = 0; at < length;) {
+    const lead = bytes[at++] ?? 0;
+    let unit = lead < 0x80 ? lead : lead & 0x1f;
+    const more = lead < 0x80 ? 0 : lead < 0xe0 ? 1 : 2;
+    for (let i = 0; i < more; i++) unit = (unit << 6) | ((bytes[at++] ?? 0) & 0x3f);
+    units.push(unit);
+  }
+  return String.fromCharCode(...units);
+}

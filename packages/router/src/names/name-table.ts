@@ -1,0 +1,107 @@
+/**
+ * A sorted table from names to a few bytes each, for tens of millions of names. They lie in pages outside the JavaScript heap, so the
+ * garbage collector sees one object for a hundred names. The table grows page by page, and never pauses to move everything.
+ * It compares whole names and uses no hash, so it cannot take one name for another.
+ */
+import { must } from "@patina/base";
+import { decodeName, encodeName } from "./name-bytes.js";
+import { type Bytes, edit, emptyBytes, PageReader, reserve, split } from "./page.js";
+
+/** A larger page is split. Larger pages have less overhead, and take longer to search. */
+const PAGE_BYTES_MAX = 4096;
+
+const key = emptyBytes();
+const place = new PageReader();
+
+export class NameTable {
+  /** Page `i` has the names from `#firsts[i]` up to the next page's. */
+  readonly #firsts = [""];
+  readonly #pages = [emptyBytes()];
+  /** Only the page that was edited last has room to grow. All others have their exact size. */
+  #open: Bytes | undefined;
+  #size = 0;
+
+  get size(): number {
+    return this.#size;
+  }
+
+  /** The result is valid until the table changes. */
+  get(name: string): Uint8Array | undefined {
+    const page = this.#page(this.#indexOf(name));
+    encodeName(name, key);
+    return place.seek(page, key) ? page.bytes.subarray(place.valueAt, place.end) : undefined;
+  }
+
+  /** Undefined removes the name. Returns the value before. */
+  set(name: string, value: Bytes | undefined): Uint8Array | undefined {
+    const index = this.#indexOf(name);
+    const page = this.#page(index);
+    encodeName(name, key);
+    const isFound = place.seek(page, key);
+    const before = isFound ? page.bytes.slice(place.valueAt, place.end) : undefined;
+    if (isSame(before, value)) return before;
+    if (before?.length !== value?.length) this.#openPage(page);
+    edit(page, place, isFound, key, value);
+    this.#size += Number(value !== undefined) - Number(isFound);
+    if (page.length > PAGE_BYTES_MAX) this.#split(index);
+    else if (page.length === 0 && index > 0) for (const list of [this.#firsts, this.#pages]) list.splice(index, 1);
+    return before;
+  }
+
+  /** Up to `count` names in their order, beginning with `from` or the next one after it. */
+  names(from: string, count: number): string[] {
+    const names: string[] = [];
+    const name = emptyBytes();
+    encodeName(from, name);
+    const first = this.#indexOf(from);
+    // The name that is found shares with `from` all that it shares with the name before it.
+    place.seek(this.#page(first), name);
+    for (let index = first, { at } = place; index < this.#pages.length && names.length < count; index++, at = 0) {
+      const { bytes, length } = this.#page(index);
+      for (; at < length && names.length < count; at = place.end) {
+        place.read(bytes, at);
+        place.completeName(bytes, name);
+        names.push(decodeName(name));
+      }
+    }
+    return names;
+  }
+
+  #page(index: number): Bytes {
+    return must(this.#pages[index], "a page");
+  }
+
+  #indexOf(name: string): number {
+    let [low, high] = [0, this.#firsts.length - 1];
+    while (low < high) {
+      const middle = (low + high + 1) >> 1;
+      if ((this.#firsts[middle] ?? "") <= name) low = middle;
+      else high = middle - 1;
+    }
+    return low;
+  }
+
+  /** Hands the buffer with spare room on to this page. */
+  #openPage(page: Bytes): void {
+    const before = this.#open;
+    this.#open = page;
+    if (before === page || before === undefined) return;
+    const roomy = { bytes: before.bytes, length: 0 };
+    before.bytes = before.bytes.slice(0, before.length);
+    reserve(roomy, page.length);
+    roomy.bytes.set(page.bytes.subarray(0, page.length));
+    page.bytes = roomy.bytes;
+  }
+
+  #split(index: number): void {
+    const second = split(this.#page(index), key);
+    if (second === undefined) return;
+    this.#firsts.splice(index + 1, 0, decodeName(key));
+    this.#pages.splice(index + 1, 0, second);
+  }
+}
+
+function isSame(before: Uint8Array | undefined, value: Bytes | undefined): boolean {
+  if (before === undefined || value === undefined) return before === value;
+  return before.length === value.length && before.every((byte, at) => byte === value.bytes[at]);
+}

@@ -1,0 +1,155 @@
+/**
+ * A run of sorted names with their values, as bytes. Each entry leaves out the start that it shares with the name before it:
+ *
+ *   shared length │ length of the rest │ length of the value │ rest of the name │ value
+ *
+ * A length takes two bytes from 128 on. The shared length is always the longest possible, so a search can skip most entries unread.
+ */
+import { assert } from "@patina/base";
+
+/** Two bytes hold a length up to this. */
+export const LENGTH_MAX = 0x7fff;
+
+/** A buffer of which only the start counts. */
+export interface Bytes {
+  bytes: Uint8Array;
+  length: number;
+}
+
+/** Reads entries one after the other. One reader is used again and again, so that a search allocates nothing. */
+export class PageReader {
+  /** Where the entry, the rest of its name, its value and the next entry begin. */
+  at = 0;
+  restAt = 0;
+  valueAt = 0;
+  end = 0;
+  shared = 0;
+  /** After `seek`: how many bytes the key shares with the name before `at`, and with the name at `at`. */
+  sharedBefore = 0;
+  sharedAfter = 0;
+
+  read(bytes: Uint8Array, at: number): void {
+    this.at = this.restAt = at;
+    this.shared = this.#length(bytes);
+    const restLength = this.#length(bytes);
+    const valueLength = this.#length(bytes);
+    this.valueAt = this.restAt + restLength;
+    this.end = this.valueAt + valueLength;
+  }
+
+  /** Moves to the first name that is not before `key`, or to the page's end. True if that name is the key. */
+  seek({ bytes, length }: Bytes, key: Bytes): boolean {
+    let matched = 0;
+    for (let at = 0; at < length; at = this.end) {
+      this.read(bytes, at);
+      if (this.shared > matched) continue;
+      this.sharedBefore = matched;
+      this.sharedAfter = this.shared;
+      if (this.shared < matched) return false;
+      let next = this.restAt;
+      for (; next < this.valueAt && matched < key.length && bytes[next] === key.bytes[matched]; next++) matched++;
+      this.sharedAfter = matched;
+      if (matched === key.length) return next === this.valueAt;
+      if (next < this.valueAt && (bytes[next] ?? 0) > (key.bytes[matched] ?? 0)) return false;
+    }
+    this.at = this.end = length;
+    this.sharedBefore = matched;
+    return false;
+  }
+
+  /** Turns the name of the entry before into that of this one. */
+  completeName(bytes: Uint8Array, name: Bytes): void {
+    name.length = this.shared;
+    append(name, bytes, this.restAt, this.valueAt);
+  }
+
+  #length(bytes: Uint8Array): number {
+    const first = bytes[this.restAt++] ?? 0;
+    return first < 0x80 ? first : ((first & 0x7f) << 8) | (bytes[this.restAt++] ?? 0);
+  }
+}
+
+export function emptyBytes(): Bytes {
+  return { bytes: new Uint8Array(), length: 0 };
+}
+
+/** Makes room for `length` bytes in all. */
+export function reserve(to: Bytes, length: number): void {
+  if (length <= to.bytes.length) return;
+  const larger = new Uint8Array(2 * length);
+  larger.set(to.bytes);
+  to.bytes = larger;
+}
+
+/** For a few bytes, a loop is faster than `subarray` and `set`. */
+export function append(to: Bytes, from: Uint8Array, start: number, end: number): void {
+  reserve(to, to.length + end - start);
+  for (let at = start; at < end; at++) to.bytes[to.length++] = from[at] ?? 0;
+}
+
+export function appendLength(to: Bytes, length: number): void {
+  assert(length <= LENGTH_MAX, "a length fits into two bytes");
+  reserve(to, to.length + 2);
+  if (length >= 0x80) to.bytes[to.length++] = 0x80 | (length >> 8);
+  to.bytes[to.length++] = length & 0xff;
+}
+
+const reader = new PageReader();
+/** What replaces the entries around an edit. */
+const patch = emptyBytes();
+
+/** Puts, replaces or removes the key's entry. `place` has just sought the key in this page, with the result `isFound`. */
+export function edit(page: Bytes, place: PageReader, isFound: boolean, key: Bytes, value: Bytes | undefined): void {
+  const { at, sharedBefore } = place;
+  patch.length = 0;
+  if (value !== undefined) {
+    appendLengths(sharedBefore, key.length - sharedBefore, value.length);
+    append(patch, key.bytes, sharedBefore, key.length);
+    append(patch, value.bytes, 0, value.length);
+  }
+  let keptFrom = isFound ? place.end : at;
+  if (keptFrom < page.length && isFound !== (value !== undefined)) {
+    reader.read(page.bytes, keptFrom);
+    keptFrom = shareAnew(isFound ? Math.min(sharedBefore, reader.shared) : place.sharedAfter, key);
+  }
+  const length = at + patch.length + page.length - keptFrom;
+  reserve(page, length);
+  if (keptFrom < page.length) page.bytes.copyWithin(at + patch.length, keptFrom, page.length);
+  page.length = at;
+  append(page, patch.bytes, 0, patch.length);
+  page.length = length;
+}
+
+/** Cuts the second half off a page of several entries, and returns it. `first` gets its first name. */
+export function split(page: Bytes, first: Bytes): Bytes | undefined {
+  for (let at = 0; at < page.length; at = reader.end) {
+    reader.read(page.bytes, at);
+    reader.completeName(page.bytes, first);
+    if (at === 0 || (at < page.length / 2 && reader.end < page.length)) continue;
+    patch.length = 0;
+    const keptFrom = shareAnew(0, first);
+    const bytes = new Uint8Array(patch.length + page.length - keptFrom);
+    bytes.set(patch.bytes.subarray(0, patch.length));
+    bytes.set(page.bytes.subarray(keptFrom, page.length), patch.length);
+    page.length = at;
+    return { bytes, length: bytes.length };
+  }
+  return undefined;
+}
+
+/**
+ * The reader's entry gets another predecessor. Writes its new start into the patch, taking the bytes that it no longer shares from
+ * `name`, and returns from where its old bytes stay.
+ */
+function shareAnew(shared: number, name: Bytes): number {
+  const { restAt, valueAt, end, shared: before } = reader;
+  appendLengths(shared, valueAt - restAt + before - shared, end - valueAt);
+  append(patch, name.bytes, shared, Math.max(shared, before));
+  return restAt + Math.max(0, shared - before);
+}
+
+function appendLengths(shared: number, rest: number, value: number): void {
+  appendLength(patch, shared);
+  appendLength(patch, rest);
+  appendLength(patch, value);
+}

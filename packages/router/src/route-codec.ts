@@ -1,0 +1,92 @@
+/**
+ * Writes a route in nine bytes, or ten in a fleet with more than 64 regions: the number of its region, class and generation, which
+ * millions of routes share, and its stamp.
+ */
+import { type Hlc, must } from "@patina/base";
+import { append, appendLength, type Bytes } from "./names/page.js";
+
+export type PlacementClass = "serving" | "standby";
+
+/** One row of the index: the region has the app. */
+export interface Route {
+  readonly region: string;
+  readonly class: PlacementClass;
+  /** The region's generation when it published the row. */
+  readonly generation: number;
+  readonly highWater: Hlc;
+}
+
+/** Its number is free again once no route uses it. */
+interface Kind extends Omit<Route, "highWater"> {
+  readonly number: number;
+  uses: number;
+}
+
+const STAMP_BYTES = 8;
+const stamp = new BigUint64Array(1);
+const stampBytes = new Uint8Array(stamp.buffer);
+/** A number takes as many pieces of this size as it needs, each written as a length. */
+const MORE = 0x4000;
+
+export class RouteCodec {
+  readonly #kinds: Kind[] = [];
+  readonly #free: number[] = [];
+  /** By region, then by `variantOf`. */
+  readonly #known = new Map<string, Map<number, Kind>>();
+
+  /** Call `release` when these bytes are no longer kept. */
+  encode(routes: readonly Route[], to: Bytes): void {
+    to.length = 0;
+    for (const route of routes) {
+      const kind = this.#kindOf(route) ?? this.#add(route);
+      kind.uses++;
+      let { number } = kind;
+      for (; number >= MORE; number = Math.floor(number / MORE)) appendLength(to, MORE + (number % MORE));
+      appendLength(to, number);
+      stamp[0] = route.highWater;
+      append(to, stampBytes, 0, STAMP_BYTES);
+    }
+  }
+
+  decode(bytes: Uint8Array): Route[] {
+    const routes: Route[] = [];
+    for (let at = 0; at < bytes.length;) {
+      let number = 0;
+      for (let piece = MORE, weight = 1; piece >= MORE; weight *= MORE) {
+        piece = bytes[at++] ?? 0;
+        if (piece >= 0x80) piece = ((piece & 0x7f) << 8) | (bytes[at++] ?? 0);
+        number += (piece % MORE) * weight;
+      }
+      for (let i = 0; i < STAMP_BYTES; i++) stampBytes[i] = bytes[at++] ?? 0;
+      const { region, class: cls, generation } = must(this.#kinds[number], "a kind of route");
+      routes.push({ region, class: cls, generation, highWater: stamp[0] ?? 0n });
+    }
+    return routes;
+  }
+
+  release(route: Route): void {
+    const kind = must(this.#kindOf(route), "a kind of route");
+    if (--kind.uses > 0) return;
+    const ofRegion = this.#known.get(route.region);
+    ofRegion?.delete(variantOf(route));
+    if (ofRegion?.size === 0) this.#known.delete(route.region);
+    this.#free.push(kind.number);
+  }
+
+  #kindOf(route: Route): Kind | undefined {
+    return this.#known.get(route.region)?.get(variantOf(route));
+  }
+
+  #add(route: Route): Kind {
+    const { region, class: cls, generation } = route;
+    const kind = { region, class: cls, generation, number: this.#free.pop() ?? this.#kinds.length, uses: 0 };
+    this.#kinds[kind.number] = kind;
+    this.#known.set(region, (this.#known.get(region) ?? new Map<number, Kind>()).set(variantOf(route), kind));
+    return kind;
+  }
+}
+
+/** Generations are positive. */
+function variantOf({ class: cls, generation }: Route): number {
+  return cls === "serving" ? generation : -generation;
+}

@@ -17,6 +17,7 @@ import { Resolving } from "./placement/resolving.js";
 import { Reloads } from "./index/reloads.js";
 import { RibFiles } from "./index/rib-files.js";
 import { StoreRows } from "./index/store-rows.js";
+import { addAuditRoutes } from "./index/audit-routes.js";
 import { addIndexRoutes, publicationCheck } from "./index/index-routes.js";
 import { addRevokedHostsRoute } from "./index/revoked-hosts-route.js";
 import { addMapRoutes } from "./index/map-routes.js";
@@ -86,7 +87,9 @@ export class GlobalTier {
     // A region without authorities is given up: its row stays, but its silence causes no alert.
     const expected = (): RegionState[] => [...rib.regions.values()].filter(({ region }) => borders.mayPublish(region));
     metrics.watchRegions(() => gradesOf(expected(), systemNow(), resolving.config));
-    introduceRouters(daemon, expected);
+    const planIntroductions = introduceRouters(daemon, expected);
+    borders.onRead(planIntroductions);
+    rib.followRegions(planIntroductions);
     const watches: Watches = new Watches({ view: router.view, rules, isOff: isOff("watch") });
     this.#closing.add(() => watches.close());
     rib.follow((app) => router.source.onRoutes(app));
@@ -95,6 +98,7 @@ export class GlobalTier {
     files.onSwitched(() => reloads.again());
     const routes = new Hono();
     addIndexRoutes(routes, { daemon, rib, borders, metrics });
+    addAuditRoutes(routes, { index: new StoreRows(daemon.store), rib, reloads });
     addRevokedHostsRoute(routes, daemon);
     addRetireRoute(routes, { daemon, rib, borders });
     const direct = addRouterRoutes(routes, { daemon, rib, resolving, reloads });

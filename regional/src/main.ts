@@ -36,7 +36,7 @@ await runProgram({
     try {
       const { address_column: addressColumn, only, keep } = config.endpoints;
       const endpointRules = { addressColumn, only };
-      const detail = new Detail(daemon.store, (name) => border.advertised(name));
+      const detail = new Detail(daemon.store, (name) => border.lastClass(name));
       const worker = openWorkerView({
         daemon,
         detail,

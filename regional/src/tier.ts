@@ -21,4 +21,6 @@ export const BORDER = {
   lookMs: 2,
   /** The deadline of a request to a global agent. */
   answerMs: 2000,
+  /** A request with many bytes, or with a large answer, also gets the time that they take at this rate. */
+  slowestBytesPerSecond: 20_000,
 } as const;

@@ -5,9 +5,10 @@ import { systemNow } from "@patina/system";
 import { type Authorities, hostId, type ReadAuthorities, readAuthorities, verifyRequest } from "@patina/security";
 import type { Logger } from "@patina/telemetry";
 import type { Context } from "hono";
+import { DirectoryWatch } from "./directory-watch.js";
 
-/** The files are few and small, so frequent checks are cheap, and a new region is accepted soon. */
-const LOOK_EVERY_MS = 2000;
+/** A file behind a symbolic link changes unnoticed, so the files are also read this long after a border's request. */
+const LOOK_AFTER_REQUEST_MS = 2000;
 /** Problems that are shown at once. */
 const LISTED_MAX = 5;
 
@@ -32,8 +33,8 @@ export class Borders {
   #authorities: Authorities = new Map();
   /** Problems already reported, by region; the empty name stands for the directory itself. */
   #problems: ReadonlyMap<string, string> = new Map();
-  #timer: NodeJS.Timeout | undefined;
-  #isClosed = false;
+  #watch: DirectoryWatch | undefined;
+  #onRead = (): void => undefined;
 
   private constructor(options: BordersOptions) {
     this.#options = options;
@@ -42,9 +43,15 @@ export class Borders {
   /** Throws `config-invalid` when the directory is unusable. A bad file in it must not keep a router from starting. */
   static async open(options: BordersOptions): Promise<Borders> {
     const borders = new Borders(options);
-    if (options.authorities !== undefined) {
-      borders.#take(await readAuthorities(options.authorities));
-      borders.#lookLater(options.authorities);
+    const dir = options.authorities;
+    if (dir !== undefined) {
+      borders.#watch = new DirectoryWatch(dir, async () => borders.#look(dir));
+      try {
+        borders.#take(await readAuthorities(dir));
+      } catch (thrown) {
+        borders.close();
+        throw thrown;
+      }
     } else if (!options.isInsecure) {
       options.log.warn("no region may publish: borders.authorities is not set");
     }
@@ -64,6 +71,11 @@ export class Borders {
     return `regions cannot publish, now or after the next start, because their authorities cannot be read: ${listed}${more}`;
   }
 
+  /** Calls the one listener whenever the regions that may publish may have changed. */
+  onRead(listener: () => void): void {
+    this.#onRead = listener;
+  }
+
   /** True for every region in plaintext mode. */
   mayPublish(region: string): boolean {
     return this.#authorities.has(region) || this.#isOpen;
@@ -80,6 +92,7 @@ export class Borders {
   }
 
   async #verify(c: Context, body: Uint8Array | undefined): Promise<Holder> {
+    this.#watch?.lookWithin(LOOK_AFTER_REQUEST_MS);
     const { pathname, search } = new URL(c.req.url);
     const request = { method: c.req.method, path: pathname + search, body };
     const find = (region: string): readonly X509Certificate[] => this.#authorities.get(region) ?? [];
@@ -95,17 +108,11 @@ export class Borders {
   }
 
   close(): void {
-    this.#isClosed = true;
-    clearTimeout(this.#timer);
+    this.#watch?.close();
   }
 
   get #isOpen(): boolean {
     return this.#options.authorities === undefined && this.#options.isInsecure;
-  }
-
-  #lookLater(dir: string): void {
-    if (this.#isClosed) return;
-    this.#timer = setTimeout(() => void this.#look(dir).finally(() => this.#lookLater(dir)), LOOK_EVERY_MS);
   }
 
   /** An unreadable file leaves the loaded authorities in place. */
@@ -141,5 +148,6 @@ export class Borders {
     }
     this.#authorities = authorities;
     this.#problems = problems;
+    this.#onRead();
   }
 }

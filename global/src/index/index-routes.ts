@@ -2,10 +2,9 @@
  * The routes through which regions write the index. Each request is checked first: its signature, the region of its rows, their
  * number, and their stamps. A refused request changes nothing and is counted by its code.
  */
-import { setImmediate } from "node:timers/promises";
 import { bodyOf, serve } from "@patina/api";
 import { APP_CHARS_MAX, AppError, appNameProblem, asAppError, type RowWrite, usableApi } from "@patina/base";
-import { API, type GivenAnswer, sentStamp } from "@patina/contract";
+import { API, sentStamp } from "@patina/contract";
 import { type Daemon, revokedDigest } from "@patina/daemon";
 import {
   Admission,
@@ -23,7 +22,6 @@ import type { Context, Hono } from "hono";
 import { z } from "zod";
 import type { Borders } from "./borders.js";
 import { StoreRows } from "./store-rows.js";
-import { INDEX } from "../tier.js";
 
 /** Each row is judged on its own, so that one bad name holds up no other app. */
 const placement = z.strictObject({
@@ -104,36 +102,6 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
       return { written, revoked: revokedDigest(daemon.access.revocations, region) };
     }),
   );
-
-  serve(app, API.listPlacements, async (c) => placementsPage(c, daemon));
-}
-
-type IndexPage = GivenAnswer<typeof API.listPlacements>;
-
-async function placementsPage(c: Context, daemon: Daemon): Promise<IndexPage> {
-  const region = c.req.query("region") ?? "";
-  const after = c.req.query("after");
-  const index = new StoreRows(daemon.store);
-  const isWithdrawnAsked = c.req.query("withdrawn") === "true" && after === undefined;
-  // Removed rows are read first: an app that returns meanwhile is then among the other rows.
-  const withdrawn = isWithdrawnAsked ? await withdrawnOf(index, region) : undefined;
-  const rows = index.placementsOf(region, after, INDEX.rowsPerPageMax).map(({ app: name, class: cls, epoch, hlc }) => {
-    return { app: String(name), class: String(cls), generation: Number(epoch), high_water: String(hlc) };
-  });
-  const next = rows.length < INDEX.rowsPerPageMax ? null : (rows.at(-1)?.app ?? null);
-  return { rows, withdrawn, next };
-}
-
-/** In steps, because there may be a day's worth of rows, and resolutions must not wait. */
-async function withdrawnOf(index: StoreRows, region: string): Promise<IndexPage["withdrawn"]> {
-  const withdrawn = [];
-  for (const some of index.withdrawn(region, INDEX.rowsPerPageMax)) {
-    for (const { app, epoch, hlc } of some) {
-      withdrawn.push({ app: String(app), generation: Number(epoch), high_water: String(hlc) });
-    }
-    await setImmediate();
-  }
-  return withdrawn;
 }
 
 const HINTS: Partial<Record<Refusal["code"], string>> = {

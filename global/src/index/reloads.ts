@@ -3,6 +3,7 @@
  * one starts that again.
  */
 import { setImmediate as othersFirst } from "node:timers/promises";
+import { AppError } from "@patina/base";
 import type { Rib } from "@patina/router";
 
 export class Reloads {
@@ -19,6 +20,14 @@ export class Reloads {
   /** False until the first run has read all rows. Until then an app that is missing from the map may still exist. */
   get isLoaded(): boolean {
     return this.#isLoaded;
+  }
+
+  /** Throws `not-ready` until then. */
+  assertLoaded(): void {
+    if (this.#isLoaded) return;
+    throw new AppError("not-ready", "this router is still loading its map", {
+      hint: "Retry in a moment, or ask another router.",
+    });
   }
 
   /** Resolves when every row has been read after this call. An error ends the process. */

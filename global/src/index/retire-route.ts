@@ -24,7 +24,7 @@ export function addRetireRoute(app: Hono, { daemon, rib, borders }: Omit<IndexPa
     }
     let apps = 0;
     for (let after: string | undefined; ; await setImmediate()) {
-      const rows = index.placementsOf(region, after, PUBLISHED_ROWS_MAX);
+      const rows = await index.placementsOf(region, after, PUBLISHED_ROWS_MAX);
       if (rows.length === 0) break;
       apps += await writeRows(
         daemon,

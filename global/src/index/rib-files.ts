@@ -5,6 +5,7 @@ import { API } from "@patina/contract";
 import { NOTHING_OFF, Quarantine, type QuarantinedRow, type Switches } from "@patina/router";
 import type { Logger } from "@patina/telemetry";
 import { z } from "zod";
+import { DirectoryWatch } from "./directory-watch.js";
 import { Journal } from "./journal.js";
 import { KeptFile } from "./kept-file.js";
 
@@ -39,8 +40,8 @@ interface QuarantineFile {
   readonly suspects: readonly unknown[];
 }
 
-/** How often the switches are read, and how soon a changed quarantine is saved. */
-const LOOK_EVERY_MS = 500;
+const SWITCHES_FILE = "switches.json";
+/** How soon a changed quarantine is saved. */
 const SAVE_AFTER_MS = 100;
 
 export class RibFiles {
@@ -50,7 +51,7 @@ export class RibFiles {
   readonly #quarantineFile: KeptFile<QuarantineFile>;
   readonly #switchesFile: KeptFile<Switches>;
   readonly #onSwitched = new Set<() => Promise<void>>();
-  readonly #looking: NodeJS.Timeout;
+  readonly #watch: DirectoryWatch;
   #saving: NodeJS.Timeout | undefined;
   #switches = NOTHING_OFF;
   /** Resolves when the listeners have applied the switches. */
@@ -61,10 +62,10 @@ export class RibFiles {
     this.#log = log;
     this.journal = new Journal(join(dir, "map-journal.json"));
     this.#quarantineFile = new KeptFile<QuarantineFile>(join(dir, "map-quarantine.json"), quarantineFile);
-    this.#switchesFile = new KeptFile<Switches>(join(dir, "switches.json"), API.setSwitches.body());
+    this.#switchesFile = new KeptFile<Switches>(join(dir, SWITCHES_FILE), API.setSwitches.body());
     this.quarantine = this.#readQuarantine();
+    this.#watch = new DirectoryWatch(dir, () => this.#look(), SWITCHES_FILE);
     this.#look();
-    this.#looking = setInterval(() => this.#look(), LOOK_EVERY_MS);
   }
 
   get switches(): Switches {
@@ -92,7 +93,7 @@ export class RibFiles {
   }
 
   close(): void {
-    clearInterval(this.#looking);
+    this.#watch.close();
     if (this.#saving !== undefined) this.#saveNow();
     this.journal.close();
   }
@@ -177,7 +178,6 @@ export class RibFiles {
   }
 }
 
-/** Throws `bad-request`. */
 /** The table and app in the name of a row's state. */
 function appOf(state: string): string {
   return state.split(",").slice(0, 2).join(",");

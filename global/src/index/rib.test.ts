@@ -4,12 +4,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Database } from "@patina/sqlite";
 import fc from "fast-check";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import type { RowWrite } from "@patina/base";
-import { Rib } from "@patina/router";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { Hono } from "hono";
+import { problemResponse } from "@patina/api";
+import { partOf, type RowWrite } from "@patina/base";
+import type { Answer, API } from "@patina/contract";
+import { placementWrites, Rib } from "@patina/router";
 import { newDbId, newNodeId, systemNow } from "@patina/system";
 import { SqliteStore } from "@patina/store";
 import { createLogger } from "@patina/telemetry";
+import { INDEX } from "../tier.js";
+import { addAuditRoutes } from "./audit-routes.js";
 import { Reloads } from "./reloads.js";
 import { RibFiles } from "./rib-files.js";
 import { StoreRows } from "./store-rows.js";
@@ -239,13 +244,13 @@ test("a reload in steps neither loses nor reverts changes that happen between tw
   ]);
 });
 
-test("a region's rows come in pages, each row once, and no rows of other regions", () => {
+test("a region's rows come in pages, each row once, and no rows of other regions", async () => {
   for (const app of ["", "a", "b", "c", "d"]) write(undefined, placement(app, "standby", "iad"));
   for (const app of ["b", "bb"]) write(undefined, placement(app, "standby", "fra"));
   const rows = new StoreRows(store);
   const pages = [];
   for (let after: string | undefined; pages.length < 9;) {
-    const page = rows.placementsOf("iad", after, 2).map(({ app }) => String(app));
+    const page = (await rows.placementsOf("iad", after, 2)).map(({ app }) => String(app));
     if (page.length === 0) break;
     pages.push(page);
     after = page.at(-1);
@@ -315,4 +320,60 @@ test("a region gets only its own removed rows, in pages", () => {
   const pieces = [...new StoreRows(store).withdrawn("iad", 2)].map((rows) => rows.map(({ app }) => app));
   expect(pieces).toEqual([["gone-0", "gone-1"], ["gone-2", "gone-3"], ["gone-4"]]);
   expect(read.mock.results.flatMap(({ value }) => value as unknown[])).toHaveLength(5);
+});
+
+test("a part with a row that the map has not taken has no sum, so that its border reads it", async () => {
+  const { rib, files } = start();
+  const unsummed = (): number[] => rib.sumsOf("iad", 8).flatMap((sum, part) => (sum === null ? part : []));
+  for (const app of ["web", "db"]) write(rib, placement(app));
+  write(rib, placement(".."));
+  expect(unsummed()).toEqual([partOf("..") % 8]);
+  write(rib, { ...placement(".."), deleted: true });
+  await files.switch({ tables: [], origins: ["iad"], features: [] });
+  expect(unsummed()).toEqual([]);
+  write(rib, placement("web", "standby"));
+  write(rib, { ...placement("db"), deleted: true });
+  expect(new Set(unsummed())).toEqual(new Set([partOf("web") % 8, partOf("db") % 8]));
+  await files.switch({ tables: [], origins: [], features: [] });
+  expect(unsummed()).toEqual([]);
+});
+
+describe("the routes of an audit", () => {
+  function routes(isLoaded = true): (path: string) => Promise<Answer<typeof API.listPlacementParts>> {
+    const { rib } = start();
+    const app = new Hono().onError((thrown) => problemResponse(thrown));
+    const reloads = isLoaded ? { assertLoaded: () => undefined } : new Reloads(rib);
+    addAuditRoutes(app, { index: new StoreRows(store), rib, reloads });
+    return async (path) => (await app.request(`/v1/placements/${path}`)).json() as never;
+  }
+
+  test("list the rows and removed rows of the wanted parts, each once, in pages of limited size", async () => {
+    const apps = Array.from({ length: 1600 }, (_, i) => `${"x".repeat(200)}-${i}`);
+    const rows = ["iad", "fra"].flatMap((region) => {
+      return placementWrites(
+        region,
+        1,
+        apps.map((app, i) => ({ app, class: i % 2 === 0 ? "serving" : undefined, highWater: 1n })),
+      );
+    });
+    expect(store.commit([{ kind: "rows", rows }], systemNow().wallMs)).toMatchObject([{ ok: true }]);
+    const get = routes();
+    const read: string[] = [];
+    for (let after: string | null = ""; after !== null;) {
+      const page = await get(`parts?region=iad&count=4&wanted=1.3${after && `&after=${after}`}`);
+      expect(JSON.stringify(page).length).toBeLessThan(INDEX.partBytesPerPage + 1000);
+      read.push(...[...page.rows, ...(page.withdrawn ?? [])].map(({ app }) => app));
+      after = page.next;
+    }
+    expect(read.toSorted()).toEqual(apps.filter((app) => partOf(app) % 2 === 1).toSorted());
+  });
+
+  test("give no sums before the map is loaded", async () => {
+    expect(await routes(false)("sums?region=iad")).toMatchObject({ code: "not-ready" });
+  });
+
+  test.each(["sums?count=3", "sums?count=4096", "parts?count=2&wanted=2", "parts?wanted=", "parts?after=web"])(
+    "refuse %s",
+    async (path) => expect(await routes()(path)).toMatchObject({ code: "bad-request", hint: expect.any(String) }),
+  );
 });

@@ -1,5 +1,6 @@
 /** Reads the index rows for the map from this agent's database. */
-import type { SqlValue } from "@patina/base";
+import { setImmediate } from "node:timers/promises";
+import { must, type SqlValue } from "@patina/base";
 import type { PageEnd, PlacementsPage, RibRows, StoredPlacement, StoredRegion } from "@patina/router";
 import { decodeKey, encodeKey, type SqliteStore } from "@patina/store";
 
@@ -19,6 +20,16 @@ const CLOCK = `_patina_epoch, _patina_hlc, (SELECT origin FROM _patina_origins W
 const PLACEMENTS = `SELECT app, region, class, ${CLOCK} FROM _patina_rows_placements`;
 const REGIONS = `SELECT region, generation, heartbeat_ms, apis, location, apps, ${CLOCK} FROM _patina_rows_regions`;
 
+const NAMES = "SELECT rowid, app FROM _patina_rows_placements WHERE region = ? AND rowid > ? ORDER BY rowid LIMIT ?";
+
+/** Apps of all regions that one step passes in search of one region's rows. */
+const PASSED_PER_STEP = 5000;
+
+interface Bound {
+  readonly sql: string;
+  readonly params: readonly SqlValue[];
+}
+
 /** Cached region names. Dozens are normal; further ones are not cached. */
 const NAMES_MAX = 1000;
 
@@ -37,27 +48,48 @@ export class StoreRows implements RibRows {
 
   placementsPage(after: PageEnd | undefined, appsMax: number): PlacementsPage {
     const from = after === undefined ? { sql: "TRUE", params: [] } : bound(">", after);
-    const apps = `SELECT DISTINCT app FROM _patina_rows_placements WHERE ${from.sql} ORDER BY app LIMIT ${appsMax}`;
-    const lastApp = `SELECT typeof(app) = 'text', CAST(app AS BLOB) FROM (${apps}) ORDER BY app DESC LIMIT 1`;
-    const [last] = this.#store.read(lastApp, from.params);
-    if (last === undefined) return { rows: [], next: undefined };
-    const [isText, name = null] = last;
-    const next = { name, isText: isText === 1n };
+    const next = this.#endOf(from, appsMax);
+    if (next === undefined) return { rows: [], next };
     const to = bound("<=", next);
     const page = `${PLACEMENTS} WHERE ${from.sql} AND ${to.sql} ORDER BY app, region`;
     return { rows: this.#store.read(page, [...from.params, ...to.params]).map(this.#placementOf), next };
   }
 
-  /** A region's rows of the next apps after `after`, ordered by app; from the start without it. */
-  placementsOf(region: string, after: string | undefined, rowsMax: number): readonly StoredPlacement[] {
-    const page = `WHERE region = ? AND app ${after === undefined ? ">=" : ">"} ? ORDER BY app LIMIT ?`;
-    return this.#store.read(`${PLACEMENTS} ${page}`, [region, after ?? "", BigInt(rowsMax)]).map(this.#placementOf);
+  /**
+   * A region's rows of the next apps after `after`, ordered by app; from the start without it. No index has that order, so it goes
+   * through the rows of all regions, in steps.
+   */
+  async placementsOf(region: string, after: string | undefined, rowsMax: number): Promise<StoredPlacement[]> {
+    const rows: StoredPlacement[] = [];
+    let from: Bound = { sql: `app ${after === undefined ? ">=" : ">"} ?`, params: [after ?? ""] };
+    for (; rows.length < rowsMax; await setImmediate()) {
+      const end = this.#endOf(from, PASSED_PER_STEP);
+      if (end === undefined) break;
+      const to = bound("<=", end);
+      const page = `${PLACEMENTS} WHERE ${from.sql} AND ${to.sql} AND +region = ? ORDER BY app LIMIT ?`;
+      const params = [...from.params, ...to.params, region, BigInt(rowsMax - rows.length)];
+      rows.push(...this.#store.read(page, params).map(this.#placementOf));
+      from = bound(">", end);
+    }
+    return rows;
+  }
+
+  /** The numbers and apps of a region's next rows, in the order of the table. */
+  namesOf(region: string, after: bigint, rowsMax: number): (readonly [number: bigint, app: string])[] {
+    return this.#store
+      .read(NAMES, [region, after, BigInt(rowsMax)])
+      .map(([number, app]) => [number as bigint, String(app)]);
+  }
+
+  /** The row with a number that `namesOf` has just returned. */
+  placementAt(number: bigint): StoredPlacement {
+    return this.#placementOf(must(this.#store.read(`${PLACEMENTS} WHERE rowid = ?`, [number])[0], "a row"));
   }
 
   /** The region's removed rows that are not yet forgotten, in pages. */
-  *withdrawn(region: string, rowsMax: number): Generator<readonly WithdrawnRow[], void, undefined> {
+  *withdrawn(region: string, rowsMax: number, afterApp?: string): Generator<readonly WithdrawnRow[], void, undefined> {
     const end = encodeKey([region]);
-    let after: SqlValue = new Uint8Array();
+    let after: SqlValue = afterApp === undefined ? new Uint8Array() : encodeKey([afterApp, region]);
     for (let isLast = false; !isLast;) {
       const rows = this.#store.read(WITHDRAWN, [after, BigInt(-end.length), end, BigInt(rowsMax)]);
       yield rows.flatMap(([key, epoch = null, hlc = null]) => {
@@ -78,6 +110,14 @@ export class StoreRows implements RibRows {
     return rows.map(regionOf);
   }
 
+  /** The last of the next `appsMax` apps; undefined if there is none. */
+  #endOf(from: Bound, appsMax: number): PageEnd | undefined {
+    const apps = `SELECT DISTINCT app FROM _patina_rows_placements WHERE ${from.sql} ORDER BY app LIMIT ${appsMax}`;
+    const lastApp = `SELECT typeof(app) = 'text', CAST(app AS BLOB) FROM (SELECT max(app) AS app FROM (${apps}))`;
+    const [[isText, name = null] = []] = this.#store.read(lastApp, from.params);
+    return name === null ? undefined : { name, isText: isText === 1n };
+  }
+
   readonly #placementOf = ([app, region = null, cls, epoch, hlc, origin]: readonly SqlValue[]): StoredPlacement => {
     return { app, region: this.#nameOf(region), class: cls, epoch, hlc, origin } as StoredPlacement;
   };
@@ -91,7 +131,7 @@ export class StoreRows implements RibRows {
 }
 
 /** Compares bytes, because decoding changes a name that is invalid UTF-8, and paging would never get past it. */
-function bound(comparison: ">" | "<=", { name, isText }: PageEnd): { sql: string; params: SqlValue[] } {
+function bound(comparison: ">" | "<=", { name, isText }: PageEnd): Bound {
   return { sql: `app ${comparison} ${isText ? "CAST(? AS TEXT)" : "?"}`, params: [name] };
 }
 

@@ -1,6 +1,5 @@
 /** The routes of the router: apps, regions, placements and their explanations. */
 import { type DirectRoute, serve } from "@patina/api";
-import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { addEndpointsRoute } from "@patina/resolver";
 import { gradeOf, type Placement } from "@patina/router";
@@ -12,7 +11,7 @@ import type { Reloads } from "../index/reloads.js";
 import { addAppList } from "../index/app-list.js";
 
 export interface RouterParts extends ExplainParts {
-  readonly reloads: Pick<Reloads, "isLoaded">;
+  readonly reloads: Pick<Reloads, "assertLoaded">;
 }
 
 /** Returns the direct route. */
@@ -29,10 +28,8 @@ export function addRouterRoutes(app: Hono, parts: RouterParts): DirectRoute {
     return { regions: regions.sort((a, b) => (a.region < b.region ? -1 : 1)) };
   });
   serve(app, API.listIndexedApps, async (c, next) => {
-    if (reloads.isLoaded) return next().then(() => c.res);
-    throw new AppError("not-ready", "this router is still loading its map", {
-      hint: "Retry in a moment, or ask another router.",
-    });
+    reloads.assertLoaded();
+    return next().then(() => c.res);
   });
   addAppList(app, rib.fib);
   const { router, config } = resolving;

@@ -21,6 +21,8 @@ export interface SummaryConfig {
   readonly brakeWindowMs: number;
   /** Rows per region. Further apps are refused with an effect, and published ones stay. */
   readonly appsMax: number;
+  /** Refused apps that are remembered. Beyond this, routers ask the region about every unknown app until another agent publishes. */
+  readonly overflowMax: number;
 }
 
 export const defaultSummaryConfig: SummaryConfig = {
@@ -34,6 +36,7 @@ export const defaultSummaryConfig: SummaryConfig = {
   withdrawFloor: 10,
   brakeWindowMs: 60_000,
   appsMax: 1_000_000,
+  overflowMax: 100_000,
 };
 
 /** Small limits, so that tests reach them often. */
@@ -48,6 +51,7 @@ export const testSummaryConfig: SummaryConfig = {
   withdrawFloor: 3,
   brakeWindowMs: 1_000,
   appsMax: 32,
+  overflowMax: 4,
 };
 
 export function checkSummaryConfig(config: SummaryConfig): void {

@@ -10,8 +10,17 @@ export {
   type SummaryTimer,
 } from "./summary.js";
 export { Border, type BorderOptions } from "./border/border.js";
-export type { BorderCounts, BorderEffect, BorderInput, BorderTimer, Heartbeat, IndexedRow } from "./border/messages.js";
+export type {
+  BorderCounts,
+  BorderEffect,
+  BorderInput,
+  BorderTimer,
+  Heartbeat,
+  IndexedRow,
+  IndexSums,
+} from "./border/messages.js";
 export { type BorderConfig, defaultBorderConfig, testBorderConfig } from "./border/config.js";
+export type { AuditRequest } from "./border/audit-rounds.js";
 export type { SummaryRow } from "./border/outbox.js";
 export type { RegionMember, RegionView } from "./border/region-view.js";
 export type { PublishedHeartbeat } from "./border/publisher-failover.js";

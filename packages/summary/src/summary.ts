@@ -6,16 +6,18 @@
  *                        ▲   └──deleted─────────────────────────┤
  *                        └──────────────seen again──────────────┴── (brake holds: stays due, and advertised)
  *
- * Every border of the region runs this on the same data and has the same state; only the publisher sends rows. Removals are
+ * The first few borders of the region run this on the same data and have the same state; only the publisher sends rows. Removals are
  * slow on purpose: a superfluous row costs one question to the region, but a missing row makes a running app unfindable.
  */
-import { assert, type Hlc, type Now, unreachable } from "@patina/base";
+import { amongParts, assert, type Hlc, type IndexParts, type Now, unreachable } from "@patina/base";
 import { Brake } from "./brake.js";
 import { checkSummaryConfig, type SummaryConfig } from "./config.js";
 import { Damping } from "./damping.js";
+import { Overflow } from "./overflow.js";
+import { type PlacementClass, type Row, Rows } from "./rows.js";
 import { WithdrawnStamps } from "./withdrawn-stamps.js";
 
-export type PlacementClass = "serving" | "standby";
+export type { PlacementClass } from "./rows.js";
 
 /** `atMs`: when it is due on the monotonic clock. Only the latest timer counts. */
 export interface SummaryTimer {
@@ -46,9 +48,9 @@ export type SummaryInput =
     }
   /**
    * The region's rows in the index, including removed ones, since changes with lower stamps would be lost. Needed after every
-   * change of role, and regularly.
+   * change of role, and regularly. With `parts`, nothing is known of the index outside them.
    */
-  | { readonly kind: "index"; readonly rows: readonly IndexRow[] }
+  | { readonly kind: "index"; readonly rows: readonly IndexRow[]; readonly parts?: IndexParts | undefined }
   /** Publish only with complete data: otherwise every row looks like a ghost. */
   | { readonly kind: "role"; readonly publishing: boolean }
   | { readonly kind: "wake"; readonly timer: SummaryTimer }
@@ -76,21 +78,13 @@ export interface SummaryCounts {
   readonly held: number;
 }
 
-interface Row {
-  readonly app: string;
-  /** The published class. */
-  class: PlacementClass;
-  /** Never decreases, and increases with every published change, so that an earlier message cannot undo a later one. */
-  highWater: Hlc;
-  isObserved: boolean;
-}
-
 export class Summary {
   readonly #config: SummaryConfig;
   readonly #damping: Damping;
   readonly #brake: Brake;
   readonly #withdrawn: WithdrawnStamps;
-  readonly #rows = new Map<string, Row>();
+  readonly #rows: Rows;
+  readonly #overflow: Overflow;
   readonly #holdDown = new Map<Row, number>(); // The end of each hold-down.
   readonly #due = new Set<Row>();
   #effects: SummaryEffect[] = [];
@@ -103,9 +97,11 @@ export class Summary {
   #repaired = 0;
   #suppressed = 0;
 
-  constructor(config: SummaryConfig) {
+  constructor(config: SummaryConfig, generation = 1) {
     checkSummaryConfig(config);
     this.#config = config;
+    this.#rows = new Rows(generation);
+    this.#overflow = new Overflow(config.overflowMax);
     this.#damping = new Damping(config);
     this.#brake = new Brake(config);
     this.#withdrawn = new WithdrawnStamps(config.withdrawnMax);
@@ -118,7 +114,7 @@ export class Summary {
         this.#onObserved(input, now);
         break;
       case "index":
-        if (this.#isPublishing) this.#audit(input.rows, now);
+        if (this.#isPublishing) this.#audit(input.rows, input.parts, now);
         break;
       case "role":
         this.#isPublishing = input.publishing;
@@ -152,8 +148,18 @@ export class Summary {
   }
 
   /** Every row that the index should have, including those in hold-down or held by the brake. */
-  apps(): IterableIterator<string> {
+  apps(): Iterable<string> {
     return this.#rows.keys();
+  }
+
+  /** Apps beyond `appsMax`. They get a row when there is room. */
+  get overflow(): Pick<Overflow, "size" | "apps"> {
+    return this.#overflow;
+  }
+
+  /** The sums that a router's map should have, in `count` parts. */
+  sums(count: number): number[] {
+    return this.#rows.sums(count);
   }
 
   get appCount(): number {
@@ -169,6 +175,7 @@ export class Summary {
     const row = this.#rows.get(input.app);
     if (input.class === undefined) {
       if (row !== undefined) this.#onGone(row, input.highWater, input.deliberate === true, now);
+      else this.#overflow.remove(input.app);
       return;
     }
     if (row === undefined) {
@@ -179,7 +186,7 @@ export class Summary {
     row.highWater = greater(row.highWater, input.highWater);
     if (!row.isObserved) this.#onReturn(row, now);
     if (row.class === input.class) return;
-    row.class = input.class;
+    this.#rows.setClass(row, input.class);
     // A changed definition of an app changes its class without any newer data.
     row.highWater = greater(row.highWater, publishedAt + 1n);
     this.#publish(row);
@@ -187,12 +194,10 @@ export class Summary {
 
   #add(app: string, placement: PlacementClass, highWater: Hlc): void {
     if (this.#rows.size >= this.#config.appsMax) {
-      this.#effects.push({ kind: "refused", app });
+      if (this.#overflow.add({ app, class: placement, highWater })) this.#effects.push({ kind: "refused", app });
       return;
     }
-    const row: Row = { app, class: placement, highWater: this.#withdrawn.next(app, highWater), isObserved: true };
-    this.#rows.set(app, row);
-    this.#publish(row);
+    this.#publish(this.#rows.add(app, placement, this.#withdrawn.next(app, highWater), true));
   }
 
   #onGone(row: Row, highWater: Hlc, isDeliberate: boolean, now: Now): void {
@@ -238,11 +243,13 @@ export class Summary {
    * Compares the index with this border's data. A ghost is removed like any other row, with the brake. A row that is newer than
    * this border's data is left alone, since this border may be cut off from its region.
    */
-  #audit(rows: readonly IndexRow[], now: Now): void {
+  #audit(rows: readonly IndexRow[], parts: IndexParts | undefined, now: Now): void {
+    const isRead = parts && amongParts(parts);
     const indexed = new Map(rows.map((row) => [row.app, row]));
     let missing = 0;
     let ghosts = 0;
     for (const row of this.#rows.values()) {
+      if (isRead?.(row.part) === false) continue;
       const held = indexed.get(row.app);
       if (held?.isOutdated !== true && held !== undefined && (held.class === row.class || isAhead(held))) continue;
       // The row is due for removal, and another agent has already removed it.
@@ -255,9 +262,7 @@ export class Summary {
       const { app, class: placement, detailHighWater = 0n } = held;
       if (placement === undefined || this.#rows.has(app) || isAhead(held)) continue;
       if (this.#rows.size >= this.#config.appsMax) break;
-      const ghost: Row = { app, class: placement, highWater: detailHighWater, isObserved: false };
-      this.#rows.set(app, ghost);
-      this.#due.add(ghost);
+      this.#due.add(this.#rows.add(app, placement, detailHighWater, false));
       ghosts++;
     }
     this.#repaired += missing;
@@ -283,13 +288,15 @@ export class Summary {
     this.#brake.note(this.#due.size, now.monotonicMs);
     for (const row of this.#due) {
       assert(!row.isObserved, "an app that is there is not withdrawn");
-      this.#rows.delete(row.app);
+      this.#rows.delete(row);
       this.#withdrawn.note(row.app, row.highWater);
       if (!this.#isPublishing) continue;
       this.#transitions++;
       this.#effects.push({ kind: "withdraw", app: row.app, highWater: row.highWater });
     }
     this.#due.clear();
+    const room = this.#config.appsMax - this.#rows.size;
+    for (const waiting of this.#overflow.take(room)) this.#add(waiting.app, waiting.class, waiting.highWater);
   }
 
   #tellHeld(): void {

@@ -32,6 +32,7 @@ beforeEach(async () => {
   [posts, bodies, logged, isReplaced] = [[], [], [], true];
   global = createServer((request, response) => {
     const { method, url = "" } = request;
+    if (url.startsWith("/v1/placements/")) return void response.writeHead(404).end('{"code": "route-unknown"}');
     if (method === "GET") return void response.end('{"rows": [], "next": null}');
     posts.push(url);
     if (!isReplaced) return void text(request).then((body) => response.end(`{"written": ${bodies.push(body)}}`));

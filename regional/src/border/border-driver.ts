@@ -1,8 +1,9 @@
 /** Runs the border: passes the region's changes to it, manages its timers, and performs its effects. */
 import type { Sign } from "@patina/api";
-import { unreachable } from "@patina/base";
+import { appNameProblem, unreachable } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { signRequest, SigningClock } from "@patina/security";
+import { SCHEMAS_TABLE_NAME } from "@patina/store";
 import { Border, type BorderCounts, type BorderEffect, type BorderInput, defaultBorderConfig } from "@patina/summary";
 import { systemNow } from "@patina/system";
 import type { Routers } from "../routers/routers.js";
@@ -58,14 +59,24 @@ export class BorderDriver {
   }
 
   /** Counts since the start. `doubts`: rows that routers reported as wrong. `examined`: how often the class of an app was read. */
-  get counts(): BorderCounts & { readonly doubts: number; readonly examined: number; readonly isPublishing: boolean } {
-    const { isPublishing, counts } = this.#border;
-    return { ...counts, doubts: this.#doubts, examined: this.#view.examined, isPublishing };
+  get counts(): BorderCounts & Record<"doubts" | "examined", number> & Pick<Border, "isPublishing" | "keepsSummary"> {
+    const { isPublishing, keepsSummary, counts } = this.#border;
+    return { ...counts, doubts: this.#doubts, examined: this.#view.examined, isPublishing, keepsSummary };
   }
 
   /** This border's summary of the app, published or not; undefined for an unknown app. */
   advertised(app: string): PlacementClass | undefined {
     return this.#border.advertised(app);
+  }
+
+  /**
+   * The class of an app on whose rows the view fails. An agent without the summary has no memory of it, and takes the app for
+   * standing by, so that it still lists the app's machines.
+   */
+  lastClass(app: string): PlacementClass | undefined {
+    const known = this.#border.advertised(app);
+    if (known !== undefined || this.#border.keepsSummary) return known;
+    return this.#view.classOf(app) === undefined ? undefined : "standby";
   }
 
   /** Reports from a router about wrong rows. Returns true if this border is the one that repairs them. */
@@ -88,13 +99,15 @@ export class BorderDriver {
 
   /** Why an app is not published although it exists; undefined for any other app. */
   problemOf(app: string): string | undefined {
-    return this.#border.unpublishable.get(app);
+    const problem = appNameProblem(app);
+    return problem === undefined || this.#view.classOf(app) === undefined ? undefined : problem;
   }
 
   start(): void {
     this.#daemon.watchFault("unpublishable-apps", () => unpublishableText(this.#border.unpublishable));
     this.#daemon.onEvent((event) => {
-      if (event.kind !== "changed" || this.#isStopped) return;
+      if (mayChangeRole(event)) this.#step({ kind: "region-changed" });
+      if (event.kind !== "changed" || !this.#border.keepsSummary) return;
       const apps = event.rows.flatMap(({ app, appBefore }) => [app ?? [], appBefore ?? []].flat());
       if (apps.length > 0) this.#step({ kind: "touched", apps });
     });
@@ -135,10 +148,11 @@ export class BorderDriver {
           { kind: "heartbeat-failed", to: effect.to },
           "the heartbeat did not arrive",
         );
+      case "read-sums":
       case "read-index":
         return this.#answered(
-          () => this.#globals.readIndex(effect.to),
-          (rows) => ({ kind: "index", rows }),
+          () => this.#audit(effect),
+          (input) => input,
           { kind: "index-failed" },
           "the index could not be audited",
         );
@@ -182,6 +196,11 @@ export class BorderDriver {
     }
   }
 
+  async #audit(asked: Extract<BorderEffect, { kind: "read-sums" | "read-index" }>): Promise<BorderInput> {
+    if (asked.kind === "read-sums") return { kind: "sums", sums: await this.#globals.readSums(asked.to, asked.count) };
+    return { kind: "index", rows: await this.#globals.readIndex(asked.to, asked.parts) };
+  }
+
   /** Passes the result of a request back to the border. Requests of a replaced region are not sent. */
   #answered<T>(
     request: () => Promise<T>,
@@ -220,6 +239,16 @@ export class BorderDriver {
     }, delayMs);
     this.#timers.add(timer);
   }
+}
+
+/** Their rows say who belongs to the region, and what an app is. */
+const ROLE_TABLES = new Set(["_patina_members", SCHEMAS_TABLE_NAME]);
+
+type AgentEvent = Parameters<Parameters<Daemon["onEvent"]>[0]>[0];
+
+function mayChangeRole(event: AgentEvent): boolean {
+  if (event.kind === "changed") return event.rows.some(({ table }) => ROLE_TABLES.has(table));
+  return event.kind === "member" || event.kind === "synced" || event.kind === "doubled" || event.kind === "merge";
 }
 
 const NAMED_MAX = 5;

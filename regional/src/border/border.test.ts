@@ -49,7 +49,7 @@ function start(wrap: (view: RegionView) => RegionView = (view) => view): void {
   step({ kind: "start" });
 }
 
-/** Simulates global agents that accept everything at once if they answer, and return an empty index. */
+/** Simulates global agents without sums that accept everything at once if they answer. A test answers their audits. */
 function step(input: BorderInput): void {
   for (const effect of border.handle(input, { monotonicMs: nowMs, wallMs: WALL_MS + nowMs })) {
     if (effect.kind === "wake") {
@@ -58,6 +58,7 @@ function step(input: BorderInput): void {
     }
     told.push(effect);
     if (effect.kind === "send") step({ kind: isAnswered ? "sent" : "send-failed" });
+    if (effect.kind === "read-sums") step({ kind: "sums", sums: undefined });
   }
 }
 
@@ -103,7 +104,7 @@ test(
       [1000n],
     ]);
     expect(border.touchedCount).toBe(0);
-    expect(told.filter(({ kind }) => kind !== "heartbeat" && kind !== "read-index")).toEqual([]);
+    expect(told.filter(({ kind }) => kind !== "heartbeat" && !kind.startsWith("read-"))).toEqual([]);
     write([machine(0, 1, "stopped"), ...Array.from({ length: 9 }, (_, i) => machine((i + 1) * APPS, 1, "stopped"))]);
     runFor(100);
     expect(sentRows()).toBe(1); // All of the app's machines have stopped, which changes its class.
@@ -184,6 +185,7 @@ test("an audit reads only apps whose rows are wrong", () => {
   [asked.length, told] = [0, []];
   step({ kind: "index", rows: index });
   expect([asked, told]).toEqual([[], []]);
+  runFor(defaultBorderConfig.auditMs);
   const ghost = { app: "ghost", class: "serving", generation: 1, highWater: 1n } as const;
   step({
     kind: "index",
@@ -201,7 +203,7 @@ test("rows sent after the index was requested are not repaired from its old cont
   const rows = told.flatMap((effect) => (effect.kind === "send" ? effect.rows : []));
   const before = rows.map(({ app, class: cls, highWater }) => ({ app, class: cls, generation: 1, highWater }));
   runFor(defaultBorderConfig.auditMs);
-  expect(told).toContainEqual({ kind: "read-index", to: 0 });
+  expect(told).toContainEqual({ kind: "read-index", to: 0, parts: undefined });
   write([
     machine(0, 1, "stopped"),
     machine(APPS * 7 + 3, 1),

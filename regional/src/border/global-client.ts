@@ -3,9 +3,9 @@
  * throws the global agent's error, and `agent-unreachable` after a timeout.
  */
 import { PatinaClient, type Sign } from "@patina/api";
-import { must } from "@patina/base";
+import { type IndexParts, must } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import type { Heartbeat, IndexedRow, PublishedHeartbeat, SummaryRow } from "@patina/summary";
+import type { Heartbeat, IndexedRow, IndexSums, PublishedHeartbeat, SummaryRow } from "@patina/summary";
 import type { PlacementClass } from "../machines/detail.js";
 import type { RevokedHosts } from "./revoked-hosts.js";
 import { BORDER } from "../tier.js";
@@ -26,6 +26,9 @@ type IndexPage = Answer<typeof API.listPlacements>;
 /** A removed row has no class. */
 type WireRow = NonNullable<IndexPage["withdrawn"]>[number] & { readonly class?: string };
 
+/** The usual sizes of answers, for their deadlines. */
+const BYTES = { sum: 16, pageOfParts: 50_000, pageOfAll: 200_000 } as const;
+
 export class GlobalClient {
   readonly #options: GlobalClientOptions;
 
@@ -40,7 +43,7 @@ export class GlobalClient {
       generation,
       rows: rows.map(({ app, class: cls, highWater }) => ({ app, class: cls ?? null, high_water: String(highWater) })),
     };
-    await this.#client(to).call(API.publish, { body });
+    await this.#client(to, Buffer.byteLength(JSON.stringify(body))).call(API.publish, { body });
   }
 
   async heartbeat(to: number, { highWater, ...beat }: Heartbeat): Promise<void> {
@@ -60,24 +63,50 @@ export class GlobalClient {
     return { ageMs: known.ageMs, by: known.apis[0] ?? "" };
   }
 
-  /** Reads page by page. Rows that change meanwhile may appear in their old or new state. */
-  async readIndex(to: number): Promise<IndexedRow[]> {
-    const client = this.#client(to);
-    const read: WireRow[] = [];
-    for (let after: string | null | undefined = undefined; after !== null;) {
-      const from: { withdrawn?: true; after?: string } = after === undefined ? { withdrawn: true } : { after };
-      const query = { region: this.#options.region, ...from };
-      const { rows, withdrawn = [], next }: IndexPage = await client.call(API.listPlacements, { query });
-      read.push(...withdrawn, ...rows);
-      after = next;
-    }
-    return read.map(({ app, class: cls, generation, high_water: highWater }) => {
-      return { app, class: cls as PlacementClass | undefined, generation, highWater: BigInt(highWater) };
-    });
+  /** Undefined from a global agent of a release without sums. */
+  async readSums(to: number, count: number): Promise<IndexSums | undefined> {
+    const query = { region: this.#options.region, count };
+    return this.#client(to, count * BYTES.sum).callIfThere(API.sumPlacements, { query });
   }
 
-  #client(to: number): PatinaClient {
-    const { apis, sign } = this.#options;
-    return new PatinaClient(must(apis()[to], "a global agent"), { timeoutMs: BORDER.answerMs, sign });
+  /**
+   * Reads page by page. Rows that change meanwhile may appear in their old or new state. A global agent of a release without parts
+   * returns all rows.
+   */
+  async readIndex(to: number, parts: IndexParts | undefined): Promise<IndexedRow[]> {
+    const { region } = this.#options;
+    const [ofParts, ofAll] = [this.#client(to, BYTES.pageOfParts), this.#client(to, BYTES.pageOfAll)];
+    const asked = parts && { region, count: parts.count, wanted: parts.wanted.join(".") };
+    const some =
+      asked &&
+      (await readPages(async (from) => ofParts.callIfThere(API.listPlacementParts, { query: { ...asked, ...from } })));
+    if (some !== undefined) return some;
+    const all = await readPages(async (from) => {
+      return ofAll.call(API.listPlacements, { query: { region, ...(from ?? { withdrawn: true }) } });
+    });
+    return must(all, "the pages of the index");
   }
+
+  /** `bytes`: how much the request and its answer may carry. */
+  #client(to: number, bytes = 0): PatinaClient {
+    const { apis, sign } = this.#options;
+    const timeoutMs = BORDER.answerMs + Math.ceil((1000 * bytes) / BORDER.slowestBytesPerSecond);
+    return new PatinaClient(must(apis()[to], "a global agent"), { timeoutMs, sign });
+  }
+}
+
+/** Undefined if the global agent lacks the route. */
+async function readPages(
+  read: (from: { readonly after: string } | undefined) => Promise<IndexPage | undefined>,
+): Promise<IndexedRow[] | undefined> {
+  const rows: IndexedRow[] = [];
+  for (let page = await read(undefined); page !== undefined; page = await read({ after: page.next })) {
+    for (const row of [...(page.withdrawn ?? []), ...page.rows]) rows.push(indexedRowOf(row));
+    if (page.next === null) return rows;
+  }
+  return undefined;
+}
+
+function indexedRowOf({ app, class: cls, generation, high_water: highWater }: WireRow): IndexedRow {
+  return { app, class: cls as PlacementClass | undefined, generation, highWater: BigInt(highWater) };
 }

@@ -163,6 +163,8 @@ test("the tiers and the page", async () => {
   await router.call({ ...API.getPageFile, path: "/ui/" });
   await router.call(API.setSwitches, { body: { features: ["hedge"] } });
   await router.call(API.listPlacements, { query: { region: "iad", withdrawn: true } });
+  await router.call(API.sumPlacements, { query: { region: "iad", count: 4 } });
+  await router.call(API.listPlacementParts, { query: { region: "iad", count: 2, wanted: "0.1" } });
   await router.call(API.getRegionOverview, { path: { region: "iad" } });
 });
 

@@ -47,7 +47,7 @@ const FOR_GUESTS: Readonly<Record<string, readonly string[]>> = {
   ],
   global: [
     ...["apps/none/placement", "apps/none/endpoints", "regions", "members", "index", "placements"],
-    ...["revoked-hosts", "link"],
+    ...["placements/sums", "placements/parts", "revoked-hosts", "link"],
   ],
 };
 let fleet: Fleet;

@@ -1,7 +1,8 @@
 /** Routes between the tiers, and those that show and steer them: borders publish, and routers keep the index. */
+import { INDEX_PARTS_MAX } from "@patina/base";
 import { FEATURES, REGION_NAME, SWITCHES_MAX } from "@patina/router";
 import { z } from "zod";
-import { AFTER, flag, text } from "../parameters.js";
+import { AFTER, flag, text, whole } from "../parameters.js";
 import { declare } from "../route.js";
 import { lazy, named } from "../schema.js";
 import { result } from "../shapes/placement.js";
@@ -47,6 +48,19 @@ const regionHealth = () => ({
 });
 
 const indexRow = () => ({ generation: z.int(), high_water: stamp() });
+
+const indexPage = named("IndexPage", () =>
+  z.object({
+    rows: z.array(z.object({ app: z.string(), class: z.string(), ...indexRow() })),
+    withdrawn: z.array(z.object({ app: z.string(), ...indexRow() })).optional(),
+    next: z.string().nullable(),
+  }),
+);
+
+const OF_PARTS = {
+  region: text("Whose."),
+  count: whole("Into how many parts the rows are divided: a power of two.", 1, INDEX_PARTS_MAX),
+};
 
 const quarantinedRow = named("QuarantinedRow", () =>
   z.object({
@@ -137,6 +151,8 @@ export const tierRoutes = declare({
         waiting: z.int(),
         doubts: z.int(),
         examined: z.int(),
+        audits: z.int().optional().describe(`Audits that have compared the whole index. ${NEWER}`),
+        keepsSummary: z.boolean().optional().describe(`It publishes, or is among the next agents to do so. ${NEWER}`),
       }),
     ),
   },
@@ -213,13 +229,25 @@ export const tierRoutes = declare({
     right: "read",
     guestsAt: "global",
     query: { region: text("Whose."), withdrawn: flag("The first page also lists withdrawn rows."), after: AFTER },
-    answer: named("IndexPage", () =>
-      z.object({
-        rows: z.array(z.object({ app: z.string(), class: z.string(), ...indexRow() })),
-        withdrawn: z.array(z.object({ app: z.string(), ...indexRow() })).optional(),
-        next: z.string().nullable(),
-      }),
+    answer: indexPage,
+  },
+  sumPlacements: {
+    at: "GET /v1/placements/sums",
+    summary: "Sums a region's rows in the index by part, for its border's audit.",
+    right: "read",
+    guestsAt: "global",
+    query: OF_PARTS,
+    answer: named("IndexSums", () =>
+      z.object({ rows: z.int(), sums: z.array(z.int().nullable()).describe("Null for a part that must be read.") }),
     ),
+  },
+  listPlacementParts: {
+    at: "GET /v1/placements/parts",
+    summary: "Lists a region's rows and withdrawn rows in some parts of the index, in pages that may be empty.",
+    right: "read",
+    guestsAt: "global",
+    query: { ...OF_PARTS, wanted: text("The numbers of the parts, from 0, separated by dots."), after: AFTER },
+    answer: indexPage,
   },
   getIndex: {
     at: "GET /v1/index",

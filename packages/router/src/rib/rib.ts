@@ -79,6 +79,7 @@ export class Rib {
   readonly quarantine: Quarantine;
   readonly #options: RibOptions;
   readonly #followers = new Set<(app: string) => void>();
+  readonly #regionFollowers = new Set<() => void>();
   /** By region, the parts with rows that the map has not taken, and that the quarantine does not list. A reload finds them anew. */
   #ignored = new Map<string, Set<number>>();
 
@@ -91,6 +92,11 @@ export class Rib {
   follow(onApp: (app: string) => void): () => void {
     this.#followers.add(onApp);
     return () => this.#followers.delete(onApp);
+  }
+
+  /** Calls `listener` after a region's own row was taken. */
+  followRegions(listener: () => void): void {
+    this.#regionFollowers.add(listener);
   }
 
   /**
@@ -232,6 +238,7 @@ export class Rib {
     const state = this.#admit(told, this.regions.get(region));
     this.#options.journal.during([told.state], () => {
       if (state !== undefined) this.regions.set(region, state);
+      for (const listener of this.#regionFollowers) listener();
     });
   }
 

@@ -1,20 +1,29 @@
 /**
  * The border of a region decides what to publish to the global tier, and which agent does it. Every agent of the region runs
- * one and computes the same rows from the same data. The first agent in rendezvous order publishes. The next one takes over
- * when the first is down, or when the global tier does not hear from it (`publisher-failover.ts`).
+ * one. The first agent in rendezvous order publishes. The next one takes over when the first is down, or when the global tier does
+ * not hear from it (`publisher-failover.ts`). Only the first few keep the summary: they compute the same rows from the same data.
  *
  *   changes ──► touched apps ──look──► Summary ──transitions──► Outbox ──► a global agent
  *   the index, as a global agent has it ──audit──► Summary ──repairs──────┘
  *
  * This class is pure: the driver performs the effects and reports their results.
  */
-import { type Now, rendezvous, unreachable, usableApi } from "@patina/base";
-import { type PlacementClass, Summary, type SummaryInput } from "../summary.js";
+import { appNameProblem, type Now, rendezvous, unreachable, usableApi } from "@patina/base";
+import type { PlacementClass, SummaryInput } from "../summary.js";
+import { AuditRounds } from "./audit-rounds.js";
 import { type BorderConfig, checkBorderConfig } from "./config.js";
-import { IndexAudit } from "./index-audit.js";
-import type { BorderCounts, BorderEffect, BorderInput, BorderTimer, IndexedRow } from "./messages.js";
-import { Outbox, type OutboxEffect } from "./outbox.js";
-import { PendingApps } from "./pending-apps.js";
+import { Deadlines } from "./deadlines.js";
+import { type Keeping, newKeeping } from "./keeping.js";
+import type {
+  BorderCounts,
+  BorderEffect,
+  BorderInput,
+  BorderTimer,
+  Deadline,
+  IndexedRow,
+  IndexSums,
+} from "./messages.js";
+import { Outbox } from "./outbox.js";
 import { PublisherFailover } from "./publisher-failover.js";
 import { seesHalf } from "./quorum.js";
 import type { RegionView } from "./region-view.js";
@@ -30,85 +39,114 @@ export interface BorderOptions {
 export class Border {
   readonly #view: RegionView;
   readonly #config: BorderConfig;
+  readonly #generation: number;
   readonly #hasGlobals: boolean;
-  readonly #summary: Summary;
   readonly #outbox: Outbox;
   readonly #failover: PublisherFailover;
-  readonly #pending: PendingApps;
-  readonly #indexAudit: IndexAudit;
+  readonly #rounds: AuditRounds;
+  readonly #deadlines = new Deadlines();
+  #kept: Keeping | undefined;
+  /** Counts of summaries that were dropped. */
+  readonly #earlier = { transitions: 0, repaired: 0 };
   #effects: BorderEffect[] = [];
-  #lookAtMs: number | undefined;
-  #isLoaded = false;
   #isPublishing = false;
   /** True until this new publisher has examined all apps. Before that, it would remove apps that it has not seen. */
   #isCatchingUp = false;
-  #isAuditDue = false;
+  #reviewedMs = -Infinity;
   #auditedMs = -Infinity;
+  /** An audit or its next round was due, and waits for an answer or for the outbox. */
+  #isAuditWaiting = false;
 
   constructor({ view, generation, globals, config }: BorderOptions) {
     checkBorderConfig(config);
     this.#view = view;
     this.#config = config;
+    this.#generation = generation;
     this.#hasGlobals = globals > 0;
-    this.#pending = new PendingApps(view);
-    this.#summary = new Summary(config.summary);
     this.#outbox = new Outbox(config, globals);
     this.#failover = new PublisherFailover(config, view.api);
-    this.#indexAudit = new IndexAudit({ view, summary: this.#summary, generation, config });
+    this.#rounds = new AuditRounds(config);
   }
 
   get isPublishing(): boolean {
     return this.#isPublishing;
   }
 
+  get keepsSummary(): boolean {
+    return this.#kept !== undefined;
+  }
+
   /** Touched apps that have not been examined yet. */
   get touchedCount(): number {
-    return this.#pending.waiting;
+    return this.#kept?.pending.waiting ?? 0;
   }
 
   get counts(): BorderCounts {
-    const { transitions, repaired, held } = this.#summary.counts;
+    const counts = this.#kept?.summary.counts;
+    const transitions = this.#earlier.transitions + (counts?.transitions ?? 0);
+    const repaired = this.#earlier.repaired + (counts?.repaired ?? 0);
     const { rowsSent: published, rowsUnanswered: unanswered, size: waiting } = this.#outbox;
-    return { transitions, repaired, published, unanswered, waiting, held };
+    return {
+      transitions,
+      repaired,
+      published,
+      unanswered,
+      waiting,
+      held: counts?.held ?? 0,
+      audits: this.#rounds.finished,
+    };
   }
 
-  /** Apps that the global tier would refuse, with the reasons. */
+  /** Apps that the global tier would refuse, with the reasons. Only a border that keeps the summary knows them. */
   get unpublishable(): ReadonlyMap<string, string> {
-    return this.#pending.unpublishable;
+    return this.#kept?.pending.unpublishable ?? new Map();
   }
 
-  /** The class that the index should have for the app; undefined if it should have no row. */
+  /** The class that the index should have for the app; undefined if it should have no row. Without a summary, the data tells. */
   advertised(app: string): PlacementClass | undefined {
-    return this.#summary.advertised(app);
+    const known = this.#kept?.summary.advertised(app);
+    if (known !== undefined || this.#kept?.pending.waiting === 0 || appNameProblem(app) !== undefined) return known;
+    const cls = this.#view.classOf(app);
+    return cls === "unreadable" ? undefined : cls;
   }
 
   handle(input: BorderInput, now: Now): BorderEffect[] {
     this.#take(input, now);
     this.#forward(this.#outbox.flush());
+    if (this.#isAuditWaiting) this.#audit(now);
     const effects = this.#effects;
     this.#effects = [];
     return effects;
   }
 
   #take(input: BorderInput, now: Now): void {
+    const { gatherMs, restingGatherMs, roleMs } = this.#config;
     switch (input.kind) {
       case "start":
-        return this.#start(now);
+        this.#reviewedMs = now.monotonicMs;
+        this.#keep(this.#isAmongFirst(), now);
+        this.#look(now);
+        return this.#arm("role", roleMs, now);
       case "touched":
-        this.#pending.touch(input.apps);
-        return this.#lookAfter(this.#isPublishing ? this.#config.gatherMs : this.#config.restingGatherMs, now);
+        if (this.#kept === undefined) return;
+        this.#kept.pending.touch(input.apps);
+        return this.#arm("look", this.#isPublishing ? gatherMs : restingGatherMs, now);
       case "look":
         return this.#look(now);
+      case "region-changed":
+        return this.#arm("role", Math.max(gatherMs, this.#reviewedMs + roleMs - now.monotonicMs), now);
       case "wake":
         return this.#onWake(input.timer, now);
       case "sent":
         return this.#forward(this.#outbox.onSent());
       case "send-failed":
         return this.#forward(this.#outbox.onSendFailed());
+      case "sums":
+        return this.#onSums(input.sums, now);
       case "index":
         return this.#onIndex(input.rows, now);
       case "index-failed":
-        return this.#auditAfter(this.#config.retryMaxMs);
+        return this.#onAuditFailed(now);
       case "heartbeat-failed":
       case "standing-failed":
         return this.#outbox.onUnanswered(input.to);
@@ -126,34 +164,22 @@ export class Border {
     }
   }
 
-  #start(now: Now): void {
-    const { roleMs, heartbeatMs, auditMs } = this.#config;
-    this.#reviewDefinition(now);
-    this.#look(now);
-    this.#wake(roleMs, { kind: "role" });
-    this.#wake(heartbeatMs, { kind: "heartbeat" });
-    this.#wake(auditMs, { kind: "audit" });
-  }
-
   #onWake(timer: BorderTimer, now: Now): void {
-    const { roleMs, heartbeatMs, auditMs } = this.#config;
+    if ("atMs" in timer && !this.#deadlines.take(timer.kind, timer.atMs)) return;
     switch (timer.kind) {
       case "look":
-        if (timer.atMs !== this.#lookAtMs) return;
-        this.#lookAtMs = undefined;
+        this.#reviewDefinition(now);
         return this.#look(now);
       case "role":
-        this.#reviewRole(now);
-        return this.#wake(roleMs, timer);
+        return this.#reviewRole(now);
       case "heartbeat":
+        // An agent's data can be doubted without any event.
+        this.#reviewRole(now);
+        if (!this.#isPublishing) return;
         if (this.#failover.isListening()) this.#readStanding();
         else this.#heartbeat();
-        return this.#wake(heartbeatMs, timer);
+        return this.#arm("heartbeat", this.#config.heartbeatMs, now);
       case "audit":
-        this.#audit(now);
-        return this.#wake(auditMs, timer);
-      case "audit-again":
-        this.#isAuditDue = false;
         return this.#audit(now);
       case "retry":
         return this.#forward(this.#outbox.onRetry());
@@ -164,47 +190,82 @@ export class Border {
 
   /** Examines some of the touched apps. */
   #look(now: Now): void {
-    for (const { app, class: cls } of this.#pending.look(this.#config.appsPerLook)) {
-      const isNews = cls === undefined || cls !== this.#summary.classOf(app);
+    if (this.#kept === undefined) return;
+    const { pending, summary } = this.#kept;
+    for (const { app, class: cls } of pending.look(this.#config.appsPerLook)) {
+      const isNews = cls === undefined || cls !== summary.classOf(app);
       if (cls === "unreadable") this.#effects.push({ kind: "unreadable", app });
       else if (isNews) this.#step({ kind: "observed", app, class: cls, highWater: this.#view.highWater(app) }, now);
     }
-    if (this.#pending.waiting > 0) return this.#lookAfter(this.#config.lookAgainMs, now);
-    this.#isLoaded = true;
+    if (pending.waiting > 0) return this.#arm("look", this.#config.lookAgainMs, now);
     if (this.#isCatchingUp) this.#reviewRole(now);
   }
 
-  /** A new publisher waits until all apps have been examined. */
   #reviewDefinition(now: Now): void {
-    if (!this.#pending.review(this.#summary.apps())) return;
-    this.#isLoaded &&= this.#isPublishing;
-    this.#lookAfter(this.#config.lookAgainMs, now);
+    if (this.#kept === undefined) return;
+    const { pending, summary } = this.#kept;
+    if (pending.review(summary.apps(), summary.overflow.apps())) this.#arm("look", this.#config.lookAgainMs, now);
+  }
+
+  /** Begins to build the summary from the region's data, or drops it. */
+  #keep(isWanted: boolean, now: Now): void {
+    if (isWanted) this.#kept ??= newKeeping(this.#view, this.#generation, this.#config);
+    else {
+      const { transitions, repaired } = this.counts;
+      Object.assign(this.#earlier, { transitions, repaired });
+      this.#kept = undefined;
+    }
+    this.#reviewDefinition(now);
   }
 
   /**
    * The first live agent publishes once its data is as complete as its peers': with incomplete data, existing apps would look
-   * like ghosts. So does an agent that takes over.
+   * like ghosts. So does an agent that takes over, once it has examined all apps.
    */
   #reviewRole(now: Now): void {
-    this.#reviewDefinition(now);
-    const isAble = this.#isLoaded && this.#view.hasSynced && this.#pending.isDefined;
-    const publishing = isAble && this.#isItsTurn(now);
+    const { hasSynced, definition } = this.#view;
+    this.#reviewedMs = now.monotonicMs;
+    const isAble = hasSynced && definition !== undefined;
+    const isItsTurn = isAble && this.#isItsTurn(now);
     if (!isAble) this.#failover.rest();
-    this.#isCatchingUp = publishing && !this.#isPublishing && this.#pending.waiting > 0;
-    if (publishing === this.#isPublishing) return;
-    if (this.#isCatchingUp) return this.#lookAfter(this.#config.lookAgainMs, now);
+    this.#keep(isItsTurn || this.#failover.isAlarmed || this.#isAmongFirst(), now);
+    // No event tells that an agent without peers now counts as synchronized, or that it has adopted a schema late.
+    if (!isAble) this.#arm("role", hasSynced ? this.#config.auditMs : this.#config.roleMs, now);
+    this.#forward(this.#deadlines.arm("role", this.#failover.nextLookMs, now));
+    this.#isCatchingUp = isItsTurn && !this.#isPublishing && this.touchedCount > 0;
+    if (this.#isCatchingUp) this.#arm("look", this.#config.lookAgainMs, now);
+    else if (isItsTurn !== this.#isPublishing) this.#takeRole(isItsTurn, now);
+  }
+
+  #takeRole(publishing: boolean, now: Now): void {
     this.#isPublishing = publishing;
     this.#effects.push({ kind: "role", publishing });
     this.#step({ kind: "role", publishing }, now);
-    this.#indexAudit.begin();
+    this.#kept?.indexAudit.begin();
+    this.#rounds.forget();
+    this.#deadlines.cancel("heartbeat");
+    this.#deadlines.cancel("audit");
+    if (publishing && this.#hasGlobals) this.#arm("heartbeat", this.#config.heartbeatMs, now);
     this.#heartbeat();
     this.#audit(now);
   }
 
+  /** This agent and those that run. */
+  #running(): string[] {
+    const running = this.#view.members().filter(({ state }) => state === "alive" || state === "suspect");
+    return [this.#view.nodeId, ...running.map(({ nodeId }) => nodeId)];
+  }
+
+  /** An agent that has just started has not heard of the others yet, so it expects all members to run. */
+  #isAmongFirst(): boolean {
+    const { hasSynced, nodeId } = this.#view;
+    const expected = new Set([...this.#running(), ...(hasSynced ? [] : this.#view.voters())]);
+    return rendezvous("border", expected).indexOf(nodeId) < this.#config.keepersMax;
+  }
+
   #isItsTurn(now: Now): boolean {
     const view = this.#view;
-    const running = view.members().filter(({ state }) => state === "alive" || state === "suspect");
-    const there = [view.nodeId, ...running.map(({ nodeId }) => nodeId)];
+    const there = this.#running();
     const place = rendezvous("border", there).indexOf(view.nodeId);
     if (!this.#hasGlobals || (place === 0 && seesHalf(view.voters(), new Set(there)))) {
       this.#failover.rest();
@@ -219,73 +280,84 @@ export class Border {
   }
 
   #heartbeat(): void {
-    if (!this.#isPublishing || !this.#hasGlobals) return;
+    if (!this.#isPublishing || !this.#hasGlobals || this.#kept === undefined) return;
+    const { appCount, overflow } = this.#kept.summary;
     const alive = this.#view.members().filter(({ state }) => state === "alive");
     const all = [this.#view.api, ...alive.map(({ api }) => api)];
     const apis = all.flatMap((api) => usableApi(api) ?? []).slice(0, this.#config.apisMax);
     const highWater = this.#view.regionHighWater();
-    const beat = { highWater, apis, agents: alive.length + 1, apps: this.#summary.appCount };
+    const beat = { highWater, apis, agents: alive.length + 1, apps: appCount + overflow.size };
     this.#effects.push({ kind: "heartbeat", to: this.#outbox.preferred, beat });
   }
 
   /**
-   * Compares the index with the region's data and repairs both directions. If that is impossible now, it is retried soon: only this
-   * publisher's first audit reports what changed before.
+   * Begins an audit, or its next round. It compares the index with the region's data and repairs both directions. If that is
+   * impossible now, it follows as soon as it can: only this publisher's first audit reports what changed before.
    */
   #audit(now: Now): void {
-    if (!this.#isPublishing || !this.#hasGlobals) return;
+    this.#isAuditWaiting = this.#isPublishing && this.#hasGlobals;
+    if (!this.#isAuditWaiting || this.#kept === undefined) return;
+    if (this.#rounds.underWay !== undefined || this.#outbox.isBehind) return;
+    this.#isAuditWaiting = false;
     this.#auditedMs = now.monotonicMs;
-    if (this.#outbox.size > 0) return this.#auditAfter(this.#config.auditRetryMs);
-    this.#indexAudit.onRequested();
-    this.#effects.push({ kind: "read-index", to: this.#outbox.preferred });
+    this.#kept.indexAudit.onRequested(this.#outbox.apps());
+    this.#effects.push(this.#rounds.request(this.#outbox.preferred, this.#kept.summary));
+    this.#arm("audit", this.#config.auditMs, now);
   }
 
-  /** Rows that are being sent would look wrong. */
+  #onSums(sums: IndexSums | undefined, now: Now): void {
+    if (this.#rounds.underWay?.kind !== "read-sums") return;
+    if (this.#kept === undefined || !this.#isPublishing) return this.#rounds.onFailed();
+    const differing = this.#rounds.onSums(sums, this.#kept.summary);
+    if (differing !== undefined) this.#kept.indexAudit.onDiffering(differing);
+    if (differing?.wanted.length !== 0) this.#audit(now);
+  }
+
   #onIndex(rows: readonly IndexedRow[], now: Now): void {
-    if (!this.#isPublishing) return;
-    if (this.#outbox.size > 0) return this.#auditAfter(this.#config.auditRetryMs);
-    const unseen = this.#pending.unreadable.filter((app) => this.#summary.advertised(app) === undefined);
-    this.#step({ kind: "index", rows: this.#indexAudit.compare(rows, unseen, now) }, now);
+    const asked = this.#rounds.underWay;
+    if (asked?.kind !== "read-index" || !this.#rounds.onRows() || this.#kept === undefined) return;
+    const { pending, summary, indexAudit } = this.#kept;
+    const unseen = pending.unreadable.filter((app) => summary.advertised(app) === undefined);
+    const round = { parts: asked.parts, isLast: !this.#rounds.hasRounds };
+    this.#step({ kind: "index", rows: indexAudit.compare(rows, unseen, now, round), parts: asked.parts }, now);
+    if (!round.isLast) this.#audit(now);
+  }
+
+  /** The next global agent may do better: this one may still be loading its map. */
+  #onAuditFailed(now: Now): void {
+    const asked = this.#rounds.underWay;
+    if (asked !== undefined) this.#outbox.onUnanswered(asked.to);
+    this.#rounds.onFailed();
+    this.#arm("audit", this.#config.retryMaxMs, now);
   }
 
   /** The next audit repairs what a router found wrong, and runs soon. */
   #onDoubts(apps: readonly (string | null)[], now: Now): void {
     if (!this.#isPublishing || apps.length === 0) return;
     if (apps.includes(null)) this.#heartbeat();
-    const { auditRetryMs, doubtAuditMs } = this.#config;
-    this.#auditAfter(Math.max(auditRetryMs, doubtAuditMs - (now.monotonicMs - this.#auditedMs)));
-  }
-
-  #auditAfter(afterMs: number): void {
-    if (this.#isAuditDue) return;
-    this.#isAuditDue = true;
-    this.#wake(afterMs, { kind: "audit-again" });
-  }
-
-  #lookAfter(afterMs: number, now: Now): void {
-    const atMs = now.monotonicMs + afterMs;
-    if (this.#lookAtMs !== undefined && this.#lookAtMs <= atMs) return;
-    this.#lookAtMs = atMs;
-    this.#wake(afterMs, { kind: "look", atMs });
+    const { doubtGatherMs, doubtAuditMs } = this.#config;
+    this.#arm("audit", Math.max(doubtGatherMs, doubtAuditMs - (now.monotonicMs - this.#auditedMs)), now);
   }
 
   #step(input: SummaryInput, now: Now): void {
-    for (const effect of this.#summary.handle(input, now)) {
+    if (this.#kept === undefined) return;
+    const { summary, indexAudit } = this.#kept;
+    for (const effect of summary.handle(input, now)) {
       if (effect.kind === "publish" || effect.kind === "withdraw") {
         const { app, highWater } = effect;
-        if (this.#hasGlobals) this.#indexAudit.onPublished(app);
+        if (this.#rounds.underWay !== undefined) indexAudit.onPublished(app);
         this.#outbox.offer({ app, class: effect.kind === "publish" ? effect.class : undefined, highWater });
       } else if (effect.kind === "wake") {
-        this.#wake(effect.afterMs, { kind: "summary", timer: effect.timer });
+        this.#effects.push({ kind: "wake", afterMs: effect.afterMs, timer: { kind: "summary", timer: effect.timer } });
       } else this.#effects.push(effect);
     }
   }
 
-  #wake(afterMs: number, timer: BorderTimer): void {
-    this.#effects.push({ kind: "wake", afterMs, timer });
+  #arm(kind: Deadline, afterMs: number, now: Now): void {
+    this.#forward(this.#deadlines.arm(kind, now.monotonicMs + afterMs, now));
   }
 
-  #forward(effects: readonly OutboxEffect[]): void {
+  #forward(effects: readonly BorderEffect[]): void {
     this.#effects.push(...effects);
   }
 }

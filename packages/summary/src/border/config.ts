@@ -14,21 +14,29 @@ export interface BorderConfig {
   /** Apps examined per step. The rest follows `lookAgainMs` later, so that a flood never blocks the thread. */
   readonly appsPerLook: number;
   readonly lookAgainMs: number;
-  /** How often the publisher is determined again. */
+  /** The first so many agents in the order of publishers keep the summary, so that they can take over at once. */
+  readonly keepersMax: number;
+  /** The shortest time between two decisions about the publisher, since members often change in crowds. */
   readonly roleMs: number;
   readonly heartbeatMs: number;
   /** Without a heartbeat at the global tier for this long, the next agent publishes. */
   readonly standInAfterMs: number;
   /** How often the region's whole index is compared with its data. */
   readonly auditMs: number;
+  /** An audit divides the index into parts of about so many rows, up to `INDEX_PARTS_MAX` parts. */
+  readonly rowsPerPart: number;
+  /** An audit reads differing parts in rounds of about so many rows, and sends each round's repairs before the next. */
+  readonly rowsPerRound: number;
   /** The shortest time between audits that routers cause, since the index may be large. */
   readonly doubtAuditMs: number;
-  /** The delay before an impossible audit is retried. */
-  readonly auditRetryMs: number;
+  /** How long the doubts of routers are collected before such an audit. */
+  readonly doubtGatherMs: number;
   /** By then a change has reached every agent of the region. */
   readonly settledMs: number;
   /** Rows per message to the global tier. */
   readonly rowsPerPublish: number;
+  /** Characters of their names, so that long names do not make a message miss its deadline on a slow link. */
+  readonly charsPerPublish: number;
   readonly retryMinMs: number;
   readonly retryMaxMs: number;
   /** Agents listed in the heartbeat. */
@@ -41,14 +49,18 @@ export const defaultBorderConfig: BorderConfig = {
   restingGatherMs: 1000,
   appsPerLook: 16,
   lookAgainMs: 4,
+  keepersMax: 3,
   roleMs: 1000,
   heartbeatMs: 5000,
   standInAfterMs: 20_000,
   auditMs: 15_000,
+  rowsPerPart: 64,
+  rowsPerRound: 10_000,
   doubtAuditMs: 2000,
-  auditRetryMs: 300,
+  doubtGatherMs: 300,
   settledMs: 30_000,
   rowsPerPublish: 500,
+  charsPerPublish: 16_000,
   retryMinMs: 200,
   retryMaxMs: 5000,
   apisMax: 8,
@@ -68,14 +80,18 @@ export const testBorderConfig: BorderConfig = {
   restingGatherMs: 200,
   appsPerLook: 3,
   lookAgainMs: 4,
+  keepersMax: 2,
   roleMs: 400,
   heartbeatMs: 1000,
   standInAfterMs: 4000,
   auditMs: 2500,
+  rowsPerPart: 1,
+  rowsPerRound: 6,
   doubtAuditMs: 500,
-  auditRetryMs: 150,
+  doubtGatherMs: 150,
   settledMs: 3000,
   rowsPerPublish: 4,
+  charsPerPublish: 100,
   retryMinMs: 100,
   retryMaxMs: 1000,
   apisMax: 3,
@@ -90,4 +106,5 @@ export function checkBorderConfig(config: BorderConfig): void {
   assert(config.gatherMs <= config.restingGatherMs, "who publishes looks at least as often as the others");
   assert(config.retryMinMs <= config.retryMaxMs, "a retry waits no longer than it may");
   assert(config.rowsPerPublish >= 1 && config.appsPerLook >= 1 && config.apisMax >= 1, "limits are positive");
+  assert(config.keepersMax >= 1 && config.rowsPerPart >= 1 && config.rowsPerRound >= 1, "limits are positive");
 }

@@ -9,7 +9,7 @@
  * A superfluous row costs routers one question. A missing row hides an app, and a part of a region must not remove apps that
  * only the larger part has.
  */
-import { type Hlc, hlcToMs, type Now } from "@patina/base";
+import { amongParts, type Hlc, hlcToMs, type IndexParts, type Now, partOf } from "@patina/base";
 import type { IndexRow, PlacementClass, Summary } from "../summary.js";
 import type { BorderConfig } from "./config.js";
 import type { IndexedRow } from "./messages.js";
@@ -35,12 +35,24 @@ export interface IndexAuditParts {
   readonly config: BorderConfig;
 }
 
+/** One of several readings that make up an audit. */
+export interface Round {
+  /** Undefined for the whole index. */
+  readonly parts: IndexParts | undefined;
+  readonly isLast: boolean;
+}
+
+const WHOLE: Round = { parts: undefined, isLast: true };
+
 export class IndexAudit {
   readonly #parts: IndexAuditParts;
   /** Apps published since the index was requested: the index may show their old rows. */
-  readonly #moved = new Set<string>();
+  #moved = new Set<string>();
   /** At most one per row of the index. */
-  #newer: ReadonlyMap<string, NewerRow> = new Map();
+  #newer = new Map<string, NewerRow>();
+  /** Rows of apps that are not here wait for the last round, so that the brake sees how many there are. At most `appsMax`. */
+  #ghosts: IndexRow[] = [];
+  /** Routers of the first release ignore an unchanged row of a later generation. They have no sums, and are read as a whole. */
   #hasRenewed = false;
 
   constructor(parts: IndexAuditParts) {
@@ -50,25 +62,43 @@ export class IndexAudit {
   /** This border begins to publish. Another one may have left rows of an older generation. */
   begin(): void {
     this.#hasRenewed = false;
+    this.#ghosts = [];
   }
 
-  onRequested(): void {
-    this.#moved.clear();
+  /** The rows of `unsent` apps are still on their way. */
+  onRequested(unsent: Iterable<string>): void {
+    this.#moved = new Set(unsent);
   }
 
   onPublished(app: string): void {
     this.#moved.add(app);
   }
 
+  /** Rows of all other parts are right. */
+  onDiffering(parts: IndexParts): void {
+    const differs = amongParts(parts);
+    this.#newer = new Map([...this.#newer].filter(([app]) => differs(partOf(app))));
+  }
+
   /** The index for the summary. Apps in `unseen` have not been readable since the start, so nothing is known of them. */
-  compare(rows: readonly IndexedRow[], unseen: readonly string[], now: Now): IndexRow[] {
-    const { summary } = this.#parts;
+  compare(rows: readonly IndexedRow[], unseen: readonly string[], now: Now, { parts, isLast } = WHOLE): IndexRow[] {
+    const { summary, config } = this.#parts;
+    const isWanted = parts && amongParts(parts);
+    const isRead = (app: string): boolean => isWanted?.(partOf(app)) !== false;
     const unjudged = new Set([...this.#moved, ...unseen]);
-    const newer = new Map<string, NewerRow>();
-    const compared = rows.filter(({ app }) => !unjudged.has(app)).map((row) => this.#compareRow(row, newer, now));
+    const newer = new Map([...this.#newer].filter(([app]) => !isRead(app)));
+    const judged = rows.filter(({ app }) => isRead(app) && !unjudged.has(app));
+    const compared = judged.map((row) => this.#compareRow(row, newer, now));
     this.#newer = newer;
-    this.#hasRenewed = true;
-    return [...compared, ...[...unjudged].map((app) => ({ app, class: summary.advertised(app) }))];
+    this.#hasRenewed = parts === undefined;
+    const isGhost = (row: IndexRow): boolean => row.class !== undefined && summary.advertised(row.app) === undefined;
+    const ghosts = [...this.#ghosts.filter(isGhost), ...compared.filter(isGhost)];
+    this.#ghosts = isLast ? [] : ghosts.slice(0, config.summary.appsMax);
+    return [
+      ...compared.filter((row) => !isGhost(row)),
+      ...(isLast ? ghosts : []),
+      ...[...unjudged].map((app) => ({ app, class: summary.advertised(app) })),
+    ];
   }
 
   #compareRow(row: IndexedRow, newer: Map<string, NewerRow>, now: Now): IndexRow {

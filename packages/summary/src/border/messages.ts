@@ -1,5 +1,5 @@
 /** What a border is told, and what it has its driver do. */
-import type { Hlc } from "@patina/base";
+import type { Hlc, IndexParts } from "@patina/base";
 import type { PlacementClass, SummaryCounts, SummaryEffect, SummaryTimer } from "../summary.js";
 import type { OutboxEffect } from "./outbox.js";
 import type { PublishedHeartbeat } from "./publisher-failover.js";
@@ -17,13 +17,23 @@ export interface Heartbeat {
   /** The URLs of the region's agents, this one first. */
   readonly apis: readonly string[];
   readonly agents: number;
+  /** Including those beyond the limit, which the index lacks. */
   readonly apps: number;
 }
 
+/** What a router's map has of this region. */
+export interface IndexSums {
+  readonly rows: number;
+  /** By part; null for a part that must be read. */
+  readonly sums: readonly (number | null)[];
+}
+
+export type Deadline = "look" | "role" | "heartbeat" | "audit";
+
 export type BorderTimer =
-  | { readonly kind: "role" | "heartbeat" | "audit" | "audit-again" | "retry" }
-  /** `atMs` identifies the look, since an earlier one may have replaced it. */
-  | { readonly kind: "look"; readonly atMs: number }
+  | { readonly kind: "retry" }
+  /** `atMs` identifies the timer, since an earlier one may have replaced it. */
+  | { readonly kind: Deadline; readonly atMs: number }
   | { readonly kind: "summary"; readonly timer: SummaryTimer };
 
 export type BorderInput =
@@ -32,10 +42,14 @@ export type BorderInput =
   | { readonly kind: "touched"; readonly apps: readonly string[] }
   /** Examines some of the touched apps now. A driver with spare time may repeat this input. */
   | { readonly kind: "look" }
+  /** The region's members, their states, or its schema may have changed. */
+  | { readonly kind: "region-changed" }
   | { readonly kind: "wake"; readonly timer: BorderTimer }
   | { readonly kind: "sent" }
   | { readonly kind: "send-failed" }
-  /** The region's rows in the index, as requested. */
+  /** Undefined: the global agent is of a release without sums. */
+  | { readonly kind: "sums"; readonly sums: IndexSums | undefined }
+  /** The region's rows in the index, as requested. Rows of other parts are ignored. */
   | { readonly kind: "index"; readonly rows: readonly IndexedRow[] }
   | { readonly kind: "index-failed" }
   | { readonly kind: "heartbeat-failed"; readonly to: number }
@@ -55,8 +69,10 @@ export type BorderEffect =
   | Extract<OutboxEffect, { kind: "send" }>
   /** Expects `heartbeat-failed` after a failure, and nothing otherwise. */
   | { readonly kind: "heartbeat"; readonly to: number; readonly beat: Heartbeat }
-  /** Expects `index` or `index-failed`. */
-  | { readonly kind: "read-index"; readonly to: number }
+  /** Expects `sums` or `index-failed`. `count`: of parts. */
+  | { readonly kind: "read-sums"; readonly to: number; readonly count: number }
+  /** Expects `index` or `index-failed`. Without `parts`, it asks for all rows. */
+  | { readonly kind: "read-index"; readonly to: number; readonly parts: IndexParts | undefined }
   /** Expects `standing` or `standing-failed`. */
   | { readonly kind: "read-standing"; readonly to: number }
   | { readonly kind: "wake"; readonly afterMs: number; readonly timer: BorderTimer }
@@ -73,4 +89,6 @@ export interface BorderCounts extends Omit<SummaryCounts, "suppressed"> {
   readonly unanswered: number;
   /** Rows that are being sent. */
   readonly waiting: number;
+  /** Audits that have compared the whole index. */
+  readonly audits: number;
 }

@@ -45,6 +45,15 @@ export class Outbox {
     return this.#waiting.size;
   }
 
+  apps(): Iterable<string> {
+    return this.#waiting.keys();
+  }
+
+  /** True if the rows wait for more than one answer: there are many, or the last message has failed. */
+  get isBehind(): boolean {
+    return this.#waiting.size > this.#config.rowsPerPublish || this.#failures > 0;
+  }
+
   /** The list of global agents has changed, and has the best one first. */
   useGlobals(count: number): void {
     this.#globals = count;
@@ -63,7 +72,14 @@ export class Outbox {
   /** The next message, if one may be sent now. */
   flush(): OutboxEffect[] {
     if (this.#waiting.size === 0 || this.#underWay !== undefined || this.#isRetrying) return [];
-    const rows = [...this.#waiting.values()].slice(0, this.#config.rowsPerPublish);
+    const { rowsPerPublish, charsPerPublish } = this.#config;
+    const rows: SummaryRow[] = [];
+    let chars = 0;
+    for (const row of this.#waiting.values()) {
+      if (rows.length >= rowsPerPublish || chars >= charsPerPublish) break;
+      rows.push(row);
+      chars += row.app.length;
+    }
     this.#underWay = { to: this.#preferred, rows };
     return [{ kind: "send", to: this.#preferred, rows }];
   }

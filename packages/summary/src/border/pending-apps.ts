@@ -32,11 +32,6 @@ export class PendingApps {
     return this.#touched.size;
   }
 
-  /** False if the schema does not define apps. */
-  get isDefined(): boolean {
-    return this.#definition !== undefined;
-  }
-
   /** Apps on whose rows the definition fails. */
   get unreadable(): readonly string[] {
     return [...this.#unreadable];
@@ -46,14 +41,14 @@ export class PendingApps {
     for (const app of apps) this.#touched.add(app);
   }
 
-  /** If the definition has changed, marks all apps and `advertised` as changed, and returns true. */
-  review(advertised: Iterable<string>): boolean {
+  /** If the definition has changed, marks all apps and the `known` ones as changed, and returns true. */
+  review(...known: readonly Iterable<string>[]): boolean {
     const { definition } = this.#view;
     if (definition === this.#definition) return false;
     this.#definition = definition;
     if (definition === undefined) return false;
     this.touch(this.#view.apps());
-    this.touch(advertised);
+    for (const apps of known) this.touch(apps);
     return true;
   }
 

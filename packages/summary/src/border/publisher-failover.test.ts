@@ -31,6 +31,7 @@ class Host {
   readonly sent: SummaryRow[] = [];
   onBeat: () => void = () => undefined;
   looks = 0;
+  wakes = 0;
   readonly #border: Border;
   #timers: { readonly atMs: number; readonly run: () => void }[] = [];
 
@@ -66,6 +67,18 @@ class Host {
     this.#step({ kind: "touched", apps: touched });
   }
 
+  get keepsSummary(): boolean {
+    return this.#border.keepsSummary;
+  }
+
+  advertised(app: string): string | undefined {
+    return this.#border.advertised(app);
+  }
+
+  noteMembers(): void {
+    this.#step({ kind: "region-changed" });
+  }
+
   at(atMs: number, run: () => void): void {
     this.#timers.push({ atMs, run });
   }
@@ -76,6 +89,7 @@ class Host {
       if (next === undefined || next.atMs > endMs) break;
       this.#timers = this.#timers.filter((each) => each !== next);
       nowMs = next.atMs;
+      this.wakes++;
       next.run();
     }
     nowMs = endMs;
@@ -98,6 +112,7 @@ class Host {
       this.sent.push(...effect.rows);
       this.#step({ kind: "sent" });
     }
+    if (effect.kind === "read-sums") this.#step({ kind: "sums", sums: undefined });
     if (effect.kind === "read-index") {
       const rows = apps.map((app) => ({ app, class: "serving", generation: 1, highWater: 1n }) as const);
       this.#step({ kind: "index", rows });
@@ -175,14 +190,48 @@ test("an agent that did not publish examines all apps before it takes over, so n
     second.runUntil(nowMs + config.gatherMs);
   }
   expect([reads >= 8, reads <= 11]).toEqual([true, true]);
-  second.runUntil(10 * config.roleMs - 1); // Just before the publisher is determined again.
+  second.runUntil(10 * config.roleMs - 1);
   apps = ["app", "new"]; // With more apps the brake would hold them until they are seen.
   states[FIRST] = "dead";
+  second.noteMembers();
   second.touch(...apps);
   second.runUntil(11 * config.roleMs);
   expect(second.isPublishing).toBe(true);
   second.runUntil(nowMs + config.summary.holdDownMaxMs);
   expect(second.sent).toEqual([]);
+});
+
+test("an agent far back in the order reads no app, and wakes only to check the heartbeat", () => {
+  apps = ["app"];
+  const third = new Host(THIRD, {});
+  third.touch("app");
+  third.runUntil(LONG_MS);
+  expect([third.keepsSummary, reads]).toEqual([false, 0]);
+  expect(third.wakes).toBe(1 + third.looks);
+  expect([third.advertised("app"), third.advertised("other")]).toEqual(["serving", undefined]);
+});
+
+test("an agent that moves up builds the summary before its turn comes, and drops it when the others return", () => {
+  apps = ["app"];
+  const states: Record<string, RegionMember["state"]> = {};
+  const third = new Host(THIRD, states);
+  third.runUntil(LONG_MS);
+  for (const state of ["dead", "alive"] as const) {
+    states[FIRST] = state;
+    third.noteMembers();
+    third.runUntil(nowMs + 2 * config.roleMs);
+    expect([third.keepsSummary, third.isPublishing, reads]).toEqual([state === "dead", false, 1]);
+  }
+});
+
+test("an agent without the summary builds it at the first old heartbeat, and stands in at the second", () => {
+  apps = ["app"];
+  const third = new Host(THIRD, {});
+  standing = { ageMs: config.standInAfterMs + 1, by: apiOf(FIRST) };
+  while (third.looks < 1) third.runUntil(nowMs + 1);
+  expect([third.keepsSummary, third.isPublishing]).toEqual([true, false]);
+  while (third.looks < 2) third.runUntil(nowMs + 1);
+  expect([third.isPublishing, third.sent]).toEqual([true, []]);
 });
 
 test("a stand-in recognizes its own heartbeat, however its address is written", () => {

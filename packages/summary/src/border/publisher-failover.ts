@@ -41,6 +41,16 @@ export class PublisherFailover {
     return this.#isNeeded;
   }
 
+  /** True from the first old heartbeat on: this agent may soon have to publish. */
+  get isAlarmed(): boolean {
+    return this.#isNeeded || this.#wasOld;
+  }
+
+  /** When the next check is due; Infinity without one. */
+  get nextLookMs(): number {
+    return this.#nextLookMs;
+  }
+
   /** This agent may not publish, or is first in the order anyway. */
   rest(): void {
     [this.#isNeeded, this.#wasOld, this.#nextLookMs] = [false, false, Infinity];

@@ -14,7 +14,7 @@ import {
   type Refusal,
   Rib,
 } from "@patina/router";
-import type { Heartbeat, IndexedRow, PublishedHeartbeat, SummaryRow } from "@patina/summary";
+import type { Heartbeat, PublishedHeartbeat, SummaryRow } from "@patina/summary";
 import { TIER_ROUTER_CONFIG } from "../../tiers/global/global-agent.js";
 import { changedRowOf, type IndexState, IndexTable } from "../../tiers/global/index-table.js";
 import { judgePublication, type Publication } from "../../tiers/global/judge-publication.js";
@@ -69,14 +69,6 @@ export class Core {
 
   join(states: Iterable<IndexState>): void {
     this.onChanged([...states].filter((state) => this.table.join(state)));
-  }
-
-  rowsOf(region: string): IndexedRow[] {
-    return [...this.table.states()]
-      .filter(({ table, key }) => table === "placements" && key[1] === region)
-      .map(({ key: [app = ""], values, stamp }) => {
-        return { app, class: values?.class as IndexedRow["class"], generation: stamp.epoch, highWater: stamp.hlc };
-      });
   }
 
   /** As `GlobalClient.readStanding`: a heartbeat of an earlier generation is none. */

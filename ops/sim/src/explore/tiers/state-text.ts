@@ -27,7 +27,7 @@ const LEFT_OUT = new Set([
   "parts",
   "options",
   "fib",
-  "sums",
+  "finished",
 ]);
 /** Numbers that only tell processes and calls apart. */
 const TAGS = new Set(["life", "call", "failures"]);

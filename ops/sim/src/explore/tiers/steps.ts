@@ -84,7 +84,7 @@ function takeAgentStep(
     case "skew":
       return void (agent.aheadMs = agent.aheadMs === 0 ? skewMs : 0);
     case "audit":
-      return world.give(agent, { kind: "wake", timer: { kind: "audit-again" } });
+      return world.give(agent, { kind: "doubts", apps: [""] });
     case "restore":
       return restore(world, agent);
     default:

@@ -7,6 +7,7 @@
  */
 import { type Hlc, HlcClock, hlcFromMs, must, type Now, rendezvous, unreachable } from "@patina/base";
 import { Border, type BorderEffect, type BorderInput, testBorderConfig } from "@patina/summary";
+import { answerAudit } from "../../tiers/global/answer-audit.js";
 import type { IndexState } from "../../tiers/global/index-table.js";
 import { Core } from "./core.js";
 import { apiOf, ExploredView, type Machine, MachineRows } from "./region-view.js";
@@ -23,7 +24,7 @@ const ALONE_AFTER_MS = 1500;
 const CLOCK_ERROR_MAX_MS = 60_000;
 const CORES = 2;
 
-type Asked = Extract<BorderEffect, { kind: "send" | "heartbeat" | "read-index" | "read-standing" }>;
+type Asked = Extract<BorderEffect, { kind: "send" | "heartbeat" | "read-sums" | "read-index" | "read-standing" }>;
 
 /** A message between a border and a global agent. `life` is that of the border's process. */
 export interface Message {
@@ -159,7 +160,7 @@ export class TwoTiers {
     agent.clock = new HlcClock(rows.high);
     agent.view = view;
     agent.border = new Border({ view, generation, globals: this.cores.length, config: testBorderConfig });
-    this.tellMembers();
+    this.tellMembers(agent);
     this.give(agent, { kind: "start" });
     this.later(COMPARE_AFTER_MS, { kind: "compare", agent: name, life: agent.life });
   }
@@ -169,14 +170,15 @@ export class TwoTiers {
     this.tellMembers();
   }
 
-  /** Tells every agent which peers it sees. */
-  tellMembers(): void {
+  /** Tells every agent which peers it sees. The border of `starting` does not run yet. */
+  tellMembers(starting?: Agent): void {
     for (const agent of this.agents) {
       if (agent.view === undefined) continue;
       agent.view.peers = this.peersOf(agent).map((peer) => {
         const state = peer.view !== undefined && !this.areApart(agent, peer) ? "alive" : "dead";
         return { nodeId: peer.name, api: apiOf(peer.name), state };
       });
+      if (agent !== starting) this.give(agent, { kind: "region-changed" });
     }
   }
 
@@ -195,8 +197,8 @@ export class TwoTiers {
   define(hidden: string | undefined): void {
     this.hidden = hidden;
     this.definition++;
-    for (const { view } of this.agents)
-      if (view !== undefined) Object.assign(view, { hidden, definition: this.definition });
+    for (const { view } of this.agents) Object.assign(view ?? {}, { hidden, definition: this.definition });
+    for (const agent of this.agents) this.give(agent, { kind: "region-changed" });
   }
 
   /** Both agents exchange what they have. Returns false if the agent has no peer to hear. */
@@ -277,6 +279,7 @@ export class TwoTiers {
         });
       case "send":
       case "heartbeat":
+      case "read-sums":
       case "read-index":
       case "read-standing":
         return this.ask(agent, effect);
@@ -353,7 +356,8 @@ export class TwoTiers {
   private answerOf(core: Core, { region, generation }: Agent, { asked, sentMs }: Message): Message["input"] {
     const now = this.now();
     const what = { holder: region, region, generation };
-    if (asked.kind === "read-index") return { kind: "index", rows: core.rowsOf(region) };
+    if (asked.kind === "read-sums" || asked.kind === "read-index")
+      return answerAudit({ rib: core.rib, table: core.table, hasSums: true }, region, asked);
     if (asked.kind === "read-standing") return { kind: "standing", standing: core.standingOf(region, generation, now) };
     if (Math.abs(sentMs - now.wallMs) > CLOCK_ERROR_MAX_MS) return undefined; // The signature is too old or too new.
     const outcome =
@@ -379,6 +383,6 @@ function isBefore(a: Scheduled, b: Scheduled): boolean {
 
 function failureOf({ kind, to }: Asked): BorderInput {
   if (kind === "send") return { kind: "send-failed" };
-  if (kind === "read-index") return { kind: "index-failed" };
+  if (kind === "read-sums" || kind === "read-index") return { kind: "index-failed" };
   return { kind: kind === "heartbeat" ? "heartbeat-failed" : "standing-failed", to };
 }

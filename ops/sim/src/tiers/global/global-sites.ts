@@ -3,7 +3,7 @@
  * other changed rows at once, and regularly compare all rows.
  */
 import { must, rendezvous } from "@patina/base";
-import type { Heartbeat, IndexedRow, PublishedHeartbeat, SummaryRow } from "@patina/summary";
+import type { AuditRequest, BorderInput, Heartbeat, PublishedHeartbeat, SummaryRow } from "@patina/summary";
 import { gradeOf, type Refusal } from "@patina/router";
 import type { Connect, RegionPart } from "@patina/view";
 import { connect } from "../links/connection.js";
@@ -11,6 +11,7 @@ import { processClock } from "../links/process-clock.js";
 import type { DiskFate } from "../plan/tier-fault.js";
 import type { TierWorld } from "../world/tier-world.js";
 import type { Site } from "../world/fleet-network.js";
+import { answerAudit } from "./answer-audit.js";
 import { GlobalAgent, TIER_ROUTER_CONFIG } from "./global-agent.js";
 import type { Publication } from "./judge-publication.js";
 import type { IndexState } from "./index-table.js";
@@ -115,14 +116,16 @@ export class GlobalSites {
       : undefined;
   }
 
-  readIndex(to: number, region: string): IndexedRow[] | undefined {
-    const agent = this.agent(to);
-    if (!agent.isUp) return undefined;
-    const ofRegion = [...agent.table.states()].filter(({ table, key }) => table === "placements" && key[1] === region);
-    return ofRegion.map(({ key: [app = ""], values, stamp }) => {
-      const cls = values?.class as IndexedRow["class"];
-      return { app, class: cls, generation: stamp.epoch, highWater: stamp.hlc };
-    });
+  /** The second core is of a release without sums. */
+  audit(to: number, region: string, asked: AuditRequest): BorderInput | undefined {
+    const { rib, table } = this.agent(to);
+    if (rib === undefined) return undefined;
+    if (asked.kind === "read-index") {
+      const isPart = asked.parts !== undefined && asked.parts.wanted.length < asked.parts.count;
+      if (isPart) this.#world.findings.tookPath("an audit read only some parts");
+      if (asked.parts === undefined) this.#world.findings.tookPath("an audit read all rows of an earlier release");
+    }
+    return answerAudit({ rib, table, hasSums: to !== 1 }, region, asked);
   }
 
   /** Undefined if the agent is down. */

@@ -42,6 +42,7 @@ export class RegionAgent implements RegionView {
   lagMs = 0;
   /** Numbers the agent's databases, since each has its own origin. */
   #databases = 0;
+  #states = "";
 
   constructor(options: RegionAgentOptions) {
     this.#options = options;
@@ -123,6 +124,13 @@ export class RegionAgent implements RegionView {
 
   heard(peer: number): void {
     this.#heardMs.set(peer, this.#options.nowMs());
+  }
+
+  /** True if a member's state, or this agent's, has changed since the last call. A real agent gets an event then. */
+  hasRegionChanged(): boolean {
+    const before = this.#states;
+    this.#states = JSON.stringify([this.hasSynced, this.members()]);
+    return this.#states !== before;
   }
 
   /** True if the agent hears from no peer now. */

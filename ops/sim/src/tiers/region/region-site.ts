@@ -127,15 +127,14 @@ export class RegionSite {
             return taken === true ? undefined : { kind: "heartbeat-failed", to: effect.to };
           },
         );
+      case "read-sums":
       case "read-index":
         return this.#ask(
           agent,
           effect.to,
-          "read-index",
-          (to) => globals.readIndex(to, this.name),
-          (rows) => {
-            return rows === undefined ? { kind: "index-failed" } : { kind: "index", rows };
-          },
+          effect.kind,
+          (to) => globals.audit(to, this.name, effect),
+          (input) => input ?? { kind: "index-failed" },
         );
       case "read-standing":
         return this.#ask(
@@ -223,6 +222,8 @@ export class RegionSite {
       } else if (agent.isAlone && this.#world.nowMs - (this.#startedMs.get(agent) ?? 0) > ALONE_AFTER_MS) {
         agent.noteSynced();
       }
+      if (agent.hasRegionChanged()) this.step(agent, { kind: "region-changed" });
+      if (agent.border?.keepsSummary === false) this.#world.findings.tookPath("a border kept no summary");
     }
     this.#world.after(ROUND_MS, `${this.name} round`, () => this.#round());
   }

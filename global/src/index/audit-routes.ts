@@ -1,0 +1,119 @@
+/** The routes through which a border reads its region's rows: their sums, some parts of them, or all of them. */
+import { setImmediate } from "node:timers/promises";
+import { serve } from "@patina/api";
+import { amongParts, AppError, INDEX_PARTS_MAX, isPartCount, partOf } from "@patina/base";
+import { API, type GivenAnswer } from "@patina/contract";
+import type { Rib, StoredPlacement } from "@patina/router";
+import type { Context, Hono } from "hono";
+import type { Reloads } from "./reloads.js";
+import type { StoreRows, WithdrawnRow } from "./store-rows.js";
+import { INDEX } from "../tier.js";
+
+export interface AuditParts {
+  readonly index: StoreRows;
+  readonly rib: Rib;
+  readonly reloads: Pick<Reloads, "assertLoaded">;
+}
+
+type IndexPage = GivenAnswer<typeof API.listPlacements>;
+
+/** A page of parts ends after a withdrawn row's app, or after a row's number in the table. */
+const CURSOR = /^(?:withdrawn:(?<app>.*)|row:(?<row>-?\d{1,18}))$/s;
+const BEFORE_ALL_ROWS = 1n - 10n ** 18n;
+
+export function addAuditRoutes(app: Hono, { index, rib, reloads }: AuditParts): void {
+  serve(app, API.sumPlacements, (c) => {
+    const [region, count] = [c.req.query("region") ?? "", countIn(c)];
+    reloads.assertLoaded();
+    return { rows: rib.fib.appsIn(region), sums: rib.sumsOf(region, count) };
+  });
+  serve(app, API.listPlacementParts, async (c) => partsPage(c, index));
+  serve(app, API.listPlacements, async (c) => placementsPage(c, index));
+}
+
+/** Removed rows are read first: an app that returns meanwhile is then among the other rows. */
+async function partsPage(c: Context, index: StoreRows): Promise<IndexPage> {
+  const region = c.req.query("region") ?? "";
+  const isWanted = wantedIn(c);
+  const { app, row } = cursorIn(c);
+  const { scannedPerStep, scannedPerPageMax, partBytesPerPage } = INDEX;
+  const page = { withdrawn: [] as ReturnType<typeof withdrawnOf>[], rows: [] as ReturnType<typeof rowOf>[] };
+  let [bytes, scanned] = [0, 0];
+  const isFull = (sent?: object): boolean => {
+    if (sent !== undefined) bytes += Buffer.byteLength(JSON.stringify(sent));
+    return bytes >= partBytesPerPage || ++scanned >= scannedPerPageMax;
+  };
+  for (const some of row === undefined ? index.withdrawn(region, scannedPerStep, app) : []) {
+    for (const each of some) {
+      const sent = isWanted(each.app) ? withdrawnOf(each) : undefined;
+      if (sent !== undefined) page.withdrawn.push(sent);
+      if (isFull(sent)) return { ...page, next: `withdrawn:${each.app}` };
+    }
+    await setImmediate();
+  }
+  for (let after = row === undefined ? BEFORE_ALL_ROWS : BigInt(row); ; await setImmediate()) {
+    const names = index.namesOf(region, after, scannedPerStep);
+    for (const [number, name] of names) {
+      const sent = isWanted(name) ? rowOf(index.placementAt(number)) : undefined;
+      if (sent !== undefined) page.rows.push(sent);
+      if (isFull(sent)) return { ...page, next: `row:${number}` };
+      after = number;
+    }
+    if (names.length < scannedPerStep) return { ...page, next: null };
+  }
+}
+
+async function placementsPage(c: Context, index: StoreRows): Promise<IndexPage> {
+  const region = c.req.query("region") ?? "";
+  const after = c.req.query("after");
+  const isWithdrawnAsked = c.req.query("withdrawn") === "true" && after === undefined;
+  const withdrawn = isWithdrawnAsked ? await allWithdrawn(index, region) : undefined;
+  const rows = (await index.placementsOf(region, after, INDEX.rowsPerPageMax)).map(rowOf);
+  const next = rows.length < INDEX.rowsPerPageMax ? null : (rows.at(-1)?.app ?? null);
+  return { rows, withdrawn, next };
+}
+
+/** In steps, because there may be a day's worth of rows, and resolutions must not wait. */
+async function allWithdrawn(index: StoreRows, region: string): Promise<IndexPage["withdrawn"]> {
+  const withdrawn = [];
+  for (const some of index.withdrawn(region, INDEX.rowsPerPageMax)) {
+    withdrawn.push(...some.map(withdrawnOf));
+    await setImmediate();
+  }
+  return withdrawn;
+}
+
+function rowOf({ app, class: cls, epoch, hlc }: StoredPlacement): IndexPage["rows"][number] {
+  return { app: String(app), class: String(cls), generation: Number(epoch), high_water: String(hlc) };
+}
+
+function withdrawnOf({ app, epoch, hlc }: WithdrawnRow): NonNullable<IndexPage["withdrawn"]>[number] {
+  return { app, generation: Number(epoch), high_water: String(hlc) };
+}
+
+function countIn(c: Context): number {
+  const text = c.req.query("count") ?? "1";
+  if (isPartCount(Number(text))) return Number(text);
+  throw new AppError("bad-request", `count=${text} is not a number of parts`, {
+    hint: `Use a power of two from 1 to ${INDEX_PARTS_MAX}.`,
+  });
+}
+
+function wantedIn(c: Context): (app: string) => boolean {
+  const count = countIn(c);
+  const texts = (c.req.query("wanted") ?? "0").split(".");
+  if (!texts.every((text) => /^\d+$/.test(text) && Number(text) < count)) {
+    throw new AppError("bad-request", `wanted is not a list of parts from 0 to ${count - 1}`, {
+      hint: "Write ?count=8&wanted=0.5.",
+    });
+  }
+  const isAmong = amongParts({ count, wanted: texts.map(Number) });
+  return (app) => isAmong(partOf(app));
+}
+
+function cursorIn(c: Context): { readonly app?: string | undefined; readonly row?: string | undefined } {
+  const after = c.req.query("after");
+  const cursor = after === undefined ? {} : CURSOR.exec(after)?.groups;
+  if (cursor !== undefined) return cursor;
+  throw new AppError("bad-request", "after is not the end of a page", { hint: "Pass `next` of the page before." });
+}

@@ -1,0 +1,25 @@
+/** Answers a border's audit from the production map and the model of the table, as a global agent's routes do. */
+import { amongParts, partOf } from "@patina/base";
+import type { Rib } from "@patina/router";
+import type { AuditRequest, BorderInput, IndexedRow } from "@patina/summary";
+import type { IndexTable } from "./index-table.js";
+
+export interface Audited {
+  readonly rib: Rib;
+  readonly table: IndexTable;
+  /** False for an earlier release, which only lists all rows. */
+  readonly hasSums: boolean;
+}
+
+export function answerAudit({ rib, table, hasSums }: Audited, region: string, asked: AuditRequest): BorderInput {
+  if (asked.kind === "read-sums") {
+    const sums = { rows: rib.fib.appsIn(region), sums: rib.sumsOf(region, asked.count) };
+    return { kind: "sums", sums: hasSums ? sums : undefined };
+  }
+  const isWanted = hasSums && asked.parts !== undefined ? amongParts(asked.parts) : () => true;
+  const rows = [...table.states()].flatMap(({ table: name, key: [app = "", of], values, stamp }) => {
+    if (name !== "placements" || of !== region || !isWanted(partOf(app))) return [];
+    return { app, class: values?.class as IndexedRow["class"], generation: stamp.epoch, highWater: stamp.hlc };
+  });
+  return { kind: "index", rows };
+}

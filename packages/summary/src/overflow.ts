@@ -1,0 +1,54 @@
+/**
+ * Remembers the apps that a region has beyond its limit. They are not in the index, but the region's heartbeat counts them. So routers
+ * know that their map lacks some of the region's apps, and never call one of them absent.
+ */
+import type { Hlc } from "@patina/base";
+import type { PlacementClass } from "./rows.js";
+
+export interface WaitingApp {
+  readonly app: string;
+  readonly class: PlacementClass;
+  readonly highWater: Hlc;
+}
+
+export class Overflow {
+  readonly #appsMax: number;
+  readonly #apps = new Map<string, WaitingApp>();
+  #hasForgotten = false;
+
+  constructor(appsMax: number) {
+    this.#appsMax = appsMax;
+  }
+
+  /** Once an app was forgotten, its end would go unnoticed. From then on this is more than can be remembered. */
+  get size(): number {
+    return this.#hasForgotten ? this.#appsMax + 1 : this.#apps.size;
+  }
+
+  /** False if the app was here already. */
+  add(waiting: WaitingApp): boolean {
+    const isNew = !this.#apps.has(waiting.app);
+    if (isNew && this.#apps.size >= this.#appsMax) this.#hasForgotten = true;
+    else this.#apps.set(waiting.app, waiting);
+    return isNew;
+  }
+
+  remove(app: string): void {
+    this.#apps.delete(app);
+  }
+
+  /** Removes and returns the `count` apps that have waited longest. */
+  take(count: number): WaitingApp[] {
+    const taken: WaitingApp[] = [];
+    for (const waiting of this.#apps.values()) {
+      if (taken.length >= count) break;
+      taken.push(waiting);
+      this.#apps.delete(waiting.app);
+    }
+    return taken;
+  }
+
+  apps(): Iterable<string> {
+    return this.#apps.keys();
+  }
+}

@@ -1,0 +1,71 @@
+/** The rows that the index should have for a region, with their sums by part. */
+import { type Hlc, partOf, PartSums } from "@patina/base";
+
+export type PlacementClass = "serving" | "standby";
+
+export interface Row {
+  readonly app: string;
+  /** Kept, since an audit picks the rows of a few parts out of all. */
+  readonly part: number;
+  /** The published class. Change it with `Rows.setClass`. */
+  class: PlacementClass;
+  /** Never decreases, and increases with every published change, so that an earlier message cannot undo a later one. */
+  highWater: Hlc;
+  isObserved: boolean;
+}
+
+export class Rows {
+  readonly #generation: number;
+  readonly #rows = new Map<string, Row>();
+  readonly #sums = new PartSums();
+
+  constructor(generation: number) {
+    this.#generation = generation;
+  }
+
+  get size(): number {
+    return this.#rows.size;
+  }
+
+  get(app: string): Row | undefined {
+    return this.#rows.get(app);
+  }
+
+  has(app: string): boolean {
+    return this.#rows.has(app);
+  }
+
+  keys(): Iterable<string> {
+    return this.#rows.keys();
+  }
+
+  values(): Iterable<Row> {
+    return this.#rows.values();
+  }
+
+  sums(count: number): number[] {
+    return this.#sums.folded(count);
+  }
+
+  add(app: string, cls: PlacementClass, highWater: Hlc, isObserved: boolean): Row {
+    const row = { app, part: partOf(app), class: cls, highWater, isObserved };
+    this.#rows.set(app, row);
+    this.#count(row, 1);
+    return row;
+  }
+
+  setClass(row: Row, cls: PlacementClass): void {
+    this.#count(row, -1);
+    row.class = cls;
+    this.#count(row, 1);
+  }
+
+  delete(row: Row): void {
+    this.#rows.delete(row.app);
+    this.#count(row, -1);
+  }
+
+  #count({ app, class: cls }: Row, sign: 1 | -1): void {
+    this.#sums.add(app, { class: cls, generation: this.#generation }, sign);
+  }
+}

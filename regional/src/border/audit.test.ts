@@ -1,0 +1,182 @@
+/** A border's audit against a router's real map: what it sends, what it reads, and what it repairs. */
+import { amongParts, partOf } from "@patina/base";
+import { defaultRouterConfig, Fib, planResolve } from "@patina/router";
+import {
+  type AuditRequest,
+  Border,
+  type BorderConfig,
+  type BorderEffect,
+  type BorderInput,
+  defaultBorderConfig,
+  type IndexedRow,
+  type PlacementClass,
+} from "@patina/summary";
+import { expect, test } from "vitest";
+
+const { auditMs } = defaultBorderConfig;
+const HIGH_WATER = 5n;
+
+/** One border and one router, in virtual time. */
+class Tiers {
+  readonly apps = new Map<string, PlacementClass>();
+  readonly fib = new Fib();
+  readonly border: Border;
+  readonly told: BorderEffect[] = [];
+  /** The answers of audits, as the routes would send them. */
+  bytes = 0;
+  rowsRead = 0;
+  /** Fails the requests of audits for which it returns true. */
+  fails: (asked: AuditRequest) => boolean = () => false;
+  #nowMs = 0;
+  #due: { readonly atMs: number; readonly input: BorderInput }[] = [];
+
+  constructor(apps: number, config: BorderConfig = defaultBorderConfig) {
+    for (let i = 0; i < apps; i++) this.apps.set(`app-${i}`, "serving");
+    const view = {
+      ...{ nodeId: "a", api: "http://a", hasSynced: true, definition: 1 },
+      ...{ voters: () => ["a"], members: () => [], hasGaps: () => false },
+      ...{ highWater: () => HIGH_WATER, regionHighWater: () => HIGH_WATER },
+      apps: () => [...this.apps.keys()],
+      classOf: (app: string) => this.apps.get(app),
+    };
+    this.border = new Border({ view, generation: 2, globals: 1, config });
+  }
+
+  index(app: string, cls: PlacementClass | undefined, generation = 2): void {
+    this.fib.set(app, cls === undefined ? [] : [{ region: "iad", class: cls, generation, highWater: 1n }]);
+  }
+
+  start(): void {
+    this.give({ kind: "start" });
+    while (this.border.touchedCount > 0) this.give({ kind: "look" });
+  }
+
+  run(forMs: number): void {
+    const endMs = this.#nowMs + forMs;
+    for (;;) {
+      const [next, ...later] = this.#due.toSorted((a, b) => a.atMs - b.atMs);
+      if (next === undefined || next.atMs > endMs) break;
+      [this.#nowMs, this.#due] = [next.atMs, later];
+      this.give(next.input);
+    }
+    this.#nowMs = endMs;
+  }
+
+  give(input: BorderInput): void {
+    const later = (afterMs: number, next: BorderInput) => this.#due.push({ atMs: this.#nowMs + afterMs, input: next });
+    for (const effect of this.border.handle(input, { monotonicMs: this.#nowMs, wallMs: this.#nowMs })) {
+      this.told.push(effect);
+      if (effect.kind === "wake") later(effect.afterMs, { kind: "wake", timer: effect.timer });
+      if (effect.kind === "read-sums" || effect.kind === "read-index") later(100, this.#answer(effect));
+      if (effect.kind !== "send") continue;
+      for (const row of effect.rows) this.index(row.app, row.class);
+      later(100, { kind: "sent" });
+    }
+  }
+
+  #answer(asked: AuditRequest): BorderInput {
+    if (this.fails(asked)) return { kind: "index-failed" };
+    if (asked.kind === "read-sums") {
+      const sums = { rows: this.fib.appsIn("iad"), sums: this.fib.sumsOf("iad", asked.count) };
+      this.bytes += JSON.stringify(sums).length;
+      return { kind: "sums", sums };
+    }
+    const isWanted = asked.parts && amongParts(asked.parts);
+    const apps = this.fib.appsAfter("", Infinity).filter((app) => isWanted?.(partOf(app)) !== false);
+    this.rowsRead += apps.length;
+    return {
+      kind: "index",
+      rows: apps.flatMap((app): IndexedRow[] => this.fib.lookup(app).map((it) => ({ ...it, app }))),
+    };
+  }
+}
+
+function indexed(apps: number, config?: BorderConfig): Tiers {
+  const tiers = new Tiers(apps, config);
+  for (const [app, cls] of tiers.apps) tiers.index(app, cls);
+  return tiers;
+}
+
+const SMALL_ROUNDS = { ...defaultBorderConfig, rowsPerPart: 8, rowsPerRound: 50 };
+
+test("an audit without differences sends at most 64 kB, and one with three wrong rows reads three parts", () => {
+  const tiers = indexed(100_000);
+  tiers.start();
+  tiers.run(auditMs);
+  // No region has more parts than this one.
+  expect(tiers.told).toContainEqual({ kind: "read-sums", to: 0, count: 2048 });
+  expect([tiers.border.counts.audits, tiers.rowsRead]).toEqual([1, 0]);
+  expect(tiers.bytes).toBeLessThanOrEqual(34_000);
+  tiers.index("app-1", undefined);
+  tiers.index("app-2", "standby");
+  tiers.index("ghost", "serving");
+  tiers.run(auditMs);
+  expect(tiers.told.filter(({ kind }) => kind === "repair")).toEqual([{ kind: "repair", missing: 2, ghosts: 1 }]);
+  expect(tiers.rowsRead).toBeLessThan(250);
+  expect(["app-1", "app-2", "ghost"].map((app) => tiers.fib.lookup(app)[0]?.class)).toEqual([
+    "serving",
+    "serving",
+    undefined,
+  ]);
+});
+
+test("an index of an earlier generation is renewed in rounds, although every second request fails", () => {
+  const tiers = new Tiers(1000, SMALL_ROUNDS);
+  for (const [app, cls] of tiers.apps) tiers.index(app, cls, 1);
+  let requests = 0;
+  tiers.fails = () => requests++ % 2 === 0;
+  tiers.start();
+  tiers.run(20 * auditMs);
+  expect([tiers.border.counts.repaired, tiers.rowsRead]).toEqual([1000, 1000]);
+  expect([...tiers.apps.keys()].filter((app) => tiers.fib.lookup(app)[0]?.generation !== 2)).toEqual([]);
+});
+
+test("the brake sees the ghosts of all rounds together, so a border that lacks half of the apps removes none", () => {
+  const tiers = indexed(1000, SMALL_ROUNDS);
+  for (let i = 0; i < 500; i++) tiers.apps.delete(`app-${i}`);
+  tiers.start();
+  tiers.run(20 * auditMs);
+  expect([tiers.border.counts.held, tiers.fib.size]).toEqual([500, 1000]);
+});
+
+test("audits go on while apps change all the time", () => {
+  const tiers = indexed(1000);
+  tiers.start();
+  tiers.run(auditMs);
+  tiers.index("app-999", undefined);
+  for (let i = 0; i < auditMs / 20; i++) {
+    tiers.apps.set(`app-${i}`, "standby");
+    tiers.give({ kind: "touched", apps: [`app-${i}`] });
+    tiers.run(20);
+  }
+  expect([tiers.border.counts.repaired, tiers.fib.size]).toEqual([1, 1000]);
+});
+
+test.each([
+  ["that the border remembers", 5],
+  ["of which it forgets some", 1],
+])("a router does not take apps beyond their region's limit for absent: apps %s", (_, overflowMax) => {
+  const summary = { ...defaultBorderConfig.summary, appsMax: 10, overflowMax };
+  const tiers = new Tiers(12, { ...defaultBorderConfig, summary });
+  const askedFor = (app: string): string[] => {
+    const apps = tiers.told.findLast((effect) => effect.kind === "heartbeat")?.beat.apps ?? 0;
+    const regions = new Map([["iad", { region: "iad", generation: 2, heartbeatMs: 0, apis: ["http://a"], apps }]]);
+    const [view, now] = [
+      { fib: tiers.fib, regions, complete: true },
+      { monotonicMs: 0, wallMs: 0 },
+    ];
+    return planResolve(view, app, {}, now, defaultRouterConfig).asks.map(({ reason }) => reason);
+  };
+  tiers.start();
+  tiers.run(auditMs);
+  expect([tiers.fib.size, askedFor("app-11")]).toEqual([10, ["probe"]]);
+  for (const app of ["app-0", "app-1"]) tiers.apps.delete(app);
+  tiers.give({ kind: "touched", apps: ["app-0", "app-1"] });
+  tiers.run(auditMs);
+  const isWhole = overflowMax >= 2;
+  expect(["app-10", "app-11", "other"].map(askedFor)).toEqual([
+    ["index"],
+    [isWhole ? "index" : "probe"],
+    isWhole ? [] : ["probe"],
+  ]);
+});

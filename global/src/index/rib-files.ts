@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { messageOf } from "@patina/base";
 import { API } from "@patina/contract";
-import { NOTHING_OFF, Quarantine, type QuarantinedRow, type Switches } from "@patina/router";
+import { NOTHING_OFF, Quarantine, type QuarantinedRow, suspectsIn, type Switches } from "@patina/router";
 import type { Logger } from "@patina/telemetry";
 import { z } from "zod";
 import { DirectoryWatch } from "./directory-watch.js";
@@ -113,8 +113,11 @@ export class RibFiles {
     const { rows, suspects } = this.#savedQuarantine();
     const { interrupted } = this.journal;
     if (interrupted.length > 0)
-      this.#log.error({ rows: interrupted.slice(0, 10) }, "the process ended while it applied rows");
-    const alone = new Set(interrupted.map(appOf)).size === 1 ? interrupted : [];
+      this.#log.error(
+        { rows: interrupted.slice(0, 10).map((entry) => entry.slice(0, 1000)) },
+        "the process ended while it applied rows",
+      );
+    const alone = suspectsIn(interrupted);
     const quarantine = new Quarantine(rows, [...suspects, ...alone]);
     if (alone.length > 0) this.#saveSuspects(rows, [...suspects, ...alone]);
     return quarantine;
@@ -176,11 +179,6 @@ export class RibFiles {
     }
     await this.#followed;
   }
-}
-
-/** The table and app in the name of a row's state. */
-function appOf(state: string): string {
-  return state.split(",").slice(0, 2).join(",");
 }
 
 function toPlain(state: QuarantinedRow["lastGood"]): unknown {

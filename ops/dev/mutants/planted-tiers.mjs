@@ -122,7 +122,7 @@ export const PLANTED_TIERS = [
   {
     name: "a row stays in quarantine after it was put right",
     file: `${ROUTER}/rib/rib.ts`,
-    from: "this.quarantine.release(name);\n      return",
+    from: "this.quarantine.release(told);\n      return",
     to: "return",
     test: FLEETS,
   },

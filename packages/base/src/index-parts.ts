@@ -6,6 +6,7 @@ import { hash32 } from "./hash.js";
 
 /** As JSON, so many sums take 32 kB. */
 export const INDEX_PARTS_MAX = 2048;
+const CHUNK = 64;
 /** Sums stay exact in a double. */
 const MODULUS = 2 ** 48;
 /** Spreads small numbers over all bits of a seed, since its low bits would cancel out against a name's first character. */
@@ -39,29 +40,33 @@ export function amongParts({ count, wanted }: IndexParts): (part: number) => boo
 }
 
 export class PartSums {
-  /** Without empty parts, since most regions are small. */
-  readonly #sums = new Map<number, number>();
+  /** The sums lie close together, which a load of millions of rows needs. A small region has few of the chunks. */
+  readonly #chunks: (number[] | undefined)[] = [];
 
   /** With -1, takes a row out that was added before. */
   add(app: string, row: SummedRow, sign: 1 | -1): void {
     const seed = Math.imul(row.generation * 2 + (row.class === "serving" ? 1 : 0), SPREAD);
     const hash = hash32(app, seed) * 2 ** 16 + (hash32(app, ~seed) >>> 16);
     const part = partOf(app);
-    const sum = wrapped((this.#sums.get(part) ?? 0) + sign * hash);
-    if (sum === 0) this.#sums.delete(part);
-    else this.#sums.set(part, sum);
+    const chunk = (this.#chunks[Math.floor(part / CHUNK)] ??= zeros(CHUNK));
+    chunk[part % CHUNK] = wrapped((chunk[part % CHUNK] ?? 0) + sign * hash);
   }
 
   /** The sums of `count` parts. */
   folded(count: number): number[] {
-    const sums = Array.from({ length: count }, () => 0);
-    for (const [part, sum] of this.#sums) sums[part % count] = wrapped((sums[part % count] ?? 0) + sum);
+    const sums = zeros(count);
+    this.#chunks.forEach((chunk, number) => {
+      chunk?.forEach((sum, at) => {
+        const part = (number * CHUNK + at) % count;
+        sums[part] = wrapped((sums[part] ?? 0) + sum);
+      });
+    });
     return sums;
   }
+}
 
-  clear(): void {
-    this.#sums.clear();
-  }
+function zeros(length: number): number[] {
+  return Array.from({ length }, () => 0);
 }
 
 function wrapped(sum: number): number {

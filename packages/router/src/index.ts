@@ -39,6 +39,7 @@ export {
   type StoredRegion,
   type TakingJournal,
 } from "./rib/rib.js";
+export { suspectsIn } from "./rib/row-state.js";
 export { Quarantine, type QuarantinedRow, type RowName } from "./rib/quarantine.js";
 export {
   type Judged,

@@ -51,6 +51,10 @@ export class Quarantine {
     return [...this.#suspects];
   }
 
+  get hasSuspects(): boolean {
+    return this.#suspects.size > 0;
+  }
+
   isSuspect(state: string): boolean {
     return this.#suspects.has(state);
   }

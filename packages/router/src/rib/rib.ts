@@ -10,7 +10,7 @@ import { type ChangedRow, must, partOf, type SqlValue } from "@patina/base";
 import { Fib, type Route } from "../fib.js";
 import type { RegionState } from "../grade.js";
 import { idOf, type Quarantine, type QuarantinedRow, type RowName } from "./quarantine.js";
-import { appOfState, stateOf } from "./row-state.js";
+import { appsOfEntry, batchOf, type RowClock, stateOf } from "./row-state.js";
 import { type Judged, judgePlacement, judgeRegion, type PlacementRow, REGION_NAME, type RegionRow } from "./rows.js";
 import { switchedOff, type Switches } from "./switches.js";
 
@@ -66,12 +66,13 @@ export interface RibOptions {
   readonly onQuarantined: (row: QuarantinedRow) => void;
 }
 
-interface Told<T> {
-  readonly name: RowName;
-  readonly state: string;
+/** A row with its verdict. */
+interface Told<T> extends RowName, RowClock {
   readonly origin: string;
   readonly judged: Judged<T>;
 }
+
+type ToldApp = readonly [app: string, rows: readonly Told<Route>[]];
 
 export class Rib {
   readonly fib = new Fib();
@@ -122,7 +123,7 @@ export class Rib {
     const { rows } = this.#options;
     // Quarantined rows that were deleted while this process did not run.
     const unseen = new Map(this.quarantine.list().map((row) => [idOf(row), row]));
-    const see = ({ name }: { readonly name: RowName }): void => {
+    const see = (name: RowName): void => {
       if (unseen.size > 0) unseen.delete(idOf(name));
     };
     for (const told of rows.regions().map(regionOf)) {
@@ -157,8 +158,7 @@ export class Rib {
     for (let after = checked; ; yield) {
       const apps = this.fib.appsAfter(after, LOAD_APPS + 1).filter((app) => last === undefined || app <= last);
       const gone = apps.filter((app) => !page.has(app));
-      if (gone.length > 0)
-        this.#takeApps(gone.map((app) => [app, this.#options.rows.placements(app).map(placementOf)]));
+      this.#takeApps(gone.map((app) => [app, this.#options.rows.placements(app).map(placementOf)]));
       after = apps.at(-1) ?? after;
       if (apps.length <= LOAD_APPS) return after;
     }
@@ -170,13 +170,8 @@ export class Rib {
    */
   #takeInterrupted(): ReadonlySet<string> {
     const { rows, journal } = this.#options;
-    const interrupted = new Set(journal.interrupted);
-    const apps = new Set(journal.interrupted.flatMap((state) => appOfState(state) ?? []));
-    for (const app of apps) {
-      const told = rows.placements(app).map(placementOf);
-      if (told.some(({ state }) => interrupted.has(state))) this.#takeApps([[app, told]]);
-      else apps.delete(app);
-    }
+    const apps = new Set(journal.interrupted.flatMap(appsOfEntry));
+    for (const app of apps) this.#takeApp([app, rows.placements(app).map(placementOf)]);
     return apps;
   }
 
@@ -194,36 +189,47 @@ export class Rib {
 
   #reloadApp(app: string, changed: ReadonlySet<string>): void {
     const told = this.#options.rows.placements(app).map(placementOf);
-    const there = new Set(told.map(({ name }) => name.region));
+    const there = new Set(told.map(({ region }) => region));
     for (const region of changed) {
       if (!there.has(region)) this.quarantine.release({ table: "placements", app, region });
     }
-    this.#takeApps([[app, told]], changed);
+    this.#takeApp([app, told], changed);
   }
 
-  /** `changed`: regions whose rows changed; all if undefined. */
-  #takeApps(apps: readonly (readonly [string, readonly Told<Route>[]])[], changed?: ReadonlySet<string>): void {
-    const taken = apps.map(([app, rows]) => [app, this.#routesOf(app, rows)] as const);
-    const states = apps.flatMap(([, rows]) => {
-      return rows.filter(({ name }) => changed?.has(name.region) !== false).map(({ state }) => state);
-    });
-    this.#options.journal.during(states, () => {
-      for (const [app, routes] of taken) {
-        this.fib.set(app, routes);
+  /** Names each row in the journal. `changed`: regions whose rows changed; all if undefined. */
+  #takeApp([app, rows]: ToldApp, changed?: ReadonlySet<string>): void {
+    this.#take([[app, rows]], rows.filter(({ region }) => changed?.has(region) !== false).map(stateOf));
+  }
+
+  /** Names only the apps in the journal, which saves a fifth of a load's time. */
+  #takeApps(apps: readonly ToldApp[]): void {
+    if (apps.length > 0) this.#take(apps, [batchOf(apps.map(([app]) => app))]);
+  }
+
+  #take(apps: readonly ToldApp[], journaled: readonly string[]): void {
+    const taken = apps.map(([app, rows]) => this.#routesOf(app, rows));
+    this.#options.journal.during(journaled, () => {
+      apps.forEach(([app], at) => {
+        this.fib.set(app, taken[at] ?? []);
         for (const onApp of this.#followers) onApp(app);
-      }
+      });
     });
   }
 
   #routesOf(app: string, rows: readonly Told<Route>[]): Route[] {
-    const before = new Map(this.fib.lookup(app).map((route) => [route.region, route]));
-    const there = new Set(rows.map(({ name }) => name.region));
-    const isOff = (region: string): boolean => {
-      return switchedOff(this.#options.switches(), { table: "placements", region, origin: "" }) !== undefined;
-    };
-    const kept = [...before.values()].filter(({ region }) => !there.has(region) && isOff(region));
+    const routes: Route[] = [];
+    for (const told of rows) {
+      const route = this.#admit(told, () => this.fib.lookup(app).find(({ region }) => region === told.region));
+      if (route !== undefined) routes.push(route);
+    }
+    const switches = this.#options.switches();
+    if (switches.tables.length + switches.origins.length === 0) return routes;
+    const kept = this.fib.lookup(app).filter(({ region }) => {
+      const isOff = switchedOff(switches, { table: "placements", region, origin: "" }) !== undefined;
+      return isOff && !rows.some((row) => row.region === region);
+    });
     for (const { region } of kept) this.#noteIgnored({ table: "placements", app, region });
-    return [...rows.flatMap((told) => this.#admit(told, before.get(told.name.region)) ?? []), ...kept];
+    return [...routes, ...kept];
   }
 
   #reloadRegion(region: string): void {
@@ -234,34 +240,33 @@ export class Rib {
   }
 
   #takeRegion(told: Told<RegionState>): void {
-    const { region } = told.name;
-    const state = this.#admit(told, this.regions.get(region));
-    this.#options.journal.during([told.state], () => {
+    const { region } = told;
+    const state = this.#admit(told, () => this.regions.get(region));
+    this.#options.journal.during([stateOf(told)], () => {
       if (state !== undefined) this.regions.set(region, state);
       for (const listener of this.#regionFollowers) listener();
     });
   }
 
   /** What the map gets for this row: the row, its last valid state, or nothing. */
-  #admit<T extends Route | RegionState>(told: Told<T>, before: T | undefined): T | undefined {
-    const { name, state, origin, judged } = told;
-    const inPlace = before ?? (this.quarantine.lastGood(name) as T | undefined);
-    if (switchedOff(this.#options.switches(), { ...name, origin }) !== undefined) {
-      if (!isInPlace(judged, inPlace)) this.#noteIgnored(name);
+  #admit<T extends Route | RegionState>(told: Told<T>, inMap: () => T | undefined): T | undefined {
+    const { table, app, region, origin, judged } = told;
+    const isOff = switchedOff(this.#options.switches(), told) !== undefined;
+    const isSuspect = this.quarantine.hasSuspects && this.quarantine.isSuspect(stateOf(told));
+    if (!isOff && !isSuspect && "good" in judged) {
+      this.quarantine.release(told);
+      return judged.good;
+    }
+    const inPlace = inMap() ?? (this.quarantine.lastGood(told) as T | undefined);
+    if (isOff) {
+      if (!isInPlace(judged, inPlace)) this.#noteIgnored(told);
       return inPlace;
     }
-    const reason = this.quarantine.isSuspect(state)
-      ? "the process ended while taking this row"
-      : "bad" in judged
-        ? judged.bad
-        : undefined;
-    if (reason === undefined) {
-      this.quarantine.release(name);
-      return "good" in judged ? judged.good : undefined;
-    }
-    const row = { ...name, reason, state, origin, sinceMs: this.#options.wallMs(), lastGood: inPlace };
+    const reason = !isSuspect && "bad" in judged ? judged.bad : "the process ended while taking this row";
+    const sinceMs = this.#options.wallMs();
+    const row = { table, app, region, reason, state: stateOf(told), origin, sinceMs, lastGood: inPlace };
     if (this.quarantine.put(row)) this.#options.onQuarantined(row);
-    if (!this.quarantine.has(name)) this.#noteIgnored(name);
+    if (!this.quarantine.has(told)) this.#noteIgnored(told);
     return inPlace;
   }
 
@@ -278,19 +283,21 @@ function isInPlace(judged: Judged<Route | RegionState>, inPlace: Route | RegionS
 }
 
 function placementOf(row: StoredPlacement): Told<Route> {
-  const name = { table: "placements", app: String(row.app), region: String(row.region) };
-  return { name, state: stateOf(name, row), origin: String(row.origin), judged: judgePlacement(row) };
+  const { epoch, hlc } = row;
+  const [app, region, origin] = [String(row.app), String(row.region), String(row.origin)];
+  return { table: "placements", app, region, epoch, hlc, origin, judged: judgePlacement(row) };
 }
 
 function regionOf(row: StoredRegion): Told<RegionState> {
-  const name = { table: "regions", app: undefined, region: String(row.region) };
-  return { name, state: stateOf(name, row), origin: String(row.origin), judged: judgeRegion(row) };
+  const { epoch, hlc } = row;
+  const [region, origin] = [String(row.region), String(row.origin)];
+  return { table: "regions", app: undefined, region, epoch, hlc, origin, judged: judgeRegion(row) };
 }
 
 function toldByApp(rows: readonly StoredPlacement[]): Map<string, Told<Route>[]> {
   const byApp = new Map<string, Told<Route>[]>();
   for (const told of rows.map(placementOf)) {
-    const app = must(told.name.app, "an app");
+    const app = must(told.app, "an app");
     const known = byApp.get(app);
     if (known === undefined) byApp.set(app, [told]);
     else known.push(told);

@@ -27,6 +27,7 @@ const LEFT_OUT = new Set([
   "parts",
   "options",
   "fib",
+  "chunks",
   "finished",
 ]);
 /** Numbers that only tell processes and calls apart. */

@@ -33,8 +33,9 @@ export class Overflow {
     return isNew;
   }
 
-  remove(app: string): void {
-    this.#apps.delete(app);
+  /** False if the app was not here. */
+  remove(app: string): boolean {
+    return this.#apps.delete(app);
   }
 
   /** Removes and returns the `count` apps that have waited longest. */

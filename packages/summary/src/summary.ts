@@ -261,8 +261,11 @@ export class Summary {
     for (const held of indexed.values()) {
       const { app, class: placement, detailHighWater = 0n } = held;
       if (placement === undefined || this.#rows.has(app) || isAhead(held)) continue;
-      if (this.#rows.size >= this.#config.appsMax) break;
-      this.#due.add(this.#rows.add(app, placement, detailHighWater, false));
+      if (this.#rows.size >= this.#config.appsMax + this.#config.overflowMax) break;
+      // Another publisher may have had room for an app that waits here. It keeps its row, beyond the limit.
+      const row = this.#rows.add(app, placement, detailHighWater, this.#overflow.remove(app));
+      if (row.isObserved) continue;
+      this.#due.add(row);
       ghosts++;
     }
     this.#repaired += missing;

@@ -180,3 +180,13 @@ test.each([
     isWhole ? [] : ["probe"],
   ]);
 });
+
+test("a full region removes ghosts, which would hide its missing apps, and keeps the rows of another publisher", () => {
+  const summary = { ...defaultBorderConfig.summary, appsMax: 10 };
+  const tiers = new Tiers(12, { ...defaultBorderConfig, summary });
+  for (const app of ["app-11", "ghost"]) tiers.index(app, "serving");
+  tiers.start();
+  tiers.run(auditMs);
+  expect(["app-10", "app-11", "ghost"].map((app) => tiers.fib.lookup(app).length)).toEqual([0, 1, 0]);
+  expect([tiers.fib.size, tiers.told.findLast((effect) => effect.kind === "heartbeat")?.beat.apps]).toEqual([11, 12]);
+});

@@ -9,7 +9,7 @@ export interface AdmissionConfig {
   /** The average and the peak rate per region. A large region's first publication takes a while. */
   readonly rowsPerSecond: number;
   readonly rowsBurst: number;
-  /** Rows per region in the index. */
+  /** Rows per region in the index. More than a border publishes, since two publishers of a full region may choose different apps. */
   readonly rowsMax: number;
   /** How far a row's stamp may be ahead of this agent's clock. */
   readonly aheadMaxMs: number;
@@ -22,7 +22,7 @@ export interface AdmissionConfig {
 export const defaultAdmissionConfig: AdmissionConfig = {
   rowsPerSecond: 5_000,
   rowsBurst: 50_000,
-  rowsMax: 1_000_000,
+  rowsMax: 1_200_000,
   aheadMaxMs: 60_000,
   generationStepMax: 1_000,
   regionsMax: 1_000,

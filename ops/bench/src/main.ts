@@ -18,8 +18,9 @@ import { liveSuite } from "./suites/live/suite.js";
 import { viewMemorySuite } from "./suites/resolve/memory.js";
 import { resolveSuite } from "./suites/resolve/suite.js";
 import { restoreSuite } from "./suites/restore.js";
-import { routerSuite } from "./suites/router.js";
 import { scaleParts, scaleSuite } from "./suites/scale/suite.js";
+import { acrossTiers } from "./suites/across-tiers.js";
+import { largeMapSuite } from "./suites/large-map.js";
 import { securitySuite } from "./suites/security.js";
 import { storeLargeSuite } from "./suites/store/large.js";
 import { storeSuite } from "./suites/store/suite.js";
@@ -31,7 +32,8 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["store", storeSuite],
   ["gossip", gossipSuite],
   ["live", liveSuite],
-  ["router", routerSuite],
+  ["router", acrossTiers],
+  ["large-map", largeMapSuite],
   ["resolve", resolveSuite],
   ["view-memory", viewMemorySuite],
   ["checkpoint", checkpointSuite],
@@ -52,6 +54,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
 const ONLY_WHEN_NAMED = [
   "resolve",
   "view-memory",
+  "large-map",
   "store-large",
   "checkpoint-large",
   "undo",

@@ -6,6 +6,8 @@ export { DevFleet } from "./fleet/dev-fleet.js";
 export { DEFAULT_APP, Fleet, type FleetOptions } from "./fleet/fleet.js";
 export { DNS_DOMAIN, type Host, withoutTls } from "./fleet/host.js";
 export { actAsOperator } from "./fleet/identity.js";
+export { filledApp, fillIndex } from "./fleet/large-index.js";
+export { PoorLink } from "./loopback/poor-link.js";
 export type { Machine, NewMachine } from "./fleet/machines.js";
 export { NO_CREDENTIALS, type Settings, withSettings } from "./fleet/settings.js";
 export { type Finding, FLAWLESS, type Report } from "./observer/findings.js";

@@ -4,11 +4,18 @@ import { join } from "node:path";
 import { asAppError, assert } from "@patina/base";
 import { missingPrograms } from "@patina/base/testing";
 import { CEPH_PROGRAMS, type CephServer, startCephServer } from "@patina/checkpoint/testing";
-import { Cluster, isFakeTimeInstalled, type Member, placesOnLoopback, until, WrongClock } from "@patina/testkit";
+import {
+  Cluster,
+  isFakeTimeInstalled,
+  type Member,
+  placesOnLoopback,
+  until,
+  WrongClock,
+  PoorLink,
+} from "@patina/testkit";
 import { slowestAnswerMs } from "../meters/slowest-answer.js";
 import { type Figure, figure, figureAlone, unmeasured } from "../report.js";
 import { secondsOf } from "../rounds.js";
-import { PoorLink } from "../subjects/poor-link.js";
 import type { Suite, SuiteOptions } from "./suite.js";
 
 const HOUR_MS = 3_600_000;

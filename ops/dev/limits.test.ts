@@ -9,7 +9,7 @@ import { defaultConsulLimits } from "@patina/features/consul";
 import { defaultMembershipConfig } from "@patina/membership";
 import { defaultLiveQueriesConfig, defaultReaderPoolConfig } from "@patina/queries";
 import { defaultStoreLimits, schemaLimits } from "@patina/store";
-import { defaultSummaryConfig } from "@patina/summary";
+import { defaultBorderConfig, defaultSummaryConfig } from "@patina/summary";
 import { logLimits } from "@patina/telemetry";
 import { defaultCatalogLimits, defaultViewConfig } from "@patina/view";
 import { expect, test } from "vitest";
@@ -18,6 +18,7 @@ const LIMITS = {
   agent: defaultAgentConfig,
   api: defaultApiLimits,
   bodies: defaultBodyBudget,
+  border: defaultBorderConfig,
   catalog: defaultCatalogLimits,
   consul: defaultConsulLimits,
   liveQueries: defaultLiveQueriesConfig,

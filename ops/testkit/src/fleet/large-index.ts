@@ -2,6 +2,7 @@
  * Fills the index of a stopped router with millions of apps in 40 regions, whose agents do not answer. The rows are written around the
  * engine, which is ten times as fast. So they are in no digest, and the router must have no peer.
  */
+import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { hash32, hlcFromMs } from "@patina/base";
@@ -49,6 +50,9 @@ export async function fillIndex({ nodeDir }: Host, apps: number): Promise<void> 
   db.prepare(addRegions).run(hlcFromMs(nowMs));
   db.exec("COMMIT; PRAGMA journal_mode = WAL");
   db.close();
+  // Otherwise the kernel writes the file back while the router starts, and holds up the router's own writes.
+  const file = await open(join(nodeDir, "state.db"));
+  await file.sync().finally(async () => file.close());
 }
 
 function regionName(number: number): string {

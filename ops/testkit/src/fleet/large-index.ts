@@ -52,7 +52,8 @@ export async function fillIndex({ nodeDir }: Host, apps: number): Promise<void> 
   db.close();
   // Otherwise the kernel writes the file back while the router starts, and holds up the router's own writes.
   const file = await open(join(nodeDir, "state.db"));
-  await file.sync().finally(async () => file.close());
+  await file.sync();
+  await file.close();
 }
 
 function regionName(number: number): string {

@@ -8,7 +8,7 @@
 import { assert } from "@patina/base";
 
 /** Two bytes hold a length up to this. */
-export const LENGTH_MAX = 0x7fff;
+const LENGTH_MAX = 0x7fff;
 
 /** A buffer of which only the start counts. */
 export interface Bytes {

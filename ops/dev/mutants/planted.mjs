@@ -202,8 +202,8 @@ export const PLANTED = [
   {
     name: "a sweep drops living keys from the log",
     file: `${STORE}/log/change-log.ts`,
-    from: "decodeKeys(bytes).filter((key) => this.#reader.readIfCurrent(origin, version, key) !== undefined);",
-    to: "decodeKeys(bytes).filter((key, i) => i === 0 && this.#reader.readIfCurrent(origin, version, key) !== undefined);",
+    from: "decodeKeys(bytes).filter((key) => this.#reader.isCurrent(origin, version, key));",
+    to: "decodeKeys(bytes).filter((key, i) => i === 0 && this.#reader.isCurrent(origin, version, key));",
     test: `${STORE}/log/change-log.test.ts`,
   },
   {

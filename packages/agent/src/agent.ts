@@ -82,8 +82,12 @@ export class Agent {
     this.#rotatingSync = new RotatingSync(node, this.#streams, config);
     const downAtLastStopMs = new Map(remembered.map(({ nodeId, goneForMs = 0 }) => [nodeId, goneForMs]));
     this.#joining = new Joining(store, isNewcomer, seeds);
-    const readsBrief = (peer: NodeId): boolean => this.#streams.readsBrief(peer);
-    this.#replica = new Replica(store, config, rng, { downAtLastStopMs, seeds, joining: this.#joining, readsBrief });
+    this.#replica = new Replica(store, config, rng, {
+      downAtLastStopMs,
+      seeds,
+      joining: this.#joining,
+      protocols: this.#streams,
+    });
     this.#hasSynced = seeds.length === 0;
   }
 

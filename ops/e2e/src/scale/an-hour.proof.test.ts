@@ -30,13 +30,13 @@ function usageOf(member: Member): Usage {
 
 async function writeAndDelete(member: Member, second: number): Promise<void> {
   const idsOf = (at: number): string[] => Array.from({ length: ROWS_PER_SECOND }, (_, n) => `m-${at}-${n}`);
-  const meta = JSON.stringify({ note: "x".repeat(400) });
+  const role = "x".repeat(400);
   const rows = idsOf(second).map((id, n) => ({
     id,
     app: `app-${n % 20}`,
     state: "started",
     address: "10.0.0.1:80",
-    meta,
+    role,
   }));
   const path = "/v1/tables/machines/rows";
   while (rows.length > 0) await member.client.request(path, { method: "PUT", body: rows.splice(0, 25) });

@@ -6,13 +6,17 @@ import { AntiEntropy } from "@patina/gossip";
 const HOUR_MS = 3_600_000;
 const ROOM = 1 << 20;
 
+/** The explorer itself delays frames and leaves out rounds, so agents need not. */
+const GOSSIP = { ...testAgentConfig.gossip, busyFromFrames: Infinity, quietAfterRounds: Infinity };
+
 /**
  * Deletions can be forgotten after a quiet time, and nothing is dropped for lack of room. A scope may change the limits of
  * gossip.
  */
 export const exploredConfig = {
   ...testAgentConfig,
-  gossip: { ...testAgentConfig.gossip },
+  gossip: { ...GOSSIP },
+  restPerOriginMs: 0,
   tombstoneTtlMs: 2 * HOUR_MS,
   tombstoneTtlMinMs: 2 * HOUR_MS,
   syncEveryMs: 0,
@@ -29,7 +33,7 @@ export const syncTarget: { node: NodeId | undefined; isChosen: boolean } = { nod
 /** Lets the explorer choose from now on. Sets these limits of gossip, and resets all others. */
 export function beginExploring(limits: Readonly<Record<string, number>> = {}): void {
   syncTarget.isChosen = true;
-  Object.assign(exploredConfig.gossip, testAgentConfig.gossip, limits);
+  Object.assign(exploredConfig.gossip, GOSSIP, limits);
 }
 
 export function endExploring(): void {

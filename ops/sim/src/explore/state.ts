@@ -1,10 +1,10 @@
 /**
  * Copies and compares worlds. Both read private fields of agents, which works only after `readable-fields.ts` has made them readable.
- * Agents must follow four rules for this: their state is plain data, no field holds a function that refers to its object,
- * fields with times end in `Ms`, and random numbers come from outside.
+ * Agents must follow five rules for this: their state is plain data, no field holds a function that refers to its object,
+ * fields with times end in `Ms`, fields with marks of the holdings are named so, and random numbers come from outside.
  */
 import { createHash } from "node:crypto";
-import { Ranges } from "@patina/base";
+import { HeldTable, type HeldVersions, Ranges } from "@patina/base";
 import { deepCopy } from "./deep-copy.js";
 import { exploredConfig, FixedRng } from "./controlled-chance.js";
 import { ExploredModelStore } from "./explored-store.js";
@@ -94,12 +94,21 @@ const LEFT_OUT = new Set([
   "fingerprint",
   "stable",
   "synced",
+  "protocols",
+  "gathering",
+  "commits",
+  "quietRounds",
+  "hasDiffered",
+  "markAtRound",
+  "pieceCount",
+  "copyOf",
 ]);
 
 /** Writes state as text, with maps sorted by key and times relative to now. */
 class StateWriter {
   hasFuture = false;
   readonly #nowMs: number;
+  #held: HeldVersions | undefined;
   readonly #written = new Set<object>();
   readonly #out: string[] = [];
 
@@ -114,6 +123,7 @@ class StateWriter {
   node({ store, agent, disk, copy, isUp, hasLostDisk, absence, databases }: NodeState): void {
     this.write([isUp, hasLostDisk, absence, databases, copy, isUp ? store?.afterPowerLoss : disk], "place");
     if (store === undefined || agent === undefined) return;
+    this.#held = store.held;
     this.write(
       [
         (store as unknown as ExploredModelStore).disk(),
@@ -129,6 +139,10 @@ class StateWriter {
   write(value: unknown, name: string): void {
     if (typeof value === "function" || value === undefined) return;
     if (typeof value === "number" && name.endsWith("Ms")) return this.#time(value);
+    // Only the origins that have changed since a mark matter, and the store has the holdings.
+    if (typeof value === "number" && /marks?$|^markAt/i.test(name))
+      return this.write(new Set(this.#held?.changedSince(value)), name);
+    if (value instanceof HeldTable) return void this.#out.push("held");
     if (typeof value !== "object" || value === null) return void this.#out.push(`${value as string}`);
     if (value instanceof Uint8Array) return void this.#out.push(Buffer.from(value).toString("latin1"));
     if (value instanceof Ranges) return void this.#out.push(value.toString());

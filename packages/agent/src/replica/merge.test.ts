@@ -44,7 +44,7 @@ function merge(
   reason: MergeReason,
   onPiece?: (n: number, merge: Merge) => void,
 ): void {
-  const merging = new Merge(into, config, new EarlyChanges(config), () => readsBrief);
+  const merging = new Merge(into, config, new EarlyChanges(config), { readsBrief: () => readsBrief });
   const [heard, answerer] = [new Announcements(into), new WantAnswerer(from, config, new TombstoneGc(from, config))];
   const effects = merging.begin(from.node, reason, NOW);
   let pieces = 0;

@@ -25,7 +25,7 @@ import {
 } from "@patina/base";
 import { isSameCursor, NO_CURSOR, type SnapshotPiece } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
-import type { StorePort } from "../ports.js";
+import type { PeerProtocols, StorePort } from "../ports.js";
 import type { MergeReason } from "../protocol.js";
 import type { EarlyChanges } from "./early-changes.js";
 import { type Announced, isOutdated } from "./forgetting.js";
@@ -79,14 +79,14 @@ export class Merge {
   readonly #store: StorePort;
   readonly #config: AgentConfig;
   readonly #early: EarlyChanges;
-  readonly #readsBrief: (peer: NodeId) => boolean;
+  readonly #protocols: PeerProtocols;
   #reading: Reading | undefined;
   #progress: Progress | undefined;
   /** Per earlier id of this database, the version after which peers may hold other content under our numbers. */
   readonly #forks = new Map<OriginId, number>();
 
-  constructor(store: StorePort, config: AgentConfig, early: EarlyChanges, readsBrief: (peer: NodeId) => boolean) {
-    this.#readsBrief = readsBrief;
+  constructor(store: StorePort, config: AgentConfig, early: EarlyChanges, protocols: PeerProtocols) {
+    this.#protocols = protocols;
     this.#store = store;
     this.#config = config;
     this.#early = early;
@@ -262,7 +262,7 @@ export class Merge {
     reading.untilMs = now.monotonicMs + this.#config.gossip.wantTimeoutMs;
     const { peer: to, previous } = reading;
     const after = this.#progress?.after ?? NO_CURSOR;
-    if (this.#readsBrief(to)) return { kind: "frame", to, frame: { kind: "piece-want", after, previous } };
+    if (this.#protocols.readsBrief(to)) return { kind: "frame", to, frame: { kind: "piece-want", after, previous } };
     return { kind: "frame", to, frame: { kind: "snapshot-want", after } };
   }
 }

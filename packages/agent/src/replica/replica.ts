@@ -13,7 +13,7 @@ import type { AgentConfig } from "../config.js";
 import { Eviction, type MembersSeen } from "./eviction.js";
 import { EarlyChanges } from "./early-changes.js";
 import { JOINED, type Waiting } from "../joining.js";
-import type { StorePort } from "../ports.js";
+import type { PeerProtocols, StorePort } from "../ports.js";
 import type { AgentTimer, Ticketed } from "../protocol.js";
 import { LocalWrites } from "./local-writes.js";
 import { StaleDiskCheck } from "./stale-disk-check.js";
@@ -41,9 +41,10 @@ interface KnownPeers {
   /** The members that the configuration names. */
   readonly seeds?: readonly string[];
   readonly joining?: Waiting;
-  /** Whether a peer reads frames that leave out origins. */
-  readonly readsBrief?: (peer: NodeId) => boolean;
+  readonly protocols?: PeerProtocols;
 }
+
+const FIRST_PROTOCOL: PeerProtocols = { readsBrief: () => false };
 
 export class Replica {
   readonly #store: StorePort;
@@ -71,7 +72,7 @@ export class Replica {
       downAtLastStopMs = new Map<NodeId, number>(),
       seeds = [],
       joining = JOINED,
-      readsBrief = () => false,
+      protocols = FIRST_PROTOCOL,
     }: KnownPeers = {},
   ) {
     this.#store = store;
@@ -86,10 +87,10 @@ export class Replica {
     this.#eviction = new Eviction(store, config, downAtLastStopMs);
     this.#memberWrites = new MemberWrites(store, this.#writes, this.#diskCheck, this.#eviction);
     const early = new EarlyChanges(config);
-    this.#merge = new Merge(store, config, early, readsBrief);
+    this.#merge = new Merge(store, config, early, protocols);
     this.#planner = new MergePlanner(store, config, this.#merge);
     const parts = { store, config, inbox: this.#inbox, early, diskCheck: this.#diskCheck, planner: this.#planner };
-    this.#reconciliation = new Reconciliation({ ...parts, tombstoneGc: this.#tombstoneGc, joining, rng, readsBrief });
+    this.#reconciliation = new Reconciliation({ ...parts, tombstoneGc: this.#tombstoneGc, joining, rng, protocols });
     this.#remote = new RemoteChanges({
       ...parts,
       merge: this.#merge,

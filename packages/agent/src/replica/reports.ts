@@ -2,7 +2,7 @@
 import { holdingsWithin, type NodeId, type Now } from "@patina/base";
 import { type Frame, NOT_COMPARABLE, RecentOrigins, type Report } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
-import type { StorePort } from "../ports.js";
+import type { PeerProtocols, StorePort } from "../ports.js";
 import type { ReplicaEffect } from "./replica-effect.js";
 import type { Durable, TombstoneGc } from "./tombstone-gc.js";
 
@@ -10,27 +10,26 @@ export interface ReportsParts {
   readonly store: StorePort;
   readonly config: AgentConfig;
   readonly tombstoneGc: TombstoneGc;
-  /** Whether the peer reads frames that leave out origins. */
-  readonly readsBrief: (peer: NodeId) => boolean;
+  readonly protocols: PeerProtocols;
 }
 
 export class Reports {
   readonly #parts: ReportsParts;
-  readonly #recent: RecentOrigins;
+  readonly #recentOrigins: RecentOrigins;
   /** The mark of the versions last reported to each peer as being on disk. */
-  readonly #reportedDurable = new Map<NodeId, number>();
+  readonly #reportedMarks = new Map<NodeId, number>();
 
-  constructor(parts: ReportsParts) {
-    this.#parts = parts;
-    this.#recent = new RecentOrigins(parts.store.held, parts.config.gossip);
+  constructor({ store, config, tombstoneGc, protocols }: ReportsParts) {
+    this.#parts = { store, config, tombstoneGc, protocols };
+    this.#recentOrigins = new RecentOrigins(store.held, config.gossip);
   }
 
   onRound(now: Now): void {
-    this.#recent.age(now);
+    this.#recentOrigins.age(now);
   }
 
   forgetPeer(peer: NodeId): void {
-    this.#reportedDurable.delete(peer);
+    this.#reportedMarks.delete(peer);
   }
 
   sum(to: NodeId, isReply: boolean): ReplicaEffect {
@@ -49,8 +48,8 @@ export class Reports {
    */
   durable(to: NodeId): ReplicaEffect[] {
     const { durable } = this.#parts.tombstoneGc;
-    if (durable === undefined || this.#reportedDurable.get(to) === durable.mark) return [];
-    this.#reportedDurable.set(to, durable.mark);
+    if (durable === undefined || this.#reportedMarks.get(to) === durable.mark) return [];
+    this.#reportedMarks.set(to, durable.mark);
     return [this.#report(to, { isReply: true, isDurable: true }, durable)];
   }
 
@@ -68,7 +67,7 @@ export class Reports {
   }
 
   #report(to: NodeId, flags: Report, earlier?: Durable): ReplicaEffect {
-    const recent = this.#parts.readsBrief(to) ? this.#recent.describe(earlier) : undefined;
+    const recent = this.#parts.protocols.readsBrief(to) ? this.#recentOrigins.describe(earlier) : undefined;
     return recent === undefined
       ? this.#whole(to, flags, earlier)
       : frameTo(to, { kind: "recent", ...recent, ...flags });

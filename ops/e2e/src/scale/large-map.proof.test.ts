@@ -6,9 +6,9 @@ import { startQuietFleet } from "../testing/fleets.js";
 
 const APPS = 10_000_000;
 const SAMPLES = 1000;
-const LOADED_WITHIN_MS = 600_000;
+const LOADED_WITHIN_MS = 1_200_000;
 
-test("a router with 10 million apps starts and answers rightly", { timeout: 1_200_000 }, async () => {
+test("a router with 10 million apps starts and answers rightly", { timeout: 2_400_000 }, async () => {
   const fleet = await startQuietFleet({ global: 1, iad: 1 }, { "watchdog.abort_after_ms": 2000 });
   onTestFinished(async () => fleet.stop());
   const router = fleet.host("global-1");

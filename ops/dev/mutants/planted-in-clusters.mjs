@@ -56,7 +56,7 @@ export const PLANTED_IN_CLUSTERS = [
   {
     name: "gossip: one answer settles every open request to a peer",
     file: `${GOSSIP}/anti-entropy.ts`,
-    from: "this.#closeRequests(peer, Math.min(...requests));",
+    from: "this.#closeRequests(peer, oldest);",
     to: "this.#closeRequests(peer, Math.max(...requests));",
     test: `${GOSSIP}/decide.test.ts`,
   },

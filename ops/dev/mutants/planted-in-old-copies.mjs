@@ -77,7 +77,7 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: a copy that is not outdated removes rows",
     file: "packages/agent/src/replica/merge.ts",
-    from: "if (!isOutdated(store.holdings(), store.deletions.forgotten(), heads)) return undefined;",
+    from: "if (!isOutdated(store.held, store.deletions.forgotten(), heads)) return undefined;",
     to: "",
     test: "packages/agent/src/replica/merge.test.ts",
   },

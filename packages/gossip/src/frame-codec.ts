@@ -77,13 +77,7 @@ export function encodeFrame(frame: Frame): Uint8Array {
   const writer = scratch.reset().u8(typeOf(frame.kind));
   switch (frame.kind) {
     case "hello":
-      return writer
-        .varint(frame.protocol.oldest)
-        .varint(frame.protocol.newest)
-        .text(frame.cluster.name)
-        .varint(frame.cluster.generation)
-        .hex(frame.node)
-        .done();
+      return writeHello(writer, frame).done();
     case "changes":
       return writeChanges(writer, frame.changes).done();
     case "relay":
@@ -243,6 +237,10 @@ function readBody(kind: Frame["kind"] | undefined, reader: ByteReader, config: G
     default:
       return unreachable(kind);
   }
+}
+
+function writeHello(writer: ByteWriter, { protocol, cluster, node }: Extract<Frame, { kind: "hello" }>): ByteWriter {
+  return writer.varint(protocol.oldest).varint(protocol.newest).text(cluster.name).varint(cluster.generation).hex(node);
 }
 
 function writePiece(writer: ByteWriter, piece: SnapshotPiece): ByteWriter {

@@ -1,6 +1,6 @@
 /** Measures how late the event loop runs timers. Each measurement wakes the process, so an idle one takes none. */
 import { createHistogram, performance } from "node:perf_hooks";
-import { everySeconds, monotonicMs } from "@patina/system";
+import { everySeconds } from "@patina/system";
 
 const LOOK_EVERY_MS = 50;
 const LOOKS_PER_SECOND = 1000 / LOOK_EVERY_MS;
@@ -10,7 +10,7 @@ const IDLE_BELOW = 0.05;
 export class LoopDelay {
   readonly #micros = createHistogram();
   #looking: NodeJS.Timeout | undefined;
-  #lookedMs = 0;
+  #looked = performance.eventLoopUtilization();
   #used = performance.eventLoopUtilization();
 
   constructor() {
@@ -37,15 +37,16 @@ export class LoopDelay {
       clearInterval(this.#looking);
       this.#looking = undefined;
     } else if (this.#looking === undefined) {
-      this.#lookedMs = monotonicMs();
+      this.#looked = used;
       this.#looking = setInterval(() => this.#look(), LOOK_EVERY_MS).unref();
     }
   }
 
   #look(): void {
-    const before = this.#lookedMs;
-    this.#lookedMs = monotonicMs();
-    this.#record(this.#lookedMs - before - LOOK_EVERY_MS);
+    const before = this.#looked;
+    this.#looked = performance.eventLoopUtilization();
+    const { idle, active } = performance.eventLoopUtilization(this.#looked, before);
+    this.#record(idle + active - LOOK_EVERY_MS);
   }
 
   #record(lateMs: number): void {

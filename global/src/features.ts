@@ -6,3 +6,4 @@ export { globalHistory } from "@patina/features/history";
 export { globalPage } from "@patina/features/page";
 export { postgres } from "@patina/features/postgres";
 export { prometheus } from "@patina/features/prometheus";
+export { xds } from "@patina/features/xds";

@@ -255,3 +255,25 @@ groups:
           summary: "The global tier keeps refusing a region: {{ $labels.reason }}."
           description: >-
             Its new apps are not found. The log of the region's publishing agent has the remedy, and ops/guide/placement.md the codes.
+
+  - name: patina-xds
+    rules:
+      # The counter also shows clients that have accepted a later update, or have connected again.
+      - alert: PatinaXdsRefused
+        expr: patina_xds_refusing_clients > 0 or increase(patina_xds_refused_updates_total[15m]) > 0
+        for: 1m
+        labels:
+          severity: page
+        annotations:
+          summary: Envoy or gRPC clients refuse updates of {{ $labels.instance }}, and keep sending to old machines.
+          description: >-
+            The agent's log names each client and its reason: see ops/guide/xds.md.
+
+      - alert: PatinaXdsUnserved
+        expr: increase(patina_xds_unserved_names_total[15m]) > 0
+        labels:
+          severity: ticket
+        annotations:
+          summary: Envoy or gRPC clients ask {{ $labels.instance }} for apps that it does not give them.
+          description: >-
+            The agent's log names the client, the app and the cause, such as a token that is limited to other apps.

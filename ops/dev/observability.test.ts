@@ -41,6 +41,8 @@ const FAULTS: Readonly<Record<string, readonly [string, string, string]>> = {
   PatinaNothingForgotten: ["patina_stable_rounds{}", "0+1", "7+0"],
   PatinaRegionSilent: ['patina_regions{grade="stale"}', "0+0", "1+0"],
   PatinaPublicationsRefused: ['patina_publications_refused_total{reason="region-replaced"}', "0 1+0", "0+12"],
+  PatinaXdsRefused: ["patina_xds_refusing_clients{}", "0+0", "1+0"],
+  PatinaXdsUnserved: ["patina_xds_unserved_names_total{}", "0 1+0", "0+1"],
 };
 const ALWAYS = [
   ['patina_members{state="alive"}', "2+0"],
@@ -82,10 +84,10 @@ test("alerts and panels use only metrics that agents have", () => {
   const expressions = [...[...alerts.matchAll(/expr: (.+)/g)].map(([, expression]) => String(expression)), ...queries];
   const named = expressions.flatMap((expression) => expression.match(/patina_\w+/g) ?? []);
   expect(named.length).toBeGreaterThanOrEqual(expressions.length);
-  const dir = join(root, "packages/telemetry/src");
-  const source = readdirSync(dir)
-    .filter((file) => file.endsWith("metrics.ts"))
-    .map((file) => readFileSync(join(dir, file), "utf8"))
+  const source = ["packages/telemetry/src", "packages/features/src"]
+    .flatMap((dir) => readdirSync(join(root, dir), { recursive: true }).map((file) => join(root, dir, String(file))))
+    .filter((path) => /(metrics|feature)\.ts$/.test(path))
+    .map((path) => readFileSync(path, "utf8"))
     .join("");
   expect(named.filter((name) => !source.includes(`"${name.replace(/_(bucket|count)$/, "")}"`))).toEqual([]);
 });

@@ -7,3 +7,4 @@ export { regionalHistory } from "@patina/features/history";
 export { regionalPage } from "@patina/features/page";
 export { postgres } from "@patina/features/postgres";
 export { prometheus } from "@patina/features/prometheus";
+export { xds } from "@patina/features/xds";

@@ -41,7 +41,7 @@ export { type MovePlan, planMove } from "./moves-plan.js";
 export { planSettling, type Settling } from "./moves-settle.js";
 export type { MoveStep } from "./moves-survey.js";
 export { type MoveNote, type Moves, placesOf, withTrustedCopies } from "./moves.js";
-export { type Bar, failedCheck, type Out, REASON_TEXTS } from "./out.js";
+export { type Bar, failedCheck, isLastResort, type Out, REASON_TEXTS } from "./out.js";
 export { RegistrarLeases, type RegistrarReport, type RegistrarState } from "./registrar-leases.js";
 export { type Absence, type AgentSeen, WorkerHealth, type WorkersDown } from "./worker-health.js";
 export {

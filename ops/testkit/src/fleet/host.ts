@@ -44,6 +44,7 @@ export class Host extends Agent {
   /** `IP:PORT` for the listeners that a test may turn on. */
   readonly corrosion: string;
   readonly postgres: string;
+  readonly xds: string;
   /** The directories that stand for /etc/patina and /var/lib/patina. */
   readonly etc: string;
   readonly disk: string;
@@ -76,6 +77,7 @@ export class Host extends Agent {
     this.consul = `https://${address}:${ports.consul}`;
     this.corrosion = `${ip}:${ports.corrosion}`;
     this.postgres = `${ip}:${ports.postgres}`;
+    this.xds = `${ip}:${ports.xds}`;
     this.etc = join(dir, "etc");
     this.disk = join(dir, "disk");
     this.config = config;

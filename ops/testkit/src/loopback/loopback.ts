@@ -14,7 +14,7 @@ const HOSTS_MAX = 254;
 /** By then every program has read a change. */
 const TAKES_EFFECT_MS = 2 * READ_EVERY_MS;
 
-export type Ports = Readonly<Record<"gossip" | "api" | "dns" | "consul" | "corrosion" | "postgres", number>>;
+export type Ports = Readonly<Record<"gossip" | "api" | "dns" | "consul" | "corrosion" | "postgres" | "xds", number>>;
 
 export class Loopback {
   readonly ports: Ports;
@@ -30,6 +30,7 @@ export class Loopback {
       consul: port + 3,
       corrosion: port + 4,
       postgres: port + 5,
+      xds: port + 6,
     };
     this.#file = join(dir, "conditions.json");
     this.#write();
@@ -37,7 +38,7 @@ export class Loopback {
 
   static async create(dir: string): Promise<Loopback> {
     resolveHostNames();
-    return new Loopback(dir, await freePorts(6));
+    return new Loopback(dir, await freePorts(7));
   }
 
   /** Fleets may have the same addresses, since their ports differ. */

@@ -20,12 +20,15 @@ export class SteadyRequests {
   /** By machine, when the last request that it answered was sent, by `performance.now`. */
   readonly lastSentMs = new Map<string, number>();
   readonly #entrance: Entrance;
+  readonly #onOutcome: ((text: string) => void) | undefined;
   readonly #agent = new Agent({ keepAlive: true });
   readonly #open = new Set<Promise<void>>();
   readonly #timer: NodeJS.Timeout;
   #sent = 0;
 
-  constructor(entrance: Entrance) {
+  /** `onOutcome` gets each answer's text, or `failed` with the reason. */
+  constructor(entrance: Entrance, onOutcome?: (text: string) => void) {
+    this.#onOutcome = onOutcome;
     this.#entrance = entrance;
     this.#timer = setInterval(() => {
       if (this.#open.size >= OPEN_MAX) return;
@@ -53,6 +56,7 @@ export class SteadyRequests {
       const body = await text(response);
       if (response.statusCode !== 200) return this.#fail(`${method}: ${response.statusCode} ${body}`);
       this.answered++;
+      this.#onOutcome?.(body);
       this.lastSentMs.set(body, Math.max(sentMs, this.lastSentMs.get(body) ?? 0));
     } catch (thrown) {
       this.#fail(`${method}: ${messageOf(thrown)}`);
@@ -60,6 +64,7 @@ export class SteadyRequests {
   }
 
   #fail(why: string): void {
+    this.#onOutcome?.(`failed ${why}`);
     if (this.failed++ < FAILURES_KEPT_MAX) this.failures.push(`${new Date().toISOString()} ${why}`);
   }
 }

@@ -1,7 +1,7 @@
 /** Machines that are registered by host name, while the resolver answers, fails or hangs. */
 import { defaultEndpointRules } from "@patina/endpoints";
 import { expect, test } from "vitest";
-import type { Lookup } from "./host-names.js";
+import type { Lookup } from "../host-names.js";
 import { DOMAIN, type Served, Tiers } from "./testing/tiers.js";
 
 /** Every name is due again at once. */

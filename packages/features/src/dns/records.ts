@@ -1,7 +1,7 @@
 /** The records of one name. Each type is encoded when it is first asked for, and again only if a host name gets other addresses. */
 import { isIP } from "node:net";
 import type { Endpoint } from "@patina/endpoints";
-import type { HostNames } from "./host-names.js";
+import type { HostNames } from "../host-names.js";
 import { Rotation } from "./selection.js";
 import { addressType, type Bytes, encodeAddress, encodeName, QUESTION_NAME, record, TYPE, u16 } from "./wire.js";
 import type { Zone } from "./zone.js";

@@ -6,12 +6,12 @@ import { AppError } from "@patina/base";
 import type { Seen, View } from "@patina/view";
 import { LRUCache } from "lru-cache";
 import { Answers } from "./answers.js";
-import { HostNames, type Lookup } from "./host-names.js";
+import { HostNames, type Lookup } from "../host-names.js";
 import { Reading } from "./names.js";
 import type { Query } from "./query.js";
 import { Records } from "./records.js";
 import { answersAt, CODE, fitting, type Reply, roomFor, type Transport } from "./reply.js";
-import { addressType, type Bytes, CLASS, decodeName, QUESTION_NAME, record, TYPE } from "./wire.js";
+import { addressType, type Bytes, CLASS, decodeName, encodeAddress, QUESTION_NAME, record, TYPE } from "./wire.js";
 import { addressIn, type DnsConfig, Zone } from "./zone.js";
 
 export interface ResponderOptions {
@@ -70,7 +70,13 @@ export class Responder {
     const { config, nowMs, lookup, onLeftOut } = options;
     this.#options = options;
     this.#zone = new Zone(config);
-    this.#hosts = new HostNames({ domain: config.domain, keepMs: config.ttlSeconds * 1000, nowMs, lookup });
+    this.#hosts = new HostNames({
+      domain: config.domain,
+      keepMs: config.ttlSeconds * 1000,
+      nowMs,
+      lookup,
+      encode: encodeAddress,
+    });
     this.#answers = new Answers(config.recordsMax, onLeftOut);
   }
 

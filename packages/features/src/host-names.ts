@@ -3,7 +3,6 @@
  * is in use is looked up again in the background. It keeps its last addresses while the resolver fails.
  */
 import { lookup } from "node:dns/promises";
-import { type Bytes, encodeAddress } from "./wire.js";
 
 export type Lookup = (name: string) => Promise<readonly { readonly address: string }[]>;
 
@@ -14,11 +13,11 @@ const LOOKUPS_MAX = 2;
 /** How long answers wait for a new name. After that they leave it out until it has an address. */
 const WAIT_MS = 1000;
 const ADDRESSES_MAX = 16;
-const NONE: readonly Bytes[] = [];
+const NONE: readonly string[] = [];
 
 interface Known {
   readonly name: string;
-  addresses: readonly Bytes[];
+  addresses: readonly string[];
   /** Infinite while a lookup waits or runs. */
   dueMs: number;
   /** Set while answers wait for the first lookup. */
@@ -27,7 +26,10 @@ interface Known {
 
 export interface HostNamesOptions {
   /** Names in it are not looked up: the resolver would ask this server. */
-  readonly domain: string;
+  readonly domain?: string;
+  /** The form in which addresses are kept. Default: as text. */
+  readonly encode?: (ip: string) => string;
+  readonly onChanged?: (name: string) => void;
   readonly keepMs: number;
   readonly nowMs: () => number;
   readonly lookup?: Lookup | undefined;
@@ -59,9 +61,9 @@ export class HostNames {
   }
 
   /** The same list until the addresses change. Starts a lookup if one is due. */
-  addressesOf(name: string): readonly Bytes[] {
+  addressesOf(name: string): readonly string[] {
     const { domain, nowMs } = this.#options;
-    if (name === domain || name.endsWith(`.${domain}`)) return NONE;
+    if (domain !== undefined && (name === domain || name.endsWith(`.${domain}`))) return NONE;
     const known = this.#known.get(name) ?? this.#add(name);
     if (nowMs() >= known.dueMs) {
       known.dueMs = Infinity;
@@ -114,14 +116,16 @@ export class HostNames {
   }
 
   async #look(known: Known): Promise<void> {
+    const { encode = (ip) => ip, onChanged } = this.#options;
     this.#lookups++;
     try {
       const found = await this.#lookup(known.name);
       // Resolvers rotate their answers. That is no change.
-      const addresses = [...new Set(found.map(({ address }) => encodeAddress(address)))].sort().slice(0, ADDRESSES_MAX);
+      const addresses = [...new Set(found.map(({ address }) => encode(address)))].sort().slice(0, ADDRESSES_MAX);
       if (addresses.join() !== known.addresses.join()) {
         known.addresses = addresses;
         this.#edition++;
+        onChanged?.(known.name);
       }
     } catch {
       // The last addresses are the best answer while the resolver fails.

@@ -1,0 +1,27 @@
+/** Runs a real Envoy with the configuration of the guide. */
+import { mkdtempSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { freePorts } from "@patina/security/testing";
+import type { Fleet } from "../fleet/fleet.js";
+import type { Host } from "../fleet/host.js";
+import { type Started, startProgram } from "../processes/commands.js";
+import { type Entrance, guideBlock } from "./proxies.js";
+
+export interface RunningEnvoy extends Started {
+  readonly entrance: Entrance;
+}
+
+/** It runs in `region`, and follows the app `web` at the listener `agent.xds`. */
+export async function startEnvoy(fleet: Fleet, agent: Host, region: string): Promise<RunningEnvoy> {
+  const port = await freePorts(1);
+  const config = guideBlock(fleet, "xds", "yaml")
+    .replace("region: iad", `region: ${region}`)
+    .replace("TOKEN", await fleet.token(agent.cluster, "read"))
+    .replace("global-1.internal, port_value: 18000", agent.xds.replace(":", ", port_value: "))
+    .replace("/etc/patina-client/global.ca.crt", join(agent.tlsDir, "ca.crt"))
+    .replace("port_value: 8001", `port_value: ${port}`);
+  const file = join(mkdtempSync(join(fleet.dir, "envoy")), "envoy.yaml");
+  writeFileSync(file, config);
+  const started = startProgram("envoy", ["-c", file, "--concurrency", "1", "--disable-hot-restart", "-l", "warn"]);
+  return { ...started, entrance: { url: `http://127.0.0.1:${port}/`, headers: { host: "web" } } };
+}

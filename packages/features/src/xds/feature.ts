@@ -1,0 +1,47 @@
+/** Tells Envoy and gRPC clients the machines of apps, over xDS. Manual: ops/guide/xds.md. */
+import { addressSchema, type Feature } from "@patina/daemon";
+import { Counter, Gauge } from "prom-client";
+import { z } from "zod";
+import type { RegionalContext } from "../context.js";
+
+const sections = {
+  xds: z
+    .strictObject({
+      address: addressSchema,
+      /** What callers without a credential may do here. Defaults to `api.anonymous` if both listen on the same host. */
+      anonymous: z.enum(["none", "read"]).optional(),
+    })
+    .optional(),
+};
+
+export const xds: Feature<RegionalContext, typeof sections> = {
+  sections,
+  async start({ daemon, view, endpointRules: rules }, config) {
+    const registers = [daemon.metrics.registry];
+    const meters = {
+      clients: new Gauge({ name: "patina_xds_clients", help: "Open xDS streams.", registers }),
+      refusing: new Gauge({
+        name: "patina_xds_refusing_clients",
+        help: "xDS clients that have refused their last update, and so keep an older one.",
+        registers,
+      }),
+      refused: new Counter({
+        name: "patina_xds_refused_updates_total",
+        help: "Updates that xDS clients have refused.",
+        registers,
+      }),
+      unserved: new Counter({
+        name: "patina_xds_unserved_names_total",
+        help: "Names for which xDS clients got nothing: invalid ones, and those beyond a token's apps or a limit.",
+        registers,
+      }),
+    };
+    if (config.xds === undefined) return;
+    const { xdsProtocol } = await import("./listener.js");
+    await daemon.listen({
+      name: "xds.address",
+      ...config.xds,
+      protocol: (auth) => xdsProtocol({ auth, view, rules, meters, log: daemon.log }),
+    });
+  },
+};

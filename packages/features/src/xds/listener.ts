@@ -1,0 +1,164 @@
+/** Serves gRPC's one method of aggregated discovery over HTTP/2, to the callers that the access rules admit. */
+import { type IncomingHttpHeaders, performServerHandshake, type ServerHttp2Stream } from "node:http2";
+import type { Socket } from "node:net";
+import { TLSSocket } from "node:tls";
+import { type Caller, type Protocol, rightMissing } from "@patina/api";
+import { AppError, asAppError, ERRORS, matchesApp } from "@patina/base";
+import type { Daemon, ListenerAuth } from "@patina/daemon";
+import type { EndpointRules } from "@patina/endpoints";
+import { systemClock } from "@patina/resolver";
+import { newNodeId } from "@patina/system";
+import type { View } from "@patina/view";
+import type { Counter, Gauge } from "prom-client";
+import { Assignments } from "./assignments.js";
+import { Conversation } from "./conversation.js";
+import { framed, FrameReader } from "./frames.js";
+import { decodeRequest } from "./messages.js";
+
+const METHOD = "/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources";
+/** A client needs one. HTTP/2 refuses further ones. */
+const STREAMS_MAX = 4;
+/** A connection without a stream is closed after this time. */
+const SILENT_MS = 10_000;
+/** At the stop, clients have this long to read why their streams end. */
+const LAST_ANSWERS_MS = 200;
+/** Lines of the log about one stream. Further refusals and names are only counted. */
+const WARNINGS_MAX = 10;
+const HEAD = { ":status": 200, "content-type": "application/grpc" };
+/** gRPC's statuses by those of HTTP. */
+const STATUS: Readonly<Record<number, number>> = { 400: 3, 401: 16, 403: 7, 413: 8, 429: 8 };
+const UNAVAILABLE = 14;
+
+export interface XdsParts {
+  readonly auth: ListenerAuth;
+  readonly view: View;
+  readonly rules: EndpointRules;
+  readonly log: Daemon["log"];
+  readonly meters: Readonly<Record<"clients" | "refusing", Gauge> & Record<"refused" | "unserved", Counter>>;
+}
+
+export function xdsProtocol(parts: XdsParts): Protocol {
+  const assignments = new Assignments({ view: parts.view, rules: parts.rules, clock: systemClock });
+  const onConnection = (socket: Socket): void => {
+    const session = performServerHandshake(socket, { settings: { maxConcurrentStreams: STREAMS_MAX } });
+    let streams = 0;
+    session.on("error", () => socket.destroy());
+    session.setTimeout(SILENT_MS, () => streams === 0 && session.destroy());
+    session.on("stream", (stream, headers) => {
+      streams++;
+      stream.on("error", () => stream.destroy()).once("close", () => streams--);
+      admit(parts.auth, socket, stream, headers)
+        .then((caller) => converse({ ...parts, assignments, caller, from: socket.remoteAddress }, stream))
+        .catch((thrown: unknown) => refuse(stream, asAppError(thrown)));
+    });
+  };
+  return {
+    onConnection,
+    tls: { names: ["h2"], asksForCertificate: true, silentMs: SILENT_MS },
+    lastAnswersMs: LAST_ANSWERS_MS,
+    close: () => assignments.close(),
+  };
+}
+
+async function admit(
+  auth: ListenerAuth,
+  socket: Socket,
+  stream: ServerHttp2Stream,
+  headers: IncomingHttpHeaders,
+): Promise<Caller> {
+  if (headers[":path"] !== METHOD)
+    throw new AppError("bad-request", `this listener has only the method ${METHOD}`, {
+      hint: "Use `ads_config` with the `api_type` GRPC, as in ops/guide/xds.md.",
+    });
+  const request = {
+    method: "POST",
+    url: METHOD,
+    // Envoy sends its own name for the cluster. No page can abuse a name here, since browsers use HTTP/2 only with a valid certificate.
+    host: undefined,
+    origin: headers.origin,
+    userAgent: headers["user-agent"],
+    authorization: headers.authorization,
+    certificate: socket instanceof TLSSocket ? socket.getPeerX509Certificate() : undefined,
+    from: socket.remoteAddress,
+    to: socket.localAddress,
+    socket,
+    held: stream,
+  };
+  return (await auth.admit(request, { right: "discover", route: "xDS", checksApps: true })).caller;
+}
+
+interface Admitted extends XdsParts {
+  readonly assignments: Assignments;
+  readonly caller: Caller;
+  readonly from: string | undefined;
+}
+
+function converse({ assignments, caller, from, meters, log }: Admitted, stream: ServerHttp2Stream): void {
+  if (stream.destroyed) return;
+  let [warnings, wasRefusing] = [0, false];
+  const warn = (about: object, text: string): void => {
+    if (warnings++ < WARNINGS_MAX) log.warn({ client: conversation.node, from, ...about }, text);
+  };
+  const send = (): void => {
+    while (stream.writable && !stream.writableNeedDrain) {
+      const response = conversation.next();
+      if (response === undefined) return;
+      stream.write(framed(response));
+    }
+  };
+  const conversation = new Conversation(newNodeId(), {
+    assignments,
+    onDue: send,
+    assertMayAsk: (app) => {
+      if (caller.apps !== undefined && !matchesApp(caller.apps, app))
+        throw rightMissing(caller, { right: "discover", app });
+    },
+    onRefusal: (type, reason) => {
+      meters.refused.inc();
+      warn({ type, reason }, "an xDS client has refused an update, and keeps its old one");
+    },
+    onUnserved: (app, { code, message }) => {
+      meters.unserved.inc();
+      warn({ app, code, reason: message }, "an xDS client gets no machines for a name");
+    },
+  });
+  const noteRefusing = (isRefusing: boolean): void => {
+    meters.refusing.inc(Number(isRefusing) - Number(wasRefusing));
+    wasRefusing = isRefusing;
+  };
+  const reader = new FrameReader();
+  const read = (chunk: Buffer): void => {
+    try {
+      for (const message of reader.take(chunk)) conversation.take(decodeRequest(message));
+      noteRefusing(conversation.isRefusing);
+      send();
+    } catch (thrown) {
+      refuse(stream.removeListener("data", read), asAppError(thrown));
+    }
+  };
+  stream.respond(HEAD, { waitForTrailers: true });
+  meters.clients.inc();
+  stream.on("data", read).on("drain", send);
+  stream.once("end", () => finish(stream, { "grpc-status": "0" }));
+  stream.once("close", () => {
+    meters.clients.dec();
+    noteRefusing(false);
+    conversation.end();
+  });
+}
+
+function refuse(stream: ServerHttp2Stream, { code, message, hint }: AppError): void {
+  const text = Buffer.from(`${code}: ${message}${hint === undefined ? "" : `. ${hint}`}`).toString();
+  const status = String(STATUS[ERRORS[code].http] ?? UNAVAILABLE);
+  finish(stream, { "grpc-status": status, "grpc-message": text.replaceAll(/[^ -$&-~]+/g, encodeURIComponent) });
+}
+
+function finish(stream: ServerHttp2Stream, trailers: Readonly<Record<string, string>>): void {
+  if (!stream.writable || stream.closed) return;
+  if (!stream.headersSent) stream.respond(HEAD, { waitForTrailers: true });
+  stream.once("wantTrailers", () => {
+    stream.sendTrailers(trailers);
+    setImmediate(() => stream.close()); // Node sends them in the next turn. A client that never ends its half would keep the stream.
+  });
+  stream.resume().end();
+}

@@ -36,6 +36,7 @@ export { isFakeTimeInstalled, WrongClock } from "./sandbox/wrong-clock.js";
 export { startBrowser } from "./tools/browser.js";
 export { type RunningConsul, startConsul } from "./tools/consul.js";
 export { type RunningEnvoy, startEnvoy } from "./tools/envoy.js";
+export { Kubernetes, KUBERNETES_PROGRAMS } from "./tools/kubernetes.js";
 export { needsPodman, startPodman } from "./tools/podman.js";
 export { guideBlock, PROXIES, type RunningTool, startTool, TOOLS } from "./tools/proxies.js";
 export { Runbook } from "./tools/runbook.js";

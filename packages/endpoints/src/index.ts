@@ -1,6 +1,14 @@
 /** Where an app can be reached: endpoints, the health of their workers, and moves between regions. */
 export { type Address, formatAddress, isIpv4, isIpv6, parseAddress } from "./address.js";
 export {
+  ClusterLeases,
+  clusterOfSource,
+  type Holders,
+  NO_WORKER,
+  rowPrefix,
+  sourceOfCluster,
+} from "./cluster-leases.js";
+export {
   defaultEndpointRules,
   type DownWorkers,
   type Endpoint,

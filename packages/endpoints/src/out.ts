@@ -8,7 +8,7 @@ export interface Out {
   /** The whole region is drained. */
   readonly drained?: true;
   readonly workers?: Readonly<Record<string, Bar>>;
-  /** Registrars that have fallen silent, as the beginnings of their rows' ids: `WORKER/SOURCE/`. */
+  /** Registrars that have fallen silent, as the beginnings of their rows' ids: `WORKER/SOURCE/`, or `k8s/CLUSTER/` for rows without a worker. */
   readonly registrars?: readonly string[];
   /** By id, the failed check for which a registrar has stopped a machine. */
   readonly checks?: Readonly<Record<string, string>>;
@@ -40,7 +40,7 @@ export function reasonOf({ id, worker, isWorkerDown }: MachineOnWorker, out: Out
     return out.workers[worker];
   if (out?.drained === true) return "region-drained";
   if (isWorkerDown) return "worker-down";
-  const isSilent = (prefix: string): boolean => id.startsWith(prefix) && prefix.startsWith(`${worker}/`);
+  const isSilent = (prefix: string): boolean => id.startsWith(prefix) && prefix.startsWith(`${worker ?? "k8s"}/`);
   return out?.registrars?.some(isSilent) === true ? "registrar-down" : undefined;
 }
 

@@ -4,7 +4,6 @@ import { isDeepStrictEqual } from "node:util";
 import type { PatinaClient } from "@patina/api/client";
 import { messageOf, printable } from "@patina/base";
 import { API } from "@patina/contract";
-import type { SourceName } from "./listing.js";
 import { isRefusal } from "./refusal.js";
 
 const RENEW_EVERY_MS = 2000;
@@ -41,7 +40,7 @@ export class Lease {
   #hasAsked = false;
   #woken = new AbortController();
 
-  constructor(client: PatinaClient, source: SourceName) {
+  constructor(client: PatinaClient, source: string) {
     this.#client = client;
     this.#path = { source };
   }

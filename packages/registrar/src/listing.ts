@@ -2,7 +2,8 @@
 import type { SeparateCheck, Service } from "@patina/consul-protocol";
 
 export const SOURCES = ["docker", "file", "consul"] as const;
-export type SourceName = (typeof SOURCES)[number];
+/** A worker has the first three. */
+export type SourceName = (typeof SOURCES)[number] | "kubernetes";
 
 /** In place of a service's id: all services of the worker. */
 export const WHOLE_WORKER = "";

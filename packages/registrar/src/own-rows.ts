@@ -1,7 +1,7 @@
-/** The rows that one source of one worker has registered. Their ids begin with `WORKER/SOURCE/`, and no other row is touched. */
+/** The rows that one source of one worker has registered. Their ids begin with `WORKER/SOURCE/`, or `k8s/CLUSTER/` without a worker, and no other row is touched. */
 import type { PatinaClient } from "@patina/api/client";
 import { asAppError } from "@patina/base";
-import type { SourceName } from "./listing.js";
+import { rowPrefix } from "@patina/endpoints";
 import { isRefusal } from "./refusal.js";
 
 export type Row = Readonly<Record<"app" | "state" | "address" | "tags" | "meta", string>>;
@@ -28,10 +28,10 @@ export class OwnRows {
   readonly #worker: string;
   readonly #prefix: string;
 
-  constructor(client: PatinaClient, worker: string, source: SourceName) {
+  constructor(client: PatinaClient, worker: string, source: string) {
     this.#client = client;
     this.#worker = worker;
-    this.#prefix = `${worker}/${source}/`;
+    this.#prefix = rowPrefix(worker, source);
   }
 
   idOf(service: string): string {

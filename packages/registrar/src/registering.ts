@@ -84,10 +84,16 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
 
 /** Removes the worker's registered rows, their leases, and all that the registrar remembers. */
 export async function leave({ client, self, stateDir, say }: Worker): Promise<void> {
-  for (const name of SOURCES) {
-    const [problem] = await new OwnRows(client, self.node, name).write(new Map(), say);
-    if (problem !== undefined) throw new AppError("sql-error", problem);
-    await new Lease(client, name).end();
-  }
+  for (const name of SOURCES) await leaveSource({ client, say }, self.node, name);
   forgetState({ dir: stateDir, worker: self.node });
+}
+
+export async function leaveSource(
+  { client, say }: Pick<Worker, "client" | "say">,
+  worker: string,
+  source: string,
+): Promise<void> {
+  const [problem] = await new OwnRows(client, worker, source).write(new Map(), say);
+  if (problem !== undefined) throw new AppError("sql-error", problem);
+  await new Lease(client, source).end();
 }

@@ -5,9 +5,11 @@ import {
   type Bar,
   type DownWorkers,
   type MachineRow,
+  NO_WORKER,
   orderedBar,
   type Out,
   type RegistrarReport,
+  rowPrefix,
   WHOLE_REGION,
 } from "@patina/endpoints";
 import { ORDERS, WORKERS_TABLE_NAME } from "@patina/store";
@@ -43,7 +45,9 @@ export class Vouching {
       const rows = event.rows.filter(({ table }) => table === ORDERS.table || table === this.#store.registrars.table);
       const changed = [...new Set([...rows.map(({ key }) => String(key[0])), ...this.#retaken(event.rows)])];
       for (const worker of changed) this.#registered.delete(worker);
-      if (changed.length > 0) this.#tell(changed.includes(WHOLE_REGION) ? undefined : changed);
+      // The lease of a cluster has no worker, and may concern any app.
+      const isOfAll = [WHOLE_REGION, NO_WORKER].some((name) => changed.includes(name));
+      if (changed.length > 0) this.#tell(isOfAll ? undefined : changed);
     });
   }
 
@@ -83,7 +87,7 @@ export class Vouching {
     const out = {
       ...(drained && { drained }),
       ...(bars.size > 0 && { workers: Object.fromEntries(bars) }),
-      ...this.#ofRegistrars(machines, all),
+      ...this.#ofRegistrars(machines, [...all, NO_WORKER]),
     };
     return Object.keys(out).length === 0 ? { hosts } : { hosts, out };
   }
@@ -116,7 +120,7 @@ export class Vouching {
     if (known !== undefined) return known;
     const states = this.#store.registrars.of(worker);
     const registered = {
-      silent: states.flatMap(({ source, isLapsed }) => (isLapsed ? `${worker}/${source}/` : [])),
+      silent: states.flatMap(({ source, isLapsed }) => (isLapsed ? rowPrefix(worker, source) : [])),
       failing: new Map(states.flatMap(({ report }) => Object.entries(reportIn(report).failing))),
     };
     if (this.#registered.size >= WORKERS_KEPT_MAX) this.#registered.clear();

@@ -1,5 +1,6 @@
 /** What can be wrong with workers and registrars, for `patina status`, the page and the alerts. */
 import type { Daemon } from "@patina/daemon";
+import { clusterOfSource, NO_WORKER, rowPrefix } from "@patina/endpoints";
 import { monotonicMs, systemNow } from "@patina/system";
 import type { LifeCycle } from "./life-cycle.js";
 import { reportIn, type Vouching } from "../machines/vouching.js";
@@ -24,9 +25,10 @@ export function watchWorkers(daemon: Daemon, workers: Workers, vouching: Vouchin
   const resume = `patina workers resume ${shellWord(self)}`;
   const region = store.cluster.name;
   const [renamed, abandoned] = [new WithMachines(daemon, vouching), new WithMachines(daemon, vouching)];
-  daemon.watchFault("silent-registrar", () => silentRegistrars(daemon));
+  daemon.watchFault("silent-registrar", () => silentRegistrars(daemon) ?? silentClusters(daemon, lifeCycle));
   daemon.watchFault("registrar-problems", () => {
-    const problems = store.registrars.of(self).flatMap((it) => (it.isLapsed ? [] : reportIn(it.report).problems));
+    const held = [...store.registrars.of(self), ...store.registrars.of(NO_WORKER).filter(({ boot }) => boot === self)];
+    const problems = held.flatMap((it) => (it.isLapsed ? [] : reportIn(it.report).problems));
     return problems.length === 0
       ? undefined
       : `its registrar reports: ${named([...new Set(problems)], "; ", PROBLEMS_NAMED_MAX)}`;
@@ -76,10 +78,24 @@ function silentRegistrars({ store }: Daemon): string | undefined {
   const { worker } = store.owners.self;
   const silent = store.registrars
     .of(worker)
-    .filter(({ source, isLapsed }) => isLapsed && withMachines(store, [worker], `${worker}/${source}/`).length > 0);
+    .filter(({ source, isLapsed }) => isLapsed && withMachines(store, [worker], rowPrefix(worker, source)).length > 0);
   if (silent.length === 0) return undefined;
   const sources = silent.map(({ source }) => source).join(" and ");
   return `no registrar vouches for this worker's ${sources} machines, so they do not pass. Start \`patina register\` and read its log, or delete its rows with \`patina register --leave\``;
+}
+
+/** One agent reports them for its region. */
+function silentClusters({ store }: Daemon, lifeCycle: LifeCycle): string | undefined {
+  const silent = store.registrars
+    .of(NO_WORKER)
+    .filter(({ isLapsed }) => isLapsed && lifeCycle.isInCharge)
+    .filter(({ source }) => withMachines(store, [NO_WORKER], rowPrefix(NO_WORKER, source)).length > 0);
+  if (silent.length === 0) return undefined;
+  const clusters = named(
+    silent.flatMap(({ source }) => clusterOfSource(source) ?? []),
+    ", ",
+  );
+  return `no registrar vouches for the pods of the Kubernetes cluster ${clusters}, so they do not pass. Read its log, or delete its rows with \`patina register --kubernetes NAME --leave\``;
 }
 
 function named(names: readonly string[], separator: string, max = NAMED_MAX): string {

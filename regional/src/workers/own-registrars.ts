@@ -1,33 +1,60 @@
-/** Holds the leases of this worker's registrars, and tells the region when one lapses, returns or reports something new. */
-import type { RowWrite } from "@patina/base";
+/** Holds the leases of this worker's registrars and of the clusters' registrars that call here, and tells the region when one lapses, returns or reports something new. */
+import { AppError, type RowWrite } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
-import { RegistrarLeases, type RegistrarReport } from "@patina/endpoints";
+import {
+  ClusterLeases,
+  clusterOfSource,
+  type Holders,
+  NO_WORKER,
+  RegistrarLeases,
+  type RegistrarReport,
+} from "@patina/endpoints";
 import { bootId } from "@patina/system";
+
+/** Every agent reads their leases each second. */
+const CLUSTERS_MAX = 256;
 
 export class OwnRegistrars {
   readonly #daemon: Daemon;
   readonly #leases = new RegistrarLeases(bootId() ?? "");
+  readonly #clusters: ClusterLeases;
+  readonly #holders: Holders;
   #writing: Promise<void> = Promise.resolve();
 
-  constructor(daemon: Daemon) {
+  constructor(daemon: Daemon, holders: Holders) {
     this.#daemon = daemon;
+    this.#holders = holders;
+    this.#clusters = new ClusterLeases(daemon.store.owners.self.worker);
   }
 
   /** Resolves when the region has been told what is new. */
   async renew(source: string, report: RegistrarReport): Promise<void> {
-    this.#leases.renew(source, report);
-    await this.#write(() => this.#due());
+    const { registrars } = this.#daemon.store;
+    if (clusterOfSource(source) === undefined) {
+      this.#leases.renew(source, report);
+      return this.#write(() => this.#due());
+    }
+    return this.#write(() => {
+      const stored = registrars.of(NO_WORKER);
+      if (stored.length >= CLUSTERS_MAX && !stored.some((it) => it.source === source))
+        throw new AppError("too-many", `this region has the registrars of ${CLUSTERS_MAX} clusters`, {
+          hint: "Remove one with `patina register --kubernetes NAME --leave`.",
+        });
+      return this.#clusters.renew(source, report, stored).map((state) => registrars.writing(NO_WORKER, state));
+    });
   }
 
   async forget(source: string): Promise<void> {
     const { registrars, owners } = this.#daemon.store;
     this.#leases.forget(source);
-    await this.#write(() => [registrars.forgetting(owners.self.worker, source)]);
+    const worker = clusterOfSource(source) === undefined ? owners.self.worker : NO_WORKER;
+    await this.#write(() => [registrars.forgetting(worker, source)]);
   }
 
   /** Call it every second. */
   tick(): void {
     this.#leases.tick();
+    this.#clusters.tick(this.#daemon.store.registrars.of(NO_WORKER), this.#holders);
     if (this.#due().length === 0) return;
     this.#write(() => this.#due()).catch((err: unknown) =>
       this.#daemon.log.debug({ err }, "cannot record the state of a registrar yet"),
@@ -37,7 +64,12 @@ export class OwnRegistrars {
   #due(): RowWrite[] {
     const { registrars, owners } = this.#daemon.store;
     const { worker } = owners.self;
-    return this.#leases.due(registrars.of(worker)).map((state) => registrars.writing(worker, state));
+    // An agent that has not caught up may see a lease that has moved on long ago.
+    const ofClusters = this.#daemon.hasSynced ? this.#clusters.due(registrars.of(NO_WORKER), this.#holders) : [];
+    return [
+      ...this.#leases.due(registrars.of(worker)).map((state) => registrars.writing(worker, state)),
+      ...ofClusters.map((state) => registrars.writing(NO_WORKER, state)),
+    ];
   }
 
   /** One after the other, so that each write is decided from the result of the last. */

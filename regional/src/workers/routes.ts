@@ -3,7 +3,7 @@ import { bodyOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API, DRAIN_WAIT_MS_MAX, type GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { WHOLE_REGION } from "@patina/endpoints";
+import { clusterOfSource, WHOLE_REGION } from "@patina/endpoints";
 import type { Context, Hono } from "hono";
 import { z } from "zod";
 import { appNames } from "../machines/app-list.js";
@@ -24,7 +24,12 @@ export interface WorkerRouteParts {
 type WorkerState = GivenAnswer<typeof API.getWorker>;
 
 const waitMs = z.coerce.number().min(0).max(DRAIN_WAIT_MS_MAX).optional();
-const source = z.enum(["docker", "file", "consul"]);
+const source = z
+  .string()
+  .refine(
+    (it) => ["docker", "file", "consul"].includes(it) || clusterOfSource(it) !== undefined,
+    "must be docker, file, consul or k8s:CLUSTER",
+  );
 
 export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
   const { lifeCycle, registrars } = parts.workers;

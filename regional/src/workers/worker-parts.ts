@@ -19,7 +19,10 @@ export class WorkerParts {
     this.workers = new Workers(daemon);
     this.vouching = new Vouching(daemon, this.workers);
     this.lifeCycle = new LifeCycle(daemon, this.workers, this.vouching);
-    this.registrars = new OwnRegistrars(daemon);
+    this.registrars = new OwnRegistrars(daemon, {
+      isUp: (worker) => this.workers.agentsOf(worker).some(({ state }) => state === "alive" || state === "suspect"),
+      isInCharge: () => this.lifeCycle.isInCharge,
+    });
     // Its registrar would otherwise overwrite and delete the new host's rows.
     daemon.guardWrites(() => {
       if (this.workers.isReplaced) throw new AppError("not-owner", REPLACED, { hint: REPLACED_REMEDY });

@@ -1,10 +1,10 @@
-/** `patina register`: keeps rows for this worker's containers and services, until it is stopped. */
+/** `patina register`: keeps rows for this worker's containers and services, or for a Kubernetes cluster's pods, until it is stopped. */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
-import { parseAddress } from "@patina/endpoints";
+import { formatAddress, parseAddress, sourceOfCluster } from "@patina/endpoints";
 import { learnApi, useCaller } from "@patina/fleet";
-import { keepRegistered, leave, type Worker } from "@patina/registrar";
+import { keepClusterRegistered, keepRegistered, leave, leaveCluster, type Worker } from "@patina/registrar";
 import { Command, Option } from "commander";
 import { configDir } from "../contexts/contexts.js";
 import { localAgent } from "../contexts/local-agent.js";
@@ -12,6 +12,10 @@ import { note } from "../output.js";
 
 interface RegisterFlags {
   readonly agent?: string;
+  readonly kubernetes?: string;
+  readonly kubernetesApi?: string;
+  readonly kubernetesAccount: string;
+  readonly namespace?: string;
   readonly address?: string;
   readonly docker?: string;
   readonly internal?: boolean;
@@ -25,11 +29,24 @@ interface RegisterFlags {
   readonly leave?: boolean;
 }
 
+const SERVICE_ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
 const NAME_A_SOURCE = "Add --docker, --services DIR or --consul.";
 
 export function addRegister(program: Command): void {
+  const ofWorker = ["docker", "services", "consul", "consulCatalog", "internal", "address", "onlyPassing"];
   withFlags(program.command("register"))
-    .description("register this worker's containers and services, and check their health")
+    .description(
+      "register this worker's containers and services and check their health, or a Kubernetes cluster's pods",
+    )
+    .addOption(
+      new Option(
+        "--kubernetes <cluster>",
+        "follow the Services with the label patina/app, under this name; --agent may be a list",
+      ).conflicts(ofWorker),
+    )
+    .option("--kubernetes-api <url>", "the API server (default: that of this pod)")
+    .option("--kubernetes-account <dir>", "the directory with its `token` and `ca.crt`", SERVICE_ACCOUNT)
+    .option("--namespace <name>", "follow only this namespace")
     .action(register);
 }
 
@@ -77,7 +94,7 @@ function withFlags(command: Command): Command {
     .option("--agent <url>", "this worker's agent: a URL or unix:/PATH (default: that of `patina join` or `npm start`)")
     .option("--address <host>", "where other machines reach this worker (default: its agent's address)")
     .addOption(
-      new Option("--leave", "remove all registered rows of this worker, and end").conflicts([
+      new Option("--leave", "remove all registered rows of this worker or cluster, and end").conflicts([
         "docker",
         "services",
         "consul",
@@ -87,14 +104,18 @@ function withFlags(command: Command): Command {
 
 async function register(flags: RegisterFlags): Promise<void> {
   const { docker, services, consul, network, composeNames } = flags;
+  if (flags.kubernetes !== undefined) return registerCluster(flags.kubernetes, flags);
+  if ((flags.kubernetesApi ?? flags.namespace) !== undefined)
+    throw new AppError("bad-request", "--kubernetes-api and --namespace need a cluster", {
+      hint: "Add --kubernetes NAME.",
+    });
   if ((docker ?? services ?? consul ?? flags.leave) === undefined)
     throw new AppError("bad-request", "there is nothing to register", { hint: NAME_A_SOURCE });
   const client = new PatinaClient(flags.agent ?? localAgent());
   const self = await identify(client, flags.address);
   const worker = { client, self, stateDir: flags.state ?? configDir(), say: note };
   if (flags.leave === true) return leave(worker);
-  const stop = new AbortController();
-  for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => stop.abort());
+  const stop = stopAtSignals();
   const sources = {
     docker:
       docker === undefined ? undefined : { socket: docker, isInternal: flags.internal === true, network, composeNames },
@@ -105,15 +126,57 @@ async function register(flags: RegisterFlags): Promise<void> {
   await keepRegistered(worker, sources, stop.signal).finally(() => stop.abort());
 }
 
+async function registerCluster(name: string, flags: RegisterFlags): Promise<void> {
+  const source = sourceOfCluster(name);
+  if (source === undefined)
+    throw new AppError("bad-request", `--kubernetes ${name}: cannot be a cluster's name`, {
+      hint: "Use up to 63 lower-case letters, digits, dots or dashes.",
+    });
+  const url = flags.leave === true ? undefined : apiServerOf(flags);
+  const agents = (flags.agent ?? localAgent()).split(",");
+  const client = new PatinaClient(agents);
+  useCaller({ regions: {}, global: [] }, process.env);
+  const { cluster: region = "" } = await client.call(API.getLiveness);
+  for (const agent of agents) learnApi(agent, region);
+  if ((await client.callIfThere(API.listWorkers))?.self === undefined)
+    throw notRegional(client, "Name agents of the cluster's region.");
+  const parts = { client, source, stateDir: flags.state ?? configDir(), say: note };
+  if (url === undefined) return leaveCluster(parts);
+  note(`registering the pods of ${name} in ${region}. The rows stay when this command ends.`);
+  const stop = stopAtSignals();
+  const place = { url, accountDir: flags.kubernetesAccount, namespace: flags.namespace };
+  await keepClusterRegistered(parts, place, stop.signal).finally(() => stop.abort());
+}
+
+function apiServerOf({ kubernetesApi }: RegisterFlags): string {
+  const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = "443" } = process.env;
+  const url = kubernetesApi ?? (host === undefined ? "" : `https://${formatAddress(host, Number(port))}`);
+  if (url.startsWith("https://") && URL.canParse(url)) return url;
+  throw new AppError(
+    "bad-request",
+    url === "" ? "this is no pod, so the API server is unknown" : `${url} is no https:// URL`,
+    {
+      hint: "Name it with --kubernetes-api https://HOST:PORT.",
+    },
+  );
+}
+
+function stopAtSignals(): AbortController {
+  const stop = new AbortController();
+  for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => stop.abort());
+  return stop;
+}
+
+function notRegional({ url }: PatinaClient, hint: string): AppError {
+  return new AppError("bad-request", `${url} is not a regional agent of this release`, { hint });
+}
+
 async function identify(client: PatinaClient, address: string | undefined): Promise<Worker["self"]> {
   useCaller({ regions: {}, global: [] }, process.env);
   const { cluster: region = "" } = await client.call(API.getLiveness);
   learnApi(client.url, region);
   const { self: worker } = (await client.callIfThere(API.listWorkers)) ?? {};
-  if (worker === undefined)
-    throw new AppError("bad-request", `${client.url} is not a regional agent of this release`, {
-      hint: "Name this worker's own agent.",
-    });
+  if (worker === undefined) throw notRegional(client, "Name this worker's own agent.");
   const text = address ?? (await client.call(API.listMembers)).self.address;
   const host = parseAddress(text)?.host;
   if (host === undefined) throw new AppError("bad-request", `--address ${text}: must be a name or an address`);

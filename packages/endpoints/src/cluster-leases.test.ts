@@ -1,0 +1,44 @@
+/** Which agent ends the lease of a cluster's registrar, and when. */
+import { expect, test } from "vitest";
+import { ClusterLeases, clusterOfSource } from "./cluster-leases.js";
+import { LEASE_TICKS, type RegistrarState } from "./registrar-leases.js";
+
+const WELL = { failing: {}, problems: [] };
+const atA: RegistrarState = { source: "k8s:east", isLapsed: false, boot: "a", report: JSON.stringify(WELL) };
+const [atB, lapsed] = [
+  { ...atA, boot: "b" },
+  { ...atA, isLapsed: true },
+];
+
+function dueAfter(ticks: number, leases: ClusterLeases, state: RegistrarState, isUp = true, isInCharge = true) {
+  const holders = { isUp: () => isUp, isInCharge: () => isInCharge };
+  for (let n = 0; n < ticks; n++) leases.tick([state], holders);
+  return leases.due([state], holders);
+}
+
+test("a running registrar costs no write, and its agent ends the lease of a silent one", () => {
+  const a = new ClusterLeases("a");
+  expect(a.renew("k8s:east", WELL, [lapsed])).toEqual([atA]);
+  for (let n = 0; n < 3; n++)
+    expect([...dueAfter(LEASE_TICKS, a, atA), ...a.renew("k8s:east", WELL, [atA])]).toEqual([]);
+  expect(dueAfter(LEASE_TICKS + 1, a, atA, true, false)).toEqual([lapsed]);
+});
+
+test("a lease moves with its registrar, and the former holder leaves it alone", () => {
+  const a = new ClusterLeases("a");
+  dueAfter(LEASE_TICKS, a, atA);
+  expect(new ClusterLeases("b").renew("k8s:east", WELL, [atA])).toEqual([atB]);
+  expect(dueAfter(3 * LEASE_TICKS, a, atB)).toEqual([]);
+});
+
+test("the agent in charge ends the lease of a silent agent, after the registrar has had time to move", () => {
+  const c = new ClusterLeases("c");
+  expect(dueAfter(LEASE_TICKS, c, atA, false)).toEqual([]);
+  expect(dueAfter(1, c, atA, false, false)).toEqual([]);
+  expect(dueAfter(1, c, atA, false)).toEqual([lapsed]);
+  expect(dueAfter(0, c, atB, false)).toEqual([]);
+});
+
+test("no cluster's rows can begin like another's", () => {
+  expect(["k8s:east", "k8s:east/a", "k8s:", "docker"].map(clusterOfSource)).toEqual(["east", ...Array(3)]);
+});

@@ -1,0 +1,73 @@
+/**
+ * The leases of registrars of Kubernetes clusters. Their rows have no worker, so that any agent can change them, and such a lease moves to
+ * whichever agent its registrar calls.
+ */
+import { LEASE_TICKS, type RegistrarReport, type RegistrarState } from "./registrar-leases.js";
+
+/** In the place of a worker's name. The `boot` of such a lease names the worker whose agent holds it. */
+export const NO_WORKER = "";
+
+const START = "k8s:";
+const NAME = /^[a-z0-9][a-z0-9.-]{0,62}$/;
+
+/** Undefined if no cluster can have this name. */
+export function sourceOfCluster(cluster: string): string | undefined {
+  return NAME.test(cluster) ? START + cluster : undefined;
+}
+
+/** Undefined for the sources of a worker. */
+export function clusterOfSource(source: string): string | undefined {
+  const cluster = source.slice(START.length);
+  return sourceOfCluster(cluster) === source ? cluster : undefined;
+}
+
+/** How the ids of a registrar's rows begin. */
+export function rowPrefix(worker: string, source: string): string {
+  return worker === NO_WORKER ? `k8s/${clusterOfSource(source)}/` : `${worker}/${source}/`;
+}
+
+export interface Holders {
+  /** Whether this worker's agent answers. */
+  readonly isUp: (worker: string) => boolean;
+  /** This agent is the one that ends the leases of silent agents. */
+  readonly isInCharge: () => boolean;
+}
+
+export class ClusterLeases {
+  readonly #self: string;
+  /** By source, the ticks since this agent has had a sign of life. */
+  readonly #quiet = new Map<string, { readonly holder: string; readonly ticks: number }>();
+
+  /** `self` is this agent's worker. */
+  constructor(self: string) {
+    this.#self = self;
+  }
+
+  /** The state to write, if any. Only a renewal takes a lease over, so the former holder never takes it back. */
+  renew(source: string, report: RegistrarReport, stored: readonly RegistrarState[]): RegistrarState[] {
+    this.#quiet.delete(source);
+    const is = { source, isLapsed: false, boot: this.#self, report: JSON.stringify(report) };
+    const was = stored.find((it) => it.source === source);
+    return was?.isLapsed === false && was.boot === is.boot && was.report === is.report ? [] : [is];
+  }
+
+  /** Call it every second. */
+  tick(stored: readonly RegistrarState[], { isUp }: Holders): void {
+    const before = new Map(this.#quiet);
+    this.#quiet.clear();
+    for (const { source, isLapsed, boot: holder } of stored) {
+      if (isLapsed || (holder !== this.#self && isUp(holder))) continue;
+      const last = before.get(source);
+      this.#quiet.set(source, { holder, ticks: last?.holder === holder ? last.ticks + 1 : 1 });
+    }
+  }
+
+  /** The leases that this agent has to end. */
+  due(stored: readonly RegistrarState[], { isInCharge }: Holders): RegistrarState[] {
+    return stored.flatMap((state) => {
+      const quiet = this.#quiet.get(state.source);
+      const isOver = !state.isLapsed && quiet?.holder === state.boot && quiet.ticks > LEASE_TICKS;
+      return isOver && (state.boot === this.#self || isInCharge()) ? [{ ...state, isLapsed: true }] : [];
+    });
+  }
+}

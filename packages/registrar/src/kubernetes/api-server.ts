@@ -1,0 +1,105 @@
+/** Lists and watches the labelled EndpointSlices at Kubernetes' API server. It needs no other right. */
+import { once } from "node:events";
+import { readFile } from "node:fs/promises";
+import type { IncomingMessage } from "node:http";
+import { get } from "node:https";
+import { join } from "node:path";
+import { linesOf } from "@patina/api";
+import { z } from "zod";
+import { APP_LABEL, type Slice, sliceSchema } from "./slices.js";
+
+const SLICES_PER_PAGE = 100;
+/** A longer page or event fails the request. A slice has at most 1,000 endpoints. */
+const LINE_BYTES_MAX = 64 << 20;
+/** The server ends a watch after this time, which shows that it still answers. */
+const WATCH_SECONDS = 20;
+const REQUEST_MS_MAX = 30_000;
+/** Of the server's own words in an error. */
+const REASON_CHARS_MAX = 300;
+
+export interface ApiPlace {
+  readonly url: string;
+  /** Has the files `token` and `ca.crt`. They are read for each request, since Kubernetes replaces them. */
+  readonly accountDir: string;
+  /** Default: all. */
+  readonly namespace: string | undefined;
+}
+
+const pageSchema = z.object({
+  metadata: z.object({ resourceVersion: z.string(), continue: z.string().optional() }),
+  items: z.array(sliceSchema),
+});
+
+const eventSchema = z.discriminatedUnion("type", [
+  z.object({ type: z.enum(["ADDED", "MODIFIED", "DELETED"]), object: sliceSchema }),
+  z.object({ type: z.literal("BOOKMARK"), object: z.object({ metadata: z.object({ resourceVersion: z.string() }) }) }),
+  z.object({ type: z.literal("ERROR"), object: z.object({ message: z.string().optional() }) }),
+]);
+
+export type SliceEvent = Exclude<z.infer<typeof eventSchema>, { type: "ERROR" }>;
+
+/** All pages belong to one version. Throws if any of them is missing. */
+export async function* listSlices(
+  place: ApiPlace,
+  stop: AbortSignal,
+): AsyncGenerator<{ readonly items: readonly Slice[]; readonly version: string }> {
+  let next = "";
+  do {
+    const lines = linesAt(place, { limit: String(SLICES_PER_PAGE), continue: next, pretty: "false" }, stop);
+    const { value: text = "" } = await lines.next().finally(async () => lines.return(undefined));
+    const { metadata, items } = pageSchema.parse(JSON.parse(text));
+    yield { items, version: metadata.resourceVersion };
+    next = metadata.continue ?? "";
+  } while (next !== "");
+}
+
+/** Ends after `WATCH_SECONDS`. After an error, only a new list can tell what was missed. */
+export async function* watchSlices(place: ApiPlace, version: string, stop: AbortSignal): AsyncGenerator<SliceEvent> {
+  const query = { watch: "true", allowWatchBookmarks: "true", timeoutSeconds: String(WATCH_SECONDS) };
+  for await (const line of linesAt(place, { ...query, resourceVersion: version }, stop)) {
+    const event = eventSchema.parse(JSON.parse(line));
+    // A version that is too old arrives like this, with the status 200.
+    if (event.type === "ERROR") throw new Error(`the watch has ended: ${event.object.message}`);
+    yield event;
+  }
+}
+
+async function* linesAt(
+  place: ApiPlace,
+  query: Record<string, string>,
+  stop: AbortSignal,
+): AsyncGenerator<string, undefined> {
+  const { url, accountDir, namespace } = place;
+  const [token, ca] = await Promise.all(
+    ["token", "ca.crt"].map(async (name) => readFile(join(accountDir, name), "utf8")),
+  );
+  const scope = namespace === undefined ? "" : `/namespaces/${encodeURIComponent(namespace)}`;
+  const search = new URLSearchParams({ labelSelector: APP_LABEL, ...query }).toString();
+  const headers = { authorization: `Bearer ${token?.trim()}`, accept: "application/json" };
+  const target = `${url.replace(/\/$/, "")}/apis/discovery.k8s.io/v1${scope}/endpointslices?${search}`;
+  const request = get(target, { ca, headers, signal: stop, agent: false });
+  const late = setTimeout(() => request.destroy(new Error(`no answer within ${REQUEST_MS_MAX} ms`)), REQUEST_MS_MAX);
+  try {
+    // Reading the answer throws later errors.
+    const [response] = (await once(
+      request.on("error", () => undefined),
+      "response",
+    )) as [IncomingMessage];
+    const { statusCode } = response;
+    for await (const lines of linesOf(response, LINE_BYTES_MAX)) {
+      const texts = lines.map(({ bytes }) => Buffer.from(bytes).toString());
+      if (statusCode !== 200) throw refusal(statusCode, texts.join(""));
+      yield* texts;
+    }
+    if (statusCode !== 200) throw refusal(statusCode, "");
+  } finally {
+    clearTimeout(late);
+    request.destroy();
+  }
+}
+
+function refusal(status: number | undefined, body: string): Error {
+  const reason = (/"message":\s*"((?:[^"\\]|\\.)*)"/.exec(body)?.[1] ?? body).replaceAll('\\"', '"');
+  const remedy = status === 401 || status === 403 ? ". Let its service account list and watch endpointslices" : "";
+  return new Error(`status ${status}: ${reason.slice(0, REASON_CHARS_MAX)}${remedy}`);
+}

@@ -1,0 +1,39 @@
+import { expect, test } from "vitest";
+import { listingOf, type Slice, sliceSchema } from "./slices.js";
+
+function slice(endpoints: unknown, ports: unknown = [{ port: 80 }], labels: object = {}): Slice {
+  const all = { "patina/app": "web", "kubernetes.io/service-name": "front", ...labels };
+  const metadata = { namespace: "shop", name: "front-x", resourceVersion: "1", labels: all };
+  return sliceSchema.parse({ metadata, addressType: "IPv4", ports, endpoints });
+}
+
+const pod = (address: string, conditions?: object) => ({ addresses: [address], conditions, targetRef: { name: "p" } });
+const rows = (...slices: Slice[]): string[] =>
+  listingOf(slices).services.map(({ id, state, host, port }) => `${id} ${state} ${host} ${port}`);
+
+test.each([
+  [undefined, "started"],
+  [{ ready: false }, "stopped"],
+  [{ ready: true, serving: true, terminating: false }, "started"],
+  [{ ready: false, serving: true, terminating: true }, "stopped"],
+  [{ ready: true, serving: false, terminating: false }, "stopped"],
+])("a pod with the conditions %j is %s", (conditions, state) => {
+  expect(rows(slice([pod("10.0.0.1", conditions)]))).toEqual([`shop/front/p ${state} 10.0.0.1 80`]);
+});
+
+test("a pod in several slices is one machine, in whichever order they come", () => {
+  const slices = [pod("10.0.0.1", { serving: false }), pod("fd00::2"), pod("10.0.0.2")].map((it) => slice([it]));
+  for (const order of [slices, slices.toReversed()])
+    expect(rows(...order, slice(null, null))).toEqual(["shop/front/p started 10.0.0.2 80"]);
+});
+
+test("of several ports, the label or a usual name chooses one, and nothing is guessed", () => {
+  const [pods, admin] = [[pod("10.0.0.1")], { name: "admin", port: 9 }];
+  const [usual, other] = ["http", "api"].map((name) => [admin, { name, port: 80 }]);
+  expect(rows(slice(pods, usual))).toEqual(["shop/front/p started 10.0.0.1 80"]);
+  expect(rows(slice(pods, usual, { "patina/port": "admin" }))).toEqual(["shop/front/p started 10.0.0.1 9"]);
+  expect(listingOf([slice(pods, other), slice(pods, usual, { "patina/app": "" })])).toEqual({
+    services: [],
+    problems: [expect.stringContaining("patina/port"), expect.stringContaining("patina/app")],
+  });
+});

@@ -1,0 +1,84 @@
+/** Reads EndpointSlices, and turns those of a cluster into one machine for each pod of each Service. */
+import { appNameProblem } from "@patina/base";
+import { z } from "zod";
+import type { Found, Listing } from "../listing.js";
+
+/** Labels of a Service, which its slices inherit. */
+export const APP_LABEL = "patina/app";
+const PORT_LABEL = "patina/port";
+const SERVICE_LABEL = "kubernetes.io/service-name";
+/** Of several ports, the first with one of these names counts, unless the label names another. */
+const USUAL_PORTS = ["http", "grpc"];
+
+const [text, flag] = [z.string().nullish(), z.boolean().nullish()];
+
+export const sliceSchema = z.object({
+  metadata: z.object({
+    namespace: z.string(),
+    name: z.string(),
+    resourceVersion: z.string(),
+    labels: z.record(z.string(), z.string()).nullish(),
+  }),
+  addressType: z.string(),
+  ports: z.array(z.object({ name: text, port: z.int().nullish() })).nullish(),
+  endpoints: z
+    .array(
+      z.object({
+        addresses: z.array(z.string()),
+        conditions: z.object({ ready: flag, serving: flag, terminating: flag }).nullish(),
+        targetRef: z.object({ name: text }).nullish(),
+        nodeName: text,
+        zone: text,
+      }),
+    )
+    .nullish(),
+});
+
+export type Slice = z.infer<typeof sliceSchema>;
+
+/** A pod can be in several slices: in one for each kind of address, and in two while it is moved or replaced under its name. */
+export function listingOf(slices: Iterable<Slice>): Listing {
+  const pods = new Map<string, Found>();
+  const problems = new Set<string>();
+  for (const slice of slices) {
+    const found = podsIn(slice);
+    if (typeof found === "string") problems.add(found);
+    else for (const pod of found) pods.set(pod.id, better(pods.get(pod.id) ?? pod, pod));
+  }
+  return { services: [...pods.values()], problems: [...problems] };
+}
+
+/** The pods, or why they cannot be machines. */
+function podsIn(slice: Slice): Found[] | string {
+  const { namespace, name, labels } = slice.metadata;
+  const service = `${namespace}/${labels?.[SERVICE_LABEL] ?? name}`;
+  const [app, endpoints] = [labels?.[APP_LABEL] ?? "", slice.endpoints ?? []];
+  const problem = appNameProblem(app);
+  if (problem !== undefined) return `the Service ${service} is left out: correct its label ${APP_LABEL}: ${problem}`;
+  if (endpoints.length === 0) return [];
+  const chosen = portOf(slice);
+  if (chosen === undefined)
+    return `pods of the Service ${service} are left out: set its label ${PORT_LABEL} to the name of one of their ports`;
+  return endpoints.flatMap(({ addresses: [host], conditions, targetRef, nodeName: node, zone }) => {
+    if (host === undefined) return [];
+    // With `publishNotReadyAddresses`, a failing pod is `ready` too.
+    const isServing = (conditions?.serving ?? conditions?.ready ?? true) && conditions?.terminating !== true;
+    const meta = { ...(node ? { node } : {}), ...(zone ? { zone } : {}) };
+    const [id, port] = [`${service}/${targetRef?.name ?? host}`, chosen.port ?? undefined];
+    return { id, app, host, port, state: isServing ? "started" : "stopped", tags: [], meta, checks: [] } as const;
+  });
+}
+
+function portOf({ metadata, ports }: Slice): { readonly port?: number | null | undefined } | undefined {
+  const [all, wanted] = [ports ?? [], metadata.labels?.[PORT_LABEL]];
+  if (wanted !== undefined) return all.find(({ name, port }) => name === wanted || String(port) === wanted);
+  if (all.length <= 1) return all[0] ?? {};
+  return USUAL_PORTS.flatMap((usual) => all.find(({ name }) => name === usual) ?? [])[0];
+}
+
+/** A serving pod, then IPv4. The result does not depend on the order of the slices. */
+function better(a: Found, b: Found): Found {
+  const rank = ({ state, host, port }: Found): string =>
+    `${state === "started" ? 0 : 1} ${host.includes(":")} ${host} ${port}`;
+  return a === b || rank(a) <= rank(b) ? a : b;
+}

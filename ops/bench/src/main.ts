@@ -27,6 +27,7 @@ import { storeSuite } from "./suites/store/suite.js";
 import type { Suite } from "./suites/suite.js";
 import { toolsSuite } from "./suites/tools.js";
 import { undoSuite } from "./suites/undo.js";
+import { xdsSuite } from "./suites/xds/suite.js";
 
 const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["store", storeSuite],
@@ -44,6 +45,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["restore", restoreSuite],
   ["tools", toolsSuite],
   ["drain", drainSuite],
+  ["xds", xdsSuite],
   ["growth", growthSuite],
   ["merge", mergeSuite],
   ["disruptions", disruptionsSuite],
@@ -62,6 +64,7 @@ const ONLY_WHEN_NAMED = [
   "merge",
   "tools",
   "drain",
+  "xds",
   "growth",
   "disruptions",
   "scale",

@@ -1,0 +1,7 @@
+apiVersion: v2
+name: patina
+description: One region of Patina, or its global tier. See ops/guide/kubernetes.md.
+type: application
+version: 0.1.0
+appVersion: 0.1.0
+kubeVersion: ">=1.27.0-0"

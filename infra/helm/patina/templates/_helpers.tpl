@@ -1,0 +1,62 @@
+{{- define "patina.domain" -}}
+{{ .Values.domain | default (printf "%s.%s.svc.cluster.local" .Release.Name .Release.Namespace) }}
+{{- end }}
+
+{{/* The URLs of the first three pods, with commas. */}}
+{{- define "patina.firstPods" -}}
+{{- range $n := until (int (min 3 .Values.replicas)) }}
+{{- if $n }},{{ end }}https://{{ $.Release.Name }}-{{ $n }}.{{ include "patina.domain" $ }}:8080
+{{- end }}
+{{- end }}
+
+{{/* Takes the root and the component. */}}
+{{- define "patina.labels" -}}
+{ app.kubernetes.io/name: patina, app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}, app.kubernetes.io/component: {{ last . }} }
+{{- end }}
+
+{{- define "patina.pod" -}}
+enableServiceLinks: false
+imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+nodeSelector: {{ toJson .Values.nodeSelector }}
+tolerations: {{ toJson .Values.tolerations }}
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 1000
+  runAsGroup: 1000
+  fsGroup: 1000
+  # Otherwise each mount makes the keys writable for the group, and the agent refuses them.
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: { type: RuntimeDefault }
+{{- end }}
+
+{{- define "patina.container" -}}
+image: {{ required "Set image to a build of infra/images/Dockerfile." .Values.image | quote }}
+securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
+{{- end }}
+
+{{/* `join` checks the configuration that the agent will have, so both containers get this. */}}
+{{- define "patina.agent" -}}
+{{- include "patina.container" . }}
+resources:
+  requests: {{ toJson .Values.requests }}
+  limits: { memory: {{ int .Values.memoryMiB }}Mi }
+{{- with .Values.envSecret }}
+envFrom: [{ secretRef: { name: {{ quote . }} } }]
+{{- end }}
+env:
+  - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+  - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
+  # Members would look a name up again only after they have begun to suspect the pod.
+  - { name: PATINA__GOSSIP__ADVERTISE, value: "$(POD_IP):7946" }
+  {{- $api := printf "%s-api" .Release.Name }}
+  {{- $qualified := printf "%s.%s" $api .Release.Namespace }}
+  {{- $hosts := list $api $qualified (printf "%s.svc" $qualified) (printf "%s.svc.cluster.local" $qualified) }}
+  {{- /* Out of memory, Kubernetes ends the whole container, so all queries together must fit. */}}
+  {{- $env := dict "PATINA__API__HOSTS" (toJson $hosts) "PATINA__QUERY__MEMORY_MIB" (div .Values.memoryMiB 12) }}
+  {{- if .Values.xds.enabled }}
+  {{- $env = merge $env (dict "PATINA__XDS__ADDRESS" "0.0.0.0:18000" "PATINA__XDS__ANONYMOUS" .Values.xds.anonymous) }}
+  {{- end }}
+  {{- range $name, $value := mergeOverwrite $env .Values.env }}
+  - { name: {{ $name }}, value: {{ ternary $value (toJson $value) (kindIs "string" $value) | quote }} }
+  {{- end }}
+{{- end }}

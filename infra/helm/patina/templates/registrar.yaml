@@ -1,0 +1,51 @@
+{{- with .Values.registrar.name }}
+{{- if eq $.Values.cluster "global" }}{{ fail "The registrar belongs to a region, not to the global tier." }}{{ end }}
+{{- $name := printf "%s-registrar" $.Release.Name }}
+{{- $labels := include "patina.labels" (list $ "registrar") }}
+{{- $only := $.Values.registrar.namespace }}
+{{- $kind := ternary "ClusterRole" "Role" (empty $only) }}
+{{- $role := printf "patina-%s-%s" $.Release.Namespace $name }}
+apiVersion: v1
+kind: ServiceAccount
+metadata: { name: {{ $name }}, labels: {{ $labels }} }
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: {{ $kind }}
+metadata: { name: {{ $role }}, {{ with $only }}namespace: {{ quote . }}, {{ end }}labels: {{ $labels }} }
+rules: [{ apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch] }]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: {{ $kind }}Binding
+metadata: { name: {{ $role }}, {{ with $only }}namespace: {{ quote . }}, {{ end }}labels: {{ $labels }} }
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: {{ $kind }}, name: {{ $role }} }
+subjects: [{ kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote $.Release.Namespace }} }]
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: { name: {{ $name }}, labels: {{ $labels }} }
+spec:
+  # Of two registrars, the slower one would delete the other's newest rows.
+  replicas: 1
+  strategy: { type: Recreate }
+  selector: { matchLabels: {{ $labels }} }
+  template:
+    metadata: { labels: {{ $labels }} }
+    spec:
+      {{- include "patina.pod" $ | nindent 6 }}
+      serviceAccountName: {{ $name }}
+      containers:
+        - name: registrar
+          {{- include "patina.container" $ | nindent 10 }}
+          resources: {{ toJson $.Values.registrar.resources }}
+          command: [node, ops/cli/bin/patina.js, register]
+          args:
+            - --kubernetes={{ . }}
+            - --agent={{ include "patina.firstPods" $ }}
+            {{- with $only }}
+            - --namespace={{ . }}
+            {{- end }}
+          env: [{ name: PATINA_IDENTITY, value: /run/patina }]
+          volumeMounts: [{ name: identity, mountPath: /run/patina, readOnly: true }]
+      volumes:
+        - { name: identity, secret: { secretName: {{ $.Values.registrar.secret | default $name }}, defaultMode: 0440 } }
+{{- end }}

@@ -1,0 +1,36 @@
+/** The Helm chart, against a real API server, its controllers and Ceph. The steps are in `ops/scenarios/src/chart/`. */
+import { join } from "node:path";
+import { missingPrograms, needs, skipBecause } from "@patina/base/testing";
+import { CEPH_PROGRAMS } from "@patina/checkpoint/testing";
+import { CHECKOUT, KUBERNETES_PROGRAMS, runCommand, runInSandbox, whyNoSandbox } from "@patina/testkit";
+import { expect, test } from "vitest";
+
+const LACKING = missingPrograms([...KUBERNETES_PROGRAMS, ...CEPH_PROGRAMS, "helm", "kubectl", "setpriv"]);
+const WHY_NOT = LACKING.length > 0 ? `not installed: ${LACKING.join(", ")}` : whyNoSandbox();
+
+test(
+  "its pods form a region, change their addresses, and restore it from S3",
+  { ...skipBecause(WHY_NOT), timeout: 900_000 },
+  async () => {
+    const program = join(CHECKOUT, "ops/scenarios/dist/chart/sandboxed.js");
+    expect(await runInSandbox(program, [], process.env["PATINA_KEEP"] === "1")).toBe(0);
+  },
+);
+
+test.each([
+  ["memoryMiB=6144", /PATINA__QUERY__MEMORY_MIB, value: "512"/],
+  ["registrar.name=east,registrar.namespace=shop", /^(?![^]*ClusterRole)[^]*kind: RoleBinding[^]*--namespace=shop/],
+  ["memoryMiB=1024", /memoryMiB must be at least 2048/],
+  ["cluster=global,registrar.name=east", /The registrar belongs to a region/],
+  ["image=", /Set image/],
+])("the values %s give %s", needs("helm"), async (values, wanted) => {
+  const chart = join(CHECKOUT, "infra/helm/patina");
+  const { stdout, stderr } = await runCommand("helm", [
+    "template",
+    "iad",
+    chart,
+    "--set",
+    `cluster=iad,image=x,${values}`,
+  ]);
+  expect(stdout + stderr).toMatch(wanted);
+});

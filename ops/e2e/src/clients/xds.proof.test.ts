@@ -191,7 +191,8 @@ describe(
     });
 
     test("stay with their machines while all agents restart", STEP, async () => {
-      const isNear = (answer: string): boolean => all.some(({ ip, worker }) => ip === answer && worker.cluster === "iad");
+      const isNear = (answer: string): boolean =>
+        all.some(({ ip, worker }) => ip === answer && worker.cluster === "iad");
       const wrong = await wrongDuring(isNear, async () => {
         await fleet.killAgents();
         await untilUsed(inRegion("iad"));

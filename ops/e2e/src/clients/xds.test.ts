@@ -21,7 +21,9 @@ async function put(worker: string, app: string, addresses: readonly string[], st
   await fleet.client(worker).request("/v1/tables/machines/rows", { method: "PUT", body });
 }
 
-const last = (client: XdsClient, app = "web") => expect.poll(() => client.lists(app).at(-1), SOON);
+async function untilList(client: XdsClient, wanted: readonly string[], app = "web"): Promise<void> {
+  await expect.poll(() => client.lists(app).at(-1), SOON).toEqual(wanted);
+}
 
 beforeAll(async () => {
   const settings = ({ xds, role }: Host) => ({
@@ -41,12 +43,12 @@ test("the client's region comes first, or else the worker's, and a drain takes i
   const inIad = await open({ apps: ["web"], region: "iad", token });
   const inFra = await open({ apps: ["web"], region: "fra", token });
   const atWorker = await open({ apps: ["web"], region: "mars" }, fleet.host("fra-1"));
-  await last(inIad).toEqual([`0 ${IAD}`, `1 ${FRA}`]);
-  for (const client of [inFra, atWorker]) await last(client).toEqual([`0 ${FRA}`, `1 ${IAD}`]);
+  await untilList(inIad, [`0 ${IAD}`, `1 ${FRA}`]);
+  for (const client of [inFra, atWorker]) await untilList(client, [`0 ${FRA}`, `1 ${IAD}`]);
   await fleet.client("fra-1").request("/v1/workers/fra-1/drain", { method: "POST" });
-  for (const client of [inIad, inFra, atWorker]) await last(client).toEqual([`0 ${IAD}`]);
+  for (const client of [inIad, inFra, atWorker]) await untilList(client, [`0 ${IAD}`]);
   await fleet.client("fra-1").request("/v1/workers/fra-1/resume", { method: "POST" });
-  await last(inFra).toEqual([`0 ${FRA}`, `1 ${IAD}`]);
+  await untilList(inFra, [`0 ${FRA}`, `1 ${IAD}`]);
 });
 
 test("a client needs a credential, gets only its token's apps, and is cut when that is revoked", async () => {
@@ -54,8 +56,8 @@ test("a client needs a credential, gets only its token's apps, and is cut when t
   await expect.poll(() => stranger.ending, SOON).toMatch(/UNAUTHENTICATED: credential-missing: .*patina token create/);
   const body = { right: "discover", apps: ["w*"], expires_in_seconds: 3600 };
   const made = await router.client.request<{ id: string; token: string }>("/v1/tokens", { method: "POST", body });
-  const limited = await open({ apps: ["db", "web"], token: made.token });
-  await last(limited).toHaveLength(2);
+  const limited = await open({ apps: ["db", "web"], region: "iad", token: made.token });
+  await untilList(limited, [`0 ${IAD}`, `1 ${FRA}`]);
   expect([limited.lists("db"), await router.metric("patina_xds_unserved_names_total")]).toEqual([[], 1]);
   await outputOf(fleet.patina("revoke", "token", made.id, "--global"));
   await expect.poll(() => limited.ending, SOON).toBeDefined();
@@ -87,16 +89,16 @@ test.each([
 test("an absent app has an empty list, and a worker without routers takes no list away", async () => {
   const worker = fleet.host("iad-1");
   await put("fra-1", "far", ["10.2.0.7:80"]);
-  await last(await open({ apps: ["far"], token }), "far").toEqual(["0 fra 10.2.0.7:80"]);
-  await last(await open({ apps: ["none"] }, worker), "none").toEqual([]);
+  await untilList(await open({ apps: ["far"], token }), ["0 fra 10.2.0.7:80"], "far");
+  await untilList(await open({ apps: ["none"] }, worker), [], "none");
   await router.kill();
   await worker.restart();
   const returning = await open({ apps: ["web", "far"], version: "earlier" }, worker);
   const fresh = await open({ apps: ["web", "far"] }, worker);
-  await last(fresh).toEqual([`0 ${IAD}`]);
+  await untilList(fresh, [`0 ${IAD}`]);
   expect([fresh.lists("far"), returning.received]).toEqual([[], []]);
   await router.start();
-  await last(returning).toEqual([`0 ${IAD}`, `1 ${FRA}`]);
-  await last(returning, "far").toEqual(["0 fra 10.2.0.7:80"]);
+  await untilList(returning, [`0 ${IAD}`, `1 ${FRA}`]);
+  await untilList(returning, ["0 fra 10.2.0.7:80"], "far");
   expect(returning.lists("far")).toHaveLength(1);
 }, 60_000);

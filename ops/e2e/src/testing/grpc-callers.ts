@@ -5,6 +5,7 @@ import { createServer as createHttpServer } from "node:http";
 import { createServer as createHttp2Server } from "node:http2";
 import { createRequire } from "node:module";
 import { createServer, type Socket } from "node:net";
+import { needs } from "@patina/base/testing";
 import { type Started, startProgram } from "@patina/testkit";
 
 const require = createRequire(import.meta.url);
@@ -28,7 +29,7 @@ while True:
     time.sleep(0.02)`;
 
 export function hasPythonGrpc(): boolean {
-  return spawnSync("python3", ["-c", "import grpc"]).status === 0;
+  return !needs("python3").skip && spawnSync("python3", ["-c", "import grpc"]).status === 0;
 }
 
 export function startGrpcCaller(language: "node" | "python", bootstrap: string): Started {

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { PatinaClient } from "@patina/api/client";
 import { must } from "@patina/base";
 import { startCephServer } from "@patina/checkpoint/testing";
+import { monotonicMs } from "@patina/system";
 import {
   actAsOperator,
   CHECKOUT,
@@ -46,9 +47,9 @@ const patina = async (...args: string[]): Promise<string> =>
   );
 
 async function step(what: string, work: () => Promise<unknown>): Promise<void> {
-  const beganMs = performance.now();
+  const beganMs = monotonicMs();
   await work();
-  process.stdout.write(`  ok      ${what} (${seconds(performance.now() - beganMs)})\n`);
+  process.stdout.write(`  ok      ${what} (${seconds(monotonicMs() - beganMs)})\n`);
 }
 
 /** Returns the store's URL, and writes `s3.env`. */

@@ -1,3 +1,4 @@
+/** Requests that arrive in pieces, or cannot be read. */
 import { expect, test } from "vitest";
 import { framed, FrameReader } from "./frames.js";
 import { decodeRequest } from "./messages.js";

@@ -46,7 +46,8 @@ export async function* listSlices(
   let next = "";
   do {
     const lines = linesAt(place, { limit: String(SLICES_PER_PAGE), continue: next, pretty: "false" }, stop);
-    const { value: text = "" } = await lines.next().finally(async () => lines.return(undefined));
+    const { value: text = "" } = await lines.next();
+    await lines.return(undefined); // A page is one line.
     const { metadata, items } = pageSchema.parse(JSON.parse(text));
     yield { items, version: metadata.resourceVersion };
     next = metadata.continue ?? "";

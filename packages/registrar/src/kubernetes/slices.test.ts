@@ -1,3 +1,4 @@
+/** Which machines the slices of a Service stand for. */
 import { expect, test } from "vitest";
 import { listingOf, type Slice, sliceSchema } from "./slices.js";
 

@@ -5,12 +5,13 @@ import { MachinePuts } from "../../machine-puts.js";
 import { type Cost, costOf } from "../../meters/cost.js";
 import { closedLoopRate, pacedLatencies } from "../../pacing.js";
 import { type Figure, figure, figureAlone } from "../../report.js";
+import { interleave } from "../../rounds.js";
 import type { SuiteOptions } from "../suite.js";
-import { besideRelease, releases, TODAY, withRegion } from "./releases.js";
+import { besideRelease, type Release, releases, TODAY, withRegion } from "./releases.js";
 
 const PER_SECOND = 500;
 const IN_FLIGHT = 64;
-const ROWS = 5000;
+const ROWS = 100_000;
 /** Until then the agents compare as often as after a change, and threads that their start has needed still run. */
 const CALM_MS = 50_000;
 
@@ -20,10 +21,8 @@ interface Measures {
   readonly rates: readonly number[];
 }
 
-export async function threeAgentsFigures({ isQuick, dir }: SuiteOptions): Promise<Figure[]> {
-  const all: Measures[] = [];
-  for (const release of releases())
-    all.push(await withRegion({ release, size: 3, dir }, async (cluster) => measure(cluster, isQuick)));
+export async function threeAgentsFigures(options: SuiteOptions): Promise<Figure[]> {
+  const all = await withRegions(releases(), options.dir, async (clusters) => measure(clusters, options));
   const perChange = (key: "cpuMs" | "diskBytes", unit: number): number[][] =>
     all.map(({ changes }) => changes.map((cost) => cost[key] / unit / (cost.seconds * PER_SECOND)));
   const ratio = (atLeast: number) => ({ goal: { of: "ratio", atLeast } }) as const;
@@ -85,26 +84,75 @@ async function idleCost({ members }: Cluster, isQuick: boolean): Promise<Cost> {
   );
 }
 
-async function measure(cluster: Cluster, isQuick: boolean): Promise<Measures> {
-  const idle = await idleCost(cluster, isQuick);
-  const puts = new MachinePuts(cluster.member(0).client.url);
-  let written = 0;
-  const put = async (): Promise<number> => {
-    const n = (++written * 7919) % ROWS; // Neighbours in the table are far apart in time.
-    await puts.put({ id: `machine-${n}`, app: `app-${n >> 2}`, state: "started", updated_ms: written });
-    return performance.now();
-  };
-  const receivers = cluster.others(cluster.member(0)).map(({ pid }) => pid);
-  const [rounds, seconds] = isQuick ? [1, 1] : [3, 5];
-  const [changes, rates]: [Cost[], number[]] = [[], []];
-  await closedLoopRate(put, IN_FLIGHT, seconds);
-  for (let round = 0; round < rounds; round++) {
-    rates.push(await closedLoopRate(put, IN_FLIGHT, seconds / 2));
-    await untilEqual(cluster.members);
+/** A region of three for each release, all running at once. */
+async function withRegions<T>(
+  [release, ...others]: readonly Release[],
+  dir: string,
+  use: (clusters: readonly Cluster[]) => Promise<T>,
+): Promise<T> {
+  if (release === undefined) return use([]);
+  return withRegion({ release, size: 3, dir }, async (first) =>
+    withRegions(others, dir, async (rest) => use([first, ...rest])),
+  );
+}
+
+async function measure(clusters: readonly Cluster[], { isQuick, rng }: SuiteOptions): Promise<Measures[]> {
+  const idles = await Promise.all(clusters.map(async (cluster) => idleCost(cluster, isQuick)));
+  const writers = clusters.map((cluster) => new Writer(cluster));
+  const [rounds, seconds] = isQuick ? [1, 0.5] : [3, 4];
+  const inTurns = async <T>(turn: (writer: Writer) => Promise<T>): Promise<Record<string, T[]>> =>
+    interleave(Object.fromEntries(writers.map((writer, n) => [n, async () => turn(writer)])), { rounds, rng });
+  for (const writer of writers) await writer.fill(isQuick ? 1000 : ROWS);
+  const rates = await inTurns(async (writer) => writer.rate(seconds / 2));
+  const changes = await inTurns(async (writer) => writer.receiversCost(seconds));
+  for (const writer of writers) writer.close();
+  return idles.map((idle, n) => ({ idle, rates: rates[n] ?? [], changes: changes[n] ?? [] }));
+}
+
+/** Changes one column of machines all over the table, at the first agent. */
+class Writer {
+  readonly #cluster: Cluster;
+  readonly #puts: MachinePuts;
+  #rows = 0;
+  #written = 0;
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+    this.#puts = new MachinePuts(cluster.member(0).client.url);
   }
-  await pacedLatencies(put, PER_SECOND, seconds);
-  for (let round = 0; round < rounds; round++)
-    changes.push(await costOf(receivers, async () => pacedLatencies(put, PER_SECOND, seconds)));
-  puts.close();
-  return { idle, changes, rates };
+
+  async fill(rows: number): Promise<void> {
+    for (; this.#rows < rows; this.#rows += 1000)
+      await this.#puts.put(Array.from({ length: 1000 }, (_, n) => this.#machine(this.#rows + n)));
+    await untilEqual(this.#cluster.members);
+  }
+
+  async rate(seconds: number): Promise<number> {
+    const rate = await closedLoopRate(async () => this.#put(), IN_FLIGHT, seconds);
+    await untilEqual(this.#cluster.members);
+    return rate;
+  }
+
+  /** Includes a time after the last change, in which the agents write their logs back. */
+  async receiversCost(seconds: number): Promise<Cost> {
+    const receivers = this.#cluster.others(this.#cluster.member(0)).map(({ pid }) => pid);
+    const cost = await costOf(receivers, async () => {
+      await pacedLatencies(async () => this.#put(), PER_SECOND, seconds);
+      await delay(seconds * 625);
+    });
+    return { ...cost, seconds };
+  }
+
+  close(): void {
+    this.#puts.close();
+  }
+
+  async #put(): Promise<number> {
+    await this.#puts.put(this.#machine((++this.#written * 7919) % this.#rows));
+    return performance.now();
+  }
+
+  #machine(n: number): object {
+    return { id: `machine-${n}`, app: `app-${n >> 2}`, state: "started", updated_ms: this.#written };
+  }
 }

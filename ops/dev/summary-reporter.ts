@@ -5,8 +5,10 @@
 import { readFileSync } from "node:fs";
 import type { Reporter, TestModule } from "vitest/node";
 
-/** The longest file takes five minutes. */
-const FILE_MS_MAX = 20 * 60_000 * Number(process.env["PATINA_PROOF"] ?? 1);
+/** The proof of a long run takes this long, if it is asked for. */
+const SOAK_MINUTES = Number(process.env["PATINA_SOAK_MINUTES"] ?? 0);
+/** The longest other file takes ten minutes. */
+const FILE_MS_MAX = (20 * Number(process.env["PATINA_PROOF"] ?? 1) + 2 * SOAK_MINUTES) * 60_000;
 
 declare module "vitest" {
   interface TaskMeta {

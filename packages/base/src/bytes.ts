@@ -219,12 +219,8 @@ export class ByteReader {
   hex(digits: number): string {
     const bytes = this.raw(digits / 2);
     // In one piece: a text that is joined from pairs must be copied before it can be a key of a map.
-    const codes = new Array<number>(digits);
-    for (let i = 0; i < bytes.length; i++) {
-      const byte = bytes[i] as number;
-      codes[2 * i] = HEX.charCodeAt(byte >> 4);
-      codes[2 * i + 1] = HEX.charCodeAt(byte & 15);
-    }
+    const codes: number[] = [];
+    for (const byte of bytes) codes.push(HEX.charCodeAt(byte >> 4), HEX.charCodeAt(byte & 15));
     return String.fromCharCode(...codes);
   }
 

@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir, totalmem } from "node:os";
 import { join } from "node:path";
+import { must } from "@patina/base";
 import { Cluster, type Member, placesOnLoopback, until, untilEqual } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 
@@ -30,7 +31,7 @@ async function seenAs(member: Member, state: string): Promise<string[]> {
 
 test.skipIf(totalmem() < 12 * 2 ** 30)(
   "150 agents form one region, take writes, lose ten members, and end with equal rows",
-  { timeout: 30 * MINUTE_MS },
+  { timeout: 19 * MINUTE_MS },
   async () => {
     const dir = mkdtempSync(join(tmpdir(), "patina-large-"));
     const cluster = await Cluster.create(await placesOnLoopback(SIZE), SIZE, dir);
@@ -53,7 +54,7 @@ test.skipIf(totalmem() < 12 * 2 ** 30)(
     await untilEach(running, "knows the dead", async (it) => (await seenAs(it, "dead")).join() === dead.join());
 
     await untilEqual(running, 4 * MINUTE_MS);
-    const last = running.at(-1) as Member;
+    const last = must(running.at(-1), "a running agent");
     for (const member of members) await last.client.request(`/v1/tables/machines/rows?id=first-${member.name}`);
     for (const member of running) await last.client.request(`/v1/tables/machines/rows?id=second-${member.name}`);
     expect(members.flatMap(({ failures }) => failures)).toEqual([]);

@@ -1,5 +1,5 @@
 /** What members save when they are busy, quiet, or know many origins. */
-import { Ranges } from "@patina/base";
+import { must, Ranges } from "@patina/base";
 import { expect, test, vi } from "vitest";
 import { defaultAgentConfig } from "../config.js";
 import { ModelStore, originOf } from "../testing/model-store.js";
@@ -30,7 +30,7 @@ test.each([
   ["writers that are not busy themselves", [1, 2, 3, 4]],
 ])("500 changes a second from %s share transactions, and a lone one afterwards does not wait", (_, writers) => {
   const { net, hosts } = region(5);
-  const { store } = hosts[4] as Host;
+  const { store } = must(hosts[4], "a fifth host");
   write(net, writers, 2, 300);
   const apply = vi.spyOn(store, "apply");
   write(net, writers, 2, 300);

@@ -1,6 +1,6 @@
 /** Which rows a merge removes, keeps and brings back. */
 import { type Change, headsOf, Ranges, type RowWrite } from "@patina/base";
-import { expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { testAgentConfig as config } from "../config.js";
 import type { MergeReason } from "../protocol.js";
 import { ModelStore } from "../testing/model-store.js";
@@ -30,13 +30,6 @@ function copies(): [ModelStore, ModelStore] {
 
 let readsBrief = false;
 
-function inBothProtocols(name: string, body: () => void): void {
-  test.each([1, 2])(`protocol %i: ${name}`, (protocol) => {
-    readsBrief = protocol === 2;
-    body();
-  });
-}
-
 /** `onPiece` runs before each piece is read. */
 function merge(
   into: ModelStore,
@@ -62,26 +55,27 @@ function merge(
   }
 }
 
-inBothProtocols("two copies that have both forgotten deletions keep the writes and the deletions of both", () => {
-  const [ours, theirs] = copies();
-  forgotten(ours, gone("a"), row("x", "1"));
-  forgotten(theirs, gone("b"), row("y", "1"));
-  merge(ours, theirs, "outdated");
-  merge(theirs, ours, "outdated");
-  expect([keysOf(ours), keysOf(theirs), ours.holdings()]).toEqual(["cxy", "cxy", theirs.holdings()]);
-});
+describe.each([1, 2])("protocol %i", (protocol) => {
+  beforeEach(() => void (readsBrief = protocol === 2));
 
-inBothProtocols("a merge that is interrupted removes nothing, and holds nothing", () => {
-  const [ours, theirs] = copies();
-  const held = ours.holdings();
-  forgotten(theirs, gone("a"));
-  merge(ours, theirs, "outdated", (n, merging) => n === 1 && merging.forgetPeer(theirs.node));
-  expect([keysOf(ours), ours.holdings()]).toEqual(["abc", held]);
-});
+  test("two copies that have both forgotten deletions keep the writes and the deletions of both", () => {
+    const [ours, theirs] = copies();
+    forgotten(ours, gone("a"), row("x", "1"));
+    forgotten(theirs, gone("b"), row("y", "1"));
+    merge(ours, theirs, "outdated");
+    merge(theirs, ours, "outdated");
+    expect([keysOf(ours), keysOf(theirs), ours.holdings()]).toEqual(["cxy", "cxy", theirs.holdings()]);
+  });
 
-inBothProtocols(
-  "a row stays if the peer came to hold its version only after it forgot, since it may lack the row for another reason",
-  () => {
+  test("a merge that is interrupted removes nothing, and holds nothing", () => {
+    const [ours, theirs] = copies();
+    const held = ours.holdings();
+    forgotten(theirs, gone("a"));
+    merge(ours, theirs, "outdated", (n, merging) => n === 1 && merging.forgetPeer(theirs.node));
+    expect([keysOf(ours), ours.holdings()]).toEqual(["abc", held]);
+  });
+
+  test("a row stays if the peer came to hold its version only after it forgot, since it may lack the row for another reason", () => {
     const [ours, theirs] = copies();
     made(ours, row("x", "1"));
     made(theirs, row("c", "2"));
@@ -89,38 +83,38 @@ inBothProtocols(
     theirs.forget(ours.origin, Ranges.of(1, 1));
     merge(ours, theirs, "outdated");
     expect(keysOf(ours)).toBe("bcx");
-  },
-);
+  });
 
-inBothProtocols("a merge starts again if the peer forgets a deletion of a row that it has sent", () => {
-  const [ours, theirs] = copies();
-  forgotten(theirs, gone("c"));
-  merge(ours, theirs, "outdated", (n) => n === 1 && forgotten(theirs, gone("a")));
-  expect(keysOf(ours)).toBe("b");
-});
+  test("a merge starts again if the peer forgets a deletion of a row that it has sent", () => {
+    const [ours, theirs] = copies();
+    forgotten(theirs, gone("c"));
+    merge(ours, theirs, "outdated", (n) => n === 1 && forgotten(theirs, gone("a")));
+    expect(keysOf(ours)).toBe("b");
+  });
 
-inBothProtocols("between copies with the same versions, a missing row is brought back and never removed", () => {
-  const [ours, theirs] = copies();
-  give(ours, forgotten(theirs, gone("c")));
-  theirs.put("t/a", undefined);
-  merge(ours, theirs, "differing");
-  merge(theirs, ours, "differing");
-  expect([keysOf(ours), keysOf(theirs)]).toEqual(["ab", "ab"]);
-});
+  test("between copies with the same versions, a missing row is brought back and never removed", () => {
+    const [ours, theirs] = copies();
+    give(ours, forgotten(theirs, gone("c")));
+    theirs.put("t/a", undefined);
+    merge(ours, theirs, "differing");
+    merge(theirs, ours, "differing");
+    expect([keysOf(ours), keysOf(theirs)]).toEqual(["ab", "ab"]);
+  });
 
-inBothProtocols("an outdated peer does not bring a deleted row back", () => {
-  const [ours, theirs] = copies();
-  forgotten(ours, gone("a"));
-  merge(ours, theirs, "lost-writer");
-  expect(keysOf(ours)).toBe("bc");
-});
+  test("an outdated peer does not bring a deleted row back", () => {
+    const [ours, theirs] = copies();
+    forgotten(ours, gone("a"));
+    merge(ours, theirs, "lost-writer");
+    expect(keysOf(ours)).toBe("bc");
+  });
 
-inBothProtocols("a row stays whose version number the peer holds with other content", () => {
-  const [ours, theirs] = copies();
-  made(ours, row("x", "1"));
-  give(theirs, made(new ModelStore(1), row("y", "1")));
-  made(theirs, row("c", "2"));
-  forgotten(theirs, gone("a"));
-  merge(ours, theirs, "differing", (_, merging) => merging.noteFork(ours.origin, 0));
-  expect(keysOf(ours)).toBe("bcxy");
+  test("a row stays whose version number the peer holds with other content", () => {
+    const [ours, theirs] = copies();
+    made(ours, row("x", "1"));
+    give(theirs, made(new ModelStore(1), row("y", "1")));
+    made(theirs, row("c", "2"));
+    forgotten(theirs, gone("a"));
+    merge(ours, theirs, "differing", (_, merging) => merging.noteFork(ours.origin, 0));
+    expect(keysOf(ours)).toBe("bcxy");
+  });
 });

@@ -4,6 +4,7 @@ import {
   type Change,
   type EmptyVersions,
   type Heads,
+  HeldTable,
   holdAlso,
   type Holding,
   type Holdings,
@@ -38,6 +39,7 @@ function withBug(store: StorePort, bug: Partial<StorePort>): StorePort {
     apply: bug.apply ?? ((changes, empties, owed) => store.apply(changes, empties, owed)),
     dependencies: bug.dependencies ?? (() => store.dependencies()),
     highWater: bug.highWater ?? (() => store.highWater()),
+    held: store.held,
     holdings: bug.holdings ?? (() => store.holdings()),
     extract: bug.extract ?? ((origin, wanted, bytesMax) => store.extract(origin, wanted, bytesMax)),
     snapshot: bug.snapshot ?? ((after, bytesMax) => store.snapshot(after, bytesMax)),
@@ -76,7 +78,12 @@ const holdingsBeforeCommit: WrapStore = (store, rng) => {
       ? { applied: 0, quarantined: [], forked: [], rows: [], conflicts: [] }
       : store.apply(changes, empties, owed);
   };
-  return withBug(store, { apply, holdings });
+  const held = new HeldTable();
+  const get = (): HeldTable => {
+    for (const [origin, holding] of holdings()) held.set(origin, holding);
+    return held;
+  };
+  return Object.defineProperty(withBug(store, { apply, holdings }), "held", { get });
 };
 
 /** Declares versions empty whose rows are still needed. */

@@ -36,7 +36,7 @@ function region(count: number, self = 1) {
     missed,
     round,
     restart: (downMs = new Map<string, number>()) => (eviction = new Eviction(store, config, downMs)),
-    voters: () => numbers(store.members.voters()),
+    voters: () => numbers([...store.members.voters()]),
     evicted: () => numbers(store.members.evicted()),
   };
 }

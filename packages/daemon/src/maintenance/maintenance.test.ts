@@ -99,6 +99,32 @@ test(
   },
 );
 
+test("a long log is cut once writes have stopped for a minute", { timeout: 60_000 }, async () => {
+  const own = join(dir, "quiet.db");
+  const store = open(own);
+  const rows = Array.from({ length: 3 }, (_, i) => ({
+    table: "t",
+    values: { id: `k${i}`, v: new Uint8Array(1_000_000) },
+  }));
+  for (let n = 0; statSync(`${own}-wal`).size < 20 << 20; n++) {
+    for (const { values } of rows) values.v.fill(n + 1);
+    expect(store.commit([{ kind: "rows", rows }], 1_790_000_000_000)[0]?.ok).toBe(true);
+  }
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  const maintenance = new Built(own);
+  try {
+    const isCut = (): void => {
+      vi.advanceTimersByTime(1000);
+      expect(statSync(`${own}-wal`).size).toBe(0);
+    };
+    await vi.waitFor(isCut, { timeout: 50_000, interval: 5 });
+  } finally {
+    await maintenance.close();
+    vi.useRealTimers();
+    store.close();
+  }
+});
+
 test("a thread that dies fails its callers, and another one starts", async () => {
   const nowhere = join(dir, "not yet.db");
   const maintenance = new Built(nowhere);

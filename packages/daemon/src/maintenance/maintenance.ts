@@ -14,6 +14,8 @@ const WRITE_BACK_FROM_PAGES = { quiet: 250, busy: 8000 };
 const WAL_LONG_BYTES = 256 << 20;
 
 const PAGE_BYTES = 4096;
+/** A long file is cut after so many seconds without a write. A short one stays, since commits into used space are faster. */
+const SHRINK = { afterSeconds: 60, fromBytes: 16 << 20 };
 
 export interface MaintenanceOptions {
   /** Pauses the writes of this process until the returned function is called. Otherwise they would block inside SQLite. */
@@ -33,6 +35,7 @@ export class Maintenance {
   /** Reads the length of the log, so that the thread runs only when it has work. */
   #db: Database | undefined;
   #pagesBefore = 0;
+  #quietSeconds = 0;
   #isClosed = false;
 
   constructor(path: string, { holdWrites, walLongBytes = WAL_LONG_BYTES }: MaintenanceOptions = {}) {
@@ -72,7 +75,12 @@ export class Maintenance {
   }
 
   async #look(): Promise<void> {
-    if (!this.#isDue()) return;
+    if (!this.#isDue()) {
+      const isWasted = this.#quietSeconds >= SHRINK.afterSeconds && this.#fileBytes() > SHRINK.fromBytes;
+      if (!isWasted) return;
+      this.#quietSeconds = 0;
+      return void (await this.#thread.ask({ kind: "shrink" }));
+    }
     const { mustStartOver } = (await this.#thread.ask({ kind: "write-back" })) as WrittenBack;
     if (!mustStartOver) return;
     const goOn = this.#holdWrites();
@@ -85,8 +93,12 @@ export class Maintenance {
     const { log: pages = 0, checkpointed = 0 } = state ?? {};
     const isQuiet = pages === this.#pagesBefore;
     this.#pagesBefore = pages;
+    this.#quietSeconds = isQuiet ? this.#quietSeconds + 1 : 0;
     if (pages - checkpointed >= WRITE_BACK_FROM_PAGES[isQuiet ? "quiet" : "busy"]) return true;
-    const fileBytes = statSync(`${this.#path}-wal`, { throwIfNoEntry: false })?.size ?? 0;
-    return fileBytes > this.#walLongBytes || (!isQuiet && pages * PAGE_BYTES > this.#walLongBytes / 2);
+    return this.#fileBytes() > this.#walLongBytes || (!isQuiet && pages * PAGE_BYTES > this.#walLongBytes / 2);
+  }
+
+  #fileBytes(): number {
+    return statSync(`${this.#path}-wal`, { throwIfNoEntry: false })?.size ?? 0;
   }
 }

@@ -58,6 +58,9 @@ async function perform(request: MaintenanceRequest): Promise<unknown> {
       return writeBack();
     case "start-over":
       return startOver();
+    case "shrink":
+      checkpoint("PASSIVE"); // Leaves nothing to write while writers are locked out.
+      return void checkpoint("TRUNCATE");
     case "scrub": {
       const { scrub } = await import("@patina/store"); // Loaded on demand, since most agents only write the log back.
       return { findings: scrub(db) };

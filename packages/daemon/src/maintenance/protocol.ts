@@ -2,6 +2,7 @@
 export type MaintenanceRequest =
   | { readonly kind: "write-back" }
   | { readonly kind: "start-over" }
+  | { readonly kind: "shrink" }
   | { readonly kind: "scrub" }
   | { readonly kind: "read-bucket"; readonly table: string; readonly bucket: number };
 

@@ -50,6 +50,7 @@ export class Border {
   readonly #earlier = { transitions: 0, repaired: 0 };
   #effects: BorderEffect[] = [];
   #isPublishing = false;
+  #wasFirst = false;
   /** True until this new publisher has examined all apps. Before that, it would remove apps that it has not seen. */
   #isCatchingUp = false;
   #reviewedMs = -Infinity;
@@ -267,10 +268,15 @@ export class Border {
     const view = this.#view;
     const there = this.#running();
     const place = rendezvous("border", there).indexOf(view.nodeId);
-    if (!this.#hasGlobals || (place === 0 && seesHalf(view.voters(), new Set(there)))) {
+    const isAmongMost = seesHalf(view.voters(), new Set(there));
+    if (!this.#hasGlobals || (place === 0 && isAmongMost)) {
       this.#failover.rest();
-      return place === 0;
+      return (this.#wasFirst = place === 0);
     }
+    // The new first agent has to examine every app before it publishes.
+    const isLarge = (this.#kept?.summary.appCount ?? 0) >= this.#config.handOverFromApps;
+    if (this.#isPublishing && this.#wasFirst && isAmongMost && isLarge) this.#failover.handOver();
+    this.#wasFirst = false;
     if (this.#failover.isLookDue(place, now)) this.#readStanding();
     return this.#failover.isNeeded;
   }

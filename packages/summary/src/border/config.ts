@@ -16,6 +16,8 @@ export interface BorderConfig {
   readonly lookAgainMs: number;
   /** The first so many agents in the order of publishers keep the summary, so that they can take over at once. */
   readonly keepersMax: number;
+  /** With so many apps, a publisher goes on until its successor has begun. Fewer are examined within about a second. */
+  readonly handOverFromApps: number;
   /** The shortest time between two decisions about the publisher, since members often change in crowds. */
   readonly roleMs: number;
   readonly heartbeatMs: number;
@@ -50,6 +52,7 @@ export const defaultBorderConfig: BorderConfig = {
   appsPerLook: 16,
   lookAgainMs: 4,
   keepersMax: 3,
+  handOverFromApps: 2000,
   roleMs: 1000,
   heartbeatMs: 5000,
   standInAfterMs: 20_000,
@@ -81,6 +84,7 @@ export const testBorderConfig: BorderConfig = {
   appsPerLook: 3,
   lookAgainMs: 4,
   keepersMax: 2,
+  handOverFromApps: 20,
   roleMs: 400,
   heartbeatMs: 1000,
   standInAfterMs: 4000,

@@ -245,3 +245,19 @@ test("a stand-in recognizes its own heartbeat, however its address is written", 
   failover.onStanding({ ageMs: 0, by: "http://a" });
   expect(failover.isNeeded).toBe(false);
 });
+
+test("in a large region the publisher goes on until the agent that has returned before it publishes", () => {
+  apps = Array.from({ length: config.handOverFromApps }, (_, n) => `app-${n}`);
+  const states: Record<string, RegionMember["state"]> = { [FIRST]: "dead" };
+  const second = new Host(SECOND, states);
+  second.onBeat = () => (standing = { ageMs: 0, by: apiOf(SECOND) });
+  second.runUntil(config.heartbeatMs);
+  states[FIRST] = "alive";
+  second.noteMembers();
+  second.runUntil(LONG_MS);
+  expect([second.isPublishing, (second.beats.at(-1) ?? 0) >= LONG_MS - 2 * config.heartbeatMs]).toEqual([true, true]);
+  second.onBeat = () => undefined;
+  standing = { ageMs: 0, by: apiOf(FIRST) };
+  second.runUntil(2 * LONG_MS);
+  expect([second.isPublishing, (second.beats.at(-1) ?? 0) <= LONG_MS + 2 * config.heartbeatMs]).toEqual([false, true]);
+});

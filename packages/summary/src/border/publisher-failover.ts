@@ -56,6 +56,11 @@ export class PublisherFailover {
     [this.#isNeeded, this.#wasOld, this.#nextLookMs] = [false, false, Infinity];
   }
 
+  /** This agent has published as the first, and another one now comes before it. It goes on until that one's heartbeat is there. */
+  handOver(): void {
+    [this.#isNeeded, this.#isListening] = [true, false];
+  }
+
   /** `place`: this agent's place in the order, 0 for the first. Returns true when a check is due. */
   isLookDue(place: number, { monotonicMs }: Now): boolean {
     const everyMs = this.#config.heartbeatMs * 2 ** Math.min(place, RAREST_PLACE);

@@ -5,7 +5,7 @@
 import { isUntrusted } from "@patina/api/client";
 import { AppError, must } from "@patina/base";
 import { API } from "@patina/contract";
-import { isUnfinished, type MovePlan, type MoveStep, planMove, WORKER_COLUMN } from "@patina/endpoints";
+import { isUnfinished, type MovePlan, type MoveStep, NO_WORKER, planMove, WORKER_COLUMN } from "@patina/endpoints";
 import { isDenied, isUnreachable } from "./find-agent.js";
 import type { Fleet } from "./fleet-file.js";
 import {
@@ -215,6 +215,11 @@ function targetOf(regions: readonly Region[], { to, region, fleet }: MoveMachine
 function refuseRegistered(found: readonly Found[], { id, to }: MoveMachine): void {
   const registrar = REGISTERED.exec(id)?.[1];
   const withRow = found.filter(({ row }) => row !== null);
+  if (id.startsWith("k8s/") && withRow.some(({ worker }) => (worker ?? NO_WORKER) === NO_WORKER)) {
+    throw new AppError("bad-request", `${id} is a pod that \`patina register --kubernetes\` keeps, so it cannot move`, {
+      hint: "Move the pod in Kubernetes. Its row follows.",
+    });
+  }
   if (registrar === undefined || registrar === to || withRow.length === 0) return;
   if (withRow.some(({ worker }) => worker !== registrar)) return; // An earlier release has moved it.
   throw new AppError("bad-request", `${id} is kept by \`patina register\` on ${registrar}, so it cannot move`, {

@@ -1,7 +1,7 @@
 /** The rows that one source of one worker has registered. Their ids begin with `WORKER/SOURCE/`, or `k8s/CLUSTER/` without a worker, and no other row is touched. */
 import type { PatinaClient } from "@patina/api/client";
 import { asAppError } from "@patina/base";
-import { rowPrefix } from "@patina/endpoints";
+import { NO_WORKER, rowPrefix } from "@patina/endpoints";
 import { isRefusal } from "./refusal.js";
 
 export type Row = Readonly<Record<"app" | "state" | "address" | "tags" | "meta", string>>;
@@ -71,7 +71,18 @@ export class OwnRows {
     problems.push(...(await this.#inBatches(others, ROWS_PER_TRANSACTION, say)));
     if (!columns.includes("tags") && [...wanted.values()].some(({ tags }) => tags !== ""))
       problems.push("tags are left out, because machines has no such column: see ops/guide/register.md");
-    return problems;
+    return [...problems, ...(await this.#takenByWorkers())];
+  }
+
+  /** A pod's row that was handed to a worker no longer follows its pod. */
+  async #takenByWorkers(): Promise<string[]> {
+    if (this.#worker !== NO_WORKER) return [];
+    const sql = "SELECT id, worker FROM machines WHERE worker > '' AND id >= ? AND id < ? LIMIT 3";
+    const { rows } = await this.#client.query([sql, [this.#prefix, this.#prefix.replace(/\/$/, "0")]]);
+    return rows.map(
+      ([id, worker]) =>
+        `${String(id)} belongs to the worker ${String(worker)}, and no longer follows its pod: delete it there`,
+    );
   }
 
   /** Returns the problems. */

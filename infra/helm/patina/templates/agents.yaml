@@ -87,7 +87,7 @@ spec:
             - { name: data, mountPath: /var/lib/patina }
             - { name: tmp, mountPath: /tmp }
       volumes:
-        - { name: files, secret: { secretName: {{ .Values.secret | default $name }}, defaultMode: 0440 } }
+        - { name: files, secret: { secretName: {{ .Values.secret | default $name | quote }}, defaultMode: 0440 } }
         - { name: tmp, emptyDir: {} }
   volumeClaimTemplates:
     - metadata: { name: data }

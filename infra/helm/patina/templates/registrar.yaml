@@ -47,5 +47,5 @@ spec:
           env: [{ name: PATINA_IDENTITY, value: /run/patina }]
           volumeMounts: [{ name: identity, mountPath: /run/patina, readOnly: true }]
       volumes:
-        - { name: identity, secret: { secretName: {{ $.Values.registrar.secret | default $name }}, defaultMode: 0440 } }
+        - { name: identity, secret: { secretName: {{ $.Values.registrar.secret | default $name | quote }}, defaultMode: 0440 } }
 {{- end }}

@@ -1,6 +1,6 @@
 /** `patina register`: keeps rows for this worker's containers and services, or for a Kubernetes cluster's pods, until it is stopped. */
 import { PatinaClient } from "@patina/api/client";
-import { AppError, messageOf } from "@patina/base";
+import { AppError, asAppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { formatAddress, parseAddress, sourceOfCluster } from "@patina/endpoints";
 import { learnApi, useCaller } from "@patina/fleet";
@@ -30,6 +30,7 @@ interface RegisterFlags {
 }
 
 const SERVICE_ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
+const NAMESPACE = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 const NAME_A_SOURCE = "Add --docker, --services DIR or --consul.";
 
 export function addRegister(program: Command): void {
@@ -133,10 +134,16 @@ async function registerCluster(name: string, flags: RegisterFlags): Promise<void
       hint: "Use up to 63 lower-case letters, digits, dots or dashes.",
     });
   const url = flags.leave === true ? undefined : apiServerOf(flags);
-  const agents = (flags.agent ?? localAgent()).split(",");
+  const { namespace } = flags;
+  // Kubernetes answers any name with an empty list, which would delete every row.
+  if (namespace !== undefined && !NAMESPACE.test(namespace))
+    throw new AppError("bad-request", `--namespace ${namespace}: cannot be a namespace's name`, {
+      hint: "`kubectl get namespaces` lists the names.",
+    });
+  const agents = agentsIn(flags.agent ?? localAgent());
   const client = new PatinaClient(agents);
   useCaller({ regions: {}, global: [] }, process.env);
-  const { cluster: region = "" } = await client.call(API.getLiveness);
+  const region = await regionAt(client, agents.length);
   for (const agent of agents) learnApi(agent, region);
   if ((await client.callIfThere(API.listWorkers))?.self === undefined)
     throw notRegional(client, "Name agents of the cluster's region.");
@@ -144,8 +151,27 @@ async function registerCluster(name: string, flags: RegisterFlags): Promise<void
   if (url === undefined) return leaveCluster(parts);
   note(`registering the pods of ${name} in ${region}. The rows stay when this command ends.`);
   const stop = stopAtSignals();
-  const place = { url, accountDir: flags.kubernetesAccount, namespace: flags.namespace };
+  const place = { url, accountDir: flags.kubernetesAccount, namespace };
   await keepClusterRegistered(parts, place, stop.signal).finally(() => stop.abort());
+}
+
+function agentsIn(list: string): string[] {
+  const agents = list.split(",");
+  const bad = agents.find((agent) => !/^(https?:\/\/|unix:)./.test(agent));
+  if (bad === undefined) return agents;
+  throw new AppError("bad-request", `--agent: "${bad}" is no URL`, {
+    hint: "Write https://HOST:PORT, and commas between several.",
+  });
+}
+
+/** A silent agent uses up the time of one call, and the next call goes to another agent. */
+async function regionAt(client: PatinaClient, agents: number): Promise<string> {
+  try {
+    return (await client.call(API.getLiveness)).cluster ?? "";
+  } catch (thrown) {
+    if (agents <= 1 || asAppError(thrown).code !== "agent-unreachable") throw thrown;
+    return regionAt(client, agents - 1);
+  }
 }
 
 function apiServerOf({ kubernetesApi }: RegisterFlags): string {

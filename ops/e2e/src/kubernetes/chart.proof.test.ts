@@ -23,6 +23,8 @@ test.each([
   ["memoryMiB=1024", /memoryMiB must be at least 2048/],
   ["cluster=global,registrar.name=east", /The registrar belongs to a region/],
   ["image=", /Set image/],
+  ["replicas=three", /schema[^]*replicas/],
+  ["xds.enable=true", /schema[^]*enable/],
 ])("the values %s give %s", needs("helm"), async (values, wanted) => {
   const chart = join(CHECKOUT, "infra/helm/patina");
   const { stdout, stderr } = await runCommand("helm", [

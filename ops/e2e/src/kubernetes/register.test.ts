@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import type { ServerResponse } from "node:http";
 import { createServer, type Server } from "node:https";
+import { createServer as createSilent } from "node:net";
 import { join } from "node:path";
 import { freePorts } from "@patina/security/testing";
 import { type Fleet, outputOf, PATINA, type Started, startProgram } from "@patina/testkit";
@@ -34,9 +35,13 @@ function answer(query: URLSearchParams, response: ServerResponse): void {
   response.end(JSON.stringify({ metadata, items: [sliceOf(page)] }));
 }
 
-function register(cluster: string): Started {
+function register(cluster: string, ...more: string[]): Started {
   const flags = ["--kubernetes-api", url, "--kubernetes-account", fleet.dir, "--agent", fleet.host("iad-1").api];
-  const started = startProgram(process.execPath, [PATINA, "register", "--kubernetes", cluster, ...flags], fleet.env);
+  const started = startProgram(
+    process.execPath,
+    [PATINA, "register", "--kubernetes", cluster, ...flags, ...more],
+    fleet.env,
+  );
   onTestFinished(async () => started.stop());
   return started;
 }
@@ -95,3 +100,27 @@ test("a name that could reach into another cluster's rows is refused", async () 
   const { status, stderr } = await register("east/shop").ended;
   expect([status > 0, stderr]).toEqual([true, expect.stringContaining("cannot be a cluster's name")]);
 });
+
+test.each([
+  ["--namespace", "Bad NS", "cannot be a namespace's name"],
+  ["--agent", "10.0.0.1:8080", "is no URL"],
+])("%s %s is refused", async (flag, value, reason) => {
+  expect((await register("east", flag, value).ended).stderr).toContain(reason);
+});
+
+test("a registrar starts although its first agent is silent, and a pod's row does not move", async () => {
+  const { api, ip } = fleet.host("iad-1");
+  const silent = createSilent((socket) => socket.resume().on("error", () => undefined));
+  const port = await freePorts(1);
+  await once(silent.listen(port, ip), "listening");
+  onTestFinished(() => void silent.close());
+  pages = ["e"];
+  const registrar = register("west", "--agent", `https://${ip}:${port},${api}`);
+  await expect.poll(rows, { timeout: 45_000 }).toContain("west/e");
+
+  const id = "k8s/west/shop/web/e";
+  expect((await fleet.patina("move", id, "--to", "iad-1")).stderr).toContain("Move the pod in Kubernetes");
+  await fleet.client("iad-1").transact([["UPDATE machines SET worker = 'iad-1' WHERE id = ?", [id]]]);
+  for (const watch of watches) watch.write('{"type":"ERROR","object":{"code":410,"message":"too old"}}\n');
+  await expect.poll(registrar.output, SOON).toContain(`${id} belongs to the worker iad-1`);
+}, 90_000);

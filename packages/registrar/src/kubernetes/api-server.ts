@@ -17,6 +17,11 @@ const REQUEST_MS_MAX = 30_000;
 /** Of the server's own words in an error. */
 const REASON_CHARS_MAX = 300;
 
+const REMEDIES = new Map<number | undefined, string>([
+  [401, ". Its file `token` is not valid there"],
+  [403, ". Let its service account list and watch endpointslices"],
+]);
+
 export interface ApiPlace {
   readonly url: string;
   /** Has the files `token` and `ca.crt`. They are read for each request, since Kubernetes replaces them. */
@@ -101,6 +106,6 @@ async function* linesAt(
 
 function refusal(status: number | undefined, body: string): Error {
   const reason = (/"message":\s*"((?:[^"\\]|\\.)*)"/.exec(body)?.[1] ?? body).replaceAll('\\"', '"');
-  const remedy = status === 401 || status === 403 ? ". Let its service account list and watch endpointslices" : "";
+  const remedy = REMEDIES.get(status) ?? "";
   return new Error(`status ${status}: ${reason.slice(0, REASON_CHARS_MAX)}${remedy}`);
 }

@@ -250,8 +250,7 @@ export class Reconciliation {
   onRepaired(from: NodeId, { isComplete }: Extract<Frame, { kind: "repaired" }>, now: Now): ReplicaEffect[] {
     this.#antiEntropy.onRepaired(from);
     this.#diskCheck.onAnswered(from, now);
-    if (isComplete) this.#wholeReports.onDone(from);
-    const isAgain = (!isComplete || this.#wholeReports.isAnyPostponed) && this.#hasAdvanced();
+    const isAgain = (!isComplete || this.#wholeReports.onAnswered(from)) && this.#hasAdvanced();
     return isAgain ? this.compareWith(from, now) : [];
   }
 

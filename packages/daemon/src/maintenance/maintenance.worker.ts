@@ -13,6 +13,7 @@ const pageBytes = db.pragma("page_size", { simple: true }) as number;
 
 /** New pages arrive while old ones are written back. This repeats until so few are left that writers hardly wait. */
 const PASSES_MAX = 8;
+const SHORT_PASSES_MAX = 4;
 const FEW_PAGES = 500;
 /** How long to wait for readers to finish, and for a writer that is not paused, since constant writes leave no gap. */
 const TURN_WAIT_MS = 200;
@@ -26,7 +27,8 @@ function writeBack(): WrittenBack {
   const { log: pages } = checkpoint("PASSIVE");
   const isLong = isTooLong() || pages * pageBytes > walLongBytes / 2;
   let [before, found, isRead] = [pages, pages, false];
-  for (let pass = 1; isLong && pass < PASSES_MAX && found > FEW_PAGES; pass++) {
+  // A short log starts over only after a pass during which nothing was written.
+  for (let pass = 1; pass < (isLong ? PASSES_MAX : SHORT_PASSES_MAX) && found > (isLong ? FEW_PAGES : 0); pass++) {
     const { log, checkpointed } = checkpoint("PASSIVE");
     [before, found, isRead] = [log, log - before, checkpointed < log];
   }

@@ -8,9 +8,9 @@ import { commandsFor } from "./commands.js";
 const ROOT = new URL("../../../", import.meta.url);
 const FOLDERS = ["./", "ops/guide/", "ops/runbooks/", "infra/", "infra/terraform/"];
 
-/** Returns the arguments after `npx patina` in a line, without quotes and without a trailing comment. */
+/** Returns the arguments after `npx patina` in a line, without quotes, a trailing comment or a redirection. */
 function typed(line: string): string[] | undefined {
-  const command = /(?:\bnpx |^ *)patina (.*)$/.exec(line)?.[1]?.replace(/[ ](#|\| deliver).*$/, "");
+  const command = /(?:\bnpx |^ *)patina (.*)$/.exec(line)?.[1]?.replace(/[ ](#|\| deliver|> \w+$).*$/, "");
   return command
     ?.replace("$GENERATION", "2")
     .match(/"[^"]*"|'[^']*'|[^\s"']+/g)

@@ -110,17 +110,21 @@ test("a long log is cut once writes have stopped for a minute", { timeout: 60_00
     for (const { values } of rows) values.v.fill(n + 1);
     expect(store.commit([{ kind: "rows", rows }], 1_790_000_000_000)[0]?.ok).toBe(true);
   }
-  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
-  const maintenance = new Built(own);
+  let passSecond = (): void => undefined;
+  const maintenance = new Built(own, {
+    repeat: (_, look) => {
+      passSecond = look;
+      return () => undefined;
+    },
+  });
   try {
     const isCut = (): void => {
-      vi.advanceTimersByTime(1000);
+      passSecond();
       expect(statSync(`${own}-wal`).size).toBe(0);
     };
     await vi.waitFor(isCut, { timeout: 50_000, interval: 5 });
   } finally {
     await maintenance.close();
-    vi.useRealTimers();
     store.close();
   }
 });

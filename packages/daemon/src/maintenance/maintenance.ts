@@ -2,7 +2,7 @@
 import { statSync } from "node:fs";
 import { Database } from "@patina/sqlite";
 import type { Bucket, ScrubFinding } from "@patina/store";
-import { everySecondsAlone, RpcWorker, type Stop } from "@patina/system";
+import { type everySeconds, everySecondsAlone, RpcWorker, type Stop } from "@patina/system";
 import type { MaintenanceRequest, WrittenBack } from "./protocol.js";
 
 /**
@@ -21,6 +21,7 @@ export interface MaintenanceOptions {
   /** Pauses the writes of this process until the returned function is called. Otherwise they would block inside SQLite. */
   readonly holdWrites?: () => () => void;
   readonly walLongBytes?: number;
+  readonly repeat?: typeof everySeconds;
 }
 
 export class Maintenance {
@@ -38,7 +39,7 @@ export class Maintenance {
   #quietSeconds = 0;
   #isClosed = false;
 
-  constructor(path: string, { holdWrites, walLongBytes = WAL_LONG_BYTES }: MaintenanceOptions = {}) {
+  constructor(path: string, { holdWrites, walLongBytes = WAL_LONG_BYTES, repeat }: MaintenanceOptions = {}) {
     const program = new URL("./maintenance.worker.js", import.meta.url);
     const start = (what: string): RpcWorker<MaintenanceRequest> => {
       return new RpcWorker(program, { path, walLongBytes }, what);
@@ -49,7 +50,7 @@ export class Maintenance {
     this.#path = path;
     this.#walLongBytes = walLongBytes;
     // If the database was busy, the next look does the work.
-    this.#stopLooking = everySecondsAlone(1, async () => this.#look().catch(() => undefined));
+    this.#stopLooking = everySecondsAlone(1, async () => this.#look().catch(() => undefined), repeat);
   }
 
   /** Recomputes every row's hash. No findings means that the file matches its digest. */

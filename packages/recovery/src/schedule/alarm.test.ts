@@ -15,9 +15,16 @@ test.each([
   ["0 0 3 * * *", 8 * HOUR_MS, 1],
   ["0 0 3 * * *", -2 * HOUR_MS, 0],
 ])("%s after a jump of %i ms rings %i times in 20 seconds", async (expression, jumpMs, times) => {
-  vi.useFakeTimers({ now: Date.UTC(2026, 0, 1), toFake: ["Date", "setTimeout", "clearTimeout"] });
+  vi.useFakeTimers({ now: Date.UTC(2026, 0, 1), toFake: ["Date", "setInterval", "clearInterval"] });
   let rings = 0;
-  const stop = startAlarm(expression, () => rings++);
+  const stop = startAlarm(
+    expression,
+    () => rings++,
+    (seconds, look) => {
+      const timer = setInterval(look, seconds * 1000);
+      return () => clearInterval(timer);
+    },
+  );
   vi.setSystemTime(Date.now() + jumpMs);
   vi.advanceTimersByTime(20_000);
   await stop();

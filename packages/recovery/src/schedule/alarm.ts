@@ -9,11 +9,11 @@ import { createTask } from "node-cron";
 const SKIPPED_SECONDS_MAX = 60;
 
 /** `expression` has seconds first, and is in UTC. The returned function stops the alarm. */
-export function startAlarm(expression: string, ring: () => void): () => Promise<void> {
+export function startAlarm(expression: string, ring: () => void, repeat = everySeconds): () => Promise<void> {
   const pattern = createTask(expression, ring, { timezone: "UTC" });
   const matches = (second: number): boolean => pattern.match(new Date(second * 1000));
   let last = Math.floor(systemNow().wallMs / 1000);
-  const stop = everySeconds(1, () => {
+  const stop = repeat(1, () => {
     const before = last;
     last = Math.floor(systemNow().wallMs / 1000);
     if (isDue(before, last, matches)) ring();

@@ -21,9 +21,9 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "the DNS looks up names of its own domain, and waits for itself",
-    file: "packages/features/src/dns/host-names.ts",
-    from: "if (name === domain || name.endsWith(",
-    to: "if (name === domain || name.startsWith(",
+    file: "packages/features/src/host-names.ts",
+    from: "(name === domain || name.endsWith(",
+    to: "(name === domain || name.startsWith(",
     test: "packages/features/src/dns/host-names.test.ts",
   },
   {

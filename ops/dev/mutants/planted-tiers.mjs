@@ -87,7 +87,7 @@ export const PLANTED_TIERS = [
   {
     name: "a border that takes the rest of its region for dead publishes beside them",
     file: `${SUMMARY}/border/border.ts`,
-    from: "(place === 0 && seesHalf(view.voters(), new Set(there)))",
+    from: "(place === 0 && isAmongMost)",
     to: "place === 0",
     test: `${SUMMARY}/border/publisher-failover.test.ts`,
   },

@@ -1,12 +1,10 @@
 /**
  * Prints the work and the bytes of 400 changes among few and many origins, as JSON. V8 counts the work block by block, which needs a
- * process of its own, without optimization. The argument is a directory for the databases.
+ * process of its own, without optimization. The databases go into the working directory.
  */
 import { Session } from "node:inspector/promises";
-import { join } from "node:path";
 import { bytesIn, netOf, openAmong, SIZES } from "./many-origins.js";
 
-const [dir = ""] = process.argv.slice(2);
 const session = new Session();
 session.connect();
 await session.post("Profiler.enable");
@@ -22,7 +20,7 @@ async function blocksRun(): Promise<number> {
 
 const results = [];
 for (const size of SIZES) {
-  const stores = [1, 2].map((node) => openAmong(join(dir, `changes-${size}-${node}.db`), node, size));
+  const stores = [1, 2].map((node) => openAmong(`changes-${size}-${node}.db`, node, size));
   const net = netOf(stores);
   net.frameMs = 20; // Some comparisons meet a change on its way.
   const write = (count: number): void => {

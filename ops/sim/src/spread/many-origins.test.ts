@@ -29,7 +29,8 @@ function expectAlike([few = 0, many = 0]: readonly number[]): void {
 
 test("a change takes the same work and the same bytes, with the comparisons beside it", async () => {
   const program = join(import.meta.dirname, "../../dist/spread/many-origins.child.js");
-  const { stdout } = await promisify(execFile)(process.execPath, ["--max-optimized-bytecode-size=0", program, dir]);
+  const args = ["--max-optimized-bytecode-size=0", program];
+  const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: dir });
   const results = JSON.parse(stdout) as Record<"blocks" | "bytes" | "reports" | "digests", number>[];
   for (const { blocks, reports, digests } of results)
     expect([blocks > 400 * 500, reports > 3, digests]).toEqual([true, true, 1]);

@@ -100,7 +100,9 @@ export class Reconciliation {
     const { mark } = this.#store.held;
     const hasNews = this.#hasDiffered || mark !== this.#markAtRound || !this.#store.isComplete;
     [this.#hasDiffered, this.#markAtRound] = [false, mark];
-    const peer = this.#antiEntropy.skipsRound(hasNews) ? undefined : this.#antiEntropy.pickPeer(servers, now);
+    // Tombstones wait for a report of every member. A large cluster needs all its rounds to collect them.
+    const isSkipped = this.#antiEntropy.skipsRound(hasNews || this.reportsDurableAtOnce);
+    const peer = isSkipped ? undefined : this.#antiEntropy.pickPeer(servers, now);
     this.#reports.onRound(now);
     if (peer === undefined) return [this.wakeForRound()];
     const durable = this.#equal.has(peer) ? [] : this.#reports.durable(peer);

@@ -51,7 +51,7 @@ function written(name: string, value: number): string {
   return value >= 1 << 30 ? `${value / (1 << 30)} GiB` : `${value / (1 << 20)} MiB`;
 }
 
-const page = readFileSync(new URL("../guide/limits.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../guide/reference/limits.md", import.meta.url), "utf8");
 const rows = [...page.matchAll(/\| *([^|]+?) *\| `(\w+(?:\.\w+)+)` *\|/g)].map(
   ([, value, name]) => [name, value] as const,
 );

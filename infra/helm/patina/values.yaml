@@ -1,4 +1,4 @@
-# The pods are named RELEASE-0, RELEASE-1, … The guide is ops/guide/kubernetes.md.
+# The pods are named RELEASE-0, RELEASE-1, … The guide is ops/guide/operate/kubernetes.md.
 
 # Required. The region's name, or `global`.
 cluster: ""

@@ -6,7 +6,8 @@ import { describe, expect, test } from "vitest";
 import { commandsFor } from "./commands.js";
 
 const ROOT = new URL("../../../", import.meta.url);
-const FOLDERS = ["./", "ops/guide/", "ops/runbooks/", "infra/", "infra/terraform/"];
+const PARTS = ["", "use/", "operate/", "integrate/", "contributing/"].map((part) => `ops/guide/${part}`);
+const FOLDERS = ["./", ...PARTS, "ops/runbooks/"];
 
 /** Returns the arguments after `npx patina` in a line, without quotes, a trailing comment or a redirection. */
 function typed(line: string): string[] | undefined {

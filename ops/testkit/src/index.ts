@@ -1,4 +1,4 @@
-/** Real agents for tests, scenarios and benchmarks: ops/guide/test-kit.md. */
+/** Real agents for tests, scenarios and benchmarks: ops/guide/contributing/test-kit.md. */
 export { Cluster } from "./cluster/cluster.js";
 export type { Member } from "./cluster/member.js";
 export { placesOnLoopback } from "./cluster/places.js";

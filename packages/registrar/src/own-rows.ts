@@ -70,7 +70,7 @@ export class OwnRows {
     await onNoneStale?.();
     problems.push(...(await this.#inBatches(others, ROWS_PER_TRANSACTION, say)));
     if (!columns.includes("tags") && [...wanted.values()].some(({ tags }) => tags !== ""))
-      problems.push("tags are left out, because machines has no such column: see ops/guide/register.md");
+      problems.push("tags are left out, because machines has no such column: see ops/guide/use/register.md");
     return [...problems, ...(await this.#takenByWorkers())];
   }
 

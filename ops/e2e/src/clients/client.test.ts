@@ -154,7 +154,7 @@ test("a live query never yields a part of a transaction", async () => {
 });
 
 test("the guide's example runs as printed", async () => {
-  const page = readFileSync(join(CHECKOUT, "ops/guide/client.md"), "utf8");
+  const page = readFileSync(join(CHECKOUT, "ops/guide/use/client.md"), "utf8");
   const given = `const { token, ca } = process.env, id = "from-the-guide";
     const show = (rows) => rows.some((row) => row.id === id), configure = (endpoints) => endpoints?.some((it) => it.id === id);`;
   const example = must(/```ts\n([^]*?)```/.exec(page)?.[1], "an example")

@@ -7,7 +7,7 @@ import { CHECKOUT, Fleet, type Host, Runbook, type Settings, Terminal } from "@p
 import { parse } from "smol-toml";
 import { expect, onTestFinished, test } from "vitest";
 
-const TEXT = readFileSync(join(CHECKOUT, "ops/guide/postgres.md"), "utf8");
+const TEXT = readFileSync(join(CHECKOUT, "ops/guide/integrate/postgres.md"), "utf8");
 
 function settings({ postgres }: Host): Settings {
   const printed = must(/```toml\n([^]*?)```/.exec(TEXT)?.[1], "a configuration");
@@ -26,7 +26,7 @@ test(
     const tls = must(/`(PGSSLMODE=[^`]+)`/.exec(TEXT)?.[1], "settings for TLS");
 
     for (const psql of ["psql", `${tls} psql`]) {
-      const page = new Runbook("../guide/postgres", fleet.patina);
+      const page = new Runbook("../guide/integrate/postgres", fleet.patina);
       const terminal = new Terminal(page, fleet.authority("iad"), places);
       await terminal.next("export");
       expect(await terminal.next("psql", { psql })).toMatch(/public \| machines +\| table[^]*hello \| +2\n/);

@@ -112,7 +112,7 @@ test("a service in a file follows its check, and outlasts a mistake in the file"
   const service = createServer((_request, response) => response.writeHead(status).end()).listen(port, ip);
   onTestFinished(() => void service.close());
   mkdirSync(dir);
-  writeFileSync(join(dir, "billing.toml"), guideBlock(fleet, "register", "toml").replace("9000", String(port)));
+  writeFileSync(join(dir, "billing.toml"), guideBlock(fleet, "use/register", "toml").replace("9000", String(port)));
   writeFileSync(
     join(dir, "db.json"),
     `\uFEFF{"service": {"name": "db", "port": ${port}, "checks": [{"tcp": "${ip}:${port}"}]}}`,

@@ -119,7 +119,7 @@ async function startCaller(language: "node" | "python", agent: Host): Promise<vo
     "--out",
     dir,
   );
-  const bootstrap = guideBlock(fleet, "xds", "json")
+  const bootstrap = guideBlock(fleet, "integrate/xds", "json")
     .replace("global-1.internal:18000", agent.xds)
     .replaceAll("/etc/patina-client/global", join(dir, cluster));
   const plain = bootstrap.replace('"type": "tls"', '"type": "insecure"');

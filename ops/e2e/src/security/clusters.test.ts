@@ -30,7 +30,7 @@ import { idsAt } from "../testing/lookups.js";
 import { fileIn, ROWS, STREAM } from "../testing/rows.js";
 
 const CLUSTERS = ["iad", "fra", "global"];
-/** The promise of ops/guide/security.md: all that the members of another tier may call. */
+/** The promise of ops/guide/operate/security.md: all that the members of another tier may call. */
 const FOR_GUESTS: Readonly<Record<string, readonly string[]>> = {
   iad: [
     ...[

@@ -55,7 +55,7 @@ describe("the guide's examples run as printed", () => {
     const places = Object.fromEntries(
       [7107, 7109, 7111].map((port, i) => [`http://127.0.0.1:${port}`, fleet.api("iad", i)]),
     );
-    const page = new Runbook(`../guide/${name}`, fleet.patina);
+    const page = new Runbook(`../guide/use/${name}`, fleet.patina);
     return { page, terminal: new Terminal(page, clone, places) };
   }
 
@@ -74,7 +74,9 @@ describe("the guide's examples run as printed", () => {
     await prints(stream, "eoq");
     await client("iad", 0).transact(["UPDATE machines SET state = 'stopped' WHERE id = 'm-live'"]);
     for (const text of ['"update"', '"insert"']) await prints(stream, text);
-    const printed = /^```\n({[^`]*)```/m.exec(readFileSync(join(CHECKOUT, "ops/guide/live-queries.md"), "utf8"))?.[1];
+    const printed = /^```\n({[^`]*)```/m.exec(
+      readFileSync(join(CHECKOUT, "ops/guide/use/live-queries.md"), "utf8"),
+    )?.[1];
     // The changes of one transaction have no fixed order.
     const shapeOf = (lines = "") =>
       lines

@@ -76,7 +76,7 @@ async function startStore(): Promise<string> {
 }
 
 async function install(kubernetes: Kubernetes, store: string): Promise<void> {
-  const guide = readFileSync(join(CHECKOUT, "ops/guide/kubernetes.md"), "utf8");
+  const guide = readFileSync(join(CHECKOUT, "ops/guide/operate/kubernetes.md"), "utf8");
   const commands = must(/```sh\n([^]*?)```/.exec(guide)?.[1], "the guide's commands");
   symlinkSync(join(CHECKOUT, "infra"), "infra");
   // The namespace refuses pods with more rights than the strictest standard allows.

@@ -1,4 +1,4 @@
-/** A fleet as its users set it up, on this computer and without root: ops/guide/test-kit.md. */
+/** A fleet as its users set it up, on this computer and without root: ops/guide/contributing/test-kit.md. */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

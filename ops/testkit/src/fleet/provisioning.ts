@@ -1,4 +1,4 @@
-/** Sets hosts up with the commands of `infra/README.md`: `patina fleet init`, `patina fleet add` and `patina join`. */
+/** Sets hosts up with the commands of `ops/guide/operate/install.md`: `patina fleet init`, `patina fleet add` and `patina join`. */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";

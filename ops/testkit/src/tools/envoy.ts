@@ -14,7 +14,7 @@ export interface RunningEnvoy extends Started {
 /** It runs in `region`, and follows the app `web` at the listener `agent.xds`. */
 export async function startEnvoy(fleet: Fleet, agent: Host, region: string): Promise<RunningEnvoy> {
   const port = await freePorts(1);
-  const config = guideBlock(fleet, "xds", "yaml")
+  const config = guideBlock(fleet, "integrate/xds", "yaml")
     .replace("region: iad", `region: ${region}`)
     .replace("TOKEN", await fleet.token(agent.cluster, "read"))
     .replace("global-1.internal, port_value: 18000", agent.xds.replace(":", ", port_value: "))

@@ -50,7 +50,7 @@ export async function startTool(
   fleet: Fleet,
   tool: Tool,
   appPort: number,
-  config = guideBlock(fleet, tool),
+  config = guideBlock(fleet, `integrate/${tool}`),
 ): Promise<RunningTool> {
   const listen = `127.0.0.1:${await freePorts(1)}`;
   const dir = mkdtempSync(join(fleet.dir, tool));

@@ -106,7 +106,7 @@ export class Access implements AccessPort {
       return `members of other clusters are refused: ${this.#authorities.fault}`;
     if (access !== "open" || isLoopback(parseAddress(address).host)) return undefined;
     const place = local === undefined ? "" : ` (api.local is separate)`;
-    return `every host that reaches ${address} can change data and settings${place}: set api.access, see ops/guide/security.md`;
+    return `every host that reaches ${address} can change data and settings${place}: set api.access, see ops/guide/operate/security.md`;
   }
 
   /** Set once this agent has heard that its own host was revoked. */

@@ -1,4 +1,4 @@
-/** Serves Consul's catalog and health routes at a listener of their own. Manual: ops/guide/from-consul.md. */
+/** Serves Consul's catalog and health routes at a listener of their own. Manual: ops/guide/integrate/consul.md. */
 import { serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";

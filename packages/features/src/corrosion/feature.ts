@@ -1,5 +1,5 @@
 /**
- * Serves the clients of Corrosion unchanged. Manual: ops/guide/from-corrosion.md.
+ * Serves the clients of Corrosion unchanged. Manual: ops/guide/integrate/corrosion.md.
  *
  *   http/     its HTTP API over HTTP/1.1 and HTTP/2, with its answers and the words of its errors
  *   admin/    its admin socket

@@ -1,4 +1,4 @@
-/** Answers DNS queries for apps. Manual: ops/guide/placement.md. */
+/** Answers DNS queries for apps. Manual: ops/guide/use/placement.md. */
 import { messageOf } from "@patina/base";
 import { addressSchema, type Feature } from "@patina/daemon";
 import { monotonicMs } from "@patina/system";

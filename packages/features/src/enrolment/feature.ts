@@ -1,4 +1,4 @@
-/** Signers give certificates to hosts that enrol, and those hosts renew them. Manual: ops/guide/enrol.md. */
+/** Signers give certificates to hosts that enrol, and those hosts renew them. Manual: ops/guide/operate/enrol.md. */
 import { serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";

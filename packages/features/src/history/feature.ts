@@ -1,4 +1,4 @@
-/** Records what ran where: each worker keeps a journal, and routers merge those of all regions. Manual: ops/guide/history.md. */
+/** Records what ran where: each worker keeps a journal, and routers merge those of all regions. Manual: ops/guide/use/history.md. */
 import type { Feature } from "@patina/daemon";
 import { systemNow } from "@patina/system";
 import { z } from "zod";

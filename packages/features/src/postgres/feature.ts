@@ -1,5 +1,5 @@
 /**
- * Read-only queries for PostgreSQL's clients. Manual: ops/guide/postgres.md.
+ * Read-only queries for PostgreSQL's clients. Manual: ops/guide/integrate/postgres.md.
  *
  *   wire/      the protocol: logging in, simple and extended queries, cancelling
  *   syntax/    reads a query into a tree

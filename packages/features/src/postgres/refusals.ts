@@ -6,7 +6,7 @@ export function refusal(state: string, cause: string, hint: string): AppError {
 }
 
 /** For what PostgreSQL would answer, and the listener cannot answer in the same way. */
-export function unsupported(what: string, hint = "Use the SQL that ops/guide/postgres.md lists."): AppError {
+export function unsupported(what: string, hint = "Use the SQL that ops/guide/integrate/postgres.md lists."): AppError {
   return refusal("0A000", `${what} is not supported`, hint);
 }
 

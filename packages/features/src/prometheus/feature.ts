@@ -1,4 +1,4 @@
-/** Lists machines as targets for Prometheus' `http_sd`. Manual: ops/guide/prometheus.md. */
+/** Lists machines as targets for Prometheus' `http_sd`. Manual: ops/guide/integrate/prometheus.md. */
 import { setImmediate } from "node:timers/promises";
 import { serve } from "@patina/api";
 import { AppError } from "@patina/base";

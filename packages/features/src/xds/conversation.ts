@@ -65,7 +65,7 @@ export class Conversation {
   take({ node, typeUrl: type, resourceNames, versionInfo, errorDetail }: DiscoveryRequest): void {
     if (type !== TYPE.assignment && !FIXED.has(type))
       throw new AppError("bad-request", `Patina has no resources of the type "${type.slice(0, TEXT_CHARS_MAX)}"`, {
-        hint: "Ask it for endpoints only, as in ops/guide/xds.md.",
+        hint: "Ask it for endpoints only, as in ops/guide/integrate/xds.md.",
       });
     if (resourceNames.length > NAMES_MAX)
       throw new AppError("too-many", `a client may follow ${NAMES_MAX} apps`, { hint: "Divide them among clients." });

@@ -1,4 +1,4 @@
-/** Tells Envoy and gRPC clients the machines of apps, over xDS. Manual: ops/guide/xds.md. */
+/** Tells Envoy and gRPC clients the machines of apps, over xDS. Manual: ops/guide/integrate/xds.md. */
 import { addressSchema, type Feature } from "@patina/daemon";
 import { Counter, Gauge } from "prom-client";
 import { z } from "zod";

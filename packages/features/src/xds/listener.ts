@@ -68,7 +68,7 @@ async function admit(
 ): Promise<Caller> {
   if (headers[":path"] !== METHOD)
     throw new AppError("bad-request", `this listener has only the method ${METHOD}`, {
-      hint: "Use `ads_config` with the `api_type` GRPC, as in ops/guide/xds.md.",
+      hint: "Use `ads_config` with the `api_type` GRPC, as in ops/guide/integrate/xds.md.",
     });
   const request = {
     method: "POST",

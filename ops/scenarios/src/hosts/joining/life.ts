@@ -46,7 +46,7 @@ async function start(fleet: BareFleet, worker: string, app: string): Promise<voi
 /** A command may have to wait until agents have loaded the files of the one before, as the pages say. */
 async function follow(fleet: BareFleet, page: string): Promise<void> {
   say(`${page}:`);
-  const blocks = readFileSync(join(CHECKOUT, "ops/guide", `${page}.md`), "utf8").matchAll(
+  const blocks = readFileSync(join(CHECKOUT, "ops/guide/operate", `${page}.md`), "utf8").matchAll(
     /^ *```sh\n([^]*?)\n *```$/gm,
   );
   for (const line of [...blocks].flatMap(([, block = ""]) => block.split("\n"))) {

@@ -129,6 +129,6 @@ export class Cursor {
     const phrase = LEFT_OUT_PHRASES.find(([pattern]) => pattern.test(around.join(" ").replace(/ $/, "")));
     if (phrase !== undefined) return unsupported(phrase[1]);
     const place = token === undefined ? "end of input" : `or near "${this.#sql.slice(token.start, token.end)}"`;
-    return refusal("42601", `syntax error at ${place}`, "Use the SQL that ops/guide/postgres.md lists.");
+    return refusal("42601", `syntax error at ${place}`, "Use the SQL that ops/guide/integrate/postgres.md lists.");
   }
 }

@@ -1,6 +1,6 @@
 /** Which agent ends the lease of a cluster's registrar, and when. */
 import { expect, test } from "vitest";
-import { ClusterLeases, clusterOfSource } from "./cluster-leases.js";
+import { ClusterLeases, clusterOfSource, silentPrefixes } from "./cluster-leases.js";
 import { LEASE_TICKS, type RegistrarState } from "./registrar-leases.js";
 
 const WELL = { failing: {}, problems: [] };
@@ -41,4 +41,17 @@ test("the agent in charge ends the lease of a silent agent, after the registrar 
 
 test("no cluster's rows can begin like another's", () => {
   expect(["k8s:east", "k8s:east/a", "k8s:", "docker"].map(clusterOfSource)).toEqual(["east", ...Array(3)]);
+});
+
+test("a source may name one namespace", () => {
+  expect(["k8s:east:shop", "k8s:east:", "k8s:east:a:b"].map(clusterOfSource)).toEqual(["east", ...Array(2)]);
+});
+
+test("a row is silent only if no running registrar covers it", () => {
+  const [whole, shop, bank] = ["k8s/east/", "k8s/east/shop/", "k8s/east/bank/"];
+  const ids = [`${shop}web/a`, `${bank}web/b`, `${bank}web/c`];
+  expect(silentPrefixes([whole], [], ids)).toEqual([whole]);
+  expect(silentPrefixes([whole], [shop], ids)).toEqual([bank]);
+  expect(silentPrefixes([shop], [bank], ids)).toEqual([shop]);
+  expect(silentPrefixes([shop], [whole], ids)).toEqual([]);
 });

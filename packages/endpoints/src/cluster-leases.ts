@@ -9,21 +9,41 @@ export const NO_WORKER = "";
 
 const START = "k8s:";
 const NAME = /^[a-z0-9][a-z0-9.-]{0,62}$/;
+const NAMESPACE = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
-/** Undefined if no cluster can have this name. */
-export function sourceOfCluster(cluster: string): string | undefined {
-  return NAME.test(cluster) ? START + cluster : undefined;
+/** Undefined if no cluster or namespace can have this name. A registrar of one namespace has its own lease, for only those rows. */
+export function sourceOfCluster(cluster: string, namespace?: string): string | undefined {
+  if (!NAME.test(cluster)) return undefined;
+  if (namespace === undefined) return START + cluster;
+  return NAMESPACE.test(namespace) ? `${START}${cluster}:${namespace}` : undefined;
 }
 
 /** Undefined for the sources of a worker. */
 export function clusterOfSource(source: string): string | undefined {
-  const cluster = source.slice(START.length);
-  return sourceOfCluster(cluster) === source ? cluster : undefined;
+  const [cluster = "", namespace] = source.slice(START.length).split(":");
+  return sourceOfCluster(cluster, namespace) === source ? cluster : undefined;
 }
 
 /** How the ids of a registrar's rows begin. */
 export function rowPrefix(worker: string, source: string): string {
-  return worker === NO_WORKER ? `k8s/${clusterOfSource(source)}/` : `${worker}/${source}/`;
+  return worker === NO_WORKER ? `${source.replaceAll(":", "/")}/` : `${worker}/${source}/`;
+}
+
+/**
+ * The prefixes of those `ids` for which no registrar vouches. The leases of a cluster and of its namespaces overlap after `--namespace`
+ * was added or dropped, and one running registrar is enough for a row.
+ */
+export function silentPrefixes(
+  silent: readonly string[],
+  running: readonly string[],
+  ids: readonly string[],
+): string[] {
+  const found = silent.flatMap((prefix) => {
+    const unkept = ids.filter((id) => id.startsWith(prefix) && !running.some((kept) => id.startsWith(kept)));
+    if (!running.some((kept) => kept.startsWith(prefix))) return unkept.length > 0 ? prefix : [];
+    return unkept.map((id) => id.slice(0, id.indexOf("/", prefix.length) + 1) || id);
+  });
+  return [...new Set(found)];
 }
 
 export interface Holders {

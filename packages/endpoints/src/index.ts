@@ -6,6 +6,7 @@ export {
   type Holders,
   NO_WORKER,
   rowPrefix,
+  silentPrefixes,
   sourceOfCluster,
 } from "./cluster-leases.js";
 export {

@@ -8,7 +8,7 @@ export interface Out {
   /** The whole region is drained. */
   readonly drained?: true;
   readonly workers?: Readonly<Record<string, Bar>>;
-  /** Registrars that have fallen silent, as the beginnings of their rows' ids: `WORKER/SOURCE/`, or `k8s/CLUSTER/` for rows without a worker. */
+  /** Registrars that have fallen silent, as the beginnings of their rows' ids: `WORKER/SOURCE/`, or `k8s/CLUSTER/[NAMESPACE/]` for rows without a worker. */
   readonly registrars?: readonly string[];
   /** By id, the failed check for which a registrar has stopped a machine. */
   readonly checks?: Readonly<Record<string, string>>;

@@ -1,4 +1,4 @@
-/** The rows that one source of one worker has registered. Their ids begin with `WORKER/SOURCE/`, or `k8s/CLUSTER/` without a worker, and no other row is touched. */
+/** The rows that one source of one worker has registered. Their ids begin with `WORKER/SOURCE/`, or without a worker with `k8s/CLUSTER/` or `k8s/CLUSTER/NAMESPACE/`. No other row is touched. */
 import type { PatinaClient } from "@patina/api/client";
 import { asAppError } from "@patina/base";
 import { NO_WORKER, rowPrefix } from "@patina/endpoints";
@@ -23,15 +23,25 @@ interface Change {
   readonly values: readonly string[];
 }
 
+/** Throws to prevent a write. It runs after the rows are read, so it sees every row that the write could delete. */
+type Guard = (columns: readonly string[]) => Promise<void>;
+
 export class OwnRows {
   readonly #client: PatinaClient;
   readonly #worker: string;
   readonly #prefix: string;
+  readonly #guard: Guard | undefined;
 
-  constructor(client: PatinaClient, worker: string, source: string) {
+  constructor(client: PatinaClient, worker: string, source: string, guard?: Guard) {
+    this.#guard = guard;
     this.#client = client;
     this.#worker = worker;
     this.#prefix = rowPrefix(worker, source);
+  }
+
+  /** For the log. */
+  get pattern(): string {
+    return `${this.#prefix}*`;
   }
 
   idOf(service: string): string {
@@ -55,6 +65,7 @@ export class OwnRows {
     onNoneStale?: () => Promise<void>,
   ): Promise<string[]> {
     const { columns, rows } = await this.read();
+    await this.#guard?.(columns);
     const [ending, moving, others]: [Change[], Change[], Change[]] = [[], [], []];
     for (const [id, row] of wanted) {
       const stored = rows.get(id);

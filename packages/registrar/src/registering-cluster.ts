@@ -1,20 +1,22 @@
 /** Puts the parts together for a Kubernetes cluster. Its rows have no worker, so any agent of the region can take them. */
-import { NO_WORKER } from "@patina/endpoints";
+import { AppError } from "@patina/base";
+import { clusterOfSource, NO_WORKER, rowPrefix } from "@patina/endpoints";
 import { Health } from "./checks/health.js";
 import { TtlReports } from "./checks/ttl-reports.js";
 import type { ApiPlace } from "./kubernetes/api-server.js";
 import { Cluster } from "./kubernetes/cluster.js";
+import { OriginError, refuseForeignRows } from "./kubernetes/origin.js";
 import { Lease } from "./lease.js";
 import { OwnRows } from "./own-rows.js";
 import { leaveSource, type Worker } from "./registering.js";
 import { Registrar } from "./registrar.js";
 
 export interface ClusterParts extends Omit<Worker, "self"> {
-  /** From `sourceOfCluster`. */
+  /** From `sourceOfCluster`, with the namespace if only one is followed. */
   readonly source: string;
 }
 
-/** Runs until `stop`. */
+/** Runs until `stop`. Throws `name-taken` if another Kubernetes cluster has rows under this name. */
 export async function keepClusterRegistered(parts: ClusterParts, place: ApiPlace, stop: AbortSignal): Promise<void> {
   const { client, source, stateDir, say } = parts;
   const cluster = new Cluster(place, say);
@@ -23,18 +25,28 @@ export async function keepClusterRegistered(parts: ClusterParts, place: ApiPlace
   const registrar = new Registrar({
     name: "kubernetes",
     source: cluster,
-    rows: new OwnRows(client, NO_WORKER, source),
+    rows: new OwnRows(client, NO_WORKER, source, async (columns) =>
+      refuseForeignRows(client, clusterOfSource(source) ?? "", cluster.origin, columns),
+    ),
     lease: new Lease(client, source),
     health: new Health({ host: "", earlier: new Map(), reports }),
     earlier: new Map(),
     host: "",
     isOnlyPassing: false,
+    isFatal: (thrown) => thrown instanceof OriginError,
     say,
   });
   await Promise.all([registrar.run(stop), cluster.watch(registrar.wake, stop)]);
 }
 
-/** Removes the cluster's rows and its lease. */
+/** Removes the rows and leases of the cluster or namespace, whichever Kubernetes cluster they came from. */
 export async function leaveCluster(parts: ClusterParts): Promise<void> {
-  await leaveSource(parts, NO_WORKER, parts.source);
+  const { client, source } = parts;
+  const { rows } = await new OwnRows(client, NO_WORKER, source).read();
+  // A lease without rows still takes one of the region's places.
+  await leaveSource(parts, NO_WORKER, source);
+  if (rows.size === 0)
+    throw new AppError("row-absent", `no row begins with ${rowPrefix(NO_WORKER, source)}, so none was deleted`, {
+      hint: `Check the name: patina query --region REGION "SELECT id FROM machines WHERE id LIKE 'k8s/%'"`,
+    });
 }

@@ -23,6 +23,8 @@ export interface RegistrarOptions {
   /** The worker's address. */
   readonly host: string;
   readonly isOnlyPassing: boolean;
+  /** True for an error that ends the registrar. After any other, it tries again. */
+  readonly isFatal?: (thrown: unknown) => boolean;
   readonly say: (text: string) => void;
 }
 
@@ -50,11 +52,11 @@ export class Registrar {
   readonly wake = (): void => this.#woken.abort();
 
   async run(stop: AbortSignal): Promise<void> {
-    const { lease, name, say } = this.#options;
+    const { lease, rows, isFatal, say } = this.#options;
     stop.addEventListener("abort", this.wake);
     let failed: string | undefined;
     const renewing = lease.run(stop, (failure) => {
-      if (failure !== undefined && failure !== failed) say(`cannot vouch for the rows of ${name}: ${failure}`);
+      if (failure !== undefined && failure !== failed) say(`cannot vouch for the rows ${rows.pattern}: ${failure}`);
       if (failure !== undefined) this.wake(); // An agent that was away may come back with other rows.
       failed = failure;
     });
@@ -65,6 +67,7 @@ export class Registrar {
         problems = new Set(await this.#pass(stop));
       } catch (thrown) {
         lease.vouch(undefined);
+        if (isFatal?.(thrown) === true) throw thrown;
         const problem = `the rows stay as they are, and nothing vouches for them: ${messageOf(thrown)}`;
         [problems, pauseMs] = [new Set([problem]), RETRY_AFTER_MS];
       }

@@ -10,6 +10,7 @@ import {
   type Out,
   type RegistrarReport,
   rowPrefix,
+  silentPrefixes,
   WHOLE_REGION,
 } from "@patina/endpoints";
 import { ORDERS, WORKERS_TABLE_NAME } from "@patina/store";
@@ -23,6 +24,8 @@ export interface Vouched {
 interface Registered {
   /** The beginnings of the ids of silent registrars' rows. */
   readonly silent: readonly string[];
+  /** The same for running registrars. */
+  readonly running: readonly string[];
   readonly failing: ReadonlyMap<string, string>;
 }
 
@@ -107,7 +110,9 @@ export class Vouching {
     const [silent, failing] = [registered.flatMap((it) => it.silent), registered.flatMap((it) => [...it.failing])];
     if (silent.length + failing.length === 0) return {};
     const ids = new Set(machines.map(({ id }) => String(id)));
-    const registrars = silent.filter((prefix) => [...ids].some((id) => id.startsWith(prefix)));
+    const registrars = registered.flatMap((it) =>
+      it.silent.length === 0 ? [] : silentPrefixes(it.silent, it.running, [...ids]),
+    );
     const checks = failing.filter(([id]) => ids.has(id));
     return {
       ...(registrars.length > 0 && { registrars }),
@@ -121,6 +126,7 @@ export class Vouching {
     const states = this.#store.registrars.of(worker);
     const registered = {
       silent: states.flatMap(({ source, isLapsed }) => (isLapsed ? rowPrefix(worker, source) : [])),
+      running: states.flatMap(({ source, isLapsed }) => (isLapsed ? [] : rowPrefix(worker, source))),
       failing: new Map(states.flatMap(({ report }) => Object.entries(reportIn(report).failing))),
     };
     if (this.#registered.size >= WORKERS_KEPT_MAX) this.#registered.clear();

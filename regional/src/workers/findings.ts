@@ -1,6 +1,6 @@
 /** What can be wrong with workers and registrars, for `patina status`, the page and the alerts. */
 import type { Daemon } from "@patina/daemon";
-import { clusterOfSource, NO_WORKER, rowPrefix } from "@patina/endpoints";
+import { NO_WORKER, rowPrefix } from "@patina/endpoints";
 import { monotonicMs, systemNow } from "@patina/system";
 import type { LifeCycle } from "./life-cycle.js";
 import { reportIn, type Vouching } from "../machines/vouching.js";
@@ -86,16 +86,17 @@ function silentRegistrars({ store }: Daemon): string | undefined {
 
 /** One agent reports them for its region. */
 function silentClusters({ store }: Daemon, lifeCycle: LifeCycle): string | undefined {
-  const silent = store.registrars
-    .of(NO_WORKER)
+  const leases = store.registrars.of(NO_WORKER);
+  const running = leases.flatMap(({ source, isLapsed }) => (isLapsed ? [] : rowPrefix(NO_WORKER, source)));
+  const silent = leases
     .filter(({ isLapsed }) => isLapsed && lifeCycle.isInCharge)
-    .filter(({ source }) => withMachines(store, [NO_WORKER], rowPrefix(NO_WORKER, source)).length > 0);
+    .filter(({ source }) => withMachines(store, [NO_WORKER], rowPrefix(NO_WORKER, source), running).length > 0);
   if (silent.length === 0) return undefined;
   const clusters = named(
-    silent.flatMap(({ source }) => clusterOfSource(source) ?? []),
+    silent.map(({ source }) => source.split(":").slice(1).join(" in the namespace ")),
     ", ",
   );
-  return `no registrar vouches for the pods of the Kubernetes cluster ${clusters}, so they do not pass. Read its log, or delete its rows with \`patina register --kubernetes NAME --leave\``;
+  return `no registrar vouches for the pods of the Kubernetes cluster ${clusters}, so they do not pass. Read its log, or delete its rows with \`patina register --kubernetes NAME [--namespace NAME] --leave\``;
 }
 
 function named(names: readonly string[], separator: string, max = NAMED_MAX): string {

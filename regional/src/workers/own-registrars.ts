@@ -37,7 +37,7 @@ export class OwnRegistrars {
     return this.#write(() => {
       const stored = registrars.of(NO_WORKER);
       if (stored.length >= CLUSTERS_MAX && !stored.some((it) => it.source === source))
-        throw new AppError("too-many", `this region has the registrars of ${CLUSTERS_MAX} clusters`, {
+        throw new AppError("too-many", `this region has the registrars of ${CLUSTERS_MAX} clusters or namespaces`, {
           hint: "Remove one with `patina register --kubernetes NAME --leave`.",
         });
       return this.#clusters.renew(source, report, stored).map((state) => registrars.writing(NO_WORKER, state));
@@ -47,8 +47,13 @@ export class OwnRegistrars {
   async forget(source: string): Promise<void> {
     const { registrars, owners } = this.#daemon.store;
     this.#leases.forget(source);
-    const worker = clusterOfSource(source) === undefined ? owners.self.worker : NO_WORKER;
-    await this.#write(() => [registrars.forgetting(worker, source)]);
+    if (clusterOfSource(source) === undefined)
+      return this.#write(() => [registrars.forgetting(owners.self.worker, source)]);
+    // The rows of a whole cluster include those of its namespaces.
+    return this.#write(() => {
+      const inside = registrars.of(NO_WORKER).filter((it) => it.source.startsWith(`${source}:`));
+      return [source, ...inside.map((it) => it.source)].map((each) => registrars.forgetting(NO_WORKER, each));
+    });
   }
 
   /** Call it every second. */

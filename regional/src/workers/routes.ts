@@ -28,7 +28,7 @@ const source = z
   .string()
   .refine(
     (it) => ["docker", "file", "consul"].includes(it) || clusterOfSource(it) !== undefined,
-    "must be docker, file, consul or k8s:CLUSTER",
+    "must be docker, file, consul or k8s:CLUSTER[:NAMESPACE]",
   );
 
 export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {

@@ -26,14 +26,21 @@ export function machineCounts(store: SqliteStore): Map<string, number> {
   return counts;
 }
 
-/** Those of the workers that have a machine. With `prefix`, only machines whose ids begin with it count. */
-export function withMachines(store: SqliteStore, workers: readonly string[], prefix?: string): string[] {
+/** Those of the workers that have a machine. With `prefix`, only machines whose ids begin with it and with none of `except` count. */
+export function withMachines(
+  store: SqliteStore,
+  workers: readonly string[],
+  prefix?: string,
+  except: readonly string[] = [],
+): string[] {
   const found = tablesIn(store).flatMap(({ table, column }) => {
     if (workers.length === 0 || (prefix !== undefined && !store.columns(table).includes("id"))) return [];
-    const [name, ofPrefix] = [quoteName(column), prefix === undefined ? "" : " AND instr(id, ?) = 1"];
+    const name = quoteName(column);
+    const ofPrefix =
+      prefix === undefined ? "" : ` AND instr(id, ?) = 1${" AND instr(id, ?) <> 1".repeat(except.length)}`;
     const sql = `SELECT DISTINCT ${name} FROM ${quoteName(table)} WHERE ${name} IN (SELECT value FROM json_each(?))${ofPrefix}`;
     return store
-      .read(sql, [JSON.stringify(workers), ...(prefix === undefined ? [] : [prefix])])
+      .read(sql, [JSON.stringify(workers), ...(prefix === undefined ? [] : [prefix, ...except])])
       .map(([it]) => String(it));
   });
   return [...new Set(found)];

@@ -30,7 +30,6 @@ interface RegisterFlags {
 }
 
 const SERVICE_ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
-const NAMESPACE = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 const NAME_A_SOURCE = "Add --docker, --services DIR or --consul.";
 
 export function addRegister(program: Command): void {
@@ -47,7 +46,7 @@ export function addRegister(program: Command): void {
     )
     .option("--kubernetes-api <url>", "the API server (default: that of this pod)")
     .option("--kubernetes-account <dir>", "the directory with its `token` and `ca.crt`", SERVICE_ACCOUNT)
-    .option("--namespace <name>", "follow only this namespace")
+    .option("--namespace <name>", "follow only this namespace, and touch only its rows")
     .action(register);
 }
 
@@ -95,7 +94,7 @@ function withFlags(command: Command): Command {
     .option("--agent <url>", "this worker's agent: a URL or unix:/PATH (default: that of `patina join` or `npm start`)")
     .option("--address <host>", "where other machines reach this worker (default: its agent's address)")
     .addOption(
-      new Option("--leave", "remove all registered rows of this worker or cluster, and end").conflicts([
+      new Option("--leave", "remove all registered rows of this worker, cluster or namespace, and end").conflicts([
         "docker",
         "services",
         "consul",
@@ -128,15 +127,14 @@ async function register(flags: RegisterFlags): Promise<void> {
 }
 
 async function registerCluster(name: string, flags: RegisterFlags): Promise<void> {
-  const source = sourceOfCluster(name);
-  if (source === undefined)
+  if (sourceOfCluster(name) === undefined)
     throw new AppError("bad-request", `--kubernetes ${name}: cannot be a cluster's name`, {
       hint: "Use up to 63 lower-case letters, digits, dots or dashes.",
     });
   const url = flags.leave === true ? undefined : apiServerOf(flags);
   const { namespace } = flags;
-  // Kubernetes answers any name with an empty list, which would delete every row.
-  if (namespace !== undefined && !NAMESPACE.test(namespace))
+  const source = sourceOfCluster(name, namespace);
+  if (source === undefined)
     throw new AppError("bad-request", `--namespace ${namespace}: cannot be a namespace's name`, {
       hint: "`kubectl get namespaces` lists the names.",
     });

@@ -1,10 +1,11 @@
 /** Answers that a real API server gives only by accident, from a stand-in. `register.proof.test.ts` has the real one. */
 import { once } from "node:events";
-import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import type { ServerResponse } from "node:http";
 import { createServer, type Server } from "node:https";
 import { createServer as createSilent } from "node:net";
 import { join } from "node:path";
+import type { Endpoint } from "@patina/endpoints";
 import { freePorts } from "@patina/security/testing";
 import { type Fleet, outputOf, PATINA, type Started, startProgram } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
@@ -13,26 +14,45 @@ import { startQuietFleet } from "../testing/fleets.js";
 const SOON = { timeout: 20_000 };
 
 let fleet: Fleet;
-let server: Server;
+const servers: Server[] = [];
 let url: string;
 /** Each pod has a page of the list. A number is a page that fails with this status. */
 let pages: (string | number)[] = [];
 const watches = new Set<ServerResponse>();
 
-function sliceOf(pod: string): object {
+/** A pod is in the namespace shop, unless it is written as NAMESPACE/POD. */
+function sliceOf(page: string): { readonly metadata: { readonly namespace: string } } {
+  const [pod, namespace = "shop"] = page.split("/").reverse();
   const labels = { "patina/app": "web", "kubernetes.io/service-name": "web" };
   const endpoints = [{ addresses: ["10.0.0.1"], targetRef: { name: pod } }];
-  const metadata = { namespace: "shop", name: pod, resourceVersion: "1", labels };
-  return { metadata, addressType: "IPv4", ports: [{ port: 80 }], endpoints };
+  const metadata = { namespace, name: pod, resourceVersion: "1", labels };
+  return { metadata, ...{ addressType: "IPv4", ports: [{ port: 80 }], endpoints } };
 }
 
-function answer(query: URLSearchParams, response: ServerResponse): void {
+function answer({ searchParams: query, pathname }: URL, response: ServerResponse): void {
   if (query.has("watch")) return void watches.add(response);
   const at = Number(query.get("continue"));
   const page = pages[at] ?? 500;
   if (typeof page === "number") return void response.writeHead(page).end('{"message":"no \\"page\\""}');
   const metadata = { resourceVersion: "1", continue: at + 1 < pages.length ? String(at + 1) : "" };
-  response.end(JSON.stringify({ metadata, items: [sliceOf(page)] }));
+  const only = /namespaces\/([^/]+)/.exec(pathname)?.[1];
+  const items = [sliceOf(page)].filter((slice) => only === undefined || slice.metadata.namespace === only);
+  response.end(JSON.stringify({ metadata, items }));
+}
+
+/** Starts the API server of a cluster with its own authority. `account` gets the files of a service account. */
+async function startApiServer(account: string): Promise<string> {
+  const [authority, member, { ip }] = [join(account, "authority"), join(account, "server"), fleet.host("iad-1")];
+  await outputOf(fleet.patina("tls", "ca", authority, "--cluster", "kubernetes"));
+  await outputOf(fleet.patina("tls", "issue", "--ca", authority, "--out", member, "--host", ip));
+  const [cert, key] = ["member.crt", "member.key"].map((name) => readFileSync(join(member, name)));
+  copyFileSync(join(authority, "ca.crt"), join(account, "ca.crt"));
+  writeFileSync(join(account, "token"), "secret");
+  const server = createServer({ cert, key }, (request, response) => answer(new URL(request.url ?? "", url), response));
+  servers.push(server);
+  const port = await freePorts(1);
+  await once(server.listen(port, ip), "listening");
+  return `https://${ip}:${port}`;
 }
 
 function register(cluster: string, ...more: string[]): Started {
@@ -46,27 +66,34 @@ function register(cluster: string, ...more: string[]): Started {
   return started;
 }
 
-async function rows(): Promise<string> {
-  const found = await fleet.client("iad-1").query("SELECT id FROM machines ORDER BY id");
+/** The pods of this cluster that get traffic. */
+async function passing(cluster: string): Promise<string> {
+  const list = await fleet
+    .client("global-1")
+    .request<{ endpoints?: Endpoint[] }>("/v1/apps/web/endpoints", { accept: [404, 503] });
+  const own = (list.endpoints ?? []).filter(
+    ({ id, health }) => id.startsWith(`k8s/${cluster}/`) && health === "passing",
+  );
+  return own
+    .map(({ id }) => id.split("/").at(-1) ?? "")
+    .sort()
+    .join(" ");
+}
+
+async function rows(cluster = ""): Promise<string> {
+  const found = await fleet
+    .client("iad-1")
+    .query(["SELECT id FROM machines WHERE instr(id, ?) = 1 ORDER BY id", [`k8s/${cluster}`]]);
   return found.rows.join(" ").replaceAll(/k8s\/|shop\/web\//g, "");
 }
 
 beforeAll(async () => {
-  fleet = await startQuietFleet({ iad: 1 });
-  const { tlsDir, ip } = fleet.host("iad-1");
-  const [cert, key] = ["member.crt", "member.key"].map((name) => readFileSync(join(tlsDir, name)));
-  copyFileSync(join(tlsDir, "ca.crt"), join(fleet.dir, "ca.crt"));
-  writeFileSync(join(fleet.dir, "token"), "secret");
-  server = createServer({ cert, key }, (request, response) =>
-    answer(new URL(request.url ?? "", url).searchParams, response),
-  );
-  const port = await freePorts(1);
-  await once(server.listen(port, ip), "listening");
-  url = `https://${ip}:${port}`;
+  fleet = await startQuietFleet({ global: 1, iad: 1 });
+  url = await startApiServer(fleet.dir);
 }, 60_000);
 
 afterAll(async () => {
-  server.close().closeAllConnections();
+  for (const server of servers) server.close().closeAllConnections();
   await fleet.stop();
 });
 
@@ -124,3 +151,73 @@ test("a registrar starts although its first agent is silent, and a pod's row doe
   for (const watch of watches) watch.write('{"type":"ERROR","object":{"code":410,"message":"too old"}}\n');
   await expect.poll(registrar.output, SOON).toContain(`${id} belongs to the worker iad-1`);
 }, 90_000);
+
+test("a registrar touches only its namespace, and the rows of other namespaces stop passing", async () => {
+  const status = async (): Promise<string> => (await fleet.patina("status")).stdout;
+  pages = ["a", "bank/b"];
+  const whole = register("north");
+  await expect.poll(async () => passing("north"), SOON).toBe("a b");
+  await whole.stop();
+
+  pages = ["c", "bank/b"];
+  const [wrong, shop] = [register("north", "--namespace", "shoop"), register("north", "--namespace", "shop")];
+  await expect.poll(wrong.output, SOON).toContain("no Service in shoop has the label");
+  await expect.poll(async () => passing("north"), SOON).toBe("c");
+  expect(await rows("north")).toBe("north/bank/web/b north/c");
+  await expect.poll(status, SOON).toMatch(/Kubernetes cluster .*north/);
+
+  await outputOf(
+    fleet.patina(
+      "register",
+      "--kubernetes",
+      "north",
+      "--namespace",
+      "bank",
+      "--leave",
+      "--agent",
+      fleet.host("iad-1").api,
+    ),
+  );
+  expect(await rows("north")).toBe("north/c");
+  await expect.poll(status, SOON).not.toContain("north");
+
+  await shop.stop();
+  await expect.poll(async () => passing("north"), SOON).toBe("");
+  register("north");
+  await expect.poll(async () => passing("north"), SOON).toBe("b c");
+}, 120_000);
+
+test("another cluster with the same name is refused, until the old rows have left", async () => {
+  pages = ["a"];
+  const first = register("south");
+  await expect.poll(async () => rows("south"), SOON).toBe("south/a");
+  await first.stop();
+
+  pages = ["b"];
+  const account = join(fleet.dir, "rebuilt");
+  const rebuilt = ["--kubernetes-api", await startApiServer(account), "--kubernetes-account", account];
+  for (const scope of [[], ["--namespace", "bank"]]) {
+    const { status, stderr } = await register("south", ...rebuilt, ...scope).ended;
+    expect([status, stderr]).toEqual([
+      6,
+      expect.stringMatching(/name-taken: another Kubernetes cluster[^]*south --leave/),
+    ]);
+  }
+  expect(await rows("south")).toBe("south/a");
+
+  expect((await register("south", "--leave").ended).status).toBe(0);
+  const second = register("south", ...rebuilt);
+  await expect.poll(async () => rows("south"), SOON).toBe("south/b");
+  await second.stop();
+
+  // During the rotation of an authority, ca.crt has the old and the new one.
+  pages = ["c"];
+  appendFileSync(join(fleet.dir, "ca.crt"), readFileSync(join(account, "ca.crt")));
+  register("south");
+  await expect.poll(async () => rows("south"), SOON).toBe("south/c");
+}, 90_000);
+
+test("--leave says that a name has no rows", async () => {
+  const { status, stderr } = await register("nowhere", "--leave").ended;
+  expect([status, stderr]).toEqual([3, expect.stringContaining("row-absent: no row begins with k8s/nowhere/")]);
+});

@@ -202,7 +202,7 @@ export const workerRoutes = declare({
   renewRegistrar: {
     at: "PUT /v1/registrars/:source",
     summary:
-      "Renews the lease of this worker's registrar for docker, file or consul, or a cluster's for k8s:NAME. `patina register` sends it.",
+      "Renews the lease of this worker's registrar for docker, file or consul, or a cluster's for k8s:NAME[:NAMESPACE]. `patina register` sends it.",
     right: "write",
     isRepeatable: true,
     body: registrarReport,

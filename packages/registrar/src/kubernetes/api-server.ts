@@ -4,8 +4,10 @@ import { readFile } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
 import { get } from "node:https";
 import { join } from "node:path";
+import type { TLSSocket } from "node:tls";
 import { linesOf } from "@patina/api";
 import { z } from "zod";
+import { type Origin, originOf } from "./origin.js";
 import { APP_LABEL, type Slice, sliceSchema } from "./slices.js";
 
 const SLICES_PER_PAGE = 100;
@@ -47,14 +49,15 @@ export type SliceEvent = Exclude<z.infer<typeof eventSchema>, { type: "ERROR" }>
 export async function* listSlices(
   place: ApiPlace,
   stop: AbortSignal,
-): AsyncGenerator<{ readonly items: readonly Slice[]; readonly version: string }> {
+): AsyncGenerator<{ readonly items: readonly Slice[]; readonly version: string; readonly origin: Origin }> {
   let next = "";
   do {
     const lines = linesAt(place, { limit: String(SLICES_PER_PAGE), continue: next, pretty: "false" }, stop);
-    const { value: text = "" } = await lines.next();
+    const { value: line } = await lines.next();
     await lines.return(undefined); // A page is one line.
-    const { metadata, items } = pageSchema.parse(JSON.parse(text));
-    yield { items, version: metadata.resourceVersion };
+    if (line === undefined) throw new Error("the answer is empty");
+    const { metadata, items } = pageSchema.parse(JSON.parse(line.text));
+    yield { items, version: metadata.resourceVersion, origin: line.origin };
     next = metadata.continue ?? "";
   } while (next !== "");
 }
@@ -62,8 +65,8 @@ export async function* listSlices(
 /** Ends after `WATCH_SECONDS`. After an error, only a new list can tell what was missed. */
 export async function* watchSlices(place: ApiPlace, version: string, stop: AbortSignal): AsyncGenerator<SliceEvent> {
   const query = { watch: "true", allowWatchBookmarks: "true", timeoutSeconds: String(WATCH_SECONDS) };
-  for await (const line of linesAt(place, { ...query, resourceVersion: version }, stop)) {
-    const event = eventSchema.parse(JSON.parse(line));
+  for await (const { text } of linesAt(place, { ...query, resourceVersion: version }, stop)) {
+    const event = eventSchema.parse(JSON.parse(text));
     // A version that is too old arrives like this, with the status 200.
     if (event.type === "ERROR") throw new Error(`the watch has ended: ${event.object.message}`);
     yield event;
@@ -74,9 +77,9 @@ async function* linesAt(
   place: ApiPlace,
   query: Record<string, string>,
   stop: AbortSignal,
-): AsyncGenerator<string, undefined> {
+): AsyncGenerator<{ readonly text: string; readonly origin: Origin }, undefined> {
   const { url, accountDir, namespace } = place;
-  const [token, ca] = await Promise.all(
+  const [token, ca = ""] = await Promise.all(
     ["token", "ca.crt"].map(async (name) => readFile(join(accountDir, name), "utf8")),
   );
   const scope = namespace === undefined ? "" : `/namespaces/${encodeURIComponent(namespace)}`;
@@ -92,10 +95,11 @@ async function* linesAt(
       "response",
     )) as [IncomingMessage];
     const { statusCode } = response;
+    const origin = originOf(response.socket as TLSSocket, ca);
     for await (const lines of linesOf(response, LINE_BYTES_MAX)) {
       const texts = lines.map(({ bytes }) => Buffer.from(bytes).toString());
       if (statusCode !== 200) throw refusal(statusCode, texts.join(""));
-      yield* texts;
+      yield* texts.map((text) => ({ text, origin }));
     }
     if (statusCode !== 200) throw refusal(statusCode, "");
   } finally {

@@ -4,7 +4,8 @@ import { AppError, messageOf } from "@patina/base";
 import { monotonicMs } from "@patina/system";
 import type { Listing, Source } from "../listing.js";
 import { type ApiPlace, listSlices, watchSlices } from "./api-server.js";
-import { listingOf, type Slice } from "./slices.js";
+import { type Origin, ORIGIN_KEY } from "./origin.js";
+import { APP_LABEL, listingOf, type Slice } from "./slices.js";
 
 /** After a restore of etcd, a watch is silent without an error. */
 const LIST_EVERY_MS = 300_000;
@@ -18,6 +19,7 @@ export class Cluster implements Source {
   readonly #place: ApiPlace;
   readonly #say: (text: string) => void;
   #slices: Map<string, Slice> | undefined;
+  #origin: Origin = { signer: "", trusted: [] };
   /** Since the last whole list. */
   #failure: { readonly sinceMs: number; readonly reason: string } | undefined;
   #endFirstTry = (): void => undefined;
@@ -28,10 +30,15 @@ export class Cluster implements Source {
     this.#say = say;
   }
 
+  /** Of the last whole list. */
+  get origin(): Origin {
+    return this.#origin;
+  }
+
   /** Throws while nobody knows which pods run. */
   async list(): Promise<Listing> {
     await this.#firstTry;
-    if (this.#slices !== undefined && !this.#isBlind) return listingOf(this.#slices.values());
+    if (this.#slices !== undefined && !this.#isBlind) return this.#listingOf(this.#slices);
     throw new AppError("not-ready", `cannot read the EndpointSlices at ${this.#place.url}: ${this.#failure?.reason}`);
   }
 
@@ -56,14 +63,29 @@ export class Cluster implements Source {
     return this.#failure !== undefined && monotonicMs() - this.#failure.sinceMs > BLIND_MS_MAX;
   }
 
+  #listingOf(slices: ReadonlyMap<string, Slice>): Listing {
+    const { services, problems } = listingOf(slices.values());
+    // The namespace is already part of the prefix of the registrar's rows.
+    const inPrefix = this.#place.namespace === undefined ? "" : `${this.#place.namespace}/`;
+    const pods = services.map((pod) => ({
+      ...pod,
+      id: pod.id.slice(inPrefix.length),
+      meta: { ...pod.meta, [ORIGIN_KEY]: this.#origin.signer },
+    }));
+    return { services: pods, problems };
+  }
+
   async #follow(onChanged: () => void, stop: AbortSignal): Promise<void> {
     const slices = new Map<string, Slice>();
-    let version = "";
+    let [version, origin] = ["", this.#origin];
     for await (const page of listSlices(this.#place, stop)) {
       for (const slice of page.items) put(slices, slice);
-      version = page.version;
+      ({ version, origin } = page);
     }
-    [this.#slices, this.#failure] = [slices, undefined];
+    // Kubernetes answers a namespace that does not exist with an empty list.
+    if (this.#slices === undefined && slices.size === 0)
+      this.#say(`no Service in ${this.#place.namespace ?? "any namespace"} has the label ${APP_LABEL} yet`);
+    [this.#slices, this.#origin, this.#failure] = [slices, origin, undefined];
     this.#endFirstTry();
     onChanged();
     for (const endMs = monotonicMs() + LIST_EVERY_MS; monotonicMs() < endMs;) {

@@ -38,3 +38,14 @@ test("of several ports, the label or a usual name chooses one, and nothing is gu
     problems: [expect.stringContaining("patina/port"), expect.stringContaining("patina/app")],
   });
 });
+
+test("only TCP ports count, and a Service without one gets one warning for all its slices", () => {
+  const [pods, udp] = [[pod("10.0.0.1")], { name: "dns", port: 53, protocol: "UDP" }];
+  expect(rows(slice(pods, [udp, { name: "api", port: 80, protocol: "TCP" }]))).toEqual([
+    "shop/front/p started 10.0.0.1 80",
+  ]);
+  expect(listingOf([slice(pods, [udp]), slice(pods, null), slice(pods, [{ name: "all" }])])).toEqual({
+    services: [],
+    problems: [expect.stringContaining("shop/front are left out: they have no TCP port")],
+  });
+});

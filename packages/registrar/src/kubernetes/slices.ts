@@ -20,7 +20,7 @@ export const sliceSchema = z.object({
     labels: z.record(z.string(), z.string()).nullish(),
   }),
   addressType: z.string(),
-  ports: z.array(z.object({ name: text, port: z.int().nullish() })).nullish(),
+  ports: z.array(z.object({ name: text, port: z.int().nullish(), protocol: text })).nullish(),
   endpoints: z
     .array(
       z.object({
@@ -56,23 +56,37 @@ function podsIn(slice: Slice): Found[] | string {
   const problem = appNameProblem(app);
   if (problem !== undefined) return `the Service ${service} is left out: correct its label ${APP_LABEL}: ${problem}`;
   if (endpoints.length === 0) return [];
-  const chosen = portOf(slice);
-  if (chosen === undefined)
-    return `pods of the Service ${service} are left out: set its label ${PORT_LABEL} to the name of one of their ports`;
+  const ports = tcpPortsOf(slice);
+  if (ports.length === 0)
+    return `pods of the Service ${service} are left out: they have no TCP port. Add one, or remove the label ${APP_LABEL}`;
+  const port = chosenOf(ports, labels?.[PORT_LABEL])?.port;
+  if (port === undefined)
+    return `pods of the Service ${service} are left out: set its label ${PORT_LABEL} to the name of one of their TCP ports`;
   return endpoints.flatMap(({ addresses: [host], conditions, targetRef, nodeName: node, zone }) => {
     if (host === undefined) return [];
     // With `publishNotReadyAddresses`, a failing pod is `ready` too.
     const isServing = (conditions?.serving ?? conditions?.ready ?? true) && conditions?.terminating !== true;
     const meta = { ...(node ? { node } : {}), ...(zone ? { zone } : {}) };
-    const [id, port] = [`${service}/${targetRef?.name ?? host}`, chosen.port ?? undefined];
+    const id = `${service}/${targetRef?.name ?? host}`;
     return { id, app, host, port, state: isServing ? "started" : "stopped", tags: [], meta, checks: [] } as const;
   });
 }
 
-function portOf({ metadata, ports }: Slice): { readonly port?: number | null | undefined } | undefined {
-  const [all, wanted] = [ports ?? [], metadata.labels?.[PORT_LABEL]];
+interface Port {
+  readonly name: string | null | undefined;
+  readonly port: number;
+}
+
+/** A machine's address names no protocol, and proxies connect to it by TCP. */
+function tcpPortsOf({ ports }: Slice): Port[] {
+  return (ports ?? []).flatMap(({ name, port, protocol }) =>
+    typeof port === "number" && (protocol ?? "TCP") === "TCP" ? { name, port } : [],
+  );
+}
+
+function chosenOf(all: readonly Port[], wanted: string | undefined): Port | undefined {
   if (wanted !== undefined) return all.find(({ name, port }) => name === wanted || String(port) === wanted);
-  if (all.length <= 1) return all[0] ?? {};
+  if (all.length === 1) return all[0];
   return USUAL_PORTS.flatMap((usual) => all.find(({ name }) => name === usual) ?? [])[0];
 }
 

@@ -1,0 +1,65 @@
+/**
+ * Tells Kubernetes clusters apart by the authority of their API server. Each pod's row records it, so that a registrar never deletes
+ * the rows of another cluster with the same name. The id of a namespace would need a right outside the followed namespace.
+ */
+import { createHash, X509Certificate } from "node:crypto";
+import type { TLSSocket } from "node:tls";
+import type { PatinaClient } from "@patina/api/client";
+import { AppError } from "@patina/base";
+import { NO_WORKER, rowPrefix, sourceOfCluster } from "@patina/endpoints";
+
+/** The key in a row's `meta`. */
+export const ORIGIN_KEY = "cluster_ca";
+const FINGERPRINT_DIGITS = 16;
+
+export interface Origin {
+  /** The fingerprint of the authority that has signed the API server's certificate. */
+  readonly signer: string;
+  /** The fingerprints of all authorities in `ca.crt`. During a rotation, the file has the old and the new authority. */
+  readonly trusted: readonly string[];
+}
+
+/** The registrar ends with this error, since only an operator can remove its cause. */
+export class OriginError extends AppError {}
+
+export function originOf(socket: TLSSocket, authoritiesPem: string): Origin {
+  let root = socket.getPeerCertificate(true);
+  while (root.issuerCertificate && root.issuerCertificate !== root) root = root.issuerCertificate;
+  const signer = fingerprintOf(root.raw);
+  const certificates = authoritiesPem.match(/-----BEGIN CERTIFICATE-----[^]+?-----END CERTIFICATE-----/g) ?? [];
+  return { signer, trusted: [signer, ...certificates.map(fingerprintOf)] };
+}
+
+/** Hashes only the key, which a renewed certificate keeps. */
+function fingerprintOf(certificate: string | Buffer): string {
+  const key = new X509Certificate(certificate).publicKey.export({ type: "spki", format: "der" });
+  return createHash("sha256").update(key).digest("hex").slice(0, FINGERPRINT_DIGITS);
+}
+
+/** Looks at all namespaces under the name, because the lease of a whole cluster vouches for all of them. */
+export async function refuseForeignRows(
+  client: PatinaClient,
+  cluster: string,
+  { signer, trusted }: Origin,
+  columns: readonly string[],
+): Promise<void> {
+  if (!columns.includes("meta"))
+    throw new OriginError("schema-invalid", "machines has no column meta, in which a pod's row names its cluster", {
+      hint: "Add `meta TEXT NOT NULL DEFAULT ''` to the table with `patina schema apply`.",
+    });
+  const prefix = rowPrefix(NO_WORKER, sourceOfCluster(cluster) ?? "");
+  const sql = `SELECT id, origin FROM (
+      SELECT id, CASE WHEN json_valid(meta) THEN json_extract(meta, '$.${ORIGIN_KEY}') END AS origin
+      FROM machines WHERE worker = '' AND instr(id, ?) = 1
+    ) WHERE origin IS NOT NULL AND origin NOT IN (${trusted.map(() => "?").join()}) LIMIT 1`;
+  const [foreign] = (await client.query([sql, [prefix, ...trusted]])).rows;
+  if (foreign === undefined) return;
+  const [id, origin] = foreign.map(String);
+  throw new OriginError(
+    "name-taken",
+    `another Kubernetes cluster has rows under the name ${cluster}: ${id} came from the authority ${origin}, and this API server has ${signer}`,
+    {
+      hint: `Give this cluster another name. If it was rebuilt or has a new authority, delete the old rows with \`patina register --kubernetes ${cluster} --leave\`, and start again.`,
+    },
+  );
+}

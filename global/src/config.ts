@@ -5,19 +5,30 @@ import * as features from "./features.js";
 
 /** The tables are fixed, because regions publish to them. */
 export const globalConfigSchema = agentConfigSchema.omit({ schema: true }).extend({
-  /** Which regions may publish. If missing, none may; in plaintext mode, all may. */
   borders: z
     .strictObject({
-      /** A directory with each region's `ca.crt` as `<region>.crt`. Reloaded when it changes. */
-      authorities: z.string().min(1).optional(),
+      authorities: z
+        .string()
+        .min(1)
+        .optional()
+        .describe(
+          "A directory with each region's `ca.crt` as `REGION.crt`. Reloaded when it changes. Without it, no region may publish; in plaintext mode, all may.",
+        ),
     })
-    .prefault({}),
+    .prefault({})
+    .describe("The regions that may publish."),
   endpoints: endpointsConfigSchema
     .extend({
-      /** For how many seconds a region that does not answer keeps its last known machines. */
-      keep: z.number().int().min(0).max(86_400).default(600),
+      keep: z
+        .number()
+        .int()
+        .min(0)
+        .max(86_400)
+        .default(600)
+        .describe("Seconds for which a region that does not answer keeps its last known machines."),
     })
-    .prefault({}),
+    .prefault({})
+    .describe("Which machines are endpoints."),
   ...sectionsOf(Object.values(features)),
 });
 

@@ -1,4 +1,5 @@
 /** Every route of the HTTP API by its name. An agent serves those of its tier and its features. */
+import type { Route } from "./route.js";
 import { accessRoutes } from "./routes/access.js";
 import { appRoutes } from "./routes/apps.js";
 import { clusterRoutes } from "./routes/cluster.js";
@@ -26,4 +27,16 @@ export const API: Api = {
   ...accessRoutes,
   ...tierRoutes,
   ...pageRoutes,
+};
+
+/** The same routes under the headings of the manual's reference. */
+export const ROUTES_BY_TOPIC: Readonly<Record<string, Readonly<Record<string, Route>>>> = {
+  Apps: appRoutes,
+  Data: dataRoutes,
+  "Agents and members": clusterRoutes,
+  "Workers and moves": workerRoutes,
+  "Checkpoints and recovery": recoveryRoutes,
+  Access: accessRoutes,
+  "Between the tiers": tierRoutes,
+  "The web page": pageRoutes,
 };

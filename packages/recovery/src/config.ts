@@ -4,19 +4,27 @@ import { validate } from "node-cron";
 import { z } from "zod";
 
 export const checkpointConfigSchema = z.strictObject({
-  /** `file:///directory` or `s3://bucket/prefix?…`. */
-  store: z.string(),
-  /** The keys of a signed or encrypted store, made by `patina checkpoint keygen`; the same on every agent. */
-  key_file: z.string().min(1).optional(),
-  /** When an agent checks for due checkpoints, in cron's syntax with seconds first; `off` takes them only on request. */
+  store: z.string().describe("`file:///DIRECTORY` or `s3://BUCKET/PREFIX?region=\u2026`, the same for all agents."),
+  key_file: z
+    .string()
+    .min(1)
+    .optional()
+    .describe("The file of `patina checkpoint keygen` for a signed or encrypted store, the same on every agent."),
   schedule: z
     .string()
     .refine((text) => text === "off" || validate(text), "must be a cron expression, or `off`")
-    .default("* * * * * *"),
-  /** Which checkpoints are deleted; `none` keeps all. Only where agents may delete objects. */
-  retention: z.enum(["none", ...Object.keys(RETENTION_POLICIES)] as ["none", ...RetentionName[]]).default("none"),
-  /** Whether a node without data starts from the newest checkpoint instead of an empty database. */
-  bootstrap: z.boolean().default(true),
+    .default("* * * * * *")
+    .describe(
+      "When the agent looks for due checkpoints, in cron's syntax with seconds first. `off` takes them only on request.",
+    ),
+  retention: z
+    .enum(["none", ...Object.keys(RETENTION_POLICIES)] as ["none", ...RetentionName[]])
+    .default("none")
+    .describe("`standard` thins checkpoints out over a year, `short` keeps about a week, and `none` deletes nothing."),
+  bootstrap: z
+    .boolean()
+    .default(true)
+    .describe("Starts an agent without data from the newest checkpoint. Otherwise it copies from the members."),
 });
 
 export type CheckpointConfig = z.infer<typeof checkpointConfigSchema>;

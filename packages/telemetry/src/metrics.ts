@@ -54,25 +54,40 @@ export interface CheckpointStanding {
 export class AgentMetrics {
   readonly registry = new Registry();
   readonly onAnswered = watchRequests(this.registry);
-  readonly #inputs = new Tally(this.registry, "patina_inputs_total", "Inputs that the agent handled, by kind.", "kind");
+  readonly #inputs = new Tally(
+    this.registry,
+    "patina_inputs_total",
+    "Writes, messages, timers and other inputs that the agent handled, by kind.",
+    "kind",
+  );
   readonly #effects = new Tally(
     this.registry,
     "patina_effects_total",
-    "Effects that the agent requested, by kind.",
+    "Sends, timers and other actions that the agent requested, by kind.",
     "kind",
   );
-  readonly #events = new Tally(this.registry, "patina_events_total", "What happened, by kind.", "kind");
+  readonly #events = new Tally(
+    this.registry,
+    "patina_events_total",
+    "Events of membership and replication, such as an eviction, by kind.",
+    "kind",
+  );
   readonly #sentBytes = new Tally(
     this.registry,
     "patina_sent_bytes_total",
-    "Bytes sent to members, by transport.",
+    "Bytes sent to members, by transport: stream or udp.",
     "transport",
   );
-  readonly #writes = new Tally(this.registry, "patina_writes_total", "Local transactions, by result.", "result");
+  readonly #writes = new Tally(
+    this.registry,
+    "patina_writes_total",
+    "Local transactions, by result: ok or an error code.",
+    "result",
+  );
   readonly #rows = new Tally(
     this.registry,
     "patina_rows_changed_total",
-    "Rows changed, by where the change came from.",
+    "Rows changed, by source of the change, such as local or remote.",
     "source",
   );
   readonly #divergence = this.#counter(
@@ -81,18 +96,18 @@ export class AgentMetrics {
   );
   readonly #fenced = this.#counter(
     "patina_fenced_writes_total",
-    "Writes rejected because the row had a new owner, by writer.",
+    "Writes rejected because the row had a new owner, by writer: self or other.",
     "writer",
   );
   readonly #refused = this.#counter(
     "patina_refused_total",
-    "Datagrams and streams that no member of this cluster can have sent or opened, by reason.",
+    "Datagrams and streams that no member of this cluster can have sent or opened, by transport and reason.",
     "transport",
     "reason",
   );
   readonly #apiRefused = this.#counter(
     "patina_api_refused_total",
-    "HTTP requests refused because of their sender, by error code.",
+    "HTTP requests refused because of their sender, by code.",
     "code",
   );
   readonly #doubtful = this.#counter(
@@ -111,7 +126,7 @@ export class AgentMetrics {
     const info = { cluster: cluster.name, generation: String(cluster.generation), role, version };
     new Gauge({
       name: "patina_info",
-      help: "Labels that identify this agent.",
+      help: "Always 1. Its labels are cluster, generation, role and version.",
       labelNames: Object.keys(info),
       registers: [this.registry],
     }).set(info, 1);
@@ -173,7 +188,7 @@ export class AgentMetrics {
     read("patina_checkpoint_drill_seconds", "Duration of this agent's last test restore.", (it) => it.drillSeconds);
     const failures = this.#counter(
       "patina_checkpoint_failures_total",
-      "Failed checkpoint work of this agent, by kind.",
+      "Failed checkpoint work of this agent, by work: take, drill or prune.",
       "work",
     );
     const counted: Record<string, number> = {};
@@ -209,7 +224,7 @@ export class AgentMetrics {
   watchSetup(severities: Readonly<Record<string, string>>, found: () => { has(fault: string): boolean }): void {
     new Gauge({
       name: "patina_setup_faults",
-      help: "1 while this agent has this fault. GET /readyz describes it.",
+      help: "1 while this agent has a fault, by fault. GET /readyz describes it.",
       labelNames: ["fault"],
       registers: [this.registry],
       collect() {
@@ -218,7 +233,7 @@ export class AgentMetrics {
     });
     new Gauge({
       name: "patina_findings",
-      help: "The present faults of patina_setup_faults. Their level is problem, warning or note.",
+      help: "The present faults of patina_setup_faults, by fault and level: problem, warning or note.",
       labelNames: ["fault", "level"],
       registers: [this.registry],
       collect() {
@@ -244,7 +259,7 @@ export class AgentMetrics {
     const states = ["alive", "suspect", "dead", "left"];
     new Gauge({
       name: "patina_members",
-      help: "Other members of the cluster, by state.",
+      help: "Other members of the cluster, by state: alive, suspect, dead or left.",
       labelNames: ["state"],
       registers,
       collect() {
@@ -277,7 +292,7 @@ export class AgentMetrics {
       "0 is healthy; grows while this node finds itself slow.",
       () => membership().localHealth,
     );
-    read("patina_parked_bytes", "Changes waiting for their predecessors.", () => agent.parkedBytes);
+    read("patina_parked_bytes", "Bytes of received changes that wait for earlier ones.", () => agent.parkedBytes);
     read(
       "patina_stable_rounds",
       "How often since the start all members have reported which versions they hold.",
@@ -298,7 +313,7 @@ export class AgentMetrics {
     const registers = [this.registry];
     new Gauge({
       name: "patina_certificate_expires_timestamp_seconds",
-      help: "When the member's certificate expires, and the first of the authorities it trusts.",
+      help: "When this member's certificate (of=member) and its first authority (of=authority) expire.",
       labelNames: ["of"],
       registers,
       collect() {
@@ -309,7 +324,7 @@ export class AgentMetrics {
     });
     new Gauge({
       name: "patina_key_epoch",
-      help: "The epoch of the key that encrypts datagrams, and the newest accepted epoch.",
+      help: "The epoch of the key that encrypts datagrams (key=sealing), and the newest accepted one (key=newest).",
       labelNames: ["key"],
       registers,
       collect() {

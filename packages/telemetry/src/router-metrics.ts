@@ -20,7 +20,10 @@ export class RouterMetrics {
   constructor(registry: Registry, { apps, quarantined }: RouterSources) {
     this.#registry = registry;
     const registers = [registry];
-    const resolutions = { name: "patina_resolutions_total", help: "Resolutions, by result." };
+    const resolutions = {
+      name: "patina_resolutions_total",
+      help: "Requests for placements, by result: found, absent or unknown.",
+    };
     this.#resolutionsByResult = new Counter({ ...resolutions, labelNames: ["result"], registers });
     const asks = { name: "patina_region_asks_total", help: "Requests to agents of regions, by outcome." };
     this.#asks = new Counter({ ...asks, labelNames: ["outcome"], registers });
@@ -29,11 +32,14 @@ export class RouterMetrics {
       help: "How long resolutions wait for an agent of a region.",
     };
     this.#askSeconds = new Histogram({ ...askSeconds, buckets: LATENCY_BUCKETS, registers });
-    const corrections = { name: "patina_corrections_total", help: "Routes that their regions denied." };
+    const corrections = {
+      name: "patina_corrections_total",
+      help: "Apps that the index listed, and that their region denied.",
+    };
     this.#corrections = new Counter({ ...corrections, registers });
     const refusals = {
       name: "patina_publications_refused_total",
-      help: "Refused requests of publishing regions, by error code.",
+      help: "Refused requests of publishing regions, by reason, which is an error code.",
     };
     this.#refusals = new Counter({ ...refusals, labelNames: ["reason"], registers });
     read(registry, "patina_map_apps", "Apps in the router's map.", apps);
@@ -47,7 +53,7 @@ export class RouterMetrics {
 
   /** Regions by the age of their data. */
   watchRegions(count: () => Readonly<Record<"fresh" | "stale" | "expired", number>>): void {
-    const help = "Regions that publish, by the age of the last heartbeat.";
+    const help = "Regions that publish, by grade of the last heartbeat: fresh, stale or expired.";
     const registers = [this.#registry];
     new Gauge({
       name: "patina_regions",

@@ -22,19 +22,35 @@ const url = z
 const file = z.string().min(1);
 
 const openGossip = z.strictObject({
-  /** UDP and TCP use the same port. */
-  address: addressSchema,
-  /** The address that other members dial. Defaults to the listening address, unless that is a wildcard. */
-  advertise: reachable.optional(),
-  seeds: z.array(reachable).default([]),
-  /** PEM files with this node's certificate and key, and the cluster's authorities. Reloaded when they change. */
-  tls: z.strictObject({ ca: file, cert: file, key: file }).optional(),
-  /** The keys that seal datagrams, the same on every member. Reloaded when the file changes. */
-  keyring: file.optional(),
-  /** Plaintext without authentication between members, instead of the two settings above. */
-  insecure: z.boolean().default(false),
-  /** Allows plaintext beyond loopback, where something else protects the network. */
-  insecure_force: z.boolean().default(false),
+  address: addressSchema.describe("Listens for members at this `HOST:PORT`, with UDP and TCP."),
+  advertise: reachable
+    .optional()
+    .describe("The `HOST:PORT` that other members dial. Default: `gossip.address`, unless that is a wildcard."),
+  seeds: z
+    .array(reachable)
+    .default([])
+    .describe("Members to join through, as `HOST:PORT`. Three are enough, and this agent may be among them."),
+  tls: z
+    .strictObject({
+      ca: file.describe("A PEM file with the cluster's authorities. Reloaded when it changes, like the next two."),
+      cert: file.describe("A PEM file with this node's certificate. Never use it on a second host."),
+      key: file.describe("A PEM file with the certificate's private key, readable only by the agent's user or group."),
+    })
+    .optional()
+    .describe(
+      "Secures the streams between members. Needed together with `gossip.keyring`, unless `gossip.insecure` is set.",
+    ),
+  keyring: file
+    .optional()
+    .describe("A file with the keys that seal datagrams, the same on every member. Reloaded when it changes."),
+  insecure: z
+    .boolean()
+    .default(false)
+    .describe("Uses plaintext without authentication between members, on loopback only."),
+  insecure_force: z
+    .boolean()
+    .default(false)
+    .describe("Allows plaintext beyond loopback, where something else protects the network."),
 });
 
 const gossip = openGossip.superRefine(({ address: listening, advertise, tls, keyring, insecure }, context) => {
@@ -52,29 +68,47 @@ const gossip = openGossip.superRefine(({ address: listening, advertise, tls, key
 const LOOPBACK = /^(127\.[\d.]+|\[::1\]|localhost):\d{1,5}$/;
 
 const openApi = z.strictObject({
-  address: addressSchema,
-  /** The URL that others use. Defaults to `http://` and the listening address, unless that is a wildcard. */
-  advertise: url.optional(),
-  /** Who may call it. Missing in configurations of the first release, which means `open`. */
-  access: z.enum(ACCESS_MODES).optional(),
-  /** What callers without a credential may do. */
-  anonymous: z.enum(["none", ...LEVELS]).default("none"),
-  /** A token with the right `operate` counts only with the signature of an operator's certificate. */
-  signed_operators: z.boolean().default(false),
-  /** Further names of this agent, which clients use. */
-  hosts: z.array(z.string().min(1).max(255).toLowerCase()).default([]),
-  /** A directory with the `ca.crt` of other clusters as `<cluster>.crt`, whose members may call this agent. Reloaded when it changes. */
-  authorities: file.optional(),
-  /** A second listener, for programs on this machine. */
+  address: addressSchema.describe("Serves HTTP and HTTPS at this `HOST:PORT`."),
+  advertise: url
+    .optional()
+    .describe(
+      "The URL that other agents and commands use. Default: `http://` and `api.address`, unless that is a wildcard.",
+    ),
+  access: z
+    .enum(ACCESS_MODES)
+    .optional()
+    .describe(
+      "`enforce` asks for credentials. `report` lets all callers in, and lists those that would be refused. Default: `open`, with a warning.",
+    ),
+  anonymous: z
+    .enum(["none", ...LEVELS])
+    .default("none")
+    .describe("The right of callers without a credential. `write` and `operate` work on loopback only."),
+  signed_operators: z
+    .boolean()
+    .default(false)
+    .describe("Accepts a token with the right `operate` only if an operator's certificate has signed it."),
+  hosts: z
+    .array(z.string().min(1).max(255).toLowerCase())
+    .default([])
+    .describe("Further names by which clients call this agent, such as a load balancer's."),
+  authorities: file
+    .optional()
+    .describe(
+      "A directory with the `ca.crt` of other clusters as `CLUSTER.crt`, whose members may call this agent. Reloaded when it changes.",
+    ),
   local: z
     .strictObject({
-      address: z.string().regex(/^unix:\/.{1,100}$|^(127\.[\d.]+|\[::1\]|localhost):\d{1,5}$/, {
-        error: "must be unix:/PATH, or host:port of this machine alone, such as 127.0.0.1:8081",
-      }),
-      /** What its callers may do without a credential. */
-      right: z.enum(LEVELS),
+      address: z
+        .string()
+        .regex(/^unix:\/.{1,100}$|^(127\.[\d.]+|\[::1\]|localhost):\d{1,5}$/, {
+          error: "must be unix:/PATH, or host:port of this machine alone, such as 127.0.0.1:8081",
+        })
+        .describe("`unix:/PATH`, or `HOST:PORT` on loopback."),
+      right: z.enum(LEVELS).describe("The right of its callers, which need no credential."),
     })
-    .optional(),
+    .optional()
+    .describe("A second listener, for programs on this host."),
 });
 
 const api = openApi.superRefine(({ address: listening, advertise, anonymous }, context) => {
@@ -95,43 +129,102 @@ export const listenerTokenSchema = z
 
 /** Which machines are endpoints, where other columns than the usual ones say so. Both tiers have this section. */
 export const endpointsConfigSchema = z.strictObject({
-  /** The column with a machine's `HOST` or `HOST:PORT`. */
-  address_column: z.string().min(1).default(defaultEndpointRules.addressColumn),
-  /** Machines with other values in these columns are left out. */
-  only: z.record(z.string(), z.string()).default({ ...defaultEndpointRules.only }),
+  address_column: z
+    .string()
+    .min(1)
+    .default(defaultEndpointRules.addressColumn)
+    .describe("The column with a machine's `HOST` or `HOST:PORT`. Give routers and workers the same one."),
+  only: z
+    .record(z.string(), z.string())
+    .default({ ...defaultEndpointRules.only })
+    .describe("Columns and their values. A machine with another value is no endpoint."),
 });
 
 /** Milliseconds, up to a day. */
 const milliseconds = z.number().int().positive().max(86_400_000);
 
 export const agentConfigSchema = z.strictObject({
-  /** The data directory. A restore replaces it by rename, so it must not be a mount point. */
-  node_dir: z.string().min(1),
-  /** The worker that this agent writes for, as owner columns name it. Defaults to the node's id. */
-  worker: z.string().min(1).max(255).optional(),
-  cluster: z.strictObject({
-    name: z.string().regex(/^[a-z0-9][a-z0-9-]{0,62}$/, "must be lower-case letters, digits and dashes"),
-  }),
-  gossip,
-  api,
-  /** The cluster's tables, as files and directories of files. Defaults to the tier's own schema. */
-  schema: z.strictObject({ paths: z.array(z.string()).min(1) }).optional(),
-  checkpoint: checkpointConfigSchema.optional(),
+  node_dir: z
+    .string()
+    .min(1)
+    .describe("The data directory. A restore replaces it by rename, so it must not be a mount point."),
+  worker: z
+    .string()
+    .min(1)
+    .max(255)
+    .optional()
+    .describe("The worker that this agent writes for, as owner columns name it. Default: the node's id."),
+  cluster: z
+    .strictObject({
+      name: z
+        .string()
+        .regex(/^[a-z0-9][a-z0-9-]{0,62}$/, "must be lower-case letters, digits and dashes")
+        .describe("The region's name, or `global`: lower-case letters, digits and dashes."),
+    })
+    .describe("The cluster that this agent belongs to."),
+  gossip: gossip.describe("Membership and replication within the cluster."),
+  api: api.describe("The HTTP API."),
+  schema: z
+    .strictObject({
+      paths: z
+        .array(z.string())
+        .min(1)
+        .describe(
+          "SQL files, or directories of them. They count until `patina schema apply` gives the cluster a schema.",
+        ),
+    })
+    .optional()
+    .describe("The region's tables. Without this section, it has Patina's own table `machines`."),
+  checkpoint: checkpointConfigSchema
+    .optional()
+    .describe("Checkpoints in an object store. Without this section, the agent takes none."),
   query: z
     .strictObject({
-      deadline_ms: milliseconds.default(10_000),
-      readers: z.number().int().min(1).max(64).default(2),
-      /** How long a transaction that is not by key may run. Other writes wait meanwhile. */
-      write_deadline_ms: milliseconds.default(5000),
-      /** The memory of each process that runs users' SQL. */
-      memory_mib: z.number().int().min(64).max(65_536).optional(),
+      deadline_ms: milliseconds
+        .default(10_000)
+        .describe("Cancels a query after this time, including its wait for a process."),
+      readers: z
+        .number()
+        .int()
+        .min(1)
+        .max(64)
+        .default(2)
+        .describe("The processes that run queries, for each listener. One more may run for a caller that has none."),
+      write_deadline_ms: milliseconds
+        .default(5000)
+        .describe("Cancels a transaction that is not by key after this time. The agent's other writes wait meanwhile."),
+      memory_mib: z
+        .number()
+        .int()
+        .min(64)
+        .max(65_536)
+        .optional()
+        .describe(
+          "The memory of each process that runs SQL. Default: 256, for live queries 1,024, and at most a quarter of the host's or container's.",
+        ),
     })
-    .prefault({}),
-  /** A main thread that is blocked for longer is recorded, and the process ends so that its supervisor restarts it. */
-  watchdog: z.strictObject({ abort_after_ms: milliseconds.min(1000).default(60_000) }).prefault({}),
+    .prefault({})
+    .describe("Limits of users' SQL."),
+  watchdog: z
+    .strictObject({
+      abort_after_ms: milliseconds
+        .min(1000)
+        .default(60_000)
+        .describe(
+          "Ends the agent with a record when its main thread is blocked for this long, so that its supervisor restarts it.",
+        ),
+    })
+    .prefault({})
+    .describe("The guard of the agent's main thread."),
   log: z
-    .strictObject({ level: z.enum(["trace", "debug", "info", "warn", "error", "silent"]).default("info") })
-    .prefault({}),
+    .strictObject({
+      level: z
+        .enum(["trace", "debug", "info", "warn", "error", "silent"])
+        .default("info")
+        .describe("The least severe level that is logged."),
+    })
+    .prefault({})
+    .describe("The log, as lines of JSON."),
 });
 
 export type DaemonConfig = z.infer<typeof agentConfigSchema>;

@@ -15,11 +15,16 @@ export { defaultConsulLimits } from "./answers.js";
 const sections = {
   consul: z
     .strictObject({
-      address: addressSchema,
-      /** What callers without a token may do here. Defaults to `api.anonymous` if both listen on the same host. */
-      anonymous: z.enum(["none", "read"]).optional(),
+      address: addressSchema.describe("Listens at this `HOST:PORT`."),
+      anonymous: z
+        .enum(["none", "read"])
+        .optional()
+        .describe(
+          "The right of callers without a credential. Default: `api.anonymous` if both listen on the same host.",
+        ),
     })
-    .optional(),
+    .optional()
+    .describe("A listener for Consul's clients."),
 };
 
 export const consul: Feature<RegionalContext | GlobalContext, typeof sections> = {

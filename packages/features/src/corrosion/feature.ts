@@ -10,24 +10,26 @@ import { z } from "zod";
 import type { AgentContext } from "../context.js";
 
 const sections = {
-  /** Each listener is off without its address. */
   corrosion: z
     .strictObject({
-      /** Corrosion's HTTP API. */
-      address: addressSchema.optional(),
-      /** An older name of `postgres.address`, which that feature reads. */
-      postgres_address: addressSchema.optional(),
-      /** Corrosion's admin socket, for the agent's user and group. */
+      address: addressSchema.optional().describe("Serves Corrosion's HTTP API at this `HOST:PORT`."),
+      postgres_address: addressSchema
+        .optional()
+        .describe("Opens the listener of `postgres.address`, with `corrosion.token` as its fixed password."),
       admin_socket: z
         .string()
         .regex(/^\/.{1,100}$/, "must be an absolute path of at most 100 characters")
-        .optional(),
-      token: listenerTokenSchema.optional(),
+        .optional()
+        .describe("The path of Corrosion's admin socket, for the agent's user and group."),
+      token: listenerTokenSchema
+        .optional()
+        .describe("A fixed token with the right `write`. With it, every caller needs some token."),
     })
     .refine((it) => (it.address ?? it.postgres_address ?? it.admin_socket) !== undefined, {
       error: "must have address, postgres_address or admin_socket",
     })
-    .optional(),
+    .optional()
+    .describe("Listeners for Corrosion's clients. Each is off without its address."),
 };
 
 export const corrosion: Feature<AgentContext, typeof sections> = {

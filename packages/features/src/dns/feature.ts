@@ -12,23 +12,27 @@ const RECORDS_MAX = 16;
 const sections = {
   dns: z
     .strictObject({
-      /** UDP and TCP. */
-      address: addressSchema,
-      /** The server answers `<app>.<domain>` and `<app>.<region>.<domain>`. */
+      address: addressSchema.describe("Listens at this `HOST:PORT`, with UDP and TCP."),
       domain: z
         .string()
         .regex(
           /^[a-z0-9-]{1,63}(\.[a-z0-9-]{1,63})*$/,
           "must be lower-case labels of up to 63 characters, without a dot at the end",
         )
-        .max(190),
-      /** How long resolvers may cache an answer. Short, since apps move. */
-      ttl_seconds: z.number().int().min(0).max(3600).default(5),
-      /** For the DNS alone, instead of those of `endpoints`. */
-      address_column: z.string().min(1).optional(),
-      only: z.record(z.string(), z.string()).optional(),
+        .max(190)
+        .describe("The server answers `APP.DOMAIN` and `APP.REGION.DOMAIN`."),
+      ttl_seconds: z
+        .number()
+        .int()
+        .min(0)
+        .max(3600)
+        .default(5)
+        .describe("How long resolvers may cache an answer. Keep it short, since apps move."),
+      address_column: z.string().min(1).optional().describe("Replaces `endpoints.address_column` in the DNS."),
+      only: z.record(z.string(), z.string()).optional().describe("Replaces `endpoints.only` in the DNS."),
     })
-    .optional(),
+    .optional()
+    .describe("A DNS server for the apps of all regions."),
 };
 
 export const dns: Feature<RegionalContext, typeof sections> = {

@@ -10,10 +10,17 @@ import type { Signer } from "./signer.js";
 const file = z.string().min(1);
 
 const sections = {
-  /** Makes this agent a signer. Both files come with `patina fleet add --signer`, and are read for each request. */
-  signer: z.strictObject({ authority: file, fleet: file }).optional(),
-  /** The directory in which an enrolled host keeps its keys up to date. */
-  renewal: z.strictObject({ dir: file }).optional(),
+  signer: z
+    .strictObject({
+      authority: file.describe("The file with the signers' authority and its key, read for each request."),
+      fleet: file.describe("The file with the fleet's hosts and settings, read for each request."),
+    })
+    .optional()
+    .describe("Lets hosts enrol at this agent. `patina fleet add --signer` writes this section."),
+  renewal: z
+    .strictObject({ dir: file.describe("The directory in which the agent keeps its certificate and keys up to date.") })
+    .optional()
+    .describe("Renews an enrolled host's keys. `patina join` writes this section."),
 };
 
 export const enrolment: Feature<AgentContext, typeof sections> = {

@@ -13,14 +13,19 @@ const DAY_MS = 86_400_000;
 const wallMs = (): number => systemNow().wallMs;
 
 const sections = {
-  /** Records each change of a machine's state, worker or address in a local file. The oldest changes are deleted first. */
   history: z
     .strictObject({
-      enabled: z.boolean().default(false),
-      days: z.number().positive().max(3650).default(7),
-      changes_max: z.number().int().positive().default(500_000),
+      enabled: z.boolean().default(false).describe("Records each change of a machine's state, worker or address."),
+      days: z.number().positive().max(3650).default(7).describe("Deletes changes after so many days."),
+      changes_max: z
+        .number()
+        .int()
+        .positive()
+        .default(500_000)
+        .describe("Deletes the oldest changes beyond this number."),
     })
-    .prefault({}),
+    .prefault({})
+    .describe("What ran where, in the local file `history.db`."),
 };
 
 export const regionalHistory: Feature<RegionalContext, typeof sections> = {

@@ -10,8 +10,10 @@ import { overviewOf } from "./overview.js";
 export type { FleetOverview, RegionOverview, WorkerState } from "./documents.js";
 
 const sections = {
-  /** Serves the web page at /ui/. */
-  ui: z.strictObject({ enabled: z.boolean().default(false) }).prefault({}),
+  ui: z
+    .strictObject({ enabled: z.boolean().default(false).describe("Serves the page at `/ui/`.") })
+    .prefault({})
+    .describe("The web page."),
 };
 
 export const globalPage: Feature<GlobalContext, typeof sections> = {

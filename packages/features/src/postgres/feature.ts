@@ -13,7 +13,15 @@ import type { AgentContext } from "../context.js";
 import type { Wanted } from "./listener.js";
 
 const sections = {
-  postgres: z.strictObject({ address: addressSchema, token: listenerTokenSchema.optional() }).optional(),
+  postgres: z
+    .strictObject({
+      address: addressSchema.describe("Listens at this `HOST:PORT`."),
+      token: listenerTokenSchema
+        .optional()
+        .describe("A fixed password beside the tokens. With it, every caller needs a password."),
+    })
+    .optional()
+    .describe("A listener for read-only queries of PostgreSQL's clients."),
 };
 
 /** Released configurations have this listener in another section. */

@@ -11,7 +11,14 @@ import { prometheusTargets } from "./targets.js";
 
 const TARGETS_PER_STEP = 200;
 
-const sections = { prometheus: z.strictObject({ discovery: z.boolean().default(false) }).prefault({}) };
+const sections = {
+  prometheus: z
+    .strictObject({
+      discovery: z.boolean().default(false).describe("Lists machines as targets at `/v1/discovery/prometheus`."),
+    })
+    .prefault({})
+    .describe("Service discovery for Prometheus. `/metrics` needs no setting."),
+};
 
 export const prometheus: Feature<RegionalContext, typeof sections> = {
   sections,

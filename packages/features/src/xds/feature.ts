@@ -7,11 +7,16 @@ import type { RegionalContext } from "../context.js";
 const sections = {
   xds: z
     .strictObject({
-      address: addressSchema,
-      /** What callers without a credential may do here. Defaults to `api.anonymous` if both listen on the same host. */
-      anonymous: z.enum(["none", "read"]).optional(),
+      address: addressSchema.describe("Listens at this `HOST:PORT`."),
+      anonymous: z
+        .enum(["none", "read"])
+        .optional()
+        .describe(
+          "The right of callers without a credential. Default: `api.anonymous` if both listen on the same host.",
+        ),
     })
-    .optional(),
+    .optional()
+    .describe("A listener for Envoy and gRPC clients."),
 };
 
 export const xds: Feature<RegionalContext, typeof sections> = {

@@ -1,0 +1,21 @@
+/** The reference pages that are written from the code. */
+import { join } from "node:path";
+import { CHECKOUT } from "@patina/testkit";
+import { configurationPage } from "./configuration.js";
+import { errorsPage } from "./errors.js";
+import { metricsPage } from "./metrics.js";
+import { readOffers } from "./offers.js";
+import { routesPage } from "./routes.js";
+
+export const REFERENCE = join(CHECKOUT, "ops/guide/reference");
+
+/** Returns each page's text by the name of its file. */
+export async function referencePages(): Promise<Record<string, string>> {
+  const offers = await readOffers();
+  return {
+    "configuration.md": configurationPage(),
+    "errors.md": errorsPage(),
+    "metrics.md": metricsPage(offers),
+    "routes.md": routesPage(offers),
+  };
+}

@@ -5,52 +5,81 @@
 import type { Command } from "commander";
 
 type Add = (program: Command) => void;
+type Load = () => Promise<Add>;
 
-const sql = async (): Promise<Add> => (await import("./commands/sql.js")).addSql;
-const handoff = async (): Promise<Add> => (await import("./commands/handoff.js")).addHandoff;
-const region = async (): Promise<Add> => (await import("./commands/region.js")).addRegion;
+const sql: Load = async () => (await import("./commands/sql.js")).addSql;
+const handoff: Load = async () => (await import("./commands/handoff.js")).addHandoff;
+const region: Load = async () => (await import("./commands/region.js")).addRegion;
+const apps: Load = async () => (await import("./commands/apps.js")).addApps;
+const config: Load = async () => (await import("./commands/check.js")).addConfig;
 
-/** In the order of the help. */
-const COMMANDS: ReadonlyMap<string, () => Promise<Add>> = new Map([
-  ["dev", async () => (await import("./commands/dev.js")).addDev],
-  ["agent", async () => (await import("./commands/agent.js")).addAgent],
-  ["check", async () => (await import("./commands/check.js")).addCheck],
-  ["context", async () => (await import("./commands/context.js")).addContext],
-  ["fleet", async () => (await import("./commands/fleet.js")).addFleet],
-  ["join", async () => (await import("./commands/join.js")).addJoin],
-  ["apps", async () => (await import("./commands/apps.js")).addApps],
-  ["explain", async () => (await import("./commands/explain.js")).addExplain],
-  ["history", async () => (await import("./commands/history.js")).addHistory],
-  ["register", async () => (await import("./commands/register.js")).addRegister],
-  ["ui", async () => (await import("./commands/ui.js")).addUi],
-  ["query", sql],
-  ["exec", sql],
-  ["import", async () => (await import("./commands/import.js")).addImport],
-  ["schema", async () => (await import("./commands/schema.js")).addSchema],
-  ["workers", async () => (await import("./commands/workers.js")).addWorkers],
-  ["members", async () => (await import("./commands/members.js")).addMembers],
-  ["move", async () => (await import("./commands/move.js")).addMove],
-  ["handoff", handoff],
-  ["claim", handoff],
-  ["verify", async () => (await import("./commands/verify.js")).addVerify],
-  ["quarantine", async () => (await import("./commands/quarantine.js")).addQuarantine],
-  ["switch", async () => (await import("./commands/switches.js")).addSwitch],
-  ["checkpoint", async () => (await import("./commands/checkpoint.js")).addCheckpoint],
-  ["region", region],
-  ["global", region],
-  ["salvage", async () => (await import("./commands/salvage.js")).addSalvage],
-  ["tls", async () => (await import("./commands/tls.js")).addTls],
-  ["status", async () => (await import("./commands/status.js")).addStatus],
-  ["support", async () => (await import("./commands/support.js")).addSupport],
-  ["token", async () => (await import("./commands/token.js")).addToken],
-  ["revoke", async () => (await import("./commands/revoke.js")).addRevoke],
-  ["callers", async () => (await import("./commands/token.js")).addCallers],
-  ["tour", async () => (await import("./commands/tour.js")).addTour],
-]);
+const LAST_GROUP = "Get help:";
 
-/** Returns the functions that add this command to the program, or those of all commands if the word is unknown. */
-export async function commandsFor(word: string | undefined): Promise<readonly Add[]> {
-  const one = COMMANDS.get(word ?? "");
-  const loads = one === undefined ? new Set(COMMANDS.values()) : [one];
-  return Promise.all([...loads].map((load) => load()));
+/** The groups of the help, in the order in which a newcomer needs them. */
+const GROUPS: Readonly<Record<string, Readonly<Record<string, Load>>>> = {
+  "Try Patina:": {
+    tour: async () => (await import("./commands/tour.js")).addTour,
+    dev: async () => (await import("./commands/dev.js")).addDev,
+  },
+  "See what runs where:": {
+    status: async () => (await import("./commands/status.js")).addStatus,
+    apps,
+    explain: apps,
+    history: apps,
+    ui: async () => (await import("./commands/ui.js")).addUi,
+    context: async () => (await import("./commands/context.js")).addContext,
+  },
+  "Read and write rows:": {
+    query: sql,
+    exec: sql,
+    register: async () => (await import("./commands/register.js")).addRegister,
+    import: async () => (await import("./commands/import.js")).addImport,
+    schema: async () => (await import("./commands/schema.js")).addSchema,
+    move: async () => (await import("./commands/move.js")).addMove,
+    handoff,
+    claim: handoff,
+  },
+  "Install on your hosts:": {
+    fleet: async () => (await import("./commands/fleet.js")).addFleet,
+    join: async () => (await import("./commands/join.js")).addJoin,
+    config,
+    check: config,
+    agent: async () => (await import("./commands/agent.js")).addAgent,
+  },
+  "Operate and restore regions:": {
+    workers: async () => (await import("./commands/workers.js")).addWorkers,
+    members: async () => (await import("./commands/members.js")).addMembers,
+    checkpoint: async () => (await import("./commands/checkpoint.js")).addCheckpoint,
+    region,
+    global: region,
+  },
+  "Control access:": {
+    token: async () => (await import("./commands/token.js")).addToken,
+    callers: async () => (await import("./commands/token.js")).addCallers,
+    revoke: async () => (await import("./commands/revoke.js")).addRevoke,
+    tls: async () => (await import("./commands/tls.js")).addTls,
+  },
+  "Find and repair faults:": {
+    verify: async () => (await import("./commands/verify.js")).addVerify,
+    quarantine: async () => (await import("./commands/quarantine.js")).addQuarantine,
+    salvage: async () => (await import("./commands/salvage.js")).addSalvage,
+    switch: async () => (await import("./commands/switches.js")).addSwitch,
+  },
+  [LAST_GROUP]: {
+    support: async () => (await import("./commands/support.js")).addSupport,
+    completion: async () => (await import("./commands/completion.js")).addCompletion,
+  },
+};
+
+/** Adds the command of this word to the program, or all commands if the word is unknown. */
+export async function addCommands(program: Command, word: string | undefined): Promise<void> {
+  const all = Object.entries(GROUPS).flatMap(([group, loads]) =>
+    Object.entries(loads).map(([name, load]) => ({ group, name, load })),
+  );
+  // The scripts of `completion` describe all commands.
+  const named = all.filter(({ name }) => name === word && name !== "completion");
+  const groupOf = new Map((named.length > 0 ? named : all).map(({ load, group }) => [load, group]));
+  const loaded = await Promise.all([...groupOf].map(async ([load, group]) => ({ group, add: await load() })));
+  for (const { group, add } of loaded) add(program.commandsGroup(group));
+  program.commandsGroup(LAST_GROUP).helpCommand("help [command]", "show a command's flags and examples");
 }

@@ -8,7 +8,8 @@ import { agentsOf, findAgent, findRouter } from "@patina/fleet";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { note, print, printJson, printText, renderTable } from "../output.js";
-import { resolvePast, TIME_HELP } from "./history.js";
+import { addExplain } from "./explain.js";
+import { addHistory, resolvePast, TIME_HELP } from "./history.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
 type PlacementDocument = Answer<typeof API.getPlacement>;
@@ -40,6 +41,10 @@ export function addApps(program: Command): void {
   withCommon(
     apps.command("watch").description("print an app's endpoints now, and after every change").argument("<app>"),
   ).action(watchApp);
+  for (const add of [addExplain, addHistory]) {
+    add(apps);
+    add(program, { hidden: true });
+  }
   withCommon(
     apps
       .command("withdraw")

@@ -1,4 +1,4 @@
-/** `patina check FILE`: finds what would keep an agent from starting or working, without starting it. */
+/** `patina config check FILE`: finds what would keep an agent from starting or working, without starting it. */
 import { checkAgent, type Finding } from "@patina/provisioning";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
@@ -8,9 +8,13 @@ import { outputOption } from "./output-option.js";
 /** Like an agent that cannot start with its configuration. */
 export const EXIT_CONFIG = 78;
 
-export function addCheck(program: Command): void {
-  program
-    .command("check")
+export function addConfig(program: Command): void {
+  checking(program.command("config").description("check an agent's configuration").command("check"));
+  checking(program.command("check", { hidden: true }));
+}
+
+function checking(command: Command): void {
+  command
     .description("check an agent's configuration, schema, certificates, store and peers without starting it")
     .argument("<file>", "its configuration")
     .addOption(outputOption())

@@ -5,22 +5,21 @@ import { openStore, PLAINTEXT } from "@patina/recovery";
 import { type Command, Option } from "commander";
 import { authoritiesIn } from "../contexts/claimant.js";
 import { note } from "../output.js";
+import { inRegion, withRegion } from "./region-option.js";
 
 export function addCheckpointAdopt(checkpoint: Command): void {
-  checkpoint
-    .command("adopt")
+  withRegion(checkpoint.command("adopt"), { orGlobal: true, formerPlace: 1 })
     .description("let a fleet with a new authority write to the store of the fleet that it replaces")
     .argument("<url>", "the store")
-    .argument("<cluster>", "a region, or `global`")
     .option("--ca <file>", "the cluster's authority, such as patina-fleet/authorities/CLUSTER/ca.crt")
     .addOption(new Option("--plaintext", "for a cluster without certificates").conflicts("ca"))
     .addOption(new Option("--key-file <file>", "for a signed or encrypted store").env("PATINA_CHECKPOINT_KEY_FILE"))
-    .action(adopt);
+    .action(inRegion(adopt));
 }
 
 async function adopt(
-  url: string,
   cluster: string,
+  url: string,
   { ca, plaintext, keyFile }: { ca?: string; plaintext?: boolean; keyFile?: string },
 ): Promise<void> {
   const claimant = plaintext === true ? PLAINTEXT : { authorities: authoritiesIn(ca ?? ""), nodes: [] };

@@ -4,6 +4,7 @@ import { type Command, Option } from "commander";
 import { note, type OutputFormat, print, renderTable } from "../output.js";
 import { outputOption } from "./output-option.js";
 import { realDate } from "./real-date.js";
+import { globalOption } from "./region-option.js";
 
 interface ExportFlags {
   readonly region: string;
@@ -19,7 +20,8 @@ export function addCheckpointExport(checkpoint: Command): void {
     .description("write a region's earlier state as a plain SQLite file; needs no running agent")
     .argument("<url>", "s3://bucket/prefix?… or file:///directory")
     .argument("<file>", "the database to write")
-    .requiredOption("--region <region>", "whose state; `global` for the global tier")
+    .requiredOption("--region <region>", "the region")
+    .addOption(globalOption())
     .option(
       "--at <time>",
       "a time (the newest checkpoint up to then), a checkpoint id, or `latest`",

@@ -1,10 +1,10 @@
 /**
- * `patina explain APP`: shows on one screen what each tier knows about an app, how old that is, and which rows are quarantined.
+ * `patina apps explain APP`: shows on one screen what each tier knows about an app, how old that is, and which rows are quarantined.
  */
 import { EXIT, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import { findRouter } from "@patina/fleet";
-import type { Command } from "commander";
+import type { Command, CommandOptions } from "commander";
 import { pc } from "../colours.js";
 import { print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
@@ -13,9 +13,9 @@ type Explained = Answer<typeof API.explain>;
 
 const TIMEOUT_MS = 10_000;
 
-export function addExplain(program: Command): void {
+export function addExplain(parent: Command, options?: CommandOptions): void {
   withCommon(
-    program.command("explain").description("show what each tier knows about an app, and why").argument("<app>"),
+    parent.command("explain", options).description("show what each tier knows about an app, and why").argument("<app>"),
   ).action(explain);
 }
 

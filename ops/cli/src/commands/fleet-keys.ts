@@ -1,4 +1,4 @@
-/** `patina fleet renew|rotate|retire`: change the keys of many machines, and write a file for each, which `patina join` installs. */
+/** `patina fleet renew|rotate` and `patina region forget`: change the keys of many machines, and write a file for each, which `patina join` installs. */
 import { join } from "node:path";
 import { AppError } from "@patina/base";
 import { GLOBAL_CLUSTER } from "@patina/fleet";
@@ -14,11 +14,13 @@ import {
   ROUNDS,
 } from "@patina/provisioning";
 import { writeSecret } from "@patina/system";
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { counted, note } from "../output.js";
+import { withHostFiles } from "./dir-option.js";
+import { inRegion, withRegion } from "./region-option.js";
 
-interface Flags {
+export interface FilesFlags {
   readonly dir: string;
   readonly out: string;
 }
@@ -29,31 +31,17 @@ const ROUND_TEXTS: Readonly<Record<Round, string>> = {
   forget: "machines refuse the old keys. The rotation is over when all have joined",
 };
 
-export function withDir(command: Command): Command {
-  const text = "the fleet's directory, with its keys: keep it on your machine, and back it up";
-  return command.addOption(new Option("--dir <dir>", text).env("PATINA_FLEET_DIR").default("patina-fleet"));
-}
-
 export function addKeyCommands(fleet: Command): void {
   const writing = (name: string, description: string): Command =>
-    withDir(fleet.command(name).description(description)).option(
-      "--out <dir>",
-      "for the files, as CLUSTER/NAME.machine",
-      "machines",
-    );
-  writing("renew", "write new files for all machines, with certificates for another year")
-    .argument("[cluster]", "only for this region, or `global`")
-    .action(renew);
-  writing("rotate", "replace a cluster's authority and keys: run it three times")
-    .argument("<cluster>")
+    withHostFiles(fleet.command(name).description(description));
+  const renewing = writing("renew", "write new files for all machines, with certificates for another year");
+  withRegion(renewing, { help: "only this region", orGlobal: true, isOptional: true }).action(renew);
+  withRegion(writing("rotate", "replace a cluster's authority and keys: run it three times"), { orGlobal: true })
     .option("--force", "go on although some machines lack the last files, and lose those machines")
-    .action(rotate);
-  writing("retire", "forget a region, and write files with which the global machines refuse it")
-    .argument("<region>")
-    .action(retire);
+    .action(inRegion(rotate));
 }
 
-async function renew(cluster: string | undefined, { dir, out }: Flags): Promise<void> {
+async function renew({ region: cluster, dir, out }: FilesFlags & { readonly region?: string }): Promise<void> {
   const fleet = new FleetDir(dir);
   const { regions, machines } = fleet.read(cluster);
   const clusters = cluster === undefined ? [GLOBAL_CLUSTER, ...regions] : [cluster];
@@ -62,7 +50,7 @@ async function renew(cluster: string | undefined, { dir, out }: Flags): Promise<
   await writeFiles(fleet, renewed, out, true);
 }
 
-async function rotate(cluster: string, { dir, out, force }: Flags & { readonly force?: boolean }): Promise<void> {
+async function rotate(cluster: string, { dir, out, force }: FilesFlags & { readonly force?: boolean }): Promise<void> {
   const fleet = new FleetDir(dir);
   const { machines } = fleet.read(cluster);
   const round = nextRound(fleet, cluster);
@@ -77,7 +65,7 @@ async function rotate(cluster: string, { dir, out, force }: Flags & { readonly f
   await writeFiles(fleet, machinesIn(round, cluster, machines), out, false);
 }
 
-async function retire(region: string, { dir, out }: Flags): Promise<void> {
+export async function forgetRegion(region: string, { dir, out }: FilesFlags): Promise<void> {
   if (region === GLOBAL_CLUSTER) throw new AppError("bad-request", "the global tier cannot be retired");
   const fleet = new FleetDir(dir);
   const plan = fleet.read(region);
@@ -90,6 +78,7 @@ async function retire(region: string, { dir, out }: Flags): Promise<void> {
   });
   const routers = machines.filter(({ cluster }) => cluster === GLOBAL_CLUSTER);
   await writeFiles(fleet, routers, out, false);
+  note(pc.dim(`  patina region retire --region ${region}     # when they have joined`));
 }
 
 export async function writeFiles(

@@ -1,33 +1,29 @@
 /** `patina fleet init|add|token|remove|list`: keeps the authorities of a fleet, and writes one file for each machine. */
-import { dirname, join, resolve } from "node:path";
+import { dirname, join } from "node:path";
 import { AppError } from "@patina/base";
-import { openObjectStore, RETENTION_POLICIES, type RetentionName } from "@patina/checkpoint";
+import { RETENTION_POLICIES } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER } from "@patina/fleet";
-import {
-  apiOf,
-  CLUSTER_NAME,
-  createJoinToken,
-  FleetDir,
-  type Machine,
-  machineFileOf,
-  prepareSigner,
-} from "@patina/provisioning";
+import { apiOf, createJoinToken, FleetDir, type Machine, machineFileOf, prepareSigner } from "@patina/provisioning";
 import { canonicalHost, MACHINE_NAME } from "@patina/security";
 import { writeSecret } from "@patina/system";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { pc } from "../colours.js";
 import { note, type OutputFormat, print, renderTable } from "../output.js";
+import { withDir, withLocations } from "./dir-option.js";
 import { duration } from "./draining.js";
-import { addKeyCommands, withDir, writeFiles } from "./fleet-keys.js";
+import { init } from "./fleet-init.js";
+import { addKeyCommands, writeFiles } from "./fleet-keys.js";
 import { removeMachine } from "./fleet-remove.js";
 import { outputOption } from "./output-option.js";
+import { inRegion, withRegion, withRegions } from "./region-option.js";
+import { addRegionForget } from "./region-plan.js";
 
 const TOKEN_MS = 90 * 86_400_000;
 
 export function addFleet(program: Command): void {
   const fleet = program.command("fleet").description("set up a fleet: its authorities, and a file for each machine");
-  withDir(fleet.command("init").description("create a fleet, or add regions to it"))
-    .argument("<region...>", "its regions; the global tier is always there")
+  const add = (name: string, description: string): Command => withDir(fleet.command(name).description(description));
+  withLocations(withRegions(add("init", "create a fleet"), "its regions (repeatable); the global tier is always there"))
     .option("--checkpoints <url>", "s3://bucket/prefix?region=…, or a file:///directory that all machines share")
     .addOption(
       new Option(
@@ -35,10 +31,8 @@ export function addFleet(program: Command): void {
         "which checkpoints agents delete; `none` if they may not delete (default: standard)",
       ).choices(["none", ...Object.keys(RETENTION_POLICIES)]),
     )
-    .option("--location <region=lat,lon...>", "where regions are, for `--near` and the map", [])
     .action(init);
-  withDir(fleet.command("add").description("write the file that makes a machine a member, or write it again"))
-    .argument("<cluster>", "a region, or `global`")
+  withRegion(add("add", "add a host: write its host file, or write that again"), { orGlobal: true })
     .argument("<name>", "the machine's name, unique in its cluster")
     .requiredOption("--address <host>", "its DNS name or address, as all other machines reach it")
     .option("--out <file>", "where to write it (default: NAME.machine)")
@@ -48,53 +42,21 @@ export function addFleet(program: Command): void {
       "how long its certificates are valid (default: 365; a signer's as long as the authority)",
       wholeDays,
     )
-    .action(add);
-  withDir(fleet.command("token").description("make a token with which any number of hosts enrol in a region"))
-    .argument("<region>")
+    .action(inRegion(addHost));
+  withRegion(add("token", "make a token with which any number of hosts enrol in a region"))
     .addOption(
       new Option("--expires <time>", "how long hosts can enrol with it").argParser(duration).default(TOKEN_MS, "90d"),
     )
     .option("--network <cidr...>", "only for hosts in these networks, such as 10.1.0.0/16", [])
     .addOption(outputOption())
-    .action(token);
-  withDir(fleet.command("remove").description("forget a machine, and revoke its certificate"))
-    .argument("<cluster>")
+    .action(inRegion(token));
+  withRegion(add("remove", "forget a machine, and revoke its certificate"), { orGlobal: true })
     .argument("<name>")
     .option("--keep-valid", "ask no agent, and keep its certificate for a later `fleet add`")
-    .action(removeMachine);
-  withDir(fleet.command("list").description("list the machines")).addOption(outputOption()).action(list);
+    .action(inRegion(removeMachine));
+  add("list", "list the machines").addOption(outputOption()).action(list);
   addKeyCommands(fleet);
-}
-
-interface InitFlags {
-  readonly dir: string;
-  readonly checkpoints?: string;
-  readonly retention?: RetentionName | "none";
-  readonly location: readonly string[];
-}
-
-async function init(regions: string[], { dir, checkpoints, retention, location }: InitFlags): Promise<void> {
-  if (checkpoints !== undefined) openObjectStore(checkpoints); // Checks the URL, and makes no request.
-  const wrong = regions.find((region) => !CLUSTER_NAME.test(region) || region === GLOBAL_CLUSTER);
-  if (wrong !== undefined) {
-    throw new AppError("bad-request", `${wrong} cannot be a region's name: use lower-case letters, digits and dashes`);
-  }
-  const fleet = new FleetDir(dir);
-  const locations = Object.fromEntries(location.map((text) => locationIn(text, regions)));
-  const { machines } = await fleet.init(regions, { checkpoints, retention, locations });
-  note(
-    `${dir} has the authorities of the global tier and of ${regions.join(", ")}. Back it up: without it, nobody can join.`,
-  );
-  if (machines.some(({ cluster }) => cluster === GLOBAL_CLUSTER)) {
-    note(
-      "Run `patina fleet renew global` and join those machines again, so that the global tier accepts the new regions.",
-    );
-  }
-  note(
-    pc.dim(
-      `  patina fleet add ${GLOBAL_CLUSTER} NAME --address HOST\n  export PATINA_IDENTITY=${resolve(fleet.operator)}`,
-    ),
-  );
+  addRegionForget(fleet, "retire", { hidden: true });
 }
 
 /** Further machines are left out of a note. */
@@ -113,7 +75,7 @@ function wholeDays(text: string): number {
   return Number(text);
 }
 
-async function add(cluster: string, name: string, flags: AddFlags): Promise<void> {
+async function addHost(cluster: string, name: string, flags: AddFlags): Promise<void> {
   const { dir, address, out = `${name}.machine` } = flags;
   if (canonicalHost(address) === undefined || address.startsWith("[")) {
     throw new AppError("bad-request", `--address ${address}: must be a name or an address without a port`);
@@ -195,16 +157,6 @@ async function token(region: string, { dir, expires: forMs, network: networks, o
   print(output, { ...made, expires }, () => `${made.token}\n`);
   note(`Anyone with this token can become a worker of ${region} until ${expires}. Its id is ${made.id}.`);
   note(pc.dim(`  patina join ${made.signers.join(" ")} --token TOKEN     # on each host`));
-}
-
-function locationIn(text: string, regions: readonly string[]): [string, { lat: number; lon: number }] {
-  const [, region = "", lat, lon] = /^(.+)=(-?[\d.]+),(-?[\d.]+)$/.exec(text) ?? [];
-  const location = { lat: Number(lat), lon: Number(lon) };
-  if (regions.includes(region) && Math.abs(location.lat) <= 90 && Math.abs(location.lon) <= 180)
-    return [region, location];
-  throw new AppError("bad-request", `--location ${text}: must be one of these regions, with latitude and longitude`, {
-    hint: "Write --location iad=38.9,-77.5.",
-  });
 }
 
 function list({ dir, output }: { dir: string; output: OutputFormat }): void {

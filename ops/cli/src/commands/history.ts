@@ -1,10 +1,10 @@
-/** `patina history` and `patina apps resolve --at`: how an app's machines have changed, and where they ran at a time. */
+/** `patina apps history` and `patina apps resolve --at`: how an app's machines have changed, and where they ran at a time. */
 import { EXIT } from "@patina/base";
 import { API } from "@patina/contract";
 import type { HistoryChange, HistoryEnd } from "@patina/endpoints";
 import { findRegionAgent, findRouter } from "@patina/fleet";
 import { systemNow } from "@patina/system";
-import type { Command } from "commander";
+import type { Command, CommandOptions } from "commander";
 import { note, print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
@@ -17,9 +17,12 @@ interface HistoryFlags extends CommonOptions {
 
 export const TIME_HELP = "an age such as 2h, a local time such as 14:32, or 2026-12-22T14:32Z";
 
-export function addHistory(program: Command): void {
+export function addHistory(parent: Command, options?: CommandOptions): void {
   withCommon(
-    program.command("history").description("list the changes of an app's machines, the newest first").argument("<app>"),
+    parent
+      .command("history", options)
+      .description("list the changes of an app's machines, the newest first")
+      .argument("<app>"),
   )
     .option("--since <time>", TIME_HELP, "2h")
     .option("--until <time>", "likewise")

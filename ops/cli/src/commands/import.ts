@@ -47,10 +47,7 @@ The first invalid row ends the import. With --rejects, invalid rows are left out
 first line of a CSV file; the cause of each is reported. Correct them there, and import the file.
 
 Exit status: 0 all in · 1 a row was refused · 2 a line that cannot be read · 3 no such table or region · 4 unreachable ·
-7 some rows are in the --rejects file, all others in · 130 stopped by Ctrl-C
-
-  patina import machines machines.csv --region iad
-  kubectl get pods -o json | patina import machines --region iad --map role=metadata.labels.tier`;
+7 some rows are in the --rejects file, all others in · 130 stopped by Ctrl-C`;
 
 export function addImport(program: Command): void {
   withCommon(

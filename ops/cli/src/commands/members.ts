@@ -16,6 +16,7 @@ export function addMembers(program: Command): void {
     .action(members);
   command
     .command("evict")
+    .configureHelp({ showGlobalOptions: true })
     .description("evict a member that will not come back")
     .argument("<node>", "the member's node id, its first digits, or its worker's name")
     .action(async (node: string, _options: unknown, self: Command) => evict(node, self.optsWithGlobals()));

@@ -6,6 +6,7 @@ import { pc } from "../colours.js";
 import { note, print } from "../output.js";
 import { drainWith, orderingAgent, strandedApps, strandedText, type WaitFlags, withWait } from "./draining.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { inRegion, withRegion } from "./region-option.js";
 
 interface DrainFlags extends CommonOptions, WaitFlags {
   readonly force?: boolean;
@@ -16,14 +17,13 @@ interface DrainFlags extends CommonOptions, WaitFlags {
 const LIST_TIMEOUT_MS = 60_000;
 
 export function addRegionDrain(region: Command): void {
-  withWait(withCommon(region.command("drain").description("send a region's traffic to the other regions")))
-    .argument("<region>")
+  withWait(withCommon(withRegion(region.command("drain")).description("send a region's traffic to the other regions")))
     .option("--force", "also if apps run nowhere else; they then have no endpoints")
     .option("--dry-run", "only name the apps that run nowhere else")
-    .action(drain);
-  withCommon(region.command("resume").description("give a drained region its traffic back"))
-    .argument("<region>")
-    .action(resume);
+    .action(inRegion(drain));
+  withCommon(withRegion(region.command("resume")).description("give a drained region its traffic back")).action(
+    inRegion(resume),
+  );
 }
 
 async function drain(region: string, options: DrainFlags): Promise<void> {

@@ -7,7 +7,8 @@ import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { counted, note, print } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
-import { addRegionDrain } from "./region-drain.js";
+import { inRegion, withRegion } from "./region-option.js";
+import { addRegionForget } from "./region-plan.js";
 
 interface SplitFlags extends CommonOptions {
   readonly table: string;
@@ -19,17 +20,22 @@ interface SplitFlags extends CommonOptions {
 const RETIRE_TIMEOUT_MS = 600_000;
 
 export function addRegionLife(region: Command): void {
-  addRegionDrain(region);
-  withCommon(region.command("split").description("move the machines of workers that have joined another region"))
-    .argument("<region>", "the workers' old region")
+  withCommon(
+    withRegion(region.command("split"), { help: "the workers' old region" }).description(
+      "move the machines of workers that have joined another region",
+    ),
+  )
     .argument("<new-region>")
     .option("--table <table>", "the table of the machines", "machines")
     .option("--column <column>", "its column that names the worker", "worker")
     .option("--dry-run", "list the machines without moving them")
-    .action(split);
-  withCommon(region.command("retire").description("remove a stopped region and its apps from the global tier"))
-    .argument("<region>")
-    .action(retire);
+    .action(inRegion(split));
+  addRegionForget(region, "forget");
+  withCommon(
+    withRegion(region.command("retire")).description(
+      "last step of retiring a region: remove it and its apps from the global tier",
+    ),
+  ).action(inRegion(retire));
 }
 
 async function split(from: string, to: string, options: SplitFlags): Promise<void> {

@@ -1,4 +1,4 @@
-/** `patina region undo REGION --to TIME`: takes rows back to an earlier state while the region runs. */
+/** `patina region undo --region REGION --to TIME`: takes rows back to an earlier state while the region runs. */
 import { join } from "node:path";
 import { AppError } from "@patina/base";
 import { partsOfId } from "@patina/checkpoint";
@@ -8,6 +8,7 @@ import { configDir } from "../contexts/contexts.js";
 import { counted, note, print } from "../output.js";
 import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { realDate } from "./real-date.js";
+import { inRegion, withRegion } from "./region-option.js";
 import { differenceText, failIfUnwritten, type RewriteFlags, rewriteOptions, withRewriting } from "./rewriting.js";
 
 interface UndoFlags extends CommonOptions, RewriteFlags {
@@ -29,15 +30,11 @@ const UNDONE_BY = new Map<string, Action>([
 ]);
 
 const HELP = `
-Every selected write since --to is undone, whether it was good or bad. Narrow the selection until it shows only the mistake.
-
-  patina region undo iad --to 2026-03-01T12:00:00Z --where "app = 'web'" --only deleted`;
+Every selected write since --to is undone, whether it was good or bad. Narrow the selection until it shows only the mistake.`;
 
 export function addRegionUndo(region: Command): void {
-  const command = region
-    .command("undo")
+  const command = withRegion(region.command("undo"))
     .description("take rows back to an earlier state while the region runs")
-    .argument("<region>")
     .requiredOption("--to <time>", "a time before the mistake, a checkpoint id, or `latest`", realDate)
     .option("--until <time>", "keep rows that were written after this time (default: now)", zonedTime)
     .option("--table <table>", "only this table (repeatable)", collect)
@@ -46,7 +43,7 @@ export function addRegionUndo(region: Command): void {
     .option("--handoffs", "also give rows back that have passed to another worker")
     .option("--ignore-old-moves", "write although the region may have forgotten moves since --to")
     .option("--yes", "write the difference; without it nothing changes");
-  withCommon(withRewriting(command)).addHelpText("after", HELP).action(undo);
+  withCommon(withRewriting(command)).addHelpText("after", HELP).action(inRegion(undo));
 }
 
 function zonedTime(text: string): number {

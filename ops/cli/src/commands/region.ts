@@ -1,5 +1,5 @@
 /**
- * `patina region restore|rollback` and `patina global restore|rollback|rebuild`: start a new generation of a cluster from a
+ * `patina region restore|rollback` and `patina global rebuild`: start a new generation of a cluster from a
  * checkpoint, or from nothing.
  */
 import { MOVE_NOTES_FOR_MS } from "@patina/endpoints";
@@ -15,7 +15,10 @@ import { noteGhosts } from "./ghosts.js";
 import { movesText } from "./moves-text.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { realDate } from "./real-date.js";
+import { addRegionDrain } from "./region-drain.js";
 import { addRegionLife } from "./region-life.js";
+import { inRegion, withRegion } from "./region-option.js";
+import { addRegionAdd } from "./region-plan.js";
 import { addRegionUndo } from "./region-undo.js";
 import { planText, restoredText, rollbackPlanText, rolledBackText } from "./restore-text.js";
 
@@ -41,23 +44,30 @@ const WHICH = "a checkpoint id, a time (all that was checkpointed until then), o
 const REASON = new Option("--reason <text>", "why, for the record and the logs").default("rollback");
 
 export function addRegion(program: Command): void {
-  const region = program.command("region").description("drain, restore, roll back, split or retire a region");
-  restoring(region.command("restore").argument("<region>"))
+  const region = program.command("region").description("add, drain, restore, roll back, split or retire a region");
+  addRegionAdd(region);
+  addRegionDrain(region);
+  restoring(withRegion(region.command("restore"), { orGlobal: true }))
     .option("--source <url>", "copy the region's data from another fleet's store, without its members and tokens")
     .option("--source-key-file <file>", "the key of that store, if it is signed or encrypted")
-    .action(restore);
-  rollingBack(region.command("rollback").argument("<region>")).action(rollback);
+    .action(inRegion(restore));
+  rollingBack(withRegion(region.command("rollback"), { orGlobal: true })).action(inRegion(rollback));
   withCommon(
-    region
-      .command("readmit")
-      .description("let a region publish again that lost its disks and its checkpoints, and started over")
-      .argument("<region>"),
-  ).action(readmit);
+    withRegion(region.command("readmit")).description(
+      "let a region publish again that lost its disks and its checkpoints, and started over",
+    ),
+  ).action(inRegion(readmit));
   addRegionUndo(region);
   addRegionLife(region);
-  const global = program.command("global").description("restore, roll back or rebuild the global tier");
-  restoring(global.command("restore")).action((options: RestoreFlags) => restore(GLOBAL_CLUSTER, options));
-  rollingBack(global.command("rollback")).action((options: RollbackFlags) => rollback(GLOBAL_CLUSTER, options));
+  const global = program
+    .command("global")
+    .description("rebuild the global index; to restore it, use `region restore --global`");
+  restoring(global.command("restore", { hidden: true })).action((options: RestoreFlags) =>
+    restore(GLOBAL_CLUSTER, options),
+  );
+  rollingBack(global.command("rollback", { hidden: true })).action((options: RollbackFlags) =>
+    rollback(GLOBAL_CLUSTER, options),
+  );
   withCommon(global.command("rebuild").description("discard the index, and build it from the regions again"))
     .addOption(new Option("--reason <text>", "why, for the record and the logs").default("rebuild"))
     .option("--dry-run", "show the plan without changing anything")

@@ -19,6 +19,7 @@ import { counted, note, print, renderTable } from "../output.js";
 import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { realDate } from "./real-date.js";
 import { differenceText, failIfUnwritten, type RewriteFlags, rewriteOptions, withRewriting } from "./rewriting.js";
+import { globalOption } from "./region-option.js";
 
 interface SalvageFlags extends CommonOptions, SalvageFilters {
   readonly region?: string;
@@ -30,14 +31,11 @@ interface RegionFlags extends SalvageFlags {
   readonly region: string;
 }
 
-const REGION = ["--region <region>", "the cluster; `global` for the global tier"] as const;
+const REGION = ["--region <region>", "the region"] as const;
 
 const HELP = `
 Without files, the agents of --region are asked for theirs. Of a row that is in several files, the latest state counts.
-A writer is a worker's name, a node's id, or the first digits of one.
-
-  patina salvage list --region iad
-  patina salvage replay --region iad --rollback 2 --except-origin iad-3`;
+A writer is a worker's name, a node's id, or the first digits of one.`;
 
 export function addSalvage(program: Command): void {
   const salvage = program
@@ -45,15 +43,18 @@ export function addSalvage(program: Command): void {
     .description("recover rows that a rollback removed, or that an agent put aside");
   filtered(salvage.command("list").description("count the salvaged rows by table and writer"))
     .option(...REGION)
+    .addOption(globalOption())
     .action(list);
   withRewriting(filtered(salvage.command("replay")))
     .description("write salvaged rows again, unless they have a newer write")
     .requiredOption(...REGION)
+    .addOption(globalOption())
     .option("--dry-run", "show the difference without changing anything")
     .option("--ignore-old-moves", "write although the region may have forgotten moves since the rows were written")
     .action(replay);
   atAgents(salvage.command("dismiss").description("stop reporting the salvaged rows; their files stay on the hosts"))
     .requiredOption(...REGION)
+    .addOption(globalOption())
     .action(dismiss);
 }
 

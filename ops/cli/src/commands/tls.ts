@@ -34,6 +34,7 @@ import { Argument, type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { type OutputFormat, note, print, renderTable } from "../output.js";
 import { outputOption } from "./output-option.js";
+import { globalOption } from "./region-option.js";
 
 const CLUSTER_NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;
 const HOST_NAME = /^[a-z0-9*]([\w.-]{0,252}[\w])?$/i;
@@ -43,11 +44,14 @@ const CLIENT_DAYS = 90;
 
 export function addTls(program: Command): void {
   const tls = program.command("tls").description("create and inspect the members' certificates and keys");
-  tls
+  const ca: Command = tls
     .command("ca")
     .description("create a cluster's certificate authority and keyring")
     .argument("<dir>", "the authority's directory: keep it off the members' machines")
-    .requiredOption("--cluster <name>", "the cluster of its certificates")
+    .requiredOption("--region <region>", "the region of its certificates")
+    .addOption(globalOption())
+    .addOption(new Option("--cluster <name>", "the former name of --region").hideHelp())
+    .on("option:cluster", (name: string) => ca.parseOptions(["--region", name]))
     .option("--days <days>", "how long it is valid", String(AUTHORITY_DAYS))
     .option("--replace", "replace the existing authority; members trust both")
     .action(makeAuthority);
@@ -88,10 +92,10 @@ export function addTls(program: Command): void {
 
 async function makeAuthority(
   dir: string,
-  { cluster, days, replace }: { cluster: string; days: string; replace?: boolean },
+  { region: cluster, days, replace }: { region: string; days: string; replace?: boolean },
 ): Promise<void> {
   if (!CLUSTER_NAME.test(cluster)) {
-    throw new AppError("bad-request", `--cluster ${cluster}: must be lower-case letters, digits and dashes`);
+    throw new AppError("bad-request", `${cluster}: a region's name must be lower-case letters, digits and dashes`);
   }
   const made = await createAuthorityDir(dir, { cluster, days: daysOf(days), replace: replace === true });
   note(`${dir} is the authority of ${pc.bold(cluster)}: anyone with ca.key can create members`);

@@ -8,7 +8,7 @@ import { messageOf, EXIT, printable } from "@patina/base";
 import { API } from "@patina/contract";
 import {
   type AgentDigest,
-  agentsOf,
+  agentsOfCluster,
   agentsUnlikeMost,
   type Differences,
   digestsOf,
@@ -31,6 +31,7 @@ import { note, print, renderTable } from "../output.js";
 import { ghostRemedies } from "./ghosts.js";
 import { movesText } from "./moves-text.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { globalOption } from "./region-option.js";
 
 interface VerifyFlags extends CommonOptions {
   readonly region?: string;
@@ -71,6 +72,7 @@ export function addVerify(program: Command): void {
       .description("compare the digests of a region's agents, and the index with the regions; find open moves"),
   )
     .option("--region <region>", "only this region")
+    .addOption(globalOption())
     .option("--all", "every region and the global tier (the default)")
     .option(
       "--within <seconds>",
@@ -93,7 +95,7 @@ async function verify(options: VerifyFlags): Promise<void> {
   const fleet = await fleetOf(options);
   const clusters: ClusterCheck[] = [];
   const regions = options.region === undefined ? Object.keys(fleet.regions) : [options.region];
-  for (const region of regions) clusters.push(await check(region, agentsOf(fleet, region), options));
+  for (const region of regions) clusters.push(await check(region, agentsOfCluster(fleet, region), options));
   if (options.region === undefined) clusters.push(await check("global", fleet.global, options));
   const index = options.region === undefined ? await indexOf(fleet, options) : undefined;
   const moves = options.region === undefined ? await lastingOpenMoves(fleet, options.within * 1000) : undefined;

@@ -1,7 +1,7 @@
 /** `patina workers`: lists, drains, resumes and removes workers. */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
-import { AppError, asAppError, ERRORS, EXIT, messageOf, printable } from "@patina/base";
+import { AppError, asAppError, durationMs, ERRORS, EXIT, messageOf, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import { type Fleet, isUnreachable, learnApi, useCaller } from "@patina/fleet";
 import { monotonicMs } from "@patina/system";
@@ -9,16 +9,9 @@ import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { localAgent } from "../contexts/local-agent.js";
 import { counted, note, print, renderTable } from "../output.js";
-import {
-  drainWith,
-  duration,
-  orderingAgent,
-  strandedApps,
-  strandedText,
-  type WaitFlags,
-  withWait,
-} from "./draining.js";
+import { drainWith, orderingAgent, strandedApps, strandedText, type WaitFlags, withWait } from "./draining.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { inRegion, withRegion } from "./region-option.js";
 
 interface Flags extends CommonOptions {
   readonly region?: string;
@@ -53,12 +46,9 @@ export function addWorkers(program: Command): void {
   withWait(orSelf(add("drain", "take a worker's machines out of all lists"))).action(drain);
   orSelf(add("resume", "give a drained or removed worker traffic again")).action(resume);
   add("remove", "evict a stopped worker's agent, and delete its rows").argument("<name...>").action(remove);
-  withCommon(workers.command("auto-remove").description("let a region remove workers that stay away"))
-    .argument("<region>")
-    .argument("<time>", "such as 10m; at least 1m, or `never`", (text) =>
-      text === "never" ? Infinity : duration(text),
-    )
-    .action(autoRemove);
+  withCommon(withRegion(workers.command("auto-remove")).description("let a region remove workers that stay away"))
+    .argument("<time>", "such as 10m; at least 1m, or `never`")
+    .action(inRegion(autoRemove));
 }
 
 async function list(options: Flags & { readonly all?: boolean }): Promise<void> {
@@ -155,7 +145,8 @@ async function remove(names: readonly string[], options: Flags): Promise<void> {
   }
 }
 
-async function autoRemove(region: string, afterMs: number, options: CommonOptions): Promise<void> {
+async function autoRemove(region: string, time: string, options: CommonOptions): Promise<void> {
+  const afterMs = time === "never" ? Infinity : (durationMs(time) ?? 0);
   if (afterMs !== Infinity && (afterMs < AWAY_MS_MIN || afterMs > AWAY_MS_MAX)) {
     throw new AppError("bad-request", "the time must be from 1m to 365d, or `never`", {
       hint: "A shorter time would remove a worker whose agent is only restarted.",

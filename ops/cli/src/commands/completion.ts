@@ -1,0 +1,12 @@
+/** `patina completion bash|zsh|fish`: prints a script that completes commands, flags and their choices. */
+import { Argument, type Command } from "commander";
+import { SCRIPTS } from "../completion/scripts.js";
+import { wordsOf } from "../completion/words.js";
+
+export function addCompletion(program: Command): void {
+  program
+    .command("completion")
+    .description("print a script that lets your shell complete commands and flags")
+    .addArgument(new Argument("<shell>", "your shell").choices(Object.keys(SCRIPTS)))
+    .action((shell: keyof typeof SCRIPTS) => void process.stdout.write(SCRIPTS[shell](wordsOf(program))));
+}

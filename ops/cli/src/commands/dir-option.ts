@@ -1,0 +1,15 @@
+/** Options of the commands that work on the fleet's directory. They load without the code that makes keys. */
+import { type Command, Option } from "commander";
+
+export function withDir(command: Command): Command {
+  const text = "the fleet's directory, with its keys: keep it on your own computer, and back it up";
+  return command.addOption(new Option("--dir <dir>", text).env("PATINA_FLEET_DIR").default("patina-fleet"));
+}
+
+export function withHostFiles(command: Command): Command {
+  return withDir(command).option("--out <dir>", "for the host files, as CLUSTER/NAME.machine", "machines");
+}
+
+export function withLocations(command: Command): Command {
+  return command.option("--location <region=lat,lon...>", "where regions are, for `--near` and the map", []);
+}

@@ -1,0 +1,82 @@
+/** `--region NAME` and `--global`: the one way to name a region, also for commands that earlier releases gave it as an argument. */
+import { AppError } from "@patina/base";
+import { type Command, InvalidArgumentError, Option } from "commander";
+
+/** Not imported from @patina/fleet, which every command would then load. */
+const GLOBAL = "global";
+
+interface RegionFlags {
+  readonly region?: string;
+  readonly global?: boolean;
+}
+
+interface RegionUse {
+  readonly help?: string;
+  /** Adds `--global`. */
+  readonly orGlobal?: boolean;
+  readonly isOptional?: boolean;
+  /** The place among the arguments at which scripts may still give the region. Default: the first. */
+  readonly formerPlace?: number;
+}
+
+/** For commands whose action reads only `region`. */
+export function globalOption(): Option {
+  return new Option("--global", "the global tier").implies({ region: GLOBAL });
+}
+
+/** Adds `--region`, and takes one extra argument as its value. The command's own arguments must be required, and have no parser. */
+export function withRegion(command: Command, use: RegionUse = {}): Command {
+  const { help = "the region", orGlobal = false, isOptional = false, formerPlace = 0 } = use;
+  command.option("--region <region>", help);
+  if (orGlobal) command.addOption(globalOption());
+  return command.allowExcessArguments().hook("preAction", () => {
+    const words = [...command.args];
+    const extra = words.length - command.registeredArguments.length;
+    if (extra > 1) command.error(`error: too many arguments for '${command.name()}'`);
+    if (extra === 1) command.parseOptions(["--region", ...words.splice(formerPlace, 1)]);
+    command.processedArgs = words;
+    if (!isOptional && command.opts<RegionFlags>().region === undefined) throw regionMissing(orGlobal);
+  });
+}
+
+/** Like `withRegion`, for a command without arguments that takes several regions. */
+export function withRegions(command: Command, help: string): Command {
+  return command
+    .option("--region <region...>", help)
+    .allowExcessArguments()
+    .hook("preAction", () => {
+      for (const word of command.args) command.parseOptions(["--region", word]);
+      if (command.opts<RegionFlags>().region === undefined) throw regionMissing(false);
+    });
+}
+
+/** Passes the region of `withRegion` to an action as its first parameter. */
+export function inRegion<Rest extends unknown[]>(
+  action: (region: string, ...rest: Rest) => Promise<void>,
+): (this: Command, ...rest: Rest) => Promise<void> {
+  return async function (...rest) {
+    await action(this.opts<{ region: string }>().region, ...rest);
+  };
+}
+
+/** Commander keeps the last of two values, so a command could change a region that its user did not mean. */
+export function refuseTwoRegions(command: Command): void {
+  const option = command.options.find(({ long, variadic }) => long === "--region" && !variadic);
+  if (option === undefined) return;
+  option.argParser((region: string, before: string | undefined) => {
+    if (before !== undefined && before !== region)
+      throw new InvalidArgumentError(`The command already names ${before}. Name one region.`);
+    return region;
+  });
+  command.hook("preAction", () => {
+    const { region = GLOBAL, global } = command.opts<RegionFlags>();
+    if (global === true && region !== GLOBAL)
+      throw new AppError("bad-request", `--region ${region} and --global exclude each other`, { hint: "Drop one." });
+  });
+}
+
+function regionMissing(orGlobal: boolean): AppError {
+  return new AppError("bad-request", "the region is missing", {
+    hint: `Add --region REGION${orGlobal ? ", or --global" : ""}.`,
+  });
+}

@@ -1,0 +1,136 @@
+/** The examples at the end of each command's help. They are in one list, so that they use the same names and spellings. */
+import type { Command } from "commander";
+import { listedIn, pathOf } from "./command-tree.js";
+
+const FIRST_STEPS = `patina dev
+patina status
+patina apps resolve web --near iad
+patina query --region iad "SELECT * FROM machines LIMIT 5"
+patina checkpoint create --region iad
+patina region restore --help`;
+
+const EXAMPLES = `patina tour
+patina dev
+patina dev --machines 0 --dir /tmp/patina
+patina status
+patina status --addr https://global-1.internal:8080
+patina ui --port 8000
+patina context add production https://global-1.internal:8080
+patina context use production
+patina context remove staging
+patina context list
+source <(patina completion bash)    # in ~/.bashrc
+source <(patina completion zsh)     # in ~/.zshrc, after compinit
+patina completion fish > ~/.config/fish/completions/patina.fish
+patina apps list --limit 20
+patina apps resolve web --near iad
+patina apps resolve web --at 2h
+patina apps watch web
+patina apps explain web
+patina apps history web --since 24h
+patina apps withdraw --region iad
+patina register --docker
+patina register --services /etc/patina/services
+patina register --kubernetes east --namespace shop --agent https://iad-1.internal:8080
+patina register --kubernetes east --leave --agent https://iad-1.internal:8080
+patina move m-1 --to fra-2
+patina move --settle
+patina query --region iad "SELECT * FROM machines LIMIT 5"
+patina query "SELECT id, state FROM machines WHERE app = ?" -p web
+patina exec --region iad "INSERT INTO machines (id, app, state) VALUES ('m-1', 'web', 'started')"
+patina import machines machines.csv --region iad
+kubectl get pods -o json | patina import machines --region iad --map role=metadata.labels.tier
+patina schema types --region iad > schema.ts
+patina schema show --region iad
+patina schema plan schema.sql --region iad
+patina schema apply schema.sql --region iad
+patina schema drop old_table --region iad
+patina handoff machines m-1 --to iad-2 --region iad
+patina handoff list --region iad
+patina claim machines m-1 --region iad --agent iad-2
+patina fleet init --region iad --region fra --checkpoints s3://bucket/patina
+patina fleet add iad-1 --region iad --address iad-1.internal
+patina fleet add global-1 --global --address global-1.internal
+patina fleet token --region iad --expires 30d
+patina fleet remove iad-3 --region iad
+patina fleet list
+patina fleet renew
+patina fleet renew --global
+patina fleet rotate --region iad
+patina join iad-1.machine
+patina join https://iad-1.internal:8080 --token-file token
+patina config check /etc/patina/iad.toml
+patina agent --config /etc/patina/iad.toml
+patina workers list --region iad
+patina workers drain iad-2 --wait
+patina workers resume iad-2
+patina workers remove iad-3 --region iad
+patina workers auto-remove 10m --region iad
+patina members --region iad
+patina members --global
+patina members evict iad-3 --region iad
+patina region add --region syd --location syd=-33.9,151.2
+patina region drain --region iad --wait
+patina region resume --region iad
+patina region split iad2 --region iad --dry-run
+patina region restore --region iad --from latest --dry-run
+patina region restore --global --from latest
+patina region rollback --region iad --to 2026-03-01T12:00:00Z --dry-run
+patina region readmit --region iad
+patina region undo --region iad --to 2026-03-01T12:00:00Z --where "app = 'web'" --only deleted
+patina region forget --region syd
+patina region retire --region syd
+patina global rebuild --dry-run
+patina checkpoint create --region iad
+patina checkpoint list --region iad
+patina checkpoint show latest --region iad
+patina checkpoint verify --region iad
+patina checkpoint drill --region iad
+patina checkpoint info
+patina checkpoint export s3://bucket/patina iad.db --region iad --at latest
+patina checkpoint prune --region iad --yes
+patina checkpoint doctor s3://bucket/patina
+patina checkpoint keygen store.key --encrypt
+patina checkpoint rotate-key s3://bucket/patina --key-file store.key
+patina checkpoint adopt s3://bucket/patina --region iad --ca patina-fleet/authorities/iad/ca.crt
+patina salvage list --region iad
+patina salvage replay --region iad --rollback 2 --except-origin iad-3
+patina salvage dismiss --region iad --rollback 2
+patina verify --all
+patina verify --region iad --scrub
+patina quarantine list
+patina quarantine retry --region iad
+patina quarantine discard 5f3a9c1e 42 --region iad --yes
+patina switch list
+patina switch off feature dns
+patina switch on feature dns
+patina support --region iad --out support.json.gz
+patina token create --region iad --right read --name dashboard
+patina token list --region iad
+patina token revoke TOKEN_ID --region iad
+patina callers --region iad
+patina revoke token TOKEN_ID --region iad
+patina revoke certificate alice/iad.crt --region iad
+patina revoke host iad-3 --region iad
+patina revoke list --region iad
+patina tls ca authority --region iad
+patina tls issue --ca authority --out iad-1 --host iad-1.internal
+patina tls client --ca authority --out alice --name alice --right operate
+patina tls show iad-1/member.crt
+patina tls rotate install authority/keyring.json`;
+
+/** A command with subcommands shows its own examples, and the first of each subcommand. */
+export function examplesOf(command: Command): string[] {
+  if (command.parent === null) return FIRST_STEPS.split("\n");
+  const isOf = (line: string, each: Command): boolean => new RegExp(`${pathOf(each)}( |$)`).test(line);
+  const own = EXAMPLES.split("\n").filter(
+    (line) => isOf(line, command) && !command.commands.some((child) => isOf(line, child)),
+  );
+  return [...own, ...listedIn(command).flatMap((child) => examplesOf(child).slice(0, 1))];
+}
+
+/** Empty for a former spelling, which the help does not teach. */
+export function examplesText(command: Command): string {
+  const lines = examplesOf(command).map((line) => `\n  ${line}`);
+  return lines.length === 0 ? "" : `\nExamples:${lines.join("")}`;
+}

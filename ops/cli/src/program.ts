@@ -1,0 +1,33 @@
+/** Puts the command line together: its commands, their help, and the rules that all of them share. */
+import { readFileSync } from "node:fs";
+import { Command } from "commander";
+import { addCommands } from "./commands.js";
+import { refuseTwoRegions } from "./commands/region-option.js";
+import { commandsIn } from "./help/command-tree.js";
+import { examplesText } from "./help/examples.js";
+import { note } from "./output.js";
+
+const { version } = JSON.parse(readFileSync(new URL("../package.json", import.meta.url), "utf8")) as {
+  version: string;
+};
+
+const STATUS_HELP = `
+Exit status: 0 done · 1 failed · 2 usage · 3 not there · 4 unreachable · 5 no fleet named · 6 conflict · 7 check found something wrong · 70 internal
+20–41 an object store or its key, a status each (ops/guide/operate/checkpoints.md)`;
+
+/** With a known first `word`, the program has only that command. */
+export async function programFor(word: string | undefined): Promise<Command> {
+  const program = new Command("patina")
+    .description("Patina, a regional cluster control plane: where does each app run?")
+    .version(version)
+    .configureOutput({ outputError: (text) => note(text.trimEnd()) })
+    .showSuggestionAfterError()
+    // Commander exits with 1 for usage errors. This command has its own exit status for them.
+    .exitOverride();
+  await addCommands(program, word);
+  for (const command of commandsIn(program)) {
+    refuseTwoRegions(command);
+    command.addHelpText("after", () => examplesText(command));
+  }
+  return program.addHelpText("after", STATUS_HELP);
+}

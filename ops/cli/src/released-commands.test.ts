@@ -1,0 +1,15 @@
+/** Scripts for the releases b09532c and b5eda3d keep working. The list has each of their commands, with its arguments and flags. */
+import { readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { parsed, wordsIn } from "./testing/idle-program.js";
+
+const RELEASED = readFileSync(new URL("../src/testing/released-commands.txt", import.meta.url), "utf8");
+
+// A line is `COMMAND | REQUIRED WORDS | OPTIONAL FLAG | OPTIONAL FLAG …`.
+test.each(RELEASED.trimEnd().split("\n"))("%s", async (line) => {
+  const [command = "", required = "", ...optional] = line.split("|").map((part) => part.trim());
+  for (const flag of ["", ...optional]) {
+    const { path } = await parsed(wordsIn(`${command} ${required} ${flag}`));
+    expect(path, flag).toBe(`patina ${command}`);
+  }
+});

@@ -1,4 +1,4 @@
-# Two regions of three agents and a global tier of two, on one machine, to try and to break:
+# Two regions of three agents and a global tier of two, on one host, to try and to break:
 #
 #   docker compose -f infra/compose/compose.yaml up --build
 #

@@ -65,7 +65,7 @@ groups:
         annotations:
           summary: An agent does not answer Prometheus.
           description: >-
-            Its machines get no traffic. Read its log with journalctl. If the machine is lost, follow ops/runbooks/lost-node.md.
+            Its machines get no traffic. Read its log with journalctl. If the host is lost, follow ops/runbooks/lost-node.md.
 
       - alert: PatinaNotSynced
         expr: patina_synced == 0
@@ -106,7 +106,7 @@ groups:
         annotations:
           summary: "An agent keeps refusing gossip: {{ $labels.reason }}."
           description: >-
-            A machine has an old key, a copied certificate or a wrong gossip.advertise. Run `patina check` there.
+            A host has an old key, a copied certificate or a wrong gossip.advertise. Run `patina check` there.
 
       # A checkpoint and a test restore each need a copy of the database, and the write-ahead log may grow to 1 GiB.
       - alert: PatinaDiskLow
@@ -186,7 +186,7 @@ groups:
           summary: "An agent has a problem: {{ $labels.fault }}."
           description: Run `patina status` for the details and the remedy. ops/guide/operate/workers.md lists all findings.
 
-      # The fault would be noticed only when a restart, a restore, a lost machine or a client depends on it.
+      # The fault would be noticed only when a restart, a restore, a lost host or a client depends on it.
       - alert: PatinaSetupFault
         expr: patina_findings{level="warning", fault!="open-api"} == 1
         for: 15m

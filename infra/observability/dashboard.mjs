@@ -30,7 +30,7 @@ const ROWS = {
     ["Newest checkpoint", "s", over("min", "patina_checkpoint_age_seconds")],
     ["Newest checkpoint with a test restore", "s", over("min", "patina_checkpoint_verified_age_seconds")],
   ],
-  "The busiest machine": [
+  "The busiest host": [
     ["Memory", "bytes", over("max", "patina_resident_memory_bytes")],
     ["Free disk", "bytes", over("min", "patina_disk_free_bytes")],
     ["Event loop delay, p99", "s", over("max", "patina_event_loop_delay_p99_seconds")],

@@ -34,7 +34,7 @@ export interface ObjectStore {
   /** Succeeds if the object does not exist. */
   delete(key: string): Promise<void>;
   /**
-   * The store's clock in milliseconds, rounded like `modifiedAtMs`. Ages are measured with it alone, so that no machine's wrong
+   * The store's clock in milliseconds, rounded like `modifiedAtMs`. Ages are measured with it alone, so that no host's wrong
    * clock makes an object look old.
    */
   now(): Promise<number>;

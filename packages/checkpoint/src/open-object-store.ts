@@ -15,7 +15,7 @@ const HINT = "Use s3://bucket/prefix, file:///absolute/directory, or memory:name
 
 export interface OpenObjectStore {
   /**
-   * This machine's clock: used by stores without their own (memory, a read-only directory), and compared with the clock of S3.
+   * This host's clock: used by stores without their own (memory, a read-only directory), and compared with the clock of S3.
    */
   readonly wallMs?: () => number;
   readonly s3Limits?: Partial<S3Limits>;

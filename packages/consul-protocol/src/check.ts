@@ -186,7 +186,7 @@ function atLeastAMinute(ms: number | undefined): number | undefined {
   return ms === undefined ? undefined : Math.max(ms, REMOVE_AFTER_MIN_MS);
 }
 
-/** Go reads `:80` as a port of this machine. */
+/** Go reads `:80` as a port of this host. */
 function withHost(target: string): string {
   return target.replace(/^:(?=\d+(\/|$))/, "localhost:");
 }

@@ -1,4 +1,4 @@
-/** One agent on one machine, for both tiers: configuration in, everything wired, a clean stop out. */
+/** One agent on one host, for both tiers: configuration in, everything wired, a clean stop out. */
 export { AgentDriver } from "./agent-driver.js";
 export { loadConfig, localConfigOf } from "./config/config-file.js";
 export {

@@ -16,7 +16,7 @@ export function supersededError(node: NodeId, by: { readonly boot: number; reado
   );
 }
 
-/** The next start uses a number above `boot`, so the cluster accepts it even if this machine's clock is behind. */
+/** The next start uses a number above `boot`, so the cluster accepts it even if this host's clock is behind. */
 export function startAbove(dataDir: DataDir, boot: number): AppError {
   dataDir.startAbove(boot);
   return new AppError(

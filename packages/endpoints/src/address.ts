@@ -28,7 +28,7 @@ export function parseAddress(text: string): Address | undefined {
   return IPV4.test(host) || isName ? { host, port } : undefined;
 }
 
-/** A zone such as `%eth0` means something only on its own machine. */
+/** A zone such as `%eth0` means something only on its own host. */
 function withoutZone(host: string): string {
   return host.replace(/%.*$/, "");
 }

@@ -1,5 +1,5 @@
 /**
- * Addresses of machines that are registered by host name, from this machine's own resolver. Answers use what is known, and a name that
+ * Addresses of machines that are registered by host name, from this host's own resolver. Answers use what is known, and a name that
  * is in use is looked up again in the background. It keeps its last addresses while the resolver fails.
  */
 import { lookup } from "node:dns/promises";

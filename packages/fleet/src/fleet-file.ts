@@ -13,7 +13,7 @@ const agent = z.object({
   /** The URL of its HTTP API. */
   api: z.url(),
   gossip: z.string().optional(),
-  /** Its data directory if it is on this machine. A restore replaces the directory. */
+  /** Its data directory if it is on this host. A restore replaces the directory. */
   node_dir: z.string().optional(),
   config: z.string().optional(),
 });

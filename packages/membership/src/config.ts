@@ -96,7 +96,7 @@ export interface MembershipConfig {
   /** A member that came back from the dead more than `flapsMax` times within the window gets none either. */
   readonly flapsMax: number;
   readonly flapWindowMs: number;
-  /** How far a boot number (Unix time in ms) may be ahead of this machine's clock. */
+  /** How far a boot number (Unix time in ms) may be ahead of this host's clock. */
   readonly bootAheadMs: number;
   /** An ack counts only if it answers one of this many latest pings. Others are too old, or answer another member. */
   readonly pingsRememberedMax: number;

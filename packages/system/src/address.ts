@@ -37,6 +37,6 @@ export function listenError(thrown: NodeJS.ErrnoException, what: string, address
   }
   return new AppError("config-invalid", `${what} cannot listen on ${address}: ${thrown.message}`, {
     cause: thrown,
-    hint: "Use an address of this machine.",
+    hint: "Use an address of this host.",
   });
 }

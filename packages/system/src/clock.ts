@@ -11,7 +11,7 @@ export function monotonicMs(): number {
   return performance.now();
 }
 
-/** Nanoseconds on the machine's monotonic clock: the same in all threads, while `monotonicMs` starts at 0 in each. */
+/** Nanoseconds on the host's monotonic clock: the same in all threads, while `monotonicMs` starts at 0 in each. */
 export function machineNs(): bigint {
   return process.hrtime.bigint();
 }

@@ -1,5 +1,5 @@
 /**
- * Answers `/placement` at a worker: from its own region if the app is there, and otherwise through a router. So programs on the same machine
+ * Answers `/placement` at a worker: from its own region if the app is there, and otherwise through a router. So programs on the same host
  * have one address. Without any router it answers from the view: its own region, and followed apps as last known.
  */
 import { PatinaClient } from "@patina/api";

@@ -1,4 +1,4 @@
-/** `patina dev`: runs a two-tier fleet with sample data on this machine until Ctrl-C. */
+/** `patina dev`: runs a two-tier fleet with sample data on this host until Ctrl-C. */
 import { AppError, EXIT } from "@patina/base";
 import { DEFAULT_DIR, findRouter, waitUntilConsistent } from "@patina/fleet";
 import { systemNow } from "@patina/system";
@@ -30,7 +30,7 @@ const SETTLE_WITHIN_MS = 60_000;
 export function addDev(program: Command): void {
   program
     .command("dev")
-    .description("run a fleet of three regions and a global tier on this machine")
+    .description("run a fleet of three regions and a global tier on this host")
     .option("--dir <dir>", "the directory for its data", DEFAULT_DIR)
     .option("--base-port <port>", "the first port to use", String(DEFAULT_SHAPE.basePort))
     .option("--machines <count>", "machines in the sample fleet, 0 for none", String(SAMPLE.machines))

@@ -2,7 +2,7 @@
 import { type Command, Option } from "commander";
 
 export function withDir(command: Command): Command {
-  const text = "the fleet's directory, with its keys: keep it on your own computer, and back it up";
+  const text = "the fleet's directory, with its keys: keep it on your own host, and back it up";
   return command.addOption(new Option("--dir <dir>", text).env("PATINA_FLEET_DIR").default("patina-fleet"));
 }
 

@@ -35,7 +35,7 @@ export async function init({ region: regions, dir, checkpoints, retention, locat
   );
   if (machines.some(({ cluster }) => cluster === GLOBAL_CLUSTER)) {
     note(
-      "Run `patina fleet renew --global` and join those machines again, so that the global tier accepts the new regions.",
+      "Run `patina fleet renew --global` and join those hosts again, so that the global tier accepts the new regions.",
     );
   }
   note(pc.dim(`  patina fleet add NAME --global --address HOST\n  export PATINA_IDENTITY=${resolve(fleet.operator)}`));

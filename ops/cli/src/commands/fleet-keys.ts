@@ -1,4 +1,4 @@
-/** `patina fleet renew|rotate` and `patina region forget`: change the keys of many machines, and write a file for each, which `patina join` installs. */
+/** `patina fleet renew|rotate` and `patina region forget`: change the keys of many hosts, and write a file for each, which `patina join` installs. */
 import { join } from "node:path";
 import { AppError } from "@patina/base";
 import { GLOBAL_CLUSTER } from "@patina/fleet";
@@ -26,18 +26,18 @@ export interface FilesFlags {
 }
 
 const ROUND_TEXTS: Readonly<Record<Round, string>> = {
-  trust: "machines accept the new keys. Run this command again when all have joined",
-  use: "machines use the new keys. Give people new client certificates and hosts new join tokens now, then run this command again",
-  forget: "machines refuse the old keys. The rotation is over when all have joined",
+  trust: "hosts accept the new keys. Run this command again when all have joined",
+  use: "hosts use the new keys. Give people new client certificates and enrolling hosts new join tokens now, then run this command again",
+  forget: "hosts refuse the old keys. The rotation is over when all have joined",
 };
 
 export function addKeyCommands(fleet: Command): void {
   const writing = (name: string, description: string): Command =>
     withHostFiles(fleet.command(name).description(description));
-  const renewing = writing("renew", "write new files for all machines, with certificates for another year");
+  const renewing = writing("renew", "write new files for all hosts, with certificates for another year");
   withRegion(renewing, { help: "only this region", orGlobal: true, isOptional: true }).action(renew);
   withRegion(writing("rotate", "replace a cluster's authority and keys: run it three times"), { orGlobal: true })
-    .option("--force", "go on although some machines lack the last files, and lose those machines")
+    .option("--force", "go on although some hosts lack the last files, and lose those hosts")
     .action(inRegion(rotate));
 }
 
@@ -56,7 +56,7 @@ async function rotate(cluster: string, { dir, out, force }: FilesFlags & { reado
   const round = nextRound(fleet, cluster);
   const behind = force === true ? [] : await machinesBehind(fleet, cluster, round);
   if (behind.length > 0) {
-    throw new AppError("not-ready", `the next round would cut off these machines:\n  ${behind.join("\n  ")}`, {
+    throw new AppError("not-ready", `the next round would cut off these hosts:\n  ${behind.join("\n  ")}`, {
       hint: "Run `patina join` there with the last files, which `patina fleet renew` writes again, and wait ten seconds. Enrolled hosts fetch them from a signer, in a small region within a minute.",
     });
   }
@@ -95,7 +95,7 @@ export async function writeFiles(
   }
   note(
     pc.dim(
-      `${counted(machines.length, "file")} with private keys: run \`patina join FILE\` on each machine, then delete them.`,
+      `${counted(machines.length, "file")} with private keys: run \`patina join FILE\` on each host, then delete them.`,
     ),
   );
 }

@@ -1,4 +1,4 @@
-/** `patina fleet remove`: takes a machine off the operator's list, and shuts it out. */
+/** `patina fleet remove`: takes a host off the operator's list, and shuts it out. */
 import { AppError, messageOf } from "@patina/base";
 import { GLOBAL_CLUSTER, useCaller } from "@patina/fleet";
 import { apiOf, FleetDir, type Machine } from "@patina/provisioning";
@@ -13,7 +13,7 @@ export async function removeMachine(
   const fleet = new FleetDir(flags.dir);
   const find = (each: Machine): boolean => each.cluster === cluster && each.name === name;
   const machine = fleet.read().machines.find(find);
-  if (machine === undefined) throw new AppError("row-absent", `${cluster} has no machine ${name}`);
+  if (machine === undefined) throw new AppError("row-absent", `${cluster} has no host ${name}`);
   const node = flags.keepValid === true ? undefined : fleet.nodeOf(machine);
   // The revocation comes first, so that an interrupted command can be run again.
   if (node === undefined) note(`The certificate of ${name} stays valid until it expires.`);
@@ -28,7 +28,7 @@ export async function removeMachine(
     note(`It has the key of the signers' authority, which counts until you replace it: patina fleet rotate ${cluster}`);
 }
 
-/** A region that is lost has no agent to tell, and its machines still have to leave the list. */
+/** A region that is lost has no agent to tell, and its hosts still have to leave the list. */
 async function revoke(dir: FleetDir, machine: Machine, node: string): Promise<void> {
   const { cluster, name } = machine;
   const fleet = dir.agents();

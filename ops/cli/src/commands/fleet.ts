@@ -1,4 +1,4 @@
-/** `patina fleet init|add|token|remove|list`: keeps the authorities of a fleet, and writes one file for each machine. */
+/** `patina fleet init|add|token|remove|list`: keeps the authorities of a fleet, and writes one file for each host. */
 import { dirname, join } from "node:path";
 import { AppError } from "@patina/base";
 import { RETENTION_POLICIES } from "@patina/checkpoint";
@@ -21,10 +21,10 @@ import { addRegionForget } from "./region-plan.js";
 const TOKEN_MS = 90 * 86_400_000;
 
 export function addFleet(program: Command): void {
-  const fleet = program.command("fleet").description("set up a fleet: its authorities, and a file for each machine");
+  const fleet = program.command("fleet").description("set up a fleet: its authorities, and a file for each host");
   const add = (name: string, description: string): Command => withDir(fleet.command(name).description(description));
   withLocations(withRegions(add("init", "create a fleet"), "its regions (repeatable); the global tier is always there"))
-    .option("--checkpoints <url>", "s3://bucket/prefix?region=…, or a file:///directory that all machines share")
+    .option("--checkpoints <url>", "s3://bucket/prefix?region=…, or a file:///directory that all hosts share")
     .addOption(
       new Option(
         "--retention <policy>",
@@ -33,8 +33,8 @@ export function addFleet(program: Command): void {
     )
     .action(init);
   withRegion(add("add", "add a host: write its host file, or write that again"), { orGlobal: true })
-    .argument("<name>", "the machine's name, unique in its cluster")
-    .requiredOption("--address <host>", "its DNS name or address, as all other machines reach it")
+    .argument("<name>", "the host's name, unique in its cluster")
+    .requiredOption("--address <host>", "its DNS name or address, as all other hosts reach it")
     .option("--out <file>", "where to write it (default: NAME.machine)")
     .option("--signer", "let hosts enrol at this worker, with the token of `patina fleet token`")
     .option(
@@ -50,16 +50,16 @@ export function addFleet(program: Command): void {
     .option("--network <cidr...>", "only for hosts in these networks, such as 10.1.0.0/16", [])
     .addOption(outputOption())
     .action(inRegion(token));
-  withRegion(add("remove", "forget a machine, and revoke its certificate"), { orGlobal: true })
+  withRegion(add("remove", "forget a host, and revoke its certificate"), { orGlobal: true })
     .argument("<name>")
     .option("--keep-valid", "ask no agent, and keep its certificate for a later `fleet add`")
     .action(inRegion(removeMachine));
-  add("list", "list the machines").addOption(outputOption()).action(list);
+  add("list", "list the hosts").addOption(outputOption()).action(list);
   addKeyCommands(fleet);
   addRegionForget(fleet, "retire", { hidden: true });
 }
 
-/** Further machines are left out of a note. */
+/** Further hosts are left out of a note. */
 const NAMED_MAX = 5;
 
 interface AddFlags {
@@ -89,13 +89,13 @@ async function addHost(cluster: string, name: string, flags: AddFlags): Promise<
   );
   if (taken !== undefined) {
     throw new AppError("bad-request", `${taken.cluster} ${taken.name} has the address ${address}`, {
-      hint: "Each machine needs an address of its own. `patina fleet remove` forgets a machine.",
+      hint: "Each host needs an address of its own. `patina fleet remove` forgets a host.",
     });
   }
-  // A known machine keeps its place, because the first machines are everybody's seeds.
+  // A known host keeps its place, because the first hosts are everybody's seeds.
   const place = plan.machines.findIndex((each) => each.cluster === cluster && each.name === name);
   const before = plan.machines[place];
-  // A signer stays one: its machine has the key, whatever this list says.
+  // A signer stays one: its host has the key, whatever this list says.
   const { signer = before?.signer, days = before?.days } = flags;
   const machine: Machine = {
     cluster,
@@ -111,18 +111,18 @@ async function addHost(cluster: string, name: string, flags: AddFlags): Promise<
     : [];
   const next = { ...plan, machines: place === -1 ? [...plan.machines, machine] : plan.machines.with(place, machine) };
   const isLonely = cluster !== GLOBAL_CLUSTER && next.machines.every((each) => each.cluster !== GLOBAL_CLUSTER);
-  if (isLonely) note("There is no global machine yet, so this one publishes nothing. Add the global ones first.");
+  if (isLonely) note("There is no global host yet, so this one publishes nothing. Add the global ones first.");
   const file = await machineFileOf(fleet, next, machine, days !== before?.days);
   writeSecret(out, `${JSON.stringify(file)}\n`);
   fleet.write(next);
   process.stdout.write(`${address} ${out}\n`);
   note(
-    `${out} makes ${address} the machine ${name} of ${cluster}. It has a private key: copy it there safely, and delete it after use.`,
+    `${out} makes ${address} the host ${name} of ${cluster}. It has a private key: copy it there safely, and delete it after use.`,
   );
   note(pc.dim(`  patina join ${out}     # on ${address}`));
   if (isNewSigner) noteBeforeEnrolling(next.machines, cluster);
   if (others.length === 0) return;
-  note("These machines have to join again before hosts enrol, to learn of the signer:");
+  note("These hosts have to join again before others enrol, to learn of the signer:");
   await writeFiles(fleet, others, join(dirname(out), "machines"), false);
 }
 
@@ -163,7 +163,7 @@ function list({ dir, output }: { dir: string; output: OutputFormat }): void {
   const { machines } = new FleetDir(dir).read();
   print(output, machines, () => {
     return renderTable(
-      ["cluster", "machine", "API", "role"],
+      ["cluster", "host", "API", "role"],
       machines.map((each) => [each.cluster, each.name, apiOf(each), each.signer === true ? "signer" : ""]),
     );
   });

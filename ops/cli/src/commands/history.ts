@@ -74,7 +74,7 @@ function noteLimits({ regions, missing, more }: HistoryEnd): void {
   for (const { region, reason } of missing) note(`missing ${region}: ${reason}`);
 }
 
-/** A time without a zone is this machine's, and one without a day the last such time. The agent judges any other text. */
+/** A time without a zone is this host's, and one without a day the last such time. The agent judges any other text. */
 function zoned(text: string): string {
   if (/^\d{4}-\d\d-\d\d[T ][\d:.]+$/.test(text) && !Number.isNaN(Date.parse(text))) return new Date(text).toISOString();
   const [, hours, minutes, seconds = 0] = /^([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?$/.exec(text) ?? [];

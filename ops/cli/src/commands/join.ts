@@ -1,4 +1,4 @@
-/** `patina join FILE` and `patina join URL --token TOKEN`: makes this machine a member: writes its files, checks them, and starts the agent. */
+/** `patina join FILE` and `patina join URL --token TOKEN`: makes this host a member: writes its files, checks them, and starts the agent. */
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { resolve } from "node:path";
@@ -47,14 +47,16 @@ const URL_START = /^[a-z]+:\/\//i;
 export function addJoin(program: Command): void {
   program
     .command("join")
-    .description("make this machine a member, with the file of `patina fleet add` or a join token, and start its agent")
-    .argument("<source...>", "the machine's file, - for standard input, or the https:// URLs of signers")
+    .description(
+      "make this host a member, with the host file of `patina fleet add` or a join token, and start its agent",
+    )
+    .argument("<source...>", "the host file, - for standard input, or the https:// URLs of signers")
     .option("--token <token>", "with URLs: the token of `patina fleet token` (default: PATINA_JOIN_TOKEN)")
     .addOption(
       new Option("--token-file <file>", "with URLs: a file with the token, or - for standard input").conflicts("token"),
     )
     .option("--name <name>", "with URLs: the worker's name (default: this host's name)")
-    .option("--address <host>", "with URLs: how other machines reach it (default: its address towards the signer)")
+    .option("--address <host>", "with URLs: how other hosts reach it (default: its address towards the signer)")
     .addOption(
       new Option("--wait <time>", "with URLs: how long to try signers that do not answer")
         .argParser(duration)
@@ -110,13 +112,13 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
 
 async function installFromFile([file = "", ...more]: readonly string[], flags: JoinFlags): Promise<Joined> {
   if (more.length > 0 || (flags.token ?? flags.tokenFile ?? flags.name ?? flags.address) !== undefined) {
-    throw new AppError("bad-request", "a machine's file comes alone, without a token, a name or an address", {
+    throw new AppError("bad-request", "a host file comes alone, without a token, a name or an address", {
       hint: "To enrol with a token, name a signer by its URL, such as https://signer-1.internal:8080.",
     });
   }
   const machine = await readMachineFile(file);
   if (flags.register !== undefined && machine.cluster === GLOBAL_CLUSTER)
-    throw new AppError("bad-request", "--register: a global machine has no services", { hint: "Use it on workers." });
+    throw new AppError("bad-request", "--register: a global host has no services", { hint: "Use it on workers." });
   return { ...installMachine(machine, flags), cluster: machine.cluster };
 }
 

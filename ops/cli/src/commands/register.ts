@@ -92,7 +92,7 @@ function withFlags(command: Command): Command {
       ),
     )
     .option("--agent <url>", "this worker's agent: a URL or unix:/PATH (default: that of `patina join` or `npm start`)")
-    .option("--address <host>", "where other machines reach this worker (default: its agent's address)")
+    .option("--address <host>", "where other hosts reach this worker (default: its agent's address)")
     .addOption(
       new Option("--leave", "remove all registered rows of this worker, cluster or namespace, and end").conflicts([
         "docker",

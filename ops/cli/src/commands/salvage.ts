@@ -93,7 +93,7 @@ async function list(files: readonly string[], flags: SalvageFlags): Promise<void
   const { region } = flags;
   if (region === undefined && files.length === 0)
     throw new AppError("bad-request", "no salvage files are named", {
-      hint: "Give --region, or files on this machine.",
+      hint: "Give --region, or files on this host.",
     });
   const { sources, workers } =
     region === undefined

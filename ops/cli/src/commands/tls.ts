@@ -47,7 +47,7 @@ export function addTls(program: Command): void {
   const ca: Command = tls
     .command("ca")
     .description("create a cluster's certificate authority and keyring")
-    .argument("<dir>", "the authority's directory: keep it off the members' machines")
+    .argument("<dir>", "the authority's directory: keep it off the members' hosts")
     .requiredOption("--region <region>", "the region of its certificates")
     .addOption(globalOption())
     .addOption(new Option("--cluster <name>", "the former name of --region").hideHelp())
@@ -63,7 +63,7 @@ export function addTls(program: Command): void {
     .addOption(new Option("--role <role>", "of which tier").choices(["regional", "global"]).default("regional"))
     .option("--node <id>", "for this node (default: a new id, which an empty data directory adopts)")
     .option("--node-dir <dir>", "for the node with this data directory")
-    .option("--host <name...>", "names and addresses of its machine, for HTTPS; --renew keeps the present ones")
+    .option("--host <name...>", "names and addresses of its host, for HTTPS; --renew keeps the present ones")
     .option("--days <days>", "how long it is valid", String(MEMBER_DAYS))
     .option("--renew", "renew the certificate of the member in --out")
     .action(issue);

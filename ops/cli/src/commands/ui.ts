@@ -1,4 +1,4 @@
-/** `patina ui`: serves the web page on this machine, and adds the user's credential to its requests. */
+/** `patina ui`: serves the web page on this host, and adds the user's credential to its requests. */
 import { once } from "node:events";
 import { problemResponse, serveApi } from "@patina/api";
 import { authorizedFetch } from "@patina/api/client";
@@ -20,7 +20,7 @@ const OF_PAGE = /^\/(ui|v1\/(overview|apps|regions))(\/|$)/;
 const PASSED_ON = ["content-type", "content-security-policy", "x-content-type-options"];
 
 export function addUi(program: Command): void {
-  withCommon(program.command("ui").description("serve the web page on this machine, with your own rights"))
+  withCommon(program.command("ui").description("serve the web page on this host, with your own rights"))
     .option("--port <port>", "default: a free one", "0")
     .action(ui);
 }
@@ -32,7 +32,7 @@ async function ui(options: CommonOptions & { readonly port: string }): Promise<v
   const fleet = await fleetOf(options);
   let router = await findRouter(fleet);
   await router.call(API.getFleetOverview); // Reports a missing right here, and not in the browser.
-  // Other users of this machine, and pages of other sites, reach the port too. They lack the key.
+  // Other users of this host, and pages of other sites, reach the port too. They lack the key.
   const key = Buffer.from(newKey()).toString("base64url");
   const app = new Hono().onError((thrown) => problemResponse(thrown));
   app.get("*", async (c) => {

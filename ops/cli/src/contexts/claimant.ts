@@ -13,7 +13,7 @@ export function operatorClaimant(fleet: Fleet, cluster: string): Claimant {
   if (nodeDir !== undefined) return { authorities: authoritiesIn(join(nodeDir, "../../authority/ca.crt")), nodes: [] };
   const identity = fleet.identity ?? process.env["PATINA_IDENTITY"];
   if (identity === undefined) return { authorities: [], nodes: [] };
-  // In the directory of `patina fleet`, certificates stay when their machines are removed.
+  // In the directory of `patina fleet`, certificates stay when their hosts are removed.
   const members = join(dirname(identity), "members", cluster);
   const certificates = existsSync(members) ? readdirSync(members).map((name) => join(members, name, "member.crt")) : [];
   const nodes = certificates

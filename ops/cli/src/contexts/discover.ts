@@ -64,7 +64,7 @@ export async function discoverFleet(url: string): Promise<Fleet> {
     store === undefined ? [] : [[name, store] as const],
   );
   const checkpoints = first?.store ?? stores[0]?.[1];
-  // A machine that came back as a new node, or in another region, has the address of its dead predecessor.
+  // A host that came back as a new node, or in another region, has the address of its dead predecessor.
   const taken = new Set([global, ...regions].flatMap(({ up }) => up.map((agent) => agent.api)));
   const agentsIn = ({ up, down }: Cluster): FleetAgent[] => [...up, ...down.filter((agent) => !taken.has(agent.api))];
   const fleet: Fleet = {

@@ -136,7 +136,7 @@ export function writeLayout(
       api: {
         address: agent.api.replace("http://", ""),
         access: "enforce",
-        anonymous: "operate", // Only this machine reaches the agents.
+        anonymous: "operate", // Only this host reaches the agents.
         ...(agent.role === "regional" ? { authorities: layout.routersDir } : {}),
       },
       checkpoint: {

@@ -1,4 +1,4 @@
-/** Starts and stops a whole fleet on this machine, for `patina dev` and the tour. */
+/** Starts and stops a whole fleet on this host, for `patina dev` and the tour. */
 import { AppError } from "@patina/base";
 import type { Port } from "@patina/api";
 import { listenError } from "@patina/system";

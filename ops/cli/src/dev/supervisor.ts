@@ -1,4 +1,4 @@
-/** Runs a local fleet, as systemd would on real machines: one process per agent, restarted if it exits on its own. */
+/** Runs a local fleet, as systemd would on real hosts: one process per agent, restarted if it exits on its own. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
 import { PatinaClient } from "@patina/api/client";

@@ -17,7 +17,7 @@ const places = ["--etc", join(dir, "etc"), "--data", join(dir, "data"), "--no-st
 const file = join(dir, "a.machine");
 
 test(
-  "a machine gets its files, keeps its node, and its configuration is replaced until somebody changes it",
+  "a host gets its files, keeps its node, and its configuration is replaced until somebody changes it",
   { timeout: 60_000 },
   async () => {
     expect((await patina("fleet", "init", "iad")).status).toBe(0);
@@ -62,12 +62,12 @@ test("mistakes are named, and change nothing", { timeout: 60_000 }, async () => 
     [["fleet", "add", "iad", "x", "--address", "127.0.0.1"], 2, "has the address"],
     [["fleet", "add", "iad", "x", "--address", "http://a:1"], 2, "without a port"],
     [["fleet", "add", "iad", "a/b", "--address", "127.0.0.9"], 2, "letters, digits"],
-    [["fleet", "remove", "iad", "nobody"], 3, "no machine nobody"],
+    [["fleet", "remove", "iad", "nobody"], 3, "no host nobody"],
     [["fleet", "list", "--dir", join(dir, "none")], 5, "patina fleet init"],
     [["join", file, ...places, "--register", "--dokcer"], 2, "unknown option '--dokcer'"],
-    [["join", join(dir, "g"), ...places, "--register", "--docker"], 2, "a global machine has no services"],
+    [["join", join(dir, "g"), ...places, "--register", "--docker"], 2, "a global host has no services"],
     [["join", join(dir, "none")], 1, "patina fleet add"],
-    [["join", join(fleet, "authorities/iad/keyring.json")], 1, "is no machine's file"],
+    [["join", join(fleet, "authorities/iad/keyring.json")], 1, "is no host file"],
   ];
   for (const [args, status, text] of cases) {
     const result = await patina(...args);

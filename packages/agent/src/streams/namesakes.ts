@@ -1,5 +1,5 @@
 /**
- * Detects other processes with this node's id when there is no third member to report them, as when every machine of a region got
+ * Detects other processes with this node's id when there is no third member to report them, as when every host of a region got
  * the same certificate. Each of them dials the seeds, and so they meet:
  *
  *   later ──hello, start──► earlier        the earlier process is superseded at once

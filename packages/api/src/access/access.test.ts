@@ -149,7 +149,7 @@ test("the audit line names the caller and the path, without the query", () => {
   const [method, path] = ["POST", "/v1/schema"];
   expect(door.operated).toEqual([
     { who: "alice", from: "10.0.0.9", method, path, status: 200 },
-    { who: "anonymous", from: "this machine", method, path, status: 401 },
+    { who: "anonymous", from: "this host", method, path, status: 401 },
   ]);
 });
 

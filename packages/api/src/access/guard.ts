@@ -102,7 +102,7 @@ export class Guard {
   async admit(request: ApiRequest, asked: Asked): Promise<Lease> {
     const { mode } = this.#options;
     const { right, route } = asked;
-    const from = request.from ?? "this machine";
+    const from = request.from ?? "this host";
     if (route !== "GET /readyz") this.assertServes();
     const foreign = this.#foreignRefusal(request, mode === "enforce");
     if (foreign !== undefined) throw this.#refuse(foreign, request, ANONYMOUS, asked);
@@ -143,7 +143,7 @@ export class Guard {
 
   /** Writes the audit line of a request that needed `operate`. A token that was sent in the path by mistake stays out of the log. */
   operated(request: ApiRequest, caller: Caller, status: number, detail?: string): void {
-    const { method, url, from = "this machine" } = request;
+    const { method, url, from = "this host" } = request;
     const [whole = "/"] = url.split("?");
     const path = whole.replaceAll(/(patina_[0-9a-f]{16}_)[\w-]+/g, "$1…").slice(0, PATH_CHARS_MAX);
     const who = caller.name ?? "anonymous";
@@ -166,7 +166,7 @@ export class Guard {
   /** An address that is told to wait gets no more lines in the log. */
   #refuse(refusal: AppError, request: ApiRequest, caller: Caller, { right }: Need): AppError {
     const { now, onRefused } = this.#options;
-    const waitMs = this.#failures.count(request.from ?? "this machine", now().monotonicMs);
+    const waitMs = this.#failures.count(request.from ?? "this host", now().monotonicMs);
     const error = waitMs === undefined ? refusal : tooMany(waitMs);
     onRefused(error.code);
     if (right === "operate" && waitMs === undefined) this.operated(request, caller, ERRORS[error.code].http);
@@ -192,7 +192,7 @@ export class Guard {
 }
 
 function shareOf({ ids }: Caller, from: string | undefined): string {
-  return ids?.[0] ?? from ?? "this machine";
+  return ids?.[0] ?? from ?? "this host";
 }
 
 function callerOf(identified: Identified, { anonymous }: ApiRequest): Caller {

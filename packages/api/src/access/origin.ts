@@ -1,6 +1,6 @@
 /**
  * Keeps web pages from using the API through a browser on a worker. A page of another site sends its own address as `Origin`. A
- * page whose name was pointed at this machine (DNS rebinding) sends that name as `Host`.
+ * page whose name was pointed at this host (DNS rebinding) sends that name as `Host`.
  */
 import { isIP } from "node:net";
 
@@ -27,7 +27,7 @@ export function foreignProblem(
   return from !== undefined && from === host ? undefined : `a page of ${origin} may not use this agent`;
 }
 
-/** True for names that no stranger can point at this machine. */
+/** True for names that no stranger can point at this host. */
 export function isSafeName(name: string): boolean {
   return isIP(name) !== 0 || name === "localhost" || name.endsWith(".localhost");
 }

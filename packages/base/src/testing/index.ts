@@ -1,4 +1,4 @@
-/** For the tests of all packages: malformed input for decoders, sizes of searches, and skipping tests that cannot run on this machine. */
+/** For the tests of all packages: malformed input for decoders, sizes of searches, and skipping tests that cannot run on this host. */
 export { fuzz, FUZZ_TEST, type Parser, searchOf } from "./fuzz.js";
 export { mutateBytes, randomBytes, weightMax, weightOf } from "./mutate-bytes.js";
 export { isInstalled, missingPrograms, needs, skipBecause, type SkipOptions } from "./needs.js";

@@ -1,5 +1,5 @@
 /**
- * Skips tests that need a program which this machine lacks. `npm test` must pass on a machine with only Node and
+ * Skips tests that need a program which this host lacks. `npm test` must pass on a host with only Node and
  * Debian's base system. Its summary lists the missing programs.
  */
 import { accessSync, constants } from "node:fs";

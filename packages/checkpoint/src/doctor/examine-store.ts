@@ -34,7 +34,7 @@ export async function examineStore(objects: ObjectStore, { wallMs, nonce }: Exam
 
 async function clock(objects: ObjectStore, wallMs: () => number): Promise<Probe> {
   const skewMs = wallMs() - (await objects.now());
-  const found = `this machine is ${(Math.abs(skewMs) / 1000).toFixed(1)} s ${skewMs < 0 ? "behind" : "ahead"}`;
+  const found = `this host is ${(Math.abs(skewMs) / 1000).toFixed(1)} s ${skewMs < 0 ? "behind" : "ahead"}`;
   return { question: "clock", ...(Math.abs(skewMs) <= SKEW_MS_MAX ? good(found) : bad(found)) };
 }
 

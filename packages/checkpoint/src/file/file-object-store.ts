@@ -42,7 +42,7 @@ export class FileObjectStore implements ObjectStore {
   #written = 0;
   #isTidied = false;
 
-  /** `wallMs`: this machine's clock, used if the store is read-only. */
+  /** `wallMs`: this host's clock, used if the store is read-only. */
   constructor(root: string, wallMs?: () => number) {
     this.#root = root;
     this.#wallMs = wallMs;
@@ -98,7 +98,7 @@ export class FileObjectStore implements ObjectStore {
 
   /**
    * The file system's clock, read from the modification time of a new file. On a network mount this is the server's clock. A
-   * read-only file system uses this machine's clock, since restores must work there; a wrong clock does no harm, because
+   * read-only file system uses this host's clock, since restores must work there; a wrong clock does no harm, because
    * nothing can be deleted.
    */
   async now(): Promise<number> {

@@ -25,7 +25,7 @@ export interface S3Context {
   readonly key: string;
   readonly url: string;
   readonly bucket: string;
-  /** This machine's clock minus the server's, if both are known. */
+  /** This host's clock minus the server's, if both are known. */
   readonly skewMs: number | undefined;
 }
 
@@ -120,7 +120,7 @@ const REMEDIES: Readonly<Record<string, Remedy>> = {
   },
   RequestTimeTooSkewed: {
     code: "object-store-clock",
-    what: "this machine's clock is too far from the store's",
+    what: "this host's clock is too far from the store's",
     hint: "Set the clock: run an NTP client.",
   },
   PermanentRedirect: REGION,

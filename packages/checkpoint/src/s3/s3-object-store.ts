@@ -35,7 +35,7 @@ const LARGE_BYTES = 128 << 10;
 
 export interface S3Options {
   readonly limits?: Partial<S3Limits>;
-  /** This machine's clock, to report by how much it is wrong. */
+  /** This host's clock, to report by how much it is wrong. */
   readonly wallMs?: (() => number) | undefined;
 }
 
@@ -49,7 +49,7 @@ export class S3ObjectStore implements ObjectStore {
   readonly #retries: Retries;
   readonly #concurrency: ConcurrencyLimit;
   readonly #wallMs: (() => number) | undefined;
-  /** The server's clock in the last reply, and how far this machine's clock was ahead of it. */
+  /** The server's clock in the last reply, and how far this host's clock was ahead of it. */
   #serverMs: number | undefined;
   #skewMs: number | undefined;
   #createOnly: Promise<void> | undefined;

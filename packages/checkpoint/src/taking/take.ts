@@ -39,7 +39,7 @@ export async function takeCheckpoint(take: TakeCheckpoint): Promise<Manifest> {
   onProgress({ phase: "publish", done: content.bytes, total: content.bytes });
   const key = manifestKey(cluster, manifest.id);
   await publish(objects, key, manifestBytes(manifest));
-  // The machine may have been suspended, even for hours, after the last check of the clock.
+  // The host may have been suspended, even for hours, after the last check of the clock.
   await refuseLate(objects, beganMs).catch(async (late: unknown) => withdraw(objects, key, asAppError(late)));
   onProgress({ phase: "done", done: content.bytes, total: content.bytes });
   return manifest;

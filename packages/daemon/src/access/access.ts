@@ -118,7 +118,7 @@ export class Access implements AccessPort {
       "agent-unreachable",
       `the host of ${config.worker ?? `node ${node}`} was revoked, and serves nobody`,
       {
-        hint: "Stop its agent. To use that machine again, delete its data directory and join it as a new host.",
+        hint: "Stop its agent. To use that host again, delete its data directory and join it as a new host.",
       },
     );
   }

@@ -6,14 +6,14 @@ import { checkpointConfigSchema } from "@patina/recovery";
 import { z } from "zod";
 
 export const addressSchema = z.string().regex(/^(\[[^\]]+\]|[^:]+):\d{1,5}$/, "must be host:port");
-/** Addresses that mean "all interfaces": other machines cannot dial them. */
+/** Addresses that mean "all interfaces": other hosts cannot dial them. */
 const WILDCARD = /^(0\.0\.0\.0|\[::\]|\*):/;
 /** An address that other members can dial. */
 const reachable = addressSchema.refine(isAddress, {
   error:
     "must be host:port as others can reach it: a name, an IPv4 address or an IPv6 address in brackets, and a port from 1 to 65535",
 });
-const TO_ADVERTISE = "must be set: the agent listens on every address of this machine, and others need one of them";
+const TO_ADVERTISE = "must be set: the agent listens on every address of this host, and others need one of them";
 /** Members learn it from datagrams, which have little room. */
 const url = z
   .url({ protocol: /^https?$/, error: "must be an http:// or https:// URL" })
@@ -102,7 +102,7 @@ const openApi = z.strictObject({
       address: z
         .string()
         .regex(/^unix:\/.{1,100}$|^(127\.[\d.]+|\[::1\]|localhost):\d{1,5}$/, {
-          error: "must be unix:/PATH, or host:port of this machine alone, such as 127.0.0.1:8081",
+          error: "must be unix:/PATH, or host:port of this host alone, such as 127.0.0.1:8081",
         })
         .describe("`unix:/PATH`, or `HOST:PORT` on loopback."),
       right: z.enum(LEVELS).describe("The right of its callers, which need no credential."),
@@ -117,7 +117,7 @@ const api = openApi.superRefine(({ address: listening, advertise, anonymous }, c
   }
   if ((anonymous === "write" || anonymous === "operate") && !LOOPBACK.test(listening)) {
     const message =
-      "must be `none` or `read`: other machines reach this address. Use `api.local` for programs on this one";
+      "must be `none` or `read`: other hosts reach this address. Use `api.local` for programs on this one";
     context.addIssue({ code: "custom", path: ["anonymous"], message });
   }
 });

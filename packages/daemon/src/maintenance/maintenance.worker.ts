@@ -20,7 +20,7 @@ const TURN_WAIT_MS = 200;
 
 /**
  * Writes the log back without blocking anyone. When writes pause, SQLite then reuses the log's space from the start: such a
- * commit is synced in 0.17 ms on the reference machine, and 0.28 ms when the file has to grow. During constant writes the log
+ * commit is synced in 0.17 ms on the reference host, and 0.28 ms when the file has to grow. During constant writes the log
  * keeps growing.
  */
 function writeBack(): WrittenBack {

@@ -47,7 +47,7 @@ export class BlackBox {
     Atomics.store(this.#beat, 0, machineNs() + BigInt(againInMs * 1e6));
   }
 
-  /** How long the next beat is overdue. Both threads read the machine's clock. */
+  /** How long the next beat is overdue. Both threads read the host's clock. */
   get silentMs(): number {
     return Math.max(0, Number(machineNs() - Atomics.load(this.#beat, 0)) / 1e6);
   }

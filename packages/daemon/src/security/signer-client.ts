@@ -14,7 +14,7 @@ import { systemNow } from "@patina/system";
 
 /** For the whole call. After it, the signer counts as unreachable. */
 const TIMEOUT_MS = 15_000;
-/** A longer answer counts as none. The list of a fleet's machines is its largest part. */
+/** A longer answer counts as none. The list of a fleet's hosts is its largest part. */
 const ANSWER_BYTES_MAX = 8 << 20;
 
 export interface SignerCall {

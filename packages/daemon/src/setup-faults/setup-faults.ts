@@ -83,7 +83,7 @@ export class SetupFaults {
     const { self, members } = this.#options;
     const [other] = this.#sharedAddress.look(self, members(), this.#monotonicMs());
     if (other === undefined) return undefined;
-    return `another agent, node ${other.nodeId} (${other.meta.api}), advertises this agent's address ${self}: set gossip.advertise to each machine's own address`;
+    return `another agent, node ${other.nodeId} (${other.meta.api}), advertises this agent's address ${self}: set gossip.advertise to each host's own address`;
   }
 
   #silence(): string | undefined {

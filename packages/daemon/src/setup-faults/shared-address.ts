@@ -1,5 +1,5 @@
 /**
- * Finds another running agent that advertises this agent's address, as happens when a configuration file is copied to several machines.
+ * Finds another running agent that advertises this agent's address, as happens when a configuration file is copied to several hosts.
  * Members then reach only one of the two, and keep declaring the other one dead.
  */
 import type { Member } from "@patina/membership";
@@ -23,7 +23,7 @@ export class SharedAddress {
   readonly #sharing = new Map<string, Sharing>();
 
   /**
-   * The members that share this address. An agent that was replaced on the same machine leaves an old record behind, which is soon declared
+   * The members that share this address. An agent that was replaced on the same host leaves an old record behind, which is soon declared
    * dead for good. A running agent refutes that, or sends enough signs of life to stay suspected.
    */
   look(self: string, members: readonly Member[], nowMs: number): readonly Member[] {

@@ -1,9 +1,9 @@
-/** The limits of the processes that run users' SQL, from the configuration and the size of the machine. */
+/** The limits of the processes that run users' SQL, from the configuration and the size of the host. */
 import { totalmem } from "node:os";
 import { defaultLiveQueriesConfig, defaultReaderPoolConfig } from "@patina/queries";
 import type { DaemonConfig } from "../config/config.js";
 
-/** No such process takes more of the machine's or the container's memory, unless the configuration says so. */
+/** No such process takes more of the host's or the container's memory, unless the configuration says so. */
 const MEMORY_SHARE = 1 / 4;
 /** The part of that which the rows of live queries may take. On their way into the agent they are copied several times. */
 const LIVE_ROWS_SHARE = 1 / 4;

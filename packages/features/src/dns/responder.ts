@@ -24,7 +24,7 @@ export interface ResponderOptions {
   readonly isOff: () => boolean;
   /** An answer had no room for so many machines. Another one is likely to have them. */
   readonly onLeftOut: (machines: number) => void;
-  /** Looks up the machines that are registered by host name; by default with this machine's resolver. */
+  /** Looks up the machines that are registered by host name; by default with this host's resolver. */
   readonly lookup?: Lookup | undefined;
 }
 

@@ -1,6 +1,6 @@
 /**
  * The UDP side of the DNS. A reply must come from the address that was asked (RFC 2181, 4.1), and a socket on a wildcard address lets the
- * kernel choose. So each address of the machine has a socket of its own beside the wildcard's, which serves addresses that are new.
+ * kernel choose. So each address of the host has a socket of its own beside the wildcard's, which serves addresses that are new.
  */
 import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { lookup } from "node:dns";
@@ -15,7 +15,7 @@ export interface UdpSocket {
 export type OnQuery = (message: Buffer, from: RemoteInfo, socket: UdpSocket) => void;
 
 const WILDCARDS = ["0.0.0.0", "::"];
-/** An address that moves to this machine is served correctly after this time. */
+/** An address that moves to this host is served correctly after this time. */
 const LOOK_EVERY_MS = 10_000;
 
 export class UdpSockets {

@@ -23,7 +23,7 @@ export interface Trust {
 
 /** Somebody who has a name or an address. */
 export interface Holder {
-  /** Undefined for a machine of the operator's list, which keeps both while it is down. */
+  /** Undefined for a host of the operator's list, which keeps both while it is down. */
   readonly node?: NodeId;
   readonly name: string | undefined;
   readonly address: string | undefined;
@@ -64,7 +64,7 @@ export function checkFree(
 ): void {
   const others = holders.filter((holder) => holder.node !== node);
   const gone =
-    "If that host is gone, try again in a minute. A machine of `patina fleet add` must be removed first, and the signers need the files of `patina fleet renew`.";
+    "If that host is gone, try again in a minute. A host of `patina fleet add` must be removed first, and the signers need the files of `patina fleet renew`.";
   const owner = others.find((holder) => holder.address === address);
   if (owner !== undefined) {
     throw new AppError(
@@ -91,7 +91,7 @@ export function checkNotRevoked(node: NodeId, { region, isRevoked }: Trust): voi
 }
 
 /**
- * Returns the node of a host that may renew. A machine with the operator's certificate may not: it would get the new keys of a
+ * Returns the node of a host that may renew. A host with the operator's certificate may not: it would get the new keys of a
  * rotation that is meant to shut it out. Throws `credential-refused`.
  */
 export function checkRenewal(leaf: X509Certificate, trust: Trust): NodeId {
@@ -102,7 +102,7 @@ export function checkRenewal(leaf: X509Certificate, trust: Trust): NodeId {
   if ("refused" in owner || member?.role !== "regional") {
     const why = "refused" in owner ? owner.refused : "its certificate is no worker's";
     throw new AppError("credential-refused", `only enrolled hosts of ${region} renew here: ${why}`, {
-      hint: "On an enrolled host, run `patina join` again. Other machines get their files from `patina fleet renew`.",
+      hint: "On an enrolled host, run `patina join` again. Other hosts get their files from `patina fleet renew`.",
     });
   }
   checkNotRevoked(member.node, trust);

@@ -29,7 +29,7 @@ export function isOverdue(validFromMs: number, nowMs: number): boolean {
 }
 
 export interface Asking {
-  /** Unix ms, because a machine that was suspended has lost that time of its certificate too. */
+  /** Unix ms, because a host that was suspended has lost that time of its certificate too. */
   readonly atMs: number;
   readonly pauseMs: number;
 }

@@ -155,7 +155,7 @@ export class Signer {
   /** In the reverse of the order in which `join` writes them, so that a new keyring never comes with old authorities. */
   async #read(): Promise<Files> {
     const { gossip, api, cluster } = this.#daemon.config;
-    const hint = "Join this machine with the file of `patina fleet add --signer`.";
+    const hint = "Join this host with the file of `patina fleet add --signer`.";
     if (gossip.tls === undefined || gossip.keyring === undefined || api.authorities === undefined)
       throw new AppError("config-invalid", "a signer needs gossip.tls, gossip.keyring and api.authorities", { hint });
     try {

@@ -1,4 +1,4 @@
-/** Checks what lies outside an agent's machine: its addresses, the other members, and the checkpoint store that all share. */
+/** Checks what lies outside an agent's host: its addresses, the other members, and the checkpoint store that all share. */
 import { existsSync } from "node:fs";
 import { createServer } from "node:net";
 import { fileURLToPath } from "node:url";
@@ -26,7 +26,7 @@ export async function checkAddress(key: string, address: string): Promise<readon
   if (thrown.code === "EADDRINUSE")
     return [note("addresses", `${key}: ${address} is in use: the agent, or another program`)];
   return [
-    problem("addresses", `${key}: cannot listen on ${address}: ${thrown.message}`, "Use an address of this machine."),
+    problem("addresses", `${key}: cannot listen on ${address}: ${thrown.message}`, "Use an address of this host."),
   ];
 }
 
@@ -77,7 +77,7 @@ async function checkRights(objects: ObjectStore, cluster: string, retention: str
     return [];
   } catch (thrown) {
     if (!(thrown instanceof AppError && thrown.code === "object-store-access-denied")) throw thrown;
-    const text = `checkpoint.retention is "${retention}", but this machine may not delete in ${objects.url}`;
+    const text = `checkpoint.retention is "${retention}", but this host may not delete in ${objects.url}`;
     const hint =
       'Allow it, or set "none" (`patina fleet init --retention none`, then `patina fleet renew`) and run `patina checkpoint prune --yes` daily.';
     return retention === "none" ? [] : [problem("checkpoint store", text, hint)];

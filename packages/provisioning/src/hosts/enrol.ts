@@ -130,7 +130,7 @@ function assertNoOtherNode({ etc, data }: Directories, cluster: string, node: No
       : nodeDir;
   if (other === undefined) return;
   throw new AppError("data-dir-foreign", `${other} belongs to a node that has not enrolled with this host's key`, {
-    hint: `A machine of \`patina fleet add\` joins with its file. To enrol it as a new node, remove it from the fleet, and delete ${fromFile} and ${nodeDir}.`,
+    hint: `A host of \`patina fleet add\` joins with its file. To enrol it as a new node, remove it from the fleet, and delete ${fromFile} and ${nodeDir}.`,
   });
 }
 

@@ -1,10 +1,10 @@
 /**
- * The operator's directory of a fleet, which `patina fleet` keeps. It has the authorities' keys, so it belongs on no machine with an agent.
+ * The operator's directory of a fleet, which `patina fleet` keeps. It has the authorities' keys, so it belongs on no host with an agent.
  *
- *   fleet.json               the clusters, the checkpoint store and the machines
+ *   fleet.json               the clusters, the checkpoint store and the hosts
  *   authorities/<cluster>/   see authority-dir.ts
  *   operator/                the operator's own certificates, for PATINA_IDENTITY
- *   members/<cluster>/<name>/  the certificate of each machine, kept so that it stays the same node
+ *   members/<cluster>/<name>/  the certificate of each host, kept so that it stays the same node
  */
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -27,7 +27,7 @@ const machine = z.object({
   cluster: z.string(),
   /** Unique in its cluster. The worker's name in a region. */
   name: z.string(),
-  /** A DNS name or an IP address, as all other machines reach it. */
+  /** A DNS name or an IP address, as all other hosts reach it. */
   address: z.string(),
   /** Where commands reach its API, if its configuration was changed to another port. */
   api: z.url().optional(),
@@ -39,7 +39,7 @@ const machine = z.object({
 
 export const planSchema = z.object({
   regions: z.array(z.string()),
-  /** Regions whose authorities the global machines have to delete. */
+  /** Regions whose authorities the global hosts have to delete. */
   retired: z.array(z.string()).default([]),
   locations: z.record(z.string(), z.object({ lat: z.number(), lon: z.number() })).default({}),
   checkpoints: z.string().optional(),
@@ -158,7 +158,7 @@ export class FleetDir {
     return existsSync(cert) ? memberNameOf(readCertificate(readFileSync(cert, "utf8"), cert))?.node : undefined;
   }
 
-  /** A machine that is added under this name later gets a new key, and is a new node. */
+  /** A host that is added under this name later gets a new key, and is a new node. */
   forgetKey(machine: Machine): void {
     rmSync(this.memberDir(machine), { recursive: true, force: true });
   }

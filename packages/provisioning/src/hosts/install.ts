@@ -1,4 +1,4 @@
-/** Writes the files of a machine to their places. A configuration that somebody has changed is kept. */
+/** Writes the files of a host to their places. A configuration that somebody has changed is kept. */
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";

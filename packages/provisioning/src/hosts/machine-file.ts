@@ -1,4 +1,4 @@
-/** The file that makes a machine a member: its configuration, certificate and keys. `patina fleet add` writes it, and `patina join` reads it. */
+/** The file that makes a host a member: its configuration, certificate and keys. `patina fleet add` writes it, and `patina join` reads it. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { text as textOf } from "node:stream/consumers";
@@ -28,7 +28,7 @@ import { nextRound } from "./rotation.js";
 /** Members through which a new one joins. Agents remember the others. */
 const SEEDS = 3;
 
-/** Where the files of a machine are. The text stands for the directories that `join` chooses. */
+/** Where the files of a host are. The text stands for the directories that `join` chooses. */
 export const PLACES = { etc: "{etc}", data: "{data}" } as const;
 
 /** `join` runs as root, so no path may lead out of its directory. */
@@ -63,7 +63,7 @@ export async function machineFileOf(
   const { days = isSigner ? AUTHORITY_DAYS : MEMBER_DAYS } = machine;
   const member = { role: isGlobal ? "global" : "regional", days, hosts: [address], isSigner } as const;
   if (!existsSync(cert)) await ensureMember(dir, authority, member);
-  // After the first round of a rotation, some machines may not trust the new authority yet.
+  // After the first round of a rotation, some hosts may not trust the new authority yet.
   else if (nextRound(fleet, cluster) !== "use") await (isRenewed ? renewMember : ensureMember)(dir, authority, member);
   // Each tier recognizes the members of the other one by their authority.
   const pathOf = (other: string): string => `tls/${isGlobal ? "regions" : "routers"}/${other}.crt`;
@@ -84,7 +84,7 @@ export async function machineFileOf(
 async function signerFiles(fleet: FleetDir, plan: FleetPlan, machine: Machine): Promise<MachineFile["files"]> {
   const { cluster } = machine;
   const copy = join(fleet.memberDir(machine), "signers.pem");
-  // As with its own certificate, a signer keeps the old authority until every machine trusts the new one.
+  // As with its own certificate, a signer keeps the old authority until every host trusts the new one.
   if (!existsSync(copy) || nextRound(fleet, cluster) !== "use") {
     const { certificate, key } = must(await signersAuthorityIn(fleet.authorityDir(cluster)), "the signers' authority");
     writeSecret(copy, certificate + key);
@@ -150,10 +150,10 @@ function configOf(
 export async function readMachineFile(path: string): Promise<MachineFile> {
   const hint = "Name a file that `patina fleet add` has written.";
   if (path !== "-" && !existsSync(path)) throw new AppError("config-invalid", `there is no file ${path}`, { hint });
-  const text = path === "-" ? await textOf(process.stdin) : await readSecret(path, "the machine's file");
+  const text = path === "-" ? await textOf(process.stdin) : await readSecret(path, "the host file");
   try {
     return machineFile.parse(JSON.parse(text));
   } catch (cause) {
-    throw new AppError("config-invalid", `${path} is no machine's file: ${messageOf(cause)}`, { cause, hint });
+    throw new AppError("config-invalid", `${path} is no host file: ${messageOf(cause)}`, { cause, hint });
   }
 }

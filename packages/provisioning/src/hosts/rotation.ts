@@ -1,6 +1,6 @@
 /**
- * Replaces a cluster's authority and its key for datagrams, in three rounds of machine files. No connection breaks, because every machine
- * trusts the new keys before any machine uses them. The keyring shows how far a rotation has come.
+ * Replaces a cluster's authority and its key for datagrams, in three rounds of host files. No connection breaks, because every host
+ * trusts the new keys before any host uses them. The keyring shows how far a rotation has come.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -30,7 +30,7 @@ import {
 import { AUTHORITY_DAYS, validFor } from "../tls/validity.js";
 import { apiOf, type FleetDir, type Machine } from "./fleet-dir.js";
 
-/** `trust`: machines accept the new keys. `use`: they use them. `forget`: they refuse the old ones. */
+/** `trust`: hosts accept the new keys. `use`: they use them. `forget`: they refuse the old ones. */
 export const ROUNDS = ["trust", "use", "forget"] as const;
 export type Round = (typeof ROUNDS)[number];
 
@@ -46,7 +46,7 @@ export function nextRound(fleet: FleetDir, cluster: string): Round {
   return ring.keys.length > 1 ? "forget" : "trust";
 }
 
-/** Changes the operator's directory. The machines follow with their next files. */
+/** Changes the operator's directory. The hosts follow with their next files. */
 export async function beginRound(fleet: FleetDir, cluster: string, round: Round): Promise<void> {
   const dir = fleet.authorityDir(cluster);
   const ring = keyringOf(fleet, cluster);
@@ -63,13 +63,13 @@ export async function beginRound(fleet: FleetDir, cluster: string, round: Round)
   save(round === "use" ? useNewestKey(ring) : removeOldKeys(ring));
 }
 
-/** The cluster's own machines, and in rounds that change the trusted authorities also those of the other tier. */
+/** The cluster's own hosts, and in rounds that change the trusted authorities also those of the other tier. */
 export function machinesIn(round: Round, cluster: string, machines: readonly Machine[]): Machine[] {
   const isOtherTier = (other: string): boolean => (other === GLOBAL_CLUSTER) !== (cluster === GLOBAL_CLUSTER);
   return machines.filter((each) => each.cluster === cluster || (round !== "use" && isOtherTier(each.cluster)));
 }
 
-/** Names the machines that have not loaded the files of the round before. They are asked with a certificate of the new authority. */
+/** Names the hosts that have not loaded the files of the round before. They are asked with a certificate of the new authority. */
 export async function machinesBehind(fleet: FleetDir, cluster: string, round: Round): Promise<string[]> {
   if (round === "trust") return [];
   const { regions, machines } = fleet.read();

@@ -12,7 +12,7 @@ import { machinesIn, nextRound } from "./rotation.js";
 const NETWORKS_MAX = 32;
 
 /**
- * Prepares for a new signer, and returns the machines that then need new files: for the region's first signer all that must trust
+ * Prepares for a new signer, and returns the hosts that then need new files: for the region's first signer all that must trust
  * the signers' authority, and later the other signers, which tell the hosts of the new one.
  */
 export async function prepareSigner(fleet: FleetDir, region: string): Promise<Machine[]> {
@@ -68,11 +68,11 @@ function signersOf(fleet: FleetDir, region: string): Machine[] {
 function assertReady(fleet: FleetDir, region: string): void {
   if (region === GLOBAL_CLUSTER) {
     throw new AppError("bad-request", "only workers enrol, so the global tier has neither signers nor join tokens", {
-      hint: "Add its machines with `patina fleet add global NAME --address HOST`.",
+      hint: "Add its hosts with `patina fleet add global NAME --address HOST`.",
     });
   }
   if (nextRound(fleet, region) !== "use") return;
-  throw new AppError("not-ready", `the machines of ${region} do not use its new authority yet`, {
+  throw new AppError("not-ready", `the hosts of ${region} do not use its new authority yet`, {
     hint: `Run the second round of \`patina fleet rotate ${region}\` first.`,
   });
 }

@@ -21,7 +21,7 @@ export function hasSystemd(): boolean {
   return existsSync("/run/systemd/system");
 }
 
-/** Whether the machine runs a registrar, and whether its flags have just changed. */
+/** Whether the host runs a registrar, and whether its flags have just changed. */
 export type RegistrarFlags = "none" | "same" | "new";
 
 export interface Changes {
@@ -55,7 +55,7 @@ export function installRegisterFlags(
   return text === before ? "same" : "new";
 }
 
-/** The units of a machine, in the order of their start: the agent's is the first. */
+/** The units of a host, in the order of their start: the agent's is the first. */
 export function unitsOf(cluster: string, { isNew, registrar }: Changes): [Unit, ...Unit[]] {
   const start = isNew ? "restart" : "start";
   if (cluster === GLOBAL_CLUSTER) return [unitOf("patina-global", "", [start])];
@@ -77,7 +77,7 @@ function unitOf(name: string, instance: string, start: readonly string[]): Unit 
 }
 
 /**
- * Starts the machine's units, now and after each boot, and returns when the agent has started. A running agent loads new keys itself, so only
+ * Starts the host's units, now and after each boot, and returns when the agent has started. A running agent loads new keys itself, so only
  * a new configuration restarts it. Needs root.
  */
 export function startService(

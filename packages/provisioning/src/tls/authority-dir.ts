@@ -1,5 +1,5 @@
 /**
- * The directory of a cluster's certificate authority. Anyone who has it can create members, so keep it off their machines.
+ * The directory of a cluster's certificate authority. Anyone who has it can create members, so keep it off their hosts.
  *
  *   ca.crt         the authorities that members trust: the present one first, then the one it replaced
  *   ca.key         signs certificates

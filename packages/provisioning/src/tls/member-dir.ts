@@ -1,5 +1,5 @@
 /**
- * The directory with all that a member needs on its machine:
+ * The directory with all that a member needs on its host:
  *
  *   member.crt · member.key      its certificate, which names its node, and its key
  *   ca.crt · keyring.json        copies of the authority's files
@@ -27,7 +27,7 @@ export interface NewMember {
   /** Default: a new id. An agent with an empty data directory takes its id from its certificate. */
   readonly node?: NodeId | undefined;
   readonly days: number;
-  /** Names and addresses of its machine, for HTTPS. */
+  /** Names and addresses of its host, for HTTPS. */
   readonly hosts?: readonly string[];
   readonly isSigner?: boolean | undefined;
 }

@@ -165,7 +165,7 @@ export class LiveQuery {
     try {
       return this.#increments?.update(changes);
     } catch {
-      // The time is up, or a statement has failed. The run finds out whether the query itself fails. Once may be a busy machine.
+      // The time is up, or a statement has failed. The run finds out whether the query itself fails. Once may be a busy host.
       if (nowMs() - this.#gaveUpMs < limits.wholeForMs) this.#wholeUntilMs = nowMs() + limits.wholeForMs;
       this.#gaveUpMs = nowMs();
       return undefined;

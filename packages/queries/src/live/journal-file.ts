@@ -1,6 +1,6 @@
 /**
  * The file of the live queries' journal. It is written without syncs, which loses nothing when only the process dies. A journal that may
- * lack its last changes would give their numbers to other changes, so it is dropped: after a crash of the machine, and if it is a copy.
+ * lack its last changes would give their numbers to other changes, so it is dropped: after a crash of the host, and if it is a copy.
  */
 import { closeSync, fsyncSync, openSync, rmSync, statSync } from "node:fs";
 import { messageOf } from "@patina/base";

@@ -81,7 +81,7 @@ export async function refuseUnfit(restore: RestoreCluster, running: readonly Ask
   }
   if (isDryRun === true || mode === "rollback") return;
   if (mode === "restore" && (running.length > 0 || (await answersRouters(fleet, cluster)))) {
-    const who = namesOf(running) || "it answers the routers, though not this machine";
+    const who = namesOf(running) || "it answers the routers, though not this host";
     throw new AppError("data-dir-not-empty", `${cluster} is running (${who}), so nothing was changed`, {
       hint: "Agents with empty disks restore themselves. --replace takes a running cluster back to the checkpoint; --dry-run shows what that changes.",
     });

@@ -1,4 +1,4 @@
-/** The part of a restore for agents whose data directories are on this machine, according to the fleet file. */
+/** The part of a restore for agents whose data directories are on this host, according to the fleet file. */
 import { existsSync, readdirSync } from "node:fs";
 import { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";

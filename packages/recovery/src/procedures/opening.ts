@@ -1,6 +1,6 @@
 /**
  * An opening is the state that the next generation starts from: the restored data, with today's tokens and drains, and without members that are gone.
- * It is built once, on the operator's machine, and stored like any checkpoint. So all agents get the same, whatever their release.
+ * It is built once, on the operator's host, and stored like any checkpoint. So all agents get the same, whatever their release.
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";

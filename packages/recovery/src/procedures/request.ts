@@ -60,7 +60,7 @@ export type RestorePlan = z.infer<typeof planSchema>;
 export interface RestoredAgent {
   readonly agent: string;
   readonly state: "begun anew" | "unreachable";
-  /** Where its old data directory went, if that is on this machine. */
+  /** Where its old data directory went, if that is on this host. */
   readonly quarantine: string | null;
 }
 

@@ -33,7 +33,7 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
   if (plan === undefined) {
     await refuseUnfit(restore, running);
     const generation = await nextGeneration(restore, objects, running);
-    say("building and checking the new state on this machine");
+    say("building and checking the new state on this host");
     plan = await withOpening(restore, objects, running, async (opening) => {
       const planned = await planOf(restore, opening, running, generation);
       if (isDryRun) return planned;

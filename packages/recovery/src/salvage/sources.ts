@@ -1,4 +1,4 @@
-/** Reads salvage files, on this machine or through the agents that have them. */
+/** Reads salvage files, on this host or through the agents that have them. */
 import { createReadStream } from "node:fs";
 import { deadlineSignal, errorOf, linesOf, type SalvageFile } from "@patina/api";
 import { authorizedFetch, PatinaClient } from "@patina/api/client";
@@ -13,7 +13,7 @@ export interface HeldFile extends SalvageFile {
   readonly agent: FleetAgent;
 }
 
-/** A path on this machine, or an agent's file. */
+/** A path on this host, or an agent's file. */
 export type Source = string | HeldFile;
 
 /** JSON needs up to six bytes for one byte of a row. */

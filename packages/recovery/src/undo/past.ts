@@ -1,4 +1,4 @@
-/** Opens an earlier state of a cluster on this machine, for an export or an undo. It is the state that a restore would give. */
+/** Opens an earlier state of a cluster on this host, for an export or an undo. It is the state that a restore would give. */
 import { rmSync } from "node:fs";
 import type { Manifest } from "@patina/checkpoint";
 import { Database } from "@patina/sqlite";

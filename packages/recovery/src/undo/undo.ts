@@ -25,7 +25,7 @@ export interface Undo extends Selection, Rules, RewriteOptions {
   readonly untilMs: number | undefined;
   /** The operator knows that no selected machine has moved between regions, although the region may have forgotten moves. */
   readonly ignoresOldMoves: boolean;
-  /** Where this machine notes undos that have not finished. */
+  /** Where this host notes undos that have not finished. */
   readonly notesDir: string;
 }
 

@@ -7,7 +7,7 @@ import type { Result } from "./tally.js";
 
 /** A report that only moves its deadline is written this much later, together with others. */
 const SAVE_AFTER_MS = 1000;
-const REBOOTED: Result = { status: "critical", output: "no report since the machine has started" };
+const REBOOTED: Result = { status: "critical", output: "no report since the host has started" };
 
 interface Report extends Result {
   readonly untilMs: number;

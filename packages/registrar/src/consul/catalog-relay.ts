@@ -10,7 +10,7 @@ export type CatalogRelay = (request: Request) => Promise<RelayedAnswer>;
 const ANSWER_WITHIN_MS = 10_000;
 const BLOCKING_WITHIN_MS = 660_000;
 
-/** Asks with the registrar's own credential, since the programs of a machine have none for Consul's local agent either. */
+/** Asks with the registrar's own credential, since the programs of a host have none for Consul's local agent either. */
 export function ownAgent(client: PatinaClient): CatalogRelay {
   return async ({ url, signal }) => {
     const { pathname, searchParams } = new URL(url);

@@ -29,7 +29,7 @@ export class ConsulAgent implements Source {
     if (!isLoopback(parseAddress(address).host)) {
       throw new AppError(
         "bad-request",
-        `--consul ${address}: other machines could register services without a credential`,
+        `--consul ${address}: other hosts could register services without a credential`,
         { hint: "Use 127.0.0.1:8500." },
       );
     }

@@ -32,7 +32,7 @@ export interface Container {
 export interface ContainerSettings {
   /** The worker's address. */
   readonly host: string;
-  /** Other machines reach a container's own address. */
+  /** Other hosts reach a container's own address. */
   readonly isInternal: boolean;
   /** The network of that address, for containers that are in it. */
   readonly network: string | undefined;

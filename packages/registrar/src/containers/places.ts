@@ -1,4 +1,4 @@
-/** Decides at which address other machines reach a port of a container. */
+/** Decides at which address other hosts reach a port of a container. */
 import { isLoopback } from "@patina/system";
 import type { Container, ContainerSettings } from "./container.js";
 
@@ -10,7 +10,7 @@ export interface Place {
 }
 
 export interface Placed {
-  /** Undefined if no other machine can connect. */
+  /** Undefined if no other host can connect. */
   readonly place?: Place;
   readonly problem?: string;
 }
@@ -38,7 +38,7 @@ export function placeOf(container: Container, port: number | undefined, settings
     return { place: { address, port: Number(open.HostPort) } };
   }
   if (published.length === 0) return { problem: "has no address: publish its port, or use --internal" };
-  return { problem: `has no address: port ${port} is published only on loopback, which no other machine reaches` };
+  return { problem: `has no address: port ${port} is published only on loopback, which no other host reaches` };
 }
 
 function inNetwork({ Config, NetworkSettings }: Container, port: number, settings: ContainerSettings): Placed {

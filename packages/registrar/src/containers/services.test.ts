@@ -63,11 +63,7 @@ test("Traefik's port becomes the published one", () => {
     `${label}=8080`,
   ]);
   expectFound(container({ ...APP, [label]: "8080" }, [":8080:80"]), ["web w:8080"]);
-  expectFound(
-    container({ ...APP, [label]: "81" }, [":8080:80"]),
-    ["web w:8080"],
-    ["no other machine reaches that port"],
-  );
+  expectFound(container({ ...APP, [label]: "81" }, [":8080:80"]), ["web w:8080"], ["no other host reaches that port"]);
 });
 
 test("a network can be chosen, and may have only IPv6", () => {

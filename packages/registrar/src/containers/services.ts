@@ -153,7 +153,7 @@ function traefikTags({ container, labels, settings, say }: Reading): string[] {
       if (!TRAEFIK_PORT.test(label)) return `${label}=${value}`;
       const port = placeOf(container, Number(value), settings).place?.port;
       if (port === undefined && !published.some(({ HostPort }) => HostPort === value))
-        say(`has ${label}=${value}, and no other machine reaches that port`);
+        say(`has ${label}=${value}, and no other host reaches that port`);
       return `${label}=${port || value}`;
     })
     .sort();

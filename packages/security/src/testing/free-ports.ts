@@ -1,5 +1,5 @@
 /**
- * Finds free ports on this machine, for servers whose port must be known before they start. No two processes get the same port.
+ * Finds free ports on this host, for servers whose port must be known before they start. No two processes get the same port.
  */
 import { createSocket } from "node:dgram";
 import { createServer } from "node:net";

@@ -123,7 +123,7 @@ export function bucketOf(key: Uint8Array): number {
   return (hash ^ (hash >>> 16)) & (BUCKETS - 1);
 }
 
-/** The format is little-endian, like the memory of nearly every machine, which saves converting each sum. */
+/** The format is little-endian, like the memory of nearly every host, which saves converting each sum. */
 function sumsBytes(sums: BigUint64Array): Buffer {
   const bytes = Buffer.from(sums.buffer, sums.byteOffset, sums.byteLength);
   return endianness() === "LE" ? bytes : Buffer.from(bytes).swap64();

@@ -19,7 +19,7 @@ function noMemoryError(thrown: unknown): AppError | undefined {
   if (!(thrown instanceof Database.SqliteError) || !NO_MEMORY.test(thrown.code)) return undefined;
   return new AppError("store-busy", "the database ran out of memory", {
     cause: thrown,
-    hint: "Send smaller requests. If it happens again, give the machine more memory.",
+    hint: "Send smaller requests. If it happens again, give the host more memory.",
   });
 }
 

@@ -207,7 +207,7 @@ async function waitForServer(endpoint: string): Promise<void> {
   }
 }
 
-/** On a slow machine a new monitor may miss the timeout. All these commands can be repeated safely. */
+/** On a slow host a new monitor may miss the timeout. All these commands can be repeated safely. */
 async function runWithRetries(program: string, args: readonly string[]): Promise<void> {
   for (let tries = 1; ; tries++) {
     try {

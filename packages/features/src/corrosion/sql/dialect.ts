@@ -6,7 +6,7 @@ import { assertReadStatement, bindable, isWord, tokenize } from "@patina/store/t
 import { shortId } from "../ids.js";
 import { REQUOTE, withSingleQuotes } from "./double-quotes.js";
 
-/** Uncloud compares these between machines to learn when a new one has caught up. */
+/** Uncloud compares these between hosts to learn when a new one has caught up. */
 const BOOKKEEPING = `
   CREATE TEMP VIEW crsql_db_versions AS
     SELECT patina_actor(origin) AS site_id, head AS db_version FROM _patina_origins WHERE head > 0;

@@ -45,7 +45,7 @@ export function Waiting({ error }: Polled<unknown>): JSX.Element {
     );
   return (
     <Headline tone="idle" title="This fleet asks who you are">
-      Run <code>patina ui</code> on your machine. It serves this page with your own rights.
+      Run <code>patina ui</code> on your own host. It serves this page with your own rights.
     </Headline>
   );
 }

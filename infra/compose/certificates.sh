@@ -12,7 +12,7 @@ patina() {
 # member CLUSTER ROLE AGENT
 member() {
   authority=$tls/authority/$1
-  [ -e "$authority/ca.crt" ] || patina ca "$authority" --cluster "$1"
+  [ -e "$authority/ca.crt" ] || patina ca "$authority" --region "$1"
   [ -e "$tls/$3/member.crt" ] || patina issue --ca "$authority" --role "$2" --out "$tls/$3"
   # Agents run as this user, and only it may read their keys.
   if [ "$(id -u)" = 0 ] && id node >/dev/null 2>&1; then chown -R node:node "$tls/$3"; fi

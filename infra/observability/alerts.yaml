@@ -106,7 +106,7 @@ groups:
         annotations:
           summary: "An agent keeps refusing gossip: {{ $labels.reason }}."
           description: >-
-            A host has an old key, a copied certificate or a wrong gossip.advertise. Run `patina check` there.
+            A host has an old key, a copied certificate or a wrong gossip.advertise. Run `patina config check` there.
 
       # A checkpoint and a test restore each need a copy of the database, and the write-ahead log may grow to 1 GiB.
       - alert: PatinaDiskLow

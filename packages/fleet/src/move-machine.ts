@@ -146,7 +146,9 @@ function cancelledBy(first: readonly Found[], { name }: Region): MovedMachine["c
 async function warningsOf({ name, client, drained }: Region, worker: string): Promise<string[]> {
   const unlisted = "so no list has the machine";
   const ofRegion =
-    drained === true ? [`region ${name} is drained, ${unlisted}. \`patina region resume ${name}\` ends that`] : [];
+    drained === true
+      ? [`region ${name} is drained, ${unlisted}. \`patina region resume --region ${name}\` ends that`]
+      : [];
   try {
     const { out } = await client.call(API.getWorker, { path: { name: worker } });
     if (typeof out !== "string" || out === "region-drained") return ofRegion;

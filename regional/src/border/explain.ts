@@ -1,4 +1,4 @@
-/** What this agent knows about an app, and how reliable that is, for `patina explain`. */
+/** What this agent knows about an app, and how reliable that is, for `patina apps explain`. */
 import type { Api, GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { type EndpointRules, whyOut } from "@patina/endpoints";

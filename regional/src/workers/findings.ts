@@ -64,7 +64,7 @@ export function watchWorkers(daemon: Daemon, workers: Workers, vouching: Vouchin
   daemon.watchFault("drained", () => {
     const own = vouching.orderFor(self) === "drained" ? [`this worker is drained. To end that: ${resume}`] : [];
     const isTold = vouching.isRegionDrained && lifeCycle.isInCharge;
-    const whole = isTold ? [`this region is drained. To end that: patina region resume ${region}`] : [];
+    const whole = isTold ? [`this region is drained. To end that: patina region resume --region ${region}`] : [];
     return [...whole, ...own].join("; ") || undefined;
   });
 }

@@ -25,7 +25,9 @@ export async function removeMachine(
     cluster === GLOBAL_CLUSTER ? "members evict NODE --global" : `workers remove ${name} --region ${cluster}`;
   note(`${name} is no longer listed. Stop its agent, then run: patina ${next}`);
   if (machine.signer === true)
-    note(`It has the key of the signers' authority, which counts until you replace it: patina fleet rotate ${cluster}`);
+    note(
+      `It has the key of the signers' authority, which counts until you replace it: patina fleet rotate --region ${cluster}`,
+    );
 }
 
 /** A region that is lost has no agent to tell, and its hosts still have to leave the list. */

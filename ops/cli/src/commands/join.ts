@@ -133,7 +133,7 @@ async function installByToken(urls: readonly string[], flags: JoinFlags): Promis
   const token = (await tokenOf(flags)).trim();
   if (token === "") {
     throw new AppError("bad-request", "a host needs a join token to enrol", {
-      hint: "Give that of `patina fleet token REGION` with --token, --token-file or PATINA_JOIN_TOKEN.",
+      hint: "Give that of `patina fleet token --region REGION` with --token, --token-file or PATINA_JOIN_TOKEN.",
     });
   }
   return enrol({ etc, data, urls, token, name, hostname: hostname(), address, waitMs, tell: note });

@@ -140,7 +140,7 @@ describe("in a browser", { ...needs("chromium"), timeout: 240_000 }, () => {
     await inspect("region");
     await page.press("text=Checkpoints", "Enter");
     await page.press("input[type=range]", "Home");
-    await expectText(/Undoes\s+[1-9]\d+ rows[^]*patina region rollback syd --to g000001/);
+    await expectText(/Undoes\s+[1-9]\d+ rows[^]*patina region rollback --region syd --to g000001/);
     await inspect("time");
   });
 
@@ -153,7 +153,7 @@ describe("in a browser", { ...needs("chromium"), timeout: 240_000 }, () => {
     for (const name of ["syd-1", "syd-2"]) await fleet.host(name).kill();
     await page.click("text=Open syd");
     await page.click("text=See what can be restored");
-    await expectText(/patina region restore syd/);
+    await expectText(/patina region restore --region syd/);
     const [, ...words] = (await page.innerText(".command code")).split(" ");
     await page.click("nav >> text=Workers");
     expect((await fleet.patina(...words, "--replace")).status).toBe(0);

@@ -58,7 +58,7 @@ test("mistakes are named, and change nothing", { timeout: 60_000 }, async () => 
   const cases: readonly (readonly [readonly string[], number, string])[] = [
     [["fleet", "init", "IAD"], 2, "lower-case"],
     [["fleet", "init", "global"], 2, "cannot be a region's name"],
-    [["fleet", "add", "fra", "x", "--address", "127.0.0.9"], 3, "patina fleet init fra"],
+    [["fleet", "add", "fra", "x", "--address", "127.0.0.9"], 3, "patina region add --region fra"],
     [["fleet", "add", "iad", "x", "--address", "127.0.0.1"], 2, "has the address"],
     [["fleet", "add", "iad", "x", "--address", "http://a:1"], 2, "without a port"],
     [["fleet", "add", "iad", "a/b", "--address", "127.0.0.9"], 2, "letters, digits"],
@@ -126,4 +126,18 @@ test("a worker gets its drain, which no join restarts, and a registrar if it has
   );
   expect(unitsOf("iad", { isNew: false, registrar: "none" })).toHaveLength(2);
   expect(unitsOf("global", { isNew: false, registrar: "none" })).toHaveLength(1);
+});
+
+test("a region is added to a fleet that exists, and is forgotten again", { timeout: 60_000 }, async () => {
+  const own = ["--dir", join(dir, "growing")];
+  const regions = (): unknown =>
+    (JSON.parse(readFileSync(join(dir, "growing/fleet.json"), "utf8")) as { regions: unknown }).regions;
+  expect((await patina("region", "add", "--region", "syd", ...own)).stderr).toContain("fleet-unknown");
+  await outputOf(patina("fleet", "init", "--region", "iad", "--region", "fra", ...own));
+  await outputOf(patina("region", "add", "--region", "syd", ...own));
+  expect(regions()).toEqual(["iad", "fra", "syd"]);
+  expect((await patina("region", "forget", "iad", "--region", "syd", ...own)).status).toBe(2);
+  await outputOf(patina("region", "forget", "--region", "syd", ...own));
+  await outputOf(patina("fleet", "retire", "fra", ...own));
+  expect(regions()).toEqual(["iad"]);
 });

@@ -78,7 +78,7 @@ function signerOf(
   if (leaf === undefined || name?.cluster !== region) throw refuse(`is no agent of ${region}`, elsewhere);
   if (!hasSignerMark(leaf)) throw refuse("is no signer", elsewhere);
   if (!authorityKeys.some((key) => leaf.verify(key))) {
-    const hint = `Check the URL. After \`patina fleet rotate ${region}\`, join with a new token.`;
+    const hint = `Check the URL. After \`patina fleet rotate --region ${region}\`, join with a new token.`;
     throw refuse("has a certificate of another authority", hint);
   }
   if (isRevoked?.(name.node) === true) throw refuse("was revoked", elsewhere);

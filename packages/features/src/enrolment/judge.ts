@@ -33,7 +33,7 @@ export interface Holder {
 export function checkToken(token: JoinToken, from: string, { region, authorities, isRevoked, nowMs }: Trust): void {
   const refuse = (why: string): AppError =>
     new AppError("join-token-refused", `the join token ${token.id} ${why}`, {
-      hint: `Make another: patina fleet token ${region}`,
+      hint: `Make another: patina fleet token --region ${region}`,
     });
   const isOperators = authorities.some(
     (each) => !isSignersAuthority(each) && each.publicKey.equals(token.authorityKey),

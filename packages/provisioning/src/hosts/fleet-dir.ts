@@ -76,7 +76,7 @@ export class FleetDir {
     const plan = this.#readFile();
     if (cluster === GLOBAL_CLUSTER || plan.regions.includes(cluster)) return plan;
     throw new AppError("region-unknown", `the fleet in ${this.dir} has no region ${cluster}`, {
-      hint: `It has ${plan.regions.join(", ")}. \`patina fleet init ${cluster}\` adds it.`,
+      hint: `It has ${plan.regions.join(", ")}. \`patina region add --region ${cluster}\` adds it.`,
     });
   }
 

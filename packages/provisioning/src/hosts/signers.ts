@@ -49,7 +49,7 @@ export async function createJoinToken(
   if (forMs <= 0) throw new AppError("bad-request", "--expires: must be more than 0", { hint: "Write it as 90d." });
   if (signers.length === 0) {
     throw new AppError("bad-request", `${region} has no signer, so no host could use a token`, {
-      hint: `Add one: patina fleet add ${region} NAME --address HOST --signer`,
+      hint: `Add one: patina fleet add NAME --region ${region} --address HOST --signer`,
     });
   }
   const { authority } = await fleet.authority(region);
@@ -68,11 +68,11 @@ function signersOf(fleet: FleetDir, region: string): Machine[] {
 function assertReady(fleet: FleetDir, region: string): void {
   if (region === GLOBAL_CLUSTER) {
     throw new AppError("bad-request", "only workers enrol, so the global tier has neither signers nor join tokens", {
-      hint: "Add its hosts with `patina fleet add global NAME --address HOST`.",
+      hint: "Add its hosts with `patina fleet add NAME --global --address HOST`.",
     });
   }
   if (nextRound(fleet, region) !== "use") return;
   throw new AppError("not-ready", `the hosts of ${region} do not use its new authority yet`, {
-    hint: `Run the second round of \`patina fleet rotate ${region}\` first.`,
+    hint: `Run the second round of \`patina fleet rotate --region ${region}\` first.`,
   });
 }

@@ -107,12 +107,12 @@ export async function openAuthorityDir(dir: string): Promise<AuthorityDir> {
   const { crt, key, keyring } = pathsIn(dir);
   if (!existsSync(crt)) {
     throw new AppError("config-invalid", `there is no authority in ${dir}`, {
-      hint: "Make one: patina tls ca DIR --cluster NAME",
+      hint: "Make one: patina tls ca DIR --region NAME",
     });
   }
   if (!existsSync(key)) {
     throw new AppError("config-invalid", `${key} is missing, so no certificate can be issued`, {
-      hint: `Copy it from its backup, or make a new authority: patina tls ca ${dir} --cluster NAME --replace`,
+      hint: `Copy it from its backup, or make a new authority: patina tls ca ${dir} --region NAME --replace`,
     });
   }
   if (!existsSync(keyring)) {

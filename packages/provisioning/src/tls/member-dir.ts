@@ -114,7 +114,7 @@ async function issueInto(dir: string, from: AuthorityDir, member: NewMember): Pr
   const endMs = expiryOf(new X509Certificate(from.authority.certificate));
   if (endMs <= wallMs) {
     throw new AppError("config-invalid", `the authority expired at ${new Date(endMs).toISOString()}`, {
-      hint: "Make a new authority, and copy its ca.crt to every member first: patina tls ca DIR --cluster NAME --replace",
+      hint: "Make a new authority, and copy its ca.crt to every member first: patina tls ca DIR --region NAME --replace",
     });
   }
   const wanted = validFor(days, wallMs);

@@ -49,7 +49,7 @@ export async function readJoinToken(text: string): Promise<JoinToken> {
   if (read !== undefined && read.claims.id === id) return { ...read.claims, authorityKey: read.publicKey };
   const why = text.startsWith(PREFIX) ? "the join token is incomplete or was changed" : "this is no join token";
   throw new AppError("join-token-refused", why, {
-    hint: `Use the whole line that \`patina fleet token REGION\` prints. It begins with ${PREFIX}.`,
+    hint: `Use the whole line that \`patina fleet token --region REGION\` prints. It begins with ${PREFIX}.`,
   });
 }
 
@@ -57,6 +57,6 @@ export async function readJoinToken(text: string): Promise<JoinToken> {
 export function refuseExpired({ id, region, expiresMs }: JoinGrant, nowMs: number): void {
   if (nowMs < expiresMs) return;
   throw new AppError("join-token-refused", `the join token ${id} has expired at ${new Date(expiresMs).toISOString()}`, {
-    hint: `Make another: patina fleet token ${region}`,
+    hint: `Make another: patina fleet token --region ${region}`,
   });
 }

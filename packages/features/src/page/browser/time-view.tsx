@@ -123,8 +123,8 @@ function Preview(
     preview?.beyond &&
     Object.entries(preview.beyond).reduce((sum, [table, rows]) => sum + (table.startsWith("_patina") ? 0 : rows), 0);
   const command = isDown
-    ? `patina region restore ${region} --from ${chosen.id}`
-    : `patina region rollback ${region} --to ${chosen.id}`;
+    ? `patina region restore --region ${region} --from ${chosen.id}`
+    : `patina region rollback --region ${region} --to ${chosen.id}`;
   return (
     <Panel title={`Back to ${clock(chosen.atMs)}`} aside={polled.error?.text}>
       <Facts

@@ -120,7 +120,7 @@ patina tls show iad-1/member.crt
 patina tls rotate install authority/keyring.json`;
 
 /** A command with subcommands shows its own examples, and the first of each subcommand. */
-export function examplesOf(command: Command): string[] {
+function examplesOf(command: Command): string[] {
   if (command.parent === null) return FIRST_STEPS.split("\n");
   const isOf = (line: string, each: Command): boolean => new RegExp(`${pathOf(each)}( |$)`).test(line);
   const own = EXAMPLES.split("\n").filter(

@@ -52,7 +52,7 @@ async function completedAtTerminal(shell: string, setup: string): Promise<string
 }
 
 test("bash is offered the commands of the help, and no former spelling", needs("bash"), async () => {
-  const ask = 'source "$1"; COMP_LINE="patina c" COMP_POINT=8; _patina patina c; echo "${COMPREPLY[@]}"';
+  const ask = `source "$1"; COMP_LINE="patina c" COMP_POINT=8; _patina patina c; echo "\${COMPREPLY[@]}"`;
   const offered = await outputOf(runCommand("bash", ["-c", ask, "bash", await scriptFor("bash")]));
   expect(offered).toBe("context claim config checkpoint callers completion\n");
 });

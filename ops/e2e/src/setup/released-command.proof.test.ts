@@ -1,0 +1,82 @@
+/** Today's command ends with the status of each released command, and prints all its JSON fields. */
+import { mkdtempSync } from "node:fs";
+import { join } from "node:path";
+import { skipBecause } from "@patina/base/testing";
+import { buildRelease, type Fleet, hasRelease, outputOf, PATINA, patinaIn, runCommand, until } from "@patina/testkit";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { startQuietFleet } from "../testing/fleets.js";
+
+/** DIR stands for a directory that each program has to itself. */
+const WITHOUT_AGENTS = [
+  "tls ca DIR/ca --cluster iad",
+  "tls ca DIR/other --cluster IAD",
+  "tls ca DIR/other",
+  "tls issue --ca DIR/ca --out DIR/member",
+  "tls show DIR/member/member.crt -o json",
+  "checkpoint keygen DIR/key",
+  "region restore --from latest",
+  "region rollback iad fra --to latest",
+];
+
+/** The first release cannot call a secured fleet. */
+const SINCE_B5EDA3D = [
+  "fleet init iad fra --dir DIR/fleet",
+  "fleet add global g --address 127.0.0.2 --dir DIR/fleet --out DIR/g",
+  "fleet add iad a --address 127.0.0.3 --dir DIR/fleet --out DIR/a",
+  "fleet add syd b --address 127.0.0.4 --dir DIR/fleet --out DIR/b",
+  "fleet list --dir DIR/fleet -o json",
+  "fleet renew iad --dir DIR/fleet --out DIR/files",
+  "fleet retire fra --dir DIR/fleet --out DIR/files",
+  "fleet remove iad nobody --dir DIR/fleet",
+  "check DIR/absent.toml -o json",
+  "explain web -o json",
+  "explain absent -o json",
+  "history web -o json",
+  "apps resolve web -o json",
+  "members --global -o json",
+  "verify --region iad -o json",
+  "checkpoint list --region iad -o json",
+  "region restore iad --from latest --replace --dry-run -o json",
+  "region restore nowhere --from latest --dry-run",
+  "global rebuild --dry-run -o json",
+];
+
+function fieldsIn(value: unknown, path = ""): string[] {
+  if (Array.isArray(value)) return value.flatMap((item) => fieldsIn(item, `${path}[]`));
+  if (typeof value !== "object" || value === null) return [];
+  return Object.entries(value).flatMap(([key, inner]) => [`${path}.${key}`, ...fieldsIn(inner, `${path}.${key}`)]);
+}
+
+describe("scripts keep working", skipBecause(hasRelease("b09532c") ? undefined : "no git history"), () => {
+  let fleet: Fleet;
+
+  beforeAll(async () => {
+    fleet = await startQuietFleet({ global: 1, iad: 1 });
+    await fleet.machines.start([{ app: "web", worker: fleet.host("iad-1") }]);
+    await until("web is resolved", async () => (await fleet.patina("apps", "resolve", "web")).status === 0, 30_000);
+    await outputOf(fleet.patina("checkpoint", "create", "--region", "iad"));
+  }, 120_000);
+
+  afterAll(async () => fleet.stop());
+
+  function runnerOf(program: string): (line: string) => Promise<{ status: number; fields: string[] }> {
+    const dir = mkdtempSync(join(fleet.dir, "scripts-"));
+    return async (line) => {
+      const words = line.replaceAll("DIR", dir).split(" ");
+      const { status, stdout } = await runCommand(process.execPath, [program, ...words], fleet.env);
+      return { status, fields: line.endsWith("-o json") ? [...new Set(fieldsIn(JSON.parse(stdout)))] : [] };
+    };
+  }
+
+  test.each([
+    ["b09532c", WITHOUT_AGENTS],
+    ["b5eda3d", [...WITHOUT_AGENTS, ...SINCE_B5EDA3D]],
+  ] as const)("of %s", { timeout: 900_000 }, async (release, lines) => {
+    const [released, present] = [runnerOf(patinaIn(buildRelease(release))), runnerOf(PATINA)];
+    for (const line of lines) {
+      const [was, is] = [await released(line), await present(line)];
+      const lost = was.fields.filter((field) => !is.fields.includes(field));
+      expect.soft({ status: is.status, lost }, line).toEqual({ status: was.status, lost: [] });
+    }
+  });
+});

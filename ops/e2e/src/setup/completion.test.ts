@@ -51,13 +51,13 @@ async function completedAtTerminal(shell: string, setup: string): Promise<string
   return [...screen.matchAll(/<<(.*?)>>/g)].map(([, word = ""]) => word);
 }
 
-test("bash is offered the commands of the help, and no former spelling", needs("bash"), async () => {
+test("bash is offered the commands of the help, and no former spelling", async () => {
   const ask = `source "$1"; COMP_LINE="patina c" COMP_POINT=8; _patina patina c; echo "\${COMPREPLY[@]}"`;
   const offered = await outputOf(runCommand("bash", ["-c", ask, "bash", await scriptFor("bash")]));
   expect(offered).toBe("context claim config checkpoint callers completion\n");
 });
 
-test("bash completes commands, flags, choices and files", needs("bash", "zsh"), async () => {
+test("bash completes commands, flags, choices and files", needs("zsh"), async () => {
   expect(await completedAtTerminal("bash --norc -i", `source ${await scriptFor("bash")}`)).toEqual(WORDS);
 });
 

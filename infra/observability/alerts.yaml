@@ -149,7 +149,7 @@ groups:
           summary: An authority that members trust expires in {{ $value | humanizeDuration }}.
           description: >-
             Run `patina fleet rotate`. By hand: create a new authority with `patina tls ca --replace`, copy the new ca.crt to every member and, for a region, to
-            borders.authorities of every global agent. Then renew all certificates (ops/guide/operate/security.md). If that is done,
+            borders.authorities of every global agent. Then renew all certificates (ops/guide/operate/keys.md). If that is done,
             remove the old authority from ca.crt and copy the file again.
 
       # The files do not match, are not valid now, or can be read by other users. The agent keeps using the loaded ones.
@@ -162,7 +162,7 @@ groups:
           summary: An agent cannot load its certificate and key files.
           description: >-
             Its log names the file and the problem. The agent runs with the old files, but would not start again. Run
-            `patina tls issue --renew` and copy all four files (ops/guide/operate/security.md).
+            `patina tls issue --renew` and copy all four files (ops/guide/operate/keys.md).
 
       # The agent still hears that others are alive, but receives no changes: its data gets old.
       - alert: PatinaCutOff
@@ -184,7 +184,7 @@ groups:
           severity: page
         annotations:
           summary: "An agent has a problem: {{ $labels.fault }}."
-          description: Run `patina status` for the details and the remedy. ops/guide/operate/workers.md lists all findings.
+          description: Run `patina status` for the details and the remedy. ops/guide/operate/monitoring.md#findings lists all findings.
 
       # The fault would be noticed only when a restart, a restore, a lost host or a client depends on it.
       - alert: PatinaSetupFault
@@ -194,7 +194,7 @@ groups:
           severity: ticket
         annotations:
           summary: "An agent has a warning: {{ $labels.fault }}."
-          description: Run `patina status` for the details and the remedy. ops/guide/operate/workers.md lists all findings.
+          description: Run `patina status` for the details and the remedy. ops/guide/operate/monitoring.md#findings lists all findings.
 
       # Configurations of the first release have no api.access.
       - alert: PatinaOpenApi
@@ -204,7 +204,7 @@ groups:
           severity: ticket
         annotations:
           summary: Every host that reaches this agent can change data and settings.
-          description: Set api.access, first to `report` and then to `enforce`. ops/guide/operate/security.md has the steps.
+          description: Set api.access, first to `report` and then to `enforce`. ops/guide/operate/upgrading.md#enforcing-access has the steps.
 
       # A data directory was copied, so two agents run with one node id. The others accept only the agent that started later.
       - alert: PatinaMemberDoubled
@@ -244,7 +244,7 @@ groups:
           description: >-
             `GET /v1/regions` at a global agent lists them. If the region runs, the log of its publishing agent says why its heartbeats
             are refused: an expired certificate, a wrong clock or a cut network. If the whole region is down, follow
-            ops/runbooks/lost-region.md. For a region that is gone for good, see ops/guide/operate/retire-a-region.md.
+            ops/runbooks/lost-region.md. For a region that is gone for good, see ops/guide/operate/regions.md#retiring-a-region.
 
       - alert: PatinaPublicationsRefused
         expr: rate(patina_publications_refused_total[5m]) > 0
@@ -254,7 +254,7 @@ groups:
         annotations:
           summary: "The global tier keeps refusing a region: {{ $labels.reason }}."
           description: >-
-            Its new apps are not found. The log of the region's publishing agent has the remedy, and ops/guide/use/placement.md the codes.
+            Its new apps are not found. The log of the region's publishing agent has the remedy, and ops/guide/reference/errors.md the codes.
 
   - name: patina-xds
     rules:

@@ -1,6 +1,6 @@
 /** Checks the alerts and the dashboard with Prometheus' own tool: every alert fires for its fault, and none for a healthy agent. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -92,12 +92,10 @@ test("alerts and panels use only metrics that agents have", () => {
   expect(named.filter((name) => !source.includes(`"${name.replace(/_(bucket|count)$/, "")}"`))).toEqual([]);
 });
 
-test("every alert has a test and a remedy, and the pages that it names exist", () => {
+test("every alert has a test and a remedy", () => {
   const rules = alerts.split("- alert: ").slice(1);
   expect(rules.map((rule) => rule.split("\n")[0])).toEqual(Object.keys(FAULTS));
   expect(rules.filter((rule) => !/description: \S/.test(rule))).toEqual([]);
-  const pages = alerts.match(/ops\/[\w/-]+\.md/g) ?? [];
-  expect(pages.filter((page) => !existsSync(join(root, page)))).toEqual([]);
 });
 
 test("each fault fires its alert and no other", needs("promtool"), () => {

@@ -1,4 +1,4 @@
-/** Everything that the documentation refers to exists: links, paths, files and npm scripts. */
+/** Everything that the documentation refers to exists, and the package has every page that a user is sent to. */
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
@@ -16,9 +16,51 @@ const { scripts } = JSON.parse(readFileSync(path.join(ROOT, "package.json"), "ut
   scripts: Record<string, string>;
 };
 
+const read = (file: string): string => readFileSync(path.join(ROOT, file), "utf8");
+
+/** The targets of a page's links, from the repository's root and with their anchors. */
+function linksOf(page: string, text: string): string[] {
+  return [...text.matchAll(/\]\((?!https?:)([^)\s]+)\)/g)].map(([, to = ""]) =>
+    to.startsWith("#") ? page + to : path.join(path.dirname(page), to),
+  );
+}
+
+/** Anchors are made as on GitHub. */
+function exists(target: string): boolean {
+  const [file = "", anchor] = target.split("#");
+  if (!existsSync(path.join(ROOT, file))) return false;
+  if (anchor === undefined) return true;
+  const headings =
+    read(file)
+      .replaceAll(/^ *```[^]*?^ *```/gm, "")
+      .match(/(?<=^#+ ).*/gm) ?? [];
+  return headings.some(
+    (heading) =>
+      heading
+        .toLowerCase()
+        .replaceAll(/[^\w -]/g, "")
+        .replaceAll(" ", "-") === anchor,
+  );
+}
+
+/** The pages that messages, alerts, examples and comments name. */
+function namedInSource(): string[] {
+  const sources = FILES.filter((file) => !/\.(md|png)$/.test(file) && file !== "ops/dev/pages.test.ts");
+  return sources.flatMap(
+    (file) => read(file).match(/\bops\/(guide|runbooks|decisions)\/[\w/-]+\.md(#[a-z\d-]+)?/g) ?? [],
+  );
+}
+
+function packedFiles(): string[] {
+  const listed = execFileSync("npm", ["pack", "--dry-run", "--json", "--offline", "--silent"], {
+    cwd: ROOT,
+    encoding: "utf8",
+  });
+  return (JSON.parse(listed) as { files: { path: string }[] }[]).flatMap(({ files }) => files.map((file) => file.path));
+}
+
 /** The references of a page that do not exist, one sentence each. */
 function amiss(page: string, text: string): string[] {
-  const links = [...text.matchAll(/\]\((?!https?:|#)([^)#\s]+)[^)]*\)/g)].map(([, to = ""]) => to);
   const spans = [...text.matchAll(/`([^`\n]+)`/g)].map(([, span = ""]) => span);
   const paths = spans.filter((span) => /^(packages|regional|global|ops|infra)\/[\w./-]*$/.test(span));
   const names = spans.filter((span) => /^[\w-]+(\.\w+)*\.(ts|mjs|toml|yaml|sql)$/.test(span));
@@ -27,7 +69,9 @@ function amiss(page: string, text: string): string[] {
   );
   const asked = [...text.matchAll(/\bnpm run ([\w-]+)/g)].map(([, script = ""]) => script);
   return [
-    ...links.filter((to) => !existsSync(path.join(ROOT, path.dirname(page), to))).map((to) => `no ${to} behind a link`),
+    ...linksOf(page, text)
+      .filter((to) => !exists(to))
+      .map((to) => `no ${to} behind a link`),
     ...paths.filter((to) => !existsSync(path.join(ROOT, to))).map((to) => `no ${to}`),
     ...partial.filter((to) => !FILES.some((file) => file.endsWith(`/${to}`))).map((to) => `no file ends with ${to}`),
     ...names.filter((name) => !NAMES.has(name)).map((name) => `no file is called ${name}`),
@@ -35,13 +79,28 @@ function amiss(page: string, text: string): string[] {
   ];
 }
 
-describe("documentation refers only to things that exist", needs("git"), () => {
+describe("documentation refers only to things that exist", needs("git", "npm"), () => {
   test.each(PAGES)("%s", (page) => {
-    expect(amiss(page, readFileSync(path.join(ROOT, page), "utf8"))).toEqual([]);
+    expect(amiss(page, read(page))).toEqual([]);
+  });
+
+  test("the pages and headings that the source names", () => {
+    const named = namedInSource();
+    expect(named).toContain("ops/runbooks/lost-node.md");
+    expect(named.filter((target) => !exists(target))).toEqual([]);
+  });
+
+  test("the package has those pages, and all that its own pages link to", () => {
+    const packed = packedFiles();
+    const linked = packed.filter((file) => file.endsWith(".md")).flatMap((page) => linksOf(page, read(page)));
+    const isPacked = (target: string): boolean =>
+      packed.some((file) => (target.endsWith("/") ? file.startsWith(target) : file === target.split("#")[0]));
+    expect([...namedInSource(), ...linked].filter((target) => !isPacked(target))).toEqual([]);
   });
 
   test.each([
     ["[a page](ops/guide/nowhere.md)", "no ops/guide/nowhere.md behind a link"],
+    ["[a heading](#nowhere)", "no README.md#nowhere behind a link"],
     ["in `packages/store/src/nowhere.ts`", "no packages/store/src/nowhere.ts"],
     ["in `replica/nowhere.ts`", "no file ends with replica/nowhere.ts"],
     ["see `nowhere-at-all.ts`", "no file is called nowhere-at-all.ts"],

@@ -13,7 +13,7 @@ const { version } = JSON.parse(readFileSync(new URL("../package.json", import.me
 
 const STATUS_HELP = `
 Exit status: 0 done · 1 failed · 2 usage · 3 not there · 4 unreachable · 5 no fleet named · 6 conflict · 7 check found something wrong · 70 internal
-20–41 an object store or its key, a status each (ops/guide/operate/checkpoints.md)`;
+20–41 an object store or its key, a status each (ops/guide/reference/errors.md)`;
 
 /** With a known first `word`, the program has only that command. */
 export async function programFor(word: string | undefined): Promise<Command> {

@@ -25,6 +25,7 @@ const LAYERS: readonly (readonly string[])[] = [
 /** Permitted imports within a layer, as `from → to`, with the reason. */
 const SIDEWAYS: ReadonlyMap<string, string> = new Map([
   ["ops/scenarios → ops/sim", "accidents of membership are played in virtual time"],
+  ["ops/manual → ops/cli", "the reference of commands is written from their program"],
 ]);
 
 const PURE: ReadonlySet<string> = new Set([

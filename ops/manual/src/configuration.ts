@@ -23,7 +23,7 @@ const INTRODUCTION = `An agent reads these three sources at its start. Each repl
 2. [Local settings](../operate/install.md#local-settings) beside it, such as \`/etc/patina/iad.local.toml\`.
 3. Environment variables: \`PATINA__GOSSIP__ADVERTISE\` sets \`gossip.advertise\`, and \`PATINA__NODE_DIR\` sets \`node_dir\`.
 
-An unknown key is an error, and \`patina check FILE\` reports every mistake with its line. A required key of an optional section is needed only
+An unknown key is an error, and \`patina config check FILE\` reports every mistake with its line. A required key of an optional section is needed only
 with that section. This page has all settings: the other [limits](limits.md) are fixed.`;
 
 export function configurationPage(): string {

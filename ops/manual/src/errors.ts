@@ -27,7 +27,7 @@ export function errorsPage(): string {
     "## Exit statuses",
     table(["status", "meaning"], statuses),
     "Statuses from 20 to 41 are faults of an object store or its key. Each has its own, so that a script can retry one and page a person " +
-      "for another. An agent, `patina check` and `patina join` end with 78 if the configuration cannot work.",
+      "for another. An agent, `patina config check` and `patina join` end with 78 if the configuration cannot work.",
     "## Codes",
     table(["code", "HTTP", "exit", "meaning", "remedy"], errors),
   ]);

@@ -1,6 +1,7 @@
 /** The reference pages that are written from the code. */
 import { join } from "node:path";
 import { CHECKOUT } from "@patina/testkit";
+import { commandsPage } from "./commands.js";
 import { configurationPage } from "./configuration.js";
 import { errorsPage } from "./errors.js";
 import { metricsPage } from "./metrics.js";
@@ -13,6 +14,7 @@ export const REFERENCE = join(CHECKOUT, "ops/guide/reference");
 export async function referencePages(): Promise<Record<string, string>> {
   const offers = await readOffers();
   return {
+    "commands.md": await commandsPage(),
     "configuration.md": configurationPage(),
     "errors.md": errorsPage(),
     "metrics.md": metricsPage(offers),

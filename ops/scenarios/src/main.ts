@@ -16,10 +16,17 @@ import type { Scenario } from "./scenario.js";
 
 const SANDBOXED = fileURLToPath(new URL("./real/sandboxed.js", import.meta.url));
 const JOIN = fileURLToPath(new URL("./hosts/joining/sandboxed.js", import.meta.url));
+const FIRST_STEPS = fileURLToPath(new URL("./hosts/joining/first-steps.js", import.meta.url));
 const UPGRADE = fileURLToPath(new URL("./upgrade/sandboxed.js", import.meta.url));
 const HOSTS = fileURLToPath(new URL("./hosts/sandboxed.js", import.meta.url));
 /** Scenarios with a whole fleet. */
 const FLEETS = [
+  {
+    name: "first-steps",
+    title: "the manual's first steps on three hosts",
+    program: FIRST_STEPS,
+    argument: () => "first-steps",
+  },
   { name: "join", title: "nine bare machines become a fleet of two regions", program: JOIN, argument: () => "join" },
   {
     name: "life",

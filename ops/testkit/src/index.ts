@@ -37,6 +37,7 @@ export { startBrowser } from "./tools/browser.js";
 export { type RunningConsul, startConsul } from "./tools/consul.js";
 export { type RunningEnvoy, startEnvoy } from "./tools/envoy.js";
 export { Kubernetes, KUBERNETES_PROGRAMS } from "./tools/kubernetes.js";
+export { manualBlocks, manualText } from "./tools/manual.js";
 export { needsPodman, startPodman } from "./tools/podman.js";
 export { guideBlock, PROXIES, type RunningTool, startTool, TOOLS } from "./tools/proxies.js";
 export { Runbook } from "./tools/runbook.js";

@@ -143,7 +143,7 @@ export const ERRORS = {
     remedy: "Check its name with `patina apps list`." },
   "app-unknown": { http: 503, exit: EXIT.unreachable,
     means: "No region that might have the app has answered.",
-    remedy: "Keep the last list, and try again. `patina explain APP` names the regions." },
+    remedy: "Keep the last list, and try again. `patina apps explain APP` names the regions." },
   "region-unknown": { http: 404, exit: EXIT.absent,
     means: "The fleet has no region of that name.",
     remedy: "`patina status` lists the regions." },
@@ -162,7 +162,7 @@ export const ERRORS = {
   // An agent cannot start, or cannot go on under its identity.
   "config-invalid": { http: 500, exit: EXIT.failed,
     means: "A configuration, a key file or a host file is missing or invalid.",
-    remedy: "Correct the file that the message names. `patina check FILE` tests a configuration." },
+    remedy: "Correct the file that the message names. `patina config check FILE` tests a configuration." },
   "schema-invalid": { http: 400, exit: EXIT.failed,
     means: "The schema is malformed, breaks a rule, or does not fit the existing rows.",
     remedy: "Correct the line that the message names. `patina schema plan` tests a schema." },

@@ -45,7 +45,7 @@ async function split(from: string, to: string, options: SplitFlags): Promise<voi
   const workers = (await runningWorkers(fleet, to)).filter((worker) => !staying.has(worker));
   if (workers.length === 0) {
     throw new AppError("row-absent", `no worker has gone from ${from} to ${to}`, {
-      hint: `Stop a worker's agent of ${from}, and join the worker to ${to} under the same name: ops/guide/operate/split-a-region.md.`,
+      hint: `Stop a worker's agent of ${from}, and join the worker to ${to} under the same name: ops/guide/operate/regions.md#splitting-a-region.`,
     });
   }
   const source = await findRegionAgent(fleet, from);

@@ -95,7 +95,7 @@ async function host(given: string, options: ClusterOptions): Promise<void> {
       ? `members evict ${node.slice(0, 8)} --global`
       : `workers remove ${worker} --region ${cluster}`;
   note(
-    `Its peers will soon take it for dead. Then run: patina ${next}. If it is in other hands, see ops/guide/operate/renew-keys.md.`,
+    `Its peers will soon take it for dead. Then run: patina ${next}. If it is in other hands, see ops/guide/operate/keys.md.`,
   );
 }
 

@@ -147,7 +147,7 @@ beforeAll(async () => {
     const replaced = isAtWorker ? fleet.hosts("global") : [];
     const config = replaced.reduce(
       (text, { dns }) => text.replaceAll(dns, fleet.host("iad-1").dns),
-      guideBlock(fleet, `integrate/${name}`),
+      guideBlock(fleet, `integrate/proxies#${name}`),
     );
     const tool = await startTool(fleet, name, port, config);
     tools.push(tool);

@@ -153,7 +153,7 @@ test("Drizzle writes and reads rows, and the schema becomes a type", async () =>
   const { stdout, stderr } = await runCommand(process.execPath, [
     "--input-type=module",
     "-e",
-    guideBlock(fleet, "integrate/drizzle"),
+    guideBlock(fleet, "use/client#Drizzle"),
   ]);
   expect(stdout + stderr).toBe("[ { id: 'd-1', app: 'typed', state: 'started' } ]\n");
   const types = await fleet.patina("schema", "types", "--region", "iad");

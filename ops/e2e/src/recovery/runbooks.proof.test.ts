@@ -180,7 +180,7 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
     await fleet.loseDisks("global");
     await fleet.machines.spread("meanwhile", 1, fleet.workers);
     await fleet.startAgents("global");
-    await page.next("global restore");
+    await page.next("region restore --global");
     expect(await fleet.client("global-1").request("/v1/apps/meanwhile/placement")).toMatchObject({ result: "found" });
     await page.next("verify");
     await judge({ stopping: "global" });

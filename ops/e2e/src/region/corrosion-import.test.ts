@@ -23,7 +23,7 @@ test("a running cluster's rows arrive exactly, and so do its later changes", { t
   expect([early.status, early.stderr]).toEqual([6, expect.stringContaining("lacks the table tasks")]);
   expect((await fleet.patina("import", "--corrosion", files.SCHEMA, "--region", "iad")).status).toBe(2);
 
-  const page = new Runbook("../guide/integrate/move-from-corrosion", fleet.patina);
+  const page = new Runbook("../guide/integrate/corrosion#Moving a cluster", fleet.patina);
   await page.next("schema apply", files);
   expect(await page.next("import", files)).toMatch(/tasks +1500 +1500 +0/);
   corrosion.exec(

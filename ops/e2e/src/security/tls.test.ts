@@ -180,7 +180,7 @@ describe("in a running fleet", { timeout: 120_000 }, () => {
     await whole();
   });
 
-  /** Follows "Replacing an authority" in ops/guide/operate/security.md. */
+  /** Follows "Replacing an authority" in ops/guide/operate/keys.md. */
   test("a region's authority is replaced, and the global tier never loses sight of the region", async () => {
     const routers = fleet.hosts("global");
     const lost: string[] = [];

@@ -52,10 +52,11 @@ describe("the guide's examples run as printed", () => {
     const clone = mkdtempSync(join(dir, "clone-"));
     symlinkSync(join(dir, "fleet"), join(clone, ".patina"));
     symlinkSync(join(CHECKOUT, "regional"), join(clone, "regional"));
-    const places = Object.fromEntries(
-      [7107, 7109, 7111].map((port, i) => [`http://127.0.0.1:${port}`, fleet.api("iad", i)]),
-    );
-    const page = new Runbook(`../guide/use/${name}`, fleet.patina);
+    const places = {
+      ...Object.fromEntries([7107, 7109, 7111].map((port, i) => [`http://127.0.0.1:${port}`, fleet.api("iad", i)])),
+      "http://127.0.0.1:7113": fleet.api("fra", 0),
+    };
+    const page = new Runbook(`../guide/${name}`, fleet.patina);
     return { page, terminal: new Terminal(page, clone, places) };
   }
 
@@ -66,8 +67,33 @@ describe("the guide's examples run as printed", () => {
       SETTLES_WITHIN_MS,
     );
 
+  test("the README", needs("curl"), async () => {
+    const { page, terminal } = open("../../README#The three jobs");
+    await terminal.next("npx patina exec");
+    await terminal.next("npx patina verify");
+    expect(await terminal.next("npx patina query")).toMatch(/demo-1 +demo/);
+    expect(await terminal.next("npx patina apps resolve")).toMatch(/iad +demo-1 +started/);
+    expect(JSON.parse(await terminal.next("curl"))).toMatchObject({ endpoints: [{ id: "demo-1", region: "iad" }] });
+    await terminal.next("npx patina checkpoint create");
+    expect(await terminal.next("npx patina region restore")).toContain("machines");
+    expect(page.left).toEqual([]);
+  });
+
+  test("the first steps", needs("curl"), async () => {
+    const { page, terminal } = open("first-steps#A fleet on your computer");
+    for (const command of ["exec", "exec", "verify"]) await terminal.next(`npx patina ${command}`);
+    expect(await terminal.next("npx patina apps resolve")).toMatch(/fra +shop-2[^]*iad +shop-1/);
+    expect(JSON.parse(await terminal.next("curl"))).toMatchObject({ endpoints: [{ id: "shop-2" }, { id: "shop-1" }] });
+    await terminal.next("npx patina exec");
+    const stream = terminal.follow("curl");
+    onTestFinished(async () => stream.stop());
+    const hasOnlyFar = (): boolean => /"endpoints":\[\{"id":"shop-1"[^{]*\}\]/.test(stream.output());
+    await until(() => `only the far machine in ${stream.output()}`, hasOnlyFar, SETTLES_WITHIN_MS);
+    expect(page.left).toEqual([]);
+  });
+
   test("live queries", needs("curl"), async () => {
-    const { page, terminal } = open("live-queries");
+    const { page, terminal } = open("use/live-queries");
     await client("iad", 0).transact([insert("m-live", "web")]);
     const stream = terminal.follow("curl");
     onTestFinished(async () => stream.stop());
@@ -88,7 +114,7 @@ describe("the guide's examples run as printed", () => {
   });
 
   test("data in a region", needs("curl", "sqlite3", "cat"), async () => {
-    const { page, terminal } = open("data");
+    const { page, terminal } = open("use/data");
     await readAndWrite(terminal);
     await changeSchema(terminal);
     await writeObjects(terminal);

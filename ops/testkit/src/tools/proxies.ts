@@ -1,6 +1,6 @@
 /** Runs real proxies and monitors against a test fleet, with the configurations of the guide, which need `NO_CREDENTIALS`. */
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdtempSync, writeFileSync } from "node:fs";
 import { get, type IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
@@ -8,6 +8,7 @@ import { must } from "@patina/base";
 import { freePorts } from "@patina/security/testing";
 import type { Fleet } from "../fleet/fleet.js";
 import { type Started, startProgram } from "../processes/commands.js";
+import { manualBlocks } from "./manual.js";
 
 export interface RunningTool extends Started {
   /** The machines of the app `hello` that it uses now, as sorted hosts. The machines must answer with their host. */
@@ -28,9 +29,8 @@ type Tool = (typeof TOOLS)[number];
 /** Enough for a proxy that chooses among three machines by chance. */
 const REQUESTS = 20;
 
-/** The first block of a page in this language, with the addresses of this fleet. */
+/** The first block of a page or section in this language, with the addresses of this fleet. */
 export function guideBlock(fleet: Fleet, page: string, language = "\\w+"): string {
-  const guide = readFileSync(new URL(`../../../guide/${page}.md`, import.meta.url), "utf8");
   const [router, second = router] = fleet.hosts("global");
   const places: Record<string, string | undefined> = {
     7101: router?.api,
@@ -39,7 +39,7 @@ export function guideBlock(fleet: Fleet, page: string, language = "\\w+"): strin
     7126: second?.dns,
     7128: router?.consul,
   };
-  const block = must(new RegExp(`\`\`\`${language}\\n([^]*?)\`\`\``).exec(guide)?.[1], `a block in ${page}`);
+  const block = must(manualBlocks(page, language)[0], `a block in ${page}`);
   return block.replaceAll(/127\.0\.0\.1:(71\d\d)/g, (_, port: string) =>
     must(places[port], port).replace("https://", ""),
   );
@@ -50,7 +50,7 @@ export async function startTool(
   fleet: Fleet,
   tool: Tool,
   appPort: number,
-  config = guideBlock(fleet, `integrate/${tool}`),
+  config = guideBlock(fleet, tool === "prometheus" ? "integrate/prometheus" : `integrate/proxies#${tool}`),
 ): Promise<RunningTool> {
   const listen = `127.0.0.1:${await freePorts(1)}`;
   const dir = mkdtempSync(join(fleet.dir, tool));

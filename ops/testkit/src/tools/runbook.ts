@@ -1,9 +1,8 @@
 /** Runs the commands of a runbook in their order, with values for its variables. */
-import { readFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
-import type { CommandResult } from "../processes/commands.js";
 
-const RUNBOOKS = new URL("../../../runbooks/", import.meta.url);
+import type { CommandResult } from "../processes/commands.js";
+import { manualBlocks } from "./manual.js";
+
 const COMMAND = "npx patina ";
 
 /** By name, the value of each variable. */
@@ -13,11 +12,9 @@ export class Runbook {
   readonly #patina: (...args: string[]) => Promise<CommandResult>;
   readonly #commands: string[];
 
-  /** Throws if the runbook does not exist. */
+  /** `name` may also lead to another page or section, such as `../guide/use/data`. Throws if it does not exist. */
   constructor(name: string, patina: (...args: string[]) => Promise<CommandResult>) {
-    const text = readFileSync(fileURLToPath(new URL(`${name}.md`, RUNBOOKS)), "utf8");
-    const blocks = [...text.matchAll(/^ *```sh\n([\s\S]*?)^ *```$/gm)].map(([, block = ""]) => block);
-    this.#commands = blocks
+    this.#commands = manualBlocks(`../runbooks/${name}`, "sh")
       .flatMap((block) =>
         block
           .replaceAll("\\\n", "")

@@ -1,4 +1,4 @@
-/** The web page: routers serve it, and each region reports its own health to them. Manual: ops/guide/operate/page.md. */
+/** The web page: routers serve it, and each region reports its own health to them. Manual: ops/guide/operate/monitoring.md#the-web-page. */
 import { serve } from "@patina/api";
 import { API } from "@patina/contract";
 import type { Feature } from "@patina/daemon";

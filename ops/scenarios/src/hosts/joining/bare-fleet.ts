@@ -12,6 +12,8 @@ import {
   patinaIn,
   run,
   runCommand,
+  type Started,
+  startProgram,
   until,
 } from "@patina/testkit";
 import { Host } from "../host.js";
@@ -86,6 +88,30 @@ export class BareFleet {
     }
   }
 
+  /** The command line of `patina` on every host. */
+  get program(): readonly string[] {
+    return [process.execPath, this.#bin];
+  }
+
+  host(address: string): Host {
+    return must(this.#hosts.get(address), address);
+  }
+
+  /** The program runs until the sandbox ends. */
+  startOn(address: string, ...program: readonly string[]): Started {
+    say(`${address}$ ${program.join(" ")}`);
+    const [command, ...args] = this.host(address).command(...program);
+    return startProgram(command, args, this.env);
+  }
+
+  /** Does the work of `systemctl restart`. */
+  async restart(address: string, cluster: string): Promise<void> {
+    await this.stop(address);
+    const agent = this.#launch(address, ["agent", "--config", `/etc/patina/${cluster}.toml`], "");
+    this.#agents.set(address, agent);
+    await agent.ready();
+  }
+
   async stop(address: string): Promise<void> {
     const agent = must(this.#agents.get(address), address);
     this.#agents.delete(address);
@@ -95,22 +121,27 @@ export class BareFleet {
   /** Without systemd, the first `join` on a machine stays in the foreground as its agent. */
   async #join(address: string, file: string): Promise<void> {
     say(`${address}$ patina join - < ${file}`);
-    const host = must(this.#hosts.get(address), address);
-    const agent = new Agent({
-      name: address,
-      api: `http://${address}:8080`,
-      command: host.command(process.execPath, this.#bin, "join", "-"),
-      input: readFileSync(file, "utf8"),
-      env: address.startsWith("global") ? DNS : {},
-      log: host.path("journal"),
-      restarts: false,
-    });
-    agent.launch();
+    const agent = this.#launch(address, ["join", "-"], readFileSync(file, "utf8"));
     if (this.#agents.has(address))
       return expectThat((await agent.ended()) === 0, `join failed on ${address}: ${agent.lastWords()}`);
     this.#agents.set(address, agent);
     await agent.ready();
     say(`${address} is ready`);
+  }
+
+  #launch(address: string, args: readonly string[], input: string): Agent {
+    const host = this.host(address);
+    const agent = new Agent({
+      name: address,
+      api: `http://${address}:8080`,
+      command: host.command(...this.program, ...args),
+      input,
+      env: address.startsWith("global") ? DNS : {},
+      log: host.path("journal"),
+      restarts: false,
+    });
+    agent.launch();
+    return agent;
   }
 }
 

@@ -1,25 +1,24 @@
 /** Follows the pages about a fleet's life on running machines: new keys, and a region that is added, split off and retired. */
 import { readFileSync } from "node:fs";
-import { join } from "node:path";
-import { CHECKOUT, expectThat } from "@patina/testkit";
+import { expectThat, manualBlocks } from "@patina/testkit";
 import { type BareFleet, say } from "./bare-fleet.js";
 
 export async function followLife(fleet: BareFleet): Promise<void> {
-  await follow(fleet, "add-a-region");
+  await follow(fleet, "regions#Adding a region");
   await start(fleet, "syd-1", "far");
 
   await start(fleet, "iad-3", "parted");
-  await follow(fleet, "split-a-region");
+  await follow(fleet, "regions#Splitting a region");
   const parted = await fleet.eventually(["apps", "resolve", "parted"], /ewr +parted-1 +started +iad-3/);
   expectThat(!/iad +parted-1/.test(parted), `the machine has left iad: ${parted}`);
 
-  await follow(fleet, "retire-a-region");
+  await follow(fleet, "regions#Retiring a region");
   const { status, stdout } = await fleet.attempt("apps", "resolve", "far");
   expectThat(status === 3, `the retired region's app is absent: ${stdout}`);
 
   const authority = (): string => readFileSync("patina-fleet/authorities/iad/ca.crt", "utf8");
   const before = authority();
-  await follow(fleet, "renew-keys");
+  for (const section of ["Once a year", "After a key has leaked"]) await follow(fleet, `keys#${section}`);
   expectThat(!authority().includes(before), "the old authority is trusted no longer");
   await start(fleet, "iad-2", "rotated");
   await fleet.eventually(["verify", "--all"]);
@@ -46,10 +45,7 @@ async function start(fleet: BareFleet, worker: string, app: string): Promise<voi
 /** A command may have to wait until agents have loaded the files of the one before, as the pages say. */
 async function follow(fleet: BareFleet, page: string): Promise<void> {
   say(`${page}:`);
-  const blocks = readFileSync(join(CHECKOUT, "ops/guide/operate", `${page}.md`), "utf8").matchAll(
-    /^ *```sh\n([^]*?)\n *```$/gm,
-  );
-  for (const line of [...blocks].flatMap(([, block = ""]) => block.split("\n"))) {
+  for (const line of manualBlocks(`operate/${page}`, "sh").flatMap((block) => block.trim().split("\n"))) {
     const [command = "", pipe] = line.replace(/ +#.*/, "").trim().split(" | ");
     say(`$ ${command}`);
     const stopped = /^ssh root@(\S+) systemctl disable --now patina-/.exec(command)?.[1];

@@ -19,7 +19,10 @@ export const lostGlobalTier: Followed = {
     await Promise.all(agents.map(async ({ service }) => service.kill()));
     for (const { host } of agents) rmSync(host.path("/var/lib/patina/global"), { recursive: true });
     await startMachine(deployment.agent("fra", 0), "g-2", "meanwhile");
-    expectThat(/global is restored from .* as generation \d/.test(await page.next("global restore")), "it is restored");
+    expectThat(
+      /global is restored from .* as generation \d/.test(await page.next("region restore --global")),
+      "it is restored",
+    );
     await deployment.start("global");
     await waitUntilResolved(deployment, "before", "fra");
     await waitUntilResolved(deployment, "meanwhile", "iad");

@@ -1,0 +1,75 @@
+/** The page of commands, from the program that parses them. */
+import { programFor } from "@patina/cli";
+import type { Command } from "commander";
+import { code, page, table } from "./markdown.js";
+
+type Row = readonly [term: string, meaning: string];
+
+/** An option that so many commands have is explained only once. */
+const SHARED_BY = 30;
+
+export async function commandsPage(): Promise<string> {
+  const program = await programFor(undefined);
+  const all = listedIn(program).flatMap(treeOf);
+  const uses = all.flatMap(optionsOf).map((row) => JSON.stringify(row));
+  const shared = new Set(uses.filter((use) => uses.filter((other) => other === use).length >= SHARED_BY));
+  const groups = new Set(listedIn(program).map((command) => command.helpGroup()));
+  return page("Commands", "the descriptions and examples in ops/cli/src", [
+    "`patina COMMAND --help` prints the same. [Installing](../operate/install.md#which-fleet-a-command-works-on) explains how a " +
+      "command finds its fleet, and [Errors](errors.md) has the exit statuses.",
+    "## Shared options",
+    table(
+      ["option", "meaning"],
+      [...shared].map((row) => JSON.parse(row) as Row),
+    ),
+    ...[...groups].flatMap((group) => [
+      `## ${group.replace(/:$/, "")}`,
+      ...all.filter((command) => topOf(command).helpGroup() === group).flatMap((command) => blocksOf(command, shared)),
+    ]),
+  ]);
+}
+
+function blocksOf(command: Command, shared: ReadonlySet<string>): string[] {
+  const help = command.createHelp();
+  const isShared = (row: Row): boolean => shared.has(JSON.stringify(row));
+  const ofArguments = help.visibleArguments(command).map((it): Row => [code(it.name()), help.argumentDescription(it)]);
+  const rows = [...ofArguments, ...optionsOf(command).filter((row) => !isShared(row))];
+  const others = optionsOf(command).flatMap((row) => (isShared(row) ? [row[0]] : []));
+  const description = command.description().replace(/^./, (first) => first.toUpperCase());
+  return [
+    `### ${pathOf(command)}`,
+    `${description}.`,
+    code(help.commandUsage(command).replace(" [options]", "")),
+    rows.length === 0 ? "" : table(["argument or option", "meaning"], rows),
+    others.length === 0 ? "" : `Shared options: ${others.join(", ")}.`,
+    listedIn(command).length > 0 ? "" : examplesOf(command),
+  ];
+}
+
+function optionsOf(command: Command): Row[] {
+  const help = command.createHelp();
+  return command.options
+    .filter(({ hidden }) => !hidden)
+    .map((it) => [code(it.flags), `${it.mandatory ? "required: " : ""}${help.optionDescription(it)}`]);
+}
+
+/** Commander has no way to read the text after a help, except to print it. */
+function examplesOf(command: Command): string {
+  let printed = "";
+  command.configureOutput({ writeOut: (text) => void (printed += text) }).outputHelp();
+  const lines = printed.split("\nExamples:\n")[1]?.match(/(?<=^ {2}).+/gm) ?? [];
+  return lines.length === 0 ? "" : ["```sh", ...lines, "```"].join("\n");
+}
+
+/** Former spellings still work, but are hidden here as in the help. */
+function listedIn(command: Command): Command[] {
+  const visible = command.createHelp().visibleCommands(command);
+  return command.commands.filter((child) => visible.includes(child));
+}
+
+const treeOf = (command: Command): Command[] => [command, ...listedIn(command).flatMap(treeOf)];
+
+const topOf = (command: Command): Command => (command.parent?.parent ? topOf(command.parent) : command);
+
+const pathOf = (command: Command): string =>
+  command.parent === null ? command.name() : `${pathOf(command.parent)} ${command.name()}`;

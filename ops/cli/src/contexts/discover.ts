@@ -59,6 +59,7 @@ export async function discoverFleet(url: string): Promise<Fleet> {
   const global = await find(GLOBAL_CLUSTER, first?.routers ?? []);
   const named = (await regionsAt(global)) ?? new Map(Object.keys(before?.regions ?? {}).map((name) => [name, []]));
   if (first !== undefined && first.name !== GLOBAL_CLUSTER && !named.has(first.name)) named.set(first.name, []);
+  learnPublished(named);
   const regions = await Promise.all([...named].map(async ([name, apis]) => find(name, apis)));
   const stores = [global, ...regions].flatMap(({ name, store }) =>
     store === undefined ? [] : [[name, store] as const],
@@ -76,6 +77,16 @@ export async function discoverFleet(url: string): Promise<Fleet> {
   };
   if (!isDeepStrictEqual(fleet, before)) rememberFleet(api, fleet);
   return fleet;
+}
+
+/**
+ * A host that has gone to another region is still remembered under its old one, whose credential its certificate does not get. An
+ * address that two regions publish stays as it is, until the old region's next heartbeat.
+ */
+function learnPublished(regions: ReadonlyMap<string, readonly string[]>): void {
+  const published = [...regions.values()].flat();
+  for (const [region, apis] of regions)
+    for (const api of apis) if (published.indexOf(api) === published.lastIndexOf(api)) learnApi(api, region);
 }
 
 /** A token that may only resolve apps, or touch some, finds no other agent. The command then works at this one. */

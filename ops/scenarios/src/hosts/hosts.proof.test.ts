@@ -17,12 +17,17 @@ test("runbooks hold on separate machines", { timeout: 240_000, ...skipBecause(wh
   expect(status).toBe(0);
 });
 
-test("nine bare machines become a fleet", { timeout: 240_000, ...skipBecause(whyNoSandbox()) }, async () => {
-  const { status, stdout } = await runCommand(process.execPath, [MAIN, "join"]);
-  expect(stdout).toContain("ok: nine machines are a fleet");
-  expect(stdout).toContain("work with enforced access");
-  expect(status).toBe(0);
-});
+test(
+  "nine bare machines become a fleet, which changes its regions and keys",
+  { timeout: 600_000, ...skipBecause(whyNoSandbox()) },
+  async () => {
+    const { status, stdout } = await runCommand(process.execPath, [MAIN, "life"]);
+    expect(stdout).toContain("ok: nine machines are a fleet");
+    expect(stdout).toContain("work with enforced access");
+    expect(stdout).toContain("regions were added, split and retired");
+    expect(status).toBe(0);
+  },
+);
 
 test("an example configuration is changed only where it says so", () => {
   expect(() => configureExample("global", "global", { "gossip.address": "0.0.0.0:1" })).toThrow(

@@ -7,6 +7,7 @@ import { root } from "./step.mjs";
 /** The links in `node_modules/@patina` are relative, so their copies lead to the copied packages. */
 const COPIED = [
   "package.json",
+  "package-lock.json",
   "tsconfig.json",
   "packages",
   "regional",
@@ -23,7 +24,7 @@ export function copyCheckout() {
   const options = { recursive: true, verbatimSymlinks: true, preserveTimestamps: true };
   for (const path of COPIED) if (existsSync(join(root, path))) cpSync(join(root, path), join(home, path), options);
   for (const name of readdirSync(join(root, "node_modules"))) {
-    if (name === "@patina" || name.startsWith(".")) continue;
+    if (name === "@patina" || (name.startsWith(".") && name !== ".package-lock.json")) continue;
     symlinkSync(join(root, "node_modules", name), join(home, "node_modules", name));
   }
   return home;

@@ -11,7 +11,7 @@ import { root } from "../build/step.mjs";
 import { patch } from "./patch.mjs";
 import { PLANTED } from "./planted.mjs";
 
-const DEADLINE_MS = 300_000;
+const DEADLINE_MS = 600_000;
 
 /** Writes a source file and its compiled file, because child processes and other packages run the compiled one. */
 function write(home, file, source) {
@@ -47,7 +47,7 @@ async function complaintOf(home, ...tests) {
   if (code !== 0 && !/\b[1-9]\d* failed/.test(output)) throw new Error(`the test did not run:\n${output.slice(-3000)}`);
   if (code === 0) return undefined;
   const lines = output.split("\n").filter((line) => /^(Caused by: )?\w*Error: /.test(line.trim()));
-  return (lines.at(-1) ?? "it failed").trim().slice(0, 120);
+  return (lines.at(-1) ?? "it failed").trim();
 }
 
 async function run(mutants) {
@@ -64,11 +64,12 @@ async function run(mutants) {
       write(home, mutant.file, patch(original, mutant));
       const complaint = await complaintOf(home, mutant.test);
       write(home, mutant.file, original);
-      if (complaint === undefined) survived++;
+      const isCaught = complaint !== undefined && (mutant.complaint?.test(complaint) ?? true);
+      if (!isCaught) survived++;
       const seconds = ((performance.now() - startedAt) / 1000).toFixed(1);
-      const verdict = complaint === undefined ? "SURVIVED" : "caught  ";
+      const verdict = isCaught ? "caught  " : "SURVIVED";
       process.stdout.write(`${verdict} ${seconds.padStart(6)} s  ${mutant.name}\n`);
-      if (complaint !== undefined) process.stdout.write(`                   ${complaint}\n`);
+      if (complaint !== undefined) process.stdout.write(`                   ${complaint.slice(0, 200)}\n`);
     }
   } finally {
     rmSync(home, { recursive: true, force: true });

@@ -1,8 +1,8 @@
 /**
  * `npm run scenarios [-- NAME…] [--list] [--seed N] [--short] [--members N] [--keep]`: replays failures of other systems in
  * simulation, plays faults of real machines on real agents, each in its own namespaces, and follows runbooks on separate
- * machines. Exits with 1 if a scenario fails. `faults` is not among the scenarios: it plays random faults for minutes, and has
- * options of its own.
+ * machines. Exits with 1 if a scenario fails. `faults` and `year` are not among the scenarios: they draw their events from a seed,
+ * and have options of their own.
  */
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
@@ -13,6 +13,7 @@ import { RUNBOOKS } from "./hosts/list.js";
 import { SCENARIOS } from "./list.js";
 import { REAL_SCENARIOS } from "./real/list.js";
 import type { Scenario } from "./scenario.js";
+import { yearCommand } from "./year/command.js";
 
 const SANDBOXED = fileURLToPath(new URL("./real/sandboxed.js", import.meta.url));
 const JOIN = fileURLToPath(new URL("./hosts/joining/sandboxed.js", import.meta.url));
@@ -55,6 +56,7 @@ const NAMES = [
 
 const [first, ...rest] = process.argv.slice(2);
 if (first === "faults") process.exit(await faultsCommand(rest));
+if (first === "year") process.exit(await yearCommand(rest));
 
 const { values, positionals } = parseOrder();
 
@@ -72,6 +74,7 @@ if (values.help) {
   process.stdout.write(`${ALL_RUNBOOKS.padEnd(16)} every runbook below, followed on nine machines\n`);
   for (const { name, title } of RUNBOOKS) process.stdout.write(`${name.padEnd(16)} ${title}\n`);
   process.stdout.write(`${"faults".padEnd(16)} random faults for minutes, while clients write (\`faults --help\`)\n`);
+  process.stdout.write(`${"year".padEnd(16)} a fleet's operations and accidents of a year (\`year --help\`)\n`);
 } else if (isValidOrder()) {
   const areGood = simulated.map(simulate);
   process.exitCode = (await playAll()) || (areGood.includes(false) ? 1 : 0);

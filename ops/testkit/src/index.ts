@@ -11,8 +11,8 @@ export { PoorLink } from "./loopback/poor-link.js";
 export type { Machine, NewMachine } from "./fleet/machines.js";
 export { NO_CREDENTIALS, type Settings, withSettings } from "./fleet/settings.js";
 export { hostNameOf } from "./loopback/names.js";
-export { type Finding, FLAWLESS, type Report } from "./observer/findings.js";
-export { Observer } from "./observer/observer.js";
+export { type Finding, FLAWLESS, type Report, type Subject, type Verdict } from "./observer/findings.js";
+export { Observer, type ObserverOptions } from "./observer/observer.js";
 export { Agent, type Digest, type Readiness } from "./processes/agent.js";
 export { untilEqual, untilJoined } from "./processes/agreement.js";
 export {

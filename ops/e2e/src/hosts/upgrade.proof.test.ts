@@ -1,5 +1,5 @@
 /** Real agents of the release b5eda3d beside those of this checkout. */
-import { agentCommand, buildRelease, hasRelease } from "@patina/testkit";
+import { buildRelease, hasRelease } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 import { expectRows, idsOf, put, remove, untilForgotten } from "../testing/replicas.js";
@@ -24,8 +24,7 @@ test.skipIf(!hasRelease("b5eda3d"))(
     for (const [i, host] of hosts.entries()) {
       const writer = hosts[i + 1] ?? first;
       const upgrade = { isDone: false };
-      host.command = agentCommand("regional", host.config);
-      const restarted = host.restart().finally(() => (upgrade.isDone = true));
+      const restarted = host.upgrade().finally(() => (upgrade.isDone = true));
       while (!upgrade.isDone) {
         const id = `during-${rows.length}`;
         await put(writer, [id, `${id}-gone`]);

@@ -1,7 +1,7 @@
 /** Routers and workers of the release b5eda3d resolve apps beside those of this checkout, in both directions, also after moves between them. */
 import { must } from "@patina/base";
 import { lastingOpenMoves, moveMachine } from "@patina/fleet";
-import { agentCommand, buildRelease, DEFAULT_APP, type Host, hasRelease, Observer } from "@patina/testkit";
+import { buildRelease, DEFAULT_APP, type Host, hasRelease, Observer } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { agentsIn, startQuietFleet, untilConsistent } from "../testing/fleets.js";
 
@@ -48,9 +48,8 @@ test.skipIf(!hasRelease("b5eda3d"))(
     }
 
     await expectAllRight();
-    router.command = agentCommand("global", router.config);
     old.delete(router);
-    await router.restart();
+    await router.upgrade();
     await expectAllRight();
   },
   600_000,

@@ -1,24 +1,9 @@
 /** Machine files, tokens and certificates of the release b5eda3d keep working, and can be revoked during and after an upgrade. */
 import { join } from "node:path";
-import {
-  agentCommand,
-  buildRelease,
-  hasRelease,
-  type Host,
-  outputOf,
-  patinaIn,
-  runCommand,
-  succeeds,
-  until,
-} from "@patina/testkit";
+import { buildRelease, hasRelease, type Host, outputOf, patinaIn, runCommand, succeeds, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 import { clientPair, clientWith, headerFor, isAccepted } from "../testing/listeners.js";
-
-async function upgrade(host: Host): Promise<void> {
-  host.command = agentCommand(host.role, host.config);
-  await host.restart();
-}
 
 test.skipIf(!hasRelease("b5eda3d"))(
   "credentials of b5eda3d last through an upgrade, and those revoked during it stay revoked",
@@ -48,14 +33,14 @@ test.skipIf(!hasRelease("b5eda3d"))(
     const [kept, lost] = [await credentialsOf("kept"), await credentialsOf("lost")];
     await lost.untilAccepted(second, true, true);
 
-    await upgrade(first);
+    await first.upgrade();
     await lost.untilAccepted(first, true, true);
     await outputOf(fleet.patina("revoke", "token", lost.token, "--region", "iad"));
     await outputOf(fleet.patina("revoke", "certificate", lost.certificate, "--region", "iad"));
     await lost.untilAccepted(first, false, false);
     await lost.untilAccepted(second, false, true); // An earlier agent knows no revoked certificates.
 
-    await upgrade(second);
+    await second.upgrade();
     await lost.untilAccepted(second, false, false);
     for (const host of [first, second]) expect(await kept.areAccepted(host)).toBe("true,true");
   },

@@ -8,7 +8,7 @@ import { must } from "@patina/base";
 import { Loopback } from "../loopback/loopback.js";
 import { untilEqual, untilJoined } from "../processes/agreement.js";
 import { type CommandResult, type Environment, outputOf, QUICK_START, runCommand } from "../processes/commands.js";
-import { PATINA } from "../processes/programs.js";
+import { CHECKOUT, patinaIn } from "../processes/programs.js";
 import { succeeds, until } from "../until.js";
 import { GLOBAL, Host } from "./host.js";
 import { actAsOperator, forgetAgent } from "./identity.js";
@@ -37,6 +37,12 @@ export interface FleetOptions {
   readonly checkpoints?: string;
   /** The directory of the release that makes the fleet's directory and the machines' files. Default: this checkout. */
   readonly madeBy?: string;
+  /** The directory of the release that the first hosts' agents run. Default: `installed`. */
+  readonly release?: string;
+  /** The directory of the installed package, which has today's agents and command. Default: this checkout. */
+  readonly installed?: string;
+  /** The fleet's clocks start so far back. TLS keeps the real time, and accepts what is issued until skips have caught up with it. */
+  readonly daysAgo?: number;
   /** Changes of the configuration that `patina fleet add` writes. */
   readonly settings?: (host: Host) => Settings;
 }
@@ -51,6 +57,7 @@ export class Fleet {
   /** Has all files of the fleet, and is deleted with it. Tests may put their own here. */
   readonly dir: string;
   readonly checkpoints: string;
+  readonly installed: string;
   readonly machines = new Machines();
   readonly #options: FleetOptions;
   readonly #loopback: Loopback;
@@ -65,14 +72,15 @@ export class Fleet {
     this.checkpoints = options.checkpoints ?? pathToFileURL(join(dir, "checkpoints")).href;
     this.#options = options;
     this.#loopback = loopback;
-    this.#provisioning = new Provisioning(join(dir, "patina-fleet"), loopback.ports, options.madeBy);
+    this.installed = options.installed ?? CHECKOUT;
+    this.#provisioning = new Provisioning(join(dir, "patina-fleet"), loopback, options.madeBy ?? this.installed);
     mkdirSync(join(dir, "checkpoints"));
   }
 
   /** Resolves once all agents are ready and know each other. After a failure, nothing is left. */
   static async start(options: FleetOptions = {}): Promise<Fleet> {
     const dir = mkdtempSync(join(tmpdir(), "patina-fleet-"));
-    const fleet = new Fleet(dir, await Loopback.create(dir), options);
+    const fleet = new Fleet(dir, await Loopback.create(dir, (options.daysAgo ?? 0) * 24 * HOUR_MS), options);
     try {
       await fleet.#setUp();
       return fleet;
@@ -147,7 +155,13 @@ export class Fleet {
 
   /** Runs `patina` as the operator. */
   readonly patina = async (...args: readonly string[]): Promise<CommandResult> =>
-    runCommand(process.execPath, [SHORT_LIVED, PATINA, ...args], { ...QUICK_START, ...this.env });
+    runCommand(process.execPath, [SHORT_LIVED, patinaIn(this.installed), ...args], { ...QUICK_START, ...this.env });
+
+  /** Runs a `patina fleet` command that asks the agents, whose ports are not the usual ones here. */
+  async provision(...args: readonly string[]): Promise<CommandResult> {
+    this.#provisioning.listApis();
+    return this.patina("fleet", ...args);
+  }
 
   /** Creates a token, and waits until the running agents of its cluster accept it. */
   async token(cluster: string, right: "read" | "write" | "operate"): Promise<string> {
@@ -218,12 +232,17 @@ export class Fleet {
 
   /** The host goes for good, with its machines and its disk. Nobody deletes its rows or evicts it. */
   async remove(host: Host, how: "stop" | "kill" = "stop"): Promise<void> {
+    await this.discard(host, how);
+    await this.#provisioning.remove(host);
+  }
+
+  /** The same, but the fleet's directory keeps the host until the caller runs `patina fleet remove`. */
+  async discard(host: Host, how: "stop" | "kill" = "stop"): Promise<void> {
     this.#hosts.delete(host);
     await host[how]();
     await this.powerOff(host);
     await host.loseDisk();
     forgetAgent(host.api);
-    await this.#provisioning.remove(host);
   }
 
   /** Removes a host, and adds one with a new name and address to its cluster. */
@@ -273,6 +292,11 @@ export class Fleet {
     await this.#loopback.skip(hours * HOUR_MS + seconds * 1000);
   }
 
+  /** Makes new hosts with today's `patina fleet` from now on, in a fleet that an earlier release has made. */
+  upgradeCommand(): void {
+    this.#provisioning.use(this.installed);
+  }
+
   /** The fleet's time, in Unix ms. */
   nowMs(): number {
     return this.#loopback.nowMs();
@@ -288,7 +312,7 @@ export class Fleet {
     this.#counts.set(cluster, n);
     const name = `${cluster}-${n}`;
     const place = { cluster, name, dir: join(this.dir, name), loopback: this.#loopback };
-    const host = new Host({ ...place, isNamed: n % 2 === 0, release });
+    const host = new Host({ ...place, isNamed: n % 2 === 0, release, installed: this.installed });
     this.#hosts.add(host);
     actAsOperator(host.api, cluster, this.identity, () => this.nowMs());
     return host;
@@ -299,13 +323,13 @@ export class Fleet {
   }
 
   async #setUp(): Promise<void> {
-    const { hosts = DEFAULT_HOSTS, machines = DEFAULT_MACHINES } = this.#options;
+    const { hosts = DEFAULT_HOSTS, machines = DEFAULT_MACHINES, release } = this.#options;
     const { [GLOBAL]: routers = 0, ...regions } = hosts;
     await this.#provisioning.init(Object.keys(regions), this.checkpoints);
     const clusters = Object.entries({ [GLOBAL]: routers, ...regions }).flatMap(([name, count]) =>
       Array<string>(count).fill(name),
     );
-    const installing = clusters.map(async (cluster) => this.install(cluster));
+    const installing = clusters.map(async (cluster) => this.install(cluster, release === undefined ? {} : { release }));
     await Promise.allSettled(installing); // After a failure, no command may still write to the directory.
     await Promise.all(installing);
     await this.startAgents(GLOBAL); // A region that starts before the routers is unknown to them until its next heartbeat.

@@ -25,8 +25,10 @@ export interface HostPlace {
   readonly loopback: Loopback;
   /** Whether the fleet knows it by a host name, or by its address. */
   readonly isNamed: boolean;
-  /** The directory of the release that its agent runs. Default: this checkout. */
+  /** The directory of the release that its agent runs. Default: `installed`. */
   readonly release: string | undefined;
+  /** The directory of today's release. */
+  readonly installed: string;
 }
 
 export class Host extends Agent {
@@ -53,14 +55,15 @@ export class Host extends Agent {
   readonly nodeDir: string;
   /** The socket for programs on a worker. */
   readonly socket: string;
+  readonly #installed: string;
 
-  constructor({ cluster, name, dir, loopback, isNamed, release }: HostPlace) {
+  constructor({ cluster, name, dir, loopback, isNamed, release, installed }: HostPlace) {
     const { ports } = loopback;
     const ip = loopback.newIp();
     const address = isNamed ? hostNameOf(name, ip) : ip;
     const role = cluster === GLOBAL ? "global" : "regional";
     const config = join(dir, "etc", `${cluster}.toml`);
-    const command = agentCommand(role, config, release);
+    const command = agentCommand(role, config, release ?? installed);
     super({
       name,
       command,
@@ -68,6 +71,7 @@ export class Host extends Agent {
       log: join(dir, "agent.log"),
       env: loopback.env(ip),
     });
+    this.#installed = installed;
     this.cluster = cluster;
     this.role = role;
     this.ip = ip;
@@ -94,7 +98,17 @@ export class Host extends Agent {
 
   /** Runs `patina join` on this host, and leaves the start to the caller. */
   async join(...args: readonly string[]): Promise<CommandResult> {
-    return runPatina(["join", ...args, "--etc", this.etc, "--data", this.disk, "--no-start"], this.env);
+    return runPatina(
+      ["join", ...args, "--etc", this.etc, "--data", this.disk, "--no-start"],
+      this.env,
+      this.#installed,
+    );
+  }
+
+  /** Restarts the agent of an earlier release as today's. */
+  async upgrade(settings?: Settings): Promise<void> {
+    this.command = agentCommand(this.role, this.config, this.#installed);
+    await this.restart(settings);
   }
 
   /** Edits the configuration, which the agent reads at its next start. */

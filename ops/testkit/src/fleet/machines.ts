@@ -70,6 +70,13 @@ export class Machines {
     });
   }
 
+  /** Counts a machine whose row another program writes, from the moment at which `untilWritten` resolves. */
+  async adopt(machine: Machine, untilWritten: () => Promise<unknown>): Promise<void> {
+    this.#lives.set(machine, { machine, registeredMs: Infinity, endedMs: Infinity });
+    await untilWritten();
+    this.#lifeOf(machine).registeredMs = performance.now();
+  }
+
   /** Starts the machine again on another worker, lets `moveRow` move its row there, and ends it on the old one. */
   async move(machine: Machine, worker: Host, moveRow: (moved: Machine) => Promise<unknown>): Promise<Machine> {
     const moved = this.#create({ ...machine, worker });

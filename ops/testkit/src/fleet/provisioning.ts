@@ -2,9 +2,9 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
-import type { Ports } from "../loopback/loopback.js";
+import type { Loopback, Ports } from "../loopback/loopback.js";
 import { outputOf, QUICK_START, runCommand } from "../processes/commands.js";
-import { CHECKOUT, patinaIn } from "../processes/programs.js";
+import { patinaIn } from "../processes/programs.js";
 import { DNS_DOMAIN, type Host } from "./host.js";
 import { type Settings, withSettings } from "./settings.js";
 
@@ -14,16 +14,22 @@ export class Provisioning {
   /** The operator's directory of the fleet. */
   readonly dir: string;
   readonly #ports: Ports;
-  readonly #patina: string;
+  readonly #loopback: Loopback;
+  #patina: string;
   /** The hosts that have a machine's file, with their settings. */
   readonly #listed = new Map<Host, Settings>();
   #lastCommand: Promise<unknown> = Promise.resolve();
 
   /** `release` is the directory of the release whose `patina fleet` is used. */
-  constructor(dir: string, ports: Ports, release = CHECKOUT) {
+  constructor(dir: string, loopback: Loopback, release: string) {
     this.#patina = patinaIn(release);
     this.dir = dir;
-    this.#ports = ports;
+    this.#loopback = loopback;
+    this.#ports = loopback.ports;
+  }
+
+  use(release: string): void {
+    this.#patina = patinaIn(release);
   }
 
   async init(regions: readonly string[], checkpoints: string): Promise<void> {
@@ -43,13 +49,17 @@ export class Provisioning {
 
   /** Returns what the command has printed, for `deliver`. */
   async addSigner(host: Host): Promise<string> {
-    // A signer tells hosts the URLs of signers and routers, which have other ports here.
+    this.listApis(); // A signer tells hosts the URLs of signers and routers.
+    const file = join(this.dir, `${host.name}.machine`);
+    return this.#fleet("add", host.cluster, host.name, "--address", host.address, "--signer", "--out", file);
+  }
+
+  /** Writes the hosts' URLs into the fleet's directory, as an operator does who has changed their port. */
+  listApis(): void {
     const path = join(this.dir, "fleet.json");
     const plan = JSON.parse(readFileSync(path, "utf8")) as { machines: { address: string }[] };
     const machines = plan.machines.map((machine) => ({ ...machine, api: this.#hostAt(machine.address).api }));
     writeFileSync(path, JSON.stringify({ ...plan, machines }));
-    const file = join(this.dir, `${host.name}.machine`);
-    return this.#fleet("add", host.cluster, host.name, "--address", host.address, "--signer", "--out", file);
   }
 
   /** Joins each host that a `patina fleet` command has printed with its file. */
@@ -110,12 +120,13 @@ export class Provisioning {
   }
 
   /**
-   * These commands rewrite one file, so they run in turn. They keep the real time, by which TLS judges the certificates that they
-   * issue.
+   * These commands rewrite one file, so they run in turn. They never run ahead of the real time, by which TLS judges the
+   * certificates that they issue.
    */
   async #fleet(...args: readonly string[]): Promise<string> {
     const command = [this.#patina, "fleet", ...args, "--dir", this.dir];
-    const running = this.#lastCommand.then(async () => outputOf(runCommand(process.execPath, command, QUICK_START)));
+    const env = { ...QUICK_START, ...(this.#loopback.isInThePast ? this.#loopback.env() : {}) };
+    const running = this.#lastCommand.then(async () => outputOf(runCommand(process.execPath, command, env)));
     this.#lastCommand = running.catch(() => undefined); // Its own caller gets the error.
     return running;
   }

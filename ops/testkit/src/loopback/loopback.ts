@@ -19,10 +19,11 @@ export type Ports = Readonly<Record<"gossip" | "api" | "dns" | "consul" | "corro
 export class Loopback {
   readonly ports: Ports;
   readonly #file: string;
-  #conditions: Conditions = { cuts: {}, delays: {}, skips: [] };
+  #conditions: Conditions;
   #hosts = 0;
 
-  private constructor(dir: string, port: number) {
+  private constructor(dir: string, port: number, behindMs: number) {
+    this.#conditions = { cuts: {}, delays: {}, skips: behindMs === 0 ? [] : [{ atMs: 0, byMs: -behindMs }] };
     this.ports = {
       gossip: port,
       api: port + 1,
@@ -36,9 +37,9 @@ export class Loopback {
     this.#write();
   }
 
-  static async create(dir: string): Promise<Loopback> {
+  static async create(dir: string, behindMs = 0): Promise<Loopback> {
     resolveHostNames();
-    return new Loopback(dir, await freePorts(7));
+    return new Loopback(dir, await freePorts(7), behindMs);
   }
 
   /** Fleets may have the same addresses, since their ports differ. */
@@ -56,6 +57,10 @@ export class Loopback {
   /** The fleet's time, in Unix ms. */
   nowMs(): number {
     return Date.now() + aheadMs(this.#conditions, Date.now());
+  }
+
+  get isInThePast(): boolean {
+    return aheadMs(this.#conditions, Date.now()) < 0;
   }
 
   /** Cuts both directions between these addresses and those. */

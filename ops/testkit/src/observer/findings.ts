@@ -40,7 +40,7 @@ export interface Span {
   toMs: number;
 }
 
-type Subject = Pick<Finding, "interface" | "host" | "app">;
+export type Subject = Pick<Finding, "interface" | "host" | "app">;
 
 interface Tally {
   readonly dead: Set<string>;

@@ -9,7 +9,7 @@ import { DEFAULT_APP, type Fleet } from "../fleet/fleet.js";
 import type { Host } from "../fleet/host.js";
 import type { Life } from "../fleet/machines.js";
 import { until } from "../until.js";
-import { Findings, isRight, type Report, type Verdict } from "./findings.js";
+import { Findings, isRight, type Report, type Subject, type Verdict } from "./findings.js";
 import { type Interface, INTERFACES, PROBES } from "./interfaces.js";
 import { judge } from "./judge.js";
 import type { Ask, Probe } from "./probe.js";
@@ -24,6 +24,8 @@ export interface ObserverOptions {
   readonly answerWithinMs: number;
   /** The pause between two questions to one interface. */
   readonly everyMs: number;
+  /** Hears of every answer, judged with the lag. */
+  readonly onAnswer: (subject: Subject, verdict: Verdict, askedMs: number) => void;
 }
 
 const DEFAULTS: ObserverOptions = {
@@ -33,6 +35,7 @@ const DEFAULTS: ObserverOptions = {
   lagMs: 2000,
   answerWithinMs: 5000,
   everyMs: 500,
+  onAnswer: () => undefined,
 };
 const RIGHT_WITHIN_MS = 40_000;
 
@@ -145,6 +148,7 @@ export class Observer {
       const toMs = performance.now();
       this.#latest.set(question, { askedMs, verdict: exact });
       this.#findings.add(subject, withLag, { fromMs, toMs });
+      this.#options.onAnswer(subject, withLag, askedMs);
       fromMs = toMs;
     }
     this.#latest.delete(question);

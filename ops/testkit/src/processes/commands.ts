@@ -5,7 +5,7 @@ import { constants } from "node:os";
 import { join } from "node:path";
 import type { Role } from "@patina/security";
 import { expectThat } from "../until.js";
-import { agentCommand, CHECKOUT, PATINA } from "./programs.js";
+import { agentCommand, CHECKOUT, patinaIn } from "./programs.js";
 
 /** Variables besides those of this process. `undefined` takes one away. */
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -70,8 +70,12 @@ export const QUICK_START: Environment = {
   NODE_COMPILE_CACHE: join(CHECKOUT, "node_modules/.cache/compiled"),
 };
 
-export async function runPatina(args: readonly string[], env: Environment = {}): Promise<CommandResult> {
-  return runCommand(process.execPath, [PATINA, ...args], { ...QUICK_START, ...env });
+export async function runPatina(
+  args: readonly string[],
+  env: Environment = {},
+  release = CHECKOUT,
+): Promise<CommandResult> {
+  return runCommand(process.execPath, [patinaIn(release), ...args], { ...QUICK_START, ...env });
 }
 
 /** For an agent that is expected to refuse its start. */

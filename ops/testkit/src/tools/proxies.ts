@@ -34,7 +34,7 @@ export function guideBlock(fleet: Fleet, page: string, language = "\\w+"): strin
   const [router, second = router] = fleet.hosts("global");
   const places: Record<string, string | undefined> = {
     7101: router?.api,
-    7107: fleet.host("iad-1").api,
+    7107: fleet.hosts("iad")[0]?.api,
     7125: router?.dns,
     7126: second?.dns,
     7128: router?.consul,

@@ -27,14 +27,14 @@ export class SteadyRequests {
   #sent = 0;
 
   /** `onOutcome` gets each answer's text, or `failed` with the reason. */
-  constructor(entrance: Entrance, onOutcome?: (text: string) => void) {
+  constructor(entrance: Entrance, onOutcome?: (text: string) => void, everyMs = EVERY_MS) {
     this.#onOutcome = onOutcome;
     this.#entrance = entrance;
     this.#timer = setInterval(() => {
       if (this.#open.size >= OPEN_MAX) return;
       const sending: Promise<void> = this.#send().finally(() => this.#open.delete(sending));
       this.#open.add(sending);
-    }, EVERY_MS);
+    }, everyMs);
   }
 
   /** Waits for the open requests. */

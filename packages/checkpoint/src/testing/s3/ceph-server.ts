@@ -36,11 +36,13 @@ export interface CephServer {
   newStoreUrl: (options?: { readonly endpoint?: string; readonly profile?: string }) => Promise<string>;
   /** Runs `radosgw-admin` on the server. */
   admin: (...args: readonly string[]) => Promise<string>;
+  /** Halts the gateway with SIGSTOP, or lets it go on with SIGCONT. */
+  signal: (signal: "SIGSTOP" | "SIGCONT") => Promise<void>;
   stop: () => Promise<void>;
 }
 
-/** Until the server stops, this process uses the server's credentials. */
-export async function startCephServer(): Promise<CephServer> {
+/** Until the server stops, this process uses the server's credentials. `gatewayEnv` can give the gateway another clock. */
+export async function startCephServer(gatewayEnv: NodeJS.ProcessEnv = {}): Promise<CephServer> {
   const dir = await mkdtemp(join(tmpdir(), "patina-ceph-"));
   const port = await freePorts(2);
   const monitorPort = port + 1;
@@ -54,7 +56,7 @@ export async function startCephServer(): Promise<CephServer> {
   Object.assign(process.env, env);
   const server = { dir, conf, endpoint: `http://127.0.0.1:${port}` };
   try {
-    await startDaemons(server, monitorPort);
+    await startDaemons(server, monitorPort, gatewayEnv);
     await waitForServer(server.endpoint);
   } catch (error) {
     await stopDaemons(dir);
@@ -70,6 +72,8 @@ export async function startCephServer(): Promise<CephServer> {
       return `s3://${bucket}/some/prefix?endpoint=${endpoint}&profile=${profile}`;
     },
     admin: async (...args) => (await run("radosgw-admin", ["-c", conf, "-n", "client.rgw", ...args])).stdout,
+    signal: async (signal) =>
+      void process.kill(Number(await readFile(join(dir, "run/client.rgw.pid"), "utf8")), signal),
     stop: async () => {
       for (const name of Object.keys(env)) delete process.env[name];
       Object.assign(process.env, before);
@@ -83,7 +87,7 @@ interface Server {
   readonly conf: string;
 }
 
-async function startDaemons({ dir, conf }: Server, monitorPort: number): Promise<void> {
+async function startDaemons({ dir, conf }: Server, monitorPort: number, gatewayEnv: NodeJS.ProcessEnv): Promise<void> {
   const fsid = await uuid();
   const osd = await uuid();
   await writeFile(conf, (await readFile(conf, "utf8")).replace("FSID", fsid));
@@ -105,7 +109,7 @@ async function startDaemons({ dir, conf }: Server, monitorPort: number): Promise
     `--secret=${SECRET}`,
   ];
   await run("radosgw-admin", ["-c", conf, "-n", "client.rgw", ...user]);
-  await run("radosgw", ["-c", conf, "-n", "client.rgw"]);
+  await run("radosgw", ["-c", conf, "-n", "client.rgw"], { env: { ...process.env, ...gatewayEnv } });
 }
 
 /** The daemons run in the background, and each writes its pid to `run/`. They have no data to save, so they are killed. */

@@ -1,0 +1,164 @@
+/** Plays an accident, ends it, and says which wrong answers the guide expects meanwhile. */
+import { setTimeout as delay } from "node:timers/promises";
+import { Rng } from "@patina/base";
+import type { Host } from "@patina/testkit";
+import type { Allowance } from "./checks/verdicts.js";
+import { DELAYS_MS } from "./delays.js";
+import type { Accident, PlannedAccident } from "./plan.js";
+import { SERVED_APP } from "./services.js";
+import { disturb, GLOBAL, REGIONS, type Scene } from "./world.js";
+
+interface Happening {
+  readonly to: string;
+  readonly allowance: Allowance;
+  readonly begin: () => Promise<unknown>;
+  readonly end: () => Promise<unknown>;
+}
+
+/** Undefined if the accident finds nothing to hit. */
+type Prepare = (scene: Scene, rng: Rng) => Happening | undefined;
+
+const PREPARE: Readonly<Record<Accident, Prepare>> = {
+  crash: atHost((_, host) => ({ begin: async () => host.kill(), end: async () => host.start() })),
+  freeze: atHost((_, host) => ({ begin: async () => host.freeze(), end: async () => host.thaw() })),
+  "disk-loss": atHost(diskLoss),
+  "power-loss": atHost(powerLoss),
+  "cut-host": cutHost,
+  "cut-region": cutRegion,
+  "routers-down": routersDown,
+  "store-down": storeDown,
+  "registrar-down": registrarDown,
+};
+
+export async function playAccident(scene: Scene, { kind, afterMs, lastsMs, seed }: PlannedAccident): Promise<void> {
+  await delay(afterMs);
+  const happening = PREPARE[kind](scene, new Rng(seed));
+  if (happening === undefined) return scene.say(`${kind} finds nothing to hit`);
+  scene.say(`${kind} hits ${happening.to}`);
+  const endAllowance = scene.verdicts.allow(happening.allowance);
+  await happening.begin();
+  await delay(lastsMs);
+  await happening.end();
+  endAllowance(DELAYS_MS.recovery);
+  scene.say(`${kind} has ended`);
+}
+
+function atHost(prepare: (scene: Scene, host: Host) => Pick<Happening, "begin" | "end">): Prepare {
+  return (scene, rng) => {
+    const host = rng.pick(scene.fleet.hosts().filter((each) => !scene.claimed.has(each) && each.isWanted));
+    if (host === undefined) return undefined;
+    scene.claimed.add(host);
+    const { begin, end } = prepare(scene, host);
+    const beginAndNote = async (): Promise<void> => {
+      const beginning = begin(); // A lost disk asks for earlier disturbances.
+      disturb(scene, host.cluster);
+      await beginning;
+    };
+    return { to: host.name, allowance: whileAway(host), begin: beginAndNote, end };
+  };
+}
+
+/** The machines of a silent worker leave the lists, and its agent lacks what has changed meanwhile until it has caught up. */
+export function whileAway(host: Host): Allowance {
+  const isRecent = since(performance.now());
+  return {
+    endpoints: ({ at, kind, machine, changedMs }) =>
+      (machine.worker === host && kind === "missing") || (at === host && isRecent(changedMs)),
+    revocations: (at, revokedMs) => at === host && isRecent(revokedMs),
+  };
+}
+
+function since(beganMs: number): (changedMs: number) => boolean {
+  return (changedMs) => changedMs > beganMs - DELAYS_MS.change;
+}
+
+function diskLoss({ ledger, disturbedMs }: Scene, host: Host): Pick<Happening, "begin" | "end"> {
+  const begin = async (): Promise<void> => {
+    const sinceMs = (disturbedMs.get(host.cluster) ?? performance.now()) - DELAYS_MS.replication;
+    await host.loseDisk();
+    ledger.mayLose((each) => each === host, sinceMs);
+  };
+  return { begin, end: async () => host.start() };
+}
+
+function powerLoss({ fleet, services, verdicts }: Scene, host: Host): Pick<Happening, "begin" | "end"> {
+  const machines = fleet.machines.running().filter(({ worker }) => worker === host);
+  const begin = async (): Promise<void> => {
+    verdicts.allow({ endpoints: ({ machine }) => machine.worker === host, requests: true })(DELAYS_MS.death);
+    await Promise.all([fleet.powerOff(host), services.kill(host)]);
+  };
+  const end = async (): Promise<void> => {
+    fleet.machines.revive(machines);
+    await Promise.all([host.start(), services.has(host) ? services.start(host) : undefined]);
+  };
+  return { begin, end };
+}
+
+function cutHost(scene: Scene, rng: Rng): Happening | undefined {
+  const { fleet } = scene;
+  const host = rng.pick(fleet.workers);
+  if (host === undefined) return undefined;
+  const isRecent = since(performance.now());
+  const allowance: Allowance = {
+    endpoints: ({ at, kind, machine, changedMs }) =>
+      (at === host) !== (machine.worker === host) && (kind === "missing" || isRecent(changedMs)),
+    revocations: (_, revokedMs) => isRecent(revokedMs),
+  };
+  disturb(scene, host.cluster);
+  return { to: host.name, allowance, begin: async () => fleet.cutOff([host]), end: async () => fleet.heal() };
+}
+
+/** Both sides keep the other's machines as last known. */
+function cutRegion({ fleet }: Scene, rng: Rng): Happening {
+  const region = rng.pick(REGIONS) ?? REGIONS[0];
+  const isRecent = since(performance.now());
+  const others = fleet.hosts().filter(({ cluster }) => cluster !== region);
+  return {
+    to: region,
+    allowance: {
+      endpoints: ({ at, machine, changedMs }) =>
+        (at.cluster === region) !== (machine.worker.cluster === region) && isRecent(changedMs),
+    },
+    begin: async () => fleet.cutOff(fleet.hosts(region), others),
+    end: async () => fleet.heal(),
+  };
+}
+
+/** Workers keep the machines of other regions as last known. */
+function routersDown({ fleet, claimed }: Scene): Happening | undefined {
+  const routers = fleet.hosts(GLOBAL);
+  if (routers.some((host) => claimed.has(host))) return undefined;
+  for (const host of routers) claimed.add(host);
+  const isRecent = since(performance.now());
+  return {
+    to: "all routers",
+    allowance: {
+      endpoints: ({ at, machine, changedMs }) => at.cluster !== machine.worker.cluster && isRecent(changedMs),
+      revocations: (at, revokedMs) => at.cluster === GLOBAL && isRecent(revokedMs),
+    },
+    begin: async () => fleet.killAgents(GLOBAL),
+    end: async () => fleet.startAgents(GLOBAL),
+  };
+}
+
+function storeDown(scene: Scene): Happening | undefined {
+  const { store } = scene;
+  if (store === undefined) return undefined;
+  disturb(scene, "store");
+  return { to: "the store", allowance: {}, begin: async () => store.freeze(), end: async () => store.thaw() };
+}
+
+function registrarDown({ fleet, services, claimed }: Scene, rng: Rng): Happening | undefined {
+  const host = rng.pick(fleet.workers.filter((each) => !claimed.has(each) && services.has(each)));
+  if (host === undefined) return undefined;
+  claimed.add(host);
+  const registrar = services.registrar(host);
+  return {
+    to: host.name,
+    allowance: {
+      endpoints: ({ kind, machine }) => machine.worker === host && machine.app === SERVED_APP && kind === "missing",
+    },
+    begin: async () => registrar.kill(),
+    end: async () => registrar.launch(),
+  };
+}

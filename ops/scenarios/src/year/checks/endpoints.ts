@@ -1,0 +1,46 @@
+/** Judges each answer that the observer gets: a wrong endpoint needs an allowance that names it. */
+import { DEFAULT_APP, type Fleet, Observer, type ObserverOptions, type Subject, type Verdict } from "@patina/testkit";
+import { DELAYS_MS, WITHIN_MS } from "../delays.js";
+import { SERVED_APP } from "../services.js";
+import type { Verdicts, WrongEndpoint } from "./verdicts.js";
+
+const ASK_EVERY_MS = 3000;
+
+/** `b5eda3d` has only these at every host. */
+export const EARLIER_INTERFACES: Partial<ObserverOptions> = { interfaces: ["placement", "consul"] };
+
+export async function observe(
+  fleet: Fleet,
+  verdicts: Verdicts,
+  only: Partial<ObserverOptions> = {},
+): Promise<Observer> {
+  let hasBegun = false;
+  const observer = await Observer.start(fleet, {
+    apps: [DEFAULT_APP, SERVED_APP],
+    lagMs: DELAYS_MS.change,
+    everyMs: ASK_EVERY_MS,
+    onAnswer: (...answer) => (hasBegun ? judge(fleet, verdicts, ...answer) : undefined),
+    ...only,
+  });
+  await observer.untilRight(WITHIN_MS);
+  hasBegun = true;
+  return observer;
+}
+
+function judge(fleet: Fleet, verdicts: Verdicts, subject: Subject, verdict: Verdict, askedMs: number): void {
+  const question = `${subject.interface} of ${subject.app} at ${subject.host}`;
+  verdicts.note(question, verdict.dead.length + verdict.missing.length > 0, askedMs);
+  const allowances = verdicts.allowancesAt(askedMs);
+  for (const kind of ["dead", "missing"] as const) {
+    const unexcused = verdict[kind].filter((id) => {
+      // A machine that has moved has a life on each of its workers.
+      const lives = fleet.machines.lives(subject.app).filter(({ machine }) => machine.id === id);
+      return !lives.some(({ machine, registeredMs, endedMs }) => {
+        const changedMs = endedMs === Infinity ? registeredMs : endedMs;
+        const wrong: WrongEndpoint = { at: fleet.host(subject.host), kind, machine, changedMs };
+        return allowances.some(({ endpoints }) => endpoints?.(wrong) === true);
+      });
+    });
+    if (unexcused.length > 0) verdicts.fail("endpoints", `${question}: ${kind} ${unexcused.join(" ")}`);
+  }
+}

@@ -1,0 +1,49 @@
+/** HAProxy with the guide's configuration, and users who send it requests all year. */
+import { type Fleet, type RunningTool, startTool, SteadyRequests, until } from "@patina/testkit";
+import { WITHIN_MS } from "../delays.js";
+import type { Verdicts } from "./verdicts.js";
+
+const REQUEST_EVERY_MS = 200;
+
+export class Proxy {
+  answered = 0;
+  readonly #fleet: Fleet;
+  readonly #verdicts: Verdicts;
+  readonly #appPort: number;
+  #running: { readonly tool: RunningTool; readonly requests: SteadyRequests } | undefined;
+
+  constructor(fleet: Fleet, verdicts: Verdicts, appPort: number) {
+    this.#fleet = fleet;
+    this.#verdicts = verdicts;
+    this.#appPort = appPort;
+  }
+
+  /** Starts a proxy that asks the present routers, and moves the users there once it serves. */
+  async reload(): Promise<void> {
+    const tool = await startTool(this.#fleet, "haproxy", this.#appPort);
+    try {
+      const serves = async (): Promise<boolean> => (await tool.hosts()) !== "failed";
+      await until(() => `HAProxy serves: ${tool.output()}`, serves, WITHIN_MS);
+    } catch (thrown) {
+      await tool.stop();
+      throw thrown;
+    }
+    await this.stop();
+    const requests = new SteadyRequests(tool.entrance, (text) => this.#judge(text), REQUEST_EVERY_MS);
+    this.#running = { tool, requests };
+  }
+
+  async stop(): Promise<void> {
+    await this.#running?.requests.stop();
+    await this.#running?.tool.stop();
+    this.#running = undefined;
+  }
+
+  #judge(outcome: string): void {
+    const [nowMs, hasFailed] = [performance.now(), outcome.startsWith("failed")];
+    this.#verdicts.note("requests through the proxy", hasFailed, nowMs);
+    if (!hasFailed) this.answered++;
+    else if (!this.#verdicts.allowancesAt(nowMs).some(({ requests }) => requests))
+      this.#verdicts.fail("endpoints", `a request through the proxy ${outcome.split("<")[0]}`);
+  }
+}

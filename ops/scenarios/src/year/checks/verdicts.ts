@@ -1,0 +1,87 @@
+/** Collects the promises that a year has seen broken, and the allowances that a present fault gives. */
+import type { Host, Machine } from "@patina/testkit";
+
+export type Check = "rows" | "endpoints" | "credentials" | "status" | "operations";
+
+export interface WrongEndpoint {
+  /** The host that was asked. */
+  readonly at: Host;
+  readonly kind: "dead" | "missing";
+  readonly machine: Machine;
+  /** When the machine last started or ended, by `performance.now`. */
+  readonly changedMs: number;
+}
+
+/** The wrong answers that the guide expects during a fault. */
+export interface Allowance {
+  readonly endpoints?: (wrong: WrongEndpoint) => boolean;
+  /** Whether this host may not have heard of a revocation at that time yet. */
+  readonly revocations?: (at: Host, revokedMs: number) => boolean;
+  /** Whether requests through the proxy may fail. */
+  readonly requests?: boolean;
+}
+
+/** A question whose answers have all been wrong from the first time to the last. */
+export interface Wrong {
+  readonly question: string;
+  readonly firstMs: number;
+  lastMs: number;
+}
+
+/** Further ones of a check are only counted. */
+const BREAKS_KEPT_MAX = 8;
+const BREAKS_SAID_MAX = 40;
+
+export class Verdicts {
+  readonly #breaks = new Map<Check, Set<string>>();
+  /** With the time at which each ends. */
+  readonly #allowances = new Map<Allowance, number>();
+  readonly #wrong = new Map<string, Wrong>();
+  readonly #say: (line: string) => void;
+
+  constructor(say: (line: string) => void) {
+    this.#say = say;
+  }
+
+  fail(check: Check, what: string): void {
+    const all = this.#breaks.get(check) ?? new Set<string>();
+    if (!all.has(what) && all.size < BREAKS_SAID_MAX) this.#say(`BROKEN ${check}: ${what.split("\n")[0]}`);
+    this.#breaks.set(check, all.add(what));
+  }
+
+  get breaks(): string[] {
+    return [...this.#breaks].flatMap(([check, all]) => {
+      const kept = [...all].slice(0, BREAKS_KEPT_MAX);
+      if (all.size > kept.length) kept.push(`and ${all.size - kept.length} more`);
+      return kept.map((what) => `${check}: ${what}`);
+    });
+  }
+
+  /** Returns the function that ends the allowance, after a delay. */
+  allow(allowance: Allowance): (afterMs: number) => void {
+    this.#allowances.set(allowance, Infinity);
+    return (afterMs) => this.#allowances.set(allowance, performance.now() + afterMs);
+  }
+
+  allowancesAt(askedMs: number): Allowance[] {
+    return [...this.#allowances].flatMap(([allowance, endMs]) => (askedMs <= endMs ? [allowance] : []));
+  }
+
+  /** All answers are right again, so the next episode inherits no excuse. */
+  endAllowances(): void {
+    const nowMs = performance.now();
+    for (const [allowance, endMs] of this.#allowances) this.#allowances.set(allowance, Math.min(endMs, nowMs));
+  }
+
+  /** Notes the latest answer to a question, allowed or not: `status` must notice both. */
+  note(question: string, isWrong: boolean, askedMs: number): void {
+    if (!isWrong) return void this.#wrong.delete(question);
+    const wrong = this.#wrong.get(question) ?? { question, firstMs: askedMs, lastMs: askedMs };
+    wrong.lastMs = askedMs;
+    this.#wrong.set(question, wrong);
+  }
+
+  get wrong(): Readonly<Wrong>[] {
+    return [...this.#wrong.values()];
+  }
+}

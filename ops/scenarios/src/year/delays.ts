@@ -1,0 +1,18 @@
+/** How long a year lets answers and rows lag. The guide's own delays get a margin, because all hosts share one computer. */
+export const DELAYS_MS = {
+  /** Until every interface has a machine's start or end, and every agent a revocation. */
+  change: 5000,
+  /** Until the machines of a host without power have left every list. */
+  death: 15_000,
+  /** Until answers are right again after an accident has ended. */
+  recovery: 15_000,
+  /** Until `patina status` fails while an answer is wrong. */
+  notice: 10_000,
+  /** A lost disk may take the writes that it has acknowledged so lately. */
+  replication: 2000,
+  /** The same for a lost region. */
+  checkpoint: 15_000,
+} as const;
+
+/** A command or a condition that takes longer fails the year. */
+export const WITHIN_MS = 90_000;

@@ -1,0 +1,20 @@
+/** Plays the short year through the command that users run, on the packed and installed package. */
+import { fileURLToPath } from "node:url";
+import { runCommand } from "@patina/testkit";
+import { expect, test } from "vitest";
+
+const MAIN = fileURLToPath(new URL("../../dist/main.js", import.meta.url));
+
+test("a short year loses no row, and shows no wrong endpoint, revoked credential or green status", async () => {
+  const { status, stdout, stderr } = await runCommand(process.execPath, [MAIN, "year", "--short"]);
+  const verdict = stdout.slice(stdout.indexOf("seed 1:")).replaceAll("\n", " ").trim();
+  expect(verdict, `${verdict}\n${stdout}${stderr}`).toBe("seed 1: ok");
+  expect(stdout).toMatch(/[1-9]\d* tries of revoked credentials, [1-9]\d* alarms of status/);
+  expect(status).toBe(0);
+}, 600_000);
+
+test("an unknown operation is refused with the usage", async () => {
+  const { status, stderr } = await runCommand(process.execPath, [MAIN, "year", "--only", "holiday"]);
+  expect(stderr).toMatch(/there is no operation holiday[^]*usage: npm run scenarios -- year/);
+  expect(status).toBe(2);
+});

@@ -39,12 +39,16 @@ async function drain(region: string, options: DrainFlags): Promise<void> {
   }
   if (stranded?.length !== 0) {
     if (options.force !== true) {
-      throw new AppError("bad-request", `${region} is not drained: ${strandedText(stranded)}`, {
-        hint:
-          stranded === undefined
-            ? "Check `patina status`, and that you have a credential for the global tier. Or add --force."
-            : "Start such apps in another region first, or add --force to leave them without endpoints.",
-      });
+      throw new AppError(
+        stranded === undefined ? "agent-unreachable" : "bad-request",
+        `${region} is not drained: ${strandedText(stranded)}`,
+        {
+          hint:
+            stranded === undefined
+              ? "Check `patina status`, and that you have a credential for the global tier. Or add --force."
+              : "Start such apps in another region first, or add --force to leave them without endpoints.",
+        },
+      );
     }
     note(`${pc.yellow("warning")} ${strandedText(stranded)}`);
   }

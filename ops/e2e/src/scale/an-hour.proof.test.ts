@@ -11,6 +11,8 @@ const ROWS_PER_SECOND = 100;
 /** Rows are deleted after so many seconds. */
 const ROW_SECONDS = 30;
 const SECONDS_PER_HOST = 60;
+/** A new host restores every deletion since the last base, which this load renews once an hour. */
+const JOINS_WITHIN_MS = 300_000;
 const SECONDS_PER_SAMPLE = 10;
 /** By how much the last third of the time may exceed the second one. The rows of former hosts stay, and take a few kilobytes. */
 const GROWTH_MAX = 1.1;
@@ -58,11 +60,12 @@ async function follow({ api }: Member, second: number): Promise<void> {
 
 async function replace(cluster: Cluster, old: Member): Promise<Member> {
   const fresh = await cluster.add();
-  await fresh.start();
+  fresh.launch();
+  await until(`${fresh.name} is ready`, async () => (await fresh.readiness()).ready, JOINS_WITHIN_MS);
   await old.stop();
   const removal = async (): Promise<boolean> =>
     succeeds(cluster.member(0).client.request(`/v1/workers/${old.name}`, { method: "DELETE" }));
-  await until(`${old.name} is removed`, removal);
+  await until(`${old.name} is removed`, removal, JOINS_WITHIN_MS);
   return fresh;
 }
 

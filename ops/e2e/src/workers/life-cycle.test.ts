@@ -235,3 +235,9 @@ test("a removed host stays out after a new one has taken its name, also over a r
   await patina("region", "rollback", "iad", "--to", before);
   expect((await fleet.client("iad-1").query("SELECT id FROM machines WHERE worker = 'iad-2'")).rows).toEqual([]);
 }, 150_000);
+
+test("a region's drain that finds no router fails as unreachable, so that a script tries it again", async () => {
+  await fleet.killAgents("global");
+  const { status, stderr } = await fleet.patina("region", "drain", "--region", "iad");
+  expect([status, stderr]).toEqual([EXIT.unreachable, expect.stringContaining("no router answers")]);
+});

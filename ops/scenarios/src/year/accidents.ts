@@ -6,7 +6,7 @@ import type { Allowance } from "./checks/verdicts.js";
 import { DELAYS_MS } from "./delays.js";
 import type { Accident, PlannedAccident } from "./plan.js";
 import { SERVED_APP } from "./services.js";
-import { disturb, GLOBAL, REGIONS, type Scene } from "./world.js";
+import { disturb, GLOBAL, REGIONS, type Scene, startBlank } from "./world.js";
 
 interface Happening {
   readonly to: string;
@@ -19,7 +19,7 @@ interface Happening {
 type Prepare = (scene: Scene, rng: Rng) => Happening | undefined;
 
 const PREPARE: Readonly<Record<Accident, Prepare>> = {
-  crash: atHost((_, host) => ({ begin: async () => host.kill(), end: async () => host.start() })),
+  crash: atHost((scene, host) => ({ begin: async () => host.kill(), end: async () => boot(scene, host) })),
   freeze: atHost((_, host) => ({ begin: async () => host.freeze(), end: async () => host.thaw() })),
   "disk-loss": atHost(diskLoss),
   "power-loss": atHost(powerLoss),
@@ -72,16 +72,22 @@ function since(beganMs: number): (changedMs: number) => boolean {
   return (changedMs) => changedMs > beganMs - DELAYS_MS.change;
 }
 
-function diskLoss({ ledger, disturbedMs }: Scene, host: Host): Pick<Happening, "begin" | "end"> {
+async function boot(scene: Scene, host: Host): Promise<void> {
+  await startBlank(scene, [host], async () => host.start());
+}
+
+function diskLoss(scene: Scene, host: Host): Pick<Happening, "begin" | "end"> {
+  const { ledger, disturbedMs } = scene;
   const begin = async (): Promise<void> => {
     const sinceMs = (disturbedMs.get(host.cluster) ?? performance.now()) - DELAYS_MS.replication;
     await host.loseDisk();
     ledger.mayLose((each) => each === host, sinceMs);
   };
-  return { begin, end: async () => host.start() };
+  return { begin, end: async () => boot(scene, host) };
 }
 
-function powerLoss({ fleet, services, verdicts }: Scene, host: Host): Pick<Happening, "begin" | "end"> {
+function powerLoss(scene: Scene, host: Host): Pick<Happening, "begin" | "end"> {
+  const { fleet, services, verdicts } = scene;
   const machines = fleet.machines.running().filter(({ worker }) => worker === host);
   const begin = async (): Promise<void> => {
     verdicts.allow({ endpoints: ({ machine }) => machine.worker === host, requests: true })(DELAYS_MS.death);
@@ -89,7 +95,7 @@ function powerLoss({ fleet, services, verdicts }: Scene, host: Host): Pick<Happe
   };
   const end = async (): Promise<void> => {
     fleet.machines.revive(machines);
-    await Promise.all([host.start(), services.has(host) ? services.start(host) : undefined]);
+    await Promise.all([boot(scene, host), services.has(host) ? services.start(host) : undefined]);
   };
   return { begin, end };
 }
@@ -109,7 +115,7 @@ function cutHost(scene: Scene, rng: Rng): Happening | undefined {
 }
 
 /** Both sides keep the other's machines as last known. */
-function cutRegion({ fleet }: Scene, rng: Rng): Happening {
+function cutRegion({ fleet, blank }: Scene, rng: Rng): Happening {
   const region = rng.pick(REGIONS) ?? REGIONS[0];
   const isRecent = since(performance.now());
   const others = fleet.hosts().filter(({ cluster }) => cluster !== region);
@@ -117,7 +123,7 @@ function cutRegion({ fleet }: Scene, rng: Rng): Happening {
     to: region,
     allowance: {
       endpoints: ({ at, machine, changedMs }) =>
-        (at.cluster === region) !== (machine.worker.cluster === region) && isRecent(changedMs),
+        (at.cluster === region) !== (machine.worker.cluster === region) && (isRecent(changedMs) || blank.has(at)),
     },
     begin: async () => fleet.cutOff(fleet.hosts(region), others),
     end: async () => fleet.heal(),
@@ -125,7 +131,7 @@ function cutRegion({ fleet }: Scene, rng: Rng): Happening {
 }
 
 /** Workers keep the machines of other regions as last known. */
-function routersDown({ fleet, claimed }: Scene): Happening | undefined {
+function routersDown({ fleet, claimed, blank }: Scene): Happening | undefined {
   const routers = fleet.hosts(GLOBAL);
   if (routers.some((host) => claimed.has(host))) return undefined;
   for (const host of routers) claimed.add(host);
@@ -133,7 +139,7 @@ function routersDown({ fleet, claimed }: Scene): Happening | undefined {
   return {
     to: "all routers",
     allowance: {
-      endpoints: ({ at, machine, changedMs }) => at.cluster !== machine.worker.cluster && isRecent(changedMs),
+      endpoints: ({ at, machine, changedMs }) => at.cluster !== machine.worker.cluster && (isRecent(changedMs) || blank.has(at)),
       revocations: (at, revokedMs) => at.cluster === GLOBAL && isRecent(revokedMs),
     },
     begin: async () => fleet.killAgents(GLOBAL),
@@ -141,10 +147,8 @@ function routersDown({ fleet, claimed }: Scene): Happening | undefined {
   };
 }
 
-function storeDown(scene: Scene): Happening | undefined {
-  const { store } = scene;
+function storeDown({ store }: Scene): Happening | undefined {
   if (store === undefined) return undefined;
-  disturb(scene, "store");
   return { to: "the store", allowance: {}, begin: async () => store.freeze(), end: async () => store.thaw() };
 }
 

@@ -1,11 +1,11 @@
 /** The parts of a running year that its operations and accidents share. */
 import { EXIT } from "@patina/base";
-import { type CommandResult, expectThat, type Fleet, type Host, until } from "@patina/testkit";
+import { type CommandResult, expectThat, type Fleet, type Host, seconds, until } from "@patina/testkit";
 import type { Credentials } from "./checks/credentials.js";
 import type { Ledger } from "./checks/ledger.js";
 import type { Proxy } from "./checks/proxy.js";
 import type { Verdicts } from "./checks/verdicts.js";
-import { WITHIN_MS } from "./delays.js";
+import { DELAYS_MS, WITHIN_MS } from "./delays.js";
 import type { Services } from "./services.js";
 import type { Store } from "./store.js";
 
@@ -29,7 +29,12 @@ export interface World {
 export interface Scene extends World {
   /** Hosts whose processes the operation or an accident controls. No other accident stops or starts them. */
   readonly claimed: Set<Host>;
-  /** By cluster or `store`, since when writes may not have reached it whole. */
+  /**
+   * Hosts without last known machines of other regions: their data directory is new, or they were killed before they had saved a
+   * contact with a router since the skipped days.
+   */
+  readonly blank: Set<Host>;
+  /** By cluster, since when writes may not have reached it whole. */
   readonly disturbedMs: Map<string, number>;
   /** Resolves when the episode's accidents have ended. */
   readonly calm: () => Promise<unknown>;
@@ -37,6 +42,19 @@ export interface Scene extends World {
 
 export function disturb({ disturbedMs }: Scene, what: string): void {
   if (!disturbedMs.has(what)) disturbedMs.set(what, performance.now());
+}
+
+/** Starts the agents of blank hosts. Their first questions may go to a router that is away, and then lack the other regions. */
+export async function startBlank(scene: Scene, hosts: readonly Host[], start: () => Promise<unknown>): Promise<void> {
+  const { fleet, blank, claimed, verdicts } = scene;
+  for (const host of hosts) blank.add(host);
+  const isRouterAway = (): boolean => fleet.hosts(GLOBAL).some((router) => claimed.has(router));
+  const end = verdicts.allow({
+    endpoints: ({ at, kind, machine }) =>
+      kind === "missing" && hosts.includes(at) && machine.worker.cluster !== at.cluster && isRouterAway(),
+  });
+  await start();
+  end(DELAYS_MS.change);
 }
 
 export function whereIs(cluster: string): string[] {
@@ -55,6 +73,7 @@ export async function patina({ fleet, say }: World, ...args: readonly string[]):
     if (isFirst && result.status !== 0) say(`repeats ${line} (exit status ${result.status}): ${reason}`);
     return result.status === 0;
   };
-  await until(() => `${line}: ${result?.stderr}${result?.stdout}`, hasSucceeded, WITHIN_MS);
+  const tookMs = await until(() => `${line}: ${result?.stderr}${result?.stdout}`, hasSucceeded, WITHIN_MS);
+  say(`  patina ${args.slice(0, 2).join(" ")}: ${seconds(tookMs)}`);
   return result?.stdout ?? "";
 }

@@ -141,7 +141,7 @@ class Year {
     this.#world.say(`day ${day}, episode ${number}: ${operation}`);
     const happening: Promise<void>[] = [];
     const calm = async (): Promise<unknown> => Promise.all(happening);
-    const scene: Scene = { ...this.#world, claimed: new Set(), disturbedMs: new Map(), calm };
+    const scene: Scene = { ...this.#world, claimed: new Set(), blank: new Set(), disturbedMs: new Map(), calm };
     happening.push(...accidents.map(async (accident) => playAccident(scene, accident)));
     const all = [PLAY[operation](scene, new Rng(seed)), ...happening];
     await Promise.allSettled(all); // After a failure, nothing may start an agent behind the fleet's stop.

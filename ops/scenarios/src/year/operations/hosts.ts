@@ -4,7 +4,7 @@ import { must, type Rng } from "@patina/base";
 import { DEFAULT_APP, DNS_DOMAIN, type Host, type Machine, until } from "@patina/testkit";
 import { whileAway } from "../accidents.js";
 import { DELAYS_MS, WITHIN_MS } from "../delays.js";
-import { GLOBAL, patina, REGIONS, type Scene } from "../world.js";
+import { GLOBAL, patina, REGIONS, type Scene, startBlank, whereIs } from "../world.js";
 
 const MACHINES_PER_WORKER = 8;
 
@@ -41,8 +41,8 @@ export async function drainRegion(scene: Scene, rng: Rng): Promise<void> {
   const region = must(rng.pick(REGIONS), "a region");
   const hosts = scene.fleet.hosts(region);
   for (const host of hosts) scene.claimed.add(host);
-  const machines = await takeOut(scene, hosts, "region", "drain", region);
-  await putBack(scene, machines, "region", "resume", region);
+  const machines = await takeOut(scene, hosts, "region", "drain", "--region", region);
+  await putBack(scene, machines, "region", "resume", "--region", region);
 }
 
 /** In the end no host runs that any worker's configuration names as a router. */
@@ -70,17 +70,18 @@ export async function upgrade(scene: Scene, rng: Rng): Promise<void> {
     claimed.add(host);
     const end = verdicts.allow(whileAway(host));
     scene.say(`${host.name} restarts as today's release`);
-    await host.upgrade({ "dns.address": host.dns, "dns.domain": DNS_DOMAIN });
+    await startBlank(scene, [host], async () => host.upgrade({ "dns.address": host.dns, "dns.domain": DNS_DOMAIN }));
     end(DELAYS_MS.change);
     claimed.delete(host);
   }
   fleet.upgradeCommand();
 }
 
-async function addHost({ fleet, claimed, say }: Scene, cluster: string): Promise<Host> {
+async function addHost(scene: Scene, cluster: string): Promise<Host> {
+  const { fleet, claimed, say } = scene;
   const host = await fleet.install(cluster);
   claimed.add(host);
-  await host.start();
+  await startBlank(scene, [host], async () => host.start());
   say(`${host.name} has joined`);
   return host;
 }
@@ -91,7 +92,7 @@ async function removeHost(scene: Scene, host: Host): Promise<void> {
   const credential = credentials.certificate(`host ${host.name}`, host.cluster, join(host.tlsDir, "member"));
   await credentials.untilAccepted(credential);
   await fleet.discard(host);
-  await patina(scene, "fleet", "remove", host.cluster, host.name);
+  await patina(scene, "fleet", "remove", host.name, ...whereIs(host.cluster));
   credentials.expectRefused(credential);
 }
 

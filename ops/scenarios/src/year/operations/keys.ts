@@ -29,7 +29,7 @@ export async function revoke(scene: Scene, rng: Rng): Promise<void> {
 
 export async function rotateKeys(scene: Scene, rng: Rng): Promise<void> {
   const cluster = must(rng.pick(scene.fleet.clusters), "a cluster");
-  for (let round = 1; round <= ROTATION_ROUNDS; round++) await deliver(scene, "rotate", cluster);
+  for (let round = 1; round <= ROTATION_ROUNDS; round++) await deliver(scene, "rotate", ...whereIs(cluster));
 }
 
 export async function renew(scene: Scene): Promise<void> {

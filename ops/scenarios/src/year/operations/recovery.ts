@@ -3,7 +3,7 @@ import { must, type Rng } from "@patina/base";
 import { DEFAULT_APP, expectThat, type Host } from "@patina/testkit";
 import type { Allowance } from "../checks/verdicts.js";
 import { DELAYS_MS } from "../delays.js";
-import { disturb, patina, REGIONS, type Scene } from "../world.js";
+import { disturb, patina, REGIONS, type Scene, startBlank } from "../world.js";
 
 const DELETED_BY_MISTAKE = 20;
 
@@ -13,7 +13,20 @@ export async function undo(scene: Scene, rng: Rng): Promise<void> {
   const where = `id IN (${scene.ledger.reserve(region, DELETED_BY_MISTAKE).join()})`;
   const checkpoint = await takeCheckpoint(scene, region);
   await patina(scene, "exec", "--region", region, `DELETE FROM ledger WHERE ${where}`);
-  await patina(scene, "region", "undo", region, "--to", checkpoint, "--table", "ledger", "--where", where, "--yes");
+  await patina(
+    scene,
+    "region",
+    "undo",
+    "--region",
+    region,
+    "--to",
+    checkpoint,
+    "--table",
+    "ledger",
+    "--where",
+    where,
+    "--yes",
+  );
 }
 
 /** A program writes bad rows. The region goes back behind them, and all other writes since then are replayed. */
@@ -25,7 +38,8 @@ export async function rollBack(scene: Scene, rng: Rng): Promise<void> {
   await patina(scene, "exec", ...where, "INSERT OR REPLACE INTO notes (id, note) VALUES (1, 'bad')");
   disturb(scene, region);
   const end = verdicts.allow(whileRestarting(fleet.hosts(region)));
-  const printed = await patina(scene, "region", "rollback", region, "--to", checkpoint, "--reason", "bad data");
+  let printed = "";
+  await startBlank(scene, fleet.hosts(region), async () => (printed = await patina(scene, "region", "rollback", ...where, "--to", checkpoint, "--reason", "bad data")));
   const generation = ["--rollback", must(/generation (\d+)/.exec(printed)?.[1], "a generation")];
   await scene.calm();
   await patina(scene, "verify", ...where, "--within", "60");
@@ -51,8 +65,8 @@ export async function restore(scene: Scene, rng: Rng): Promise<void> {
   await fleet.loseDisks(region);
   ledger.mayLose(({ cluster }) => cluster === region, sinceMs);
   credentials.mayLose(region, sinceMs);
-  if (rng.chance(0.5)) await patina(scene, "region", "restore", region, "--from", "latest");
-  await fleet.startAgents(region);
+  if (rng.chance(0.5)) await patina(scene, "region", "restore", "--region", region, "--from", "latest");
+  await startBlank(scene, hosts, async () => fleet.startAgents(region));
   await scene.calm();
   await patina(scene, "move", "--settle");
   await writeAgain(scene, hosts, isLost);

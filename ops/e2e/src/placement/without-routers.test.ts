@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { sized } from "@patina/base/testing";
 import { Database } from "@patina/sqlite";
-import { type Fleet, type Host, until } from "@patina/testkit";
+import { type Fleet, type Host, outputOf, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startQuietFleet, untilConsistent } from "../testing/fleets.js";
 import { addressesAt, idsAt, listedAt, NO_CATALOG } from "../testing/lookups.js";
@@ -90,6 +90,13 @@ test("a damaged file costs only its apps, and a router that returns is used agai
   await Promise.all([near.start(), router.start()]);
   await until("the far app is found", async () => String(await idsAt(near, "unasked")) === "f2");
   await until("it is on disk", () => savedApps() === 1);
+});
+
+test("followed apps outlast a rollback of the worker's region", { timeout: 120_000 }, async () => {
+  await outputOf(fleet.patina("checkpoint", "create", "--region", "iad"));
+  await outputOf(fleet.patina("region", "rollback", "--region", "iad", "--to", "latest"));
+  await router.kill();
+  expect(await idsAt(near, "unasked")).toEqual(["f2"]);
 });
 
 /** 0 while the file is being made. */

@@ -61,8 +61,8 @@ export interface Start {
 const RETRY_MIN_MS = 250;
 const RETRY_MAX_MS = 10_000;
 
-/** Files of the node itself, which survive a restore. */
-const OWN_FILES = ["node.json", "peers.json", "routers.json"];
+/** Files of the node itself, which survive a restore. The followed apps are other regions' machines, which no restore concerns. */
+const OWN_FILES = ["node.json", "peers.json", "routers.json", "followed.db", "followed.db-wal"];
 
 const FIRST_GENERATION = 1;
 

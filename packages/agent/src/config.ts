@@ -24,7 +24,7 @@ export interface AgentConfig {
   readonly updateStreamsAfterMs: number;
   /**
    * In a large cluster, a member syncs in turn with members it keeps no stream to. It moves on to the next one this
-   * often.
+   * often while tombstones pile up, and otherwise only as often as their normal life needs.
    */
   readonly rotatingSyncEveryMs: number;
   /** If no seed answers for this long, the agent assumes that there is no peer to catch up with. */
@@ -82,6 +82,8 @@ export interface AgentConfig {
   readonly supersededAfterMs: number;
   /** A stream without a greeting after this time is closed, and redialed if this agent opened it. */
   readonly greetingTimeoutMs: number;
+  /** Dials without an answer yet. Further members wait for their turn. */
+  readonly dialsAtOnceMax: number;
   /** Delay before redialing, doubled with each failure from the minimum to the maximum. */
   readonly redialMinMs: number;
   readonly redialMaxMs: number;
@@ -113,6 +115,7 @@ export const defaultAgentConfig: AgentConfig = {
   dialSeedEveryMs: 3000,
   supersededAfterMs: 15_000,
   greetingTimeoutMs: 5000,
+  dialsAtOnceMax: 4,
   redialMinMs: 100,
   redialMaxMs: 5000,
 };

@@ -295,3 +295,27 @@ describe("a peer that cannot keep up", () => {
     expect(streams.isLagging(PEER)).toBe(false);
   });
 });
+
+describe("a member that has many others to dial", () => {
+  const nodes = Array.from({ length: config.dialsAtOnceMax + 3 }, (_, n) => idOf(10 + n));
+  const [first = "", second = ""] = nodes;
+  const [early = "", middle = "", late = ""] = nodes.slice(config.dialsAtOnceMax);
+  const dialedIn = (effects: readonly Effect[]) => effects.flatMap((it) => (it.kind === "open-stream" ? it.node : []));
+  const connectAll = () => dialedIn(nodes.flatMap((node) => streams.connect(node, "b:1")));
+
+  test("has only a few handshakes at a time, and begins the next when one succeeds or fails", () => {
+    expect(connectAll()).toEqual(nodes.slice(0, config.dialsAtOnceMax));
+    expect(dialedIn(streams.onHello("out-1", hello(first)).effects)).toEqual([early]);
+    expect(dialedIn(streams.onClosed("out-2").effects)).toEqual([middle]);
+    expect(dialedIn([...streams.redial(second), ...streams.redialAll()])).toEqual([]);
+  });
+
+  test("dials members without any stream first, and no member that is gone", () => {
+    connectAll();
+    streams.onOpened("in-1", "in");
+    streams.onHello("in-1", hello(early));
+    streams.disconnect(middle);
+    const ended = ["out-1", "out-2", "out-3"].map((id) => dialedIn(streams.onClosed(id).effects));
+    expect(ended).toEqual([[late], [early], []]);
+  });
+});

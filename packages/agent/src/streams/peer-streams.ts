@@ -5,7 +5,7 @@
  *   dialing ──opened: hello──► greeting ──hello──► ready ──closed──► (redial while the member is alive)
  *      └───────── too long ────────┴──► closed
  */
-import { type ClusterId, type NodeId, sameCluster } from "@patina/base";
+import { type ClusterId, must, type NodeId, sameCluster } from "@patina/base";
 import {
   BRIEF_FROM,
   describeProtocol,
@@ -61,6 +61,8 @@ export class PeerStreams {
   readonly #failures = new Map<NodeId, number>();
   /** Members with a pending redial. Each has one timer, however often it is dialed meanwhile. */
   readonly #redialing = new Set<NodeId>();
+  /** Members whose dial waits for a free place, in the order of their arrival. */
+  readonly #waiting = new Set<NodeId>();
   /** The result of `reachable`, until a stream becomes ready or ends. */
   #reachable: readonly NodeId[] | undefined;
   #opened = 0;
@@ -84,35 +86,32 @@ export class PeerStreams {
     const before = this.#wanted.get(node);
     this.#wanted.set(node, address);
     if (this.#dialed.has(node)) return before === address ? [] : this.#closeDialed(node, "member moved");
-    return this.#dial(node, address);
+    return this.#dial([node]);
   }
 
   /** The member is gone: closes all its streams, whichever end opened them. */
   disconnect(node: NodeId): Effect[] {
-    this.#wanted.delete(node);
-    this.#failures.delete(node);
+    this.#unwant(node);
     return [...this.#streams.values()].flatMap((it) => (it.node === node ? this.close(it.id, "member gone") : []));
   }
 
   /** Closes our stream to a live member that does not need one any more. Streams that it opened stay. */
   release(node: NodeId): Effect[] {
-    this.#wanted.delete(node);
-    this.#failures.delete(node);
+    this.#unwant(node);
     return this.#closeDialed(node, "not needed");
   }
 
   redial(node: NodeId): Effect[] {
     this.#redialing.delete(node);
-    const address = this.#wanted.get(node);
-    return address === undefined || this.#dialed.has(node) ? [] : this.#dial(node, address);
+    return this.#dial([node]);
   }
 
   /**
-   * Dials all missing streams at once. A member has returned from the dead, so the path to others may work again, too.
+   * Dials all missing streams without a pause. A member has returned from the dead, so the path to others may work again, too.
    */
   redialAll(): Effect[] {
     this.#failures.clear();
-    return [...this.#wanted].flatMap(([node, address]) => (this.#dialed.has(node) ? [] : this.#dial(node, address)));
+    return this.#dial(this.#wanted.keys());
   }
 
   /** Dials an address once, whichever node answers there. */
@@ -159,7 +158,7 @@ export class PeerStreams {
     this.#reachable = undefined;
     stream.readsBrief = hello.protocol.newest >= BRIEF_FROM;
     if (stream.direction === "out") this.#failures.delete(hello.node);
-    return { effects: stream.direction === "in" ? this.#greet(stream) : [], node: hello.node };
+    return { effects: stream.direction === "in" ? this.#greet(stream) : this.#dial([]), node: hello.node };
   }
 
   /**
@@ -208,19 +207,20 @@ export class PeerStreams {
     const node = stream?.node;
     if (node === undefined || stream?.direction !== "out") return { effects: [], node };
     if (this.#dialed.get(node) === id) this.#dialed.delete(node);
+    const next = this.#dial([]);
     if (!this.#wanted.has(node)) {
       this.#failures.delete(node);
-      return { effects: [], node };
+      return { effects: next, node };
     }
     const failures = this.#failures.get(node) ?? 0;
     this.#failures.set(node, failures + 1);
     // Reported once per outage: the stream broke, and the first redial found nothing listening.
     const lost: Effect[] = isRefused && failures === 1 ? [{ kind: "unreachable", node }] : [];
-    if (this.#redialing.has(node)) return { effects: lost, node };
+    if (this.#redialing.has(node)) return { effects: [...lost, ...next], node };
     this.#redialing.add(node);
     const { redialMinMs, redialMaxMs } = this.#config;
     const afterMs = Math.min(redialMaxMs, redialMinMs * 2 ** Math.min(failures, FAILURES_OF_REFUSED));
-    return { effects: [...lost, { kind: "wake", afterMs, timer: { kind: "redial", node } }], node };
+    return { effects: [...lost, ...next, { kind: "wake", afterMs, timer: { kind: "redial", node } }], node };
   }
 
   /** Sends the next frames after this many bytes have left. `caughtUp` is the node if it was lagging until now. */
@@ -276,10 +276,32 @@ export class PeerStreams {
     return leaving(stream);
   }
 
-  #dial(node: NodeId, address: string): Effect[] {
-    const effects = this.#open(node, address);
-    this.#dialed.set(node, `out-${this.#opened}`);
-    return effects;
+  #unwant(node: NodeId): void {
+    this.#wanted.delete(node);
+    this.#failures.delete(node);
+    this.#waiting.delete(node);
+  }
+
+  /**
+   * Queues these members, and fills the free places. On a busy host, dozens of handshakes that share the processor would all run
+   * out of time together, and so would their repetitions.
+   */
+  #dial(nodes: Iterable<NodeId>): Effect[] {
+    for (const node of nodes) if (this.#wanted.has(node) && !this.#dialed.has(node)) this.#waiting.add(node);
+    if (this.#waiting.size === 0) return [];
+    const unanswered = [...this.#dialed.values()].filter((id) => this.#streams.get(id)?.isReady === false);
+    const free = Math.max(0, this.#config.dialsAtOnceMax - unanswered.length);
+    if (free === 0) return [];
+    // Members that have dialed us can wait longest. Among the others, those that did not answer before come last.
+    const reachable = new Set(this.reachable());
+    const rank = (node: NodeId): number => (reachable.has(node) ? Number.MAX_VALUE : (this.#failures.get(node) ?? 0));
+    const next = [...this.#waiting].sort((a, b) => rank(a) - rank(b)).slice(0, free);
+    return next.flatMap((node) => {
+      this.#waiting.delete(node);
+      const effects = this.#open(node, must(this.#wanted.get(node), "the address of a waiting member"));
+      this.#dialed.set(node, `out-${this.#opened}`);
+      return effects;
+    });
   }
 
   #open(node: NodeId | undefined, address: string): Effect[] {

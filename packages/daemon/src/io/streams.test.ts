@@ -122,7 +122,7 @@ describe("a peer that stops answering on an open stream", () => {
     const timer = setInterval(look, 20);
     return () => clearInterval(timer);
   };
-  const IMPATIENT = { eachUnit, silentUnits: 1, unansweredMax: 3 };
+  const IMPATIENT = { eachUnit, silentUnits: 1, unansweredMax: 3, idlePingsPerUnit: 1 };
 
   /** Accepts a stream and never sends anything, not even a close frame. */
   async function mute(): Promise<{ address: string; close: () => void }> {

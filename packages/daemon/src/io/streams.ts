@@ -9,25 +9,24 @@ import { messageOf, type NodeId } from "@patina/base";
 import { type Credentials, dialRefusalOf, MemberTls, refusalOf } from "@patina/security";
 import { type ClientOptions, type RawData, WebSocket, WebSocketServer } from "ws";
 import { everySeconds, listenError, parseAddress, type Stop } from "@patina/system";
+import { Silence, type SilenceLimits } from "./silence.js";
 
 /** Larger than any frame: a batch of changes stays far below this, unless it is one very large change. */
 const FRAME_BYTES_MAX = 32 << 20;
 const CONNECT_TIMEOUT_MS = 3000;
 /** The status that tells a member of its own revocation. */
 const REVOKED = 410;
-/**
- * An end pings a stream that has been silent in either direction for a while, and closes it after so many pings without a single byte from the other
- * end. TCP alone would wait longer and longer between retries, and keep waiting after the path is back. Any byte counts, because on
- * a slow link the answer to a ping can wait minutes behind a large frame. A ping tells both ends that the stream works.
- */
-export interface PingLimits {
+export interface PingLimits extends SilenceLimits {
   /** Calls back once for each unit of time. */
   readonly eachUnit: (look: () => void) => Stop;
-  readonly silentUnits: number;
-  readonly unansweredMax: number;
 }
 
-const defaultPings: PingLimits = { eachUnit: (look) => everySeconds(1, look), silentUnits: 3, unansweredMax: 3 };
+const defaultPings: PingLimits = {
+  eachUnit: (look) => everySeconds(1, look),
+  silentUnits: 3,
+  unansweredMax: 3,
+  idlePingsPerUnit: 1,
+};
 /** More than the largest cluster opens. Further connections are closed at once. */
 const CONNECTIONS_MAX = 16_384;
 const FRAMES = {
@@ -198,12 +197,12 @@ export class Streams {
     if (this.#memberTls?.isRevoked(certificate)) socket.terminate(); // The revocation arrived after the handshake.
   }
 
-  #pingSilent({ silentUnits, unansweredMax }: PingLimits): void {
+  #pingSilent(limits: SilenceLimits): void {
     for (const [socket, silence] of this.#silences) {
       if (socket.readyState !== WebSocket.OPEN) continue;
-      const { unread, unwritten } = silence.look();
-      if (unread >= silentUnits * (unansweredMax + 1)) socket.terminate();
-      else if ((unread > 0 && unread % silentUnits === 0) || unwritten >= silentUnits) socket.ping();
+      const due = silence.look(limits, this.#silences.size);
+      if (due === "close") socket.terminate();
+      else if (due === "ping") socket.ping();
     }
   }
 
@@ -225,24 +224,6 @@ export class Streams {
       this.#certificates.delete(socket);
       this.#events.onClosed(stream, reason, isRefused);
     });
-  }
-}
-
-/** Counts looks since the last byte in each direction. */
-class Silence {
-  readonly #transport: Socket;
-  #last = { bytesRead: 0, bytesWritten: 0, unread: 0, unwritten: 0 };
-
-  constructor(transport: Socket) {
-    this.#transport = transport;
-  }
-
-  look(): { readonly unread: number; readonly unwritten: number } {
-    const [{ bytesRead, bytesWritten }, last] = [this.#transport, this.#last];
-    const unread = bytesRead === last.bytesRead ? last.unread + 1 : 0;
-    const unwritten = bytesWritten === last.bytesWritten ? last.unwritten + 1 : 0;
-    this.#last = { bytesRead, bytesWritten, unread, unwritten };
-    return this.#last;
   }
 }
 

@@ -79,7 +79,7 @@ export class Agent {
     this.#delivery = new Delivery(node, this.#streams, config, rng.fork());
     this.#peers = new PeerSelection(node, store, this.#streams, this.#delivery, config);
     for (const member of remembered) this.#peers.noteFormer(member);
-    this.#rotatingSync = new RotatingSync(node, this.#streams, config);
+    this.#rotatingSync = new RotatingSync(node, this.#streams, config, () => this.#replica.hasManyTombstones);
     const downAtLastStopMs = new Map(remembered.map(({ nodeId, goneForMs = 0 }) => [nodeId, goneForMs]));
     this.#joining = new Joining(store, isNewcomer, seeds);
     this.#replica = new Replica(store, config, rng, {

@@ -52,6 +52,8 @@ export interface DeletionsPort {
    * `settled` are the versions held when this copy was last complete; by default `heads`.
    */
   noteStable(heads: Heads, before: Hlc, beforeIfMany: Hlc, settled?: Heads): void;
+  /** Whether the tombstones approach the number beyond which young ones are forgotten, too. Throws `store-failed`. */
+  areMany(): boolean;
   /** Forgets nothing until the next `noteStable`. */
   pause(): void;
   /** See `Forgetting.heads`. It includes what merged peers had forgotten, and stays the same map until more is forgotten. Throws `store-failed`. */

@@ -42,6 +42,10 @@ export class Deletions {
     this.collector.begin(origins.byIndex(heads), first, last, { heads: settled, unheld });
   }
 
+  areMany(): boolean {
+    return this.#context.guard.read(() => this.collector.isHalfFull);
+  }
+
   /** Forgets nothing until the next `noteStable`. */
   pause(): void {
     this.collector.pause();

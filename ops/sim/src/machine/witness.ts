@@ -227,6 +227,7 @@ export class Witness implements StorePort {
         return deletions.horizon;
       },
       settled: () => deletions.settled(),
+      areMany: () => deletions.areMany(),
       pause: () => deletions.pause(),
       noteCaughtUp: () => {
         this.#hasWritten ||= deletions.isFromCheckpoint;

@@ -121,6 +121,7 @@ const forgetsTooSoon: WrapStore = (store) => {
       noteStable: (heads, before, beforeIfMany) => deletions.noteStable(heads, before, beforeIfMany),
       forgotten: () => new Map(),
       settled: () => deletions.settled(),
+      areMany: () => deletions.areMany(),
       pause: () => deletions.pause(),
       noteCaughtUp: () => deletions.noteCaughtUp(),
       get horizon() {

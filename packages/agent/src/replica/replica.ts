@@ -6,7 +6,7 @@
  *   frames ─► remote changes (in order) ──► store
  *   rounds ─► reconciliation (what differs, and which peer has it) ──► merge (all rows, where versions do not suffice)
  */
-import { asAppError, type NodeId, type Now, originNode, Ranges, type Rng } from "@patina/base";
+import { AppError, asAppError, type NodeId, type Now, originNode, Ranges, type Rng } from "@patina/base";
 import { type Frame, Inbox, LINKS_MAX, type UnknownFrame } from "@patina/gossip";
 import { TombstoneGc } from "./tombstone-gc.js";
 import type { AgentConfig } from "../config.js";
@@ -124,6 +124,15 @@ export class Replica {
 
   goneForMs(node: NodeId, now: Now): number | undefined {
     return this.#eviction.goneForMs(node, now);
+  }
+
+  get hasManyTombstones(): boolean {
+    try {
+      return this.#store.deletions.areMany();
+    } catch (thrown) {
+      if (thrown instanceof AppError) return false; // The same round reads the store again, and reports its failure.
+      throw thrown;
+    }
   }
 
   /** On in a cluster that sends changes through relays. These may lose some, so the newest versions are announced as well. */

@@ -201,6 +201,11 @@ export class Deletions implements DeletionsPort {
     }
   }
 
+  /** This store has no limit for tombstones, so it takes the case in which members hurry. */
+  areMany(): boolean {
+    return true;
+  }
+
   /** This store forgets only within `noteStable`. */
   pause(): void {}
 

@@ -56,6 +56,17 @@ test("forgets only tombstones of stable versions that are old enough", () => {
   expect(store.read("SELECT id FROM t")).toEqual([["c"]]);
 });
 
+test("tombstones count as many beyond half of the limit", () => {
+  store.close();
+  store = openStore(path, 1, SCHEMA, { limits: { ...defaultStoreLimits, deletionsKeptMax: 4 } });
+  const areMany = ["a", "b", "c"].map((id) => {
+    write(put(id));
+    write(gone(id));
+    return store.deletions.areMany();
+  });
+  expect(areMany).toEqual([false, false, true]);
+});
+
 test("beyond the limit, forgets the oldest tombstones that every member knows, and none that is too young", () => {
   store.close();
   store = openStore(path, 1, SCHEMA, { limits: { ...defaultStoreLimits, deletionsKeptMax: 10 } });

@@ -56,6 +56,7 @@ export class TombstoneCollector {
   readonly #db: Database;
   readonly #next: PreparedStatement;
   readonly #noteCollected: PreparedStatement;
+  readonly #beyond: PreparedStatement;
   /** The version up to which each origin is stable, by its dense number. */
   #stable: ReadonlyMap<number, number> = new Map();
   #held: Held = { heads: new Map(), unheld: new Set() };
@@ -90,6 +91,7 @@ export class TombstoneCollector {
       )
       .raw()
       .safeIntegers(true);
+    this.#beyond = db.prepare("SELECT 1 FROM _patina_tombstones LIMIT 1 OFFSET CAST(? AS INTEGER)");
     this.#noteCollected = db.prepare(
       "INSERT INTO _patina_collected VALUES (?, ?) ON CONFLICT DO UPDATE SET version = max(version, excluded.version)",
     );
@@ -97,6 +99,11 @@ export class TombstoneCollector {
 
   get isDue(): boolean {
     return this.#after !== undefined && this.#stable.size > 0;
+  }
+
+  /** Whether more than half of the tombstones that may be kept are there. */
+  get isHalfFull(): boolean {
+    return this.#beyond.get(Math.floor(this.#keptMax / 2)) !== undefined;
   }
 
   /** The pass continues at the next `begin`. */

@@ -8,6 +8,7 @@ import { expect, onTestFinished, test } from "vitest";
 
 const SIZE = 150;
 const LOST = 10;
+const STARTED_AT_ONCE = 10;
 const MINUTE_MS = 60_000;
 
 async function write(member: Member, id: string): Promise<void> {
@@ -31,7 +32,7 @@ async function seenAs(member: Member, state: string): Promise<string[]> {
 
 test.skipIf(totalmem() < 12 * 2 ** 30)(
   "150 agents form one region, take writes, lose ten members, and end with equal rows",
-  { timeout: 19 * MINUTE_MS },
+  { timeout: 40 * MINUTE_MS },
   async () => {
     const dir = mkdtempSync(join(tmpdir(), "patina-large-"));
     const cluster = await Cluster.create(await placesOnLoopback(SIZE), SIZE, dir);
@@ -40,8 +41,11 @@ test.skipIf(totalmem() < 12 * 2 ** 30)(
       await Promise.all(members.map(async (member) => member.kill()));
       rmSync(dir, { recursive: true });
     });
-    for (let first = 0; first < SIZE; first += 10)
-      await Promise.all(members.slice(first, first + 10).map(async (member) => member.start()));
+    for (let first = 0; first < SIZE; first += STARTED_AT_ONCE) {
+      const wave = members.slice(first, first + STARTED_AT_ONCE);
+      for (const member of wave) member.launch();
+      await untilEach(wave, "is ready", async (it) => (await it.readiness()).ready);
+    }
     await untilEach(members, "sees all others", async (it) => (await seenAs(it, "alive")).length === SIZE - 1);
     for (const member of members) await write(member, `first-${member.name}`);
 

@@ -147,9 +147,8 @@ export class BareFleet {
 
 /** Unpacks the package outside the checkout, where it finds none of the checkout's modules. Returns its command. */
 function unpack(dir: string): string {
-  const env = { ...process.env, PATINA_READY: "1" }; // The checkout is built already.
   const pack = ["pack", "--silent", "--offline", "--pack-destination", dir];
-  const archive = execFileSync("npm", pack, { cwd: CHECKOUT, env, encoding: "utf8" }).trim();
+  const archive = execFileSync("npm", pack, { cwd: CHECKOUT, encoding: "utf8" }).trim();
   run("tar", ["--no-same-owner", "-xzf", join(dir, archive), "-C", dir]);
   return patinaIn(join(dir, "package"));
 }

@@ -84,11 +84,16 @@ test.skipIf(MINUTES === 0)(
     let passing = Promise.resolve(cluster.member(2));
     const samples: Usage[][] = [];
     let second = 0;
+    const broken = new AbortController();
     for await (const _ of every(1000)) {
+      broken.signal.throwIfAborted(); // Without replaced hosts, the rest of the hour would prove nothing.
       if (++second > MINUTES * 60) break;
       await writeAndDelete(writer, second);
       if (second % 3 === 0) await follow(reader, second);
-      if (second % SECONDS_PER_HOST === 30) passing = passing.then(async (old) => replace(cluster, old));
+      if (second % SECONDS_PER_HOST === 30) {
+        passing = passing.then(async (old) => replace(cluster, old));
+        passing.catch((thrown: unknown) => broken.abort(thrown));
+      }
       if (second % SECONDS_PER_SAMPLE === 0) samples.push([writer, reader].map(usageOf));
     }
     await untilEqual([writer, reader, await passing]);

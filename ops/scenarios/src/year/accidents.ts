@@ -139,7 +139,8 @@ function routersDown({ fleet, claimed, blank }: Scene): Happening | undefined {
   return {
     to: "all routers",
     allowance: {
-      endpoints: ({ at, machine, changedMs }) => at.cluster !== machine.worker.cluster && (isRecent(changedMs) || blank.has(at)),
+      endpoints: ({ at, machine, changedMs }) =>
+        at.cluster !== machine.worker.cluster && (isRecent(changedMs) || blank.has(at)),
       revocations: (at, revokedMs) => at.cluster === GLOBAL && isRecent(revokedMs),
     },
     begin: async () => fleet.killAgents(GLOBAL),

@@ -39,7 +39,12 @@ export async function rollBack(scene: Scene, rng: Rng): Promise<void> {
   disturb(scene, region);
   const end = verdicts.allow(whileRestarting(fleet.hosts(region)));
   let printed = "";
-  await startBlank(scene, fleet.hosts(region), async () => (printed = await patina(scene, "region", "rollback", ...where, "--to", checkpoint, "--reason", "bad data")));
+  await startBlank(
+    scene,
+    fleet.hosts(region),
+    async () =>
+      (printed = await patina(scene, "region", "rollback", ...where, "--to", checkpoint, "--reason", "bad data")),
+  );
   const generation = ["--rollback", must(/generation (\d+)/.exec(printed)?.[1], "a generation")];
   await scene.calm();
   await patina(scene, "verify", ...where, "--within", "60");

@@ -1,6 +1,7 @@
 /** Plays an accident, ends it, and says which wrong answers the guide expects meanwhile. */
 import { setTimeout as delay } from "node:timers/promises";
 import { Rng } from "@patina/base";
+import { monotonicMs } from "@patina/system";
 import type { Host } from "@patina/testkit";
 import type { Allowance } from "./checks/verdicts.js";
 import { DELAYS_MS } from "./delays.js";
@@ -60,7 +61,7 @@ function atHost(prepare: (scene: Scene, host: Host) => Pick<Happening, "begin" |
 
 /** The machines of a silent worker leave the lists, and its agent lacks what has changed meanwhile until it has caught up. */
 export function whileAway(host: Host): Allowance {
-  const isRecent = since(performance.now());
+  const isRecent = since(monotonicMs());
   return {
     endpoints: ({ at, kind, machine, changedMs }) =>
       (machine.worker === host && kind === "missing") || (at === host && isRecent(changedMs)),
@@ -79,7 +80,7 @@ async function boot(scene: Scene, host: Host): Promise<void> {
 function diskLoss(scene: Scene, host: Host): Pick<Happening, "begin" | "end"> {
   const { ledger, disturbedMs } = scene;
   const begin = async (): Promise<void> => {
-    const sinceMs = (disturbedMs.get(host.cluster) ?? performance.now()) - DELAYS_MS.replication;
+    const sinceMs = (disturbedMs.get(host.cluster) ?? monotonicMs()) - DELAYS_MS.replication;
     await host.loseDisk();
     ledger.mayLose((each) => each === host, sinceMs);
   };
@@ -104,7 +105,7 @@ function cutHost(scene: Scene, rng: Rng): Happening | undefined {
   const { fleet } = scene;
   const host = rng.pick(fleet.workers);
   if (host === undefined) return undefined;
-  const isRecent = since(performance.now());
+  const isRecent = since(monotonicMs());
   const allowance: Allowance = {
     endpoints: ({ at, kind, machine, changedMs }) =>
       (at === host) !== (machine.worker === host) && (kind === "missing" || isRecent(changedMs)),
@@ -117,7 +118,7 @@ function cutHost(scene: Scene, rng: Rng): Happening | undefined {
 /** Both sides keep the other's machines as last known. */
 function cutRegion({ fleet, blank }: Scene, rng: Rng): Happening {
   const region = rng.pick(REGIONS) ?? REGIONS[0];
-  const isRecent = since(performance.now());
+  const isRecent = since(monotonicMs());
   const others = fleet.hosts().filter(({ cluster }) => cluster !== region);
   return {
     to: region,
@@ -135,7 +136,7 @@ function routersDown({ fleet, claimed, blank }: Scene): Happening | undefined {
   const routers = fleet.hosts(GLOBAL);
   if (routers.some((host) => claimed.has(host))) return undefined;
   for (const host of routers) claimed.add(host);
-  const isRecent = since(performance.now());
+  const isRecent = since(monotonicMs());
   return {
     to: "all routers",
     allowance: {

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { messageOf } from "@patina/base";
+import { monotonicMs } from "@patina/system";
 import { hasRelease } from "@patina/testkit";
 import { installPackage } from "./package.js";
 import { chosenEpisodes, type Episode, OPERATIONS, planShortYear, planYear } from "./plan.js";
@@ -50,9 +51,9 @@ function episodesOf({ isShort, only }: Order, seed: number): Episode[] {
 }
 
 async function passes(seed: number, episodes: readonly Episode[], installed: string): Promise<boolean> {
-  const beganMs = performance.now();
+  const beganMs = monotonicMs();
   const say = (line: string): void => {
-    process.stdout.write(`${((performance.now() - beganMs) / 1000).toFixed(1).padStart(7)} s  ${line}\n`);
+    process.stdout.write(`${((monotonicMs() - beganMs) / 1000).toFixed(1).padStart(7)} s  ${line}\n`);
   };
   const breaks = await playYear({ seed, episodes, installed, say });
   process.stdout.write(`seed ${seed}: ${breaks.length === 0 ? "ok" : "FAILED"}\n`);

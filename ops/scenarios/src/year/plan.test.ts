@@ -1,3 +1,4 @@
+/** What the seeds of a year draw. */
 import { expect, test } from "vitest";
 import { ACCIDENTS, chosenEpisodes, DAYS, OPERATIONS, planYear } from "./plan.js";
 

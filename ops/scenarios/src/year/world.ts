@@ -1,5 +1,6 @@
 /** The parts of a running year that its operations and accidents share. */
 import { EXIT } from "@patina/base";
+import { monotonicMs } from "@patina/system";
 import { type CommandResult, expectThat, type Fleet, type Host, seconds, until } from "@patina/testkit";
 import type { Credentials } from "./checks/credentials.js";
 import type { Ledger } from "./checks/ledger.js";
@@ -41,7 +42,7 @@ export interface Scene extends World {
 }
 
 export function disturb({ disturbedMs }: Scene, what: string): void {
-  if (!disturbedMs.has(what)) disturbedMs.set(what, performance.now());
+  if (!disturbedMs.has(what)) disturbedMs.set(what, monotonicMs());
 }
 
 /** Starts the agents of blank hosts. Their first questions may go to a router that is away, and then lack the other regions. */

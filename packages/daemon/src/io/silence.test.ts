@@ -1,3 +1,4 @@
+/** When a silent stream is pinged and closed. */
 import { expect, test } from "vitest";
 import { Silence } from "./silence.js";
 

@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { PatinaClient } from "@patina/api/client";
 import { signIdentity } from "@patina/security";
+import { monotonicMs } from "@patina/system";
 import { type Fleet, type Host, succeeds, until } from "@patina/testkit";
 import { DELAYS_MS, WITHIN_MS } from "../delays.js";
 import { Repeating } from "../repeating.js";
@@ -52,7 +53,7 @@ export class Credentials {
   }
 
   expectRefused(credential: Credential): void {
-    this.#revoked.set(credential, performance.now());
+    this.#revoked.set(credential, monotonicMs());
   }
 
   /** All disks of the cluster are lost, and no checkpoint may have the revocations since this time. */
@@ -66,7 +67,7 @@ export class Credentials {
   }
 
   async #tryAll(): Promise<void> {
-    const askedMs = performance.now();
+    const askedMs = monotonicMs();
     const due = [...this.#revoked].filter(([, revokedMs]) => askedMs > revokedMs + DELAYS_MS.change);
     const trying = due.flatMap(([credential, revokedMs]) =>
       this.#fleet.hosts(credential.cluster).map(async (host) => {

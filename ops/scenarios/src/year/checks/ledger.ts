@@ -1,5 +1,6 @@
 /** Writes and deletes rows at all workers, all year, and knows which of them every agent must have. */
 import { must, type Rng } from "@patina/base";
+import { monotonicMs } from "@patina/system";
 import { type Fleet, type Host, succeeds } from "@patina/testkit";
 import { Repeating } from "../repeating.js";
 import type { Verdicts } from "./verdicts.js";
@@ -96,7 +97,7 @@ export class Ledger {
       if (results[0]?.rows_affected !== 1) throw new Error("no row has changed");
     };
     const isAcknowledged = await succeeds(hasChanged());
-    entry.changedMs = performance.now();
+    entry.changedMs = monotonicMs();
     if (!isAcknowledged) return;
     entry.expected = old === undefined ? "present" : "absent";
     this.acknowledged++;

@@ -1,4 +1,5 @@
 /** HAProxy with the guide's configuration, and users who send it requests all year. */
+import { monotonicMs } from "@patina/system";
 import { type Fleet, type RunningTool, startTool, SteadyRequests, until } from "@patina/testkit";
 import { WITHIN_MS } from "../delays.js";
 import type { Verdicts } from "./verdicts.js";
@@ -40,7 +41,7 @@ export class Proxy {
   }
 
   #judge(outcome: string): void {
-    const [nowMs, hasFailed] = [performance.now(), outcome.startsWith("failed")];
+    const [nowMs, hasFailed] = [monotonicMs(), outcome.startsWith("failed")];
     this.#verdicts.note("requests through the proxy", hasFailed, nowMs);
     if (!hasFailed) this.answered++;
     else if (!this.#verdicts.allowancesAt(nowMs).some(({ requests }) => requests))

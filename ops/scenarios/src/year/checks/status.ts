@@ -1,4 +1,5 @@
 /** `patina status` must fail while an answer stays wrong, whatever excuses that answer. */
+import { monotonicMs } from "@patina/system";
 import type { Fleet } from "@patina/testkit";
 import { DELAYS_MS } from "../delays.js";
 import { Repeating } from "../repeating.js";
@@ -28,11 +29,11 @@ export class StatusCheck {
       if (firstMs + DELAYS_MS.notice <= this.#green.fromMs && lastMs > this.#green.toMs)
         verdicts.fail("status", `it is green while this is wrong: ${question}`);
     }
-    const fromMs = performance.now();
+    const fromMs = monotonicMs();
     // A removed host keeps its last answer, and a green run waits for the next one.
     const isRecent = ({ lastMs }: Wrong): boolean => lastMs > Math.max(this.#green.toMs, fromMs - DELAYS_MS.notice);
     if (!lasting.some(isRecent)) return;
-    if ((await fleet.patina("status")).status === 0) this.#green = { fromMs, toMs: performance.now() };
+    if ((await fleet.patina("status")).status === 0) this.#green = { fromMs, toMs: monotonicMs() };
     else this.alarms++;
   }
 }

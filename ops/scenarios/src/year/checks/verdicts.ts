@@ -1,4 +1,5 @@
 /** Collects the promises that a year has seen broken, and the allowances that a present fault gives. */
+import { monotonicMs } from "@patina/system";
 import type { Host, Machine } from "@patina/testkit";
 
 export type Check = "rows" | "endpoints" | "credentials" | "status" | "operations";
@@ -8,7 +9,7 @@ export interface WrongEndpoint {
   readonly at: Host;
   readonly kind: "dead" | "missing";
   readonly machine: Machine;
-  /** When the machine last started or ended, by `performance.now`. */
+  /** When the machine last started or ended, by `monotonicMs`. */
   readonly changedMs: number;
 }
 
@@ -60,7 +61,7 @@ export class Verdicts {
   /** Returns the function that ends the allowance, after a delay. */
   allow(allowance: Allowance): (afterMs: number) => void {
     this.#allowances.set(allowance, Infinity);
-    return (afterMs) => this.#allowances.set(allowance, performance.now() + afterMs);
+    return (afterMs) => this.#allowances.set(allowance, monotonicMs() + afterMs);
   }
 
   allowancesAt(askedMs: number): Allowance[] {
@@ -69,7 +70,7 @@ export class Verdicts {
 
   /** All answers are right again, so the next episode inherits no excuse. */
   endAllowances(): void {
-    const nowMs = performance.now();
+    const nowMs = monotonicMs();
     for (const [allowance, endMs] of this.#allowances) this.#allowances.set(allowance, Math.min(endMs, nowMs));
   }
 

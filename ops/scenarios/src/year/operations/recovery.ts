@@ -1,5 +1,6 @@
 /** Operations after a mistake or a loss, as the runbooks have them. */
 import { must, type Rng } from "@patina/base";
+import { monotonicMs } from "@patina/system";
 import { DEFAULT_APP, expectThat, type Host } from "@patina/testkit";
 import type { Allowance } from "../checks/verdicts.js";
 import { DELAYS_MS } from "../delays.js";
@@ -61,7 +62,7 @@ export async function restore(scene: Scene, rng: Rng): Promise<void> {
   const region = must(rng.pick(REGIONS), "a region");
   const hosts = fleet.hosts(region);
   for (const host of hosts) claimed.add(host);
-  const sinceMs = performance.now() - DELAYS_MS.checkpoint;
+  const sinceMs = monotonicMs() - DELAYS_MS.checkpoint;
   const isLost = (changedMs: number): boolean => changedMs > sinceMs;
   const ends = [
     verdicts.allow(whileRestarting(hosts)),

@@ -11,7 +11,7 @@ const AGENTS_MAX = 3;
 /** Returns a client of the first agent that answers, which turns to the next ones if that fails. Throws `region-unreachable` with the errors of all. */
 export async function findAgent(agents: readonly FleetAgent[], what: string): Promise<PatinaClient> {
   const tried: string[] = [];
-  let hint = "Are they running, and is the port open? `npm start` starts a local fleet.";
+  let hint = "Are they running, and is the port open? In a clone, `npm start` starts a local fleet.";
   for (const [at, { name, api }] of agents.entries()) {
     try {
       await new PatinaClient(api).call(API.getLiveness, { timeoutMs: PROBE_TIMEOUT_MS });

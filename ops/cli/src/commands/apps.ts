@@ -112,6 +112,9 @@ async function resolveApp(app: string, options: ResolveFlags): Promise<void> {
   };
   const placement = await router.call(API.getPlacement, { path: { app }, query });
   print(options.output, placement, () => placementText(app, placement));
+  const { near } = options;
+  if (near !== undefined && !near.includes(",") && workers.length === 0 && !(near in fleet.regions))
+    note(`there is no region ${near}, so --near had no effect`);
   if (placement.result === "absent") process.exitCode = EXIT.absent;
   if (placement.result === "unknown") process.exitCode = EXIT.unreachable;
 }

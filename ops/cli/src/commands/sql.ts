@@ -5,7 +5,15 @@
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, messageOf, EXIT } from "@patina/base";
 import { API } from "@patina/contract";
-import { agentsOf, findAgent, findRegionAgent, findRouter, type Fleet, isUnreachable } from "@patina/fleet";
+import {
+  agentsOf,
+  findAgent,
+  findRegionAgent,
+  findRouter,
+  type Fleet,
+  type FleetAgent,
+  isUnreachable,
+} from "@patina/fleet";
 import type { Command } from "commander";
 import { counted, note, print, renderTable, seconds } from "../output.js";
 import { sqlOf } from "../sql-argument.js";
@@ -43,6 +51,10 @@ export function addSql(program: Command): void {
     .action(query);
   withCommon(program.command("exec").description("run one write in a region").argument("[sql]", SQL_HELP))
     .requiredOption("--region <region>", "in this region")
+    .option(
+      "--worker <name>",
+      "at this worker's agent, which alone may change its rows (default: that of --addr, or any)",
+    )
     .option("-p, --param <value>", "a positional parameter; repeat for more", collect)
     .action(exec);
 }
@@ -95,12 +107,32 @@ async function regionsOf(fleet: Fleet, app: string): Promise<string[]> {
   return regions.map(({ region }) => region);
 }
 
-async function exec(
-  given: string | undefined,
-  options: CommonOptions & { region: string; param?: readonly string[] },
-): Promise<void> {
+interface ExecFlags extends CommonOptions {
+  readonly region: string;
+  readonly worker?: string;
+  readonly param?: readonly string[];
+}
+
+/** Rows with an owner can be written only at that worker's agent. */
+async function writerOf({ region, worker, ...options }: ExecFlags): Promise<PatinaClient> {
+  const agents = agentsOf(await fleetOf(options), region);
+  if (worker === undefined) {
+    const isNamed = ({ api }: FleetAgent): number => Number(api === options.addr?.replace(/\/$/, ""));
+    return findAgent(
+      agents.toSorted((a, b) => isNamed(b) - isNamed(a)),
+      `region ${region}`,
+    );
+  }
+  const own = agents.filter(({ name }) => name === worker);
+  if (own.length > 0) return findAgent(own, `the worker ${worker}`);
+  throw new AppError("bad-request", `${region} has no agent of a worker ${worker}`, {
+    hint: `\`patina workers list --region ${region}\` has the names.`,
+  });
+}
+
+async function exec(given: string | undefined, options: ExecFlags): Promise<void> {
   const sql = await sqlOf(given);
-  const client = await findRegionAgent(await fleetOf(options), options.region);
+  const client = await writerOf(options);
   const result = await client.transact([[sql, await parametersOf(sql, options.param)(client)]]);
   const [first] = result.results;
   print(options.output, result, () => {

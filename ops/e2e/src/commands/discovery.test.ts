@@ -97,3 +97,18 @@ test("a lost region can be restored, even while the named agent and the global t
   const { status, stdout } = await patina(["status"], env);
   expect([status, stdout]).toEqual([7, expect.stringMatching(/fra +0 of 2[^]*iad +2 of 2[^]*global +0 of 2/)]);
 });
+
+test("a write goes to the agent that its address or its worker names, and a mistyped name is reported", async () => {
+  await fleet.startAgents();
+  const insert = "INSERT INTO machines (id, app, worker) VALUES (?1, 'own', ?1)";
+  for (const { name, api } of fleet.hosts("iad")) {
+    const exec = async (...args: string[]) =>
+      (await fleet.patina("exec", "--region", "iad", "-p", name, ...args)).stdout;
+    expect(await exec("--addr", api, insert)).toContain("1 row affected");
+    expect(await exec("--worker", name, "DELETE FROM machines WHERE id = ?")).toContain("1 row affected");
+  }
+  expect((await fleet.patina("exec", "--region", "iad", "--worker", "aid-1", insert)).stderr).toContain(
+    "no agent of a worker aid-1",
+  );
+  expect((await fleet.patina("apps", "resolve", "own", "--near", "aid")).stderr).toContain("there is no region aid");
+});

@@ -107,8 +107,11 @@ function cutHost(scene: Scene, rng: Rng): Happening | undefined {
   if (host === undefined) return undefined;
   const isRecent = since(monotonicMs());
   const allowance: Allowance = {
-    endpoints: ({ at, kind, machine, changedMs }) =>
-      (at === host) !== (machine.worker === host) && (kind === "missing" || isRecent(changedMs)),
+    endpoints: ({ at, through, kind, machine, changedMs }) => {
+      // A placement everywhere comes from a router, which asks the other side about this host's own machines, too.
+      const isAcross = (at === host) !== (machine.worker === host) || (at === host && through === "placement");
+      return isAcross && (kind === "missing" || isRecent(changedMs));
+    },
     revocations: (_, revokedMs) => isRecent(revokedMs),
   };
   disturb(scene, host.cluster);

@@ -37,7 +37,13 @@ function judge(fleet: Fleet, verdicts: Verdicts, subject: Subject, verdict: Verd
       const lives = fleet.machines.lives(subject.app).filter(({ machine }) => machine.id === id);
       return !lives.some(({ machine, registeredMs, endedMs }) => {
         const changedMs = endedMs === Infinity ? registeredMs : endedMs;
-        const wrong: WrongEndpoint = { at: fleet.host(subject.host), kind, machine, changedMs };
+        const wrong: WrongEndpoint = {
+          at: fleet.host(subject.host),
+          through: subject.interface,
+          kind,
+          machine,
+          changedMs,
+        };
         return allowances.some(({ endpoints }) => endpoints?.(wrong) === true);
       });
     });

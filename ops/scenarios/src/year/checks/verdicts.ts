@@ -1,12 +1,13 @@
 /** Collects the promises that a year has seen broken, and the allowances that a present fault gives. */
 import { monotonicMs } from "@patina/system";
-import type { Host, Machine } from "@patina/testkit";
+import type { Host, Machine, Subject } from "@patina/testkit";
 
 export type Check = "rows" | "endpoints" | "credentials" | "status" | "operations";
 
 export interface WrongEndpoint {
   /** The host that was asked. */
   readonly at: Host;
+  readonly through: Subject["interface"];
   readonly kind: "dead" | "missing";
   readonly machine: Machine;
   /** When the machine last started or ended, by `monotonicMs`. */

@@ -9,12 +9,14 @@
 import { isStale } from "./build/bundle.mjs";
 import { install, isInstalled } from "./build/install.mjs";
 import { compileSqlite, needsCompiledSqlite } from "./build/sqlite.mjs";
-import { step } from "./build/step.mjs";
+import { root, step } from "./build/step.mjs";
+import { takeTurn } from "./build/turn.mjs";
 
 const [purpose = "develop"] = process.argv.slice(2);
 const TSC = [process.execPath, "node_modules/typescript/bin/tsc", "-b", "--pretty", "false"];
 const FIX = "Fix the errors above and run it again.";
 
+await takeTurn(root);
 const withTools = purpose !== "run";
 // An install by npm itself must not start another. Only `npm pack` in a fresh clone arrives here without one.
 const mayInstall = purpose !== "pack" || process.env["npm_command"] === "pack";

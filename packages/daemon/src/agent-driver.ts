@@ -94,6 +94,11 @@ export class AgentDriver {
     return must(this.#membership, "a membership").status;
   }
 
+  /** An overloaded host does its regular work so many times less often. */
+  get slowdown(): number {
+    return this.#streams?.slowdown ?? 1;
+  }
+
   get agent(): Pick<
     Agent,
     | "members"

@@ -149,7 +149,11 @@ describe("a worker", { timeout: 150_000 }, () => {
     await host.restart({ worker: "third" });
     await expectProblem(host, "renamed-worker", "patina workers remove iad-3");
     await staysRight([]);
-    expect(await patina("workers", "remove", "iad-3")).toBe("iad-3 in iad is removed, with 2 rows\n");
+    expect(await fleet.patina("workers", "remove", "iad-3")).toMatchObject({
+      status: 0,
+      stdout: "iad-3 in iad is removed, with 2 rows\n",
+      stderr: expect.stringContaining("patina fleet remove iad-3 --region iad") as unknown,
+    });
     await host.restart({ worker: "iad-3" });
     await untilGreen();
     const [again] = await fleet.machines.spread("web", 1, [host]);

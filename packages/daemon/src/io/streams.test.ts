@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { type AddressInfo, connect as connectPlain, createServer } from "node:net";
 import { Transform } from "node:stream";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { type ConnectionOptions, connect } from "node:tls";
 import { parseCredentials, type Credentials } from "@patina/security";
 import { HOUR_MS, Issuer } from "@patina/security/testing";
@@ -68,6 +69,10 @@ class End {
     this.#streams.close(`out-${this.#dialed}`);
   }
 
+  slowDown(factor: number): void {
+    this.#streams.slowdown = factor;
+  }
+
   replace(credentials: Credentials): void {
     this.#streams.replaceCredentials(credentials);
   }
@@ -117,12 +122,31 @@ describe("between members of a cluster", () => {
   });
 });
 
+test("a busy host that has accepted the connection may take longer for its handshake than a connection may take", async () => {
+  const [a, b] = [await End.open(alice), await End.open(bob)];
+  const BUSY_MS = 4000;
+  const busy = createServer((near) => {
+    near.on("error", () => undefined);
+    setTimeout(() => {
+      const far = connectPlain(Number(b.address.split(":")[1]), "127.0.0.1").on("error", () => undefined);
+      near.pipe(far).pipe(near);
+    }, BUSY_MS);
+  }).listen(0, "127.0.0.1");
+  await once(busy, "listening");
+  a.dial({ address: `127.0.0.1:${(busy.address() as AddressInfo).port}` }, BOB);
+  await vi.waitFor(() => expect(a.told).not.toEqual([]), { timeout: 30_000 });
+  expect(a.told[0]).toBe("out opened by 2");
+  busy.close();
+});
+
 describe("a peer that stops answering on an open stream", () => {
   const eachUnit = (look: () => void): (() => void) => {
     const timer = setInterval(look, 20);
     return () => clearInterval(timer);
   };
   const IMPATIENT = { eachUnit, silentUnits: 1, unansweredMax: 3, idlePingsPerUnit: 1 };
+  /** A socket that was cut reports its end within so many turns of the event loop. */
+  const TURNS_TO_CLOSE = 10;
 
   /** Accepts a stream and never sends anything, not even a close frame. */
   async function mute(): Promise<{ address: string; close: () => void }> {
@@ -165,6 +189,25 @@ describe("a peer that stops answering on an open stream", () => {
     expect(a.told.slice(asked)).toEqual(["out opened by 0", "closed"]);
     expect(b.told).not.toContain("closed");
     silent.close();
+  });
+
+  test("gets four times as long from a host with a slowdown of four", async () => {
+    const unitsUntilClosed = async (slowdown: number): Promise<number> => {
+      let look = (): void => undefined;
+      const byHand = (each: () => void): (() => void) => ((look = each), () => undefined);
+      const [a, silent] = [await End.open(undefined, { ...IMPATIENT, eachUnit: byHand }), await mute()];
+      a.slowDown(slowdown);
+      a.dial(silent, CAROL);
+      await told(a, "out opened by 0");
+      let units = 0;
+      for (; !a.told.includes("closed"); units++) {
+        look();
+        for (let turn = 0; turn < TURNS_TO_CLOSE; turn++) await nextTurn();
+      }
+      silent.close();
+      return units;
+    };
+    expect(await unitsUntilClosed(4)).toBe(4 * (await unitsUntilClosed(1)));
   });
 
   test("stays connected while a large frame crosses a slow link", async () => {

@@ -37,6 +37,7 @@ export const FINDINGS = {
   "renamed-worker": "problem",
   "unfinished-shutdown": "problem",
   "abandoned-rows": "warning",
+  "overloaded-host": "warning",
   drained: "note",
 } as const satisfies Record<string, Severity>;
 

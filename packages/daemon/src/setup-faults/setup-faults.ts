@@ -27,6 +27,8 @@ export interface SetupFaultsOptions {
 
 /** Agents of a new region are started one after the other. */
 const SEEDS_SILENT_AFTER_MS = 30_000;
+/** An agent that catches up after its start is busy for a moment. */
+const OVERLOADED_AFTER_SECONDS = 30;
 
 export class SetupFaults {
   readonly #options: SetupFaultsOptions;
@@ -97,12 +99,15 @@ export class SetupFaults {
 
 /** Watches a running agent. */
 export function watchSetup(
-  { gossip, api }: DaemonConfig,
-  driver: Pick<AgentDriver, "members" | "membership" | "store">,
+  {
+    gossip,
+    api,
+  }: { gossip: Pick<DaemonConfig["gossip"], "address" | "advertise">; api: { advertise?: string | undefined } },
+  driver: Pick<AgentDriver, "members" | "membership" | "slowdown" | "store">,
   checkpoints: Pick<CheckpointService, "separateStore" | "ownership" | "status"> | undefined,
-  log: Logger,
+  log: SetupFaultsOptions["log"],
 ): SetupFaults {
-  return new SetupFaults({
+  const faults = new SetupFaults({
     self: gossip.advertise ?? gossip.address,
     members: () => driver.members(),
     silentSeeds: () => driver.membership.silentSeeds,
@@ -115,6 +120,13 @@ export function watchSetup(
     },
     log,
   });
+  faults.watch("overloaded-host", () => overloadFault(driver.slowdown), OVERLOADED_AFTER_SECONDS);
+  return faults;
+}
+
+function overloadFault(slowdown: number): string | undefined {
+  if (slowdown === 1) return undefined;
+  return `this host is overloaded, so its agent needs up to ${slowdown} times as long to notice a dead worker: give the agent more processor time, or split the region`;
 }
 
 function apiFault(advertise: string | undefined): string | undefined {

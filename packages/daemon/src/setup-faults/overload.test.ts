@@ -1,0 +1,23 @@
+/** A real agent whose timers are late says so. */
+import { defaultAgentConfig } from "@patina/agent";
+import { afterEach, expect, test, vi } from "vitest";
+import { Region } from "../testing/region.js";
+import { watchSetup } from "./setup-faults.js";
+
+let region: Region;
+afterEach(async () => region.close());
+
+test("an overload that lasts is a finding, and a short one is none", async () => {
+  // Every real timer is late by this measure.
+  const membership = { ...defaultAgentConfig.membership, overloadFromMembers: 1, overloadStepMs: 0.0001 };
+  region = await Region.of(1, { ...defaultAgentConfig, membership });
+  const { driver } = await region.start(0);
+  const log = { warn: () => undefined, info: () => undefined };
+  const faults = watchSetup({ gossip: { address: region.addressOf(0) }, api: {} }, driver, undefined, log);
+  faults.close(); // The test counts the seconds.
+  await vi.waitFor(() => expect(driver.slowdown).toBeGreaterThan(1), { timeout: 30_000 });
+  for (let second = 1; second <= 30; second++) faults.look();
+  expect([...faults.found.keys()]).toEqual([]);
+  faults.look();
+  expect(faults.found.get("overloaded-host")).toContain(`up to ${driver.slowdown} times as long`);
+});

@@ -99,6 +99,38 @@ test(
   },
 );
 
+test("a single write-back makes the log start over, though writes go on meanwhile", { timeout: 60_000 }, async () => {
+  const own = join(dir, "steady.db");
+  const store = open(own);
+  let [isHeld, written, passSecond] = [false, 0, (): void => undefined];
+  const maintenance = new Built(own, {
+    holdWrites: () => {
+      isHeld = true;
+      return () => (isHeld = false);
+    },
+    repeat: (_, look) => {
+      passSecond = look;
+      return () => undefined;
+    },
+  });
+  const reader = new Database(own);
+  const pages = (): number => (reader.pragma("wal_checkpoint(NOOP)") as [{ log: number }])[0].log;
+  try {
+    while (statSync(`${own}-wal`).size < 33 << 20) put(store, ++written);
+    const before = pages();
+    passSecond();
+    while (pages() >= before) {
+      if (!isHeld) expect(put(store, ++written)).toBe("ok");
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+    expect(pages()).toBeLessThan(before);
+  } finally {
+    reader.close();
+    await maintenance.close();
+    store.close();
+  }
+});
+
 test("a long log is cut once writes have stopped for a minute", { timeout: 60_000 }, async () => {
   const own = join(dir, "quiet.db");
   const store = open(own);

@@ -3,13 +3,15 @@ import { statSync } from "node:fs";
 import { Database } from "@patina/sqlite";
 import type { Bucket, ScrubFinding } from "@patina/store";
 import { type everySeconds, everySecondsAlone, RpcWorker, type Stop } from "@patina/system";
-import type { MaintenanceRequest, WrittenBack } from "./protocol.js";
+import type { MaintenanceData, MaintenanceRequest, WrittenBack } from "./protocol.js";
 
+/** Once writes pause, the log is written back from so many pages on. */
+const QUIET_FROM_PAGES = 250;
 /**
- * Pages of the log from which it is written back: once writes pause, and otherwise. A page that changes again and again is written
- * back once, so waiting saves disk writes.
+ * While writes go on, the log is written back and starts over at this share of a long one: 32 MiB. A page that changes again and
+ * again is written back once, so waiting saves disk writes. The file keeps its largest size, so no restart is left to chance.
  */
-const WRITE_BACK_FROM_PAGES = { quiet: 250, busy: 8000 };
+const START_OVER_AT_SHARE = 1 / 8;
 /** A longer log is truncated as soon as possible, long before the store refuses writes (`walBytesMax`). */
 const WAL_LONG_BYTES = 256 << 20;
 
@@ -41,9 +43,8 @@ export class Maintenance {
 
   constructor(path: string, { holdWrites, walLongBytes = WAL_LONG_BYTES, repeat }: MaintenanceOptions = {}) {
     const program = new URL("./maintenance.worker.js", import.meta.url);
-    const start = (what: string): RpcWorker<MaintenanceRequest> => {
-      return new RpcWorker(program, { path, walLongBytes }, what);
-    };
+    const data: MaintenanceData = { path, walLongBytes, startOverBytes: walLongBytes * START_OVER_AT_SHARE };
+    const start = (what: string): RpcWorker<MaintenanceRequest> => new RpcWorker(program, data, what);
     this.#holdWrites = holdWrites ?? (() => () => undefined);
     this.#thread = start("maintenance");
     this.#startChecks = () => start("checking");
@@ -95,8 +96,9 @@ export class Maintenance {
     const isQuiet = pages === this.#pagesBefore;
     this.#pagesBefore = pages;
     this.#quietSeconds = isQuiet ? this.#quietSeconds + 1 : 0;
-    if (pages - checkpointed >= WRITE_BACK_FROM_PAGES[isQuiet ? "quiet" : "busy"]) return true;
-    return this.#fileBytes() > this.#walLongBytes || (!isQuiet && pages * PAGE_BYTES > this.#walLongBytes / 2);
+    if (this.#fileBytes() > this.#walLongBytes) return true;
+    if (isQuiet) return pages - checkpointed >= QUIET_FROM_PAGES;
+    return pages * PAGE_BYTES > this.#walLongBytes * START_OVER_AT_SHARE;
   }
 
   #fileBytes(): number {

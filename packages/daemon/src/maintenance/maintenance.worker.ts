@@ -4,9 +4,9 @@ import { workerData } from "node:worker_threads";
 import { must } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { answer } from "@patina/system";
-import type { MaintenanceRequest, WrittenBack } from "./protocol.js";
+import type { MaintenanceData, MaintenanceRequest, WrittenBack } from "./protocol.js";
 
-const { path, walLongBytes } = workerData as { path: string; walLongBytes: number };
+const { path, walLongBytes, startOverBytes } = workerData as MaintenanceData;
 const db = new Database(path, { fileMustExist: true });
 db.pragma("busy_timeout = 0");
 const pageBytes = db.pragma("page_size", { simple: true }) as number;
@@ -25,7 +25,7 @@ const TURN_WAIT_MS = 200;
  */
 function writeBack(): WrittenBack {
   const { log: pages } = checkpoint("PASSIVE");
-  const isLong = isTooLong() || pages * pageBytes > walLongBytes / 2;
+  const isLong = isTooLong() || pages * pageBytes > startOverBytes;
   let [before, found, isRead] = [pages, pages, false];
   // A short log starts over only after a pass during which nothing was written.
   for (let pass = 1; pass < (isLong ? PASSES_MAX : SHORT_PASSES_MAX) && found > (isLong ? FEW_PAGES : 0); pass++) {

@@ -11,3 +11,11 @@ export interface WrittenBack {
   /** Writes arrive so fast that writers must be paused for the log to start over. */
   readonly mustStartOver: boolean;
 }
+
+export interface MaintenanceData {
+  readonly path: string;
+  /** A longer file is truncated. */
+  readonly walLongBytes: number;
+  /** From this length on the log starts over, even if writers have to pause for that. */
+  readonly startOverBytes: number;
+}

@@ -20,6 +20,9 @@ try {
 } catch (thrown) {
   process.exitCode = report(thrown);
 }
+// Commands without a connection do not load the client.
+if (process.getActiveResourcesInfo().includes("TCPSocketWrap"))
+  (await import("@patina/api/client")).dropOpeningConnections();
 
 function report(thrown: unknown): number {
   if (thrown instanceof CommanderError) return thrown.exitCode === 0 ? EXIT.ok : EXIT.usage;

@@ -1,4 +1,5 @@
 /** The `fetch` of this process's clients, which trusts its authorities. It is loaded on demand, because that takes longer than most commands. */
+import type { Socket } from "node:net";
 import type { DetailedPeerCertificate, PeerCertificate, SecureContext } from "node:tls";
 import type { buildConnector } from "undici";
 import { ownError } from "./client-errors.js";
@@ -20,6 +21,13 @@ interface Loaded {
 }
 
 let loaded: Loaded | undefined;
+/** A request that is given up leaves its connection to open, since the next one may use it. */
+const opening = new Set<Socket>();
+
+/** For a program that has finished. Each connection to a silent agent would keep it running for up to ten seconds. */
+export function dropOpeningConnections(): void {
+  for (const socket of opening) socket.destroy(new Error("the program has finished"));
+}
 
 /** Like `fetch`, but it trusts this process's authorities, and waits through any silence. */
 export async function trustingFetch(url: string, init: RequestInit): Promise<Response> {
@@ -102,8 +110,17 @@ function clustersOf(certificate: DetailedPeerCertificate): string[] {
 }
 
 /** Allows long silences, as during a test restore or a quiet watch; the request's own deadline still applies. */
-async function fetchWith(connect: buildConnector.BuildOptions): Promise<Fetch> {
-  const { Agent, fetch: fetchBy } = await import("undici");
+async function fetchWith(options: buildConnector.BuildOptions): Promise<Fetch> {
+  const { Agent, buildConnector: build, fetch: fetchBy } = await import("undici");
+  // The connector returns its socket, though its type does not say so.
+  const open = build(options) as (...args: Parameters<buildConnector.connector>) => unknown;
+  const connect: buildConnector.connector = (to, done) => {
+    const socket = open(to, (...outcome) => {
+      opening.delete(socket);
+      done(...outcome);
+    }) as Socket;
+    opening.add(socket);
+  };
   const dispatcher = new Agent({ headersTimeout: 0, bodyTimeout: 0, connect });
   return async (url: string, init: object) => fetchBy(url, { ...init, dispatcher });
 }

@@ -33,7 +33,7 @@ import { type Fetch, identifiedFetch, type Sign } from "./client-fetch.js";
 import { deadlineSignal } from "./deadline.js";
 
 export { isUntrusted } from "./client-errors.js";
-export { authorizedFetch, type Sign, trustingFetch } from "./client-fetch.js";
+export { authorizedFetch, dropOpeningConnections, type Sign, trustingFetch } from "./client-fetch.js";
 export { type Identity, useIdentity } from "./client-identity.js";
 
 export interface ClientOptions {

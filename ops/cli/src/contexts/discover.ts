@@ -19,6 +19,8 @@ import { note } from "../output.js";
 import { rememberedFleet, rememberFleet } from "./remembered-fleets.js";
 
 const TIMEOUT_MS = 3000;
+/** Without a remembered fleet there is no other agent to turn to, so a busy one gets longer. */
+const ONLY_AGENT_TIMEOUT_MS = 10_000;
 /** Agents of a cluster that are asked for its members. If all of them are silent, the cluster counts as down. */
 const ASKED_MAX = 5;
 
@@ -43,7 +45,8 @@ export async function discoverFleet(url: string): Promise<Fleet> {
   const api = url.replace(/\/$/, "");
   const before = rememberedFleet(api);
   useCaller(before ?? { regions: {}, global: [] }, process.env);
-  const first = await clusterAt(api).catch(async (thrown: unknown) => {
+  const timeoutMs = before === undefined ? ONLY_AGENT_TIMEOUT_MS : TIMEOUT_MS;
+  const first = await clusterAt(api, timeoutMs).catch(async (thrown: unknown) => {
     if (asAppError(thrown).code === "right-missing") return onlyAgentAt(api);
     if (before !== undefined && isUnreachable(thrown)) return undefined;
     const { code, message, hint } = asAppError(thrown);
@@ -57,7 +60,10 @@ export async function discoverFleet(url: string): Promise<Fleet> {
   const find = async (name: string, apis: readonly string[]): Promise<Cluster> =>
     withUnheard(first?.name === name ? first : await findCluster(name, apis, before), apis, knownIn(before, name));
   const global = await find(GLOBAL_CLUSTER, first?.routers ?? []);
-  const named = (await regionsAt(global)) ?? new Map(Object.keys(before?.regions ?? {}).map((name) => [name, []]));
+  const published = await regionsAt(global, timeoutMs).catch((thrown: unknown) => {
+    if (before === undefined || !isUnreachable(thrown)) throw thrown;
+  });
+  const named = published ?? new Map(Object.keys(before?.regions ?? {}).map((name) => [name, []]));
   if (first !== undefined && first.name !== GLOBAL_CLUSTER && !named.has(first.name)) named.set(first.name, []);
   learnPublished(named);
   const regions = await Promise.all([...named].map(async ([name, apis]) => find(name, apis)));
@@ -125,14 +131,14 @@ async function withUnheard(cluster: Cluster, apis: readonly string[], known: rea
 
 async function nodeAt(api: string): Promise<string | undefined> {
   try {
-    return (await membersAt(api, {})).self.nodeId;
+    return (await membersAt(api, TIMEOUT_MS, {})).self.nodeId;
   } catch {
     return undefined; // The command meets the same error, and reports it, if it needs this agent.
   }
 }
 
-async function membersAt(api: string, options: { signal?: AbortSignal }): Promise<MembersDocument> {
-  const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
+async function membersAt(api: string, timeoutMs: number, options: { signal?: AbortSignal }): Promise<MembersDocument> {
+  const client = new PatinaClient(api, { timeoutMs });
   const { cluster } = await client.call(API.getLiveness, options);
   if (cluster !== undefined) learnApi(api, cluster); // Chooses the credential.
   return client.call(API.listMembers, options);
@@ -143,7 +149,7 @@ async function findCluster(name: string, apis: readonly string[], before: Fleet 
   const known = knownIn(before, name);
   const answered = new AbortController();
   const asked = [...new Set([...apis, ...known.map(({ api }) => api)])].slice(0, ASKED_MAX).map(async (api) => {
-    const found = await clusterAt(api, answered.signal);
+    const found = await clusterAt(api, TIMEOUT_MS, answered.signal);
     if (found.name === name) return found;
     throw new AppError("agent-unreachable", `${api} now belongs to ${found.name}`);
   });
@@ -158,10 +164,10 @@ async function findCluster(name: string, apis: readonly string[], before: Fleet 
   }
 }
 
-async function clusterAt(api: string, signal?: AbortSignal): Promise<Cluster> {
-  const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
+async function clusterAt(api: string, timeoutMs: number, signal?: AbortSignal): Promise<Cluster> {
+  const client = new PatinaClient(api, { timeoutMs });
   const options = signal === undefined ? {} : { signal };
-  const { cluster, self, members, unheard: enlisted = [] } = await membersAt(api, options);
+  const { cluster, self, members, unheard: enlisted = [] } = await membersAt(api, timeoutMs, options);
   const setup = await client.callIfThere(API.getFleet, options);
   const { workers = [] } = (await client.callIfThere(API.listWorkers, options)) ?? {};
   const names = new Map(workers.map(({ node, worker }) => [node, worker]));
@@ -179,9 +185,12 @@ async function clusterAt(api: string, signal?: AbortSignal): Promise<Cluster> {
 }
 
 /** The agents that each region has published; undefined while the global tier is down. */
-async function regionsAt({ answered }: Cluster): Promise<Map<string, readonly string[]> | undefined> {
+async function regionsAt(
+  { answered }: Cluster,
+  timeoutMs: number,
+): Promise<Map<string, readonly string[]> | undefined> {
   if (answered === undefined) return undefined;
-  const client = new PatinaClient(answered, { timeoutMs: TIMEOUT_MS });
+  const client = new PatinaClient(answered, { timeoutMs });
   const { regions } = await client.call(API.listRegions);
   return new Map(regions.map(({ region, apis }) => [region, apis]));
 }

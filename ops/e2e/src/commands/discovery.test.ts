@@ -51,6 +51,25 @@ test("a regional and a global agent lead to all members that exist", { timeout: 
   await until("it is back", async () => (await agentsAt("iad-1")).includes("iad 2 true"));
 });
 
+test(
+  "a first command waits for a stalled agent, and a later one turns to the others",
+  { timeout: 60_000 },
+  async () => {
+    const stalled = fleet.host("global-1");
+    const query = async (memory: string): Promise<CommandResult> =>
+      patina(["query", "--region", "iad", "SELECT 1"], {
+        PATINA_ADDR: stalled.api,
+        XDG_CONFIG_HOME: join(config, memory),
+      });
+    expect((await query("knowing")).status).toBe(0);
+    stalled.freeze();
+    const first = query("new");
+    const later = await query("knowing").finally(() => stalled.thaw());
+    expect([await first, later]).toMatchObject([{ status: 0 }, { status: 0 }]);
+    await until("the fleet is whole again", async () => (await fleet.patina("status")).status === 0);
+  },
+);
+
 test("a context is chosen once, and a missing one has an exit status of its own", { timeout: 60_000 }, async () => {
   const missing = await patina(["members"]);
   expect([missing.status, missing.stderr]).toEqual([5, expect.stringContaining("patina context add")]);

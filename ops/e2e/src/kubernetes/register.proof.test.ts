@@ -132,6 +132,11 @@ describe("the registrar of a cluster", needs(...KUBERNETES_PROGRAMS), () => {
   test("removes the pods of a Service that has lost its label", LONG, async () => {
     await kubernetes.call("PATCH", "/api/v1/namespaces/default/services/web", { metadata: { labels: null } });
     serving.clear();
+    // After the API server's absence, its controllers may pause for minutes before they copy the change to the slices.
+    const path = "/apis/discovery.k8s.io/v1/endpointslices?labelSelector=patina/app";
+    const isUnlabelled = async (): Promise<boolean> =>
+      (await kubernetes.call<{ items: unknown[] }>("GET", path)).items.length === 0;
+    await until("the slices lose the label", isUnlabelled, LONG.timeout / 2);
     await untilEqual();
   });
 });

@@ -54,3 +54,23 @@ test.skipIf(!hasRelease("b5eda3d"))(
   },
   600_000,
 );
+
+test.skipIf(!hasRelease("b5eda3d"))(
+  "a region that goes back to b5eda3d, host by host, keeps publishing to today's router",
+  async () => {
+    const release = buildRelease("b5eda3d");
+    const fleet = await startQuietFleet({ global: 1, iad: 2 }, {}, { release, madeBy: release });
+    onTestFinished(async () => fleet.stop());
+    for (const host of fleet.hosts()) await host.upgrade();
+    await fleet.machines.spread("before", 2, fleet.workers);
+    await untilConsistent(fleet);
+    for (const host of fleet.workers) {
+      await host.downgrade(release);
+      await fleet.machines.spread(`after-${host.name}`, 2, fleet.workers);
+      await untilConsistent(fleet);
+    }
+    const { apps } = await fleet.client("global-1").request<{ apps: unknown[] }>("/v1/apps");
+    expect(apps).toHaveLength(3);
+  },
+  600_000,
+);

@@ -111,6 +111,12 @@ export class Host extends Agent {
     await this.restart(settings);
   }
 
+  /** Restarts the agent as an earlier release, whose directory this is. */
+  async downgrade(release: string): Promise<void> {
+    this.command = agentCommand(this.role, this.config, release);
+    await this.restart();
+  }
+
   /** Edits the configuration, which the agent reads at its next start. */
   configure(settings: Settings): void {
     writeFileSync(this.config, withSettings(readFileSync(this.config, "utf8"), settings));

@@ -1,5 +1,6 @@
 /** Keeps what was wrong with the answers to each question, and adds it up. */
 import type { Interface } from "./interfaces.js";
+import type { Gap } from "./probe.js";
 
 /** What one interface at one host got wrong about one app. */
 export interface Finding {
@@ -31,6 +32,8 @@ export const FLAWLESS: Report = { dead: 0, missing: 0, silentSeconds: 0, finding
 export interface Verdict {
   readonly dead: readonly string[];
   readonly missing: readonly string[];
+  /** They explain missing machines, and excuse none. */
+  readonly gaps?: readonly Gap[];
   /** Why there was no answer. */
   readonly error?: string;
 }

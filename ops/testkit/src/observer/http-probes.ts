@@ -1,7 +1,7 @@
 /** Asks for an app's endpoints over HTTPS with a token, as proxies and monitors do. */
 import { PatinaClient } from "@patina/api/client";
 import { until } from "../until.js";
-import type { Answer, Ask, Question } from "./probe.js";
+import type { Answer, Ask, Gap, Question } from "./probe.js";
 
 interface Listing {
   readonly endpoints?: readonly { readonly host: string; readonly port?: number }[];
@@ -32,8 +32,11 @@ function askListing(question: Question, route: string): Ask {
   const client = clientOf(question);
   const path = `/v1/apps/${encodeURIComponent(question.app)}/${route}`;
   return async () => {
-    const placement = await client.request<Listing & { result?: string }>(path, { accept: [404] });
-    return answerOf(placement.result === "absent" ? { endpoints: [] } : placement);
+    const placement = await client.request<Listing & { result?: string; missing?: Gap[] }>(path, { accept: [404] });
+    return {
+      ...answerOf(placement.result === "absent" ? { endpoints: [] } : placement),
+      gaps: placement.missing ?? [],
+    };
   };
 }
 

@@ -162,8 +162,11 @@ export class Observer {
     const askedMs = performance.now();
     try {
       const running = lives().filter(({ endedMs }) => endedMs === Infinity);
-      const { endpoints, cachedMs = 0 } = await ask(running.map(({ machine }) => machine[lists]));
-      const since = (fromMs: number): Verdict => judge(endpoints, lives(), lists, { fromMs, toMs: performance.now() });
+      const { endpoints, cachedMs = 0, gaps = [] } = await ask(running.map(({ machine }) => machine[lists]));
+      const since = (fromMs: number): Verdict => ({
+        ...judge(endpoints, lives(), lists, { fromMs, toMs: performance.now() }),
+        gaps,
+      });
       return { exact: since(askedMs), withLag: since(askedMs - this.#options.lagMs - cachedMs) };
     } catch (thrown) {
       const silent = { dead: [], missing: [], error: messageOf(thrown) };

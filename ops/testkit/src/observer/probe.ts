@@ -14,10 +14,17 @@ export interface Question {
   readonly over: AbortSignal;
 }
 
+/** A region that a placement itself names as missing. */
+export interface Gap {
+  readonly region: string;
+  readonly reason: string;
+}
+
 export interface Answer {
   readonly endpoints: readonly string[];
   /** For how long the interface declares that its answer may be cached. */
   readonly cachedMs?: number;
+  readonly gaps?: readonly Gap[];
 }
 
 /** Throws if there is no answer. An interface that gives a part at a time asks on while one of the `expected` endpoints is missing. */

@@ -31,6 +31,8 @@ function judge(fleet: Fleet, verdicts: Verdicts, subject: Subject, verdict: Verd
   const question = `${subject.interface} of ${subject.app} at ${subject.host}`;
   verdicts.note(question, verdict.dead.length + verdict.missing.length > 0, askedMs);
   const allowances = verdicts.allowancesAt(askedMs);
+  const { gaps = [] } = verdict;
+  const reasons = gaps.map(({ region, reason }) => ` (${region}: ${reason})`).join("");
   for (const kind of ["dead", "missing"] as const) {
     const unexcused = verdict[kind].filter((id) => {
       // A machine that has moved has a life on each of its workers.
@@ -43,10 +45,11 @@ function judge(fleet: Fleet, verdicts: Verdicts, subject: Subject, verdict: Verd
           kind,
           machine,
           changedMs,
+          isAdmitted: gaps.some(({ region }) => region === machine.worker.cluster),
         };
         return allowances.some(({ endpoints }) => endpoints?.(wrong) === true);
       });
     });
-    if (unexcused.length > 0) verdicts.fail("endpoints", `${question}: ${kind} ${unexcused.join(" ")}`);
+    if (unexcused.length > 0) verdicts.fail("endpoints", `${question}: ${kind} ${unexcused.join(" ")}${reasons}`);
   }
 }

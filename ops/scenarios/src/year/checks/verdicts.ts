@@ -10,6 +10,8 @@ export interface WrongEndpoint {
   readonly through: Subject["interface"];
   readonly kind: "dead" | "missing";
   readonly machine: Machine;
+  /** Whether the answer itself says that it lacks the machine's region. */
+  readonly isAdmitted: boolean;
   /** When the machine last started or ended, by `monotonicMs`. */
   readonly changedMs: number;
 }

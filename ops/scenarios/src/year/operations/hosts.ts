@@ -65,13 +65,18 @@ export async function replaceRouters(scene: Scene): Promise<void> {
 /** All hosts run `b5eda3d`, and go to today's release one after the other, in any order. */
 export async function upgrade(scene: Scene, rng: Rng): Promise<void> {
   const { fleet, claimed, verdicts } = scene;
-  for (const host of rng.shuffle(fleet.hosts())) {
+  // A router of that release keeps no machines of a region that answers late. Its placement lacks them, and says so.
+  const endGaps = verdicts.allow({ endpoints: ({ kind, isAdmitted }) => kind === "missing" && isAdmitted });
+  const hosts = rng.shuffle(fleet.hosts());
+  const lastRouter = hosts.findLast(({ cluster }) => cluster === GLOBAL);
+  for (const host of hosts) {
     if (claimed.has(host)) await scene.calm();
     claimed.add(host);
     const end = verdicts.allow(whileAway(host));
     scene.say(`${host.name} restarts as today's release`);
     await startBlank(scene, [host], async () => host.upgrade({ "dns.address": host.dns, "dns.domain": DNS_DOMAIN }));
     end(DELAYS_MS.change);
+    if (host === lastRouter) endGaps(0);
     claimed.delete(host);
   }
   fleet.upgradeCommand();

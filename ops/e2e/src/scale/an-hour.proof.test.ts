@@ -45,10 +45,13 @@ async function writeAndDelete(member: Member, second: number): Promise<void> {
   await member.client.request(path, { method: "DELETE", body: idsOf(second - ROW_SECONDS).map((id) => ({ id })) });
 }
 
-/** A live query and a watch, which each leave after five seconds. */
+/**
+ * A live query and a watch, which each leave after five seconds. The query's rows are wide, so that the journal of live queries reaches
+ * its 64 MiB in the first third of the hour. With narrow rows it grows for two hours.
+ */
 async function follow({ api }: Member, second: number): Promise<void> {
   const app = `app-${second % 20}`;
-  const body = JSON.stringify(`SELECT id, state FROM machines WHERE app = '${app}'`);
+  const body = JSON.stringify(`SELECT *, role AS again FROM machines WHERE app = '${app}'`);
   const signal = AbortSignal.timeout(5000);
   const answers = await Promise.all([
     fetch(`${api}/v1/subscriptions`, { method: "POST", headers: { "content-type": "application/json" }, body, signal }),

@@ -103,6 +103,7 @@ async function measure(clusters: readonly Cluster[], { isQuick, rng }: SuiteOpti
   const inTurns = async <T>(turn: (writer: Writer) => Promise<T>): Promise<Record<string, T[]>> =>
     interleave(Object.fromEntries(writers.map((writer, n) => [n, async () => turn(writer)])), { rounds, rng });
   for (const writer of writers) await writer.fill(isQuick ? 1000 : ROWS);
+  for (const writer of writers) await writer.rate(2 * seconds); // The rate triples while V8 compiles the code.
   const rates = await inTurns(async (writer) => writer.rate(seconds / 2));
   const changes = await inTurns(async (writer) => writer.receiversCost(seconds));
   for (const writer of writers) writer.close();

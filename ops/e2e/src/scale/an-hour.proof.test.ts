@@ -105,7 +105,9 @@ test.skipIf(MINUTES === 0)(
       (["memory", "descriptors", "files", "fileBytes"] as const).map((what) => {
         const values = samples.map((sample) => sample[agent]?.[what] ?? 0);
         const thirds = [0, 1, 2].map((n) => values.slice((n * values.length) / 3, ((n + 1) * values.length) / 3));
-        return { agent, what, byThird: thirds.map((third) => Math.max(...third)) };
+        // The medians tell a reader whether a peak was a single one.
+        const medians = thirds.map((third) => third.toSorted((a, b) => a - b)[third.length >> 1]);
+        return { agent, what, byThird: thirds.map((third) => Math.max(...third)), medians };
       }),
     );
     process.stdout.write(`${peaks.map((it) => JSON.stringify(it)).join("\n")}\n`);

@@ -113,7 +113,7 @@ function clustersOf(certificate: DetailedPeerCertificate): string[] {
 async function fetchWith(options: buildConnector.BuildOptions): Promise<Fetch> {
   const { Agent, buildConnector: build, fetch: fetchBy } = await import("undici");
   // The connector returns its socket, though its type does not say so.
-  const open = build(options) as (...args: Parameters<buildConnector.connector>) => unknown;
+  const open: (...args: Parameters<buildConnector.connector>) => unknown = build(options);
   const connect: buildConnector.connector = (to, done) => {
     const socket = open(to, (...outcome) => {
       opening.delete(socket);

@@ -9,7 +9,7 @@ import { parseCredentials, type Credentials } from "@patina/security";
 import { HOUR_MS, Issuer } from "@patina/security/testing";
 import { afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { systemNow } from "@patina/system";
-import { type PingLimits, Streams } from "./streams.js";
+import { End } from "../testing/stream-end.js";
 
 const idOf = (n: number): string => n.toString(16).padStart(32, "0");
 const [ALICE, BOB, CAROL] = [idOf(1), idOf(2), idOf(3)];
@@ -18,74 +18,7 @@ const issuer = new Issuer(nowMs);
 const iad = await issuer.authority("iad");
 const fra = await issuer.authority("fra");
 
-/** One end of streams, with a log of its events. */
-class End {
-  readonly told: string[] = [];
-  readonly #streams: Streams;
-  readonly address: string;
-  #dialed = 0;
-
-  private constructor(streams: Streams, told: string[], address: string) {
-    this.#streams = streams;
-    this.told = told;
-    this.address = address;
-  }
-
-  static async open(credentials?: Credentials, pings?: PingLimits): Promise<End> {
-    const told: string[] = [];
-    for (let port = 24_000 + (process.pid % 500) * 8; ; port++) {
-      const address = `127.0.0.1:${port}`;
-      const events = {
-        onOpened: (stream: string, direction: string, node = "0") => {
-          told.push(`${direction} opened by ${node.slice(-1)}`);
-          if (direction === "in") streams.send(stream, Buffer.from("hello"));
-        },
-        onFrame: (_stream: string, bytes: Uint8Array) => told.push(`frame ${Buffer.from(bytes).toString()}`),
-        onFlushed: () => undefined,
-        onClosed: () => told.push("closed"),
-        onRefused: (_from: string, reason: string) => told.push(`refused: ${reason}`),
-      };
-      let streams: Streams;
-      try {
-        streams = await Streams.open(address, events, credentials, pings);
-      } catch {
-        continue; // The port is taken.
-      }
-      const end = new End(streams, told, address);
-      ends.push(end);
-      return end;
-    }
-  }
-
-  dial(to: { readonly address: string }, node: string): void {
-    this.#streams.dial(`out-${++this.#dialed}`, node, to.address);
-  }
-
-  send(text: string): void {
-    this.#streams.send(`out-${this.#dialed}`, Buffer.from(text));
-  }
-
-  hangUp(): void {
-    this.#streams.close(`out-${this.#dialed}`);
-  }
-
-  slowDown(factor: number): void {
-    this.#streams.slowdown = factor;
-  }
-
-  replace(credentials: Credentials): void {
-    this.#streams.replaceCredentials(credentials);
-  }
-
-  async stop(): Promise<void> {
-    await this.#streams.stop();
-  }
-}
-
-const ends: End[] = [];
-afterEach(async () => {
-  for (const end of ends.splice(0)) await end.stop();
-});
+afterEach(async () => End.stopAll());
 
 const told = async (end: End, what: string): Promise<void> =>
   vi.waitFor(() => expect(end.told).toContain(what), { timeout: 5000, interval: 5 });

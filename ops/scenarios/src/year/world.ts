@@ -1,11 +1,12 @@
 /** The parts of a running year that its operations and accidents share. */
+import { readFileSync } from "node:fs";
 import { EXIT } from "@patina/base";
 import { monotonicMs } from "@patina/system";
 import { type CommandResult, expectThat, type Fleet, type Host, seconds, until } from "@patina/testkit";
 import type { Credentials } from "./checks/credentials.js";
 import type { Ledger } from "./checks/ledger.js";
 import type { Proxy } from "./checks/proxy.js";
-import type { Verdicts } from "./checks/verdicts.js";
+import type { Allowance, Verdicts } from "./checks/verdicts.js";
 import { DELAYS_MS, WITHIN_MS } from "./delays.js";
 import type { Services } from "./services.js";
 import type { Store } from "./store.js";
@@ -45,17 +46,26 @@ export function disturb({ disturbedMs }: Scene, what: string): void {
   if (!disturbedMs.has(what)) disturbedMs.set(what, monotonicMs());
 }
 
-/** Starts the agents of blank hosts. Their first questions may go to a router that is away, and then lack the other regions. */
+/**
+ * Starts the agents of blank hosts. They lack the other regions if their first questions go to a router that is away, and until they
+ * have learned the successors of their configured routers.
+ */
 export async function startBlank(scene: Scene, hosts: readonly Host[], start: () => Promise<unknown>): Promise<void> {
   const { fleet, blank, claimed, verdicts } = scene;
   for (const host of hosts) blank.add(host);
-  const isRouterAway = (): boolean => fleet.hosts(GLOBAL).some((router) => claimed.has(router));
-  const end = verdicts.allow({
+  const routers = (): Host[] => fleet.hosts(GLOBAL);
+  const lackOtherRegions = (isCause: (at: Host) => boolean): Allowance => ({
     endpoints: ({ at, kind, machine }) =>
-      kind === "missing" && hosts.includes(at) && machine.worker.cluster !== at.cluster && isRouterAway(),
+      kind === "missing" && hosts.includes(at) && machine.worker.cluster !== at.cluster && isCause(at),
   });
+  const isRouterAway = (): boolean => routers().some((router) => claimed.has(router));
+  const namesNoRouter = (at: Host): boolean =>
+    at.cluster !== GLOBAL && !routers().some(({ api }) => readFileSync(at.config, "utf8").includes(api));
+  const endAway = verdicts.allow(lackOtherRegions(isRouterAway));
+  const endLearning = verdicts.allow(lackOtherRegions(namesNoRouter));
   await start();
-  end(DELAYS_MS.change);
+  endAway(DELAYS_MS.change);
+  endLearning(DELAYS_MS.recovery);
 }
 
 export function whereIs(cluster: string): string[] {

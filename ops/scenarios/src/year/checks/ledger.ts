@@ -52,6 +52,13 @@ export class Ledger {
     for (const entry of this.#entries) if (isLost(entry.host) && entry.changedMs >= sinceMs) entry.expected = "unsure";
   }
 
+  /** An undo or a replay has just written these rows of a region again, so they are as young as any new write. */
+  noteRewritten(region: string, isRewritten: (entry: Pick<Entry, "id" | "changedMs">) => boolean): void {
+    for (const entry of this.#entries)
+      if (entry.host.cluster === region && isRewritten(entry))
+        entry.changedMs = Math.max(entry.changedMs, monotonicMs());
+  }
+
   /** Returns the ids of some rows that all agents of a region have, and leaves them alone until the next audit. */
   reserve(region: string, count: number): number[] {
     const reserved = this.#deletable(region).slice(0, count);

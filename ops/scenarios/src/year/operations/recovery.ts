@@ -11,7 +11,8 @@ const DELETED_BY_MISTAKE = 20;
 /** Rows are deleted by mistake, and come back while the region runs. */
 export async function undo(scene: Scene, rng: Rng): Promise<void> {
   const region = must(rng.pick(REGIONS), "a region");
-  const where = `id IN (${scene.ledger.reserve(region, DELETED_BY_MISTAKE).join()})`;
+  const ids = scene.ledger.reserve(region, DELETED_BY_MISTAKE);
+  const where = `id IN (${ids.join()})`;
   const checkpoint = await takeCheckpoint(scene, region);
   await patina(scene, "exec", "--region", region, `DELETE FROM ledger WHERE ${where}`);
   await patina(
@@ -28,6 +29,7 @@ export async function undo(scene: Scene, rng: Rng): Promise<void> {
     where,
     "--yes",
   );
+  scene.ledger.noteRewritten(region, ({ id }) => ids.includes(id));
 }
 
 /** A program writes bad rows. The region goes back behind them, and all other writes since then are replayed. */
@@ -35,6 +37,7 @@ export async function rollBack(scene: Scene, rng: Rng): Promise<void> {
   const { fleet, verdicts } = scene;
   const region = must(rng.pick(REGIONS), "a region");
   const where = ["--region", region];
+  const beganMs = monotonicMs();
   const checkpoint = await takeCheckpoint(scene, region);
   await patina(scene, "exec", ...where, "INSERT OR REPLACE INTO notes (id, note) VALUES (1, 'bad')");
   disturb(scene, region);
@@ -51,6 +54,7 @@ export async function rollBack(scene: Scene, rng: Rng): Promise<void> {
   await patina(scene, "verify", ...where, "--within", "60");
   end(DELAYS_MS.recovery);
   await patina(scene, "salvage", "replay", ...where, ...generation, "--table", "ledger", "--table", "machines");
+  scene.ledger.noteRewritten(region, ({ changedMs }) => changedMs >= beganMs);
   await patina(scene, "salvage", "dismiss", ...where, ...generation);
   for (const { name, client } of fleet.hosts(region))
     expectThat((await client.query("SELECT 1 FROM notes")).rows.length === 0, `${name} still has the bad row`);

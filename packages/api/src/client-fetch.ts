@@ -21,7 +21,7 @@ interface Loaded {
 }
 
 let loaded: Loaded | undefined;
-/** A request that is given up leaves its connection to open, since the next one may use it. */
+/** Connections that are still opening. They outlast an aborted request, since the next request may use them. */
 const opening = new Set<Socket>();
 
 /** For a program that has finished. Each connection to a silent agent would keep it running for up to ten seconds. */

@@ -32,7 +32,7 @@ export const FLAWLESS: Report = { dead: 0, missing: 0, silentSeconds: 0, finding
 export interface Verdict {
   readonly dead: readonly string[];
   readonly missing: readonly string[];
-  /** They explain missing machines, and excuse none. */
+  /** The regions that the answer says it lacks. Their machines still count as missing. */
   readonly gaps?: readonly Gap[];
   /** Why there was no answer. */
   readonly error?: string;

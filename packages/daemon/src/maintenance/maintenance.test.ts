@@ -119,7 +119,8 @@ test("a single write-back makes the log start over, though writes go on meanwhil
     while (statSync(`${own}-wal`).size < 33 << 20) put(store, ++written);
     const before = pages();
     passSecond();
-    while (pages() >= before) {
+    const pagesMax = 16 * before; // Ends the test if the log only grows.
+    while (pages() >= before && pages() < pagesMax) {
       if (!isHeld) expect(put(store, ++written)).toBe("ok");
       await new Promise((resolve) => setImmediate(resolve));
     }

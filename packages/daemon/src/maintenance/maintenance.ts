@@ -5,11 +5,11 @@ import type { Bucket, ScrubFinding } from "@patina/store";
 import { type everySeconds, everySecondsAlone, RpcWorker, type Stop } from "@patina/system";
 import type { MaintenanceData, MaintenanceRequest, WrittenBack } from "./protocol.js";
 
-/** Once writes pause, the log is written back from so many pages on. */
+/** Once writes pause, the log is written back if it has at least this many pages. */
 const QUIET_FROM_PAGES = 250;
 /**
- * While writes go on, the log is written back and starts over at this share of a long one: 32 MiB. A page that changes again and
- * again is written back once, so waiting saves disk writes. The file keeps its largest size, so no restart is left to chance.
+ * During constant writes, the log starts over when it reaches this share of `walLongBytes`: 32 MiB. Waiting that long saves disk writes,
+ * since a page that changes often is written back once. A missed restart would enlarge the file, which shrinks only after writes stop.
  */
 const START_OVER_AT_SHARE = 1 / 8;
 /** A longer log is truncated as soon as possible, long before the store refuses writes (`walBytesMax`). */

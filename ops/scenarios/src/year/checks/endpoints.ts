@@ -29,12 +29,15 @@ export async function observe(
 
 function judge(fleet: Fleet, verdicts: Verdicts, subject: Subject, verdict: Verdict, askedMs: number): void {
   const question = `${subject.interface} of ${subject.app} at ${subject.host}`;
-  verdicts.note(question, verdict.dead.length + verdict.missing.length > 0, askedMs);
   const allowances = verdicts.allowancesAt(askedMs);
+  const drainedIds = allowances.flatMap(({ drained = [] }) => drained.map(({ id }) => id));
+  const wrongIds = { dead: verdict.dead, missing: verdict.missing.filter((id) => !drainedIds.includes(id)) };
+  const allWrong = [...wrongIds.dead, ...wrongIds.missing];
+  verdicts.note(question, allWrong.length > 0, askedMs, allWrong);
   const { gaps = [] } = verdict;
   const reasons = gaps.map(({ region, reason }) => ` (${region}: ${reason})`).join("");
   for (const kind of ["dead", "missing"] as const) {
-    const unexcused = verdict[kind].filter((id) => {
+    const unexcused = wrongIds[kind].filter((id) => {
       // A machine that has moved has a life on each of its workers.
       const lives = fleet.machines.lives(subject.app).filter(({ machine }) => machine.id === id);
       return !lives.some(({ machine, registeredMs, endedMs }) => {

@@ -25,9 +25,9 @@ export class StatusCheck {
   async #look(fleet: Fleet, verdicts: Verdicts): Promise<void> {
     const lasting = verdicts.wrong.filter(({ firstMs, lastMs }) => lastMs - firstMs > DELAYS_MS.notice);
     // An answer may become right while the command runs, so it must be wrong once more afterwards.
-    for (const { question, firstMs, lastMs } of lasting) {
+    for (const { question, firstMs, lastMs, machines } of lasting) {
       if (firstMs + DELAYS_MS.notice <= this.#green.fromMs && lastMs > this.#green.toMs)
-        verdicts.fail("status", `it is green while this is wrong: ${question}`);
+        verdicts.fail("status", `it is green while this is wrong: ${[question, ...machines].join(" ")}`);
     }
     const fromMs = monotonicMs();
     // A removed host keeps its last answer, and a green run waits for the next one.

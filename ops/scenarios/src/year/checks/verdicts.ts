@@ -19,6 +19,8 @@ export interface WrongEndpoint {
 /** The wrong answers that the guide expects during a fault. */
 export interface Allowance {
   readonly endpoints?: (wrong: WrongEndpoint) => boolean;
+  /** Machines that an operator drains. An answer without them is right, so `status` need not fail. */
+  readonly drained?: readonly Machine[];
   /** Whether this host may not have heard of a revocation at that time yet. */
   readonly revocations?: (at: Host, revokedMs: number) => boolean;
   /** Whether requests through the proxy may fail. */
@@ -30,6 +32,8 @@ export interface Wrong {
   readonly question: string;
   readonly firstMs: number;
   lastMs: number;
+  /** The machines that the last answer got wrong. */
+  machines: readonly string[];
 }
 
 /** Further ones of a check are only counted. */
@@ -78,10 +82,11 @@ export class Verdicts {
   }
 
   /** Notes the latest answer to a question, allowed or not: `status` must notice both. */
-  note(question: string, isWrong: boolean, askedMs: number): void {
+  note(question: string, isWrong: boolean, askedMs: number, machines: readonly string[] = []): void {
     if (!isWrong) return void this.#wrong.delete(question);
-    const wrong = this.#wrong.get(question) ?? { question, firstMs: askedMs, lastMs: askedMs };
+    const wrong = this.#wrong.get(question) ?? { question, firstMs: askedMs, lastMs: askedMs, machines };
     wrong.lastMs = askedMs;
+    wrong.machines = machines;
     this.#wrong.set(question, wrong);
   }
 

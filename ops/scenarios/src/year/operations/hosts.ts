@@ -105,7 +105,7 @@ async function removeHost(scene: Scene, host: Host): Promise<void> {
 async function takeOut(scene: Scene, hosts: readonly Host[], ...command: readonly string[]): Promise<Machine[]> {
   const { fleet, verdicts } = scene;
   const machines = fleet.machines.running().filter(({ worker }) => hosts.includes(worker));
-  const end = verdicts.allow({ endpoints: ({ kind, machine }) => kind === "missing" && machines.includes(machine) });
+  const end = verdicts.allow({ drained: machines });
   await patina(scene, ...command, "--wait");
   fleet.machines.die(machines);
   end(0);
@@ -114,7 +114,7 @@ async function takeOut(scene: Scene, hosts: readonly Host[], ...command: readonl
 
 async function putBack(scene: Scene, machines: readonly Machine[], ...command: readonly string[]): Promise<void> {
   const { fleet, verdicts } = scene;
-  const end = verdicts.allow({ endpoints: ({ kind, machine }) => kind === "missing" && machines.includes(machine) });
+  const end = verdicts.allow({ drained: machines });
   fleet.machines.revive(machines);
   await patina(scene, ...command);
   fleet.machines.revive(machines); // The lag counts from here.

@@ -10,6 +10,8 @@ const EVERY_MS = 20;
 const ANSWER_WITHIN_MS = 25_000;
 /** While so many requests are open, no further one is sent. On busy cores, more would only queue up at the test's own machines. */
 const OPEN_MAX = 4;
+/** Proxies close an idle connection after 30 s or more. A request that is sent on it just then fails, through no fault of theirs. */
+const IDLE_MAX_MS = 5000;
 /** Further failures are only counted. */
 const FAILURES_KEPT_MAX = 10;
 
@@ -21,7 +23,7 @@ export class SteadyRequests {
   readonly lastSentMs = new Map<string, number>();
   readonly #entrance: Entrance;
   readonly #onOutcome: ((text: string) => void) | undefined;
-  readonly #agent = new Agent({ keepAlive: true });
+  readonly #agent = new Agent({ keepAlive: true, timeout: IDLE_MAX_MS });
   readonly #open = new Set<Promise<void>>();
   readonly #timer: NodeJS.Timeout;
   #sent = 0;

@@ -1,10 +1,20 @@
 /** Judges each answer that the observer gets: a wrong endpoint needs an allowance that names it. */
-import { DEFAULT_APP, type Fleet, Observer, type ObserverOptions, type Subject, type Verdict } from "@patina/testkit";
+import {
+  DEFAULT_APP,
+  type Fleet,
+  type Host,
+  Observer,
+  type ObserverOptions,
+  type Subject,
+  type Verdict,
+} from "@patina/testkit";
 import { DELAYS_MS, WITHIN_MS } from "../delays.js";
 import { SERVED_APP } from "../services.js";
 import type { Verdicts, WrongEndpoint } from "./verdicts.js";
 
 const ASK_EVERY_MS = 3000;
+/** A worker that reaches no router names this gap, since it does not know the other regions. */
+const ALL_OTHERS = "(all others)";
 
 /** `b5eda3d` has only these at every host. */
 export const EARLIER_INTERFACES: Partial<ObserverOptions> = { interfaces: ["placement", "consul"] };
@@ -34,6 +44,7 @@ function judge(fleet: Fleet, verdicts: Verdicts, subject: Subject, verdict: Verd
   const wrongIds = { dead: verdict.dead, missing: verdict.missing.filter((id) => !drainedIds.includes(id)) };
   const allWrong = [...wrongIds.dead, ...wrongIds.missing];
   verdicts.note(question, allWrong.length > 0, askedMs, allWrong);
+  const at = fleet.host(subject.host);
   const { gaps = [] } = verdict;
   const reasons = gaps.map(({ region, reason }) => ` (${region}: ${reason})`).join("");
   for (const kind of ["dead", "missing"] as const) {
@@ -43,16 +54,20 @@ function judge(fleet: Fleet, verdicts: Verdicts, subject: Subject, verdict: Verd
       return !lives.some(({ machine, registeredMs, endedMs }) => {
         const changedMs = endedMs === Infinity ? registeredMs : endedMs;
         const wrong: WrongEndpoint = {
-          at: fleet.host(subject.host),
+          at,
           through: subject.interface,
           kind,
           machine,
           changedMs,
-          isAdmitted: gaps.some(({ region }) => region === machine.worker.cluster),
+          isAdmitted: gaps.some(({ region }) => isGapOf(region, machine.worker, at)),
         };
         return allowances.some(({ endpoints }) => endpoints?.(wrong) === true);
       });
     });
     if (unexcused.length > 0) verdicts.fail("endpoints", `${question}: ${kind} ${unexcused.join(" ")}${reasons}`);
   }
+}
+
+function isGapOf(region: string, worker: Host, asked: Host): boolean {
+  return region === ALL_OTHERS ? worker.cluster !== asked.cluster : region === worker.cluster;
 }

@@ -65,10 +65,13 @@ export async function replaceRouters(scene: Scene): Promise<void> {
 /** All hosts run `b5eda3d`, and go to today's release one after the other, in any order. */
 export async function upgrade(scene: Scene, rng: Rng): Promise<void> {
   const { fleet, claimed, verdicts } = scene;
-  // A router of that release keeps no machines of a region that answers late. Its placement lacks them, and says so.
-  const endGaps = verdicts.allow({ endpoints: ({ kind, isAdmitted }) => kind === "missing" && isAdmitted });
   const hosts = rng.shuffle(fleet.hosts());
-  const lastRouter = hosts.findLast(({ cluster }) => cluster === GLOBAL);
+  const earlier = new Set(hosts);
+  // That release keeps no machines of other regions. A placement through it lacks them when a router or a region is silent, and says so.
+  const isThroughEarlier = (at: Host): boolean => [at, ...fleet.hosts(GLOBAL)].some((host) => earlier.has(host));
+  const endGaps = verdicts.allow({
+    endpoints: ({ at, kind, isAdmitted }) => kind === "missing" && isAdmitted && isThroughEarlier(at),
+  });
   for (const host of hosts) {
     if (claimed.has(host)) await scene.calm();
     claimed.add(host);
@@ -76,9 +79,10 @@ export async function upgrade(scene: Scene, rng: Rng): Promise<void> {
     scene.say(`${host.name} restarts as today's release`);
     await startBlank(scene, [host], async () => host.upgrade({ "dns.address": host.dns, "dns.domain": DNS_DOMAIN }));
     end(DELAYS_MS.change);
-    if (host === lastRouter) endGaps(0);
+    earlier.delete(host);
     claimed.delete(host);
   }
+  endGaps(0);
   fleet.upgradeCommand();
 }
 

@@ -13,7 +13,7 @@ import {
   readManifest,
 } from "@patina/checkpoint";
 import type { CheckpointNote, SqliteStore } from "@patina/store";
-import { OneShotWorker, systemNow } from "@patina/system";
+import { OneShotProcess, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import type { RunningAgent } from "./running-agent.js";
 import { DeltaThread } from "./taking/delta-thread.js";
@@ -34,7 +34,7 @@ import { Taking } from "./taking/taking.js";
 export interface CheckpointServiceOptions {
   readonly objects: ObjectStore;
   readonly claimant: () => Claimant;
-  /** How threads open the object store again: bases and test restores run in threads of their own. */
+  /** Bases and test restores run in processes of their own, which open the object store again with this. */
   readonly location: { readonly store: string; readonly keyFile: string | undefined };
   /** This agent met a damaged checkpoint when it started. */
   readonly isDamaged: boolean;
@@ -66,7 +66,7 @@ export class CheckpointService {
   readonly ownership: StoreOwnership;
   readonly #drills: DrillRunner;
   readonly #deltas: DeltaThread;
-  readonly #bases = new OneShotWorker<BaseRequest>(
+  readonly #bases = new OneShotProcess<BaseRequest>(
     new URL("./taking/base.worker.js", import.meta.url),
     "taking a base",
   );

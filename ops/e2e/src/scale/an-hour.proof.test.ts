@@ -11,8 +11,10 @@ const ROWS_PER_SECOND = 100;
 /** Rows are deleted after so many seconds. */
 const ROW_SECONDS = 30;
 const SECONDS_PER_HOST = 60;
-/** A new host restores every deletion since the last base, which this load renews once an hour. */
-const JOINS_WITHIN_MS = 300_000;
+/** Agents take a base and test a restore once an hour by themselves. That is too rare to show what each leaves behind. */
+const SECONDS_PER_BASE = 600;
+/** A new host or a test restore applies every deletion since the last base. */
+const RESTORES_WITHIN_MS = 300_000;
 const SECONDS_PER_SAMPLE = 10;
 /** By how much the last third of the time may exceed the second one. The rows of former hosts stay, and take a few kilobytes. */
 const GROWTH_MAX = 1.1;
@@ -64,12 +66,17 @@ async function follow({ api }: Member, second: number): Promise<void> {
 async function replace(cluster: Cluster, old: Member): Promise<Member> {
   const fresh = await cluster.add();
   fresh.launch();
-  await until(`${fresh.name} is ready`, async () => (await fresh.readiness()).ready, JOINS_WITHIN_MS);
+  await until(`${fresh.name} is ready`, async () => (await fresh.readiness()).ready, RESTORES_WITHIN_MS);
   await old.stop();
   const removal = async (): Promise<boolean> =>
     succeeds(cluster.member(0).client.request(`/v1/workers/${old.name}`, { method: "DELETE" }));
-  await until(`${old.name} is removed`, removal, JOINS_WITHIN_MS);
+  await until(`${old.name} is removed`, removal, RESTORES_WITHIN_MS);
   return fresh;
+}
+
+async function testRestoreAndTakeBase(tester: Member, taker: Member): Promise<void> {
+  await tester.client.request("/v1/checkpoints/latest/drill", { method: "POST", timeoutMs: RESTORES_WITHIN_MS });
+  await taker.client.request("/v1/checkpoints", { method: "POST", timeoutMs: RESTORES_WITHIN_MS });
 }
 
 test.skipIf(MINUTES === 0)(
@@ -85,6 +92,7 @@ test.skipIf(MINUTES === 0)(
     await cluster.start();
     const [writer, reader] = [cluster.member(0), cluster.member(1)];
     let passing = Promise.resolve(cluster.member(2));
+    let checkpointing = Promise.resolve();
     const samples: Usage[][] = [];
     let second = 0;
     const broken = new AbortController();
@@ -97,21 +105,28 @@ test.skipIf(MINUTES === 0)(
         passing = passing.then(async (old) => replace(cluster, old));
         passing.catch((thrown: unknown) => broken.abort(thrown));
       }
+      if (second % SECONDS_PER_BASE === SECONDS_PER_BASE / 2) {
+        checkpointing = checkpointing.then(async () => testRestoreAndTakeBase(reader, writer));
+        checkpointing.catch((thrown: unknown) => broken.abort(thrown));
+      }
       if (second % SECONDS_PER_SAMPLE === 0) samples.push([writer, reader].map(usageOf));
     }
+    await checkpointing;
     await untilEqual([writer, reader, await passing]);
 
     const peaks = [0, 1].flatMap((agent) =>
       (["memory", "descriptors", "files", "fileBytes"] as const).map((what) => {
         const values = samples.map((sample) => sample[agent]?.[what] ?? 0);
         const thirds = [0, 1, 2].map((n) => values.slice((n * values.length) / 3, ((n + 1) * values.length) / 3));
-        // The medians tell a reader whether a peak was a single one.
+        // A single peak in the second third must not hide that the usual level has risen.
         const medians = thirds.map((third) => third.toSorted((a, b) => a - b)[third.length >> 1]);
         return { agent, what, byThird: thirds.map((third) => Math.max(...third)), medians };
       }),
     );
     process.stdout.write(`${peaks.map((it) => JSON.stringify(it)).join("\n")}\n`);
     // A base or a test restore in progress has a few files open.
-    expect(peaks.filter(({ byThird: [, middle = 0, last = 0] }) => last > middle * GROWTH_MAX + 4)).toEqual([]);
+    const grows = ([, middle = 0, last = 0]: readonly (number | undefined)[]): boolean =>
+      last > middle * GROWTH_MAX + 4;
+    expect(peaks.filter(({ byThird, medians }) => grows(byThird) || grows(medians))).toEqual([]);
   },
 );

@@ -106,8 +106,9 @@ export class Service {
     clearTimeout(late);
   }
 
-  /** Ends it with SIGKILL. It stays down. */
+  /** Ends it with SIGKILL, and its child processes too, as a unit does. It stays down. */
   async kill(): Promise<void> {
+    if (this.#child?.pid !== undefined) process.kill(-this.#child.pid, "SIGKILL");
     await this.#end("SIGKILL");
   }
 

@@ -6,7 +6,7 @@ import { AppError, must, type SqlValue, type Statement } from "@patina/base";
 import type { Rehearsals } from "@patina/store";
 import { refuseSecrets, sqlError } from "@patina/store/threads";
 import { Database, type PreparedStatement } from "@patina/sqlite";
-import { becomeExpendable } from "./expendable.js";
+import { becomeExpendable } from "@patina/system";
 import type { ReaderReply, ReaderRequest, ReaderSettings } from "./protocol.js";
 
 /** Which SQL a listener accepts, and how it writes rows. */

@@ -2,18 +2,18 @@
 import { readdir, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import type { Proof } from "@patina/checkpoint";
-import { OneShotWorker } from "@patina/system";
+import { OneShotProcess } from "@patina/system";
 import type { Drill } from "./drill.js";
 
 export interface DrillRequest extends Omit<Drill, "objects" | "monotonicMs"> {
-  /** The store's URL from the configuration, since each thread opens the object store itself. */
+  /** The store's URL from the configuration, since each process opens the object store itself. */
   readonly store: string;
   readonly keyFile: string | undefined;
 }
 
 export class DrillRunner {
   readonly #about: Omit<DrillRequest, "which">;
-  readonly #worker = new OneShotWorker<DrillRequest>(new URL("./drill.worker.js", import.meta.url), "drilling");
+  readonly #worker = new OneShotProcess<DrillRequest>(new URL("./drill.worker.js", import.meta.url), "drilling");
 
   constructor(about: Omit<DrillRequest, "which">) {
     this.#about = about;

@@ -8,7 +8,7 @@ import { factsOfCheckpoint, type Taker } from "./facts.js";
 import { Pace } from "./pace.js";
 
 export interface BaseRequest {
-  /** The store's URL from the configuration, since each thread opens the object store itself. */
+  /** The store's URL from the configuration, since each process opens the object store itself. */
   readonly store: string;
   readonly keyFile: string | undefined;
   readonly databasePath: string;

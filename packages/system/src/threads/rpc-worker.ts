@@ -3,8 +3,8 @@
  * Every request gets a result or an error. An unused thread ends, since it takes about 8 MiB.
  */
 import { Worker } from "node:worker_threads";
-import { AppError, messageOf } from "@patina/base";
-import type { ThreadReply } from "./rpc-server.js";
+import { type AppError, messageOf } from "@patina/base";
+import { errorOf, stopping, type ThreadReply, workFailed } from "./reply.js";
 
 interface Waiting {
   readonly resolve: (result: unknown) => void;
@@ -61,9 +61,7 @@ export class RpcWorker<Request> {
   #onEnded(worker: Worker, why: string): void {
     if (this.#worker !== worker) return; // The error event has already been handled.
     this.#worker = undefined;
-    this.#failAll(
-      new AppError("internal", `${this.#what} failed: ${why}`, { hint: "Try again: it restarts on its own." }),
-    );
+    this.#failAll(workFailed(this.#what, why));
   }
 
   #onReply(reply: ThreadReply): void {
@@ -71,8 +69,7 @@ export class RpcWorker<Request> {
     this.#waiting.delete(reply.ticket);
     if (this.#waiting.size === 0) this.#unused = setTimeout(() => this.#endUnused(), UNUSED_MS_MAX).unref();
     if (reply.ok) return waiting?.resolve(reply.result);
-    const hint = reply.hint === undefined ? {} : { hint: reply.hint };
-    waiting?.reject(new AppError(reply.code, reply.message, hint));
+    waiting?.reject(errorOf(reply));
   }
 
   #endUnused(): void {
@@ -85,8 +82,4 @@ export class RpcWorker<Request> {
     for (const { reject } of this.#waiting.values()) reject(error);
     this.#waiting.clear();
   }
-}
-
-function stopping(): AppError {
-  return new AppError("not-ready", "the agent is stopping", { hint: "Ask another agent." });
 }

@@ -1,4 +1,4 @@
-/** Makes a process that runs users' SQL end before its agent when memory runs out, and with its agent in any case. */
+/** Makes a child process end before its agent when memory runs out, and with its agent in any case. */
 import { writeFileSync } from "node:fs";
 import { Worker } from "node:worker_threads";
 

@@ -1,0 +1,33 @@
+/** The reply of a thread or a child process to a request, and the errors that its caller gets. */
+import { AppError, asAppError, type ErrorCode } from "@patina/base";
+
+export type ThreadReply =
+  | { readonly ticket: number; readonly ok: true; readonly result: unknown }
+  | {
+      readonly ticket: number;
+      readonly ok: false;
+      readonly code: ErrorCode;
+      readonly message: string;
+      readonly hint: string | undefined;
+    };
+
+export async function replyTo(ticket: number, work: () => unknown): Promise<ThreadReply> {
+  try {
+    return { ticket, ok: true, result: await work() };
+  } catch (thrown) {
+    const { code, message, hint } = asAppError(thrown, "store-failed");
+    return { ticket, ok: false, code, message, hint };
+  }
+}
+
+export function errorOf({ code, message, hint }: ThreadReply & { ok: false }): AppError {
+  return new AppError(code, message, hint === undefined ? {} : { hint });
+}
+
+export function workFailed(what: string, why: string): AppError {
+  return new AppError("internal", `${what} failed: ${why}`, { hint: "Try again: it restarts on its own." });
+}
+
+export function stopping(): AppError {
+  return new AppError("not-ready", "the agent is stopping", { hint: "Ask another agent." });
+}

@@ -37,6 +37,15 @@ export interface Logged {
 const children = new Set<ChildProcess>();
 process.once("exit", () => children.forEach((child) => child.kill("SIGKILL")));
 
+function killGroup(leader: number): void {
+  try {
+    process.kill(-leader, "SIGKILL");
+  } catch (thrown) {
+    // The group may have ended just before its leader's `exit` event.
+    if (!(thrown instanceof Error && "code" in thrown && thrown.code === "ESRCH")) throw thrown;
+  }
+}
+
 export class Service {
   readonly name: string;
   /** The command and the environment of the next start. */
@@ -108,7 +117,7 @@ export class Service {
 
   /** Ends it with SIGKILL, and its child processes too, as a unit does. It stays down. */
   async kill(): Promise<void> {
-    if (this.#child?.pid !== undefined) process.kill(-this.#child.pid, "SIGKILL");
+    if (this.#child?.pid !== undefined) killGroup(this.#child.pid);
     await this.#end("SIGKILL");
   }
 

@@ -29,6 +29,14 @@ describe("local health", () => {
     expect(after(100, 5000, 10)).toEqual([0, 1]); // A small cluster.
   });
 
+  test("never shortens a timeout, although timers fire early", () => {
+    const health = new LocalHealth(defaultMembershipConfig);
+    for (let i = 0; i < 100; i++) {
+      health.noteDelay(-0.9, 100);
+      expect([health.score, health.slowdown]).toEqual([0, 1]);
+    }
+  });
+
   test("is not affected by a failed probe that all helpers confirm", () => {
     const health = new LocalHealth(defaultMembershipConfig);
     health.probeFailed(0);

@@ -34,10 +34,11 @@ export class LocalHealth {
     return 1 + Math.min(this.#config.localHealthMax, Math.floor(this.#averageLateMs / this.#config.overloadStepMs));
   }
 
-  /** Call it for one regular timer. */
+  /** Call it for one regular timer. Real timers also fire up to a millisecond early, which counts as on time. */
   noteDelay(lateMs: number, clusterSize: number): void {
     const { overloadStepMs, overloadFromMembers } = this.#config;
-    const countedMs = clusterSize < overloadFromMembers ? 0 : Math.min(lateMs, STEPS_MAX * overloadStepMs);
+    const boundedMs = Math.max(0, Math.min(lateMs, STEPS_MAX * overloadStepMs));
+    const countedMs = clusterSize < overloadFromMembers ? 0 : boundedMs;
     this.#averageLateMs += (countedMs - this.#averageLateMs) / TIMERS;
   }
 

@@ -8,8 +8,9 @@ let region: Region;
 afterEach(async () => region.close());
 
 test("an overload that lasts is a finding, and a short one is none", async () => {
-  // Every real timer is late by this measure.
-  const membership = { ...defaultAgentConfig.membership, overloadFromMembers: 1, overloadStepMs: 0.0001 };
+  // A timer of a second may fire early every time. No real timer fires within a microsecond.
+  const alwaysLate = { reconnectIntervalMs: 0.001, overloadFromMembers: 1, overloadStepMs: 0.0001 };
+  const membership = { ...defaultAgentConfig.membership, ...alwaysLate };
   region = await Region.of(1, { ...defaultAgentConfig, membership });
   const { driver } = await region.start(0);
   const log = { warn: () => undefined, info: () => undefined };

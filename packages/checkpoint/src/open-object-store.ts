@@ -7,7 +7,7 @@ import type { ObjectStore } from "./object-store.js";
 import type { S3Limits } from "./s3/s3-limits.js";
 import { S3ObjectStore } from "./s3/s3-object-store.js";
 import { parseS3Url } from "./s3/s3-url.js";
-import { type Entropy, readKeyRing } from "./sealing/key-ring.js";
+import { type Entropy, type KeyRing, readKeyRing } from "./sealing/key-ring.js";
 import { SealedObjectStore } from "./sealing/sealed-object-store.js";
 import { UnsealedObjectStore } from "./sealing/unsealed-object-store.js";
 
@@ -60,7 +60,8 @@ export async function openCheckpointStore(
 ): Promise<ObjectStore> {
   const objects = openObjectStore(url, open);
   if (keyFile === undefined) return new UnsealedObjectStore(objects);
-  return new SealedObjectStore(objects, { ring: await readKeyRing(keyFile), entropy });
+  const rereadRing = async (): Promise<KeyRing> => readKeyRing(keyFile);
+  return new SealedObjectStore(objects, { ring: await rereadRing(), rereadRing, entropy });
 }
 
 function directoryOf(url: string): string {

@@ -2,6 +2,7 @@
 import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { openObjectStore } from "@patina/checkpoint";
 import { needs } from "@patina/base/testing";
 import {
   CEPH_PROGRAMS,
@@ -75,6 +76,15 @@ describe("S3", needs(...CEPH_PROGRAMS), () => {
       expect(restored, restored.stderr).toMatchObject({ status: 0 });
       await it.startAgents();
       expect((await it.client("iad-1").query("SELECT id FROM machines")).rows).toEqual([["m1"]]);
+    });
+
+    test("fills its bucket again after every object was deleted", { timeout: 120_000 }, async () => {
+      const bucket = openObjectStore(it.checkpoints);
+      for (const { key } of await bucket.list("")) await bucket.delete(key);
+      for (const command of ["create", "drill", "verify"]) {
+        const ran = await patina("checkpoint", command, "--region", "iad");
+        expect(ran, ran.stderr).toMatchObject({ status: 0 });
+      }
     });
 
     test("refuses to read checkpoints without the key, or with another key", async () => {

@@ -181,3 +181,6 @@ function clusterPrefix(cluster: string): string {
     hint: "Use lower-case letters, digits, dot, dash and underscore, 63 at most.",
   });
 }
+
+/** Matches the keys of data, which is named by its hash. All other objects are records. */
+export const CONTENT_NAMED = /\/[0-9a-f]{2}\/[0-9a-f]{64}(\.\d+)?$/;

@@ -10,43 +10,37 @@
 import { createHmac } from "node:crypto";
 import { AppError } from "@patina/base";
 import { damaged, damageError } from "../manifest/damage.js";
+import { CONTENT_NAMED } from "../manifest/keys.js";
 import type { ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
-import type { KeyRing, Entropy } from "./key-ring.js";
-import { encryption, type Seal, signature } from "./seals.js";
-import { findStoreKey, makeStoreKey, SEALING } from "./store-key.js";
-
-export interface Sealing {
-  readonly ring: KeyRing;
-  readonly entropy: Entropy;
-}
-
-const CONTENT_NAMED = /\/[0-9a-f]{2}\/[0-9a-f]{64}(\.\d+)?$/;
+import { HeldSeal, type Sealing } from "./held-seal.js";
+import type { Seal } from "./seals.js";
+import { SEALING } from "./store-key.js";
 
 export class SealedObjectStore implements ObjectStore {
   readonly url: string;
   readonly #inner: ObjectStore;
   readonly #sealing: Sealing;
-  #seal: Seal | undefined;
+  readonly #seal: HeldSeal;
 
   constructor(inner: ObjectStore, sealing: Sealing) {
     this.url = inner.url;
     this.#inner = inner;
     this.#sealing = sealing;
+    this.#seal = new HeldSeal(inner, sealing);
   }
 
   async putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists"> {
     this.#refuseReserved(key);
-    const { ring, entropy } = this.#sealing;
-    this.#seal ??= this.#sealOf(await makeStoreKey(this.#inner, ring, entropy));
-    return this.#inner.putIfAbsent(key, this.#isStoredPlain(key) ? bytes : await this.#seal.close(key, bytes));
+    const seal = await this.#seal.forWriting();
+    return this.#inner.putIfAbsent(key, this.#isStoredPlain(key) ? bytes : await seal.close(key, bytes));
   }
 
   async get(key: string): Promise<Uint8Array | undefined> {
     this.#refuseReserved(key);
-    const seal = await this.#existingSeal();
+    const seal = await this.#seal.forReading();
     const stored = seal === undefined ? undefined : await this.#inner.get(key);
     if (seal === undefined || stored === undefined || this.#isStoredPlain(key)) return stored;
-    const bytes = await seal.open(key, stored);
+    const bytes = (await seal.open(key, stored)) ?? (await (await this.#seal.afresh())?.open(key, stored));
     if (bytes !== undefined) return bytes;
     // Data is found by a hash in a genuine manifest, so a mismatch is damage. A mismatch in a record may be a forgery.
     if (CONTENT_NAMED.test(key)) throw damageError(damaged(key, "what this store's key sealed", "other bytes"));
@@ -58,7 +52,7 @@ export class SealedObjectStore implements ObjectStore {
 
   async head(key: string): Promise<ObjectFacts | undefined> {
     this.#refuseReserved(key);
-    const seal = await this.#existingSeal();
+    const seal = await this.#seal.forReading();
     const found = await this.#inner.head(key);
     return seal === undefined || found === undefined
       ? found
@@ -66,7 +60,7 @@ export class SealedObjectStore implements ObjectStore {
   }
 
   async list(prefix: string): Promise<StoredObject[]> {
-    const seal = await this.#existingSeal();
+    const seal = await this.#seal.forReading();
     const found = (await this.#inner.list(prefix)).filter(({ key }) => !key.startsWith(SEALING));
     if (seal === undefined) return found;
     return found.map((object) => ({ ...object, bytes: object.bytes - this.#overheadOf(object.key, seal) }));
@@ -85,19 +79,6 @@ export class SealedObjectStore implements ObjectStore {
     const { mode, names } = this.#sealing.ring;
     if (mode === "signed") return this.#inner.contentName(sha256);
     return createHmac("sha256", Buffer.from(names, "hex")).update(sha256).digest("hex");
-  }
-
-  /** Undefined while the store is empty. Reading creates no key, so that readers need no right to write. */
-  async #existingSeal(): Promise<Seal | undefined> {
-    if (this.#seal !== undefined) return this.#seal;
-    const key = await findStoreKey(this.#inner, this.#sealing.ring);
-    if (key !== undefined) this.#seal = this.#sealOf(key);
-    return this.#seal;
-  }
-
-  #sealOf(storeKey: Buffer): Seal {
-    const { ring, entropy } = this.#sealing;
-    return ring.mode === "signed" ? signature(storeKey) : encryption(storeKey, entropy);
   }
 
   /** Signed stores leave data unchanged, because its name proves it. */

@@ -16,6 +16,7 @@ import { MemoryObjectStore } from "../memory/memory-object-store.js";
 import type { Manifest } from "../manifest/manifest.js";
 import type { ObjectStore } from "../object-store.js";
 import { openCheckpointStore } from "../open-object-store.js";
+import { type Pack, packInCallingThread } from "../taking/chunking.js";
 import { takeCheckpoint } from "../taking/take.js";
 import { OBJECT_STORE_CASES } from "../testing/object-store-suite.js";
 import { sampleFacts, writeSampleImage } from "../testing/sample.js";
@@ -57,6 +58,71 @@ async function replace(bucket: ObjectStore, key: string, bytes: Uint8Array): Pro
   await bucket.delete(key);
   await bucket.putIfAbsent(key, bytes);
 }
+
+async function empty(bucket: ObjectStore): Promise<void> {
+  for (const { key } of await bucket.list("")) await bucket.delete(key);
+}
+
+async function findingsIn(objects: ObjectStore): Promise<unknown> {
+  return (await verifyCheckpoint(objects, "iad", "latest", { data: true })).findings;
+}
+
+describe.each(MODES)("a %s store that is emptied while an agent runs", (mode) => {
+  test("gets its key back with the agent's next write", async () => {
+    const { bucket, ring, objects } = await filled(mode);
+    await empty(bucket);
+    await take(objects);
+    expect(await findingsIn(sealed(bucket, ring))).toEqual([]);
+  });
+
+  test.each(["reads", "writes"])(
+    "may get a new key from another process, with which the agent then %s",
+    async (what) => {
+      const { bucket, ring, objects } = await filled(mode);
+      await empty(bucket);
+      const other = sealed(bucket, ring);
+      await openGeneration(other, "iad", OPENING);
+      const [writer, reader] = what === "reads" ? [other, objects] : [objects, other];
+      await take(writer);
+      expect(await findingsIn(reader)).toEqual([]);
+    },
+  );
+
+  test("fails the upload that is under way, and takes the next", async () => {
+    const { bucket, ring, objects } = await filled(mode);
+    await empty(bucket);
+    let packed = 0;
+    const pack: Pack = async (plain) => {
+      if (++packed === 3) await empty(bucket);
+      return packInCallingThread(plain);
+    };
+    const limits = { chunkBytes: 65_536, concurrency: 1 };
+    const cut = takeCheckpoint({ objects, cluster: "iad", path: imagePath, facts: sampleFacts(), limits, pack });
+    await expect(cut).rejects.toThrow("during the upload");
+    await take(sealed(bucket, ring));
+    expect(await findingsIn(objects)).toEqual([]);
+  });
+
+  test("does not get a retired key back", async () => {
+    const { bucket, ring } = await filled(mode);
+    let inFile = ring;
+    const objects = new SealedObjectStore(bucket, { ring, rereadRing: async () => inFile, entropy: randomBytes });
+    await take(objects);
+    inFile = { ...ring, keys: withNewKey(ring, randomBytes).keys.slice(0, 1) };
+    await empty(bucket);
+    await take(objects);
+    expect(await findingsIn(sealed(bucket, inFile))).toEqual([]);
+    await expect(findingsIn(sealed(bucket, ring))).rejects.toMatchObject({ code: "sealing-key-wrong" });
+  });
+
+  test("is left alone if an unsealed store has taken its place", async () => {
+    const { bucket, objects } = await filled(mode);
+    await empty(bucket);
+    await take(bucket);
+    await expect(openGeneration(objects, "iad", OPENING)).rejects.toMatchObject({ code: "sealing-mismatch" });
+    expect(await findingsIn(new UnsealedObjectStore(bucket))).toEqual([]);
+  });
+});
 
 for (const mode of MODES) {
   describe(`a store that is ${mode}`, () => {
@@ -154,6 +220,8 @@ for (const mode of MODES) {
         expect((await verifyCheckpoint(reader, "iad", manifest.id, { data: true })).findings).toEqual([]);
       }
       await retireOldKeys(bucket);
+      await objects.putIfAbsent("late", Buffer.from("x")); // A running agent whose key file missed the rotation.
+      expect(await sealed(bucket, alone).get("late")).toBeDefined();
       expect((await readManifest(sealed(bucket, alone), "iad", "latest")).id).toBe(manifest.id);
       await expect(readManifest(sealed(bucket, ring), "iad", "latest")).rejects.toMatchObject({
         code: "sealing-key-wrong",

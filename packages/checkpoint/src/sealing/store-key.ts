@@ -27,31 +27,48 @@ const recordSchema = z.strictObject({
 
 type Record = z.infer<typeof recordSchema>;
 
+/** The store's key, with the name and the bytes of the record that it was found in. */
+export interface StoreKey {
+  readonly key: Buffer;
+  readonly object: string;
+  readonly bytes: Uint8Array;
+}
+
+interface FoundRecord {
+  readonly number: number;
+  readonly record: Record;
+  readonly bytes: Uint8Array;
+}
+
 /** Undefined for an empty store that was never sealed. Throws `sealing-key-wrong` or `sealing-mismatch`. */
-export async function findStoreKey(store: ObjectStore, ring: KeyRing): Promise<Buffer | undefined> {
+export async function findStoreKey(store: ObjectStore, ring: KeyRing): Promise<StoreKey | undefined> {
   const records = await readRecords(store);
   if (records.length === 0) {
     if ((await store.list("v1/")).length === 0) return undefined;
-    throw mismatch(
-      store,
-      "holds checkpoints that are neither signed nor encrypted",
-      "Use a new prefix for sealed ones.",
-    );
+    throw unsealedStore(store);
   }
-  for (const { record } of records) {
+  for (const { number, record, bytes } of records) {
     const opened = unwrap(record, ring);
     if (opened === undefined) continue;
-    if (record.mode === ring.mode) return opened;
+    if (record.mode === ring.mode) return { key: opened, object: recordKey(number), bytes };
     throw mismatch(store, `is ${record.mode}, the key file says ${ring.mode}`, "Use the key file of this store.");
   }
   throw keyWrong(store, records, ring);
 }
 
 /** Returns the existing key or creates one. Processes that do so at once all get the same key. */
-export async function makeStoreKey(store: ObjectStore, ring: KeyRing, entropy: Entropy): Promise<Buffer> {
-  const existing = await findStoreKey(store, ring);
-  if (existing !== undefined) return existing;
-  await store.putIfAbsent(recordKey(1), canonicalBytes(wrap(Buffer.from(entropy(32)), ring, entropy)));
+export async function makeStoreKey(store: ObjectStore, ring: KeyRing, entropy: Entropy): Promise<StoreKey> {
+  return (await findStoreKey(store, ring)) ?? recordStoreKey(store, ring, entropy, Buffer.from(entropy(32)));
+}
+
+/** Writes the first record. Returns the key of another process if that was faster. */
+export async function recordStoreKey(
+  store: ObjectStore,
+  ring: KeyRing,
+  entropy: Entropy,
+  key: Buffer,
+): Promise<StoreKey> {
+  await store.putIfAbsent(recordKey(1), canonicalBytes(wrap(key, ring, entropy)));
   const made = await findStoreKey(store, ring);
   if (made !== undefined) return made;
   throw new AppError("object-store", `${store.url} does not list ${recordKey(1)}, which was just written`);
@@ -59,7 +76,7 @@ export async function makeStoreKey(store: ObjectStore, ring: KeyRing, entropy: E
 
 /** Wraps the store's key with the ring's current key as well. Does nothing if that was done before. */
 export async function rewrapStoreKey(store: ObjectStore, ring: KeyRing, entropy: Entropy): Promise<void> {
-  const key = await makeStoreKey(store, ring, entropy);
+  const { key } = await makeStoreKey(store, ring, entropy);
   const records = await readRecords(store);
   if (records[0]?.record.by === ring.keys[0]?.id) return;
   const next = (records[0]?.number ?? 0) + 1;
@@ -85,10 +102,11 @@ export async function isSealed(store: ObjectStore): Promise<boolean> {
 }
 
 /** Newest first. */
-async function readRecords(store: ObjectStore): Promise<{ number: number; record: Record }[]> {
-  const found: { number: number; record: Record }[] = [];
+async function readRecords(store: ObjectStore): Promise<FoundRecord[]> {
+  const found: FoundRecord[] = [];
   for (const { key } of (await store.list(SEALING)).reverse()) {
     const bytes = await store.get(key);
+    if (bytes === undefined) continue; // It has just been retired.
     const parsed = recordSchema.safeParse(parseJson(bytes));
     if (!parsed.success) {
       throw new AppError("checkpoint-forged", `${key} in ${store.url} is not a record of a wrapped key`, {
@@ -96,7 +114,7 @@ async function readRecords(store: ObjectStore): Promise<{ number: number; record
         details: { object: key, store: store.url },
       });
     }
-    found.push({ number: Number(/(\d{10})\.json$/.exec(key)?.[1]), record: parsed.data });
+    found.push({ number: Number(/(\d{10})\.json$/.exec(key)?.[1]), record: parsed.data, bytes });
   }
   return found;
 }
@@ -142,6 +160,14 @@ function keyWrong(store: ObjectStore, records: readonly { record: Record }[], ri
   );
 }
 
+export function unsealedStore(store: ObjectStore): AppError {
+  return mismatch(
+    store,
+    "holds checkpoints that are neither signed nor encrypted",
+    "Use a new prefix for sealed ones.",
+  );
+}
+
 function mismatch(store: ObjectStore, what: string, hint: string): AppError {
   return new AppError("sealing-mismatch", `${store.url} ${what}`, { hint, details: { store: store.url } });
 }
@@ -150,9 +176,9 @@ function recordKey(number: number): string {
   return `${SEALING}${String(number).padStart(10, "0")}.json`;
 }
 
-function parseJson(bytes: Uint8Array | undefined): unknown {
+function parseJson(bytes: Uint8Array): unknown {
   try {
-    return JSON.parse(Buffer.from(bytes ?? []).toString("utf8"));
+    return JSON.parse(Buffer.from(bytes).toString("utf8"));
   } catch {
     return undefined; // The schema refuses it.
   }

@@ -1,6 +1,6 @@
 /** The checkpoint part of an agent's API. */
 import type { CheckpointsPort } from "@patina/api";
-import { AppError } from "@patina/base";
+import { AppError, asAppError, type ErrorCode } from "@patina/base";
 import {
   listCheckpoints,
   type Manifest,
@@ -14,18 +14,20 @@ import type { CheckpointNote } from "@patina/store";
 import { newBytes } from "@patina/system";
 import type { DeltaThread } from "./taking/delta-thread.js";
 import { verifyByRestore } from "./restoring/restore-aside.js";
-import type { Taking } from "./taking/taking.js";
 
 /** Present when an object store is configured. */
 export interface CheckpointParts {
   readonly objects: ObjectStore;
   readonly cluster: string;
-  readonly taking: Taking;
+  readonly takeBase: () => Promise<Manifest>;
   readonly deltas: DeltaThread;
-  readonly onTaken: (manifest: Manifest) => Promise<void>;
   readonly drill: (id: string) => Promise<Proof>;
   readonly notes: () => readonly CheckpointNote[];
+  readonly onFailed: (work: "take" | "drill", error: unknown) => void;
 }
+
+/** These refuse a request, and say nothing about the checkpoints. */
+const REFUSALS = new Set<ErrorCode>(["bad-request", "checkpoint-unknown", "not-ready", "too-many"]);
 
 export class Checkpoints implements CheckpointsPort {
   readonly #parts: CheckpointParts | undefined;
@@ -36,10 +38,7 @@ export class Checkpoints implements CheckpointsPort {
   }
 
   async create(): Promise<Manifest> {
-    const { taking, onTaken } = this.#configured();
-    const manifest = await taking.base();
-    await onTaken(manifest);
-    return manifest;
+    return this.#reporting("take", this.#configured().takeBase());
   }
 
   async list(): ReturnType<CheckpointsPort["list"]> {
@@ -53,14 +52,14 @@ export class Checkpoints implements CheckpointsPort {
   }
 
   async verify(id: string, withData: boolean): ReturnType<CheckpointsPort["verify"]> {
-    const { objects, cluster, drill } = this.#configured();
+    const { objects, cluster } = this.#configured();
     return withData
-      ? verifyByRestore(objects, cluster, id, async () => drill(id))
+      ? verifyByRestore(objects, cluster, id, async () => this.drill(id))
       : verifyCheckpoint(objects, cluster, id, { data: false });
   }
 
   async drill(id: string): Promise<Proof> {
-    return this.#configured().drill(id);
+    return this.#reporting("drill", this.#configured().drill(id));
   }
 
   notes(): readonly CheckpointNote[] {
@@ -77,6 +76,15 @@ export class Checkpoints implements CheckpointsPort {
     const key = probeKey(cluster, Buffer.from(newBytes(16)).toString("hex"));
     await objects.putIfAbsent(key, Buffer.from('{"fmt":1}'));
     return key;
+  }
+
+  async #reporting<T>(work: "take" | "drill", outcome: Promise<T>): Promise<T> {
+    try {
+      return await outcome;
+    } catch (thrown) {
+      if (!REFUSALS.has(asAppError(thrown).code)) this.#configured().onFailed(work, thrown);
+      throw thrown;
+    }
   }
 
   #configured(): CheckpointParts {

@@ -98,7 +98,16 @@ export class CheckpointService {
     const drill = async (id: string): Promise<Proof> => this.#drill(id, options);
     const notes = (): readonly CheckpointNote[] => store.checkpoints.list();
     this.separateStore = new SeparateStore({ objects, cluster: store.cluster, notes, nowMs: () => clock.estimateMs() });
-    this.checkpoints = new Checkpoints({ objects, cluster, taking, deltas, onTaken, drill, notes });
+    const takeBase = async (): Promise<Manifest> => {
+      const manifest = await taking.base();
+      await onTaken(manifest);
+      return manifest;
+    };
+    const onRequestFailed = (work: "take" | "drill", err: unknown): void => {
+      this.status.onFailed(work);
+      log.error({ err, work }, "a requested checkpoint or test restore failed");
+    };
+    this.checkpoints = new Checkpoints({ objects, cluster, takeBase, deltas, drill, notes, onFailed: onRequestFailed });
     const maintenance = new CheckpointMaintenance({
       objects,
       cluster: store.cluster,
@@ -108,7 +117,7 @@ export class CheckpointService {
       retention: options.retention,
       isDamaged: options.isDamaged,
       drill,
-      takeBase: async () => this.checkpoints.create(),
+      takeBase,
       takerOf: rememberLast(async (id) => (await readManifest(objects, cluster, id)).by.node),
       onPruned: ({ marked, swept }) => log.info({ marked, swept }, "checkpoints pruned"),
       onFailed: (work, err) => {

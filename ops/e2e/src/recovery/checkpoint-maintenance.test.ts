@@ -105,6 +105,8 @@ test(
     const failed = await fleet.patina("checkpoint", "drill", id, "--region", "iad");
     expect(failed).toMatchObject({ status: 7, stderr: expect.stringContaining("checkpoint-damaged") as string });
     expect(existsSync(join(store, "v", id))).toBe(false);
+    const metrics = await Promise.all(agents().map(async (agent) => agent.client.text("/metrics")));
+    expect(metrics.join("")).toMatch(/^patina_checkpoint_failures_total\{work="drill"\} [1-9]/m);
     expect(existsSync(join(store, "damaged", chunk.slice(0, 2), `${chunk}.json`))).toBe(true);
     await patina(0, "checkpoint", "drill", (await created()).id, "--region", "iad");
     // The checkpoint has one chunk. The new base stored its content under another id.

@@ -13,7 +13,9 @@ export interface DrillRequest extends Omit<Drill, "objects" | "monotonicMs"> {
 
 export class DrillRunner {
   readonly #about: Omit<DrillRequest, "which">;
-  readonly #worker = new OneShotProcess<DrillRequest>(new URL("./drill.worker.js", import.meta.url), "drilling");
+  readonly #worker = new OneShotProcess<DrillRequest>(new URL("./drill.worker.js", import.meta.url), "drilling", {
+    cleanUp: async () => removeLeftovers(this.#about.nodeDir),
+  });
 
   constructor(about: Omit<DrillRequest, "which">) {
     this.#about = about;

@@ -18,6 +18,9 @@ process.chdir(${JSON.stringify(dir)});
 answerOnce(async (name) => {
   if (name === "throws") throw new Error("no luck");
   if (name === "dies") process.kill(process.pid, "SIGKILL");
+  if (name === "is stopped") return new Promise(() => process.kill(process.pid, "SIGTERM"));
+  if (name === "freezes") process.kill(process.pid, "SIGSTOP");
+  if (name === "computes") for (const end = Date.now() + 7000; Date.now() < end; );
   if (name === "hangs") for (writeFileSync("hangs", ""); ; );
   mkdirSync("busy");
   await delay(20);
@@ -44,6 +47,18 @@ test("an error or a death fails only its own request", async () => {
   await expect(work.run("throws")).rejects.toMatchObject({ code: "store-failed", message: "no luck" });
   await expect(work.run("dies")).rejects.toThrow("drilling failed: its process ended with SIGKILL");
   expect(await work.run("next")).toBe("next");
+});
+
+test("a frozen process is killed and cleaned up after, and a busy one is not", async () => {
+  let cleanUps = 0;
+  const work = new OneShotProcess(program, "drilling", { silentSecondsMax: 5, cleanUp: async () => void cleanUps++ });
+  const busy = new OneShotProcess(program, "drilling", { silentSecondsMax: 5 }).run("computes");
+  await expect(work.run("freezes")).rejects.toThrow("no sign of life for 5 s");
+  expect([await busy, await work.run("next"), cleanUps]).toEqual(["computes", "next", 1]);
+});
+
+test("a process that is stopped with its agent's group sends the caller to another agent", async () => {
+  await expect(new OneShotProcess(program, "drilling").run("is stopped")).rejects.toMatchObject({ code: "not-ready" });
 });
 
 test("closing ends a busy process, and fails the waiting requests", async () => {

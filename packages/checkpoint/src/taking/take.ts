@@ -5,10 +5,16 @@
  */
 import { AppError, asAppError, messageOf } from "@patina/base";
 import { UPLOAD_MS_MAX } from "../gc/gc-timing.js";
-import { manifestKey } from "../manifest/keys.js";
+import { chunkKey, manifestKey } from "../manifest/keys.js";
 import type { Pack } from "./chunking.js";
 import { checkLimits, type CheckpointLimits, DEFAULT_LIMITS } from "../limits.js";
-import { buildManifest, type CheckpointFacts, type Manifest, manifestBytes } from "../manifest/manifest.js";
+import {
+  buildManifest,
+  type CheckpointFacts,
+  type ContentDescription,
+  type Manifest,
+  manifestBytes,
+} from "../manifest/manifest.js";
 import type { ObjectStore } from "../object-store.js";
 import { ignoreProgress, type OnProgress } from "../progress.js";
 import { uploadContent } from "./upload.js";
@@ -36,6 +42,7 @@ export async function takeCheckpoint(take: TakeCheckpoint): Promise<Manifest> {
   const content = await uploadContent({ objects, cluster, path, limits, pack: take.pack, onProgress });
   const manifest = buildManifest(cluster, facts, content);
   await refuseLate(objects, beganMs);
+  await refuseEmptied(objects, cluster, content);
   onProgress({ phase: "publish", done: content.bytes, total: content.bytes });
   const key = manifestKey(cluster, manifest.id);
   await publish(objects, key, manifestBytes(manifest));
@@ -67,6 +74,18 @@ async function refuseLate(objects: ObjectStore, beganMs: number): Promise<void> 
   if (tookMs >= 0 && tookMs < UPLOAD_MS_MAX) return;
   throw new AppError("object-store-timeout", `the upload took ${tookMs / 1000} s by the clock of ${objects.url}`, {
     hint: `Take the checkpoint again: uploaded parts are reused. An upload may take ${UPLOAD_MS_MAX / 3_600_000} hours.`,
+  });
+}
+
+/** A store that is emptied during a long upload keeps only the later chunks. */
+async function refuseEmptied(objects: ObjectStore, cluster: string, { chunks }: ContentDescription): Promise<void> {
+  const [first, second] = chunks;
+  if (first === undefined || second === undefined) return;
+  const key = chunkKey(cluster, objects.contentName(first.id), first.copy ?? 0);
+  if ((await objects.head(key)) !== undefined) return;
+  throw new AppError("object-store", `${objects.url} lost ${key} during the upload`, {
+    hint: "Take the checkpoint again, and look for other lost ones: ops/runbooks/lost-bucket.md",
+    details: { object: key, store: objects.url },
   });
 }
 

@@ -41,24 +41,7 @@ export async function uploadContent(upload: Upload): Promise<ContentDescription>
       hint: "Checkpoint an image, never a database in use.",
     });
   }
-  await refuseEmptied(objects, cluster, chunks);
   return { bytes: total, sha256: reader.sha256(), chunks };
-}
-
-/** A store that is emptied during a long upload keeps only the later chunks. */
-async function refuseEmptied(
-  objects: ObjectStore,
-  cluster: string,
-  chunks: readonly ChunkDescription[],
-): Promise<void> {
-  const [first, second] = chunks;
-  if (first === undefined || second === undefined) return;
-  const key = chunkKey(cluster, objects.contentName(first.id), first.copy ?? 0);
-  if ((await objects.head(key)) !== undefined) return;
-  throw new AppError("object-store", `${objects.url} lost ${key} during the upload`, {
-    hint: "Take the checkpoint again, and look for other lost ones: ops/runbooks/lost-bucket.md",
-    details: { object: key, store: objects.url },
-  });
 }
 
 /**

@@ -214,7 +214,8 @@ describe("an upload that reuses objects being deleted", () => {
           await world.prune();
         };
         const taken = await world.take(1, world.seenBy(at)).catch((thrown: unknown) => thrown);
-        if (taken instanceof Error) expect(taken).toMatchObject({ code: "object-store-timeout" });
+        // The day may pass just before the upload looks for its first chunk again.
+        if (taken instanceof Error) expect(taken.message).toMatch(/^the upload took | during the upload$/);
         await expectIntact(world);
         await expectCleanAfter(world, 3);
       }

@@ -214,8 +214,10 @@ describe("an upload that reuses objects being deleted", () => {
           await world.prune();
         };
         const taken = await world.take(1, world.seenBy(at)).catch((thrown: unknown) => thrown);
-        // The day may pass just before the upload looks for its first chunk again.
-        if (taken instanceof Error) expect(taken.message).toMatch(/^the upload took | during the upload$/);
+        // The sweep may delete the first chunk just before the upload looks for it again.
+        const hasLostChunk = taken instanceof Error && taken.message.endsWith("during the upload");
+        const code = hasLostChunk ? "object-store" : "object-store-timeout";
+        if (taken instanceof Error) expect(taken).toMatchObject({ code });
         await expectIntact(world);
         await expectCleanAfter(world, 3);
       }

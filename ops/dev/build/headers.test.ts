@@ -1,3 +1,4 @@
+/** Tests the search for the headers of Node, on directories that are laid out like an installed Node. */
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -3,7 +3,7 @@
  * both the same work through the same client. Patina syncs each acknowledged write to disk, and Corrosion does not.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { must } from "@patina/base";
+import { messageOf, must } from "@patina/base";
 import { isInstalled } from "@patina/base/testing";
 import { until } from "@patina/testkit";
 import { cpuMsOf, memoryMibOf } from "../../meters/process-tree.js";
@@ -20,20 +20,32 @@ const FULL = { rounds: 3, seconds: 4, rows: 100_000 };
 const QUICK = { rounds: 1, seconds: 0.5, rows: 2000 };
 const NOTICED_WITHIN_MS = 120_000;
 
+type Work = readonly [name: string, agents: number, work: (cluster: SqlCluster) => Promise<Reading[]>];
+
 export async function corrosionFigures({ isQuick, rng }: SuiteOptions): Promise<Figure[]> {
   if (!isInstalled(CORROSION)) return [unmeasured(`${CORROSION}: absent`)];
   const { rounds, seconds, rows } = isQuick ? QUICK : FULL;
-  const works: readonly (readonly [agents: number, work: (cluster: SqlCluster) => Promise<Reading[]>])[] = [
-    [3, async (it) => [...(await idle(it, seconds)), ...(await latencies(it, seconds))]],
-    [3, async (it) => throughput(it, seconds)],
-    [3, async (it) => catchingUp(it, rows)],
-    [2, async (it) => manyQueries(it, 1, seconds)],
+  const works: readonly Work[] = [
+    ["idling and latency", 3, async (it) => [...(await idle(it, seconds)), ...(await latencies(it, seconds))]],
+    ["throughput", 3, async (it) => throughput(it, seconds)],
+    ["catching up", 3, async (it) => catchingUp(it, rows)],
+    ["many live queries", 2, async (it) => manyQueries(it, 1, seconds)],
   ];
+  const figures: Figure[] = [];
+  for (const work of works) figures.push(...(await compare(work, rounds, rng)));
+  return figures;
+}
+
+async function compare([name, agents, work]: Work, rounds: number, rng: SuiteOptions["rng"]): Promise<Figure[]> {
   const readings: Record<System, Reading[]> = { Patina: [], Corrosion: [] };
-  for (const [agents, work] of works) {
-    for (let round = 0; round < rounds; round++) {
-      for (const system of rng.shuffle<System>(["Patina", "Corrosion"])) {
+  for (let round = 0; round < rounds; round++) {
+    for (const system of rng.shuffle<System>(["Patina", "Corrosion"])) {
+      try {
         readings[system].push(...(await withScratch(async (dir) => SqlCluster.with(system, dir, agents, work))));
+      } catch (thrown) {
+        // Corrosion can fall behind on slow cores. That must not discard the other figures of the suite.
+        if (system === "Patina") throw thrown;
+        return [unmeasured(`${name}: Corrosion failed: ${messageOf(thrown)}`)];
       }
     }
   }

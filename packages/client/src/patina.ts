@@ -2,9 +2,9 @@
 import { Agents, anyOf } from "./agents.js";
 import { call } from "./calls.js";
 import { PatinaError } from "./patina-error.js";
-import type { Placement } from "./placement.js";
+import type { EndpointList, Placement } from "./placement.js";
 import { getRow, live, query, type Reader } from "./reading.js";
-import { resolve, watch } from "./resolving.js";
+import { endpoints, type EndpointsOptions, resolve, type ResolveOptions, watch } from "./resolving.js";
 import { endable } from "./streams.js";
 import { fetchTrusting } from "./trusting-fetch.js";
 import { statementOf } from "./values.js";
@@ -29,14 +29,6 @@ export interface ConnectOptions extends CallOptions {
   readonly ca?: string | Uint8Array;
   /** Replaces the global `fetch`, for example to use a client certificate. */
   readonly fetch?: (url: string, init: RequestInit) => Promise<Response>;
-}
-
-export interface ResolveOptions {
-  /** A region, or `LATITUDE,LONGITUDE`: nearer regions come first. */
-  readonly near?: string;
-  /** Accepts an answer that is this many seconds old, which is faster. */
-  readonly maxAge?: number;
-  readonly signal?: AbortSignal;
 }
 
 interface Cancel {
@@ -71,6 +63,12 @@ export interface Patina<Tables extends Schema> {
   table<Name extends keyof Tables & string>(name: Name): Table<Tables[Name]>;
 }
 
+/** What `connect` returns. `Patina` gains no methods, since programs implement it for their tests. */
+export interface Client<Tables extends Schema> extends Patina<Tables> {
+  /** Where to connect, in all regions, from the agent's memory. Throws `app-unknown` like `resolve`. */
+  endpoints(app: string, options?: EndpointsOptions): Promise<EndpointList>;
+}
+
 const TIMEOUT_MS = 10_000;
 const MADE = new WeakMap<object, { readonly agents: Agents; readonly options: CallOptions }>();
 
@@ -78,7 +76,7 @@ const MADE = new WeakMap<object, { readonly agents: Agents; readonly options: Ca
 export function connect<Tables extends Schema = Record<string, Record<string, unknown>>>(
   urls: string | readonly string[],
   { token, ca, fetch, ...options }: ConnectOptions = {},
-): Patina<Tables> {
+): Client<Tables> {
   if (ca !== undefined && fetch !== undefined) {
     const hint = "Let your fetch trust the authority, and leave ca out.";
     throw new PatinaError("bad-request", "ca has no effect on a fetch of your own", { status: 400, hint });
@@ -99,12 +97,14 @@ export function connect<Tables extends Schema = Record<string, Record<string, un
  * The same client with other options: withOptions(patina, { signal }).query`…`. It is no method, since programs implement `Patina` for
  * their tests. Such a stand-in is returned as it is.
  */
+export function withOptions<Tables extends Schema>(patina: Client<Tables>, options: CallOptions): Client<Tables>;
+export function withOptions<Tables extends Schema>(patina: Patina<Tables>, options: CallOptions): Patina<Tables>;
 export function withOptions<Tables extends Schema>(patina: Patina<Tables>, options: CallOptions): Patina<Tables> {
   const made = MADE.get(patina);
   return made === undefined ? patina : clientOf(made.agents, { ...made.options, ...options });
 }
 
-function clientOf<Tables extends Schema>(agents: Agents, options: CallOptions): Patina<Tables> {
+function clientOf<Tables extends Schema>(agents: Agents, options: CallOptions): Client<Tables> {
   const { timeoutMs = TIMEOUT_MS, deadlineMs = Infinity, acceptBehind = false, signal, onRetry } = options;
   if (!(timeoutMs >= 0)) {
     const hint = "Pass milliseconds, or Infinity.";
@@ -112,8 +112,9 @@ function clientOf<Tables extends Schema>(agents: Agents, options: CallOptions): 
   }
   const reader: Reader = { agents, timeoutMs, deadlineMs, acceptBehind, signal, onRetry };
   const until = (own: AbortSignal | undefined): Reader => ({ ...reader, signal: anyOf(signal, own) });
-  const patina: Patina<Tables> = {
+  const patina: Client<Tables> = {
     resolve: async (app, wanted = {}) => resolve(until(wanted.signal), app, wanted),
+    endpoints: async (app, wanted = {}) => endpoints(until(wanted.signal), app, wanted),
     watch: (app, cancel = {}) => endable(until(cancel.signal), (follower) => watch(follower, app)),
     query: async (sql, ...values) => query(reader, statementOf(sql, values)),
     live: (sql, ...values) =>

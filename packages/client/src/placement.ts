@@ -15,6 +15,8 @@ export interface PlacedRegion {
   readonly ageMs: number;
   readonly source: "region" | "kept" | "index";
   readonly instances: readonly Readonly<Record<string, unknown>>[];
+  /** Only for a region that has fallen silent. It ranks behind the others. */
+  readonly contact?: "lost" | "returning";
   readonly note?: string;
 }
 
@@ -28,11 +30,30 @@ export interface Placement {
   readonly endpoints?: readonly Endpoint[];
   /** False if a region did not answer, and may have more. */
   readonly complete?: boolean;
+  /** The regions that did not answer. Not in a watch. */
+  readonly missing?: EndpointList["missing"];
+}
+
+export interface EndpointList {
+  readonly app: string;
+  /** `absent` is certain. */
+  readonly result: "found" | "absent";
+  /** The nearest region first. Machines of a lost region come last, as `critical`. */
+  readonly endpoints: readonly (Endpoint & { readonly tags?: readonly string[] })[];
+  /** False if a region did not answer, and may have more. */
+  readonly complete: boolean;
+  /** The list has every change that is older than this. */
+  readonly ageMs: number;
+  /** The regions that did not answer. */
+  readonly missing?: readonly { readonly region: string; readonly reason: string }[];
 }
 
 /** An event of a watch. */
 export type WatchEvent =
-  | { readonly snapshot: Omit<Placement, "result"> & { readonly missing?: unknown }; readonly token: string }
+  | {
+      readonly snapshot: Omit<Placement, "result" | "missing"> & { readonly missing?: unknown };
+      readonly token: string;
+    }
   | { readonly region: PlacedRegion; readonly endpoints?: readonly Endpoint[]; readonly token: string }
   | { readonly gone: string; readonly endpoints?: readonly Endpoint[]; readonly token: string }
   | { readonly lagged: number }
@@ -50,6 +71,7 @@ export function placementAfter(before: Placement | undefined, event: WatchEvent)
   const at = before.regions.findIndex(({ region }) => region === name);
   const regions = before.regions.filter(({ region }) => region !== name);
   if (!("gone" in event)) regions.splice(at === -1 ? regions.length : at, 0, event.region);
+  regions.sort((a, b) => Number(a.contact === "lost") - Number(b.contact === "lost"));
   return withResult({ ...rest, regions, ...(event.endpoints === undefined ? {} : { endpoints: event.endpoints }) });
 }
 

@@ -2,26 +2,52 @@
 import type { Ask } from "./agents.js";
 import { type Answer, call, type Caller } from "./calls.js";
 import { errorOf, PatinaError } from "./patina-error.js";
-import { type Placement, placementAfter, type WatchEvent } from "./placement.js";
+import { type EndpointList, type Placement, placementAfter, type WatchEvent } from "./placement.js";
 import { follow, type Follower } from "./streams.js";
 import { segmentOf } from "./values.js";
 
-export async function resolve(
-  caller: Caller,
-  app: string,
-  { near, maxAge }: { readonly near?: string; readonly maxAge?: number },
-): Promise<Placement> {
-  const wanted = {
-    ...(near === undefined ? {} : { near }),
-    ...(maxAge === undefined ? {} : { max_age: String(maxAge) }),
-  };
-  const path = `/v1/apps/${segmentOf(app)}/placement?${new URLSearchParams(wanted).toString()}`;
-  return call(caller, { path, accept: [404, 503], read: (answer) => placementIn(answer, app) });
+export interface ResolveOptions {
+  /** A region, or `LATITUDE,LONGITUDE`: nearer regions come first. */
+  readonly near?: string;
+  /** Accepts an answer that is this many seconds old, which is faster. */
+  readonly maxAge?: number;
+  readonly signal?: AbortSignal;
 }
 
-function placementIn({ status, text }: Answer, app: string): Placement {
+export interface EndpointsOptions extends ResolveOptions {
+  /** Refuses a list that is older than so many seconds. Give at least 2. */
+  readonly maxAge?: number;
+  /** Only machines that have all of these tags. */
+  readonly tags?: readonly string[];
+  /** Only so many machines, the nearest first. */
+  readonly nearest?: number;
+  /** Only machines of these regions. */
+  readonly regions?: readonly string[];
+}
+
+export async function resolve(caller: Caller, app: string, { near, maxAge }: ResolveOptions): Promise<Placement> {
+  return (await ask(caller, app, "placement", { near, max_age: maxAge })) as Placement;
+}
+
+export async function endpoints(caller: Caller, app: string, options: EndpointsOptions): Promise<EndpointList> {
+  const { near, maxAge, tags, nearest, regions } = options;
+  const wanted = { near, max_age: maxAge, tag: tags, nearest, regions: regions?.join(",") };
+  return (await ask(caller, app, "endpoints", wanted)) as EndpointList;
+}
+
+type Wanted = Readonly<Record<string, string | number | readonly string[] | undefined>>;
+
+async function ask(caller: Caller, app: string, route: string, wanted: Wanted): Promise<object> {
+  const query = new URLSearchParams();
+  for (const [name, values = []] of Object.entries(wanted))
+    for (const value of [values].flat()) query.append(name, String(value));
+  const path = `/v1/apps/${segmentOf(app)}/${route}${query.toString() === "" ? "" : "?"}${query.toString()}`;
+  return call(caller, { path, accept: [404, 503], read: (answer) => resultIn(answer, app) });
+}
+
+function resultIn({ status, text }: Answer, app: string): object {
   const found = text.startsWith("{") ? (JSON.parse(text) as { readonly result?: string }) : undefined;
-  if (found?.result === "found" || found?.result === "absent") return found as Placement;
+  if (found?.result === "found" || found?.result === "absent") return found;
   if (found?.result === undefined) throw errorOf(status, text);
   throw new PatinaError("app-unknown", `no region could say where ${app} is`, { status: 503, hint: "Try again." });
 }

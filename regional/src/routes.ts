@@ -43,7 +43,7 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
     region: cluster.name,
     parts: worker.parts,
     view,
-    link: source.link,
+    source,
     rules,
     onFailure,
   });

@@ -12,6 +12,9 @@ export type MachineRow = Readonly<Record<string, unknown>>;
 /** By column, the workers in it that are down. A region sends every column that names workers, even if all of them run. */
 export type DownWorkers = Readonly<Record<string, Readonly<Record<string, "dead" | "left">>>>;
 
+/** How a region stands that has fallen silent. A `returning` one answers again, but not yet for long enough to come first. */
+export type Contact = "lost" | "returning";
+
 /** The part of a region's answer that the list is made of. */
 export interface RegionMachines {
   readonly region: string;
@@ -20,6 +23,8 @@ export interface RegionMachines {
   readonly hosts?: DownWorkers;
   readonly moves?: Moves;
   readonly out?: Out;
+  /** Missing for a live region. */
+  readonly contact?: Contact;
 }
 
 export interface EndpointRules {
@@ -54,6 +59,17 @@ export function endpointsToUse(regions: readonly RegionMachines[], rules: Endpoi
   return toUse(judgeAll(regions, rules).filter((it) => it.isStarted)).map(({ endpoint }) => endpoint);
 }
 
+/** For callers that follow the order: the endpoints to use, and behind them those of lost regions. */
+export function endpointsByRank(regions: readonly RegionMachines[], rules: EndpointRules): readonly Endpoint[] {
+  const started = judgeAll(regions, rules).filter((it) => it.isStarted);
+  return [...toUse(started), ...started.filter(({ reason }) => reason === "region-lost")].map((it) => it.endpoint);
+}
+
+/** Whether `endpointsByRank` has it. */
+export function isRanked({ isUsed, reason }: ListedMachine): boolean {
+  return isUsed || reason === "region-lost";
+}
+
 export interface ListedMachine extends Endpoint {
   readonly row: MachineRow;
   /** The row has the values that the rules ask for. */
@@ -68,7 +84,7 @@ export interface ListedMachine extends Endpoint {
 
 /** Every machine with an address, in all regions or in one, for tools that also show those that get no traffic. */
 export function listMachines(regions: readonly RegionMachines[], rules: EndpointRules, only?: string): ListedMachine[] {
-  const all = judgeAll(regions, rules).filter(({ endpoint }) => (only ?? endpoint.region) === endpoint.region);
+  const all = judgeAll(regions, rules, only);
   const used = new Set(toUse(all.filter((it) => it.isStarted)));
   return all.map((it) => {
     const { endpoint, row, reason, check } = it;
@@ -110,9 +126,23 @@ function toUse(started: readonly Judged[]): readonly Judged[] {
   return passing.length > 0 ? passing : started.filter(({ reason }) => isLastResort(reason));
 }
 
-function judgeAll(regions: readonly RegionMachines[], rules: EndpointRules): Judged[] {
+function judgeAll(regions: readonly RegionMachines[], rules: EndpointRules, only?: string): Judged[] {
   const outs = new Map(regions.map(({ region, out }) => [region, out]));
-  return placesOf(regions).flatMap((place) => judge(place, outs.get(place.region), rules) ?? []);
+  const all = placesOf(regions)
+    .filter(({ region }) => (only ?? region) === region)
+    .flatMap((place) => judge(place, outs.get(place.region), rules) ?? []);
+  const lost = regions.filter(({ contact }) => contact === "lost").map(({ region }) => region);
+  return lost.length === 0 ? all : withLostRegions(all, lost);
+}
+
+/** Often only the way to a region's agents is broken. So its machines stay as they were unless another region can take their traffic. */
+function withLostRegions(all: Judged[], lost: readonly string[]): Judged[] {
+  const passes = ({ isStarted, reason }: Judged): boolean => isStarted && reason === undefined;
+  const isLost = ({ endpoint }: Judged): boolean => lost.includes(endpoint.region);
+  if (all.filter(passes).every(isLost)) return all;
+  return all.map((it) =>
+    passes(it) && isLost(it) ? { ...it, reason: "region-lost", endpoint: { ...it.endpoint, health: "critical" } } : it,
+  );
 }
 
 function judge(place: PlacedMachine, out: Out | undefined, rules: EndpointRules): Judged | undefined {

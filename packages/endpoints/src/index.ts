@@ -10,11 +10,14 @@ export {
   sourceOfCluster,
 } from "./cluster-leases.js";
 export {
+  type Contact,
   defaultEndpointRules,
   type DownWorkers,
   type Endpoint,
   type EndpointRules,
+  endpointsByRank,
   endpointsToUse,
+  isRanked,
   type ListedMachine,
   listMachines,
   type MachineRow,

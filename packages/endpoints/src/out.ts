@@ -14,10 +14,11 @@ export interface Out {
   readonly checks?: Readonly<Record<string, string>>;
 }
 
-export type Reason = Bar | "region-drained" | "worker-down" | "registrar-down";
+export type Reason = Bar | "region-drained" | "region-lost" | "worker-down" | "registrar-down";
 
 export const REASON_TEXTS: Readonly<Record<Reason, string>> = {
   "region-drained": "its region is drained",
+  "region-lost": "its region does not answer",
   removed: "its worker was removed",
   drained: "its worker is drained",
   "shut-down": "its worker has shut down",

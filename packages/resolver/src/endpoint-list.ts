@@ -1,6 +1,6 @@
 /** The answer of `/v1/apps/:app/endpoints`, without its age: what a proxy needs of a placement. */
 import { AppError, hash32 } from "@patina/base";
-import { type Endpoint, type EndpointRules, listMachines } from "@patina/endpoints";
+import { type Endpoint, type EndpointRules, isRanked, listMachines } from "@patina/endpoints";
 import { type Location, type Missing, type Near, nearestFirst, type Placement } from "@patina/router";
 import { tagsOf } from "@patina/view";
 import { resolveOptions } from "./resolve-options.js";
@@ -67,7 +67,7 @@ export function endpointList(
     query.regions === undefined
       ? listMachines(regions, rules)
       : [...new Set(query.regions)].flatMap((region) => listMachines(regions, rules, region));
-  const used = listed.filter(({ isUsed }) => isUsed);
+  const used = listed.filter(isRanked);
   const isUntold = ({ region }: Missing): boolean =>
     (isWanted(region) || region.startsWith("(")) &&
     !regions.some((it) => it.region === region && it.source !== "index");
@@ -77,7 +77,7 @@ export function endpointList(
     return { app, result: "unknown", complete: false, ...missing };
   const place = new Map(regions.map(({ region }, at) => [region, at]));
   const turn = (it: Endpoint): number => (query.nearest === undefined ? 0 : hash32(`${seed} ${it.id}`));
-  const endpoints = used
+  const ranked = used
     .map(({ row, isStarted: _started, isUsed: _used, reason: _reason, check: _check, ...endpoint }) => ({
       endpoint,
       tags: tagsOf(row),
@@ -88,7 +88,11 @@ export function endpointList(
       const byRegion =
         (place.get(a.endpoint.region) ?? regions.length) - (place.get(b.endpoint.region) ?? regions.length);
       return byRegion || a.turn - b.turn || (a.endpoint.id < b.endpoint.id ? -1 : 1);
-    })
+    });
+  // A caller that asks for the nearest machines uses all of them, so a lost region does not fill up a short list.
+  const lost = new Set(regions.filter(({ contact }) => contact === "lost").map(({ region }) => region));
+  const live = ranked.filter(({ endpoint }) => !lost.has(endpoint.region));
+  const endpoints = (query.nearest !== undefined && live.length > 0 ? live : ranked)
     .slice(0, query.nearest)
     .map(({ endpoint, tags }) => (tags.length === 0 ? endpoint : { ...endpoint, tags }));
   return { app, result, complete, endpoints, ...missing };

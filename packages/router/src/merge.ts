@@ -5,10 +5,11 @@
  */
 import type { Now } from "@patina/base";
 import {
+  type Contact,
   defaultEndpointRules,
   type Endpoint,
   type EndpointRules,
-  endpointsToUse,
+  endpointsByRank,
   type RegionMachines,
 } from "@patina/endpoints";
 import type { PlacementClass } from "./fib.js";
@@ -60,6 +61,8 @@ export interface PlacedRegion extends Circumstances {
   readonly source: "region" | "kept" | "index";
   /** Empty for a region known only from the index. A silent region has its last known ones, with their age. */
   readonly instances: readonly InstanceRow[];
+  /** Missing for a live region. */
+  readonly contact?: Contact;
   /** A remark about this part of the answer. */
   readonly note?: string;
 }
@@ -86,8 +89,12 @@ export function withEndpoints(placement: Placement, rules: EndpointRules = defau
 }
 
 /** Undefined if there may be endpoints that no region has told. */
-export function endpointsIn(regions: readonly PlacedRegion[], rules: EndpointRules): readonly Endpoint[] | undefined {
-  const endpoints = endpointsToUse(regions, rules);
+export function endpointsIn(
+  regions: readonly PlacedRegion[],
+  rules: EndpointRules,
+  list = endpointsByRank,
+): readonly Endpoint[] | undefined {
+  const endpoints = list(regions, rules);
   return endpoints.length === 0 && regions.some(({ source }) => source === "index") ? undefined : endpoints;
 }
 
@@ -147,7 +154,15 @@ function partOf(plan: Plan, ask: Ask, answer: RegionAnswer | undefined, elapsedM
   if (ageMs > plan.maxAgeMs) return { missing: { region, reason: `its answer is ${Math.round(ageMs)} ms old` } };
   const instances = machines.slice(0, plan.instancesMax);
   const said = saidBy(ageMs, isBehind);
-  const placed: PlacedRegion = { region, class: ask.class, ageMs, ...said, instances, ...circumstancesOf(answer) };
+  const placed: PlacedRegion = {
+    region,
+    class: ask.class,
+    ageMs,
+    ...said,
+    instances,
+    ...circumstancesOf(answer),
+    ...contactOf(ask),
+  };
   const leftOut = (answer.leftOut ?? 0) + machines.length - instances.length;
   if (leftOut === 0) return { placed };
   return {
@@ -157,6 +172,10 @@ function partOf(plan: Plan, ask: Ask, answer: RegionAnswer | undefined, elapsedM
 
 function circumstancesOf({ hosts, moves, out }: Circumstances): Omit<Circumstances, "leftOut"> {
   return { ...(hosts && { hosts }), ...(moves && { moves }), ...(out && { out }) };
+}
+
+function contactOf({ contact }: Ask): Pick<PlacedRegion, "contact"> {
+  return contact === undefined ? {} : { contact };
 }
 
 function saidBy(ageMs: number, isBehind: boolean): Pick<PlacedRegion, "grade" | "source" | "note"> {
@@ -182,6 +201,7 @@ function partFromLast(
     source: "kept",
     instances: machines,
     ...more,
+    ...contactOf(ask),
     note: reason,
   };
   return { placed, missing: { region, reason } };
@@ -196,7 +216,16 @@ function partFromIndex(plan: Plan, ask: Ask, note: string, elapsedMs: number): P
   if (ageMs > plan.maxAgeMs) {
     return { missing: { region, reason: `${note}; the index received its last update ${Math.round(ageMs)} ms ago` } };
   }
-  const placed: PlacedRegion = { region, class: ask.class, grade, ageMs, source: "index", instances: [], note };
+  const placed: PlacedRegion = {
+    region,
+    class: ask.class,
+    grade,
+    ageMs,
+    source: "index",
+    instances: [],
+    note,
+    ...contactOf(ask),
+  };
   return { placed, missing: { region, reason: note } };
 }
 

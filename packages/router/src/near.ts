@@ -3,6 +3,8 @@
  * known. Round trips measured by this router decide at equal distance, and when the caller names no place. They count in powers
  * of two, so that noise does not move an app's callers between regions.
  */
+import type { Contact } from "@patina/endpoints";
+
 export interface Location {
   /** In degrees, north and east positive. */
   readonly lat: number;
@@ -34,9 +36,22 @@ export function distanceTo(
 
 interface Ranked {
   readonly region: string;
-  readonly source: string;
+  readonly source?: string;
+  readonly contact?: Contact | undefined;
   readonly grade: string;
   readonly class?: string | undefined;
+}
+
+/** What counts before the distance, the gravest flaw first. The lowest rank is the best. */
+export function rankOf({ source, contact, grade, class: cls }: Ranked): number {
+  const flaws = [
+    source === "index",
+    contact === "lost",
+    grade === "expired",
+    cls === "standby",
+    contact === "returning",
+  ];
+  return flaws.reduce((rank, hasFlaw) => 2 * rank + Number(hasFlaw), 0);
 }
 
 /** Orders the regions of a placement for another caller, as a plan for that caller would. Ties keep their order. */
@@ -46,10 +61,8 @@ export function nearestFirst<T extends Ranked>(
   locationOf: (region: string) => Location | undefined,
 ): readonly T[] {
   if (near === undefined || regions.length < 2) return regions;
-  const rank = (it: T): number =>
-    (it.source === "index" ? 4 : 0) + (it.grade === "expired" ? 2 : 0) + (it.class === "standby" ? 1 : 0);
   const distance = ({ region }: T): number => Math.min(Number.MAX_VALUE, distanceTo(region, near, locationOf));
-  return regions.toSorted((a, b) => rank(a) - rank(b) || distance(a) - distance(b));
+  return regions.toSorted((a, b) => rankOf(a) - rankOf(b) || distance(a) - distance(b));
 }
 
 /** Equal for round trips within a factor of two, and last if never measured. */

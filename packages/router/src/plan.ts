@@ -7,11 +7,11 @@
  * All `asks` are asked in parallel, and the `fallback` only if none of them has the app.
  */
 import { type Now, rendezvous } from "@patina/base";
-import type { EndpointRules } from "@patina/endpoints";
+import type { Contact, EndpointRules } from "@patina/endpoints";
 import { checkRouterConfig, type RouterConfig } from "./config.js";
 import type { Fib, PlacementClass, Route } from "./fib.js";
 import { type Grade, gradeOf, type RegionState } from "./grade.js";
-import { distanceTo, type Location, type Near, rttRank } from "./near.js";
+import { distanceTo, type Location, type Near, rankOf, rttRank } from "./near.js";
 
 export interface ResolveOptions {
   /** Prefers the regions nearest to this region or place. */
@@ -41,6 +41,8 @@ export interface RouterView {
   readonly expected?: readonly string[];
   /** Round trips measured by this router. */
   readonly rttMs?: (region: string) => number | undefined;
+  /** Undefined for a region that this router counts as live. */
+  readonly contactOf?: (region: string) => Contact | undefined;
 }
 
 export interface Ask {
@@ -54,6 +56,7 @@ export interface Ask {
   /** An answer of an older generation was rolled back, and is ignored. */
   readonly generation: number;
   readonly reason: "index" | "probe";
+  readonly contact?: Contact | undefined;
 }
 
 export interface Missing {
@@ -173,6 +176,7 @@ function askOf(view: RouterView, region: string, route: Route | undefined, now: 
     class: route?.class,
     generation: Math.max(route?.generation ?? 0, state?.generation ?? 0),
     reason: route === undefined ? "probe" : "index",
+    contact: view.contactOf?.(region),
   };
 }
 
@@ -188,10 +192,7 @@ function divide(ordered: readonly Ask[], asksMax: number): Pick<Plan, "asks" | "
 
 const GRADE_RANKS: Readonly<Record<Ask["grade"], number>> = { fresh: 0, stale: 1, expired: 2 };
 
-/**
- * Sorts expired regions last; then by class, distance, freshness and speed; then differently for each app, but always the same
- * way.
- */
+/** Sorts by rank, distance, freshness and speed; then differently for each app, but always the same way. */
 function order(view: RouterView, app: string, asks: readonly Ask[], near: Near | undefined): Ask[] {
   const locationOf = (region: string): Location | undefined => view.regions.get(region)?.location;
   const turns = new Map(
@@ -201,8 +202,7 @@ function order(view: RouterView, app: string, asks: readonly Ask[], near: Near |
     ).map((region, turn) => [region, turn]),
   );
   const keyOf = (ask: Ask): readonly number[] => [
-    ask.grade === "expired" ? 1 : 0,
-    ask.class === "standby" ? 1 : 0,
+    rankOf(ask),
     distanceTo(ask.region, near, locationOf),
     GRADE_RANKS[ask.grade],
     rttRank(view.rttMs?.(ask.region)),

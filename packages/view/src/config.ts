@@ -29,6 +29,10 @@ export interface LinkConfig {
   readonly compareEveryMs: number;
   /** The index may learn of a restored region before the link reaches it. The replaced generation's machines bridge this time. */
   readonly handoverMs: number;
+  /** A region that is not heard for this long is lost, and ranks behind live ones. A restart of its agents takes less. */
+  readonly lostAfterMs: number;
+  /** It comes first again after this time of unbroken contact, so that a flapping link does not move traffic back and forth. */
+  readonly returnAfterMs: number;
 }
 
 /** With these times, a change shows within two seconds although the followed agent freezes. */
@@ -48,6 +52,8 @@ export const defaultLinkConfig: LinkConfig = {
   resumingMax: 500,
   compareEveryMs: 600,
   handoverMs: 20_000,
+  lostAfterMs: 10_000,
+  returnAfterMs: 60_000,
 };
 
 /** A router has thousands of workers, so they ask less often, and only while they follow apps. */

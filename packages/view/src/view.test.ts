@@ -75,7 +75,7 @@ test("a router that cannot reach a region, or has no map yet, takes no machines 
   await fleet.clock.run(60_000);
   expect(worker.peek("far").placement).toMatchObject({ regions: [{ source: "kept" }], endpoints: [{ id: "x" }] });
   await fleet.clock.run(550_000);
-  expect(idsOf(worker.peek("far"))).toBeUndefined(); // As at a router that had known the machines.
+  expect(worker.peek("far").placement).toMatchObject({ regions: [{ contact: "lost" }], endpoints: [{ id: "x" }] });
 
   fleet.set("running", "fra-1");
   await fleet.clock.run(5000);

@@ -51,11 +51,10 @@ function finder(routers: readonly string[]): PlacementFinder {
     },
     rules,
     keepMs: 0,
-    silentKeepMs: 0,
   });
   const view = new View({ clock: systemClock, config: defaultViewConfig, source });
   onTestFinished(() => [view, source.link].forEach((it) => it.close()));
-  return new PlacementFinder({ region: "iad", parts, view, link: source.link, rules, onFailure: () => undefined });
+  return new PlacementFinder({ region: "iad", parts, view, source, rules, onFailure: () => undefined });
 }
 const query = new URLSearchParams();
 const found = { app: "there", result: "found", complete: true, regions: [], missing: [] };
@@ -90,4 +89,26 @@ test("an agent that was away reports the age of its data until it has caught up"
   expect([grade, ageMs > 0, note]).toEqual(["stale", true, "this agent has not caught up with its region"]);
   daemon.hasSynced = true;
   expect(await placed()).toMatchObject({ grade: "live", ageMs: 0 });
+});
+
+const inFra = {
+  region: "fra",
+  grade: "live",
+  ageMs: 0,
+  source: "region",
+  instances: [{ id: "f", address: "10.0.0.2:80" }],
+};
+
+test("looks in other regions if no machine of its own passes", async () => {
+  write({ table: "machines", values: { id: "m2", app: "stopped", state: "stopped", address: "10.0.0.1:80" } });
+  const here = finder([await router(200, { ...found, app: "stopped", regions: [inFra] })]);
+  const { endpoints, regions } = await here.find({ app: "stopped", isEverywhere: false, query });
+  expect([endpoints?.map(({ id }) => id), regions.map(({ region }) => region)]).toEqual([["f"], ["fra", "iad"]]);
+});
+
+test("an app without endpoints is found in its own region before the index lists it", async () => {
+  write({ table: "machines", values: { id: "m3", app: "new", state: "started" } });
+  const here = finder([await router(404, { ...found, app: "new", result: "absent" })]);
+  const placement = await here.find({ app: "new", isEverywhere: false, query });
+  expect(placement).toMatchObject({ result: "found", regions: [{ instances: [{ id: "m3" }] }], endpoints: [] });
 });

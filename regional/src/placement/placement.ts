@@ -1,6 +1,6 @@
 /**
- * Answers `/placement` at a worker: from its own region if the app is there, and otherwise through a router. So programs on the same host
- * have one address. Without any router it answers from the view: its own region, and followed apps as last known.
+ * Answers `/placement` at a worker: from its own region if a machine passes there, and otherwise through a router. So programs on the same
+ * host have one address. Without any router it answers from the view: its own region, and followed apps as last known.
  */
 import { PatinaClient } from "@patina/api";
 import { appNameProblem, asAppError } from "@patina/base";
@@ -28,7 +28,7 @@ export interface PlacementFinderOptions {
   readonly region: string;
   readonly parts: Pick<RegionParts, "replyOf">;
   readonly view: View;
-  readonly link: WorkerSource["link"];
+  readonly source: Pick<WorkerSource, "link" | "ownRegionLostAtMs">;
   readonly rules: EndpointRules;
   /** No router has answered. */
   readonly onFailure: () => void;
@@ -42,18 +42,47 @@ export class PlacementFinder {
   }
 
   async find({ app, isEverywhere, query }: PlacementRequest): Promise<Placement> {
-    const { region, parts, link } = this.#options;
+    const { region, parts, source } = this.#options;
+    const { link } = source;
     const { part } = isEverywhere ? { part: undefined } : parts.replyOf(app);
     const here = part && placedHere(region, part);
     // It is not complete, because the other regions have not been asked.
     const own = here && this.#placement(app, [here], { complete: false, missing: [] });
-    // A drain sends the traffic to other regions.
-    if (own !== undefined && (here?.out === undefined || own.endpoints?.length !== 0)) return own;
+    const isLost = monotonicMs() >= source.ownRegionLostAtMs;
+    if (!isLost && own?.endpoints?.some(({ health }) => health === "passing") === true) return own;
     const options = resolveOptions((name) => query.get(name) ?? undefined);
     const recalled = this.#recall(this.#follow(app), options);
     if (recalled !== undefined) return recalled;
     const answer = link.isSilent ? { reason: link.failure ?? "" } : await this.#askRouters(app, query);
-    return "result" in answer ? answer : this.#lastKnown(app, options, answer.reason);
+    if (!("result" in answer)) return this.#lastKnown(app, options, answer.reason);
+    const regions = this.#amended(answer, options, here !== undefined).map((it): PlacedRegion => {
+      if (it.region !== region) return it;
+      const { contact: _ofRouter, ...judgedHere } = it;
+      return isLost ? { ...judgedHere, contact: "lost" } : judgedHere;
+    });
+    if (regions.length === 0) return answer;
+    const { endpoints: _beforeAmending, ...rest } = answer;
+    return { ...rest, ...this.#placement(app, this.#inOrder(regions, options.near), answer) };
+  }
+
+  /**
+   * A router's regions, with what this worker knows better: regions that the router does not reach, and its own rows, which the index
+   * may not list yet.
+   */
+  #amended(
+    { app, regions, missing }: Placement,
+    options: ResolveOptions,
+    prefersOwn: boolean,
+  ): readonly PlacedRegion[] {
+    const untold = missing
+      .map(({ region }) => region)
+      .filter((region) => !regions.some((it) => it.region === region && it.source !== "index"));
+    const wanted = prefersOwn ? [this.#options.region, ...untold] : untold;
+    if (wanted.length === 0) return regions;
+    const better = this.#known(app, options, "the router does not reach it").filter(
+      ({ region, source }) => wanted.includes(region) && source !== "index",
+    );
+    return [...better, ...regions.filter(({ region }) => !better.some((it) => it.region === region))];
   }
 
   /** A followed app stays known while the routers are down. A full view only costs that. */
@@ -81,11 +110,13 @@ export class PlacementFinder {
     return this.#placement(seen.placement.app, this.#inOrder(kept, near), { complete: true, missing: [] });
   }
 
-  #lastKnown(
-    app: string,
-    { maxAgeMs = Infinity, requireLive, regions, near }: ResolveOptions,
-    reason: string,
-  ): Placement {
+  #lastKnown(app: string, options: ResolveOptions, reason: string): Placement {
+    const regions = this.#inOrder(this.#known(app, options, reason), options.near);
+    return this.#placement(app, regions, { complete: false, missing: [{ region: ALL_OTHERS, reason }] });
+  }
+
+  /** The own region's rows, and the other regions as the view has them. */
+  #known(app: string, { maxAgeMs = Infinity, requireLive, regions }: ResolveOptions, reason: string): PlacedRegion[] {
     const { region: own, parts } = this.#options;
     const [seen, nowMs] = [this.#follow(app), monotonicMs()];
     const { part } = parts.replyOf(app);
@@ -97,8 +128,7 @@ export class PlacementFinder {
       })
       .filter(({ ageMs }) => ageMs <= maxAgeMs);
     const here = part && regions?.includes(own) !== false ? placedHere(own, part) : undefined;
-    const all = this.#inOrder([...(here === undefined ? [] : [here]), ...far], near);
-    return this.#placement(app, all, { complete: false, missing: [{ region: ALL_OTHERS, reason }] });
+    return here === undefined ? far : [here, ...far];
   }
 
   #inOrder(regions: readonly PlacedRegion[], near: ResolveOptions["near"]): readonly PlacedRegion[] {
@@ -119,7 +149,7 @@ export class PlacementFinder {
   }
 
   async #askRouters(app: string, query: URLSearchParams): Promise<Placement | { readonly reason: string }> {
-    const { region, link, onFailure } = this.#options;
+    const { region, source, onFailure } = this.#options;
     // A router always looks everywhere.
     const parameters = { near: region, ...Object.fromEntries([...query].reverse()), everywhere: undefined };
     const reasons: string[] = [];
@@ -132,7 +162,7 @@ export class PlacementFinder {
       return asAppError(thrown).code !== "bad-request"; // Another router would refuse an invalid request, too.
     };
     try {
-      return await requestAny(link, ask, { isOfOneAgent });
+      return await requestAny(source.link, ask, { isOfOneAgent });
     } catch (thrown) {
       if (asAppError(thrown).code === "bad-request") throw thrown;
       onFailure();

@@ -3,7 +3,6 @@ import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import type { CatalogParts } from "@patina/features";
 import { connectToRouters, systemClock as clock, Watches } from "@patina/resolver";
-import { defaultRouterConfig } from "@patina/router";
 import { watchView } from "@patina/telemetry";
 import {
   connectLocally,
@@ -70,7 +69,6 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
     own: ownRegion(options, parts),
     rules,
     keepMs,
-    silentKeepMs: Math.min(keepMs, defaultRouterConfig.silentKeepMs),
     onUpdate: watchView(daemon.metrics.registry, { followed: () => view.size, watchers: () => watches.watchers }),
   });
   source.link.onStanding(() => (source.link.failure === undefined ? undefined : routers.noteFailure()));

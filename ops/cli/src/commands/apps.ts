@@ -148,8 +148,16 @@ function placementText(app: string, { result, complete, regions, missing }: Plac
   if (regions.length > 0) {
     text += renderTable(
       ["region", "class", "grade", "age", "source", "machines", "note"],
-      regions.map(({ region, class: cls, grade, ageMs, source, instances, note: why }) => {
-        return [region, cls, grade, `${(ageMs / 1000).toFixed(1)} s`, source, instances.length, why ?? ""];
+      regions.map(({ region, class: cls, grade, ageMs, source, instances, contact, note: why }) => {
+        return [
+          region,
+          cls,
+          grade,
+          `${(ageMs / 1000).toFixed(1)} s`,
+          source,
+          instances.length,
+          [contact, why].filter(Boolean).join(": "),
+        ];
       }),
     );
     text += instancesText(regions);

@@ -31,7 +31,7 @@ const historyEnd = () => {
 export const appRoutes = declare({
   getPlacement: {
     at: "GET /v1/apps/:app/placement",
-    summary: "Resolves where an app runs now. A worker looks in other regions if its own lacks the app.",
+    summary: "Resolves where an app runs now. A worker looks in other regions if no machine of its own passes.",
     right: "discover",
     guestsAt: "global",
     query: {

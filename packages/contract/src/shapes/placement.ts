@@ -58,6 +58,12 @@ const placedRegion = named("PlacedRegion", () =>
       .optional()
       .describe("Further machines of the region. `/instances` at one of its agents lists them in pages."),
     ...circumstances(),
+    contact: z
+      .enum(["lost", "returning"])
+      .optional()
+      .describe(
+        "`lost`: not heard for 10 s. `returning`: heard again, for less than a minute. Both rank behind live regions.",
+      ),
     note: z.string().optional().describe("A limitation of this part of the answer."),
   }),
 );
@@ -69,7 +75,9 @@ const endpoint = named("Endpoint", () =>
     host: z.string().describe("An IP address or a host name."),
     port: z.int().optional(),
     worker: z.string().optional(),
-    health: z.enum(["passing", "critical"]).describe("`critical`: the machine's worker or registrar is silent."),
+    health: z
+      .enum(["passing", "critical"])
+      .describe("`critical`: the machine's worker, registrar or region is silent."),
     tags: strings().optional().describe("Only at `/endpoints`."),
   }),
 );

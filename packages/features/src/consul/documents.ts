@@ -66,9 +66,14 @@ export function entryOf(instance: Instance): object {
   return { Node: nodeOf(instance), Service: serviceOf(instance), Checks };
 }
 
+/** These reasons fail the service's check and not the node's, since another app of that node may still get traffic. */
+function isOfService(reason: Instance["reason"]): reason is "registrar-down" | "region-lost" {
+  return reason === "registrar-down" || reason === "region-lost";
+}
+
 export function workerCheck(instance: Instance) {
   const { reason } = instance;
-  const isUp = reason === undefined || reason === "registrar-down";
+  const isUp = reason === undefined || isOfService(reason);
   const down = isUp || reason === "worker-down" ? "Agent not live or unreachable" : `Out: ${REASON_TEXTS[reason]}`;
   const check = checkOf(nodeName(instance), "serfHealth", isUp ? "passing" : "critical");
   return { ...check, Name: "Serf Health Status", Output: isUp ? "Agent alive and reachable" : down };
@@ -77,7 +82,7 @@ export function workerCheck(instance: Instance) {
 export function stateCheck(instance: Instance) {
   const { isStarted, isUsed, reason } = instance;
   const service = { id: serviceId(instance), app: instance.app, tags: tagsOf(instance.row) };
-  const isSilent = reason === "registrar-down";
+  const isSilent = isOfService(reason);
   const check = checkOf(
     nodeName(instance),
     `service:${service.id}`,

@@ -1,7 +1,7 @@
 /** The answer to Prometheus' `http_sd`. Prometheus keeps its last list after an error, so an error is safer than a short list. */
 import { AppError } from "@patina/base";
 import { type Catalog, defaultCatalogLimits, metaOf, scalarsOf, tagsOf } from "@patina/view";
-import { formatAddress, type ListedMachine } from "@patina/endpoints";
+import { formatAddress, isRanked, type ListedMachine } from "@patina/endpoints";
 
 export interface TargetQuery {
   /** All, if empty. */
@@ -33,7 +33,7 @@ export function* prometheusTargets(catalog: Catalog, query: TargetQuery): Genera
   const machines = (apps.length === 0 ? catalog.apps() : [...new Set(apps)]).flatMap((app) =>
     catalog
       .machines(app)
-      .flatMap((machine) => (isAsked(machine.region) && (isAll || machine.isUsed) ? [{ app, machine }] : [])),
+      .flatMap((machine) => (isAsked(machine.region) && (isAll || isRanked(machine)) ? [{ app, machine }] : [])),
   );
   // A region that has been lost for long must not keep new machines of the others from being scraped.
   const unknown = [...catalog.regions("loading", "unknown"), ...(machines.length === 0 ? catalog.regions("lost") : [])];

@@ -47,7 +47,16 @@ export function localitiesOf(placement: Placement, viewpoint: Viewpoint): Locali
   // By the share of such machines, Envoy moves a part of a region's traffic to the next one.
   for (const machine of listMachines(placement.regions, rules))
     if (machine.isStarted && isLastResort(machine.reason) && byRegion.has(machine.region)) add(machine, false);
-  return [...byRegion].map(([region, targets]) => ({ region, targets }));
+  return withoutSpillToLost(
+    [...byRegion].map(([region, targets]) => ({ region, targets })),
+    placement,
+  );
+}
+
+/** A lost region is for clients that reach no other machine. Envoy would also give it the share of a live region's unhealthy ones. */
+function withoutSpillToLost(localities: Locality[], { regions }: Placement): Locality[] {
+  const live = localities.filter(({ region }) => !regions.some((it) => it.region === region && it.contact === "lost"));
+  return live.some(({ targets }) => targets.some(({ isHealthy }) => !isHealthy)) ? live : localities;
 }
 
 /** One address for each machine, so that all get the same share. Its text is the same for all spellings. */

@@ -34,6 +34,8 @@ interface Region {
   readonly sizes: Map<string, number>;
   readonly cutOff: Set<string>;
   standing: Standing;
+  /** The verdict of its link that the lists were made with. */
+  contact: RegionLink["contact"];
   /** Since when its machines are on their way. */
   askedMs: number | undefined;
   /** It was refused for its size, and is not asked before this time. */
@@ -142,6 +144,7 @@ export class Catalog {
       sizes: new Map(),
       cutOff: new Set(),
       standing: "loading",
+      contact: link.contact,
       askedMs: addedMs,
       retryMs: undefined,
     };
@@ -165,6 +168,10 @@ export class Catalog {
     const { clock, keepMs } = this.#options;
     const { link, addedMs, standing, retryMs } = region;
     const nowMs = clock.monotonicMs();
+    if (region.contact !== link.contact) {
+      region.contact = link.contact;
+      for (const app of region.sizes.keys()) this.#noteChange(app, true);
+    }
     if (retryMs !== undefined && nowMs < retryMs) return;
     if (retryMs !== undefined) [region.askedMs, region.retryMs] = [nowMs, undefined];
     link.followAll(true);
@@ -225,14 +232,16 @@ function isListed({ standing }: Region): boolean {
 /** Undefined for an app without machines and moves. */
 function partOf(
   region: string,
-  { link }: Region,
+  { link, contact }: Region,
   app: string,
 ): (RegionMachines & { readonly leftOut?: number }) | undefined {
   const part = link.mirror.get(app)?.part;
   if (part === undefined) return undefined;
   const { machines, ...more } = machinesIn(part);
   const instances = machines.filter(({ state }) => state !== "destroyed");
-  return instances.length === 0 && more.moves === undefined ? undefined : { ...more, region, instances };
+  return instances.length === 0 && more.moves === undefined
+    ? undefined
+    : { ...more, ...(contact && { contact }), region, instances };
 }
 
 function compare(a: string, b: string): number {

@@ -6,8 +6,10 @@
  *   no primary ──an agent answers──► primary ──closed, or silent while another answers──► the next one
  *        └──a question ends without any answer──► failed, until any agent answers
  */
+import type { Contact } from "@patina/endpoints";
 import type { Cancel, Clock } from "../clock.js";
 import type { LinkConfig } from "../config.js";
+import { ContactWatch } from "./contact.js";
 import { Latency } from "./latency.js";
 import type { Answer, AppReply, Connect, KnownPlace, LinkReply } from "./messages.js";
 import { type Held, Mirror, type MirrorOptions } from "./mirror.js";
@@ -24,6 +26,8 @@ export interface LinkOptions<Part> extends Omit<MirrorOptions<Part>, "resumingMa
   readonly generation?: () => number;
   /** False if a late agent is waited for. */
   readonly mayHedge?: () => boolean;
+  /** True for a router's link to a region, which decides whether that region is lost. */
+  readonly judgesContact?: boolean;
   /** An app's state has arrived. */
   readonly onUpdate?: (() => void) | undefined;
   readonly onRegions?: (regions: readonly KnownPlace[]) => void;
@@ -38,6 +42,7 @@ export class Link<Part> {
   readonly #peers = new Map<string, Peer<Part>>();
   readonly #rounds = new Map<number, Round<Part>>();
   readonly #latency = new Latency();
+  readonly #contact: ContactWatch | undefined;
   readonly #listeners = new Set<() => void>();
   readonly #events: PeerEvents<Part> = {
     onReply: (peer, reply) => this.#onReply(peer, reply),
@@ -57,6 +62,7 @@ export class Link<Part> {
 
   constructor(options: LinkOptions<Part>) {
     this.#options = options;
+    this.#contact = options.judgesContact === true ? new ContactWatch(options.config) : undefined;
     this.mirror = new Mirror({ ...options, resumingMax: options.config.resumingMax });
   }
 
@@ -70,6 +76,11 @@ export class Link<Part> {
     return this.#failure !== undefined && this.#isSilent;
   }
 
+  /** Undefined while its region counts as live. */
+  get contact(): Contact | undefined {
+    return this.#contact?.verdict;
+  }
+
   /** Its agent has not caught up, and no other answers. */
   get isBehind(): boolean {
     return this.#primary?.isBehind === true;
@@ -80,7 +91,7 @@ export class Link<Part> {
     return this.#latency.shortestMs;
   }
 
-  /** Calls the listener when the link fails or recovers, and when all apps have arrived. */
+  /** Calls the listener when the link fails or recovers, when its `contact` changes, and when all apps have arrived. */
   onStanding(listener: () => void): void {
     this.#listeners.add(listener);
   }
@@ -314,9 +325,18 @@ export class Link<Part> {
     }
     this.mirror.hurry(recent);
     this.mirror.currentAtMs = Math.max(this.mirror.currentAtMs, sentMs - lagMs);
-    if (this.#failure === undefined) return;
+    const hadFailed = this.#failure !== undefined;
     this.#failure = undefined;
-    this.#tell();
+    if (this.#judgeContact() || hadFailed) this.#tell();
+  }
+
+  /** Returns whether the verdict has changed. An agent that lacks its region's rows, or most of its members, does not speak for it. */
+  #judgeContact(): boolean {
+    const [before, primary, { clock, config }] = [this.contact, this.#primary, this.#options];
+    const isHeard = this.#failure === undefined && primary?.isBehind === false && primary.unreached === 0;
+    if (isHeard) this.#contact?.heard(clock.monotonicMs());
+    else this.#contact?.unheard(clock.monotonicMs(), this.isSilent ? config.failAfterMs : 0);
+    return this.contact !== before;
   }
 
   #setPrimary(peer: Peer<Part> | undefined): void {
@@ -364,7 +384,7 @@ export class Link<Part> {
     const isNews = this.#failure === undefined;
     if (!this.#isHeard(nowMs, config.failAfterMs))
       [this.#failure, this.#failedMs, this.#isSilent] = [failure, nowMs, isLate];
-    if (isNews && this.#failure !== undefined) this.#tell();
+    if (this.#failure !== undefined && (this.#judgeContact() || isNews)) this.#tell();
     this.#end(round, () => ({ failure }));
   }
 

@@ -11,12 +11,8 @@ export interface KeptRegion extends PlacedRegion {
   readonly ageMaxMs?: number;
 }
 
-/** A region stays for `silentKeepMs` if the router cannot reach it, and for `keepMs` if the router's map is not whole. */
-export function carryOver(
-  next: FleetPart,
-  before: Before<FleetPart>,
-  { keepMs, silentKeepMs }: { readonly keepMs: number; readonly silentKeepMs: number },
-): FleetPart {
+/** A region stays for up to `keepMs` while the router cannot reach it, or the router's map is not whole. */
+export function carryOver(next: FleetPart, before: Before<FleetPart>, keepMs: number): FleetPart {
   const told = new Set(next.regions.filter(({ source }) => source !== "index").map(({ region }) => region));
   const carried = before.part.regions.flatMap((last: KeptRegion): KeptRegion[] => {
     if (last.source === "index" || told.has(last.region)) return [];
@@ -25,9 +21,13 @@ export function carryOver(
     const isDropped = before.isOfSameAgent && last.ageMaxMs === undefined;
     if (isDropped || (reason === undefined && next.blind !== true)) return [];
     const ageMs = last.ageMs === 0 ? before.ageMs : Math.ceil(last.ageMs + before.heldMs);
-    const ageMaxMs = reason === undefined ? keepMs : silentKeepMs;
+    // A lost region stays lost until some router has heard it.
+    const isLost = next.regions.some(({ region, contact }) => region === last.region && contact === "lost");
+    const verdict = isLost ? { contact: "lost" as const } : {};
     const note = reason ?? "the router's map is not whole";
-    return ageMs > ageMaxMs ? [] : [{ ...last, grade: "stale", source: "kept", ageMs, ageMaxMs, note }];
+    return ageMs > keepMs
+      ? []
+      : [{ ...last, ...verdict, grade: "stale", source: "kept", ageMs, ageMaxMs: keepMs, note }];
   });
   if (carried.length === 0) return next;
   const isCarried = (region: string): boolean => carried.some((it) => it.region === region);

@@ -49,9 +49,13 @@ export class RegionLinks {
     this.#options = options;
   }
 
-  /** The map, with the links' round trips. */
+  /** The map, with the links' round trips and verdicts. */
   get view(): RouterView {
-    return { ...this.#options.map(), rttMs: (region) => this.#linked.get(region)?.link.rttMs };
+    return {
+      ...this.#options.map(),
+      rttMs: (region) => this.#linked.get(region)?.link.rttMs,
+      contactOf: (region) => this.#linked.get(region)?.link.contact,
+    };
   }
 
   /** The same object until a region comes, goes or moves. */
@@ -134,6 +138,7 @@ export class RegionLinks {
       config,
       connect,
       onUpdate,
+      judgesContact: true,
       sizeOf: sizeOfRegionPart,
       agents: () => map().regions.get(region)?.apis ?? [],
       generation: () => map().regions.get(region)?.generation ?? 0,

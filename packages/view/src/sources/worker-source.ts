@@ -40,10 +40,8 @@ export interface WorkerSourceOptions {
   readonly routers: () => readonly string[];
   readonly own: OwnRegion;
   readonly rules: EndpointRules;
-  /** How long other regions keep their machines without any router. */
+  /** How long other regions keep their machines while no router can tell about them. */
   readonly keepMs: number;
-  /** The same for a region that a router cannot reach. */
-  readonly silentKeepMs: number;
   readonly onUpdate?: () => void;
 }
 
@@ -82,7 +80,7 @@ export class WorkerSource implements ViewSource {
         return channel;
       },
       sizeOf: ({ regions }) => regions.reduce((sum, { instances }) => sum + instances.length, 0),
-      merge: (next, before) => carryOver(next, before, options),
+      merge: (next, before) => carryOver(next, before, options.keepMs),
       onRegions: (places) => this.setRegions(places),
     });
     this.link.mirror.onChanged((app) => this.#tell(app));
@@ -92,6 +90,12 @@ export class WorkerSource implements ViewSource {
 
   get machines(): number {
     return this.link.mirror.machines;
+  }
+
+  /** From when the own region counts as lost, if a router answers. Infinite while this worker hears at least half of its region. */
+  get ownRegionLostAtMs(): number {
+    const { own, linkConfig } = this.#options;
+    return (own.cutOffSinceMs?.() ?? Infinity) + linkConfig.lostAfterMs;
   }
 
   setRegions(places: readonly KnownPlace[]): void {
@@ -134,7 +138,12 @@ export class WorkerSource implements ViewSource {
     const [held, nowMs] = [this.link.mirror.get(app), clock.monotonicMs()];
     const far = this.#far(held, nowMs);
     const { here, failure } = this.#own(app, nowMs);
-    const told = nearestFirst([...(here ? [here] : []), ...far.regions], own.name, (it) => this.regions.get(it));
+    // Without a router, this worker is more likely to be cut off than its region is to be lost.
+    const lostAtMs = far.liveAge === undefined ? Infinity : this.ownRegionLostAtMs;
+    const verdict = nowMs >= lostAtMs ? { contact: "lost" as const } : {};
+    const told = nearestFirst([...(here ? [{ ...here, ...verdict }] : []), ...far.regions], own.name, (it) =>
+      this.regions.get(it),
+    );
     const regions = far.liveAge === undefined ? told.map(withTrustedCopies) : told;
     const missing = [...(failure === undefined ? [] : [{ region: own.name, reason: failure }]), ...far.missing];
     const complete = far.isWhole === true && missing.length === 0 && regions.every((it) => it.leftOut === undefined);
@@ -150,7 +159,7 @@ export class WorkerSource implements ViewSource {
       isPending: far.isPending === true,
       isBlind: far.isWhole !== true,
       names: joinSpellings(own.spellingsOf(app), held?.part?.names),
-      expiresAtMs: far.expiresAtMs,
+      expiresAtMs: Math.min(far.expiresAtMs, nowMs < lostAtMs ? lostAtMs : Infinity),
       ageMs: ageAt(regions, nowMs, far.liveAge && dependsOnRouter ? [far.liveAge] : []),
     };
   }

@@ -74,6 +74,7 @@ export class SmallFleet {
   readonly #machines = new Map<string, readonly string[]>();
   readonly #ownListeners = new Set<(region: string, app: string) => void>();
   isMapWhole = true;
+  workersCutOffSinceMs: number | undefined;
   /** `CALLER>AGENT`: connections that are refused. */
   readonly refused = new Set<string>();
 
@@ -155,11 +156,11 @@ export class SmallFleet {
         name: region,
         replyOf: (app) => this.#replyOf(region, app, { generation: 1, isBehind: false }),
         spellingsOf: () => undefined,
+        cutOffSinceMs: () => this.workersCutOffSinceMs,
         onChanged: (listener) => void this.#ownListeners.add((at, app) => (at === region ? listener(app) : undefined)),
       },
       rules: defaultEndpointRules,
       keepMs,
-      silentKeepMs: defaultRouterConfig.silentKeepMs,
     });
     return new View({ clock: this.clock, config, source });
   }

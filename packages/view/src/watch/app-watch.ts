@@ -3,7 +3,7 @@
  * position in this history. A token of another agent, or one that is too old, starts over with a notice.
  */
 import { assert } from "@patina/base";
-import type { Endpoint, EndpointRules } from "@patina/endpoints";
+import { type Endpoint, type EndpointRules, endpointsToUse } from "@patina/endpoints";
 import { endpointsIn, type Missing, type PlacedRegion } from "@patina/router";
 
 /** Where to connect, with the machines of all regions. Undefined as in a placement. */
@@ -94,11 +94,14 @@ export class AppWatch {
   }
 
   #sorted(): PlacedRegion[] {
-    return [...this.#regions.values()].sort((a, b) => (a.region < b.region ? -1 : 1));
+    const rank = ({ contact }: PlacedRegion): number => Number(contact === "lost");
+    return [...this.#regions.values()].sort((a, b) => rank(a) - rank(b) || (a.region < b.region ? -1 : 1));
   }
 
+  /** A watch has no order of distance, so its callers use the whole list, and must not get a lost region beside a live one. */
   #endpoints(): Endpoints {
-    const endpoints = this.#unknown === undefined ? endpointsIn(this.#sorted(), this.#endpointRules) : undefined;
+    const endpoints =
+      this.#unknown === undefined ? endpointsIn(this.#sorted(), this.#endpointRules, endpointsToUse) : undefined;
     return endpoints === undefined ? {} : { endpoints };
   }
 

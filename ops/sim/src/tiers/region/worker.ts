@@ -35,7 +35,6 @@ export function startWorkerView(world: TierWorld, region: RegionSite, agent: Reg
     },
     rules: defaultEndpointRules,
     keepMs: 60_000,
-    silentKeepMs: 5000,
   });
   return new View({ clock, config: TIER_VIEW_CONFIG, source });
 }

@@ -121,7 +121,6 @@ export class Tiers {
       },
       rules: defaultEndpointRules,
       keepMs: HOUR_MS,
-      silentKeepMs: HOUR_MS,
     });
     const view = new View({ clock, config: viewConfig, source });
     onTestFinished(() => {

@@ -1,0 +1,41 @@
+/**
+ * Decides when a region counts as lost. Only contact counts, and not the age of any data.
+ *
+ *   live ──unheard for lostAfterMs──► lost ──heard──► returning ──heard for returnAfterMs──► live
+ *                                       ▲──unheard for lostAfterMs──┘
+ */
+import type { Contact } from "@patina/endpoints";
+import type { LinkConfig } from "../config.js";
+
+export class ContactWatch {
+  readonly #config: Pick<LinkConfig, "lostAfterMs" | "returnAfterMs">;
+  #verdict: Contact | undefined;
+  #unheardSinceMs: number | undefined;
+  #heardSinceMs: number | undefined;
+  #wasEverHeard = false;
+
+  constructor(config: Pick<LinkConfig, "lostAfterMs" | "returnAfterMs">) {
+    this.#config = config;
+  }
+
+  /** Undefined for a live region. */
+  get verdict(): Contact | undefined {
+    return this.#verdict;
+  }
+
+  heard(nowMs: number): void {
+    this.#unheardSinceMs = undefined;
+    this.#heardSinceMs ??= nowMs;
+    // A region that answers for the first time has not flapped, so it need not prove itself.
+    const isProven = !this.#wasEverHeard || nowMs - this.#heardSinceMs >= this.#config.returnAfterMs;
+    if (this.#verdict !== undefined) this.#verdict = isProven ? undefined : "returning";
+    this.#wasEverHeard = true;
+  }
+
+  /** `noticedAfterMs` is the silence that it took to notice. Earlier time does not count, since this process may have stood still. */
+  unheard(nowMs: number, noticedAfterMs: number): void {
+    this.#heardSinceMs = undefined;
+    this.#unheardSinceMs ??= nowMs - noticedAfterMs;
+    if (nowMs - this.#unheardSinceMs >= this.#config.lostAfterMs) this.#verdict = "lost";
+  }
+}

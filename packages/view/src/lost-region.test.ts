@@ -1,0 +1,125 @@
+/** When a region counts as lost, and where its machines stand then. The worker is in `fra`, which is nearer to `iad` than to `syd`. */
+import { must } from "@patina/base";
+import { beforeEach, expect, test } from "vitest";
+import type { Router } from "./sources/router.js";
+import { type RegionAgent, SmallFleet } from "./testing/small-fleet.js";
+import type { Seen, View } from "./view.js";
+
+const LONGITUDES = { fra: 0, iad: 40, syd: 140 };
+const LIVE = ["i passing", "s passing"];
+const LOST = ["s passing", "i critical"];
+const RETURNING = ["s passing", "i passing"];
+let fleet: SmallFleet;
+let router: Router;
+let worker: View;
+let iad: RegionAgent;
+
+beforeEach(async () => {
+  fleet = new SmallFleet();
+  for (const [region, lon] of Object.entries(LONGITUDES)) {
+    const [agent] = fleet.addRegion(region, 1);
+    Object.assign(must(fleet.regions.get(region), "a region"), { location: { lat: 0, lon } });
+    if (region === "iad") iad = must(agent, "an agent");
+  }
+  fleet.place("iad", "web", "i");
+  fleet.place("syd", "web", "s");
+  fleet.place("iad", "alone", "a");
+  router = fleet.addRouter();
+  worker = fleet.addWorker("fra");
+  for (const app of ["web", "alone"]) await fleet.seen(worker, app);
+  await fleet.clock.run(1000);
+});
+
+const listOf = ({ placement }: Pick<Seen, "placement">) => placement.endpoints?.map((it) => `${it.id} ${it.health}`);
+
+async function after(seconds: number, app = "web"): Promise<string[] | undefined> {
+  await fleet.clock.run(seconds * 1000);
+  return listOf(worker.peek(app));
+}
+
+test.each(["frozen", "down"] as const)(
+  "a region that is %s goes last after ten seconds, and first after a minute of contact",
+  async (state) => {
+    iad.state = state;
+    expect([await after(9), await after(2)]).toEqual([LIVE, LOST]);
+    expect(listOf(router.view.peek("web"))).toEqual(LOST);
+    expect(listOf({ placement: await fleet.resolve(router, "web", { near: "iad" }) })).toEqual(LOST);
+    expect(await after(0, "alone")).toEqual(["a passing"]);
+    iad.state = "running";
+    expect([await after(3), await after(55), await after(6)]).toEqual([RETURNING, RETURNING, LIVE]);
+  },
+);
+
+test("a link that is down for 15 of every 20 seconds moves the traffic once", async () => {
+  const firsts: (string | undefined)[] = [];
+  for (let second = 0; second < 200; second++) {
+    iad.state = second % 20 < 15 ? "frozen" : "running";
+    firsts.push((await after(1))?.[0]);
+  }
+  expect(firsts.filter((first, at) => first !== firsts[at - 1])).toEqual(["i passing", "s passing"]);
+});
+
+test("a returning region comes before a nearer one that is still lost", async () => {
+  fleet.set("down", "iad-1", "syd-1");
+  expect(await after(15)).toEqual(LIVE);
+  fleet.set("running", "syd-1");
+  expect(await after(3)).toEqual(LOST);
+});
+
+test("an agent that hears less than half of its region does not keep it first", async () => {
+  iad.isCutOff = true;
+  expect([await after(9), await after(2)]).toEqual([LIVE, LOST]);
+});
+
+test("an agent that has not caught up does not end the loss", async () => {
+  iad.state = "down";
+  await after(15);
+  Object.assign(iad, { state: "running", isBehind: true });
+  expect(await after(90)).toEqual(LOST);
+});
+
+test("a router that has stood still loses no region", async () => {
+  fleet.clock.skip(60_000);
+  expect([await after(0.5), await after(5)]).toEqual([LIVE, LIVE]);
+});
+
+test("a region that a router hears for the first time is live at once", async () => {
+  iad.state = "down";
+  const second = fleet.addRouter();
+  await after(30);
+  iad.state = "running";
+  await after(6);
+  expect(listOf({ placement: await fleet.resolve(second, "web", { near: "fra" }) })).toEqual(LIVE);
+});
+
+test("a worker keeps the verdict without routers, and a new router does not clear it unheard", async () => {
+  iad.state = "frozen";
+  await after(15);
+  fleet.set("down", "router-1");
+  expect(await after(120)).toEqual(LOST);
+  fleet.addRouter();
+  for (let second = 0; second < 20; second++) expect(await after(1)).toEqual(LOST);
+});
+
+test("routers that return after a quarter of an hour, and do not reach a region, erase none of its machines", async () => {
+  fleet.set("down", "router-1");
+  await after(5);
+  fleet.clock.skip(900_000);
+  expect(await after(5)).toEqual(LIVE);
+  iad.state = "frozen";
+  fleet.addRouter();
+  for (let second = 0; second < 15; second++) expect(await after(1, "alone")).toEqual(["a passing"]);
+  expect(await after(0)).toEqual(LOST);
+});
+
+test("a worker's own region is lost only while it hears a router, but not its region", async () => {
+  worker = fleet.addWorker("iad");
+  fleet.refused.add("router-1>iad-1");
+  await fleet.seen(worker, "web");
+  expect(await after(15)).toEqual(LIVE);
+  fleet.workersCutOffSinceMs = fleet.clock.monotonicMs();
+  fleet.place("iad", "web", "i");
+  expect([await after(9), await after(2)]).toEqual([LIVE, LOST]);
+  fleet.set("down", "router-1");
+  expect(await after(5)).toEqual(LIVE);
+});

@@ -26,7 +26,7 @@ test("members and status show them, evict takes their names, and their machines 
   }
   expect((await fleet.patina("status")).status).toBe(EXIT.ok);
 
-  const observer = await Observer.start(fleet, { interfaces: ["placement"] });
+  const observer = await Observer.start(fleet, { interfaces: ["placement", "everywhere"] });
   await host.restart();
   await observer.untilRight();
   expect(await observer.stop()).toMatchObject({ dead: 0, missing: 0 });

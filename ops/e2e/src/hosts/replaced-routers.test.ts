@@ -17,7 +17,7 @@ async function routersOf({ client }: Host): Promise<string[]> {
 async function expectResolved(app: string, worker: Host): Promise<void> {
   await fleet.machines.spread(app, 2, [worker]);
   const at = (host: Host): boolean => host.isWanted;
-  const observer = await Observer.start(fleet, { apps: [app], interfaces: ["placement"], at });
+  const observer = await Observer.start(fleet, { apps: [app], interfaces: ["placement", "everywhere"], at });
   expect(await observer.stop()).toMatchObject({ dead: 0, missing: 0 });
   await untilRouted(app, worker);
 }

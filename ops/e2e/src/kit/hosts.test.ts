@@ -22,7 +22,10 @@ async function untilSeenAs(node: string, ...states: readonly string[]): Promise<
 }
 
 test("an added host gets the region's rows, and the observer asks it too", async () => {
-  const observer = await Observer.start(fleet, { interfaces: ["placement"], at: ({ cluster }) => cluster === "iad" });
+  const observer = await Observer.start(fleet, {
+    interfaces: ["placement", "everywhere"],
+    at: ({ cluster }) => cluster === "iad",
+  });
   const host = await fleet.add("iad");
   await observer.untilRight();
   expect([host.name, await countAt(host, "web")]).toEqual(["iad-3", 4]);

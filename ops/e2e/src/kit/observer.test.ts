@@ -13,17 +13,21 @@ afterAll(async () => fleet.stop());
 
 const at = (hosts: string[], interfaces: string[]): string[] =>
   hosts.flatMap((host) => interfaces.map((name) => `${host} ${name}`));
-const OF_THE_FLEET = ["placement", "endpoints", "watch", "dns"];
-const AT_ROUTERS = [...OF_THE_FLEET, "consul", "prometheus"];
+const OF_THE_FLEET = ["endpoints", "watch", "dns"];
+const AT_ROUTERS = [...OF_THE_FLEET, "placement", "consul", "prometheus"];
 /** Everything that lists the machines of iad. */
 const LISTS_OF_IAD = [
   ...at(["global-1", "global-2"], AT_ROUTERS),
-  ...at(["iad-1", "iad-2", "iad-3"], AT_ROUTERS),
+  ...at(["iad-1", "iad-2", "iad-3"], [...AT_ROUTERS, "dns-nearest"]),
   ...at(["fra-1", "fra-2"], OF_THE_FLEET),
 ].toSorted();
 
+/** Which region is nearest to a router is a matter of chance on one computer. */
 const placesOf = (findings: readonly Finding[]): string[] =>
-  findings.map((it) => `${it.host} ${it.interface}`).toSorted();
+  findings
+    .filter((it) => it.interface !== "dns-nearest" || !it.host.startsWith("global"))
+    .map((it) => `${it.host} ${it.interface}`)
+    .toSorted();
 const machineInIad = (): Machine =>
   must(
     fleet.machines.running().find(({ worker }) => worker.name === "iad-2"),
@@ -50,7 +54,7 @@ test("the default fleet has TLS, enforced access, owned rows, 40 machines, and n
 });
 
 test("machines that start and stop in order are no fault", async () => {
-  const observer = await Observer.start(fleet);
+  const observer = await Observer.start(fleet, { bystander: fleet.host("fra-1") });
   await fleet.machines.spread(DEFAULT_APP, 5, fleet.workers);
   await fleet.machines.stop(fleet.machines.running().slice(0, 5));
   await observer.untilRight();
@@ -80,6 +84,41 @@ test("a machine that runs and has lost its row is a missing endpoint, also after
   for (const { missing } of report.findings) expect(missing).toEqual([id]);
 });
 
+test("an answer that lacks an acknowledged write has a false age, and a denied app a false absence", async () => {
+  const observer = await Observer.start(fleet, { apps: ["unwritten"], at: ({ name }) => name === "fra-1" });
+  const machine = { id: "u", app: "unwritten", worker: fleet.host("iad-1"), ip: "127.9.0.1", address: "127.9.0.1:80" };
+  await fleet.machines.adopt(machine, async () => undefined);
+  const counting = (count: "falseAges" | "falseAbsences") => (): string[] =>
+    observer
+      .report()
+      .findings.flatMap((it) => (it[count] > 0 ? it.interface : []))
+      .toSorted();
+  await expect
+    .poll(counting("falseAbsences"), { timeout: 20_000 })
+    .toEqual(["dns", "dns-nearest", "endpoints", "placement", "watch"]);
+  await expect.poll(counting("falseAges"), { timeout: 20_000 }).toEqual(["endpoints", "placement"]);
+  const { falseAges, falseAbsences } = await observer.stop();
+  expect(Math.min(falseAges, falseAbsences)).toBeGreaterThan(1);
+});
+
+test("a bystander is late behind a cut, and an age that admits this is not false", async () => {
+  const asked = fleet.host("fra-1");
+  const observer = await Observer.start(fleet, {
+    apps: [],
+    interfaces: ["endpoints"],
+    at: (host) => host === asked,
+    bystander: fleet.host("iad-1"),
+  });
+  const beganMs = performance.now();
+  await fleet.cutOff([asked], fleet.hosts("global"));
+  await until("the bystander is four seconds late", () => observer.report().bystanderLateSeconds > 4);
+  await fleet.heal();
+  await observer.untilRight();
+  const report = await observer.stop();
+  expect(report).toMatchObject({ falseAges: 0, falseAbsences: 0 });
+  expect(report.bystanderLateSeconds).toBeLessThan((performance.now() - beganMs) / 1000);
+});
+
 test("the time for which a router is down counts as seconds without an answer", async () => {
   const observer = await Observer.start(fleet);
   const beganMs = performance.now();
@@ -96,7 +135,7 @@ test("a region that starts empty after it lost its disks has lost all its machin
   await fleet.loseDisks("fra");
   for (const host of fleet.hosts("fra")) host.configure({ checkpoint: undefined, "gossip.seeds": [] });
   await fleet.startAgents("fra");
-  const lost = fleet.machines.running().filter(({ worker }) => worker.cluster === "fra");
+  const lost = fleet.machines.running(DEFAULT_APP).filter(({ worker }) => worker.cluster === "fra");
   await until("all are missing", () => observer.report().missing === lost.length);
   expect(await observer.stop()).toMatchObject({ dead: 0, missing: 16 });
 });

@@ -21,7 +21,11 @@ test.skipIf(!hasRelease("b5eda3d"))(
       await untilConsistent(fleet);
       const observers = [
         await Observer.start(fleet, { at: (host) => !old.has(host) }),
-        await Observer.start(fleet, { at: (host) => host === oldWorker, interfaces: ["placement", "consul"] }),
+        await Observer.start(fleet, { at: (host) => host === newWorker, interfaces: ["everywhere"] }),
+        await Observer.start(fleet, {
+          at: (host) => host === oldWorker,
+          interfaces: ["placement", "everywhere", "consul"],
+        }),
         await Observer.start(fleet, {
           at: (host) => host === router,
           interfaces: ["placement", "watch", "dns", "consul", "prometheus"],

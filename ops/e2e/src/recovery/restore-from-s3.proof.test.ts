@@ -54,6 +54,7 @@ describe("with checkpoints in S3", needs(...CEPH_PROGRAMS), () => {
       const { digest } = await fleet.host("iad-1").digest();
       await patina("checkpoint", "create", "--region", "iad");
 
+      observer.expectLost("iad");
       await fleet.loseDisks("iad");
       expect(await patina("region", "restore", "iad", "--from", "latest")).toContain("generation 2");
       await fleet.startAgents("iad");

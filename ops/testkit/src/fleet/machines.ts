@@ -33,6 +33,8 @@ export interface Life {
   /** When the write of its row was acknowledged. */
   registeredMs: number;
   endedMs: number;
+  /** When the deletion of its row was acknowledged. */
+  deletedMs?: number;
 }
 
 export class Machines {
@@ -94,6 +96,7 @@ export class Machines {
         method: "DELETE",
         body: batch.map(({ id }) => ({ id })),
       });
+      for (const machine of batch) this.#lifeOf(machine).deletedMs = performance.now();
     });
   }
 

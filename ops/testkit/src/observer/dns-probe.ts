@@ -1,4 +1,4 @@
-/** Asks a router's DNS for an app's addresses in all regions. One answer has only some of them, so it collects several. */
+/** Asks an agent's DNS for an app's addresses. One answer has only some of them, so it collects several. */
 import { NODATA, NOTFOUND, Resolver } from "node:dns/promises";
 import { DNS_DOMAIN } from "../fleet/host.js";
 import type { Ask, Question } from "./probe.js";
@@ -6,26 +6,44 @@ import type { Ask, Question } from "./probe.js";
 /** Each machine is the first one of an answer in turn, so any two full turns have all of them. */
 const TURNS = 2;
 
-export function askDns({ host, app, answerWithinMs }: Question): Ask {
-  const query = async (): Promise<readonly { address: string; ttl: number }[]> => {
+/** `APP.all.DOMAIN`. */
+export function askDns(question: Question): Ask {
+  return askFor(`${question.app}.all`, question, false);
+}
+
+/** `APP.DOMAIN`, which proxies use. */
+export function askDnsForNearest(question: Question): Ask {
+  return askFor(question.app, question, true);
+}
+
+function askFor(name: string, { host, answerWithinMs }: Question, isOfOneRegion: boolean): Ask {
+  const query = async (): Promise<readonly { address: string; ttl: number }[] | undefined> => {
     const resolver = new Resolver({ timeout: answerWithinMs, tries: 1 }); // A new one has no cached answer.
     resolver.setServers([host.dns]);
-    return resolver.resolve4(`${app}.all.${DNS_DOMAIN}`, { ttl: true }).catch((thrown: unknown) => {
+    return resolver.resolve4(`${name}.${DNS_DOMAIN}`, { ttl: true }).catch((thrown: unknown) => {
       const { code } = thrown as NodeJS.ErrnoException;
-      if (code === NODATA || code === NOTFOUND) return [];
-      throw thrown;
+      if (code !== NODATA && code !== NOTFOUND) throw thrown;
+      return code === NODATA ? [] : undefined;
     });
   };
   let cachedMs = 0;
-  return async (expected) => {
+  return async (running) => {
     const seen = new Set<string>();
-    for (let queries = 0; queries <= TURNS * expected.length; queries++) {
+    let [expected, region]: [typeof running, string | undefined] = [running, undefined];
+    for (let queries = 0; queries <= TURNS * running.length; queries++) {
       const records = await query();
-      if (records.length === 0) return { endpoints: [], cachedMs }; // Its client has nothing, whatever others were told.
+      // Its client has nothing, whatever others were told.
+      if (records === undefined || records.length === 0)
+        return { endpoints: [], isAbsent: records === undefined, cachedMs };
       cachedMs = Math.max(...records.map(({ ttl }) => ttl)) * 1000;
+      const nearest = running.find(({ ip }) => records.some(({ address }) => address === ip))?.worker.cluster;
+      if (isOfOneRegion && nearest !== region) {
+        seen.clear();
+        [expected, region] = [running.filter(({ worker }) => worker.cluster === nearest), nearest];
+      }
       for (const { address } of records) seen.add(address);
-      if (expected.every((address) => seen.has(address))) break;
+      if (expected.every(({ ip }) => seen.has(ip))) break;
     }
-    return { endpoints: [...seen], cachedMs };
+    return { endpoints: [...seen], cachedMs, isOfOneRegion, omitsLost: true };
   };
 }

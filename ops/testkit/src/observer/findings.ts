@@ -1,4 +1,5 @@
 /** Keeps what was wrong with the answers to each question, and adds it up. */
+import { BYSTANDER_APP } from "./bystander.js";
 import type { Interface } from "./interfaces.js";
 import type { Gap } from "./probe.js";
 
@@ -11,6 +12,10 @@ export interface Finding {
   readonly dead: readonly string[];
   /** Machines that it left out while they ran. */
   readonly missing: readonly string[];
+  readonly falseAges: number;
+  readonly falseAbsences: number;
+  /** The age of the oldest change that an answer lacked, or the longest time without an answer. */
+  readonly lateSeconds: number;
   readonly wrongSeconds: number;
   readonly silentSeconds: number;
   /** Why it last gave no answer. */
@@ -24,14 +29,33 @@ export interface Report {
   readonly missing: number;
   /** The time during which at least one question had no answer. */
   readonly silentSeconds: number;
+  /** The number of answers that lacked a write, although it was older than the age that they stated. */
+  readonly falseAges: number;
+  /** The number of answers that called a running app absent. */
+  readonly falseAbsences: number;
+  /** The greatest `lateSeconds` of the bystander; 0 if it always was within the lag. */
+  readonly bystanderLateSeconds: number;
   readonly findings: readonly Finding[];
 }
 
-export const FLAWLESS: Report = { dead: 0, missing: 0, silentSeconds: 0, findings: [] };
+export const FLAWLESS: Report = {
+  dead: 0,
+  missing: 0,
+  silentSeconds: 0,
+  falseAges: 0,
+  falseAbsences: 0,
+  bystanderLateSeconds: 0,
+  findings: [],
+};
 
 export interface Verdict {
   readonly dead: readonly string[];
   readonly missing: readonly string[];
+  /** Those of both lists whose write is older than the answer's stated age. */
+  readonly olderThanAge?: readonly string[];
+  readonly isFalselyAbsent?: boolean;
+  /** The age of the oldest start or end that the answer lacks. */
+  readonly lateMs?: number;
   /** The regions that the answer says it lacks. Their machines still count as missing. */
   readonly gaps?: readonly Gap[];
   /** Why there was no answer. */
@@ -50,6 +74,9 @@ interface Tally {
   readonly missing: Set<string>;
   readonly silences: Span[];
   wrongMs: number;
+  lateMs: number;
+  falseAges: number;
+  falseAbsences: number;
   error?: string;
 }
 
@@ -68,10 +95,16 @@ export class Findings {
       missing: new Set(),
       silences: [],
       wrongMs: 0,
+      lateMs: 0,
+      falseAges: 0,
+      falseAbsences: 0,
     };
     this.#tallies.set(subject, tally);
     for (const id of verdict.dead) tally.dead.add(id);
     for (const id of verdict.missing) tally.missing.add(id);
+    tally.falseAges += Math.sign(verdict.olderThanAge?.length ?? 0);
+    tally.falseAbsences += Number(verdict.isFalselyAbsent === true);
+    tally.lateMs = Math.max(tally.lateMs, verdict.lateMs ?? 0);
     if (verdict.error === undefined) {
       tally.wrongMs += span.toMs - span.fromMs;
     } else {
@@ -81,14 +114,22 @@ export class Findings {
   }
 
   report(): Report {
-    const findings = [...this.#tallies].map(([subject, { dead, missing, silences, wrongMs, error }]): Finding => {
-      const times = { wrongSeconds: wrongMs / 1000, silentSeconds: secondsOf(silences) };
-      return { ...subject, dead: [...dead], missing: [...missing], ...times, error };
+    const findings = [...this.#tallies].map(([subject, tally]): Finding => {
+      const { dead, missing, silences, wrongMs, falseAges, falseAbsences, error } = tally;
+      const lateMs = silences.reduce((most, { fromMs, toMs }) => Math.max(most, toMs - fromMs), tally.lateMs);
+      const times = { lateSeconds: lateMs / 1000, wrongSeconds: wrongMs / 1000, silentSeconds: secondsOf(silences) };
+      return { ...subject, dead: [...dead], missing: [...missing], falseAges, falseAbsences, ...times, error };
     });
     return {
       dead: new Set(findings.flatMap(({ dead }) => dead)).size,
       missing: new Set(findings.flatMap(({ missing }) => missing)).size,
       silentSeconds: secondsOf([...this.#tallies.values()].flatMap(({ silences }) => silences)),
+      falseAges: findings.reduce((sum, { falseAges }) => sum + falseAges, 0),
+      falseAbsences: findings.reduce((sum, { falseAbsences }) => sum + falseAbsences, 0),
+      bystanderLateSeconds: Math.max(
+        0,
+        ...findings.map(({ app, lateSeconds }) => (app === BYSTANDER_APP ? lateSeconds : 0)),
+      ),
       findings,
     };
   }

@@ -1,99 +1,102 @@
-/** Asks for an app's endpoints over HTTPS with a token, as proxies and monitors do. */
-import { PatinaClient } from "@patina/api/client";
+/** Asks for an app's endpoints over HTTPS with a token: through the published client, and as Consul's clients and Prometheus do. */
+import { PatinaClient, trustingFetch } from "@patina/api/client";
+import { connect, type ConnectOptions, type Placement } from "@patina/client";
 import { until } from "../until.js";
-import type { Answer, Ask, Gap, Question } from "./probe.js";
-
-interface Listing {
-  readonly endpoints?: readonly { readonly host: string; readonly port?: number }[];
-}
-
-interface WatchEvent extends Listing {
-  readonly snapshot?: Listing & {
-    readonly regions: readonly { readonly region: string }[];
-    readonly missing?: unknown;
-  };
-  readonly region?: { readonly region: string };
-  readonly gone?: string;
-}
+import type { Answer, Ask, Question } from "./probe.js";
 
 export function askPlacement(question: Question): Ask {
-  return askListing(question, `placement${everywhere(question)}`);
+  const patina = publishedClient(question);
+  return async () => {
+    const placement = await patina.resolve(question.app);
+    const { regions, complete, missing = [] } = placement;
+    const isOwn = regions.every(({ region }) => region === question.host.cluster);
+    return { ...answerOfPlacement(placement), isOfOneRegion: isOwn && complete === false && missing.length === 0 };
+  };
+}
+
+/** The only way to all regions at a worker of 0.1.0. The client has no option for it. */
+export function askPlacementEverywhere(question: Question): Ask {
+  const client = plainClient(question);
+  const path = `/v1/apps/${encodeURIComponent(question.app)}/placement?everywhere=true`;
+  return async () => answerOfPlacement(await client.request<Placement>(path, { accept: [404] }));
 }
 
 export function askEndpoints(question: Question): Ask {
-  return askListing(question, "endpoints");
-}
-
-function everywhere({ host }: Question): string {
-  return host.role === "regional" ? "?everywhere=true" : "";
-}
-
-function askListing(question: Question, route: string): Ask {
-  const client = clientOf(question);
-  const path = `/v1/apps/${encodeURIComponent(question.app)}/${route}`;
+  const patina = publishedClient(question);
   return async () => {
-    const placement = await client.request<Listing & { result?: string; missing?: Gap[] }>(path, { accept: [404] });
-    return {
-      ...answerOf(placement.result === "absent" ? { endpoints: [] } : placement),
-      gaps: placement.missing ?? [],
-    };
+    const list = await patina.endpoints(question.app);
+    const regions = new Set(list.endpoints.map(({ region }) => region));
+    return { ...answerOf(list), ageMsOf: (region) => (list.complete || regions.has(region) ? list.ageMs : undefined) };
   };
 }
 
-/** Answers with what an open watch has told last. A watch that breaks fails one question, and the next one opens it again. */
+/** Answers with what the watch has yielded last. From a broken connection until the next list, questions fail. */
 export function askWatch(question: Question): Ask {
-  let watch: { told?: Listing; broken?: unknown } | undefined;
+  let watch: { told?: Placement; broken?: unknown } | undefined;
   const open = (): NonNullable<typeof watch> => {
-    const opened: typeof watch = {};
-    followWatch(question, (told) => (opened.told = told)).catch((thrown: unknown) => (opened.broken = thrown));
+    const [opened, broke]: [typeof watch & {}, AbortController] = [{}, new AbortController()];
+    const follow = async (): Promise<void> => {
+      // The client would hide an outage by opening the stream again.
+      const patina = publishedClient(question, { signal: broke.signal, onRetry: (error) => broke.abort(error) });
+      for await (const placement of patina.watch(question.app, { signal: question.over })) opened.told = placement;
+      throw new Error("the watch has ended", { cause: broke.signal.reason });
+    };
+    follow().catch((thrown: unknown) => (opened.broken = thrown));
     return opened;
   };
   return async () => {
     const present = (watch ??= open());
     await until("the watch begins", () => (present.told ?? present.broken) !== undefined, question.answerWithinMs);
-    if (present.broken === undefined) return answerOf(present.told ?? {});
+    if (present.broken === undefined && present.told !== undefined)
+      return { ...answerOf(present.told), omitsLost: true };
     watch = undefined;
     throw present.broken as Error;
   };
 }
 
-async function followWatch(question: Question, onTold: (listing: Listing) => void): Promise<never> {
-  const path = `/v1/apps/${encodeURIComponent(question.app)}/watch${everywhere(question)}`;
-  const events: AsyncIterable<WatchEvent> = clientOf(question).events(path, { timeoutMs: 0, signal: question.over });
-  let regions = new Set<string>();
-  for await (const event of events) {
-    const { snapshot, region, gone } = event;
-    if (snapshot !== undefined) regions = new Set(snapshot.regions.map((each) => each.region));
-    else if (region !== undefined) regions.add(region.region);
-    else if (gone !== undefined) regions.delete(gone);
-    else continue;
-    onTold(regions.size === 0 && snapshot?.missing === undefined ? { endpoints: [] } : (snapshot ?? event));
-  }
-  throw new Error("the watch has ended");
-}
-
 export function askConsul(question: Question): Ask {
-  const client = clientOf(question, question.host.consul);
+  const client = plainClient(question, question.host.consul);
   const path = `/v1/health/service/${encodeURIComponent(question.app)}?passing`;
   return async () => {
     const entries = await client.request<{ Service: { Address: string; Port: number } }[]>(path);
-    return { endpoints: entries.map(({ Service }) => `${Service.Address}:${Service.Port}`) };
+    return { endpoints: entries.map(({ Service }) => `${Service.Address}:${Service.Port}`), omitsLost: true };
   };
 }
 
 export function askPrometheus(question: Question): Ask {
-  const client = clientOf(question);
+  const client = plainClient(question);
   const path = `/v1/discovery/prometheus?app=${encodeURIComponent(question.app)}`;
-  return async () => ({
-    endpoints: (await client.request<{ targets: string[] }[]>(path)).flatMap(({ targets }) => targets),
-  });
+  return async () => {
+    const groups = await client.request<{ targets: [string]; labels: Record<string, string> }[]>(path);
+    return byHealth(groups.map(({ targets, labels }) => [targets[0], labels["__meta_patina_health"]]));
+  };
 }
 
-function clientOf({ host, token, answerWithinMs }: Question, url = host.api): PatinaClient {
+function publishedClient({ host, token, answerWithinMs }: Question, options: ConnectOptions = {}) {
+  return connect(host.api, { token, fetch: trustingFetch, timeoutMs: answerWithinMs, ...options });
+}
+
+function plainClient({ host, token, answerWithinMs }: Question, url = host.api): PatinaClient {
   return new PatinaClient(url, { timeoutMs: answerWithinMs, sign: async () => `Bearer ${token}` });
 }
 
-function answerOf({ endpoints }: Listing): Answer {
+function answerOfPlacement(placement: Placement): Answer {
+  const ageMsOf = (name: string): number | undefined => {
+    const told = placement.regions.find(({ region, source }) => region === name && source !== "index");
+    return told?.ageMs ?? (placement.complete === true ? 0 : undefined);
+  };
+  return { ...answerOf(placement), ageMsOf };
+}
+
+function answerOf({ result, endpoints, missing = [] }: Omit<Placement, "regions">): Answer {
+  if (result === "absent") return { endpoints: [], isAbsent: true };
   if (endpoints === undefined) throw new Error("no region has told its machines");
-  return { endpoints: endpoints.map(({ host, port }) => `${host}:${port}`) };
+  return { ...byHealth(endpoints.map(({ host, port, health }) => [`${host}:${port}`, health])), gaps: missing };
+}
+
+/** Callers use a critical endpoint only if none passes. */
+function byHealth(all: readonly (readonly [endpoint: string, health: string | undefined])[]): Answer {
+  const passing = all.flatMap(([endpoint, health]) => (health === "critical" ? [] : endpoint));
+  const critical = all.flatMap(([endpoint, health]) => (health === "critical" ? endpoint : []));
+  return passing.length === 0 ? { endpoints: critical } : { endpoints: passing, rankedLast: critical };
 }

@@ -1,7 +1,4 @@
-/**
- * A client with a token that asks every interface at every host all the time. It counts dead endpoints, missing endpoints and seconds
- * without an answer.
- */
+/** A client with a token that asks every interface at every host all the time, and counts what is wrong with the answers. */
 import { setMaxListeners } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf, must } from "@patina/base";
@@ -9,13 +6,16 @@ import { DEFAULT_APP, type Fleet } from "../fleet/fleet.js";
 import type { Host } from "../fleet/host.js";
 import type { Life } from "../fleet/machines.js";
 import { until } from "../until.js";
+import { BYSTANDER_APP, changeBystander } from "./bystander.js";
 import { Findings, isRight, type Report, type Subject, type Verdict } from "./findings.js";
 import { type Interface, INTERFACES, PROBES } from "./interfaces.js";
-import { judge } from "./judge.js";
+import { judge, type Truth } from "./judge.js";
 import type { Ask, Probe } from "./probe.js";
 
 export interface ObserverOptions {
   readonly apps: readonly string[];
+  /** A worker that no fault concerns. The observer runs a small app there, changes it each second, and asks for it too. */
+  readonly bystander?: Host;
   readonly interfaces: readonly Interface[];
   /** Which hosts are asked. A host that is added later is asked once it is ready, and a removed one no longer. */
   readonly at: (host: Host) => boolean;
@@ -38,6 +38,8 @@ const DEFAULTS: ObserverOptions = {
   onAnswer: () => undefined,
 };
 const RIGHT_WITHIN_MS = 40_000;
+/** Routers need ten seconds from the last word that they have heard, which came a little before the fault. */
+const LOST_AFTER_MS = 9000;
 
 /** The last answer to a question, judged without any lag. */
 interface Latest {
@@ -54,6 +56,9 @@ export class Observer {
   readonly #asking = new Map<Host, Promise<unknown>>();
   readonly #latest = new Map<string, Latest | undefined>();
   readonly #findingHosts: NodeJS.Timeout;
+  /** By region, since when the test keeps it silent. */
+  readonly #silenced = new Map<string, number>();
+  #stopBystander: (() => Promise<void>) | undefined;
   #findings = new Findings();
   #isStopping = false;
 
@@ -73,7 +78,9 @@ export class Observer {
     const tokens = await Promise.all(
       clusters.map(async (cluster) => [cluster, await fleet.token(cluster, "read")] as const),
     );
-    const observer = new Observer(fleet, chosen, new Map(tokens));
+    const apps = chosen.bystander === undefined ? chosen.apps : [...chosen.apps, BYSTANDER_APP];
+    const [steady] = chosen.bystander ? await fleet.machines.spread(BYSTANDER_APP, 1, [chosen.bystander]) : [];
+    const observer = new Observer(fleet, { ...chosen, apps }, new Map(tokens));
     try {
       await observer.untilRight();
     } catch (thrown) {
@@ -81,12 +88,21 @@ export class Observer {
       throw thrown;
     }
     observer.#findings = new Findings();
+    observer.#stopBystander = steady && changeBystander(fleet.machines, steady);
     return observer;
   }
 
   /** Everything that was wrong so far. */
   report(): Report {
     return this.#findings.report();
+  }
+
+  /**
+   * Call it before silencing all agents of a region whose machines run on. Once routers may count the region as lost, answers may rank it
+   * last, and those without ranks may leave it out beside another region. That lasts until `untilRight` succeeds.
+   */
+  expectLost(region: string): void {
+    this.#silenced.set(region, performance.now());
   }
 
   /** Waits until every question has a new answer with exactly the running machines. Returns how long that took, in ms. */
@@ -99,14 +115,16 @@ export class Observer {
         return isRight(latest.verdict) ? [] : [`${question}: ${JSON.stringify(latest.verdict)}`];
       });
     const areRight = (): boolean => this.#latest.size > 0 && wrong().length === 0;
-    return until(() => ["all answers are right", ...wrong()].join("\n  "), areRight, withinMs);
+    const tookMs = await until(() => ["all answers are right", ...wrong()].join("\n  "), areRight, withinMs);
+    this.#silenced.clear();
+    return tookMs;
   }
 
   /** Waits for the open questions, so that one that hangs still counts. */
   async stop(): Promise<Report> {
     this.#isStopping = true;
     clearInterval(this.#findingHosts);
-    await Promise.all(this.#asking.values());
+    await Promise.all([...this.#asking.values(), this.#stopBystander?.()]);
     this.#over.abort();
     return this.report();
   }
@@ -139,14 +157,17 @@ export class Observer {
     const isWhole = host.role === "global" || probe.atWorkers === "fleet";
     const lives = (): Life[] =>
       this.#fleet.machines.lives(app).filter(({ machine }) => isWhole || machine.worker.cluster === host.cluster);
+    const everListed = new Set<string>();
     this.#latest.set(question, undefined);
     await ready;
     for (let fromMs = performance.now(); this.#asks(host); await delay(everyMs)) {
       const askedMs = performance.now();
-      const { exact, withLag } = await this.#askOnce(ask, probe, lives);
+      const { exact, withLag } = await this.#askOnce(ask, probe, lives, everListed);
       if (!this.#fleet.hosts().includes(host)) break;
       const toMs = performance.now();
-      this.#latest.set(question, { askedMs, verdict: exact });
+      // Once the bystander changes all the time, some of its answers always lag.
+      const isChanging = app === BYSTANDER_APP && this.#stopBystander !== undefined;
+      this.#latest.set(question, { askedMs, verdict: isChanging ? withLag : exact });
       this.#findings.add(subject, withLag, { fromMs, toMs });
       this.#options.onAnswer(subject, withLag, askedMs);
       fromMs = toMs;
@@ -158,16 +179,20 @@ export class Observer {
     ask: Ask,
     { lists }: Probe,
     lives: () => readonly Life[],
+    everListed: Set<string>,
   ): Promise<Record<"exact" | "withLag", Verdict>> {
     const askedMs = performance.now();
     try {
       const running = lives().filter(({ endedMs }) => endedMs === Infinity);
-      const { endpoints, cachedMs = 0, gaps = [] } = await ask(running.map(({ machine }) => machine[lists]));
-      const since = (fromMs: number): Verdict => ({
-        ...judge(endpoints, lives(), lists, { fromMs, toMs: performance.now() }),
-        gaps,
-      });
-      return { exact: since(askedMs), withLag: since(askedMs - this.#options.lagMs - cachedMs) };
+      const answer = await ask(running.map(({ machine }) => machine));
+      const asked = { fromMs: askedMs, toMs: performance.now() };
+      for (const endpoint of [...answer.endpoints, ...(answer.rankedLast ?? [])]) everListed.add(endpoint);
+      const truth: Truth = { lives: lives(), lists, everListed, lost: [] };
+      const lost = [...this.#silenced].flatMap(([region, sinceMs]) =>
+        asked.toMs - sinceMs > LOST_AFTER_MS ? region : [],
+      );
+      const lagMs = this.#options.lagMs + (answer.cachedMs ?? 0);
+      return { exact: judge(answer, truth, asked, 0), withLag: judge(answer, { ...truth, lost }, asked, lagMs) };
     } catch (thrown) {
       const silent = { dead: [], missing: [], error: messageOf(thrown) };
       return { exact: silent, withLag: silent };

@@ -22,13 +22,23 @@ export interface Gap {
 
 export interface Answer {
   readonly endpoints: readonly string[];
+  /** Critical endpoints behind passing ones. */
+  readonly rankedLast?: readonly string[];
+  /** The answer says that the app runs nowhere. */
+  readonly isAbsent?: boolean;
+  /** The interface gives only the nearest region that has endpoints. */
+  readonly isOfOneRegion?: boolean;
+  /** The interface leaves a lost region out while another has endpoints. */
+  readonly omitsLost?: boolean;
+  /** The age that the answer states for a region; undefined if it promises nothing about that region. */
+  readonly ageMsOf?: (region: string) => number | undefined;
   /** For how long the interface declares that its answer may be cached. */
   readonly cachedMs?: number;
   readonly gaps?: readonly Gap[];
 }
 
-/** Throws if there is no answer. An interface that gives a part at a time asks on while one of the `expected` endpoints is missing. */
-export type Ask = (expected: readonly string[]) => Promise<Answer>;
+/** Throws if there is no answer. An interface that gives a part at a time asks on while one of the `running` machines is missing. */
+export type Ask = (running: readonly Machine[]) => Promise<Answer>;
 
 export interface Probe {
   /** Which machines it lists at a worker. At a router, every interface lists the whole fleet's. */

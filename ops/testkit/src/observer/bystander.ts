@@ -1,0 +1,28 @@
+/** A small app that no fault concerns. It changes all the time, so every delay that a fault causes for other apps shows in its lists. */
+import { setTimeout as delay } from "node:timers/promises";
+import type { Machine, Machines } from "../fleet/machines.js";
+import { succeeds } from "../until.js";
+
+export const BYSTANDER_APP = "bystander";
+const REPLACE_EVERY_MS = 1000;
+
+/** Replaces a second machine beside the steady one, again and again. The result ends that. */
+export function changeBystander(machines: Machines, steady: Machine): () => Promise<void> {
+  const over = new AbortController();
+  const hasRow = (): Machine[] =>
+    machines
+      .lives(BYSTANDER_APP)
+      .flatMap(({ machine, deletedMs }) => (deletedMs === undefined && machine !== steady ? machine : []));
+  const replace = async (): Promise<void> => {
+    while (!over.signal.aborted) {
+      // A write that fails or hangs leaves an ended machine in the lists, which counts as lateness.
+      await Promise.all([machines.stop(hasRow()), machines.spread(BYSTANDER_APP, 1, [steady.worker])].map(succeeds));
+      await delay(REPLACE_EVERY_MS);
+    }
+  };
+  const replacing = replace();
+  return async () => {
+    over.abort();
+    await replacing;
+  };
+}

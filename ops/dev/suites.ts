@@ -1,28 +1,45 @@
-/** Which test files `npm test` and `npm run proof` run. */
+/** Which test files each suite runs. Files are found and not listed, so that each one is in `quick`, `fleets` or `long`. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 const HOMES = ["packages", "regional", "global", "ops"];
 const GENERATED = ["dist", "node_modules"];
-const PROOFS = "*.proof.test.ts";
+/** Tests that start fleets take most of the time. */
+const FLEET_TEST = /^ops\/e2e\/|^ops\/scenarios\/src\/hosts\/|\.network\./;
+/** The fleet tests of `npm test`: the three jobs, and the README's commands. */
+const QUICK_FLEET_TESTS = ["ops/e2e/src/setup/three-jobs.test.ts", "ops/e2e/src/setup/dev-fleet.test.ts"];
+/** CI runs the upgrade from the last release for every commit. */
+const UPGRADE = "ops/e2e/src/hosts/upgrade.proof.test.ts";
 
-/** `suite` is `quick` or `proof`. With anything else, every file can be run. */
+type Filter = (path: string, root: string) => boolean;
+
+const isProof = (path: string): boolean => path.endsWith(".proof.test.ts");
+const isQuick = (path: string): boolean =>
+  !isProof(path) && (!FLEET_TEST.test(path) || QUICK_FLEET_TESTS.includes(path));
+const hasTwoSizes: Filter = (path, root) => /\bsized[(<]/.test(readFileSync(join(root, path), "utf8"));
+
+const SUITES: Readonly<Record<string, Filter>> = {
+  /** `npm test`. */
+  quick: isQuick,
+  /** `npm test` with paths. */
+  named: (path) => !isProof(path),
+  /** `npm run proof`, and its two parts in CI. */
+  proof: (path, root) => !isQuick(path) || hasTwoSizes(path, root),
+  fleets: (path) => path === UPGRADE || !(isProof(path) || isQuick(path)),
+  long: (path, root) => path !== UPGRADE && (isProof(path) || hasTwoSizes(path, root)),
+};
+
+/** Without the name of a suite, every file can be run. */
 export function filesOf(suite: string | undefined, root: string): { include: string[]; exclude: string[] } {
-  const exclude = GENERATED.map((name) => `**/${name}/**`);
-  if (suite === "proof")
-    return { include: [...named(PROOFS), ...HOMES.flatMap((home) => sizedIn(root, home))], exclude };
-  return { include: named("*.test.ts"), exclude: suite === "quick" ? [...exclude, ...named(PROOFS)] : exclude };
+  const isIn = SUITES[suite ?? ""] ?? (() => true);
+  const include = HOMES.flatMap((home) => testsIn(root, home)).filter((path) => isIn(path, root));
+  return { include, exclude: GENERATED.map((name) => `**/${name}/**`) };
 }
 
-function named(pattern: string): string[] {
-  return [`{${HOMES.join(",")}}/**/src/**/${pattern}`, `ops/dev/**/${pattern}`];
-}
-
-/** Tests with two sizes. They are found and not listed, so that no full size can be forgotten. */
-function sizedIn(root: string, folder: string): string[] {
+function testsIn(root: string, folder: string): string[] {
   return readdirSync(join(root, folder), { withFileTypes: true }).flatMap((entry) => {
     const path = `${folder}/${entry.name}`;
-    if (entry.isDirectory()) return GENERATED.includes(entry.name) ? [] : sizedIn(root, path);
-    return path.endsWith(".test.ts") && /\bsized[(<]/.test(readFileSync(join(root, path), "utf8")) ? [path] : [];
+    if (entry.isDirectory()) return GENERATED.includes(entry.name) ? [] : testsIn(root, path);
+    return path.endsWith(".test.ts") ? [path] : [];
   });
 }

@@ -3,7 +3,7 @@
  * skipped`. Also ends a run that hangs: a test's own timeout cannot stop a loop that never returns.
  */
 import { readFileSync } from "node:fs";
-import type { Reporter, TestModule } from "vitest/node";
+import type { Reporter, TestCase, TestModule } from "vitest/node";
 
 /** The proof of a long run takes this long, if it is asked for. */
 const SOAK_MINUTES = Number(process.env["PATINA_SOAK_MINUTES"] ?? 0);
@@ -39,8 +39,13 @@ export default class SummaryReporter implements Reporter {
     for (const module of modules) {
       const tests = [...module.children.allTests()];
       for (const test of tests) counts[test.result().state]++;
-      for (const reason of tests.flatMap((test) => test.meta().skipReason ?? []))
+      for (const reason of tests.flatMap((test) => whySkipped(test) ?? []))
         reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
+      if (tests.length === 0 && module.state() !== "failed") {
+        process.stdout.write(`\n${module.relativeModuleId} has no test: give it one that is skipped with a reason\n`);
+        counts.failed++;
+        process.exitCode = 1;
+      }
       // A file that fails to load, or a failing hook, fails the run without failing a test.
       if (module.state() === "failed" && !tests.some((test) => test.result().state === "failed")) counts.failed++;
     }
@@ -48,6 +53,13 @@ export default class SummaryReporter implements Reporter {
     const skipped = counts.skipped + counts.pending;
     process.stdout.write(`\n${lines.join("")}${counts.passed} passed, ${counts.failed} failed, ${skipped} skipped\n`);
   }
+}
+
+/** A test that gives no reason is named by its file, so that no skip goes unseen. */
+function whySkipped(test: TestCase): string | undefined {
+  return test.result().state === "skipped"
+    ? (test.meta().skipReason ?? `in ${test.module.relativeModuleId}`)
+    : undefined;
 }
 
 function endHungRun(moduleId: string): never {

@@ -1,20 +1,21 @@
 /**
- * `npm test` runs the checks and all tests. `npm test -- packages/store`, or any arguments of vitest, runs only those tests
+ * `npm test` runs the checks and the quick tests. `npm test -- packages/store`, or any arguments of vitest, runs only those tests
  * without the checks. The last line is the count, in which each check is one test.
  *
- * `npm run proof` runs the long searches: files named `*.proof.test.ts`, and tests with two sizes at their full one. `npm test`
- * runs such a file only if an argument names it.
+ * `npm run proof` runs all other files, and tests with two sizes at their full one. `--fleets` is the part of it that CI always runs.
+ * suites.ts sorts the files.
  */
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { check } from "./check.mjs";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
-const isProof = process.argv[2] === "--proof";
-const filters = process.argv.slice(isProof ? 3 : 2);
-const suite = isProof ? "proof" : filters.some((filter) => filter.includes(".proof")) ? "all" : "quick";
+const flagged = { "--proof": "proof", "--fleets": "fleets" }[process.argv[2]];
+const filters = process.argv.slice(flagged === undefined ? 2 : 3);
+const named = filters.some((filter) => filter.includes(".proof")) ? "all" : "named";
+const suite = flagged ?? (filters.length === 0 ? "quick" : named);
 
-const checks = filters.length === 0 && !isProof ? await check() : { passed: 0, failed: 0 };
+const checks = suite === "quick" ? await check() : { passed: 0, failed: 0 };
 const vitest = ["node_modules/vitest/vitest.mjs", "run", "--config", "ops/dev/vitest.config.ts", ...filters];
 const env = { ...process.env, NO_COLOR: "1", PATINA_SUITE: suite, PATINA_CHECKS: `${checks.passed},${checks.failed}` };
 const child = spawn(process.execPath, vitest, { cwd: root, env, stdio: "inherit" });

@@ -129,7 +129,7 @@ func main() {
   }
 }`;
 const withGo =
-  process.env["PATINA_PROOF"] === undefined
+  (process.env["PATINA_PROOF"] ?? process.env["CI"]) === undefined
     ? skipBecause("downloads Go modules, so it needs PATINA_PROOF=1")
     : skipBecause(succeeds("go version") ? undefined : "not installed: go");
 

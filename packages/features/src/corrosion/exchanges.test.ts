@@ -4,6 +4,7 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { eventually, type WholeAgent } from "@patina/daemon/testing";
+import { skipBecause } from "@patina/base/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { startAgent } from "./testing/corrosion-agent.js";
 import { type Answer, type Asked, CorrosionClient } from "./testing/corrosion-client.js";
@@ -104,7 +105,11 @@ async function expectAcquainted({ daemon }: WholeAgent, client: CorrosionClient)
   });
 }
 
-describe.skipIf(EXCHANGES.length === 0)("an exchange with Corrosion", () => {
+const NEEDS_RECORDING = skipBecause(
+  existsSync(DIR) ? undefined : "the exchanges with Corrosion are not beside the checkout",
+);
+
+describe("an exchange with Corrosion", NEEDS_RECORDING, () => {
   const agents: WholeAgent[] = [];
   const numberings = new Map<string, { theirs: Numbering; ours: Numbering }>();
   let client: CorrosionClient;
@@ -139,6 +144,10 @@ describe.skipIf(EXCHANGES.length === 0)("an exchange with Corrosion", () => {
       expect(ours.even(answer.text)).toBe(theirs.even(expected));
     }
   }
+
+  test("is recorded for each known difference", () => {
+    expect(EXCHANGES.map(([name]) => name)).toEqual(expect.arrayContaining(Object.keys(DIFFERENCES)));
+  });
 
   test.each(EXCHANGES)("%s", async (name, { request, answer: recorded, told }) => {
     const [, status, text] = DIFFERENCES[name] ?? [];

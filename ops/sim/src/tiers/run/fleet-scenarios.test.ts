@@ -4,7 +4,7 @@
  */
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { sized } from "@patina/base/testing";
+import { sized, skipBecause } from "@patina/base/testing";
 import { expect, test } from "vitest";
 import { hash32, must } from "@patina/base";
 import type { Placement } from "@patina/router";
@@ -39,9 +39,9 @@ const QUIET_MS = 10_000;
 /** One in this many apps of the trace takes part. */
 const APPS_EVERY = sized(10, 1);
 
-test.skipIf(!isHere)(
+test(
   "after a month of a production trace on six regions, the index is correct at every quiet point",
-  { timeout: 300_000 },
+  { ...skipBecause(isHere ? undefined : "the trace is not beside the checkout"), timeout: 300_000 },
   () => {
     const events = readTrace(TRACE, CALM.regions).filter(({ app }) => hash32(app) % APPS_EVERY === 0);
     const lastSeconds = events.at(-1)?.atSeconds ?? 1;

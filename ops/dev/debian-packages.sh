@@ -4,6 +4,7 @@ set -euo pipefail
 
 packages=(python3 make g++ sqlite3 curl jq strace fiu-utils iproute2 nftables faketime bind9-dnsutils
   ceph-mon ceph-osd radosgw # a real S3, 130 MB
+  vde-switch vde-wirefilter # delay packets without netem
   prometheus                # promtool
   haproxy caddy nginx-light # proxies that follow the DNS
   podman runc busybox-static python3-consul # containers to register, and a client of Consul

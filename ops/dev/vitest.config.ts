@@ -1,7 +1,8 @@
 /** Runs the tests from the repository's root, in two processes that each take one file after another. */
 import { fileURLToPath } from "node:url";
-import { defineConfig } from "vitest/config";
-import { BaseSequencer, type TestSpecification } from "vitest/node";
+import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
+import { BaseSequencer, type ProjectConfig, type TestSpecification } from "vitest/node";
+import { sandboxPool } from "./sandbox-pool.js";
 import { filesOf } from "./suites.js";
 
 /**
@@ -21,29 +22,44 @@ class LongFirst extends BaseSequencer {
 }
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
+const { include, exclude } = filesOf(process.env["PATINA_SUITE"], root); // test.mjs sets it.
+
+/** Files with `.network.` in their name run in a sandbox. */
+const IN_SANDBOX = "**/*.network.*";
+const OUTSIDE = "**/!(*.network.*).ts";
+
+const cacheDir = "node_modules/.cache/vitest";
+const SHARED: ProjectConfig = {
+  include,
+  // Built files are not transformed, because simulations would be a sixth slower.
+  server: { deps: { external: [/\/dist\//] } },
+  // Simulations create much garbage, and two of them use both cores. Concurrent garbage collection would take a tenth of the
+  // time.
+  execArgv: ["--max-semi-space-size=64", "--single-threaded-gc"],
+  tags: [
+    { name: "needs-program", description: "Runs a program that Debian's base system does not have." },
+    { name: "parser", description: "Feeds a parser damaged input, for PATINA_FUZZ_SECONDS if that is set." },
+  ],
+  // These only end a test that hangs. Bulk writes take 45 s beside another test, so one minute failed on busy machines.
+  testTimeout: 180_000,
+  hookTimeout: 180_000,
+};
+
+function project(test: ProjectConfig): TestProjectInlineConfiguration {
+  return { root, cacheDir, test: { ...SHARED, ...test } };
+}
 
 export default defineConfig({
   root,
-  cacheDir: "node_modules/.cache/vitest",
+  cacheDir,
   test: {
-    ...filesOf(process.env["PATINA_SUITE"], root), // test.mjs sets it.
-    pool: "forks",
-    maxWorkers: 2,
-    // Separate processes and modules for each file would take a tenth longer.
-    isolate: false,
-    sequence: { sequencer: LongFirst },
-    // Built files are not transformed, because simulations would be a sixth slower.
-    server: { deps: { external: [/\/dist\//] } },
-    // Simulations create much garbage, and two of them use both cores. Concurrent garbage collection would take a tenth of the
-    // time.
-    execArgv: ["--max-semi-space-size=64", "--single-threaded-gc"],
-    tags: [
-      { name: "needs-program", description: "Runs a program that Debian's base system does not have." },
-      { name: "parser", description: "Feeds a parser damaged input, for PATINA_FUZZ_SECONDS if that is set." },
+    projects: [
+      // Separate processes and modules for each file would take a tenth longer.
+      project({ name: "plain", exclude: [...exclude, IN_SANDBOX], pool: "forks", isolate: false }),
+      project({ name: "network", exclude: [...exclude, OUTSIDE], pool: sandboxPool }),
     ],
-    // These only end a test that hangs. Bulk writes take 45 s beside another test, so one minute failed on busy machines.
-    testTimeout: 180_000,
-    hookTimeout: 180_000,
+    maxWorkers: 2,
+    sequence: { sequencer: LongFirst },
     reporters: ["default", "./ops/dev/summary-reporter.ts"],
   },
 });

@@ -98,7 +98,7 @@ async function clockJumps(agent: Member, store: string): Promise<Figure[]> {
     const name = `clock ${hours} h, checkpoints in ${store}`;
     const slowest = await slowestAnswerMs(agent.client, async () => {
       offset += Number(hours);
-      clock.set(`+${offset}h`);
+      clock.set(offset * HOUR_MS);
       figures.push(atMost(`${name}: next checkpoint`, (await nextCheckpoint()) / 1000, "s", 30));
     });
     figures.push(atMost(`${name}: slowest /livez`, slowest, "ms", 1000));

@@ -2,6 +2,7 @@
 import { existsSync } from "node:fs";
 import { Fleet, type Host, Observer, outputOf, until, untilJoined } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { expectOwnClock } from "../testing/clocks.js";
 
 const HOUR_MS = 3_600_000;
 let fleet: Fleet;
@@ -143,4 +144,8 @@ test("skipped hours pass for agents, commands and the store, and hosts can still
   await fleet.machines.spread("later", 1, [host]);
   await fleet.untilEqual("iad");
   expect(Math.abs((host.logged().at(-1)?.time ?? 0) - fleet.nowMs())).toBeLessThan(HOUR_MS);
+});
+
+test("each host has a clock of its own", async () => {
+  await expectOwnClock(fleet, fleet.host("iad-3"), fleet.host("iad-1"));
 });

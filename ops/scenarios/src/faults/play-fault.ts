@@ -57,9 +57,9 @@ export async function playFault(fault: PlannedFault, { region, losses, say }: St
       const offset = Math.round((2 * amount - 1) * CLOCK_OFF_MAX_SECONDS) || 1;
       const text = `${offset > 0 ? "+" : ""}${offset}`;
       tell(`${agent.name} is off by ${text} s ${during}`);
-      agent.clock.set(text);
+      agent.clock.set(offset * 1000);
       await delay(lastsMs);
-      return agent.clock.set("+0");
+      return agent.clock.set(0);
     }
     case "partition": {
       const size = 1 + Math.floor(amount * (agents.length - 1));

@@ -29,7 +29,7 @@ export class Store {
   }
 
   setDaysAgo(days: number): void {
-    this.#clock.set(`-${days}d`);
+    this.#clock.set(-days * 86_400_000);
   }
 
   async freeze(): Promise<void> {

@@ -1,25 +1,31 @@
-/** A fleet as its users set it up, on this computer and without root: ops/guide/contributing/test-kit.md. */
+/** A fleet as its users set it up, on this computer: ops/guide/contributing/test-kit.md. */
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { PatinaClient } from "@patina/api/client";
-import { must } from "@patina/base";
+import { assert, must } from "@patina/base";
+import type { FleetNetwork } from "../fleet-network.js";
+import { ConditionsFile } from "../loopback/conditions-file.js";
 import { Loopback } from "../loopback/loopback.js";
+import { resolveHostNames } from "../loopback/names.js";
+import type { Packets } from "../network/drops.js";
+import type { NameServer } from "../network/name-server.js";
+import { RealNetwork } from "../network/real-network.js";
 import { untilEqual, untilJoined } from "../processes/agreement.js";
 import { type CommandResult, type Environment, outputOf, QUICK_START, runCommand } from "../processes/commands.js";
 import { CHECKOUT, patinaIn } from "../processes/programs.js";
 import { succeeds, until } from "../until.js";
-import { GLOBAL, Host } from "./host.js";
+import { type Duration, GLOBAL, Host, msOf } from "./host.js";
 import { actAsOperator, forgetAgent } from "./identity.js";
 import { Machines } from "./machines.js";
 import { Provisioning } from "./provisioning.js";
+import { S3Store } from "./s3-store.js";
 import type { Settings } from "./settings.js";
 
 export const DEFAULT_APP = "web";
 const DEFAULT_HOSTS = { global: 2, iad: 3, fra: 2 };
 const DEFAULT_MACHINES = 40;
-const HOUR_MS = 3_600_000;
 /** Outlasts the weeks that tests skip. */
 const TOKEN_SECONDS = 365 * 86_400;
 /** The readers of a killed agent may still close their files. */
@@ -29,11 +35,13 @@ const REMOVE_RETRIES_MAX = 5;
 const SHORT_LIVED = "--liftoff-only";
 
 export interface FleetOptions {
+  /** Default: `loopback`, which needs nothing but Node. `real` needs a sandbox: see `needsRealNetwork`. */
+  readonly network?: "loopback" | "real";
   /** The number of hosts in `global` and in each region. */
   readonly hosts?: Readonly<Record<string, number>>;
   /** The number of machines of `DEFAULT_APP`. */
   readonly machines?: number;
-  /** The URL of the checkpoint store. Default: a directory. */
+  /** The URL of the checkpoint store, or `s3` for an S3 server of the fleet's own. Default: a directory. */
   readonly checkpoints?: string;
   /** The directory of the release that makes the fleet's directory and the machines' files. Default: this checkout. */
   readonly madeBy?: string;
@@ -56,31 +64,37 @@ export interface HostOptions {
 export class Fleet {
   /** Has all files of the fleet, and is deleted with it. Tests may put their own here. */
   readonly dir: string;
-  readonly checkpoints: string;
   readonly installed: string;
   readonly machines = new Machines();
   readonly #options: FleetOptions;
-  readonly #loopback: Loopback;
+  readonly #network: FleetNetwork;
+  readonly #conditions: ConditionsFile;
   readonly #provisioning: Provisioning;
   readonly #stopped = new AbortController();
   readonly #hosts = new Set<Host>();
   /** By cluster, how many hosts it has ever had. */
   readonly #counts = new Map<string, number>();
+  #store: S3Store | undefined;
 
-  private constructor(dir: string, loopback: Loopback, options: FleetOptions) {
+  private constructor(dir: string, network: FleetNetwork, conditions: ConditionsFile, options: FleetOptions) {
     this.dir = dir;
-    this.checkpoints = options.checkpoints ?? pathToFileURL(join(dir, "checkpoints")).href;
     this.#options = options;
-    this.#loopback = loopback;
+    this.#network = network;
+    this.#conditions = conditions;
     this.installed = options.installed ?? CHECKOUT;
-    this.#provisioning = new Provisioning(join(dir, "patina-fleet"), loopback, options.madeBy ?? this.installed);
+    const madeBy = options.madeBy ?? this.installed;
+    this.#provisioning = new Provisioning(join(dir, "patina-fleet"), network.ports, conditions, madeBy);
     mkdirSync(join(dir, "checkpoints"));
   }
 
   /** Resolves once all agents are ready and know each other. After a failure, nothing is left. */
   static async start(options: FleetOptions = {}): Promise<Fleet> {
     const dir = mkdtempSync(join(tmpdir(), "patina-fleet-"));
-    const fleet = new Fleet(dir, await Loopback.create(dir, (options.daysAgo ?? 0) * 24 * HOUR_MS), options);
+    const conditions = new ConditionsFile(dir, msOf({ hours: 24 * (options.daysAgo ?? 0) }));
+    const network =
+      options.network === "real" ? new RealNetwork(dir, conditions.env) : await Loopback.create(conditions);
+    const fleet = new Fleet(dir, network, conditions, options);
+    resolveHostNames();
     try {
       await fleet.#setUp();
       return fleet;
@@ -92,8 +106,11 @@ export class Fleet {
 
   /** Ends all processes. With PATINA_KEEP=1 the files stay, and their place is printed. */
   async stop(): Promise<void> {
+    if (this.stopped.aborted) return;
     this.#stopped.abort();
-    await Promise.all(this.hosts().map(async (host) => host.kill()));
+    await Promise.all(this.hosts().map(async (host) => host.killPrograms()));
+    await this.#store?.server.stop();
+    await this.#network.close?.();
     for (const { api } of this.#hosts) forgetAgent(api);
     if (process.env["PATINA_KEEP"] === "1") process.stderr.write(`kept ${this.dir}\n`);
     else rmSync(this.dir, { recursive: true, force: true, maxRetries: REMOVE_RETRIES_MAX });
@@ -102,6 +119,24 @@ export class Fleet {
   /** Aborts when the fleet stops. */
   get stopped(): AbortSignal {
     return this.#stopped.signal;
+  }
+
+  /** The URL of the checkpoint store. */
+  get checkpoints(): string {
+    return this.#store?.url ?? this.#options.checkpoints ?? pathToFileURL(join(this.dir, "checkpoints")).href;
+  }
+
+  get store(): S3Store {
+    return must(this.#store, 'a fleet with `checkpoints: "s3"`');
+  }
+
+  get nameServer(): NameServer {
+    return this.#realNetwork.nameServer;
+  }
+
+  /** The address at which hosts reach a server of this process. */
+  get operatorIp(): string {
+    return this.#network.operatorIp;
   }
 
   /** The hosts of one cluster, or all, in the order in which they were added. */
@@ -145,7 +180,7 @@ export class Fleet {
     const inherited = Object.keys(process.env).filter((name) => /^PATINA_(FLEET|CONTEXT|TOKEN|CA$)/.test(name));
     return {
       ...Object.fromEntries(inherited.map((name) => [name, undefined])), // They would name a fleet of whoever runs the tests.
-      ...this.#loopback.env(),
+      ...this.#conditions.env,
       PATINA_ADDR: (this.hosts(GLOBAL)[0] ?? this.hosts()[0])?.api,
       PATINA_IDENTITY: this.identity,
       PATINA_FLEET_DIR: this.#provisioning.dir,
@@ -221,13 +256,13 @@ export class Fleet {
   /** Takes the files that a `patina fleet` command has printed to their hosts, and uses the operator's present certificates. */
   async deliver(printed: string): Promise<void> {
     await this.#provisioning.deliver(printed);
-    for (const { api, cluster } of this.#hosts) actAsOperator(api, cluster, this.identity, () => this.nowMs());
+    for (const host of this.#hosts) this.#actAsOperatorAt(host);
   }
 
-  /** The host loses power: its agent and its machines end at once. Its disk stays. */
+  /** The host loses power: its programs and its machines end at once. Its disk stays, and `host.start()` brings it back. */
   async powerOff(host: Host): Promise<void> {
     this.machines.die(this.machines.running().filter(({ worker }) => worker === host));
-    await host.kill();
+    await host.cutPower();
   }
 
   /** The host goes for good, with its machines and its disk. Nobody deletes its rows or evicts it. */
@@ -239,7 +274,7 @@ export class Fleet {
   /** The same, but the fleet's directory keeps the host until the caller runs `patina fleet remove`. */
   async discard(host: Host, how: "stop" | "kill" = "stop"): Promise<void> {
     this.#hosts.delete(host);
-    await host[how]();
+    if (how === "stop") await host.stop();
     await this.powerOff(host);
     await host.loseDisk();
     forgetAgent(host.api);
@@ -267,29 +302,33 @@ export class Fleet {
 
   /** Cuts hosts off from these, or from all others. They still reach each other, the store, the operator and the observer. */
   async cutOff(hosts: readonly Host[], from?: readonly Host[]): Promise<void> {
-    const ips = hosts.map(({ ip }) => ip);
-    await (from === undefined
-      ? this.#loopback.isolate(ips)
-      : this.#loopback.cut(
-          ips,
-          from.map(({ ip }) => ip),
-        ));
+    await this.#network.cut(ipsOf(hosts), from && ipsOf(from));
+  }
+
+  /** Like `cutOff`, for some packets between these hosts and those `to`. Returns a function that ends this fault alone. */
+  drop(hosts: readonly Host[], { to, ...packets }: Packets & { readonly to?: readonly Host[] } = {}): () => void {
+    return this.#realNetwork.drop(ipsOf(hosts), to && ipsOf(to), packets);
+  }
+
+  /** Limits all that a host sends, and all that it receives; `Infinity` ends that. */
+  limit({ ip }: Host, bitsPerSecond: number): void {
+    this.#realNetwork.limit(ip, bitsPerSecond);
   }
 
   /** Puts hosts behind a round trip from all others that the fleet has now; 0 ends that. The operator and the observer stay near. */
   async delay(hosts: readonly Host[], roundTripMs: number): Promise<void> {
-    const ipsOf = (some: readonly Host[]): string[] => some.map(({ ip }) => ip);
-    await this.#loopback.delay(ipsOf(hosts), ipsOf(this.hosts().filter((host) => !hosts.includes(host))), roundTripMs);
+    await this.#network.delay(ipsOf(hosts), ipsOf(this.hosts().filter((host) => !hosts.includes(host))), roundTripMs);
   }
 
-  /** Ends all cuts. */
+  /** Ends all cuts and drops. */
   async heal(): Promise<void> {
-    await this.#loopback.heal();
+    await this.#network.heal();
   }
 
-  /** Moves the clocks of all hosts, of the operator and of a store in a directory. */
-  async skip({ hours = 0, seconds = 0 }: { readonly hours?: number; readonly seconds?: number }): Promise<void> {
-    await this.#loopback.skip(hours * HOUR_MS + seconds * 1000);
+  /** Moves the clocks of all hosts, of the operator and of the fleet's own store. */
+  async skip(duration: Duration): Promise<void> {
+    await this.#conditions.skip(msOf(duration));
+    this.#store?.clock.set(this.#conditions.aheadMs);
   }
 
   /** Makes new hosts with today's `patina fleet` from now on, in a fleet that an earlier release has made. */
@@ -299,7 +338,7 @@ export class Fleet {
 
   /** The fleet's time, in Unix ms. */
   nowMs(): number {
-    return this.#loopback.nowMs();
+    return Date.now() + this.#conditions.aheadMs;
   }
 
   /** Waits until the agents of a cluster have the same data, apart from those that the test has ended. */
@@ -307,14 +346,24 @@ export class Fleet {
     await untilEqual(this.#running(cluster), withinMs);
   }
 
+  get #realNetwork(): RealNetwork {
+    assert(this.#network instanceof RealNetwork, 'this fault needs a fleet with `network: "real"`');
+    return this.#network;
+  }
+
+  /** Signs by the host's clock, so that a test can still call an agent whose clock is wrong. */
+  #actAsOperatorAt(host: Host): void {
+    actAsOperator(host.api, host.cluster, this.identity, () => this.nowMs() + host.clockAheadMs);
+  }
+
   #newHost(cluster: string, release?: string): Host {
     const n = (this.#counts.get(cluster) ?? 0) + 1;
     this.#counts.set(cluster, n);
     const name = `${cluster}-${n}`;
-    const place = { cluster, name, dir: join(this.dir, name), loopback: this.#loopback };
+    const place = { cluster, name, dir: join(this.dir, name), network: this.#network };
     const host = new Host({ ...place, isNamed: n % 2 === 0, release, installed: this.installed });
     this.#hosts.add(host);
-    actAsOperator(host.api, cluster, this.identity, () => this.nowMs());
+    this.#actAsOperatorAt(host);
     return host;
   }
 
@@ -325,6 +374,9 @@ export class Fleet {
   async #setUp(): Promise<void> {
     const { hosts = DEFAULT_HOSTS, machines = DEFAULT_MACHINES, release } = this.#options;
     const { [GLOBAL]: routers = 0, ...regions } = hosts;
+    if (this.#options.network === "real") await this.nameServer.start();
+    if (this.#options.checkpoints === "s3") this.#store = await S3Store.start(this.dir, this.operatorIp);
+    this.#store?.clock.set(this.#conditions.aheadMs);
     await this.#provisioning.init(Object.keys(regions), this.checkpoints);
     const clusters = Object.entries({ [GLOBAL]: routers, ...regions }).flatMap(([name, count]) =>
       Array<string>(count).fill(name),
@@ -344,4 +396,8 @@ export class Fleet {
       });
     }
   }
+}
+
+function ipsOf(hosts: readonly Host[]): string[] {
+  return hosts.map(({ ip }) => ip);
 }

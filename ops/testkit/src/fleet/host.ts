@@ -1,13 +1,14 @@
 /** A host of a fleet: its address, the files that `patina join` has written there, and its agent. */
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { authorizedFetch } from "@patina/api/client";
 import type { Role } from "@patina/security";
-import type { Loopback } from "../loopback/loopback.js";
+import type { Computer, FleetNetwork } from "../fleet-network.js";
 import { hostNameOf } from "../loopback/names.js";
 import { Agent } from "../processes/agent.js";
-import { type CommandResult, runPatina } from "../processes/commands.js";
-import { agentCommand } from "../processes/programs.js";
+import { type CommandResult, type Environment, QUICK_START, runCommand } from "../processes/commands.js";
+import { agentCommand, type CommandLine, patinaIn } from "../processes/programs.js";
+import { Service } from "../processes/service.js";
 import { type Settings, withSettings } from "./settings.js";
 
 export const GLOBAL = "global";
@@ -18,11 +19,20 @@ export function withoutTls(url: string): string {
   return url.replace(/^https:/, "http:");
 }
 
+export interface Duration {
+  readonly hours?: number;
+  readonly seconds?: number;
+}
+
+export function msOf({ hours = 0, seconds = 0 }: Duration): number {
+  return (hours * 3600 + seconds) * 1000;
+}
+
 export interface HostPlace {
   readonly cluster: string;
   readonly name: string;
   readonly dir: string;
-  readonly loopback: Loopback;
+  readonly network: FleetNetwork;
   /** Whether the fleet knows it by a host name, or by its address. */
   readonly isNamed: boolean;
   /** The directory of the release that its agent runs. Default: `installed`. */
@@ -35,6 +45,11 @@ export class Host extends Agent {
   readonly cluster: string;
   readonly role: Role;
   readonly ip: string;
+  readonly listensAt: string;
+  /** The command prefix that runs a program on it. Empty on loopback. */
+  readonly within: readonly string[];
+  /** Has all its files. On the real network, `hosts` and `resolv.conf` there are those of its /etc. */
+  readonly dir: string;
   /** The host name or the address under which the fleet knows it. */
   readonly address: string;
   /** `HOST:PORT` of its gossip. */
@@ -56,10 +71,14 @@ export class Host extends Agent {
   /** The socket for programs on a worker. */
   readonly socket: string;
   readonly #installed: string;
+  readonly #computer: Computer;
+  readonly #programs: Service[] = [];
+  #clockAheadMs = 0;
 
-  constructor({ cluster, name, dir, loopback, isNamed, release, installed }: HostPlace) {
-    const { ports } = loopback;
-    const ip = loopback.newIp();
+  constructor({ cluster, name, dir, network, isNamed, release, installed }: HostPlace) {
+    const { ports } = network;
+    const computer = network.addComputer(name, dir);
+    const { ip } = computer;
     const address = isNamed ? hostNameOf(name, ip) : ip;
     const role = cluster === GLOBAL ? "global" : "regional";
     const config = join(dir, "etc", `${cluster}.toml`);
@@ -69,9 +88,14 @@ export class Host extends Agent {
       command,
       api: `https://${address}:${ports.api}`,
       log: join(dir, "agent.log"),
-      env: loopback.env(ip),
+      env: computer.env,
+      within: computer.within,
     });
     this.#installed = installed;
+    this.#computer = computer;
+    this.dir = dir;
+    this.within = computer.within;
+    this.listensAt = computer.listensAt;
     this.cluster = cluster;
     this.role = role;
     this.ip = ip;
@@ -98,11 +122,67 @@ export class Host extends Agent {
 
   /** Runs `patina join` on this host, and leaves the start to the caller. */
   async join(...args: readonly string[]): Promise<CommandResult> {
-    return runPatina(
-      ["join", ...args, "--etc", this.etc, "--data", this.disk, "--no-start"],
-      this.env,
-      this.#installed,
-    );
+    const places = ["--etc", this.etc, "--data", this.disk];
+    return this.run([process.execPath, patinaIn(this.#installed), "join", ...args, ...places, "--no-start"]);
+  }
+
+  /** Runs a command on this host, and waits for its end. */
+  async run(command: CommandLine, env: Environment = {}): Promise<CommandResult> {
+    const [program = "", ...args] = [...this.within, ...command];
+    return runCommand(program, args, { ...QUICK_START, ...this.#envOf(command), ...env });
+  }
+
+  /** Starts another program on this host. It ends when the host loses power or the fleet stops. */
+  startService(name: string, command: CommandLine, env: Environment = {}): Service {
+    const log = join(this.dir, `${name}.log`);
+    const service = new Service({ name, command, within: this.within, log, env: { ...this.#envOf(command), ...env } });
+    this.#programs.push(service);
+    service.launch();
+    return service;
+  }
+
+  /** Ends the agent and all other programs. */
+  async killPrograms(): Promise<void> {
+    await Promise.all([this, ...this.#programs].map(async (program) => program.kill()));
+  }
+
+  /** The link goes first, so that nobody hears of the programs' end. Tests call `fleet.powerOff`, which also ends the machines. */
+  async cutPower(): Promise<void> {
+    this.#computer.powerOff();
+    await this.killPrograms();
+  }
+
+  /** Brings the host back on the network, and starts no program. */
+  powerOn(): void {
+    this.#computer.powerOn();
+  }
+
+  override launch(): void {
+    this.powerOn();
+    super.launch();
+  }
+
+  /** Sets the wall clock ahead of the fleet's, or behind with a negative duration. That outlasts restarts and a loss of power. */
+  async setClock(ahead: Duration): Promise<void> {
+    await this.#computer.setClock(msOf(ahead));
+    this.#clockAheadMs = msOf(ahead);
+  }
+
+  async correctClock(): Promise<void> {
+    await this.setClock({});
+  }
+
+  get clockAheadMs(): number {
+    return this.#clockAheadMs;
+  }
+
+  /** Leaves no free byte on its disk. Needs the real network. */
+  fillDisk(): void {
+    this.#computer.fillDisk();
+  }
+
+  freeDisk(): void {
+    this.#computer.freeDisk();
   }
 
   /** Restarts the agent of an earlier release as today's. */
@@ -131,7 +211,13 @@ export class Host extends Agent {
   /** Kills the agent, and deletes all its data. Configuration and keys stay. */
   async loseDisk(): Promise<void> {
     await this.kill();
-    rmSync(this.disk, { recursive: true });
+    // The disk itself may be a mount point.
+    for (const name of readdirSync(this.disk)) rmSync(join(this.disk, name), { recursive: true });
     mkdirSync(join(this.disk, this.cluster), { recursive: true });
+  }
+
+  /** Only Node programs get the host's clock: libfaketime does not work with every allocator. */
+  #envOf([program]: CommandLine): Environment {
+    return program === process.execPath ? this.env : {};
   }
 }

@@ -25,7 +25,7 @@ export function actAsOperator(api: string, cluster: string, dir: string, nowMs: 
   let signed: { readonly atMs: number; readonly header: Promise<string> } | undefined;
   const header = async (): Promise<string> => {
     const atMs = nowMs();
-    if (signed === undefined || atMs - signed.atMs > SIGN_EVERY_MS) {
+    if (signed === undefined || Math.abs(atMs - signed.atMs) > SIGN_EVERY_MS) {
       signed = { atMs, header: signIdentity(pair, new URL(api).hostname, atMs) };
     }
     return signed.header;

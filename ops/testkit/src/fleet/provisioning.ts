@@ -2,7 +2,8 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
-import type { Loopback, Ports } from "../loopback/loopback.js";
+import type { Ports } from "../fleet-network.js";
+import type { ConditionsFile } from "../loopback/conditions-file.js";
 import { outputOf, QUICK_START, runCommand } from "../processes/commands.js";
 import { patinaIn } from "../processes/programs.js";
 import { DNS_DOMAIN, type Host } from "./host.js";
@@ -14,18 +15,18 @@ export class Provisioning {
   /** The operator's directory of the fleet. */
   readonly dir: string;
   readonly #ports: Ports;
-  readonly #loopback: Loopback;
+  readonly #conditions: ConditionsFile;
   #patina: string;
   /** The hosts that have a machine's file, with their settings. */
   readonly #listed = new Map<Host, Settings>();
   #lastCommand: Promise<unknown> = Promise.resolve();
 
   /** `release` is the directory of the release whose `patina fleet` is used. */
-  constructor(dir: string, loopback: Loopback, release: string) {
+  constructor(dir: string, ports: Ports, conditions: ConditionsFile, release: string) {
     this.#patina = patinaIn(release);
     this.dir = dir;
-    this.#loopback = loopback;
-    this.#ports = loopback.ports;
+    this.#conditions = conditions;
+    this.#ports = ports;
   }
 
   use(release: string): void {
@@ -98,17 +99,20 @@ export class Provisioning {
   async #install(host: Host, file: string): Promise<void> {
     const settings = this.#listed.get(host);
     const content = JSON.parse(readFileSync(file, "utf8")) as { config: string };
-    const config = withSettings(this.#onLoopback(content.config, host), { ...this.#interfacesOf(host), ...settings });
+    const config = withSettings(this.#withAddresses(content.config, host), {
+      ...this.#interfacesOf(host),
+      ...settings,
+    });
     writeFileSync(file, JSON.stringify({ ...content, config }));
     await outputOf(host.join(file));
     rmSync(file);
   }
 
-  /** The hosts share one computer with each other and with other programs, so none may take all addresses, or the usual ports. */
-  #onLoopback(config: string, { ip }: Host): string {
+  /** Hosts on loopback share one computer with each other and with other programs, so none may take all addresses, or the usual ports. */
+  #withAddresses(config: string, { listensAt }: Host): string {
     const { gossip, api } = this.#ports;
     return config
-      .replaceAll('"0.0.0.0:', `"${ip}:`)
+      .replaceAll('"0.0.0.0:', `"${listensAt}:`)
       .replaceAll(':7946"', `:${gossip}"`)
       .replaceAll(':8080"', `:${api}"`);
   }
@@ -125,7 +129,7 @@ export class Provisioning {
    */
   async #fleet(...args: readonly string[]): Promise<string> {
     const command = [this.#patina, "fleet", ...args, "--dir", this.dir];
-    const env = { ...QUICK_START, ...(this.#loopback.isInThePast ? this.#loopback.env() : {}) };
+    const env = { ...QUICK_START, ...(this.#conditions.aheadMs < 0 ? this.#conditions.env : {}) };
     const running = this.#lastCommand.then(async () => outputOf(runCommand(process.execPath, command, env)));
     this.#lastCommand = running.catch(() => undefined); // Its own caller gets the error.
     return running;

@@ -2,21 +2,27 @@
 import type { Stats } from "node:fs";
 import files from "node:fs/promises";
 import { syncBuiltinESMExports } from "node:module";
-import { aheadMs, type Conditions } from "./conditions.js";
+import { aheadMs, type Conditions, sinceBootMs } from "./conditions.js";
 
-export function followSkips(conditions: () => Conditions): void {
+/** `ip` is the address of this host on loopback, whose wall clock may also be wrong. */
+export function followClocks(conditions: () => Conditions, ip = ""): void {
   const [realWallMs, realMonotonicMs] = [Date.now, performance.now.bind(performance)];
   const fleetMs = (realMs: number): number => realMs + aheadMs(conditions(), realMs);
-  const aheadAtStartMs = aheadMs(conditions(), realWallMs());
+  // On the real network, this host's wall clock may be wrong already, and a skip must not depend on it.
+  const skippedMs = (): number => aheadMs(conditions(), conditions().bootMs + sinceBootMs());
+  const aheadAtStartMs = skippedMs();
+  let wrongMs = 0;
   // Time passes between two pieces of work. A release that rests in proportion to its work would otherwise rest for days.
   let aheadInTurnMs: number | undefined;
   const endTurn = (): void => (aheadInTurnMs = undefined);
   const settled = Promise.resolve(); // Much cheaper than `queueMicrotask`, and every answer of an agent reads a clock.
   const aheadNowMs = (): number => {
-    if (aheadInTurnMs === undefined) void settled.then(endTurn);
-    return (aheadInTurnMs ??= aheadMs(conditions(), realWallMs()));
+    if (aheadInTurnMs !== undefined) return aheadInTurnMs;
+    void settled.then(endTurn);
+    wrongMs = conditions().clocks[ip] ?? 0;
+    return (aheadInTurnMs = skippedMs());
   };
-  Date.now = () => realWallMs() + aheadNowMs();
+  Date.now = () => realWallMs() + aheadNowMs() + wrongMs;
   performance.now = () => realMonotonicMs() + aheadNowMs() - aheadAtStartMs;
   globalThis.Date = new Proxy(Date, {
     construct: (real, args, target) => Reflect.construct(real, args.length === 0 ? [Date.now()] : args, target),

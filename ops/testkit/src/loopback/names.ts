@@ -2,7 +2,10 @@
 import dns from "node:dns";
 import { syncBuiltinESMExports } from "node:module";
 
-const NAME = /\.(127-\d+-\d+-\d+)\.test\.?$/;
+/** Is `system` for the programs of a host that has a name server. */
+export const RESOLVER_VARIABLE = "TESTKIT_RESOLVER";
+
+const NAME = /\.((?:127|10)-\d+-\d+-\d+)\.test\.?$/;
 
 let isResolving = false;
 

@@ -1,17 +1,18 @@
 /**
  * Loaded into every thread of a fleet's programs before their own code. It stands in for what only root may change: the table of
- * host names, the packet filter and the clock. It changes Node's modules, and none of Patina's.
+ * host names, the packet filter and the clock. It changes Node's modules, and none of Patina's. On the real network, it only
+ * lets a host skip time.
  */
-import { followSkips } from "./clocks.js";
+import { followClocks } from "./clocks.js";
 import { ADDRESS_VARIABLE, CONDITIONS_VARIABLE, followConditions } from "./conditions.js";
 import { followLinks } from "./links.js";
-import { resolveHostNames } from "./names.js";
+import { resolveHostNames, RESOLVER_VARIABLE } from "./names.js";
 
-const { [CONDITIONS_VARIABLE]: file, [ADDRESS_VARIABLE]: ip } = process.env;
+const { [CONDITIONS_VARIABLE]: file, [ADDRESS_VARIABLE]: ip, [RESOLVER_VARIABLE]: resolver } = process.env;
 
-resolveHostNames();
+if (resolver !== "system") resolveHostNames();
 if (file !== undefined) {
   const conditions = followConditions(file);
-  followSkips(conditions);
+  followClocks(conditions, ip);
   if (ip !== undefined) followLinks(conditions, ip);
 }

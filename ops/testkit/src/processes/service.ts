@@ -16,6 +16,8 @@ const LAST_LINES = 6;
 export interface ServiceOptions {
   readonly name: string;
   readonly command: CommandLine;
+  /** A prefix for every command, which runs it on a host. */
+  readonly within?: readonly string[];
   /** The file for everything that it prints. */
   readonly log: string;
   readonly env?: Environment;
@@ -85,7 +87,7 @@ export class Service {
     this.#isWanted = true;
     if (this.#child !== undefined) return;
     const log = openSync(this.#options.log, "a");
-    const [program, ...args] = this.command;
+    const [program = "", ...args] = [...(this.#options.within ?? []), ...this.command];
     const env = { ...process.env, ...QUICK_START, NODE_ENV: "production", ...this.env };
     // In a session of its own, as in a unit, its background threads yield only to its own threads, and not to every busy program.
     const child = spawn(program, args, { stdio: ["pipe", log, log], env, detached: true });

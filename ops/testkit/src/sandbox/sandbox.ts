@@ -3,19 +3,33 @@
  * has created there: interfaces, packet filters, file systems and agents.
  */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readlinkSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { missingPrograms } from "@patina/base/testing";
+import type { CommandLine } from "../processes/programs.js";
 
-const TOOLS = ["unshare", "nsenter", "mount", "ip", "tc", "nft"] as const;
+export const SANDBOX_PROGRAMS = ["setpriv", "unshare", "nsenter", "mount", "ip", "tc", "nft"] as const;
 /** Tries everything that scenarios need from the kernel. */
-const TRIAL = "ip link add trial type bridge && nft add table inet trial && mount -t tmpfs none /run";
+const TRIAL =
+  "ip link add trial type bridge && ip link add type veth && ip tuntap add mode tap && nft add table inet trial && mount -t tmpfs none /run";
 const INTERRUPTED = 130;
+/** Names the network namespace from which the sandbox was started. */
+const OUTSIDE_VARIABLE = "TESTKIT_OUTSIDE";
+/**
+ * The shell stays as the first process, and reaps orphans. libfaketime names files in /dev/shm by process ids, which are the same in
+ * every sandbox.
+ */
+const INIT = 'ip link set lo up && mount -t tmpfs none /dev/shm && "$@"; exit';
+
+export function isInSandbox(): boolean {
+  const outside = process.env[OUTSIDE_VARIABLE];
+  return outside !== undefined && outside !== ownNetwork();
+}
 
 /** Why no sandbox can be created here; undefined if it can. */
 export function whyNoSandbox(): string | undefined {
-  const missing = missingPrograms(TOOLS);
+  const missing = missingPrograms(SANDBOX_PROGRAMS);
   if (missing.length > 0) return `not installed: ${missing.join(", ")} (ops/dev/debian-packages.sh installs them)`;
   const [command, ...args] = sandboxed("sh", "-c", TRIAL);
   const { status, stderr } = spawnSync(command, args, { encoding: "utf8" });
@@ -49,19 +63,14 @@ async function exitOf(child: ChildProcess): Promise<number> {
   });
 }
 
-/** Without root, the user becomes root of a user namespace. */
-function sandboxed(...command: readonly [string, ...string[]]): [string, ...string[]] {
+/** The sandbox ends with this process, however that ends. Without root, the user becomes root of a user namespace. */
+export function sandboxed(...command: CommandLine): CommandLine {
   const asRoot = process.getuid?.() === 0 ? [] : ["--map-root-user"];
-  return [
-    "unshare",
-    ...asRoot,
-    "--net",
-    "--mount",
-    "--pid",
-    "--mount-proc",
-    "--fork",
-    "--kill-child",
-    "--",
-    ...command,
-  ];
+  const unshare = ["unshare", ...asRoot, "--net", "--mount", "--pid", "--mount-proc", "--fork", "--kill-child"];
+  const init = ["env", `${OUTSIDE_VARIABLE}=${ownNetwork()}`, "sh", "-c", INIT, "sandbox"];
+  return ["setpriv", "--pdeathsig", "KILL", ...unshare, ...init, ...command];
+}
+
+function ownNetwork(): string {
+  return readlinkSync("/proc/self/ns/net");
 }

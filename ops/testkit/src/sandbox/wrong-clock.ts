@@ -1,8 +1,11 @@
 /** A wrong wall clock for one process, by libfaketime. The monotonic clock stays right, and so do timers. */
-import { existsSync, readdirSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { until } from "../until.js";
 
 const LIBRARY = "libfaketimeMT.so.1";
+/** The library reads the offset again once more whole seconds than this have passed. */
+const CACHE_SECONDS = 1;
 
 export function isFakeTimeInstalled(): boolean {
   return (
@@ -18,18 +21,24 @@ export class WrongClock {
   /** Keeps the offset in a file of this directory. The clock is right until `set` is called. */
   constructor(dir: string) {
     this.#file = join(dir, "clock");
-    this.set("+0");
+    this.set(0);
     this.env = {
       LD_PRELOAD: `/usr/$LIB/faketime/${LIBRARY}`,
       FAKETIME_TIMESTAMP_FILE: this.#file,
-      FAKETIME_CACHE_DURATION: "1", // Seconds until a new offset takes effect.
+      FAKETIME_CACHE_DURATION: String(CACHE_SECONDS),
       FAKETIME_DONT_FAKE_MONOTONIC: "1",
       NO_FAKE_STAT: "1",
     };
   }
 
-  /** Sets the offset, in the notation of libfaketime: `+1h`, `-90s`. */
-  set(offset: string): void {
-    writeFileSync(this.#file, `${offset}\n`);
+  set(aheadMs: number): void {
+    writeFileSync(`${this.#file}.new`, `${aheadMs < 0 ? "" : "+"}${aheadMs / 1000}\n`);
+    renameSync(`${this.#file}.new`, this.#file);
+  }
+
+  /** Waits until running processes have the last offset. */
+  async untilSeen(): Promise<void> {
+    const seenMs = (Math.floor(Date.now() / 1000) + CACHE_SECONDS + 1) * 1000;
+    await until("the clock has changed", () => Date.now() > seenMs);
   }
 }

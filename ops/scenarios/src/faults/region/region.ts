@@ -72,7 +72,7 @@ export class Region {
     this.network.heal();
     for (const { disk, clock, member } of this.all) {
       disk.freeSpace();
-      clock.set("+0");
+      clock.set(0);
       member.thaw();
     }
   }

@@ -61,7 +61,7 @@ export const clockAhead: Scenario = {
     const writes = size({ full: 2000, short: 200 });
     await writer.write(cluster.members, writes);
     await untilEqual(cluster.members, SETTLED_WITHIN_MS);
-    must(clocks[0], "a clock").set("+1h");
+    must(clocks[0], "a clock").set(3_600_000);
     await until(
       `the clock of ${ahead.name} is seen to step`,
       async () => {
@@ -77,7 +77,7 @@ export const clockAhead: Scenario = {
     const waiting = (await writer.missingAt(must(other, "another member"))).length;
     expectThat(waiting > 0, "a change from an hour ahead was taken at once");
     say(`the others write on and are equal after ${seconds(equalMs)}; ${waiting} changes wait`);
-    for (const clock of clocks) clock.set("+1h");
+    for (const clock of clocks) clock.set(3_600_000);
     say(`an hour later all are equal after ${seconds(await untilEqual(cluster.members, SETTLED_WITHIN_MS))}`);
   },
 };

@@ -41,20 +41,23 @@ export interface CephServer {
   stop: () => Promise<void>;
 }
 
-/** Until the server stops, this process uses the server's credentials. `gatewayEnv` can give the gateway another clock. */
-export async function startCephServer(gatewayEnv: NodeJS.ProcessEnv = {}): Promise<CephServer> {
+/**
+ * Until the server stops, this process uses the server's credentials. `gatewayEnv` can give the gateway another clock, and `ip` an
+ * address in a sandbox.
+ */
+export async function startCephServer(gatewayEnv: NodeJS.ProcessEnv = {}, ip = "127.0.0.1"): Promise<CephServer> {
   const dir = await mkdtemp(join(tmpdir(), "patina-ceph-"));
   const port = await freePorts(2);
   const monitorPort = port + 1;
   const conf = join(dir, "ceph.conf");
   await Promise.all(["mon", "osd", "rgw", "run", "log"].map((name) => mkdir(join(dir, name))));
-  await writeFile(conf, configuration(dir, port, monitorPort));
+  await writeFile(conf, configuration(dir, `${ip}:${port}`, monitorPort));
   const env = await writeCredentials(dir);
   const before = { ...process.env };
   // The caller's own keys would win over the file. `stop` puts them back.
   for (const name of Object.keys(before)) if (name.startsWith("AWS_")) delete process.env[name];
   Object.assign(process.env, env);
-  const server = { dir, conf, endpoint: `http://127.0.0.1:${port}` };
+  const server = { dir, conf, endpoint: `http://${ip}:${port}` };
   try {
     await startDaemons(server, monitorPort, gatewayEnv);
     await waitForServer(server.endpoint);
@@ -129,7 +132,7 @@ async function stopDaemons(dir: string): Promise<void> {
  * Proposals without a delay, since each step of the start would otherwise wait a second; a single copy of all data; and no
  * authentication between the daemons.
  */
-function configuration(dir: string, port: number, monitorPort: number): string {
+function configuration(dir: string, gateway: string, monitorPort: number): string {
   return `[global]
 fsid = FSID
 mon_host = v1:127.0.0.1:${monitorPort}
@@ -168,7 +171,7 @@ memstore_device_bytes = 8589934592
 osd_class_update_on_start = false
 osd_crush_update_on_start = false
 [client.rgw]
-rgw_frontends = beast endpoint=127.0.0.1:${port}
+rgw_frontends = beast endpoint=${gateway}
 rgw_data = ${dir}/rgw
 rgw_thread_pool_size = 64
 rgw_enable_usage_log = false

@@ -1,0 +1,56 @@
+/** The test's side of a fleet's conditions: it changes them, and knows the fleet's time from them. */
+import { renameSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { assert } from "@patina/base";
+import type { Environment } from "../processes/commands.js";
+import { until } from "../until.js";
+import { aheadMs, type Conditions, CONDITIONS_VARIABLE, READ_EVERY_MS, sinceBootMs } from "./conditions.js";
+
+const PRELOAD = new URL("./preload.js", import.meta.url);
+/** By then every program has read a change. */
+const TAKES_EFFECT_MS = 2 * READ_EVERY_MS;
+
+export class ConditionsFile {
+  readonly #file: string;
+  #conditions: Conditions;
+
+  constructor(dir: string, behindMs: number) {
+    const skips = behindMs === 0 ? [] : [{ atMs: 0, byMs: -behindMs }];
+    this.#conditions = { cuts: {}, delays: {}, clocks: {}, bootMs: Date.now() - sinceBootMs(), skips };
+    this.#file = join(dir, "conditions.json");
+    this.#write();
+  }
+
+  get current(): Conditions {
+    return this.#conditions;
+  }
+
+  /** Makes a Node program follow the file. */
+  get env(): Environment {
+    const options = `${process.env["NODE_OPTIONS"] ?? ""} --import=${PRELOAD.href}`;
+    return { NODE_OPTIONS: options, [CONDITIONS_VARIABLE]: this.#file };
+  }
+
+  /** How far the fleet's time is ahead of the real one. */
+  get aheadMs(): number {
+    return aheadMs(this.#conditions, Date.now());
+  }
+
+  /** The jump is announced, so that all clocks make it at the same moment. */
+  async skip(byMs: number): Promise<void> {
+    assert(byMs >= 0, "time goes forward");
+    await this.change({ skips: [...this.#conditions.skips, { atMs: Date.now() + TAKES_EFFECT_MS, byMs }] });
+  }
+
+  async change(change: Partial<Conditions>): Promise<void> {
+    this.#conditions = { ...this.#conditions, ...change };
+    this.#write();
+    const effectiveMs = Date.now() + TAKES_EFFECT_MS;
+    await until("the change has taken effect", () => Date.now() > effectiveMs);
+  }
+
+  #write(): void {
+    writeFileSync(`${this.#file}.new`, JSON.stringify(this.#conditions));
+    renameSync(`${this.#file}.new`, this.#file);
+  }
+}

@@ -1,0 +1,37 @@
+/** Which packets the hub drops, as rules of nft. */
+import { FROM_A_LINK } from "./hub.js";
+
+/** A packet is dropped if all of this is true of it. */
+export interface Packets {
+  /** Only the direction to the other hosts. Default: both. */
+  readonly oneWay?: boolean;
+  readonly protocol?: "tcp" | "udp";
+  /** Only larger packets, counted with their IP header, as behind a tunnel with this MTU. */
+  readonly aboveBytes?: number;
+  /** Only this share of them, at random. */
+  readonly percent?: number;
+}
+
+/** `allHosts` is the range of the addresses that hosts can have. Without `those`, all other hosts are meant. */
+export function dropRules(
+  these: readonly string[],
+  those: readonly string[] | undefined,
+  allHosts: string,
+  { oneWay = false, protocol, aboveBytes, percent }: Packets,
+): string[] {
+  if (these.length === 0 || those?.length === 0) return [];
+  const near = (field: string): string => `ip ${field} ${setOf(these)}`;
+  const far = (field: string): string =>
+    those === undefined ? `ip ${field} ${allHosts} ip ${field} != ${setOf(these)}` : `ip ${field} ${setOf(those)}`;
+  const ways = [`${near("saddr")} ${far("daddr")}`, ...(oneWay ? [] : [`${far("saddr")} ${near("daddr")}`])];
+  const kind = [
+    ...(protocol === undefined ? [] : [`ip protocol ${protocol}`]),
+    ...(aboveBytes === undefined ? [] : [`ip length > ${aboveBytes}`]),
+    ...(percent === undefined ? [] : [`numgen random mod 100 < ${percent}`]),
+  ];
+  return ways.map((way) => [FROM_A_LINK, way, ...kind, "drop"].join(" "));
+}
+
+function setOf(ips: readonly string[]): string {
+  return `{ ${ips.join(", ")} }`;
+}

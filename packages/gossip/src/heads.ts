@@ -27,24 +27,27 @@ export class HeadGossip {
   /** How many more times each origin's head is announced. */
   readonly #toTell = new Map<OriginId, number>();
   readonly #missing = new Map<OriginId, MissingVersions>();
+  /** The timer runs once more after the last head was taken, so an empty list does not mean that it has stopped. */
+  #isScheduled = false;
 
   constructor(config: GossipConfig) {
     this.#config = config;
   }
 
   /**
-   * Records that an origin's head has advanced. Returns true if announcing must be scheduled, because nothing was
-   * pending. A version that this member had to request is probably missing in its whole group, and one of its own may have
+   * Records that an origin's head has advanced. Returns true if announcing must be scheduled, because no timer
+   * runs. A version that this member had to request is probably missing in its whole group, and one of its own may have
    * reached nobody. Any other has most likely reached all members, and announcing would cost more than the change itself.
    */
   noteAdvanced(origin: OriginId, isOwn: boolean): boolean {
-    const isFirst = this.#toTell.size === 0;
+    const isFirst = !this.#isScheduled;
+    this.#isScheduled = true;
     const wasRequested = (this.#missing.get(origin)?.tries ?? 0) > 0;
     this.#toTell.set(origin, isOwn || wasRequested ? this.#config.headsRepeat : (this.#toTell.get(origin) ?? 1));
     return isFirst;
   }
 
-  /** The heads to announce now. Empty when nothing is pending and announcing can stop. */
+  /** The heads to announce now. The caller sets its timer again, unless there are none. */
   takeDue(headOf: (origin: OriginId) => number): Heads {
     const heads = new Map<OriginId, number>();
     for (const [origin, times] of this.#toTell) {
@@ -52,6 +55,7 @@ export class HeadGossip {
       if (times <= 1) this.#toTell.delete(origin);
       else this.#toTell.set(origin, times - 1);
     }
+    this.#isScheduled = heads.size > 0;
     return heads;
   }
 

@@ -99,6 +99,12 @@ describe("head gossip", () => {
     expect(heads.noteAdvanced("a", true)).toBe(true);
   });
 
+  test("asks for one timer only, although each round empties the list before the next change", () => {
+    const heads = new HeadGossip(config);
+    const asked = Array.from({ length: 4 }, () => [heads.noteAdvanced("a", false), heads.takeDue(() => 7).size].join());
+    expect(asked).toEqual(["true,1", "false,1", "false,1", "false,1"]);
+  });
+
   test("announces a version three times if it had to be requested, but not if it was only heard of first", () => {
     const heads = new HeadGossip(config);
     heads.noteMissing("requested", 7, "p1", at(0));

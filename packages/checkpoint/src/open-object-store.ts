@@ -47,6 +47,8 @@ export function openObjectStore(url: string, { wallMs, s3Limits = {} }: OpenObje
 export interface OpenCheckpointStore extends OpenObjectStore {
   /** The key file of a signed or encrypted store. */
   readonly keyFile?: string | undefined;
+  /** A key file that cannot be read fails each request until it is corrected, and does not fail the opening. */
+  readonly readsKeyLater?: boolean;
   readonly entropy: Entropy;
 }
 
@@ -56,12 +58,12 @@ export interface OpenCheckpointStore extends OpenObjectStore {
  */
 export async function openCheckpointStore(
   url: string,
-  { keyFile, entropy, ...open }: OpenCheckpointStore,
+  { keyFile, readsKeyLater = false, entropy, ...open }: OpenCheckpointStore,
 ): Promise<ObjectStore> {
   const objects = openObjectStore(url, open);
   if (keyFile === undefined) return new UnsealedObjectStore(objects);
   const rereadRing = async (): Promise<KeyRing> => readKeyRing(keyFile);
-  return new SealedObjectStore(objects, { ring: await rereadRing(), rereadRing, entropy });
+  return new SealedObjectStore(objects, { ring: readsKeyLater ? undefined : await rereadRing(), rereadRing, entropy });
 }
 
 function directoryOf(url: string): string {

@@ -87,7 +87,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   const security = await openTransport(config, tier.role);
   const objects = config.checkpoint === undefined ? undefined : await openCheckpoints(config.checkpoint);
 
-  const { generation, isDamaged } = await restoreIfNecessary(config, security?.credentials, log);
+  const { generation, ...atStart } = await restoreIfNecessary(config, security?.credentials, log);
   const dataDir = new DataDir(config.node_dir, systemNow().wallMs, security?.credentials.self.node);
   closing.add(() => dataDir.close());
   await Promise.all([removeLeftovers(dataDir.path), removeUntaken(dataDir.path)]);
@@ -110,7 +110,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   actOnEvents({ driver, log, liveQueries, schemas, dataDir, onFatal });
   const lag = watchLag(store, driver, { boot: dataDir.identity.boot, hasSeeds: config.gossip.seeds.length > 0 });
   closing.add(() => lag.close());
-  const service = startCheckpoints({ ...options, objects, isDamaged, watch, store, driver, dataDir, log });
+  const service = startCheckpoints({ ...options, ...atStart, objects, watch, store, driver, dataDir, log });
   closing.add(() => service?.close());
   if (service !== undefined) metrics.watchCheckpoints(() => service.status.look());
   const access = await Access.open({ config, node: dataDir.identity.nodeId, driver, security: watch, metrics, log });

@@ -10,7 +10,10 @@ import { claimantOf } from "./claimant.js";
 import type { RunningAgent } from "./running-agent.js";
 import type { CheckpointConfig, RecoveryConfig } from "./config.js";
 import { prepareDataDir } from "./restoring/prepare-data-dir.js";
-import { CheckpointService } from "./service.js";
+import { CheckpointService, type StoreAtStart } from "./service.js";
+
+/** How long an agent with data waits at its start to hear of a newer generation. `GenerationWatch` goes on asking while it serves. */
+const LOOK_WITHIN_MS = 3000;
 
 /**
  * By default, requests do not wait for a store that is down: callers of the API want an answer, and the next delta is seconds away.
@@ -20,16 +23,23 @@ export async function openCheckpoints(
   { store, key_file: keyFile }: CheckpointConfig,
   s3Limits: Partial<S3Limits> = { outageMs: 0 },
 ): Promise<ObjectStore> {
-  return openCheckpointStore(store, { wallMs: () => systemNow().wallMs, keyFile, entropy: newBytes, s3Limits });
+  return openCheckpointStore(store, {
+    wallMs: () => systemNow().wallMs,
+    keyFile,
+    readsKeyLater: true,
+    entropy: newBytes,
+    s3Limits,
+  });
 }
 
-/** Restores the data directory if necessary. `isDamaged`: a checkpoint could not be used. */
+/** Restores the data directory if necessary. */
 export async function restoreIfNecessary(
   config: RecoveryConfig & { readonly gossip: { readonly seeds: readonly string[] } },
   credentials: Credentials | undefined,
   log: Logger,
-): Promise<{ generation: number; isDamaged: boolean }> {
+): Promise<StoreAtStart & { generation: number }> {
   let isDamaged = false;
+  let whyUnread: string | undefined;
   const generation = await prepareDataDir({
     objects: config.checkpoint && (await openCheckpoints(config.checkpoint, DEFAULT_S3_LIMITS)),
     cluster: config.cluster.name,
@@ -37,28 +47,31 @@ export async function restoreIfNecessary(
     seeds: config.gossip.seeds,
     nodeDir: config.node_dir,
     bootstrap: config.checkpoint?.bootstrap ?? true,
+    lookWithinMs: LOOK_WITHIN_MS,
+    onUnread: (reason) => (whyUnread = reason),
     say: (message, details) => log.warn(details, message),
     onDamaged: (checkpoint, reason) => {
       isDamaged = true;
       log.error({ checkpoint, reason }, "a checkpoint is damaged and cannot be used");
     },
   });
-  return { generation, isDamaged };
+  return { generation, isDamaged, whyUnread };
 }
 
-export function startCheckpoints(parts: {
-  readonly config: RecoveryConfig;
-  readonly objects: ObjectStore | undefined;
-  readonly isDamaged: boolean;
-  /** Has the present certificates; undefined for plaintext. */
-  readonly watch: { readonly credentials: Credentials } | undefined;
-  readonly store: SqliteStore;
-  readonly driver: RunningAgent;
-  readonly dataDir: DataDir;
-  readonly version: string;
-  readonly log: Logger;
-  readonly onFatal: (error: AppError) => void;
-}): CheckpointService | undefined {
+export function startCheckpoints(
+  parts: StoreAtStart & {
+    readonly config: RecoveryConfig;
+    readonly objects: ObjectStore | undefined;
+    /** Has the present certificates; undefined for plaintext. */
+    readonly watch: { readonly credentials: Credentials } | undefined;
+    readonly store: SqliteStore;
+    readonly driver: RunningAgent;
+    readonly dataDir: DataDir;
+    readonly version: string;
+    readonly log: Logger;
+    readonly onFatal: (error: AppError) => void;
+  },
+): CheckpointService | undefined {
   const { config, objects, dataDir, watch, ...rest } = parts;
   if (objects === undefined || config.checkpoint === undefined) return undefined;
   const { schedule, retention, store, key_file: keyFile } = config.checkpoint;

@@ -31,13 +31,19 @@ import { StoreClock } from "./store-clock.js";
 import { StoreOwnership } from "./store-ownership.js";
 import { Taking } from "./taking/taking.js";
 
-export interface CheckpointServiceOptions {
+/** What this agent found when it started. */
+export interface StoreAtStart {
+  /** A checkpoint could not be used. */
+  readonly isDamaged: boolean;
+  /** Why the store could not be read; undefined if it was. */
+  readonly whyUnread: string | undefined;
+}
+
+export interface CheckpointServiceOptions extends StoreAtStart {
   readonly objects: ObjectStore;
   readonly claimant: () => Claimant;
   /** Bases and test restores run in processes of their own, which open the object store again with this. */
   readonly location: { readonly store: string; readonly keyFile: string | undefined };
-  /** This agent met a damaged checkpoint when it started. */
-  readonly isDamaged: boolean;
   /** Undefined to delete no checkpoint. */
   readonly retention: RetentionName | undefined;
   /** When to check for due checkpoints, in cron's syntax; undefined to take checkpoints only on request. */
@@ -126,6 +132,7 @@ export class CheckpointService {
       },
     });
     this.generations = new GenerationWatch({
+      ...options,
       objects,
       cluster: store.cluster,
       others: () => others().length,

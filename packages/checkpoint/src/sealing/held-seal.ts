@@ -2,7 +2,7 @@
  * The seal that one process holds for a store. The store may be emptied or exchanged while an agent runs, and objects sealed with a key
  * that the store lacks would be useless. So each write first checks that the key's record is still there.
  */
-import { AppError } from "@patina/base";
+import { AppError, must } from "@patina/base";
 import { CONTENT_NAMED } from "../manifest/keys.js";
 import type { ObjectStore } from "../object-store.js";
 import type { Entropy, KeyRing } from "./key-ring.js";
@@ -10,7 +10,8 @@ import { encryption, type Seal, signature } from "./seals.js";
 import { findStoreKey, isSealed, makeStoreKey, recordStoreKey, type StoreKey, unsealedStore } from "./store-key.js";
 
 export interface Sealing {
-  readonly ring: KeyRing;
+  /** Undefined to read the key file at the first use. */
+  readonly ring: KeyRing | undefined;
   /** Reads the key file again, since a rotation changes it. */
   readonly rereadRing?: () => Promise<KeyRing>;
   readonly entropy: Entropy;
@@ -24,10 +25,17 @@ export class HeldSeal {
   readonly #store: ObjectStore;
   readonly #sealing: Sealing;
   #held: Held | undefined;
+  #lastRing: KeyRing | undefined;
 
   constructor(store: ObjectStore, sealing: Sealing) {
     this.#store = store;
     this.#sealing = sealing;
+    this.#lastRing = sealing.ring;
+  }
+
+  /** Known after the first read or write. Its mode and names no longer change once it has opened the store. */
+  get ring(): KeyRing {
+    return must(this.#lastRing, "a key file that was read");
   }
 
   /** Undefined while the store is empty. Reading creates no key, so that readers need no right to write. */
@@ -78,16 +86,23 @@ export class HeldSeal {
     return record === undefined || stored === undefined || (await seal.open(record.key, stored)) !== undefined;
   }
 
-  /** The first ring serves if the file is gone, or is now that of another store. */
+  /**
+   * The last ring serves if the file is gone, or is now that of another store. Until a ring has opened the store, any file replaces it: an
+   * operator may have corrected a wrong one.
+   */
   async #ring(): Promise<KeyRing> {
-    const { ring, rereadRing } = this.#sealing;
-    const present = await rereadRing?.().catch(() => undefined);
-    return present?.names === ring.names && present.mode === ring.mode ? present : ring;
+    const present = await this.#sealing.rereadRing?.().catch((thrown: unknown) => {
+      if (this.#lastRing === undefined) throw thrown;
+      return undefined;
+    });
+    if (present === undefined) return this.ring;
+    if (this.#held === undefined) this.#lastRing = present;
+    return present.names === this.ring.names && present.mode === this.ring.mode ? present : this.ring;
   }
 
   #hold(found: StoreKey): Seal {
-    const { ring, entropy } = this.#sealing;
-    const seal = ring.mode === "signed" ? signature(found.key) : encryption(found.key, entropy);
+    const { entropy } = this.#sealing;
+    const seal = this.ring.mode === "signed" ? signature(found.key) : encryption(found.key, entropy);
     this.#held = { ...found, seal };
     return seal;
   }

@@ -19,13 +19,11 @@ import { SEALING } from "./store-key.js";
 export class SealedObjectStore implements ObjectStore {
   readonly url: string;
   readonly #inner: ObjectStore;
-  readonly #sealing: Sealing;
   readonly #seal: HeldSeal;
 
   constructor(inner: ObjectStore, sealing: Sealing) {
     this.url = inner.url;
     this.#inner = inner;
-    this.#sealing = sealing;
     this.#seal = new HeldSeal(inner, sealing);
   }
 
@@ -76,14 +74,14 @@ export class SealedObjectStore implements ObjectStore {
   }
 
   contentName(sha256: string): string {
-    const { mode, names } = this.#sealing.ring;
+    const { mode, names } = this.#seal.ring;
     if (mode === "signed") return this.#inner.contentName(sha256);
     return createHmac("sha256", Buffer.from(names, "hex")).update(sha256).digest("hex");
   }
 
   /** Signed stores leave data unchanged, because its name proves it. */
   #isStoredPlain(key: string): boolean {
-    return this.#sealing.ring.mode === "signed" && CONTENT_NAMED.test(key);
+    return this.#seal.ring.mode === "signed" && CONTENT_NAMED.test(key);
   }
 
   #overheadOf(key: string, seal: Seal): number {

@@ -14,6 +14,7 @@ export const FINDINGS = {
   "divided-region": "problem",
   "separate-store": "problem",
   "foreign-store": "problem",
+  "unreadable-store": "problem",
   "failing-checkpoints": "problem",
   "unusable-api": "warning",
   "unpublishable-apps": "problem",

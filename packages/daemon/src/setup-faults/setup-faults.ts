@@ -104,7 +104,7 @@ export function watchSetup(
     api,
   }: { gossip: Pick<DaemonConfig["gossip"], "address" | "advertise">; api: { advertise?: string | undefined } },
   driver: Pick<AgentDriver, "members" | "membership" | "slowdown" | "store">,
-  checkpoints: Pick<CheckpointService, "separateStore" | "ownership" | "status"> | undefined,
+  checkpoints: Pick<CheckpointService, "separateStore" | "ownership" | "status" | "generations"> | undefined,
   log: SetupFaultsOptions["log"],
 ): SetupFaults {
   const faults = new SetupFaults({
@@ -114,6 +114,7 @@ export function watchSetup(
     others: {
       "separate-store": () => checkpoints?.separateStore.fault,
       "foreign-store": () => checkpoints?.ownership.fault,
+      "unreadable-store": () => checkpoints?.generations.fault,
       "failing-checkpoints": () => checkpoints?.status.fault,
       "unusable-api": () => apiFault(api.advertise),
       "quarantined-changes": () => quarantineFault(driver.store.quarantinedCount()),

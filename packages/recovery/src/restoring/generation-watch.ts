@@ -2,14 +2,19 @@
  * Detects that an operator has rolled back or restored this agent's cluster. Only the record in the object store counts, so a
  * client of the API cannot make an agent discard its data.
  *
- * Checks on request, regularly, and more often while no other member answers, since members of another generation do not.
+ * Checks on request, regularly, and more often while no other member answers, since members of another generation do not. An agent
+ * that has started without the store's answer asks until it has one.
  */
 import { foreignStore, generationAfter, type ObjectStore, recordedGeneration, type Standing } from "@patina/checkpoint";
-import { AppError } from "@patina/base";
+import { AppError, asAppError } from "@patina/base";
+import { markEnded } from "./ended-mark.js";
 
 export interface GenerationWatchOptions {
   readonly objects: ObjectStore;
   readonly cluster: { readonly name: string; readonly generation: number };
+  readonly nodeDir: string;
+  /** Why the start could not read the store; undefined if it could. */
+  readonly whyUnread: string | undefined;
   /** The number of other members that answer. */
   readonly others: () => number;
   readonly standing: () => Promise<Standing>;
@@ -19,6 +24,9 @@ export interface GenerationWatchOptions {
   readonly onFailed: (error: unknown) => void;
 }
 
+/** The pause between two tries to read the store for the first time doubles from the first value to the second. */
+const UNREAD_PAUSE_MIN_MS = 1000;
+const UNREAD_PAUSE_MAX_MS = 10_000;
 const ALONE_EVERY_MS = 30_000;
 /** While other members answer, only every fortieth check also lists the checkpoints, in case that the record is lost. */
 const ROUTINE_EVERY = 40;
@@ -29,10 +37,21 @@ export class GenerationWatch {
   readonly #options: GenerationWatchOptions;
   readonly #timer: NodeJS.Timeout;
   #looks = 0;
+  #whyUnread: string | undefined;
+  #retry: NodeJS.Timeout | undefined;
+  #isClosed = false;
 
   constructor(options: GenerationWatchOptions) {
     this.#options = options;
     this.#timer = setInterval(() => void this.#lookInTurn(), ALONE_EVERY_MS);
+    this.#whyUnread = options.whyUnread;
+    this.#retryAfter(UNREAD_PAUSE_MIN_MS);
+  }
+
+  /** The fault in words; undefined without one. */
+  get fault(): string | undefined {
+    if (this.#whyUnread === undefined) return undefined;
+    return `this agent has not been able to read the checkpoint store since it started, so it can neither take checkpoints nor follow a restore: ${this.#whyUnread}. \`patina checkpoint doctor\` tests the store`;
   }
 
   /**
@@ -43,12 +62,18 @@ export class GenerationWatch {
     const { objects, cluster, onSuperseded } = this.#options;
     if ((await this.#options.standing()) === "foreign") throw foreignStore(objects, cluster.name);
     const present = await generationAfter(objects, cluster.name, cluster.generation);
+    this.#whyUnread = undefined;
     if (present === undefined) return cluster.generation;
     const { generation, opened } = present;
     const { by, reason } = opened ?? {
       by: "an unknown operator",
       reason: "the record of the reason is missing from the store",
     };
+    try {
+      markEnded(this.#options.nodeDir);
+    } catch (thrown) {
+      this.#options.onFailed(thrown); // A full disk must not keep the agent in a generation that has ended.
+    }
     onSuperseded(
       new AppError(
         "generation-over",
@@ -62,10 +87,24 @@ export class GenerationWatch {
   }
 
   close(): void {
+    this.#isClosed = true;
     clearInterval(this.#timer);
+    clearTimeout(this.#retry);
+  }
+
+  #retryAfter(pauseMs: number): void {
+    if (this.#whyUnread === undefined || this.#isClosed) return;
+    const onFailed = (thrown: unknown): void => {
+      const { code, message } = asAppError(thrown);
+      // Another fleet's store was read, and has a finding of its own.
+      this.#whyUnread = code === "store-foreign" ? undefined : message;
+      this.#retryAfter(Math.min(2 * pauseMs, UNREAD_PAUSE_MAX_MS));
+    };
+    this.#retry = setTimeout(() => void this.check().catch(onFailed), pauseMs);
   }
 
   async #lookInTurn(): Promise<void> {
+    if (this.#whyUnread !== undefined) return;
     const { objects, cluster } = this.#options;
     const [look, others] = [this.#looks++, this.#options.others()];
     const isFull = look % ROUTINE_EVERY === 0 || others === 0;

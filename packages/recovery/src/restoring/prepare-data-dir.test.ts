@@ -2,11 +2,20 @@
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { AppError, type ErrorCode, must, parseHoldings, type Write } from "@patina/base";
-import { type Manifest, MemoryObjectStore, type ObjectStore, openGeneration, takeCheckpoint } from "@patina/checkpoint";
+import {
+  guardWrites,
+  type Manifest,
+  MemoryObjectStore,
+  type ObjectStore,
+  openGeneration,
+  takeCheckpoint,
+} from "@patina/checkpoint";
 import { SqliteStore, takeDelta, takeImage } from "@patina/store";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { floorOf } from "./adopt-chain.js";
+import { GenerationWatch } from "./generation-watch.js";
 import { prepareDataDir } from "./prepare-data-dir.js";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);";
@@ -117,8 +126,12 @@ async function open(generation: number, manifest: Manifest | undefined): Promise
   await openGeneration(objects, "iad", { ...facts, manifestId: manifest?.id });
 }
 
-const start = async (node: string, more: { bootstrap?: boolean; store?: ObjectStore } = {}): Promise<number> =>
+const start = async (
+  node: string,
+  more: { bootstrap?: boolean; store?: ObjectStore; lookWithinMs?: number } = {},
+): Promise<number> =>
   prepareDataDir({
+    ...more,
     objects: more.store ?? objects,
     cluster: "iad",
     nodeDir: dirOf(node),
@@ -156,6 +169,30 @@ describe("a node whose generation was rolled back", () => {
     expect(write("straggler", 2)).toEqual(["a", "b"]);
     expect(salvaged()).toContain("late");
     expect(readFileSync(join(dirOf("straggler"), "node.json"), "utf8")).toBe("its own");
+  });
+
+  test("starts as it is while the store is slow, hears of the rollback, and restores at its next start", async () => {
+    const store: ObjectStore = {
+      ...guardWrites(objects, async () => undefined),
+      list: async (prefix) => delay(20).then(async () => objects.list(prefix)),
+    };
+    expect(await start("straggler", { store, lookWithinMs: 1 })).toBe(1);
+    const ended = await new Promise((onSuperseded, onFailed) => {
+      const watch = new GenerationWatch({
+        objects: store,
+        cluster: { name: "iad", generation: 1 },
+        nodeDir: dirOf("straggler"),
+        whyUnread: "slow",
+        others: () => 1,
+        standing: async () => "own",
+        onSuperseded,
+        onFailed,
+      });
+      onTestFinished(() => watch.close());
+    });
+    expect(ended).toMatchObject({ code: "generation-over" });
+    expect(await start("straggler", { store, lookWithinMs: 1 })).toBe(2);
+    expect(salvaged()).toContain("late");
   });
 
   test("starts days later from the newest checkpoint, which lacks the rows deleted since", async () => {
@@ -258,6 +295,7 @@ describe("with a damaged or emptied object store", () => {
     expect(await start("live")).toBe(2);
     expect(write("live", 2)).toEqual(["a", "b"]);
     await expect(start("straggler")).rejects.toMatchObject({ code: "checkpoint-damaged" });
+    expect(await start("straggler", { lookWithinMs: HOUR })).toBe(1);
   });
 
   test.each([{ bootstrap: true }, { bootstrap: false }])(

@@ -9,7 +9,7 @@ import { copyFile } from "node:fs/promises";
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { AppError, messageOf } from "@patina/base";
+import { AppError, asAppError, messageOf } from "@patina/base";
 import {
   chainBytes,
   ChainSearch,
@@ -38,6 +38,7 @@ import { DataDir } from "@patina/data-dir";
 import { generationIn, revokedIn, revokeIn, salvage } from "@patina/store";
 import { newNodeId, whyUnreachable } from "@patina/system";
 import { adoptChain } from "./adopt-chain.js";
+import { takeEndedMark } from "./ended-mark.js";
 import { mergeBranches, tipOf } from "./restore-aside.js";
 
 export interface Start {
@@ -50,6 +51,10 @@ export interface Start {
   readonly claimant?: Claimant;
   /** While the store is down, a node without data copies it from one of these, if that runs. */
   readonly seeds?: readonly string[];
+  /** For a caller that keeps asking the store: a node with data starts with it after this time, or after any error of the store or its key. */
+  readonly lookWithinMs?: number;
+  /** The node starts without the store's answer. */
+  readonly onUnread?: (reason: string) => void;
   /** A checkpoint cannot be restored. */
   readonly onDamaged?: (checkpoint: string, reason: string) => void;
   /** Receives each step with its reason, for the log. */
@@ -72,33 +77,31 @@ const FIRST_GENERATION = 1;
  * long as it takes, unless a seed runs: it cannot tell a lost region from a new one.
  */
 export async function prepareDataDir(start: Start): Promise<number> {
-  const { objects, cluster, nodeDir, bootstrap, say } = start;
+  const { objects, nodeDir, bootstrap, say } = start;
   await completeRestore(nodeDir); // Finishes a restore that was killed between its two renames.
   if (objects === undefined) return FIRST_GENERATION;
   DataDir.assertUnused(nodeDir);
   const present = generationIn(join(nodeDir, DATABASE_FILE));
   let needsStore = present === undefined && bootstrap;
+  const lookWithinMs = present === undefined ? undefined : start.lookWithinMs;
+  const isEnded = takeEndedMark(nodeDir);
   for (let pauseMs = RETRY_MIN_MS; ; pauseMs = Math.min(2 * pauseMs, RETRY_MAX_MS)) {
     try {
-      const now = await generationAfter(objects, cluster, present ?? FIRST_GENERATION);
-      if (present !== undefined && now === undefined) return present;
-      if (start.claimant && (await standingOf(objects, cluster, start.claimant)) === "foreign") {
-        if (present === undefined) throw foreignStore(objects, cluster);
-        return present; // Another fleet's restore does not concern this node.
-      }
+      const withinMs = isEnded || needsStore ? undefined : lookWithinMs;
+      const current = await answerWithin(generationToBegin(start, objects, present), withinMs, objects);
+      if (current === undefined) return present ?? FIRST_GENERATION;
       needsStore = true;
-      const current = now ?? { generation: FIRST_GENERATION, opened: undefined };
       await (present === undefined
         ? beginFromCheckpoint(start, objects, current)
         : beginAnew(start, objects, current, present));
       return current.generation;
     } catch (thrown) {
-      if (!(thrown instanceof AppError && thrown.code.startsWith("object-store"))) throw thrown;
-      const details = { code: thrown.code, reason: thrown.message };
+      const { code, message: reason } = asAppError(thrown);
+      const canServe = lookWithinMs !== undefined && !needsStore;
+      if (!canServe && !code.startsWith("object-store")) throw thrown;
+      const details = { code, reason };
       if (!needsStore || (present === undefined && (await isAnyRunning(start.seeds ?? [])))) {
-        const begins = present === undefined ? "starts empty" : `starts with generation ${present}, as it is`;
-        say(`cannot read checkpoints: this node ${begins}`, details);
-        return FIRST_GENERATION;
+        return beginUnread(start, present, details);
       }
       const hint =
         "If members run that are not among gossip.seeds, checkpoint.bootstrap = false lets an empty node copy their data instead.";
@@ -106,6 +109,41 @@ export async function prepareDataDir(start: Start): Promise<number> {
       await delay(pauseMs);
     }
   }
+}
+
+/** Undefined if the node's data stays. Only reads, so a start may leave it running. */
+async function generationToBegin(
+  { cluster, claimant }: Start,
+  objects: ObjectStore,
+  present: number | undefined,
+): Promise<CurrentGeneration | undefined> {
+  const now = await generationAfter(objects, cluster, present ?? FIRST_GENERATION);
+  if (present !== undefined && now === undefined) return undefined;
+  if (claimant && (await standingOf(objects, cluster, claimant)) === "foreign") {
+    if (present === undefined) throw foreignStore(objects, cluster);
+    return undefined; // Another fleet's restore does not concern this node.
+  }
+  return now ?? { generation: FIRST_GENERATION, opened: undefined };
+}
+
+async function answerWithin<T>(answer: Promise<T>, ms: number | undefined, { url }: ObjectStore): Promise<T> {
+  if (ms === undefined) return answer;
+  const answered = new AbortController();
+  const late = delay(ms, undefined, { signal: answered.signal }).then(() => {
+    throw new AppError("object-store-timeout", `${url} has not answered within ${ms} ms`);
+  });
+  return Promise.race([answer, late]).finally(() => answered.abort());
+}
+
+function beginUnread(
+  { say, onUnread }: Start,
+  present: number | undefined,
+  why: { code: string; reason: string },
+): number {
+  const begins = present === undefined ? "starts empty" : `starts with generation ${present}, as it is`;
+  say(`cannot read checkpoints: this node ${begins}`, why);
+  onUnread?.(why.reason);
+  return present ?? FIRST_GENERATION;
 }
 
 /** An agent that waits for the store opens no port, so the agents of a lost region do not take each other for members. */

@@ -36,6 +36,10 @@ export class StoreView implements RegionView {
     return this.#detail.definition;
   }
 
+  get schemaFault(): string | undefined {
+    return this.#detail.schemaFault;
+  }
+
   voters(): readonly string[] {
     return this.#daemon.store.members.voters();
   }

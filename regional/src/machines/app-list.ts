@@ -2,7 +2,7 @@
 import { asAppError, type SqlValue } from "@patina/base";
 import type { Api, GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { ALL_APPS, type Detail, placementOf } from "./detail.js";
+import { type Detail, placementOf } from "./detail.js";
 
 /** So many apps take a few milliseconds, which is less than waiting for a reader. */
 const AT_ONCE_MAX = 2000;
@@ -10,7 +10,7 @@ const DEADLINE_MS = 60_000;
 
 export async function appList(daemon: Daemon, detail: Detail): Promise<GivenAnswer<Api["listRegionApps"]> | Response> {
   const { name: region, generation } = daemon.store.cluster;
-  const pieces = detail.hasMoreAppsThan(AT_ONCE_MAX) ? await readElsewhere(daemon) : undefined;
+  const pieces = detail.hasMoreAppsThan(AT_ONCE_MAX) ? await readElsewhere(daemon, detail.allAppsQuery) : undefined;
   if (pieces === undefined) return { region, generation, apps: detail.apps() };
   const start = `{"region":${JSON.stringify(region)},"generation":${generation},"apps":[`;
   const body = Buffer.concat([Buffer.from(start), ...pieces, Buffer.from("]}")]);
@@ -18,10 +18,10 @@ export async function appList(daemon: Daemon, detail: Detail): Promise<GivenAnsw
 }
 
 /** The items of a JSON list. Undefined if the view fails on a row: `Detail` then knows the last classes. */
-async function readElsewhere(daemon: Daemon): Promise<Buffer[] | undefined> {
+async function readElsewhere(daemon: Daemon, sql: string): Promise<Buffer[] | undefined> {
   const pieces: Buffer[] = [];
   try {
-    for await (const rows of batchesOf(daemon, ALL_APPS)) {
+    for await (const rows of batchesOf(daemon, sql)) {
       const items = JSON.stringify(rows.map(placementOf)).slice(1, -1);
       pieces.push(Buffer.from(pieces.length === 0 ? items : `,${items}`));
     }

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { newDbId, newNodeId, systemNow } from "@patina/system";
 import { SqliteStore } from "@patina/store";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { Detail, type PlacementClass } from "./detail.js";
 
 const SCHEMA = `
@@ -79,4 +79,33 @@ test("the definition of an app changes with the view and the columns it uses, an
   const second = after(`${table(`${state}, zone TEXT`)}${view.replace("'standby'", "'serving'")}`, ["notes"]);
   expect(second).not.toBe(first);
   other.close();
+});
+
+const PODS = "-- @app service\nCREATE TABLE pods (id TEXT NOT NULL PRIMARY KEY, service TEXT, state TEXT);\n";
+const VOLUMES = "-- @app app\nCREATE TABLE volumes (id TEXT NOT NULL PRIMARY KEY, app TEXT);\n";
+
+function detailOf(schemaSql: string, ...inserts: string[]): Detail {
+  const path = join(dir, `${newDbId()}.db`);
+  const own = new SqliteStore({ path, cluster: { name: "iad", generation: 1 }, node: newNodeId(), newDbId, schemaSql });
+  onTestFinished(() => own.close());
+  for (const sql of inserts)
+    own.commit([{ kind: "statements", statements: [{ sql, params: [] }] }], systemNow().wallMs);
+  return new Detail(own);
+}
+
+test("without a view, the states in all tables of apps give the classes", () => {
+  const volumes = "INSERT INTO volumes VALUES ('1', 'a'), ('2', 'd')";
+  const pods = `INSERT INTO pods VALUES ('1', 'a', 'started'), ('2', 'a', 'stopped'), ('3', 'b', NULL), ('4', 'c', 'destroyed'), ('5', NULL, 'started')`;
+  const detail = detailOf(PODS + VOLUMES, pods, volumes);
+  expect(["a", "b", "c", "d"].map((app) => detail.classOf(app))).toEqual(["serving", "standby", undefined, "standby"]);
+  expect(detail.apps().map(({ app }) => app)).toEqual(["a", "b", "d"]);
+  expect([detail.definition, detail.schemaFault]).toEqual([1, undefined]);
+  expect(detailOf(VOLUMES, volumes).classOf("d")).toBe("serving");
+});
+
+test.each([
+  ["no table of its schema", SCHEMA.replace("-- @app app", "")],
+  ["the columns app and class", `${PODS}CREATE VIEW app_placement AS SELECT service FROM pods;`],
+])("a view that can publish nothing is a fault: %s", (text, schema) => {
+  expect(detailOf(schema).schemaFault).toContain(text);
 });

@@ -3,6 +3,7 @@ import { AppError, type Hlc, type SqlValue } from "@patina/base";
 import { quoteName, sqlError, type SqliteStore } from "@patina/store";
 import { hasMovedLately } from "../moves/notes.js";
 import { PLACEMENT_VIEW } from "../tier.js";
+import { derivedView } from "./derived-view.js";
 import { ViewDefinition } from "./view-definition.js";
 
 export type PlacementClass = "serving" | "standby";
@@ -15,15 +16,13 @@ export interface AppPlacement {
 /** The last readable class of an app; undefined if there was none. */
 export type LastClass = (app: string) => PlacementClass | undefined;
 
-export const ALL_APPS = `SELECT app, class FROM ${PLACEMENT_VIEW} ORDER BY app`;
-
 /** Users define the view, so it may fail on some rows. Then an app keeps its last class. */
 export class Detail {
   readonly #store: SqliteStore;
   readonly #lastClass: LastClass;
   readonly #definition: ViewDefinition;
   /** Every changed app asks for it. */
-  #view: { readonly schema: string; readonly isThere: boolean } | undefined;
+  #view: { readonly schema: string; readonly source: string | undefined } | undefined;
 
   constructor(store: SqliteStore, lastClass: LastClass = () => undefined) {
     this.#store = store;
@@ -31,19 +30,36 @@ export class Detail {
     this.#definition = new ViewDefinition(store);
   }
 
-  /** False if the schema has no such view, so that there are no apps to publish. A later schema may have one. */
-  get hasView(): boolean {
+  /** The schema's view or the derived one, for a FROM clause. Undefined if the schema has no apps; a later one may. */
+  get #source(): string | undefined {
     const schema = this.#store.schemas.sql;
     if (this.#view?.schema !== schema) {
-      const sql = "SELECT 1 FROM sqlite_schema WHERE type = 'view' AND name = ?";
-      this.#view = { schema, isThere: this.#store.read(sql, [PLACEMENT_VIEW]).length > 0 };
+      const sql = "SELECT 1 FROM sqlite_schema WHERE type = 'view' AND lower(name) = ?";
+      const isOwn = this.#store.read(sql, [PLACEMENT_VIEW]).length > 0;
+      const derived = derivedView(this.#store);
+      this.#view = { schema, source: isOwn ? PLACEMENT_VIEW : derived && `(${derived})` };
     }
-    return this.#view.isThere;
+    return this.#view.source;
   }
 
-  /** Changes when the view, or a column that it uses, changes; undefined without a view. */
+  /** Why the schema lets the region publish no app at all; undefined if it can. */
+  get schemaFault(): string | undefined {
+    if (this.#store.apps.tables().length === 0)
+      return "this region publishes no apps, because no table of its schema has the comment `-- @app COLUMN`: add it with `patina schema apply`";
+    if (this.#readView(`SELECT app, class FROM ${this.#source} LIMIT 0`) !== "unreadable") return undefined;
+    return `this region publishes no apps, because the view ${PLACEMENT_VIEW} does not give the columns app and class: correct or remove it with \`patina schema apply\``;
+  }
+
+  get allAppsQuery(): string {
+    return `SELECT app, class FROM ${this.#source} ORDER BY app`;
+  }
+
+  /**
+   * Changes when the view, or a column that it uses, changes. A region without apps still announces itself, or `patina status` would not
+   * find it. Undefined if only this member has none, because it lacks the cluster's schema: it would withdraw the apps of the others.
+   */
   get definition(): number | undefined {
-    return this.#definition.version;
+    return this.#definition.version ?? (this.#store.schemas.unadopted === undefined ? 0 : undefined);
   }
 
   /** Every app named in a row, whatever the view returns. */
@@ -59,14 +75,13 @@ export class Detail {
   }
 
   hasMoreAppsThan(count: number): boolean {
-    const beyond = this.#readView(`SELECT 1 FROM ${PLACEMENT_VIEW} LIMIT 1 OFFSET ?`, [BigInt(count)]);
+    const beyond = this.#readView(`SELECT 1 FROM ${this.#source} LIMIT 1 OFFSET ?`, [BigInt(count)]);
     return beyond !== "unreadable" && beyond.length > 0;
   }
 
   /** Without apps that were never readable. */
   apps(): AppPlacement[] {
-    if (!this.hasView) return [];
-    const rows = this.#readView(ALL_APPS);
+    const rows = this.#readView(this.allAppsQuery);
     if (rows !== "unreadable") return rows.map(placementOf);
     return this.named().flatMap((app) => {
       const last = this.#lastClass(app);
@@ -87,14 +102,14 @@ export class Detail {
   }
 
   classOf(app: string): PlacementClass | "unreadable" | undefined {
-    if (!this.hasView) return undefined;
-    const rows = this.#readView(`SELECT class FROM ${PLACEMENT_VIEW} WHERE app = ? LIMIT 1`, [app]);
+    const rows = this.#readView(`SELECT class FROM ${this.#source} WHERE app = ? LIMIT 1`, [app]);
     if (rows === "unreadable") return rows;
     const [row] = rows;
     return row === undefined ? undefined : classFrom(row[0]);
   }
 
   #readView(sql: string, params: SqlValue[] = []): SqlValue[][] | "unreadable" {
+    if (this.#source === undefined) return [];
     try {
       return this.#store.read(sql, params);
     } catch (thrown) {

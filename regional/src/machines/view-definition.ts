@@ -5,6 +5,7 @@
 import type { SqlValue } from "@patina/base";
 import { quoteName, type SqliteStore } from "@patina/store";
 import { PLACEMENT_VIEW } from "../tier.js";
+import { derivedView } from "./derived-view.js";
 
 /** The engine shows each table as a view of this kind. */
 const SHOWS_TABLE = /_patina_rows_/;
@@ -13,12 +14,12 @@ const WORDS = /[\p{L}_][\p{L}\p{N}_$]*/gu;
 const ALL_COLUMNS = /(?<!\(\s*)\*/;
 
 export class ViewDefinition {
-  readonly #store: Pick<SqliteStore, "read">;
+  readonly #store: SqliteStore;
   #schemaVersion: SqlValue | undefined;
   #text: string | undefined;
   #version = 0;
 
-  constructor(store: Pick<SqliteStore, "read">) {
+  constructor(store: SqliteStore) {
     this.#store = store;
   }
 
@@ -40,7 +41,9 @@ export class ViewDefinition {
         .read("SELECT lower(name), sql FROM sqlite_schema WHERE type = 'view'")
         .map(([name, sql]) => [String(name), String(sql)]),
     );
-    if (!views.has(PLACEMENT_VIEW)) return undefined;
+    const placement = views.get(PLACEMENT_VIEW) ?? derivedView(this.#store);
+    if (placement === undefined) return undefined;
+    views.set(PLACEMENT_VIEW, placement);
     const tables = new Set<string>();
     const texts: string[] = [];
     const words = new Set([PLACEMENT_VIEW]);

@@ -18,6 +18,7 @@ export const FINDINGS = {
   "failing-checkpoints": "problem",
   "unusable-api": "warning",
   "unpublishable-apps": "problem",
+  "schema-without-apps": "problem",
   "unfinished-moves": "problem",
   "partial-catalog": "problem",
   "quarantined-changes": "problem",

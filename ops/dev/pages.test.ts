@@ -92,7 +92,9 @@ describe("documentation refers only to things that exist", needs("git", "npm"), 
 
   test("the package has those pages, and all that its own pages link to", () => {
     const packed = packedFiles();
-    const linked = packed.filter((file) => file.endsWith(".md")).flatMap((page) => linksOf(page, read(page)));
+    const linked = packed
+      .filter((file) => file.endsWith(".md") && !file.startsWith("node_modules/"))
+      .flatMap((page) => linksOf(page, read(page)));
     const isPacked = (target: string): boolean =>
       packed.some((file) => (target.endsWith("/") ? file.startsWith(target) : file === target.split("#")[0]));
     expect([...namedInSource(), ...linked].filter((target) => !isPacked(target))).toEqual([]);

@@ -7,6 +7,7 @@
  *   ready.mjs        everything, for tests, simulations and benchmarks
  */
 import { isStale } from "./build/bundle.mjs";
+import { leaveGlobalInstall } from "./build/global-install.mjs";
 import { install, isInstalled } from "./build/install.mjs";
 import { compileSqlite, needsCompiledSqlite } from "./build/sqlite.mjs";
 import { root, step } from "./build/step.mjs";
@@ -18,8 +19,8 @@ const FIX = "Fix the errors above and run it again.";
 
 await takeTurn(root);
 const withTools = purpose !== "run";
-// An install by npm itself must not start another. Only `npm pack` in a fresh clone arrives here without one.
-const mayInstall = purpose !== "pack" || process.env["npm_command"] === "pack";
+// An install by npm itself must not start another. Only a global one, and `npm pack` in a fresh clone, arrive here without dependencies.
+const mayInstall = purpose !== "pack" || leaveGlobalInstall(root) || process.env["npm_command"] === "pack";
 if (mayInstall && !isInstalled({ withTools })) await install({ withTools });
 if (needsCompiledSqlite(process.execPath)) await compileSqlite(process.execPath);
 if (purpose === "develop") await step("build", TSC, FIX, { isQuietIfQuick: true });

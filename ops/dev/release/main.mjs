@@ -19,6 +19,7 @@ const STEPS = new Map([
   ...NODES.map((release) => [release, () => tour(release)]),
   ["npm", tryArchive],
   ["git", (dir) => tryInstalled(`git+file://${root}`, emptyProject(dir))],
+  ["git-global", tryGlobal],
   ["deb", async () => say(`ok   ${packDebian(await debianTree(), 1, out)}`)],
   ["chroot", tryDebian],
   [
@@ -37,6 +38,12 @@ async function tour(release) {
 async function tryArchive(dir) {
   cpSync(packNpm(), join(dir, "patina.tgz"));
   await tryInstalled("../patina.tgz", emptyProject(join(dir, "project")), withoutPrivileges(dir));
+}
+
+function tryGlobal(dir) {
+  run("npm", ["install", "-g", "--prefix", dir, "--no-audit", "--no-fund", `git+file://${root}`], { cwd: dir });
+  run(join(dir, "bin/patina"), ["tour"], { cwd: dir });
+  say("ok   the tour, after a global install from a git URL");
 }
 
 async function debianTree() {

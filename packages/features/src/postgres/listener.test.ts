@@ -138,12 +138,13 @@ test.each([
   ["SELECT * FROM nowhere", "42P01"],
   ["SELECT (1", "42601"],
   ["SELECT json('no')", "22000"],
-  ["SELECT 1_000", "42601"],
+  ["SELECT 10ms", "42601"],
   ["SELECT n FROM loose", "42804"],
   ["SELECT at FROM loose", "0A000"],
   ["SAVEPOINT outside", "25P01"],
   ["BEGIN ISOLATION LEVEL SERIALIZABLE", "0A000"],
-  [`${NUMBERS} SELECT iif(i < 2000, i, 'text') FROM n LIMIT 2000`, "42804"],
+  ["SELECT user + 1 FROM jobs", "22P02"],
+  ["SELECT written - written FROM loose", "22P02"],
 ])("%s fails with %s, and the connection goes on", async (sql, code) => {
   await expect(client.query(sql)).rejects.toMatchObject({ code });
   expect(await rowsOf("SELECT count(*) FROM jobs")).toEqual([["2"]]);

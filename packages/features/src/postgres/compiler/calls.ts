@@ -2,8 +2,9 @@
 import { quoteName } from "@patina/store/threads";
 import { refusal, unsupported } from "../refusals.js";
 import type { Call, Sort, Window } from "../syntax/tree.js";
-import { itemOf, type SqlType } from "../values/sql-types.js";
+import { isNumber, itemOf, type SqlType } from "../values/sql-types.js";
 import { converted, jsonText } from "./casts.js";
+import { argumentsFor } from "./mixed-types.js";
 import { compileOperator } from "./operators.js";
 import { compile, isSameName, type Scope } from "./scope.js";
 import { type Signature, SIGNATURES } from "./signatures.js";
@@ -11,13 +12,16 @@ import { coerce, condition, oneOf, SCALE_MAX, settled, sqlOf, type Typed, typeOf
 import { forEachRow, isVolatile, stable } from "./volatile.js";
 
 /** SQLite takes a row out of a frame by undoing its step, which for these loses digits or cuts text in the wrong place. */
-const CANNOT_UNDO = /^(sum|avg|total|median|string_agg|group_concat|array_agg|json_group_\w+)$/;
+const CANNOT_UNDO = /^(sum|avg|total|median|percentile\w*|string_agg|group_concat|array_agg|jsonb?_group_\w+)$/;
 const MOVING_START = /^ \w+ (?!(between )?unbounded)/;
 /** The offset of lag is written twice, so each level of nesting would double the SQL. */
 const OFFSET_CHARS_MAX = 10_000;
 
 export function compileCall(call: Call, scope: Scope): Typed {
-  const args = call.args.map((arg) => compile(arg, scope));
+  const args = argumentsFor(
+    call.name,
+    call.args.map((arg) => compile(arg, scope)),
+  );
   const result = ofAnyType(call, args, scope) ?? bySignature(call, args);
   const hasClauses =
     call.isDistinct === true || (call.order ?? []).length > 0 || (call.filter ?? call.over) !== undefined;
@@ -41,7 +45,20 @@ export function compileCall(call: Call, scope: Scope): Typed {
     stable(aggregated.join(), `in ${call.name} with OVER`);
   const isExact = /^(sum|avg)$/.test(call.name) && args.every((arg) => ["int8", "interval"].includes(typeOf(arg)));
   const over = CANNOT_UNDO.test(call.name) && !isExact ? recomputed(call.over, scope) : call.over;
-  return { ...typed, sql: typed.sql.replace("(#)", () => clauses({ ...call, over }, aggregated, scope)) };
+  const written = (sqls: readonly string[]): string =>
+    typed.sql.replace("(#)", () => clauses({ ...call, over }, sqls, scope));
+  return { ...typed, sql: written(aggregated), ...looseAggregate(call, args, written) };
+}
+
+/** Beside a number, the greatest member is the greatest by value, and not by its text. */
+function looseAggregate(
+  { name }: Call,
+  [first]: readonly Typed[],
+  written: (sqls: string[]) => string,
+): Partial<Typed> {
+  if (first?.loose === "number" && /^(sum|min|max)$/.test(name)) return { loose: "number" };
+  if (first?.loose !== "member" || !/^(min|max)$/.test(name)) return {};
+  return { loose: "member", native: written([coerce(first, "any").sql]) };
 }
 
 /** With any EXCLUDE, SQLite computes each frame from its rows. */
@@ -66,11 +83,12 @@ function ofAnyType({ name }: Call, args: readonly Typed[], { context }: Scope): 
   if (name === "concat") return { sql: `concat(${args.map(asWritten).join()})`, type: "text" };
   if (name === "concat_ws") return { sql: `patina_concat_ws(${args.map(asWritten).join()})`, type: "text" };
   if (name === "format") return formatted(first, args.slice(1));
-  if (name === "date" && second === undefined && first.literal !== "now") return converted(first, "date");
+  if (name === "date" && second === undefined && first.literal !== "now" && !isNumber(first.type))
+    return converted(first, "date");
   if (second === undefined) return undefined;
   if (/^(nullif|min|max)$/.test(name)) return oneOf(args, (sqls) => `${name}(${sqls.join()})`);
   if (name === "mod" && third === undefined) return compileOperator("%", first, second);
-  if (name === "iif" && args.length <= 3) {
+  if (/^ii?f$/.test(name) && args.length <= 3) {
     const results = args.slice(1).map((value) => (typeof value.literal === "string" ? settled(value) : value));
     return oneOf(results, (sqls) => `iif(${condition(first)}, ${sqls.join()})`);
   }
@@ -79,6 +97,9 @@ function ofAnyType({ name }: Call, args: readonly Typed[], { context }: Scope): 
 
 function formatted(format: Typed, values: readonly Typed[]): Typed {
   const text = format.literal ?? "%";
+  // Only SQLite's format has these letters.
+  if (/%[-+ #,\d.]*[dfegxXoqQc]/.test(text.replaceAll("%%", "")))
+    return { sql: `printf(${[format, ...values].map((value) => settled(value).sql).join()})`, type: "text" };
   if (!/^(?:[^%]|%[s%])*$/.test(text)) throw unsupported("this format", "Give a literal with only %s, or use printf.");
   if (text.replaceAll("%%", "").split("%s").length - 1 > values.length)
     throw refusal("22023", "too few arguments for format()", "Give a value for each %s.");

@@ -41,8 +41,9 @@ export function converted(value: Typed, type: SqlType): Typed {
   if (itemOf(from) !== undefined && widens(from, type)) return coerce(value, type);
   if (!isCastable(from, type))
     throw unsupported(`a cast from ${from} to ${type}`, "Use extract, or cast to text first.");
-  if (type === "text") assertWritable(value);
-  const sql = `patina_cast(${value.stored ?? value.sql}, '${from}', '${type}', ${value.scale ?? -1})`;
+  if (type === "text") assertShown(value);
+  const source = value.loose === "member" && isNumber(type) ? `patina_truth_as_digit(${value.sql})` : value.sql;
+  const sql = `patina_cast(${value.stored ?? source}, '${from}', '${type}', ${value.scale ?? -1})`;
   return { sql, type, scale: scaleOf(value) };
 }
 
@@ -56,13 +57,6 @@ function isCastable(from: SqlType, to: SqlType): boolean {
   if (from === "text" || from === "any" || to === "text") return true;
   if (isTime(from)) return isTime(to) || isNumber(to);
   return [from, to].every((type) => isNumber(type) || type === "bool" || type === "json") && to !== "json";
-}
-
-function assertWritable(value: Typed): void {
-  if (value.type === "numeric" && value.scale === undefined) {
-    throw unsupported("the text of a numeric with an unknown count of digits", "Round it first: round(value, 2).");
-  }
-  assertShown(value);
 }
 
 /** Throws for a value that a client could not be given as PostgreSQL gives it. */

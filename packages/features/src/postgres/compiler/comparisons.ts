@@ -3,11 +3,14 @@ import { unsupported } from "../refusals.js";
 import type { Expression, Query } from "../syntax/tree.js";
 import { itemOf, type SqlType } from "../values/sql-types.js";
 import { assertWidth, type Column, compile, type Scope } from "./scope.js";
-import { bool, coerce, commonType, condition, settled, type Typed, typeOf } from "./typed.js";
+import { bool, coerce, commonType, condition, jsonAsText, settled, type Typed, typeOf } from "./typed.js";
 import { stable } from "./volatile.js";
 
 /** As Grafana's time filter writes its ends, whichever type the column has. */
 const INSTANT = /^\d{4}-\d\d-\d\dT[\d:.]+Z$/;
+
+/** JSON without keys and spaces, whose text tells whether it is equal. */
+const JSON_SCALAR = /^("[^"\\]*"|-?[\d.]+|true|false|null|\[\]|\{\})$/;
 
 function rowOf(node: Expression, scope: Scope): Typed[] {
   return (node.kind === "row" ? node.items : [node]).map((item) => compile(item, scope));
@@ -31,8 +34,9 @@ function rowSql(row: readonly Typed[], types: readonly SqlType[]): string {
   return sqls.length === 1 ? sqls.join() : `(${sqls.join()})`;
 }
 
-export function comparable(nodes: readonly Expression[], scope: Scope): string[] {
-  const rows = nodes.map((node) => rowOf(node, scope));
+export function comparable(nodes: readonly Expression[], scope: Scope, isEquality = false): string[] {
+  const isByText = isEquality && nodes.slice(1).every((node) => node.kind === "string" && JSON_SCALAR.test(node.text));
+  const rows = nodes.map((node) => rowOf(node, scope).map((value) => (isByText ? jsonAsText(value) : value)));
   const types = typesFor(rows);
   return rows.map((row) => rowSql(row, types));
 }
@@ -55,7 +59,7 @@ export function compileBetween({ operand, low, high }: Extract<Expression, { kin
 }
 
 export function compileInList(operand: Expression, items: readonly Expression[], scope: Scope): Typed {
-  const [value, ...others] = comparable([operand, ...items], scope);
+  const [value, ...others] = comparable([operand, ...items], scope, true);
   return bool(`${value} IN (${others.join()})`);
 }
 

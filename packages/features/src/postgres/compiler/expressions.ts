@@ -8,6 +8,7 @@ import { intervalOf } from "../values/times.js";
 import { compileCall } from "./calls.js";
 import { compileCast } from "./casts.js";
 import { comparable, compileBetween, compileInArray, compileInList, compileInQuery, compileIs } from "./comparisons.js";
+import { asNumber } from "./mixed-types.js";
 import { compileOperator, shiftedBy } from "./operators.js";
 import { assertWidth, compile, fieldIn, isSameName, type Scope, tableFrom } from "./scope.js";
 import { bool, coerce, condition, oneOf, SCALE_MAX, settled, sqlOf, type Typed, typeOf } from "./typed.js";
@@ -108,13 +109,14 @@ function prefix(operator: string, value: Typed): Typed {
   if (operator === "not") return bool(`NOT ${condition(value)}`);
   const given = typeOf(value);
   const signed: SqlType = isNumber(given) || given === "interval" ? given : "float8";
-  const { sql, type, scale } = coerce(value, operator === "~" ? "int8" : signed);
-  return { sql: `(${operator}${sql})`, type, scale };
+  const { sql, type, scale } = coerce(asNumber(value), operator === "~" ? "int8" : signed);
+  return { sql: `(${operator}${sql})`, type, scale, loose: asNumber(value).loose };
 }
 
 function binary({ operator, left, right }: Node<"binary">, scope: Scope): Typed {
   if (operator === "is") return compileIs(left, right, scope);
-  if (/^(=|<>|[<>]=?)$/.test(operator)) return bool(comparable([left, right], scope).join(` ${operator} `));
+  if (/^(=|<>|[<>]=?)$/.test(operator))
+    return bool(comparable([left, right], scope, /^(=|<>)$/.test(operator)).join(` ${operator} `));
   const first = compile(left, scope);
   if (operator === "and" || operator === "or")
     return bool(`${condition(first)} ${operator} ${condition(compile(right, scope))}`);
@@ -128,11 +130,13 @@ function binary({ operator, left, right }: Node<"binary">, scope: Scope): Typed 
     const { months, micros } = intervalOf(right.operand.text);
     if (months !== 0) return shiftedBy(first, operator === "-" ? -months : months, `${operator}(${micros})`);
   }
-  return compileOperator(operator, first, compile(right, scope));
+  const second = compile(right, scope);
+  // In a view a member is text, also after a path.
+  return compileOperator(operator, first, scope.context.isView && operator === "->>" ? settled(second) : second);
 }
 
 function collated(value: Typed, name: string): Typed {
-  if (name === "default") return value;
+  if (name === "default" || isNumber(typeOf(value))) return value;
   const collation = /^(c|posix)$/i.test(name) ? "binary" : name;
   if (!/^(binary|nocase|rtrim)$/i.test(collation)) throw unsupported(`the collation ${name}`, 'Use "C" or NOCASE.');
   return { sql: `(${coerce(value, "text").sql} COLLATE ${collation})`, type: "text" };

@@ -1,19 +1,21 @@
 /** Compiles arithmetic, concatenation and the other operators that make a value from two. */
 import { refusal, unsupported } from "../refusals.js";
+import { isPath } from "../values/json.js";
 import { isNumber, isTime, type SqlType } from "../values/sql-types.js";
 import { converted, jsonText } from "./casts.js";
+import { asNumber, asStored } from "./mixed-types.js";
 import { bool, coerce, commonType, scaleOf, SCALE_MAX, settled, type Typed, typeOf } from "./typed.js";
 
 export function compileOperator(operator: string, left: Typed, right: Typed): Typed {
   const both = (type: SqlType): string[] => [coerce(left, type).sql, coerce(right, type).sql];
   if (/^[-+*/%]$/.test(operator)) return arithmetic(operator, left, right);
   if (/^([&|]|<<|>>)$/.test(operator)) {
-    const [one, other] = both("int8");
+    const [one, other] = [left, right].map((side) => coerce(asNumber(side), "int8").sql);
     return { sql: `(${one} ${operator} ${operator.length === 1 ? other : `patina_bits(${other})`})`, type: "int8" };
   }
   if (operator === "^") return { sql: `patina_power(${both("float8").join()})`, type: "float8" };
   if (operator === "~" || operator === "~*") return bool(`patina_matches(${both("text").join()}, '${operator}')`);
-  if (operator === "glob") return bool(both("text").join(" GLOB "));
+  if (operator === "glob") return bool([left, right].map((side) => coerce(asStored(side), "text").sql).join(" GLOB "));
   if (operator === "||") return concatenation(settledBeside(left, right), settledBeside(right, left));
   if (operator !== "->" && operator !== "->>") {
     throw unsupported(`the operator ${operator}`, "Use -> and ->> for JSON, and = ANY for arrays.");
@@ -21,7 +23,11 @@ export function compileOperator(operator: string, left: Typed, right: Typed): Ty
   const json = jsonText(coerce(left, typeOf(left) === "json" ? "json" : "text").sql);
   const key = settled(right);
   if (!["text", "int8", "any"].includes(key.type)) throw missing(operator, left, right);
-  if (operator === "->>") return { sql: `patina_member_text(${json}, ${key.sql})`, type: "text" };
+  if (operator === "->>") {
+    const native = `patina_member_value(${json}, ${key.sql})`;
+    if (isPath(right.literal ?? "")) return { sql: native, type: "any", loose: "number" };
+    return { sql: `patina_member_text(${json}, ${key.sql})`, type: "text", loose: "member", native };
+  }
   // SQLite's own functions would take the member for a string without json().
   return { sql: `json(patina_member(${json}, ${key.sql}))`, type: "json" };
 }
@@ -39,9 +45,14 @@ function concatenation(left: Typed, right: Typed): Typed {
 function arithmetic(operator: string, left: Typed, right: Typed): Typed {
   const types = [typeOf(left), typeOf(right)];
   if (types.some((type) => isTime(type) || type === "interval")) return ofTimes(operator, left, right);
-  if (!types.every((type) => isNumber(type) || ["bool", "any", "unknown"].includes(type)))
+  const [one, other] = [asNumber(left), asNumber(right)];
+  return { ...ofNumbers(operator, one, other), loose: one.loose ?? other.loose };
+}
+
+function ofNumbers(operator: string, left: Typed, right: Typed): Typed {
+  if (![left, right].map(typeOf).every((type) => isNumber(type) || ["bool", "any", "unknown"].includes(type)))
     throw missing(operator, left, right);
-  const common = commonType([left, right]);
+  const common = commonType([left, right].map((side) => ({ type: typeOf(side) })));
   if (common === "unknown") throw missing(operator, left, right);
   const type = common === "bool" ? "int8" : common;
   const [one, other] = [coerce(left, type), coerce(right, type)];

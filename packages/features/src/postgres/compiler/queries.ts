@@ -1,9 +1,19 @@
 /** Compiles a query: WITH, VALUES, UNION and its kin, and LIMIT. */
 import { foldName } from "@patina/store/threads";
 import { refusal, unsupported } from "../refusals.js";
-import type { Alias, Body, Expression, Query } from "../syntax/tree.js";
+import type { Alias, Body, Expression, Query, Source } from "../syntax/tree.js";
 import { converted } from "./casts.js";
-import { assertWidth, type Column, compile, deeper, newName, type Relation, type Scope, tableFrom } from "./scope.js";
+import {
+  assertWidth,
+  type Column,
+  compile,
+  deeper,
+  isSameName,
+  newName,
+  type Relation,
+  type Scope,
+  tableFrom,
+} from "./scope.js";
 import { compileSelect, placeOf } from "./select.js";
 import { coerce, commonShape } from "./typed.js";
 import { fenced, isVolatile } from "./volatile.js";
@@ -14,7 +24,8 @@ export function compileQuery(query: Query, outer: Scope): Relation {
     const scope = { ...outer, named, isFilter: false };
     const definitions = query.named.map(({ alias, query: inner }) => {
       const sql = newName(scope);
-      const anchor = query.isRecursive && inner.body.kind === "set" ? anchorOf(inner, scope) : undefined;
+      const isRecursive = query.isRecursive || readsItself(alias.name, inner, scope);
+      const anchor = isRecursive && inner.body.kind === "set" ? anchorOf(inner, scope) : undefined;
       if (anchor !== undefined) named.set(foldName(alias.name), { sql, columns: renamed(anchor, alias) });
       const table = tableFrom(compileQuery(inner, scope));
       if (anchor?.some(({ type }, i) => type !== table.columns[i]?.type) === true) {
@@ -40,6 +51,14 @@ export function compileQuery(query: Query, outer: Scope): Relation {
   });
 }
 
+/** SQLite needs no RECURSIVE. In PostgreSQL the name then means a table or an earlier query, so these come first. */
+function readsItself(name: string, { body }: Query, { named, context }: Scope): boolean {
+  if (body.kind !== "set" || body.right.kind !== "select" || named.has(foldName(name))) return false;
+  const sources: Source[] = [...body.right.from];
+  for (const source of sources) if (source.kind === "join") sources.push(source.left, source.right);
+  return sources.some((it) => it.kind === "table" && isSameName(it.name, name)) && context.tableOf(name) === undefined;
+}
+
 /** The columns of a recursive query's first part. Later rounds may have more digits. */
 function anchorOf(query: Query, scope: Scope): Column[] {
   const body = query.body.kind === "set" ? query.body.left : query.body;
@@ -60,7 +79,10 @@ function pageOf({ limit, offset }: Query, scope: Scope): string {
     const value = compile(node, scope);
     const { sql } =
       value.type === "numeric" || value.type === "float8" ? converted(value, "int8") : coerce(value, "int8");
-    return /^\d+$/.test(sql) ? sql : `coalesce(patina_rows(${sql}, '${clause}'), ${fallback})`;
+    // SQLite has no OFFSET without a LIMIT, so its queries say LIMIT -1.
+    return /^\d+$/.test(sql) || sql === `(${fallback})`
+      ? sql
+      : `coalesce(patina_rows(${sql}, '${clause}'), ${fallback})`;
   };
   return ` LIMIT ${count(limit, "LIMIT", -1)} OFFSET ${count(offset, "OFFSET", 0)}`;
 }

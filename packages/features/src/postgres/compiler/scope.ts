@@ -106,7 +106,8 @@ function typesOf({ columns }: Relation): SqlType[] {
 /** The query with the types that it has on its own. */
 export function tableFrom(relation: Relation): Table {
   const types = typesOf(relation);
-  const columns = relation.columns.map(({ name, scale, isElapsed }, i) => ({
+  const columns = relation.columns.map(({ name, scale, isElapsed, loose }, i) => ({
+    loose,
     name,
     scale,
     isElapsed,

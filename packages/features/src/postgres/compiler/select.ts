@@ -5,9 +5,10 @@ import { refusal, tooComplex } from "../refusals.js";
 import type { Expression, Item, Select, Sort } from "../syntax/tree.js";
 import { assertOrdered, keySql, windowSql } from "./calls.js";
 import { columnNameOf } from "./column-names.js";
+import { inView } from "./mixed-types.js";
 import { type Column, compile, fieldIn, isSameName, type Relation, type Scope } from "./scope.js";
 import { compileFrom } from "./sources.js";
-import { coerce, condition, type Typed } from "./typed.js";
+import { coerce, condition, jsonAsText, type Typed } from "./typed.js";
 import { stable } from "./volatile.js";
 
 /** SQLite's own limit. */
@@ -50,7 +51,8 @@ function outputsOf(item: Item, scope: Scope): Output[] {
   const { value, alias } = item;
   try {
     const declared = value.kind === "column" ? fieldIn(scope.fields, value.table, value.name)?.name : undefined;
-    return [{ ...compile(value, scope), name: alias ?? declared ?? columnNameOf(value) }];
+    const typed = compile(value, scope);
+    return [{ ...(scope.context.isView ? inView(typed) : typed), name: alias ?? declared ?? columnNameOf(value) }];
   } catch (thrown) {
     if (!scope.context.isView || !(thrown instanceof AppError)) throw thrown;
     return [{ sql: "NULL", type: "any", name: alias ?? columnNameOf(value) }];
@@ -62,8 +64,8 @@ function clausesOf(select: Select, order: readonly Sort[], columns: readonly Out
   // A name in GROUP BY means a column of the tables first, and in ORDER BY one of the result.
   const group = (node: Expression): string => {
     const isField = node.kind === "column" && fieldIn(scope.fields, node.table, node.name) !== undefined;
-    const place = isField ? undefined : placeOf(node, columns);
-    if (place === undefined) return stable(keySql(compile(node, scope)), "in GROUP BY");
+    const place = isField ? undefined : placeOf(node, columns.map(jsonAsText));
+    if (place === undefined) return stable(keySql(jsonAsText(compile(node, scope))), "in GROUP BY");
     stable(columns[place - 1]?.sql ?? "", "in GROUP BY");
     return String(place);
   };

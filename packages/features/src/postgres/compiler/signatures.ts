@@ -129,9 +129,17 @@ const SQLITE = `
   julianday(*, …) float8
   julianday() float8
   time|strftime|timediff|printf|hex|quote|typeof|char|soundex|json_type(*, …) text
-  sqlite_version() text
+  sqlite_version|sqlite_source_id|json_array|json_object|time() text
+  current_time() text = time()
+  unistr|unistr_quote|json_array_insert(*, …) text
+  jsonb|jsonb_array|jsonb_object|jsonb_replace|jsonb_remove|jsonb_patch(*, …) any
+  jsonb_group_array|jsonb_group_object(*, …) any = @(#)
+  percentile|percentile_cont|percentile_disc(float8, float8) float8 = @(#)
+  sinh|cosh|tanh|asinh|acosh|atanh(float8) float8
+  log(float8, float8) float8
+  likelihood(*, *) same
   json|json_array|json_object|json_insert|json_replace|json_set|json_remove|json_patch|json_quote|json_pretty(*, …) text
-  json_extract(*, …) any
+  json_extract|jsonb_extract(*, …) any
   json_array_length(*, *) int8
   json_error_position(*, …) int8
   json_valid|like|glob(*, …) bool

@@ -48,11 +48,12 @@ function aliased({ sql, columns }: Table, alias: Alias, scope: Scope, isStored =
   const table = newName(scope);
   const fields = columns.map(({ name, needsCast = false, ...shape }, i) => {
     const stored = `${table}.${isStored ? quoteName(name) : `c${i}`}`;
+    const plain: Typed = needsCast
+      ? { ...shape, sql: `CAST(${stored} AS TEXT)`, loose: "member", native: stored }
+      : { ...shape, sql: stored, loose: isStored && shape.type === "text" ? "column" : shape.loose };
     // Times are stored in many forms, whose text does not sort in order of time.
     const value: Typed =
-      isStored && isTime(shape.type)
-        ? { ...shape, stored, sql: `patina_time(${stored}, '${shape.type}')` }
-        : { ...shape, sql: needsCast ? `CAST(${stored} AS TEXT)` : stored };
+      isStored && isTime(shape.type) ? { ...shape, stored, sql: `patina_time(${stored}, '${shape.type}')` } : plain;
     return { table: alias.name, name: alias.columns[i] ?? name, value };
   });
   return { sql: `${sql} AS ${table}`, fields };

@@ -13,6 +13,13 @@ export interface Typed extends Shape {
   readonly parameter?: { type: SqlType };
   /** A column of times as it is stored, which `sql` brings into one form. */
   readonly stored?: string;
+  /**
+   * May stand beside a number, with SQLite's meaning: a `column` of text, a `member` that `->>` took out of JSON, or a `number` that was
+   * computed from text and may be an integer.
+   */
+  readonly loose?: "column" | "member" | "number" | undefined;
+  /** A member with the type that it has in its JSON. A subquery passes on only the text. */
+  readonly native?: string;
   /** An interval between two times. Others cannot be shown: PostgreSQL keeps their days apart from their hours. */
   readonly isElapsed?: boolean | undefined;
 }
@@ -26,6 +33,9 @@ const WIDENING: readonly (readonly SqlType[])[] = [
   ["date", "timestamp", "timestamptz"],
   ["json", "text"],
 ];
+
+/** Text that PostgreSQL may read as a number or a time. */
+const MAY_BE_TYPED = /\d|^\s*([-+]?inf(inity)?|nan|now|today|tomorrow|yesterday|epoch)\s*$/i;
 
 export function sqlOf(value: SqlValue): string {
   if (typeof value === "string") return `'${value.replaceAll("'", "''")}'`;
@@ -62,6 +72,7 @@ export function coerce(value: Typed, type: SqlType): Typed {
   if (from === type) return { ...value, type };
   if (isTime(type) && ["date", "text", "any"].includes(from)) return { sql: `patina_time(${sql}, '${type}')`, type };
   if (from === "any" && type === "text") return { sql: `CAST(${sql} AS TEXT)`, type };
+  if (type === "any" && value.loose === "member") return { sql: value.native ?? `patina_scalar(${sql})`, type };
   if (widens(from, type)) return { sql, type, scale: scaleOf(value) };
   throw refusal("42804", `a value of type ${from} stands where ${type} is needed`, `Cast it, as in value::${type}.`);
 }
@@ -72,13 +83,19 @@ export function settled(value: Typed): Typed {
   return coerce(value, type === "unknown" ? "text" : type);
 }
 
+export function jsonAsText<Value extends Shape>(value: Value): Value {
+  return value.type === "json" ? { ...value, type: "text" } : value;
+}
+
 export function condition(value: Typed): string {
   const type = typeOf(value);
-  return type === "int8" || type === "any" ? value.sql : coerce(value, "bool").sql;
+  if (type === "text" && value.loose !== undefined) return `patina_number(${coerce(value, "any").sql})`;
+  return isNumber(type) || type === "any" ? value.sql : coerce(value, "bool").sql;
 }
 
 /** The type that all values convert to; unknown if none has a type yet. */
-export function commonType(values: readonly Shape[], isComparison = false): SqlType {
+export function commonType(values: readonly Omit<Typed, "sql">[], isComparison = false): SqlType {
+  if (isComparison ? isLooseComparison(values) : isLooseChoice(values)) return "any";
   return values.map(typeOf).reduce((common, type) => {
     if (type === "unknown") return common;
     if (isComparison && [common, type].some((it) => it === "text" || it === "any")) {
@@ -92,12 +109,36 @@ export function commonType(values: readonly Shape[], isComparison = false): SqlT
   }, "unknown");
 }
 
+const isNumeric = (value: Shape): boolean => isNumber(typeOf(value)) || typeOf(value) === "bool";
+
+/** Other text stays refused beside a number: SQLite would call it greater, whatever its digits. */
+function isLooseComparison(values: readonly Omit<Typed, "sql">[]): boolean {
+  // A year or a month sorts before its days.
+  if (values.map(typeOf).some(isTime)) return values.some(({ literal }) => /^\d{4}(-\d\d)?$/.test(literal ?? ""));
+  const texts = values.filter((value) => typeOf(value) === "text" || value.literal === "");
+  return (
+    values.some(isNumeric) &&
+    texts.length > 0 &&
+    texts.every(({ loose, literal }) => loose !== undefined || literal === "")
+  );
+}
+
+/** As in `coalesce(cpus, 'none')`. */
+function isLooseChoice(values: readonly Omit<Typed, "sql">[]): boolean {
+  const types = values.map(typeOf);
+  if (types.includes("text")) return values.some(isNumeric) || types.some(isTime);
+  const hasWord = values.some(({ literal }) => typeof literal === "string" && !MAY_BE_TYPED.test(literal));
+  return hasWord && types.some((type) => isNumber(type) || isTime(type));
+}
+
 /** What holds for a value that is any one of these. */
 export function commonShape(values: readonly Omit<Typed, "sql">[]): Omit<Typed, "sql"> {
   const given = values.filter(({ literal }) => literal !== null);
   const scales = new Set(given.map(scaleOf));
   const scale = scales.size === 1 ? [...scales][0] : undefined;
-  return { type: commonType(values), scale, isElapsed: given.every(({ isElapsed }) => isElapsed === true) };
+  const type = commonType(values);
+  const loose = type === "text" && given.every((it) => it.loose === "member") ? "member" : undefined;
+  return { type, loose, scale, isElapsed: given.every(({ isElapsed }) => isElapsed === true) };
 }
 
 /** Converts the values to one type, and makes an expression that yields one of them. */

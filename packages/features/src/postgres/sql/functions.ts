@@ -10,7 +10,7 @@ import { SETTINGS } from "../settings.js";
 import { tokensOf } from "../syntax/tokens.js";
 import { decimalResult, divisor, floatResult, integerResult } from "../values/arithmetic.js";
 import { fieldOf, formatted, truncated } from "../values/calendar.js";
-import { lengthOfArray, memberOf, memberText } from "../values/json.js";
+import { lengthOfArray, memberOf, memberText, memberValue, scalarIn } from "../values/json.js";
 import { outOfRange, roundDecimal, roundFloat } from "../values/numbers.js";
 import { likePatternOf, regExpOf } from "../values/patterns.js";
 import type { SqlType } from "../values/sql-types.js";
@@ -112,6 +112,10 @@ const OF_VALUES: Functions<Value> = {
   },
   member: (json, key) => memberOf(String(json), keyOf(key)),
   member_text: (json, key) => memberText(String(json), keyOf(key)),
+  member_value: (json, key) => memberValue(String(json), keyOf(key)),
+  scalar: (text) => scalarIn(String(text)),
+  truth_as_digit: (text) => (text === "true" || text === "false" ? scalarIn(text) : text),
+  number: (value) => (typeof value === "string" ? fromText(value || "0", "numeric") : value),
   subbytes: (value, start, length = Infinity) => bytesOf(value).subarray(...rangeOf(Number(start), Number(length))),
   field: (field, value) => {
     if (typeof value === "string") return fieldOf(String(field).toLowerCase(), value);

@@ -25,6 +25,7 @@ const [NOT, OTHER, SIGN] = [2, 6, 11];
 const SYNONYMS: Readonly<Record<string, string>> = { "==": "=", "!=": "<>", regexp: "~", "~~": "like", "~~*": "ilike" };
 const FRAME =
   /^(rows|range|groups|between|and|unbounded|preceding|following|current|row|exclude|no|others|group|ties|\d+)$/;
+const ARROW = /^->>?$/;
 const UNIT = /^(year|month|day|hour|minute|second)$/;
 const TYPE_OF_LITERAL =
   /^(date|time|timestamp|timestamptz|interval|bool|boolean|text|int|integer|bigint|numeric|jsonb?)$/;
@@ -41,6 +42,7 @@ const binary = (operator: string, left: Expression, right: Expression): Expressi
 export class ExpressionReader {
   readonly #in: Cursor;
   readonly #query: () => Query;
+  #isInKey = false;
 
   constructor(cursor: Cursor, readQuery: () => Query) {
     this.#in = cursor;
@@ -51,6 +53,8 @@ export class ExpressionReader {
   read(levelMin = 0): Expression {
     return this.#in.deeper(() => {
       let left = this.#operand();
+      // As in SQLite, `1 + meta ->> 'k'` adds the member. PostgreSQL would look for the key in a sum, which has none.
+      while (levelMin > OTHER + 1 && !this.#isInKey && ARROW.test(this.#in.word())) left = this.#operation(left, SIGN);
       for (let level = this.#level(); level >= levelMin; level = this.#level()) left = this.#operation(left, level + 1);
       return left;
     });
@@ -184,10 +188,19 @@ export class ExpressionReader {
       });
       return quantifier === "all" ? not(test) : test;
     }
-    const right = this.read(tighter);
+    const right = ARROW.test(operator) ? this.#key(tighter) : this.read(tighter);
     if (operator !== "like" && operator !== "ilike") return binary(operator, operand, right);
     const escape: Expression = this.#in.take("escape") ? this.read(tighter) : { kind: "string", text: "\\" };
     return call(`operator ${operator}`, operand, right, escape);
+  }
+
+  /** A word is no operand of arithmetic, so `meta ->> 'k' * 2` doubles the member, as in SQLite. */
+  #key(tighter: number): Expression {
+    const [next, wasInKey] = [this.#in.peek(), this.#isInKey];
+    this.#isInKey = true;
+    const key = this.read(next?.kind === "string" && Number.isNaN(Number(next.value)) ? SIGN : tighter);
+    this.#isInKey = wasInKey;
+    return key;
   }
 
   #operand(): Expression {

@@ -153,7 +153,12 @@ class QueryReader {
     let [schema, name]: [string | undefined, string] = [undefined, this.#in.name()];
     while (this.#in.take(".")) [schema, name] = [name, this.#in.name()];
     if (this.#in.word() === "(") return { kind: "function", call: this.#values.call(name), alias: this.#alias(name) };
-    return { kind: "table", schema, name, alias: this.#alias(name) };
+    const alias =
+      this.#in.word() === "indexed" && this.#in.word(1) === "by" ? { name, columns: [] } : this.#alias(name);
+    // SQLite's hints for its planner change no answer.
+    if (this.#in.take("indexed", "by")) this.#in.name();
+    else this.#in.take("not", "indexed");
+    return { kind: "table", schema, name, alias };
   }
 
   #alias(fallback: string): Alias {

@@ -15,7 +15,7 @@ type Scanned = readonly [kind: Token["kind"], value: string, end: number];
 const BLANK = /[ \t\n\f\r\ufeff]+|--[^\n\r]*/y;
 const DOLLAR_QUOTE = /\$(?:[A-Za-z_]\w*)?\$/y;
 const WORD = /[A-Za-z_\u0080-\uffff][\w$\u0080-\uffff]*/y;
-const NUMBER = /0x[\da-f]+|(?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?/iy;
+const NUMBER = /0x[\da-f]+|(?:\d+(?:_\d+)*(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?/iy;
 const PARAMETER = /\$\d+/y;
 const SYMBOL = /::|->>?|#>>?|!?~~?\*?|<[=><@]|>[=>]|[!=]=|\|\||&&|@[>@]|[^]/y;
 const ESCAPES: Readonly<Record<string, string>> = { n: "\n", t: "\t", r: "\r", b: "\b", f: "\f", "\\": "\\", "'": "'" };
@@ -83,9 +83,9 @@ function unquoted(sql: string, start: number): Scanned {
     return ["symbol", symbol, start + symbol.length];
   }
   const end = start + text.length;
-  // The rest of 1_000 would become an alias.
+  // The rest of 10ms would become an alias.
   if (matchAt(WORD, sql, end) !== "") throw refusal("42601", `trailing junk after ${text}`, "Put a space after it.");
-  return number === "" ? ["parameter", text.slice(1), end] : ["number", number.toLowerCase(), end];
+  return number === "" ? ["parameter", text.slice(1), end] : ["number", number.toLowerCase().replaceAll("_", ""), end];
 }
 
 function quoted(kind: Token["kind"], sql: string, start: number, close: string, hasEscapes = false): Scanned {

@@ -13,6 +13,10 @@ const SYNONYMS: ReadonlyMap<string, string> = new Map([
   ["decimal", "numeric"],
   ["boolean", "bool"],
   ["character", "char"],
+  ["tinyint", "int2"],
+  ["mediumint", "int4"],
+  ["nvarchar", "text"],
+  ["clob", "text"],
   ["blob", "bytea"],
 ]);
 

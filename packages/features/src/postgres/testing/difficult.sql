@@ -6,15 +6,15 @@ SELECT 'abc'::int -- fails
 SELECT app::int FROM machines -- fails
 SELECT '1.5'::int -- fails
 SELECT id FROM machines WHERE cpus = 'many' -- fails
-SELECT id FROM machines WHERE app = 7 -- fails
+SELECT id FROM machines WHERE lower(app) = 7 -- fails
 SELECT id FROM machines WHERE healthy = 'maybe' -- fails
-SELECT app + 1 FROM machines -- fails
+SELECT secret + 1 FROM machines -- fails
 SELECT '2024-02-30'::date -- fails
 SELECT (SELECT id FROM machines) -- fails
 SELECT app FROM machines, apps -- fails
 SELECT "nope" FROM machines -- fails
 SELECT 1000::numeric(4, 2) -- fails
-SELECT coalesce(cpus, app) FROM machines -- fails
+SELECT coalesce(cpus, day) FROM machines -- fails
 SELECT id FROM machines ORDER BY 3 -- fails
 SELECT id FROM machines WHERE cpus = $1 -- fails ["x"]
 SELECT 'a' || 1 + 2, -2 ^ 2, 2 * 3 % 4, NOT 1 = 2, 1 < 2 IS NULL, 1 - -1
@@ -32,7 +32,7 @@ SELECT id FROM machines LIMIT NULL
 SELECT NULL = ANY('{}'::int[]), 1 = ANY('{2,NULL}'), 1 = ANY(NULL::int[]), 1 NOT IN (2, NULL)
 SELECT 1e15::float8::text, 1e-5::float8::text, 100::float8::text, 1.50::text, '1.50'::numeric::text, 'inf'::float8
 SELECT (-0.4)::int, round(-0.4), round(-2.5::float8), 3.5::float8::int, 1e2, .5
-SELECT avg(cpus)::text FROM machines -- refused
+SELECT avg(cpus)::text FROM machines -- differs: A numeric has 15 digits
 SELECT sum(price)::text, (min(price) * 1.5)::text FROM apps
 SELECT upper('straße'), lower('ΟΔΟΣ'), length('😀'), left('😀x', 1), substr('abc', -1, 3), right('abc', -1)
 SELECT format('%s|%s', true, 1.50), format('100%%')
@@ -118,12 +118,11 @@ SELECT count(*) FROM generate_series(1, 3, NULL)
 SELECT NULL::int / 0, NULL::float8 / 0, NULL::numeric % 0
 
 -- Keys of JSON
-SELECT '{"a":1}'::jsonb->>'$.a' -- refused
+SELECT '{"a":1}'::jsonb->>'$.a' -- differs: is a path
 SELECT '{"$.a":1}'::jsonb->>'$.a', j->>'$', j->>'$ref', j->>'', j->>'[0]', j->>'a"b', j->>'a\b', j->>'length', j->>0 FROM (SELECT '{"$":4,"a":1,"$ref":2,"":3,"[0]":5,"a\"b":6,"a\\b":7}'::jsonb) v(j)
 SELECT '{"a":[7]}'::jsonb->'a'->>'[0]', '[7]'::jsonb->>'length', '[7]'::jsonb->>-2, '[]'::jsonb->>0, '"a"'::jsonb->>'a', '[[1, 2], {"a": ","}, 1.50 ]'::jsonb->>-1
 SELECT '{"a":1,"a":2}'::jsonb->>'a', '{"a":{"b":1},"\u0061":{"b":2},"c":"a"}'::json->'a'->>'b', '{"a":12345678901234567890}'::jsonb->>'a'
 SELECT meta->>$1 FROM machines -- ["$ref"]
-SELECT meta->>$1 FROM machines -- refused ["$.port"]
 SELECT '{a:1}'::json->>'a' -- fails
 SELECT ('[1,' || ']')::jsonb IS NULL -- fails
 SELECT $1::jsonb IS NULL -- fails [""]
@@ -158,7 +157,7 @@ SELECT 'inf'::numeric -- refused
 SELECT 9223372036854775807 + cpus > 0 FROM machines -- fails
 SELECT 1::bigint << 64 -- refused
 SELECT sum(0.1::float8)::text FROM generate_series(1, 10)
-SELECT id FROM machines LIMIT -1 -- fails
+SELECT id FROM machines LIMIT -2 -- fails
 SELECT id FROM machines OFFSET $1 -- fails [-1]
 SELECT id FROM machines ORDER BY id LIMIT 2.5 OFFSET 0.5::float8
 SELECT 'ab' LIKE 'a\' -- invalid

@@ -1,9 +1,17 @@
 /** PostgreSQL's `->` and `->>`. SQLite's read a key as a path, take the first of equal keys, and accept JSON5. */
+import type { SqlValue } from "@patina/base";
 import { refusal, unsupported } from "../refusals.js";
 
 const STRING = String.raw`"[^"\\]*(?:\\.[^"\\]*)*"`;
 const STRUCTURE = new RegExp(String.raw`${STRING}|[[\]{},:]`, "g");
 const BLANKS = new RegExp(String.raw`(${STRING})|\s+`, "g");
+
+const PATH_STEP = new RegExp(String.raw`\.(${STRING})|\.([^.[]+)|\[(\d+)\]|\[#(-\d+)\]`, "gy");
+
+/** SQLite's paths, such as `$.a[0]`. */
+export function isPath(key: string): boolean {
+  return /^\$[.[]/.test(key);
+}
 
 export function parsedJson(text: string): unknown {
   try {
@@ -35,14 +43,12 @@ function partsOf(json: string): string[] {
 /** A text is the key of an object, and a number the place in an array. */
 export function memberOf(json: string, key: string | number): string | null {
   const whole = parsedJson(json);
+  if (typeof key === "string" && isPath(key) && !Object.hasOwn(whole ?? {}, key)) return memberAt(json, key);
   if (typeof whole !== "object" || whole === null) {
     // Here jsonb gives the value itself and json gives NULL, and the listener has one type for both.
     if (key !== 0 && key !== -1) return null;
     throw unsupported("an item of a JSON value that is no array", "Keep the rows where json_type(value) = 'array'.");
   }
-  // Earlier releases read such a key as a path, and NULL would hide the change from their programs.
-  if (typeof key === "string" && /^\$[.[]/.test(key) && !Object.hasOwn(whole, key))
-    throw unsupported("a path after -> or ->>", "Give one key for each operator, or use json_extract.");
   if (Array.isArray(whole) !== (typeof key === "number")) return null;
   const place = typeof key === "number" && key < 0 ? key + (whole as unknown[]).length : key;
   if (!Object.hasOwn(whole, place)) return null;
@@ -54,10 +60,38 @@ export function memberOf(json: string, key: string | number): string | null {
   return parts[at]?.replace(BLANKS, "$1") ?? null;
 }
 
+function memberAt(json: string, path: string): string | null {
+  const steps = [...path.slice(1).matchAll(PATH_STEP)];
+  if (steps.map(([step]) => step).join("") !== path.slice(1))
+    throw refusal("22023", `bad JSON path: ${path}`, "Write it like $.key[0].");
+  return steps.reduce<string | null>((member, [, quoted, bare, first, last]) => {
+    if (member === null || !/^\s*[[{]/.test(member)) return null;
+    return memberOf(member, quoted === undefined ? (bare ?? Number(first ?? last)) : String(parsedJson(quoted)));
+  }, json);
+}
+
+/** The number that a text spells, with 1 and 0 for the truth values; otherwise the text. */
+export function scalarIn(text: string): SqlValue {
+  if (text === "true" || text === "false") return BigInt(text === "true");
+  if (/^-?\d{1,19}$/.test(text) && BigInt.asIntN(64, BigInt(text)) === BigInt(text)) return BigInt(text);
+  return /^-?\d+(\.\d+)?(e[-+]?\d+)?$/i.test(text) ? Number(text) : text;
+}
+
+/** What SQLite's `->>` gives: a number for a number, and text for a string. */
+export function memberValue(json: string, key: string | number): SqlValue {
+  const member = json === "null" ? null : memberOf(json, key);
+  if (member === null || member === "null") return null;
+  return member.startsWith('"') ? stringIn(member) : scalarIn(member);
+}
+
 export function memberText(json: string, key: string | number): string | null {
   const member = json === "null" ? null : memberOf(json, key);
   if (member === null || member === "null") return null;
-  const text = member.startsWith('"') ? String(parsedJson(member)) : member;
+  return member.startsWith('"') ? stringIn(member) : member;
+}
+
+function stringIn(member: string): string {
+  const text = String(parsedJson(member));
   if (!/[\0\p{Surrogate}]/u.test(text)) return text;
   throw unsupported("a JSON string with a NUL or half a character", "Take it out with ->.");
 }

@@ -43,6 +43,7 @@ export { manualBlocks, manualText } from "./tools/manual.js";
 export { needsPodman, startPodman } from "./tools/podman.js";
 export { guideBlock, PROXIES, type RunningTool, startTool, TOOLS } from "./tools/proxies.js";
 export { Runbook } from "./tools/runbook.js";
+export { serveBoth } from "./tools/serve-both.js";
 export { SteadyRequests } from "./tools/steady-requests.js";
 export { Terminal } from "./tools/terminal.js";
 export { XdsClient, type XdsOptions } from "./tools/xds-client.js";

@@ -2,16 +2,14 @@
  * Envoy and two gRPC clients in iad follow 40 machines in two regions, with the guide's configurations. A machine that should have no
  * traffic any more answers `retired`: a closed port would let the clients hide a list that is too old.
  */
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { missingPrograms, skipBecause } from "@patina/base/testing";
 import { freePorts } from "@patina/security/testing";
 import {
   type Fleet,
-  guideBlock,
   type Host,
   hostNameOf,
   outputOf,
+  serveBoth,
   type Started,
   startEnvoy,
   SteadyRequests,
@@ -19,7 +17,7 @@ import {
 } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
-import { hasPythonGrpc, serveBoth, startGrpcCaller } from "../testing/grpc-callers.js";
+import { hasPythonGrpc, startGrpcCaller } from "../testing/grpc-callers.js";
 
 const GRACE_MS = 10_000;
 const WITHIN_MS = 90_000;
@@ -106,25 +104,7 @@ async function wrongDuring(isRight: (answer: string) => boolean, work: () => Pro
 const isServed = (answer: string): boolean => answer.startsWith("127.");
 
 async function startCaller(language: "node" | "python", agent: Host): Promise<void> {
-  const [dir, { cluster }] = [join(fleet.dir, language), agent];
-  await patina(
-    "tls",
-    "client",
-    "--ca",
-    fleet.authority(cluster),
-    "--name",
-    "shop",
-    "--right",
-    "discover",
-    "--out",
-    dir,
-  );
-  const bootstrap = guideBlock(fleet, "integrate/xds", "json")
-    .replace("global-1.internal:18000", agent.xds)
-    .replaceAll("/etc/patina-client/global", join(dir, cluster));
-  const plain = bootstrap.replace('"type": "tls"', '"type": "insecure"');
-  writeFileSync(join(dir, "bootstrap.json"), language === "node" ? plain : bootstrap);
-  const caller = startGrpcCaller(language, join(dir, "bootstrap.json"));
+  const caller = await startGrpcCaller(fleet, language, agent);
   programs.push(caller);
   clients.push({ name: `gRPC for ${language}`, answers: () => caller.output().split("\n").slice(0, -1) });
 }

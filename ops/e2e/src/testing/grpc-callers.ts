@@ -1,12 +1,10 @@
-/** Real gRPC clients that call `xds:///web` in a loop and repeat no call, and machines that answer them and Envoy. */
+/** Real gRPC clients that call `xds:///web` in a loop and repeat no call. */
 import { spawnSync } from "node:child_process";
-import { once } from "node:events";
-import { createServer as createHttpServer } from "node:http";
-import { createServer as createHttp2Server } from "node:http2";
+import { writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { createServer, type Socket } from "node:net";
+import { join } from "node:path";
 import { needs } from "@patina/base/testing";
-import { type Started, startProgram } from "@patina/testkit";
+import { type Fleet, guideBlock, type Host, outputOf, type Started, startProgram } from "@patina/testkit";
 
 const require = createRequire(import.meta.url);
 
@@ -15,16 +13,16 @@ const NODE = `
   const grpc = require(${JSON.stringify(require.resolve("@grpc/grpc-js"))});
   require(${JSON.stringify(require.resolve("@grpc/grpc-js-xds"))}).register();
   const client = new grpc.Client("xds:///web", grpc.credentials.createInsecure());
-  const call = () => client.makeUnaryRequest("/test.Web/Who", Buffer.from, String, "", { deadline: Date.now() + 25000 }, (error, host) => {
+  const call = () => client.makeUnaryRequest("/test.Web/Who", Buffer.from, String, "", { deadline: Date.now() + 1000 * process.argv[1] }, (error, host) => {
     console.log(error ? "failed " + JSON.stringify(error.message) : host);
     setTimeout(call, 20);
   });
   call();`;
 const PYTHON = `
-import grpc, time
+import grpc, sys, time
 who = grpc.insecure_channel("xds:///web").unary_unary("/test.Web/Who")
 while True:
-    try: print(who(b"", timeout=25).decode(), flush=True)
+    try: print(who(b"", timeout=float(sys.argv[1])).decode(), flush=True)
     except grpc.RpcError as error: print("failed", repr(error.details()), flush=True)
     time.sleep(0.02)`;
 
@@ -32,35 +30,23 @@ export function hasPythonGrpc(): boolean {
   return !needs("python3").skip && spawnSync("python3", ["-c", "import grpc"]).status === 0;
 }
 
-export function startGrpcCaller(language: "node" | "python", bootstrap: string): Started {
-  const env = { GRPC_XDS_BOOTSTRAP: bootstrap, GRPC_VERBOSITY: "NONE", no_grpc_proxy: "127.0.0.0/8" };
+/** It runs in iad with the guide's bootstrap, and asks `agent`. Node's client has no TLS, so that agent must let it in without. */
+export async function startGrpcCaller(
+  fleet: Fleet,
+  language: "node" | "python",
+  agent: Host,
+  deadlineSeconds = 25,
+): Promise<Started> {
+  const [dir, { cluster }] = [join(fleet.dir, language), agent];
+  const holder = ["--name", "shop", "--right", "discover"];
+  await outputOf(fleet.patina("tls", "client", "--ca", fleet.authority(cluster), ...holder, "--out", dir));
+  const bootstrap = guideBlock(fleet, "integrate/xds", "json")
+    .replace("global-1.internal:18000", agent.xds)
+    .replaceAll("/etc/patina-client/global", join(dir, cluster));
+  const file = join(dir, "bootstrap.json");
+  writeFileSync(file, language === "node" ? bootstrap.replace('"type": "tls"', '"type": "insecure"') : bootstrap);
+  const env = { GRPC_XDS_BOOTSTRAP: file, GRPC_VERBOSITY: "NONE", no_grpc_proxy: "127.0.0.0/8,10.0.0.0/8" };
   return language === "node"
-    ? startProgram(process.execPath, ["-e", NODE], env)
-    : startProgram("python3", ["-c", PYTHON], env);
-}
-
-/** Answers HTTP/1.1 and gRPC on one port, with the text of `answer`. The result closes the port and its connections. */
-export async function serveBoth(host: string, port: number, answer: () => string): Promise<() => void> {
-  const first = createHttpServer({ keepAliveTimeout: 0 }, (_request, response) => response.end(answer()));
-  const second = createHttp2Server((request, response) => {
-    const text = Buffer.from(answer());
-    response.setHeader("content-type", "application/grpc");
-    response.addTrailers({ "grpc-status": "0" });
-    request.resume().once("end", () => response.end(Buffer.concat([Buffer.from([0, 0, 0, 0, text.length]), text])));
-  });
-  const sockets = new Set<Socket>();
-  const server = createServer((socket) => {
-    sockets.add(socket.on("error", () => socket.destroy()));
-    socket.once("readable", () => {
-      const start = socket.read() as Buffer | null;
-      if (start === null) return;
-      socket.unshift(start);
-      (start.toString().startsWith("PRI") ? second : first).emit("connection", socket);
-    });
-  });
-  await once(server.listen(port, host), "listening");
-  return () => {
-    server.close();
-    for (const socket of sockets) socket.destroy();
-  };
+    ? startProgram(process.execPath, ["-e", NODE, String(deadlineSeconds)], env)
+    : startProgram("python3", ["-c", PYTHON, String(deadlineSeconds)], env);
 }

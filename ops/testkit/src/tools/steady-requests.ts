@@ -29,12 +29,17 @@ export class SteadyRequests {
   #sent = 0;
 
   /** `onOutcome` gets each answer's text, or `failed` with the reason. */
-  constructor(entrance: Entrance, onOutcome?: (text: string) => void, everyMs = EVERY_MS) {
+  constructor(
+    entrance: Entrance,
+    onOutcome?: (text: string) => void,
+    everyMs = EVERY_MS,
+    answerWithinMs = ANSWER_WITHIN_MS,
+  ) {
     this.#onOutcome = onOutcome;
     this.#entrance = entrance;
     this.#timer = setInterval(() => {
       if (this.#open.size >= OPEN_MAX) return;
-      const sending: Promise<void> = this.#send().finally(() => this.#open.delete(sending));
+      const sending: Promise<void> = this.#send(answerWithinMs).finally(() => this.#open.delete(sending));
       this.#open.add(sending);
     }, everyMs);
   }
@@ -46,13 +51,13 @@ export class SteadyRequests {
     this.#agent.destroy();
   }
 
-  async #send(): Promise<void> {
+  async #send(answerWithinMs: number): Promise<void> {
     const { url, headers } = this.#entrance;
     const sentMs = performance.now();
     // Proxies repeat a GET more readily than a POST.
     const method = this.#sent++ % 2 === 0 ? "GET" : "POST";
     try {
-      const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);
+      const signal = AbortSignal.timeout(answerWithinMs);
       const sent = request(url, { method, headers, signal, agent: this.#agent }).end();
       const [response] = (await once(sent, "response")) as [IncomingMessage];
       const body = await text(response);

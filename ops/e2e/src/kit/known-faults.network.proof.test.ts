@@ -1,0 +1,83 @@
+/**
+ * Faults that Patina still has, on the real network. Each test states the right outcome, and is expected to fail. The fault is played
+ * before the test, so that an error of the kit cannot pass for it.
+ */
+import { Fleet, needsRealNetwork, Observer, type Report, succeeds, until } from "@patina/testkit";
+import { beforeAll, describe, expect, test } from "vitest";
+import { untilConsistent } from "../testing/fleets.js";
+
+const KNOWN_FAULT = { fails: true };
+const SHOWS_WITHIN_MS = 30_000;
+
+async function playOn<T>(hosts: Record<string, number>, play: (fleet: Fleet) => Promise<T>): Promise<T> {
+  const fleet = await Fleet.start({ network: "real", hosts, machines: 0 });
+  return play(fleet).finally(async () => fleet.stop());
+}
+
+/** Ends early once the report shows the fault. */
+async function reportOf(observer: Observer, shows: (report: Report) => boolean): Promise<Report> {
+  await succeeds(until("the fault shows", () => shows(observer.report()), SHOWS_WITHIN_MS));
+  return observer.stop();
+}
+
+describe("one question about a large app, 250 ms away", needsRealNetwork(), () => {
+  let report: Report;
+  beforeAll(async () => {
+    // A router's catalog would fetch the app before anybody asks.
+    const settings = { consul: undefined, prometheus: undefined };
+    report = await playOn({ global: 1, syd: 3, fra: 1 }, async (fleet) => {
+      await fleet.host("global-1").restart(settings);
+      await fleet.machines.spread("large", 6000, fleet.hosts("syd"));
+      await untilConsistent(fleet);
+      await fleet.delay(fleet.hosts("syd"), 250);
+      const asked = fleet.host("fra-1");
+      const observer = await Observer.start(fleet, {
+        apps: [],
+        interfaces: ["endpoints"],
+        at: (host) => host === asked,
+        bystander: fleet.host("syd-1"),
+      });
+      await asked.fetch("/v1/apps/large/endpoints");
+      return reportOf(observer, ({ bystanderLateSeconds }) => bystanderLateSeconds > 10);
+    });
+    console.log(`the bystander was ${report.bystanderLateSeconds.toFixed(1)} s late`);
+  });
+
+  test("delays no other app of that region", KNOWN_FAULT, () => expect(report.bystanderLateSeconds).toBe(0));
+});
+
+describe("a tunnel with a wrong MTU between two zones", needsRealNetwork(), () => {
+  let report: Report;
+  beforeAll(async () => {
+    report = await playOn({ global: 1, iad: 4 }, async (fleet) => {
+      const zones = [fleet.hosts("iad").slice(0, 2), fleet.hosts("iad").slice(2)] as const;
+      const observer = await Observer.start(fleet, {
+        apps: ["zone-0", "zone-1"],
+        interfaces: ["endpoints"],
+        lagMs: 5000,
+      });
+      fleet.drop(zones[0], { to: zones[1], aboveBytes: 1420 });
+      for (const [n, zone] of zones.entries()) await fleet.machines.spread(`zone-${n}`, 120, zone);
+      return reportOf(observer, ({ falseAges, falseAbsences }) => Math.min(falseAges, falseAbsences) > 20);
+    });
+  });
+
+  test("makes no age false", KNOWN_FAULT, () => expect(report.falseAges).toBe(0));
+  test("makes no running app absent", KNOWN_FAULT, () => expect(report.falseAbsences).toBe(0));
+});
+
+describe("a clock that was eight hours ahead for one write", needsRealNetwork(), () => {
+  let hasSpread: boolean;
+  beforeAll(async () => {
+    hasSpread = await playOn({ iad: 3 }, async (fleet) => {
+      const host = fleet.host("iad-3");
+      await host.setClock({ hours: 8 });
+      await succeeds(fleet.machines.spread("during", 1, [host]));
+      await host.correctClock();
+      await until("it takes a write", async () => succeeds(fleet.machines.spread("after", 1, [host])));
+      return succeeds(fleet.untilEqual("iad", SHOWS_WITHIN_MS));
+    });
+  });
+
+  test("holds no write back once it is right", KNOWN_FAULT, () => expect(hasSpread).toBe(true));
+});

@@ -60,9 +60,7 @@ test("a lost region comes last or is left out, also after restarts of the router
     expect(await resolver.resolve4(`web.iad.${DNS_DOMAIN}`)).toEqual([inIad?.ip]);
     const xds = await XdsClient.open(fleet.host(name).xds, { apps: ["web"], region: "iad" });
     onTestFinished(xds.close);
-    await expect
-      .poll(() => xds.lists("web").at(-1), SOON)
-      .toEqual([`0 syd ${inSyd?.address}`, `1 iad ${inIad?.address}`]);
+    await expect.poll(() => xds.lists("web").at(-1), SOON).toEqual([`0 syd ${inSyd?.address}`, "1 iad"]);
   }
   for (const name of ["global-1", "fra-1"]) await expectLastAt(name);
   await fleet.killAgents("global");

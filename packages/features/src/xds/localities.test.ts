@@ -53,9 +53,9 @@ test("there is no list while a silent region or the resolver may hide all machin
   expect(listed(region("iad"))).toEqual([]);
 });
 
-test("a lost region comes last, and gets no share of a live region's unhealthy machines", () => {
+test("a lost region comes last, and has machines only as the last resort", () => {
   const lost: PlacedRegion = { ...region("iad", "10.0.0.1:1"), contact: "lost" };
-  expect(listed(lost, region("fra", "10.0.0.2:1"))).toEqual(["fra 10.0.0.2:1", "iad 10.0.0.1:1"]);
-  expect(listed(lost, region("fra", "10.0.0.2:1", "10.0.0.3:1!"))).toEqual(["fra 10.0.0.2:1 10.0.0.3:1!"]);
+  expect(listed(lost, region("fra", "10.0.0.2:1"))).toEqual(["fra 10.0.0.2:1", "iad"]);
+  expect(listed(lost, region("fra", "10.0.0.2:1", "10.0.0.3:1!"))).toEqual(["fra 10.0.0.2:1 10.0.0.3:1!", "iad"]);
   expect(listed(lost, region("fra", "10.0.0.3:1!"))).toEqual(["iad 10.0.0.1:1"]);
 });

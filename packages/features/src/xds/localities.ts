@@ -47,16 +47,19 @@ export function localitiesOf(placement: Placement, viewpoint: Viewpoint): Locali
   // By the share of such machines, Envoy moves a part of a region's traffic to the next one.
   for (const machine of listMachines(placement.regions, rules))
     if (machine.isStarted && isLastResort(machine.reason) && byRegion.has(machine.region)) add(machine, false);
-  return withoutSpillToLost(
+  return withLostEmptied(
     [...byRegion].map(([region, targets]) => ({ region, targets })),
     placement,
   );
 }
 
-/** A lost region is for clients that reach no other machine. Envoy would also give it the share of a live region's unhealthy ones. */
-function withoutSpillToLost(localities: Locality[], { regions }: Placement): Locality[] {
-  const live = localities.filter(({ region }) => !regions.some((it) => it.region === region && it.contact === "lost"));
-  return live.some(({ targets }) => targets.some(({ isHealthy }) => !isHealthy)) ? live : localities;
+/**
+ * Clients keep their connections to listed machines, and a host that has lost power resets them at the first request after its return.
+ * So a lost region gets no machines while another has some. Its locality stays, or gRPC would keep it unchanged for 15 minutes.
+ */
+function withLostEmptied(localities: Locality[], { regions }: Placement): Locality[] {
+  const isLost = ({ region }: Locality): boolean => regions.some((it) => it.region === region && it.contact === "lost");
+  return localities.every(isLost) ? localities : localities.map((it) => (isLost(it) ? { ...it, targets: [] } : it));
 }
 
 /** One address for each machine, so that all get the same share. Its text is the same for all spellings. */

@@ -3,7 +3,7 @@ import { AppError } from "@patina/base";
 import type { EndpointRules } from "@patina/endpoints";
 import type { Cancel, Clock, View } from "@patina/view";
 import { HostNames } from "../host-names.js";
-import { localitiesOf } from "./localities.js";
+import { localitiesOf, Returns } from "./localities.js";
 import { encodeAssignment } from "./messages.js";
 
 /** Pairs of an app and a client's region. Further subscriptions are refused with `too-many`. */
@@ -29,6 +29,7 @@ interface Followed {
   readonly near: string | undefined;
   readonly listeners: Set<() => void>;
   readonly ends: Cancel[];
+  readonly returns: Returns;
   /** The last known list, which outlasts the result `unknown`. */
   bytes: Uint8Array | undefined;
   hostNames: ReadonlySet<string>;
@@ -98,7 +99,15 @@ export class Assignments {
       this.#outdate(followed);
     });
     const state = { bytes: undefined, hostNames: new Set<string>(), isWarm: false, isTrusted: false };
-    const followed: Followed = { app, near, listeners: new Set(), ends: [unwatch, cancel], names: "known", ...state };
+    const followed: Followed = {
+      app,
+      near,
+      listeners: new Set(),
+      ends: [unwatch, cancel],
+      names: "known",
+      returns: new Returns(),
+      ...state,
+    };
     this.#outdate(followed);
     return followed;
   }
@@ -126,7 +135,7 @@ export class Assignments {
     const localities = localitiesOf(placement, { near, places: view.regions, rules, addressesOf });
     followed.hostNames = hostNames;
     if (this.#awaitsNames(followed) || localities === undefined) return;
-    const bytes = encodeAssignment(app, localities);
+    const bytes = encodeAssignment(app, followed.returns.named(localities));
     if (followed.bytes === undefined || Buffer.compare(bytes, followed.bytes) !== 0) followed.bytes = bytes;
     followed.isTrusted ||=
       followed.isWarm || (placement.complete && placement.regions.every(({ grade }) => grade === "live"));

@@ -2,7 +2,7 @@
 import { defaultEndpointRules as rules } from "@patina/endpoints";
 import type { PlacedRegion } from "@patina/router";
 import { expect, test } from "vitest";
-import { localitiesOf } from "./localities.js";
+import { localitiesOf, Returns } from "./localities.js";
 
 const places = new Map([
   ["iad", { lat: 39, lon: -77 }],
@@ -58,4 +58,12 @@ test("a lost region comes last, and has machines only as the last resort", () =>
   expect(listed(lost, region("fra", "10.0.0.2:1"))).toEqual(["fra 10.0.0.2:1", "iad"]);
   expect(listed(lost, region("fra", "10.0.0.2:1", "10.0.0.3:1!"))).toEqual(["fra 10.0.0.2:1 10.0.0.3:1!", "iad"]);
   expect(listed(lost, region("fra", "10.0.0.3:1!"))).toEqual(["iad 10.0.0.1:1"]);
+});
+
+test("a region returns under a new name after each loss", () => {
+  const [returns, some] = [new Returns(), [{ ip: "10.0.0.1", port: 1, isHealthy: true }]];
+  const names = [some, [], some, some, [], some].map(
+    (targets) => returns.named([{ region: "iad", targets }])[0]?.subZone,
+  );
+  expect(names).toEqual([undefined, undefined, "return-1", "return-1", "return-1", "return-2"]);
 });

@@ -13,6 +13,7 @@ interface Target {
 /** Its place in the list is its priority. gRPC refuses gaps between priorities. */
 export interface Locality {
   readonly region: string;
+  readonly subZone?: string;
   readonly targets: readonly Target[];
 }
 
@@ -60,6 +61,25 @@ export function localitiesOf(placement: Placement, viewpoint: Viewpoint): Locali
 function withLostEmptied(localities: Locality[], { regions }: Placement): Locality[] {
   const isLost = ({ region }: Locality): boolean => regions.some((it) => it.region === region && it.contact === "lost");
   return localities.every(isLost) ? localities : localities.map((it) => (isLost(it) ? { ...it, targets: [] } : it));
+}
+
+/**
+ * gRPC for C++ and Python keeps the connections even of an emptied locality for 15 minutes. A region therefore returns under another
+ * name, which gets new connections.
+ */
+export class Returns {
+  readonly #emptied = new Set<string>();
+  readonly #counts = new Map<string, number>();
+
+  /** Call it with each list of one app. */
+  named(localities: readonly Locality[]): Locality[] {
+    return localities.map((locality) => {
+      const { region, targets } = locality;
+      if (targets.length === 0) this.#emptied.add(region);
+      else if (this.#emptied.delete(region)) this.#counts.set(region, (this.#counts.get(region) ?? 0) + 1);
+      return this.#counts.has(region) ? { ...locality, subZone: `return-${this.#counts.get(region)}` } : locality;
+    });
+  }
 }
 
 /** One address for each machine, so that all get the same share. Its text is the same for all spellings. */

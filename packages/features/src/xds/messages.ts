@@ -8,7 +8,7 @@ const { root } = protobuf.parse(`syntax = "proto3";
   message Any { string type_url = 1; bytes value = 2; }
   message UInt32Value { uint32 value = 1; }
   message Status { string message = 2; }
-  message Locality { string region = 1; }
+  message Locality { string region = 1; string sub_zone = 3; }
   message Node { string id = 1; Locality locality = 4; }
   message DiscoveryRequest {
     string version_info = 1; Node node = 2; repeated string resource_names = 3; string type_url = 4; Status error_detail = 6;
@@ -90,8 +90,8 @@ export function encodeCluster(name: string): Uint8Array {
 }
 
 export function encodeAssignment(clusterName: string, localities: readonly Locality[]): Uint8Array {
-  const endpoints = localities.map(({ region, targets }, priority) => ({
-    locality: { region },
+  const endpoints = localities.map(({ region, subZone, targets }, priority) => ({
+    locality: { region, subZone },
     priority,
     loadBalancingWeight: { value: 1 }, // Without a weight, gRPC accepts the update and fails every call.
     lbEndpoints: targets.map(({ ip, port, isHealthy }) => ({

@@ -1,11 +1,46 @@
-/** Real agents of the release b5eda3d beside those of this checkout. */
-import { buildRelease, hasRelease } from "@patina/testkit";
+/** Real agents of earlier releases beside those of this checkout. */
+import { skipBecause } from "@patina/base/testing";
+import { buildRelease, DNS_DOMAIN, Fleet, hasRelease, type Host, Observer, outputOf } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
-import { expectRows, idsOf, put, remove, untilForgotten } from "../testing/replicas.js";
+import { startQuietFleet, untilConsistent } from "../testing/fleets.js";
+import { expectRows, idsOf, put, remove, untilForgotten, WITHIN_MS } from "../testing/replicas.js";
+import { untilCheckpointed } from "../testing/restores.js";
+import { HELLO, Rolling } from "../testing/rolling.js";
+
+const LAST_RELEASE = "84c443d";
+
+/** The kit leaves these out for the sake of older releases. */
+const settings = ({ dns }: Host) => ({ "api.signed_operators": true, dns: { address: dns, domain: DNS_DOMAIN } });
+
+test(
+  "a fleet of the last release upgrades host by host under requests, and restores from the checkpoints of both",
+  { ...skipBecause(hasRelease(LAST_RELEASE) ? undefined : "no git history"), timeout: 600_000 },
+  async () => {
+    const release = buildRelease(LAST_RELEASE);
+    const fleet = await Fleet.start({ hosts: { global: 2, iad: 3 }, machines: 6, release, madeBy: release, settings });
+    onTestFinished(async () => fleet.stop());
+    const first = fleet.host("iad-1");
+    await first.client.transact([HELLO]);
+    await untilConsistent(fleet, WITHIN_MS);
+    await untilCheckpointed(first);
+
+    // In this order, routers of each release meet workers of the other.
+    const hosts = ["iad-1", "global-1", "iad-2", "iad-3", "global-2"].map((name) => fleet.host(name));
+    const rolling = new Rolling(hosts, async (host, path, init) => host.fetch(path, init));
+    await rolling.roll(async (host) => host.upgrade());
+    await expectRows(fleet, rolling.written);
+    await outputOf(fleet.patina("verify", "--all", "--within", "60"));
+    await (await Observer.start(fleet)).stop(); // It starts once every interface is right.
+
+    await untilCheckpointed(first);
+    await fleet.loseDisks("iad");
+    await fleet.startAgents("iad");
+    await expectRows(fleet, rolling.written);
+  },
+);
 
 test.skipIf(!hasRelease("b5eda3d"))(
-  "a region upgrades agent by agent under writes, and an old newcomer cannot empty it",
+  "a region of b5eda3d upgrades agent by agent under writes, and an old newcomer cannot empty it",
   async () => {
     const release = buildRelease("b5eda3d");
     const fleet = await startQuietFleet({ iad: 0 });

@@ -4,8 +4,10 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "
 import { join } from "node:path";
 import { CHECKOUT } from "./programs.js";
 
-export type Release = "b09532c" | "b5eda3d";
+export type Release = "b09532c" | "b5eda3d" | "84c443d";
 
+/** These build only with all tools, and keep the compiled SQLite in its package. */
+const EARLY: readonly Release[] = ["b09532c", "b5eda3d"];
 const SQLITE = "node_modules/better-sqlite3/build/Release/better_sqlite3.node";
 const COMPILED = `native/${process.platform}-${process.arch}-${process.versions.modules}/better_sqlite3-12.11.1.node`;
 
@@ -38,8 +40,9 @@ function buildIn(dir: string, commit: Release): void {
   const inDir = { cwd: dir, stdio: "inherit" } as const;
   execFileSync("git", ["-C", CHECKOUT, "archive", "--output", join(dir, "source.tar"), commit], inDir);
   execFileSync("tar", ["-xf", "source.tar"], inDir);
-  execFileSync("npm", ["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"], inDir);
+  const isEarly = EARLY.includes(commit);
+  if (isEarly) execFileSync("npm", ["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"], inDir);
   // Saves minutes. Its build compiles the module if this one is missing.
-  if (existsSync(join(CHECKOUT, COMPILED))) cpSync(join(CHECKOUT, COMPILED), join(dir, SQLITE));
-  execFileSync(process.execPath, ["ops/dev/ready.mjs"], inDir);
+  if (existsSync(join(CHECKOUT, COMPILED))) cpSync(join(CHECKOUT, COMPILED), join(dir, isEarly ? SQLITE : COMPILED));
+  execFileSync(process.execPath, ["ops/dev/ready.mjs", ...(isEarly ? [] : ["run"])], inDir);
 }

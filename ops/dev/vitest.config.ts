@@ -9,7 +9,7 @@ import { filesOf } from "./suites.js";
  * Starts long simulations first, since they would otherwise run last on one core. Scenarios with real agents have deadlines in
  * seconds, so they run beside a simulation, and not beside tests that start a dozen agents.
  */
-const FIRST = ["/seeds.", "/real.proof.", "/faults.proof.", "/hosts.proof.", "/tier-seeds."];
+const FIRST = ["/seeds.", "/real.proof.", "/faults.proof.", "/fleet-life.", "/tier-seeds."];
 
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {

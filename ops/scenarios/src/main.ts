@@ -1,58 +1,23 @@
 /**
  * `npm run scenarios [-- NAME…] [--list] [--seed N] [--short] [--members N] [--keep]`: replays failures of other systems in
- * simulation, plays faults of real machines on real agents, each in its own namespaces, and follows runbooks on separate
- * machines. Exits with 1 if a scenario fails. `faults` and `year` are not among the scenarios: they draw their events from a seed,
+ * simulation, and plays faults of real machines on real agents, each in its own namespaces.
+ * Exits with 1 if a scenario fails. `faults` and `year` are not among the scenarios: they draw their events from a seed,
  * and have options of their own.
  */
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { messageOf } from "@patina/base";
-import { buildRelease, runInSandbox, whyNoSandbox } from "@patina/testkit";
+import { runInSandbox, whyNoSandbox } from "@patina/testkit";
 import { faultsCommand } from "./faults/command.js";
-import { RUNBOOKS } from "./hosts/list.js";
 import { SCENARIOS } from "./list.js";
 import { REAL_SCENARIOS } from "./real/list.js";
 import type { Scenario } from "./scenario.js";
 import { yearCommand } from "./year/command.js";
 
 const SANDBOXED = fileURLToPath(new URL("./real/sandboxed.js", import.meta.url));
-const JOIN = fileURLToPath(new URL("./hosts/joining/sandboxed.js", import.meta.url));
-const FIRST_STEPS = fileURLToPath(new URL("./hosts/joining/first-steps.js", import.meta.url));
-const UPGRADE = fileURLToPath(new URL("./upgrade/sandboxed.js", import.meta.url));
-const HOSTS = fileURLToPath(new URL("./hosts/sandboxed.js", import.meta.url));
-/** Scenarios with a whole fleet. */
-const FLEETS = [
-  {
-    name: "first-steps",
-    title: "the manual's first steps on three hosts",
-    program: FIRST_STEPS,
-    argument: () => "first-steps",
-  },
-  { name: "join", title: "nine bare machines become a fleet of two regions", program: JOIN, argument: () => "join" },
-  {
-    name: "life",
-    title: "that fleet adds, splits and retires regions, and replaces keys",
-    program: JOIN,
-    argument: () => "life",
-  },
-  {
-    name: "upgrade",
-    title: "six agents go from the first release to enforced access, and back",
-    program: UPGRADE,
-    argument: () => buildRelease("b09532c"),
-  },
-];
-/** Stands for the names of all runbooks. */
-const ALL_RUNBOOKS = "runbooks";
 const INTERRUPTED = 130;
 const USAGE = "usage: npm run scenarios -- [NAME…] [--list] [--seed N] [--short] [--members N] [--keep]\n";
-const NAMES = [
-  ...SCENARIOS.map(({ id }) => id),
-  ...REAL_SCENARIOS.map(({ name }) => name),
-  ...FLEETS.map(({ name }) => name),
-  ALL_RUNBOOKS,
-  ...RUNBOOKS.map(({ name }) => name),
-];
+const NAMES = [...SCENARIOS.map(({ id }) => id), ...REAL_SCENARIOS.map(({ name }) => name)];
 
 const [first, ...rest] = process.argv.slice(2);
 if (first === "faults") process.exit(await faultsCommand(rest));
@@ -63,16 +28,12 @@ const { values, positionals } = parseOrder();
 const isChosen = (name: string): boolean => positionals.length === 0 || positionals.includes(name);
 const simulated = SCENARIOS.filter(({ id }) => isChosen(id));
 const real = REAL_SCENARIOS.filter(({ name }) => isChosen(name));
-const runbooks = RUNBOOKS.filter(({ name }) => isChosen(name) || isChosen(ALL_RUNBOOKS)).map(({ name }) => name);
 
 if (values.help) {
   process.stdout.write(helpText());
 } else if (values.list) {
   for (const { id, title } of SCENARIOS) process.stdout.write(`${id.padEnd(16)} ${title}\n`);
   for (const { name, title } of REAL_SCENARIOS) process.stdout.write(`${name.padEnd(16)} ${title}\n`);
-  for (const { name, title } of FLEETS) process.stdout.write(`${name.padEnd(16)} ${title}\n`);
-  process.stdout.write(`${ALL_RUNBOOKS.padEnd(16)} every runbook below, followed on nine machines\n`);
-  for (const { name, title } of RUNBOOKS) process.stdout.write(`${name.padEnd(16)} ${title}\n`);
   process.stdout.write(`${"faults".padEnd(16)} random faults for minutes, while clients write (\`faults --help\`)\n`);
   process.stdout.write(`${"year".padEnd(16)} a fleet's operations and accidents of a year (\`year --help\`)\n`);
 } else if (isValidOrder()) {
@@ -118,8 +79,7 @@ function simulate({ id, title, play }: Scenario): boolean {
 }
 
 async function playAll(): Promise<number> {
-  const fleets = FLEETS.filter(({ name }) => isChosen(name));
-  const cannot = real.length + runbooks.length + fleets.length === 0 ? undefined : whyNoSandbox();
+  const cannot = real.length === 0 ? undefined : whyNoSandbox();
   const options = [
     ...(values.short ? ["--short"] : []),
     ...(values.members === undefined ? [] : ["--members", values.members]),
@@ -135,13 +95,5 @@ async function playAll(): Promise<number> {
     if (ended === INTERRUPTED) return ended;
     if (ended !== 0) status = 1;
   }
-  for (const { name, program, argument } of fleets) {
-    if (cannot !== undefined) process.stdout.write(`${name}: skipped: ${cannot}\n`);
-    else status = (await runInSandbox(program, [argument()], values.keep)) || status;
-    if (status === INTERRUPTED) return status;
-  }
-  if (runbooks.length === 0) return status;
-  if (cannot === undefined) return (await runInSandbox(HOSTS, runbooks, values.keep)) || status;
-  process.stdout.write(`${ALL_RUNBOOKS}: skipped: ${cannot}\n`);
   return status;
 }

@@ -12,13 +12,15 @@ import {
   readManifest,
 } from "@patina/checkpoint";
 import { CEPH_PROGRAMS, type FaultProxy, startCephServer, startFaultProxy } from "@patina/checkpoint/testing";
-import { type Finding, Fleet, Observer, outputOf, Runbook, runPatina, until } from "@patina/testkit";
+import { type Finding, Fleet, type Host, Observer, outputOf, Runbook, runPatina, until } from "@patina/testkit";
 import { beforeAll, describe, expect, onTestFinished, test, type TestContext } from "vitest";
 import { expectRows, machinesAt, untilCheckpointed } from "../testing/restores.js";
 
 const IAD = { REGION: "iad" };
 const FRA = { REGION: "fra" };
 const FIRST_ANSWERS_S = 3;
+/** A region is lost after ten seconds. Restarted agents answer during a part of them, while they catch up. */
+const LOST_IF_SILENT_S = 5;
 const NOTICED_WITHIN_MS = 60_000;
 /** Few large rows fill an object of 8 MB. A new base shares it, unless the agent's own writes touch one of its pages meanwhile. */
 const BALLAST = { rows: 60, bytes: 400_000, atOnce: 10 };
@@ -33,6 +35,8 @@ interface Allowed {
   readonly stopping?: string;
   /** The same for workers whose machines may be left out for a while. No answer may ever have a dead machine. */
   readonly unlisted?: string;
+  /** A worker that the other members do not answer. It takes its own region for lost, and prefers the other one. */
+  readonly shunned?: Host;
 }
 
 /** Opens the runbook that the test is named after, and starts the observer. */
@@ -40,7 +44,7 @@ async function follow({ task: { name }, annotate }: TestContext) {
   const observer = await Observer.start(fleet);
   onTestFinished(async () => void (await observer.stop()));
   const page = new Runbook(name, fleet.patina);
-  const judge = async ({ stopping = "none", unlisted = "none" }: Allowed): Promise<void> => {
+  const judge = async ({ stopping = "none", unlisted = "none", shunned }: Allowed): Promise<void> => {
     expect(page.left).toEqual([]);
     for (const region of ["iad", "fra"]) await expectRows(fleet, region);
     await observer.untilRight();
@@ -48,11 +52,15 @@ async function follow({ task: { name }, annotate }: TestContext) {
     const findings = stopping === "global" ? all.filter((it) => !isOfRoutersRestart(it)) : all;
     const atRouters = all.filter(({ host }) => host.startsWith("global"));
     await annotate(`${name}: routers ${longest(atRouters)}; any host ${longest(all)}`);
-    const excused = fleet.machines
-      .lives()
-      .flatMap(({ machine }) => (machine.worker.name.startsWith(unlisted) ? [machine.id] : []));
+    const excusedAt = (host: string): string[] =>
+      fleet.machines.lives().flatMap(({ machine: { id, worker } }) => {
+        const isLost = wasLost(worker.cluster, all) || (host === shunned?.name && worker.cluster === shunned.cluster);
+        return isLost || worker.name.startsWith(unlisted) ? [id] : [];
+      });
     expect(
-      findings.filter(({ dead, missing }) => dead.length > 0 || missing.some((id) => !excused.includes(id))),
+      findings.filter(
+        ({ host, dead, missing }) => dead.length > 0 || missing.some((id) => !excusedAt(host).includes(id)),
+      ),
     ).toEqual([]);
     expect(findings.filter(({ host, silentSeconds }) => silentSeconds > 0 && !host.startsWith(stopping))).toEqual([]);
   };
@@ -65,6 +73,11 @@ async function follow({ task: { name }, annotate }: TestContext) {
  */
 function isOfRoutersRestart({ host, dead, wrongSeconds, interface: asked }: Finding): boolean {
   return dead.length === 0 && (host.startsWith("global") ? wrongSeconds <= FIRST_ANSWERS_S : asked === "placement");
+}
+
+function wasLost(region: string, findings: readonly Finding[]): boolean {
+  const silent = findings.filter(({ silentSeconds }) => silentSeconds >= LOST_IF_SILENT_S).map(({ host }) => host);
+  return fleet.hosts(region).every(({ name }) => silent.includes(name));
 }
 
 function longest(findings: readonly Finding[]): string {
@@ -127,16 +140,21 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
     const before = await machinesAt(good);
     const body = Array.from({ length: 100 }, (_, n) => ({ id: `p${n}`, app: "bank", worker: bad.name }));
     await bad.client.request("/v1/tables/machines/rows", { method: "PUT", body });
+    const overwritten = must(
+      fleet.machines.running().find(({ worker }) => worker === bad),
+      "a machine",
+    );
+    await bad.client.transact([["UPDATE machines SET cpus = 666 WHERE id = ?", [overwritten.id]]]);
     await fleet.machines.spread("bank", 2, [good, down]);
     await fleet.untilEqual("iad");
 
     expect(await page.next("checkpoint list", iad)).toContain(iad.CHECKPOINT);
     expect(await page.next("region undo", iad)).toContain("10 rows to write");
-    await page.next("region undo", iad);
+    expect(await page.next("region undo", iad)).toContain("10 rows written");
     expect(await machinesAt(bad)).toHaveLength(before.length + 92);
     expect((await fleet.patina("region", "rollback", "iad", "--to", "2020-01-01T00:00:00Z")).status).toBe(3);
     expect(readdirSync(dirname(good.nodeDir)).filter((name) => name.includes("generation"))).toEqual([]);
-    expect(await page.next("region rollback", iad)).toMatch(/machines +102/);
+    expect(await page.next("region rollback", iad)).toMatch(/machines +103/);
     await down.kill();
     expect(await page.next("region rollback", iad)).toMatch(
       /generation 2[^]*1 +begun anew[^]*2 +begun anew[^]*3 +unreachable/,
@@ -144,9 +162,10 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
     await down.start();
     for (const host of [good, down]) expect(await machinesAt(host)).toEqual(before);
     expect(await page.next("salvage list", iad)).toContain((await bad.digest()).node);
-    await page.next("salvage replay", { ...iad, WRITER: bad.name });
+    await page.next("salvage replay", { ...iad, WRITER: (await bad.digest()).node });
     await page.next("salvage dismiss", iad);
     await page.next("verify");
+    expect((await bad.client.query("SELECT id FROM machines WHERE cpus = 666")).rows).toEqual([]);
     await judge({ stopping: "iad", unlisted: "iad-3" });
   });
 
@@ -154,6 +173,7 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
     const { page, judge } = await follow(context);
     const hosts = fleet.hosts("fra");
     await untilCheckpointed(fleet.host("fra-1"));
+    const { digest } = await fleet.host("fra-1").digest();
     await fleet.loseDisks("fra");
     proxy.set({ kind: "reset" });
     for (const host of hosts) host.launch();
@@ -167,10 +187,13 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
     await fleet.startAgents("fra");
     await page.next("verify");
     await expectRows(fleet, "fra");
+    expect(await fleet.host("fra-1").digest()).toMatchObject({ digest });
 
-    expect(await page.next("region restore", FRA)).toContain("machines 16");
+    const plan = await page.next("region restore", FRA);
+    for (const part of ["machines 16", "generation"]) expect(plan).toContain(part);
     expect(await page.next("region restore", FRA)).toContain("as generation 2");
     await page.next("verify");
+    expect(await fleet.host("fra-1").digest()).toMatchObject({ digest });
     await judge({ stopping: "fra" });
   });
 
@@ -195,7 +218,9 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
     proxy.set(undefined);
     await fleet.machines.spread("web", 1, fleet.hosts("iad"));
     await untilCheckpointed(fleet.host("iad-1"));
-    for (const command of ["create", "drill", "info", "verify"]) await page.next(`checkpoint ${command}`, IAD);
+    for (const command of ["create", "drill"]) await page.next(`checkpoint ${command}`, IAD);
+    expect(await page.next("checkpoint info", IAD)).toMatch(/\bnothing\b/);
+    await page.next("checkpoint verify", IAD);
     await judge({});
   });
 
@@ -251,7 +276,7 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
     await copy.restart({ worker: copy.name });
     expect((await copy.digest()).node).not.toBe((await original.digest()).node);
     await page.next("verify", IAD);
-    await judge({ stopping: "iad-2", unlisted: "iad-2" });
+    await judge({ stopping: "iad-2", unlisted: "iad-2", shunned: original });
   });
 
   test("lost-node", async (context) => {
@@ -274,7 +299,7 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
     await fleet.untilEqual("iad");
     await fleet.remove(lost);
     await until("the others notice it", isGone, NOTICED_WITHIN_MS);
-    await page.next("members evict", { ...IAD, NODE: node });
+    expect(await page.next("members evict", { ...IAD, NODE: node })).toContain(node);
     await judge({ stopping: "iad-3", unlisted: "iad-3" });
   });
 
@@ -295,5 +320,11 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
     const report = await observer.stop();
     await annotate(`lost-region-and-checkpoints: other hosts ${longest(report.findings)}`);
     expect(report).toMatchObject({ dead: 0, silentSeconds: 0 });
+  });
+
+  test("no agent is left with a warning", async () => {
+    const warnings = async (): Promise<string[]> =>
+      (await Promise.all(fleet.hosts().map(async (host) => host.readiness()))).flatMap((it) => it.warnings ?? []);
+    await expect.poll(warnings, { timeout: NOTICED_WITHIN_MS }).toEqual([]);
   });
 });

@@ -1,4 +1,4 @@
-/** The operator's directory and the files of machines, without starting an agent. `npm run scenarios -- join` starts nine. */
+/** The operator's directory and the files of machines, without starting an agent. fleet-life.network.proof.test.ts starts nine. */
 import { X509Certificate } from "node:crypto";
 import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

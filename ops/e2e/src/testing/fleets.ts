@@ -2,8 +2,17 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { findRouter, type Fleet as FleetFile, waitUntilConsistent } from "@patina/fleet";
-import { ExpectationFailed, Fleet, type FleetOptions, type Host, type Settings } from "@patina/testkit";
+import {
+  type CommandLine,
+  ExpectationFailed,
+  Fleet,
+  type FleetOptions,
+  type Host,
+  type Settings,
+  until,
+} from "@patina/testkit";
 
+const READY_WITHIN_MS = 60_000;
 const HOLD_DOWN_MS = 300;
 const CONSISTENT_WITHIN_MS = 20_000;
 
@@ -44,4 +53,17 @@ export async function untilConsistent(fleet: Fleet, withinMs = CONSISTENT_WITHIN
   const agents = agentsIn(fleet);
   const difference = await waitUntilConsistent(agents, await findRouter(agents), withinMs);
   if (difference !== undefined) throw new ExpectationFailed(difference);
+}
+
+export function httpOf({ api, ip }: Host): string {
+  return `http://${ip}:${new URL(api).port}`;
+}
+
+/** For an agent whose certificate the kit has not issued, and so cannot check. Waits until it is ready. */
+export async function startOverHttp(host: Host, command: CommandLine = host.command): Promise<void> {
+  host.command = command;
+  host.launch();
+  const isReady = async (): Promise<boolean> =>
+    (await fetch(`${httpOf(host)}/readyz`).catch(() => undefined))?.ok === true;
+  await until(() => `${host.name} is ready: ${host.lastWords()}`, isReady, READY_WITHIN_MS);
 }

@@ -1,0 +1,57 @@
+/** The image of a host's disk is started on a second host, and later on the first one again. */
+import { cpSync } from "node:fs";
+import { join } from "node:path";
+import { PatinaClient } from "@patina/api/client";
+import { NO_CREDENTIALS, until } from "@patina/testkit";
+import { expect, onTestFinished, test } from "vitest";
+import { httpOf, SCHEDULED, startOverHttp, startQuietFleet } from "../testing/fleets.js";
+import { put, WITHIN_MS } from "../testing/replicas.js";
+
+/** What the runbook promises. */
+const DETECTED_WITHIN_MS = 30_000;
+
+test("no write is lost when two agents run as one node, or when an old disk returns", async () => {
+  const fleet = await startQuietFleet({ iad: 3 }, { ...SCHEDULED, ...NO_CREDENTIALS });
+  onTestFinished(async () => fleet.stop());
+  const [original, image] = [fleet.host("iad-3"), join(fleet.dir, "image")];
+  const expectIds = async (...ids: string[]): Promise<void> => {
+    await fleet.untilEqual("iad", WITHIN_MS);
+    expect((await original.client.query("SELECT id FROM machines ORDER BY id")).rows.flat()).toEqual(ids);
+  };
+  const copy = await fleet.install("iad");
+  await put(original, ["a"]);
+  await expectIds("a");
+  await original.stop();
+  for (const dir of ["tlsDir", "nodeDir"] as const) cpSync(original[dir], copy[dir], { recursive: true });
+  cpSync(original.nodeDir, image, { recursive: true });
+  await original.start();
+  // Until then, the original would write under a new id, and the two histories would not collide.
+  await until("all know its versions", async () => (await original.metric("patina_stable_rounds")) > 0, WITHIN_MS);
+
+  await fleet.cutOff([original]);
+  await put(original, ["b"]);
+  await startOverHttp(copy);
+  const atCopy = new PatinaClient(httpOf(copy));
+  await atCopy.transact(["INSERT INTO machines (id) VALUES ('c')"]);
+  for (const client of [atCopy, original.client]) await client.request("/v1/checkpoints", { method: "POST" });
+  await fleet.heal();
+  await expect
+    .poll(async () => original.readiness(), { timeout: DETECTED_WITHIN_MS })
+    .toMatchObject({ code: "member-doubled" });
+  expect(original.log()).toContain("another agent, started later, runs with this node's id");
+  await copy.stop();
+  await original.ready(1);
+  await fleet.add("iad"); // It starts from the checkpoints of both.
+  await expectIds("a", "b", "c");
+
+  await original.loseDisk();
+  original.launch();
+  await original.ready(1);
+  await put(original, ["d"]);
+  await expectIds("a", "b", "c", "d");
+  await original.loseDisk();
+  cpSync(image, original.nodeDir, { recursive: true });
+  original.launch();
+  await original.ready(1);
+  await expectIds("a", "b", "c", "d");
+}, 360_000);

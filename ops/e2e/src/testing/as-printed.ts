@@ -1,0 +1,121 @@
+/** Gives blank hosts of a fleet on the real network the manual's names and paths, so that its commands and examples run unchanged. */
+import { appendFileSync, cpSync, existsSync, mkdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { needs, type SkipOptions } from "@patina/base/testing";
+import {
+  CHECKOUT,
+  type CommandLine,
+  type CommandResult,
+  expectThat,
+  Fleet,
+  type Host,
+  needsRealNetwork,
+  outputOf,
+  patinaIn,
+  run,
+  runCommand,
+  until,
+} from "@patina/testkit";
+import { onTestFinished } from "vitest";
+import { startOverHttp } from "./fleets.js";
+import { WITHIN_MS } from "./replicas.js";
+
+export const STORE = "file:///var/lib/patina-checkpoints";
+
+/** Programs need these files of /etc to find their libraries, names and users. */
+const KEPT = ["ld.so.cache", "nsswitch.conf", "passwd", "group", "hosts"];
+const WITH_USUAL_PATHS =
+  'umask 077; mount --bind "$0" /etc && mount --bind "$1" /etc/patina && mount --bind "$2" /var/lib/patina && shift 2 && exec "$@"';
+
+/** Skips a test by name where such hosts cannot be made, or one of these further programs is missing. */
+export function needsBareHosts(...programs: readonly string[]): SkipOptions {
+  const packing = needs("npm", "tar");
+  return packing.skip ? packing : needsRealNetwork(...programs);
+}
+
+export class AsPrinted {
+  readonly fleet: Fleet;
+  /** The operator's working directory. */
+  readonly home: string;
+  /** The operator's environment. */
+  readonly env: Record<string, string>;
+  /** Patina's package, unpacked where it finds none of the checkout's modules. */
+  readonly installed: string;
+  /** The command line of `patina`. */
+  readonly program: CommandLine;
+
+  private constructor(fleet: Fleet) {
+    this.fleet = fleet;
+    this.home = join(fleet.dir, "home");
+    this.env = { XDG_CONFIG_HOME: this.home };
+    this.installed = join(fleet.dir, "package");
+    this.program = [process.execPath, patinaIn(this.installed)];
+  }
+
+  /** The host `iad-1` is called `iad-1.internal`. Once for each test file, since the sandbox keeps the names. */
+  static async start(hosts: Readonly<Record<string, number>>): Promise<AsPrinted> {
+    const none = Object.fromEntries(Object.keys(hosts).map((cluster) => [cluster, 0]));
+    const fleet = await Fleet.start({ network: "real", hosts: none, machines: 0 });
+    onTestFinished(async () => fleet.stop());
+    const { dir } = fleet;
+    for (const cluster of Object.entries(hosts).flatMap(([name, count]) => Array<string>(count).fill(name))) {
+      const { etc, ip, name } = fleet.blankHost(cluster);
+      rmSync(join(etc, `${cluster}.local.toml`));
+      appendFileSync("/etc/hosts", `${ip} ${name}.internal\n`);
+    }
+    for (const path of ["home", "etc/patina", "lib/patina", "lib/patina-checkpoints"])
+      mkdirSync(join(dir, path), { recursive: true });
+    for (const file of KEPT) if (existsSync(`/etc/${file}`)) cpSync(`/etc/${file}`, join(dir, "etc", file));
+    const archive = await outputOf(
+      runCommand("npm", ["pack", "--silent", "--offline", "--pack-destination", dir, CHECKOUT]),
+    );
+    run("tar", ["--no-same-owner", "-xzf", join(dir, archive.trim()), "-C", dir]);
+    run("mount", ["--bind", join(dir, "lib"), "/var/lib"]);
+    return new AsPrinted(fleet);
+  }
+
+  /** Runs `patina` as the operator. */
+  readonly attempt = async (...args: readonly string[]): Promise<CommandResult> =>
+    runCommand("env", ["-C", this.home, ...this.program, ...args], this.env);
+
+  async patina(...args: readonly string[]): Promise<string> {
+    return outputOf(this.attempt(...args));
+  }
+
+  /** Repeats a command until it succeeds with such an output, and returns that. */
+  async eventually(args: readonly string[], output = /^/): Promise<string> {
+    let last: CommandResult = { status: 1, stdout: "", stderr: "" };
+    const succeeds = async (): Promise<boolean> => {
+      last = await this.attempt(...args);
+      return last.status === 0 && output.test(last.stdout);
+    };
+    await until(() => `patina ${args.join(" ")}: ${last.stdout}${last.stderr}`, succeeds, WITHIN_MS);
+    return last.stdout;
+  }
+
+  /** The command, with this host's own /etc/patina and /var/lib/patina. */
+  on({ etc, disk }: Host, ...command: readonly string[]): CommandLine {
+    return ["sh", "-c", WITH_USUAL_PATHS, join(this.fleet.dir, "etc"), etc, disk, ...command];
+  }
+
+  /** The manual's function of this name. Without systemd, the first `join` on a host stays in the foreground as its agent. */
+  async deliver(printed: string): Promise<void> {
+    for (const line of printed.trim().split("\n")) {
+      const [name = "", file = ""] = line.split(".internal ");
+      const host = this.fleet.host(name);
+      const command = this.on(
+        host,
+        "env",
+        "-C",
+        this.home,
+        "sh",
+        "-c",
+        'exec "$@" join - < "$0"',
+        file,
+        ...this.program,
+      );
+      await (host.isWanted ? outputOf(host.run(command)) : startOverHttp(host, command));
+      expectThat(host.failures.length === 0, `${name} has failed: ${host.failures.join()}`);
+    }
+  }
+}

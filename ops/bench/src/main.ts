@@ -135,7 +135,10 @@ async function main(): Promise<number> {
   for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(130));
   process.on("exit", removeScratch);
   try {
-    await run(order);
+    await withScratch(async (dir) => {
+      process.env["TMPDIR"] = dir; // So Ctrl-C also removes the files of fleets.
+      await run(order);
+    });
     return 0;
   } catch (thrown) {
     process.stderr.write(

@@ -7,12 +7,13 @@
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { messageOf } from "@patina/base";
-import { runInSandbox, whyNoSandbox } from "@patina/testkit";
-import { faultsCommand } from "./faults/command.js";
+import { runInSandbox, whyNoRealNetwork } from "@patina/testkit";
+import { FAULTS_COMMAND } from "./faults/command.js";
 import { SCENARIOS } from "./list.js";
 import { REAL_SCENARIOS } from "./real/list.js";
+import { runSeeded } from "./runner/command.js";
 import type { Scenario } from "./scenario.js";
-import { yearCommand } from "./year/command.js";
+import { YEAR_COMMAND } from "./year/command.js";
 
 const SANDBOXED = fileURLToPath(new URL("./real/sandboxed.js", import.meta.url));
 const INTERRUPTED = 130;
@@ -20,8 +21,8 @@ const USAGE = "usage: npm run scenarios -- [NAME…] [--list] [--seed N] [--shor
 const NAMES = [...SCENARIOS.map(({ id }) => id), ...REAL_SCENARIOS.map(({ name }) => name)];
 
 const [first, ...rest] = process.argv.slice(2);
-if (first === "faults") process.exit(await faultsCommand(rest));
-if (first === "year") process.exit(await yearCommand(rest));
+if (first === "faults") process.exit(await runSeeded(FAULTS_COMMAND, rest));
+if (first === "year") process.exit(await runSeeded(YEAR_COMMAND, rest));
 
 const { values, positionals } = parseOrder();
 
@@ -79,19 +80,15 @@ function simulate({ id, title, play }: Scenario): boolean {
 }
 
 async function playAll(): Promise<number> {
-  const cannot = real.length === 0 ? undefined : whyNoSandbox();
-  const options = [
-    ...(values.short ? ["--short"] : []),
-    ...(values.members === undefined ? [] : ["--members", values.members]),
-  ];
+  const cannot = real.length === 0 ? undefined : whyNoRealNetwork();
+  const options = [values.short ? "short" : "full", values.members ?? ""];
   let status = 0;
-  for (const { name, whyNot } of real) {
-    const reason = cannot ?? whyNot?.();
-    if (reason !== undefined) {
-      process.stdout.write(`${name}: skipped: ${reason}\n`);
+  for (const { name } of real) {
+    if (cannot !== undefined) {
+      process.stdout.write(`${name}: skipped: ${cannot}\n`);
       continue;
     }
-    const ended = await runInSandbox(SANDBOXED, [...options, name], values.keep);
+    const ended = await runInSandbox(SANDBOXED, [name, ...options], values.keep);
     if (ended === INTERRUPTED) return ended;
     if (ended !== 0) status = 1;
   }

@@ -1,7 +1,4 @@
 /** Real agents for tests, scenarios and benchmarks: ops/guide/contributing/test-kit.md. */
-export { Cluster } from "./cluster/cluster.js";
-export type { Member } from "./cluster/member.js";
-export { placesOnLoopback } from "./cluster/places.js";
 export { DevFleet } from "./fleet/dev-fleet.js";
 export { DEFAULT_APP, Fleet, type FleetOptions } from "./fleet/fleet.js";
 export { DNS_DOMAIN, type Host, withoutTls } from "./fleet/host.js";
@@ -9,8 +6,9 @@ export { actAsOperator } from "./fleet/identity.js";
 export { filledApp, fillIndex } from "./fleet/large-index.js";
 export { PoorLink } from "./loopback/poor-link.js";
 export type { Machine, NewMachine } from "./fleet/machines.js";
+export { NO_CHECKPOINTS, openRegion } from "./fleet/open-region.js";
 export { S3_PROGRAMS } from "./fleet/s3-store.js";
-export { needsRealNetwork } from "./network/real-network.js";
+export { needsRealNetwork, whyNoRealNetwork } from "./network/real-network.js";
 export { NO_CREDENTIALS, type Settings, withSettings } from "./fleet/settings.js";
 export { hostNameOf } from "./loopback/names.js";
 export { type Finding, FLAWLESS, type Report, type Subject, type Verdict } from "./observer/findings.js";
@@ -33,7 +31,6 @@ export { run } from "./sandbox/command.js";
 export { Network, type Port, type Undo } from "./sandbox/network.js";
 export { playInSandbox } from "./sandbox/play-in-sandbox.js";
 export { runInSandbox, sandboxed, whyNoSandbox } from "./sandbox/sandbox.js";
-export { SmallDisk } from "./sandbox/small-disk.js";
 export { isFakeTimeInstalled, WrongClock } from "./sandbox/wrong-clock.js";
 export { startBrowser } from "./tools/browser.js";
 export { type RunningConsul, startConsul } from "./tools/consul.js";

@@ -2,34 +2,29 @@
  * Regional agents as separate, secured processes on loopback, used like a client uses them: a row is written at one agent over
  * HTTP, and a subscription at another one receives it.
  */
-import { mkdirSync } from "node:fs";
-import { join } from "node:path";
-import { Cluster, placesOnLoopback } from "@patina/testkit";
+import { Fleet, NO_CHECKPOINTS, openRegion } from "@patina/testkit";
 import { MachinePuts, PUT_ROWS } from "../machine-puts.js";
 import { Arrivals } from "../meters/arrivals.js";
 import { subscribe } from "../meters/subscription.js";
 
 export class RealAgents {
-  readonly cluster: Cluster;
+  readonly #fleet: Fleet;
   readonly #puts: MachinePuts;
   readonly #arrivals = new Arrivals();
   readonly #padding: string;
   readonly #ended = new AbortController();
 
-  private constructor(cluster: Cluster, valueBytes: number) {
-    this.cluster = cluster;
+  private constructor(fleet: Fleet, valueBytes: number) {
+    this.#fleet = fleet;
     this.#padding = "x".repeat(valueBytes);
-    this.#puts = new MachinePuts(cluster.member(0).client.url);
+    this.#puts = new MachinePuts(fleet.host("iad-1").plainApi);
   }
 
   /** Resolves once the agents see each other and the subscription is active. On failure, stops everything and throws. */
-  static async start(dir: string, size: number, valueBytes: number): Promise<RealAgents> {
-    const home = join(dir, `agents-${size}`);
-    mkdirSync(home);
-    const agents = new RealAgents(await Cluster.create(await placesOnLoopback(size), size, home), valueBytes);
+  static async start(size: number, valueBytes: number): Promise<RealAgents> {
+    const agents = new RealAgents(await Fleet.start(openRegion(size, NO_CHECKPOINTS)), valueBytes);
     try {
-      await agents.cluster.start();
-      await subscribe(agents.cluster.member(1).client.url, agents.#arrivals, agents.#ended.signal);
+      await subscribe(agents.#fleet.host("iad-2").plainApi, agents.#arrivals, agents.#ended.signal);
       return agents;
     } catch (thrown) {
       await agents.stop();
@@ -46,13 +41,13 @@ export class RealAgents {
 
   /** Bytes that all agents have sent to each other. */
   async sentBytes(): Promise<number> {
-    const each = await Promise.all(this.cluster.members.map((member) => member.metric("patina_sent_bytes_total")));
+    const each = await Promise.all(this.#fleet.workers.map((member) => member.metric("patina_sent_bytes_total")));
     return each.reduce((sum, bytes) => sum + bytes, 0);
   }
 
   async stop(): Promise<void> {
     this.#ended.abort();
     this.#puts.close();
-    await Promise.all(this.cluster.members.map((member) => member.kill()));
+    await this.#fleet.stop();
   }
 }

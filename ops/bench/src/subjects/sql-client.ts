@@ -9,12 +9,12 @@ const CONNECTIONS = 64;
 const UNUSED_MS = 3000;
 
 export class SqlClient {
-  readonly #port: number;
+  readonly #url: URL;
   readonly #requests = new Agent({ keepAlive: true, maxSockets: CONNECTIONS, timeout: UNUSED_MS });
   readonly #streams = new Agent();
 
-  constructor(port: number) {
-    this.#port = port;
+  constructor(url: string) {
+    this.#url = new URL(url);
   }
 
   async transact(statements: readonly SqlStatement[]): Promise<void> {
@@ -58,8 +58,8 @@ export class SqlClient {
 
   async #post(path: string, body: unknown, agent: Agent): Promise<IncomingMessage> {
     const order = {
-      host: "127.0.0.1",
-      port: this.#port,
+      host: this.#url.hostname,
+      port: this.#url.port,
       method: "POST",
       path,
       agent,

@@ -5,15 +5,21 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { pathToFileURL } from "node:url";
 import { must, type NodeId, type Rng, type RowWrite } from "@patina/base";
-import { listCheckpoints, type Manifest, openObjectStore, type Progress, readChain } from "@patina/checkpoint";
+import {
+  listCheckpoints,
+  type Manifest,
+  type ObjectStore,
+  openObjectStore,
+  type Progress,
+  readChain,
+} from "@patina/checkpoint";
 import { DataDir } from "@patina/data-dir";
 import { beginFrom } from "@patina/recovery";
 import { Database } from "@patina/sqlite";
 import { SqliteStore } from "@patina/store";
 import { newDbId, systemNow } from "@patina/system";
-import { Cluster, type Member, placesOnLoopback, until } from "@patina/testkit";
+import { Fleet, type Host, openRegion, until } from "@patina/testkit";
 import { latenciesWhile } from "../load/steady-writes.js";
 import { type Figure, figure, figureAlone } from "../report.js";
 import { percentile, secondsOf } from "../rounds.js";
@@ -33,33 +39,33 @@ const WHAT = {
   sync: "flush",
 } as const;
 
-export async function checkpointLargeSuite({ isQuick, dir, rng }: SuiteOptions): Promise<Figure[]> {
+export async function checkpointLargeSuite({ isQuick, rng }: SuiteOptions): Promise<Figure[]> {
   const { rows, writesMs } = isQuick ? QUICK : FULL;
-  const cluster = await Cluster.create(await placesOnLoopback(1), 1, dir, { takesCheckpoints: true });
-  const member = cluster.member(0);
-  await prefill(cluster, member, rows, rng);
-  const bytes = statSync(databaseOf(member)).size;
-  try {
-    await cluster.start();
-    await firstBase(dir);
-    const writes = { url: member.client.url, perSecond: WRITES_PER_SECOND };
+  return Fleet.with(openRegion(1), async (fleet) => {
+    const host = fleet.host("iad-1");
+    await prefill(host, rows, rng);
+    const bytes = statSync(databaseOf(host)).size;
+    const objects = openObjectStore(fleet.checkpoints, { wallMs: () => systemNow().wallMs });
+    await host.start();
+    await firstBase(objects);
+    const writes = { url: host.plainApi, perSecond: WRITES_PER_SECOND };
     const quiet = await latenciesWhile(writes, () => delay(writesMs));
-    const rssBefore = member.rssBytes();
+    const rssBefore = host.rssBytes();
     let rssPeak = rssBefore;
-    const watching = setInterval(() => (rssPeak = Math.max(rssPeak, member.rssBytes())), 50);
+    const watching = setInterval(() => (rssPeak = Math.max(rssPeak, host.rssBytes())), 50);
     let base: Manifest | undefined;
     let tookS = 0;
     const busy = await latenciesWhile(writes, async () => {
       const take = async (): Promise<Manifest> => {
-        return member.client.request("/v1/checkpoints", { method: "POST", timeoutMs: 600_000 });
+        return host.client.request("/v1/checkpoints", { method: "POST", timeoutMs: 600_000 });
       };
       tookS = await secondsOf(async () => (base = await take()));
     });
     clearInterval(watching);
-    const delta = await deltaOf(member, dir, rows, rng);
+    const delta = await deltaOf(host, objects, rows, rng);
     const baseStored = storedBytes(must(base, "a base"));
     const changed = storedBytes(delta);
-    await member.kill();
+    await host.kill();
     return [
       figure({ name: `database of ${rows.toLocaleString("en-US")} rows`, unit: "MiB", values: [bytes / MIB] }),
       figure({ name: "taking a base under 200 writes/s", unit: "s", values: [tookS] }),
@@ -77,23 +83,20 @@ export async function checkpointLargeSuite({ isQuick, dir, rng }: SuiteOptions):
         { name: "delta of 1 % of the rows, of a base", unit: "%", values: [(100 * changed) / baseStored] },
         { of: "value", atMost: 0.1 },
       ),
-      ...(await restoreFigures(dir)),
+      ...(await restoreFigures(objects, fleet.dir)),
     ];
-  } finally {
-    await member.kill();
-  }
+  });
 }
 
-/** Writes the rows into the agent's database before the agent runs. */
-async function prefill(cluster: Cluster, member: Member, rows: number, rng: Rng): Promise<void> {
-  await cluster.start(); // The agent creates its database.
-  await member.stop();
-  const node: NodeId = must(DataDir.nodeIdIn(join(member.dir, "disk", "node")), "a node");
-  const db = new Database(databaseOf(member), { readonly: true });
+/** Writes the rows into the agent's database while the agent is stopped. */
+async function prefill(host: Host, rows: number, rng: Rng): Promise<void> {
+  await host.stop();
+  const node: NodeId = must(DataDir.nodeIdIn(host.nodeDir), "a node");
+  const db = new Database(databaseOf(host), { readonly: true });
   const schemaSql = db.prepare("SELECT value FROM _patina_meta WHERE key = 'schema'").pluck().get() as string;
   db.close();
   const store = new SqliteStore({
-    path: databaseOf(member),
+    path: databaseOf(host),
     cluster: { name: "iad", generation: 1 },
     node,
     newDbId,
@@ -113,8 +116,7 @@ function machine(n: number, rng: Rng): RowWrite {
 }
 
 /** The agent takes the first base on its own. */
-async function firstBase(dir: string): Promise<void> {
-  const objects = openObjectStore(storeUrl(dir), { wallMs: () => systemNow().wallMs });
+async function firstBase(objects: ObjectStore): Promise<void> {
   await until(
     "the first base is taken",
     async () => (await listCheckpoints(objects, "iad")).length > 0,
@@ -123,9 +125,8 @@ async function firstBase(dir: string): Promise<void> {
 }
 
 /** Changes a hundredth of the rows, and returns the delta that the agent then takes on its own. */
-async function deltaOf(member: Member, dir: string, rows: number, rng: Rng): Promise<Manifest> {
+async function deltaOf(host: Host, objects: ObjectStore, rows: number, rng: Rng): Promise<Manifest> {
   const changed = Math.floor(rows / 100);
-  const objects = openObjectStore(storeUrl(dir), { wallMs: () => systemNow().wallMs });
   for (let at = 0; at < changed; at += ROWS_PER_COMMIT) {
     const updates = Array.from({ length: Math.min(ROWS_PER_COMMIT, changed - at) }, () => {
       return [
@@ -133,9 +134,9 @@ async function deltaOf(member: Member, dir: string, rows: number, rng: Rng): Pro
         [rng.below(999), `machine-${rng.below(rows)}`],
       ];
     });
-    await member.client.transact(updates);
+    await host.client.transact(updates);
   }
-  const digest = async (): Promise<string> => (await member.digest()).digest;
+  const digest = async (): Promise<string> => (await host.digest()).digest;
   let newest: Manifest | undefined;
   const hasAll = async (): Promise<boolean> => {
     newest = (await readChain(objects, "iad", "latest")).at(-1);
@@ -146,8 +147,7 @@ async function deltaOf(member: Member, dir: string, rows: number, rng: Rng): Pro
 }
 
 /** Restores the checkpoint to a new data directory, and measures each phase. */
-async function restoreFigures(dir: string): Promise<Figure[]> {
-  const objects = openObjectStore(storeUrl(dir), { wallMs: () => systemNow().wallMs });
+async function restoreFigures(objects: ObjectStore, dir: string): Promise<Figure[]> {
   const chain = await readChain(objects, "iad", "latest");
   const bytes = chain.reduce((sum, { content }) => sum + content.bytes, 0);
   const phases = new Map<Progress["phase"], number>();
@@ -180,10 +180,6 @@ function storedBytes({ content }: Manifest): number {
   return content.chunks.reduce((sum, { stored }) => sum + stored, 0);
 }
 
-function databaseOf(member: Member): string {
-  return join(member.dir, "disk", "node", "state.db");
-}
-
-function storeUrl(dir: string): string {
-  return pathToFileURL(join(dir, "checkpoints")).href;
+function databaseOf(host: Host): string {
+  return join(host.nodeDir, "state.db");
 }

@@ -1,9 +1,8 @@
 /** A region that runs for long must stop growing. Set PATINA_SOAK_MINUTES=60 to run this. */
-import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setInterval as every } from "node:timers/promises";
-import { Cluster, type Member, placesOnLoopback, succeeds, until, untilEqual } from "@patina/testkit";
+import { Fleet, type Host, openRegion, succeeds, until, untilEqual } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 
 const MINUTES = Number(process.env["PATINA_SOAK_MINUTES"] ?? 0);
@@ -21,8 +20,8 @@ const GROWTH_MAX = 1.1;
 
 type Usage = Record<"memory" | "descriptors" | "files" | "fileBytes", number>;
 
-function usageOf(member: Member): Usage {
-  const home = join(member.dir, "disk", "node");
+function usageOf(member: Host): Usage {
+  const home = member.nodeDir;
   const files = readdirSync(home, { recursive: true, encoding: "utf8" });
   return {
     memory: member.rssBytes(),
@@ -32,7 +31,7 @@ function usageOf(member: Member): Usage {
   };
 }
 
-async function writeAndDelete(member: Member, second: number): Promise<void> {
+async function writeAndDelete(member: Host, second: number): Promise<void> {
   const idsOf = (at: number): string[] => Array.from({ length: ROWS_PER_SECOND }, (_, n) => `m-${at}-${n}`);
   const role = "x".repeat(400);
   const rows = idsOf(second).map((id, n) => ({
@@ -51,7 +50,7 @@ async function writeAndDelete(member: Member, second: number): Promise<void> {
  * A live query and a watch, which each leave after five seconds. The query's rows are wide, so that the journal of live queries reaches
  * its 64 MiB in the first third of the hour. With narrow rows it grows for two hours.
  */
-async function follow({ api }: Member, second: number): Promise<void> {
+async function follow({ plainApi: api }: Host, second: number): Promise<void> {
   const app = `app-${second % 20}`;
   const body = JSON.stringify(`SELECT *, role AS again FROM machines WHERE app = '${app}'`);
   const signal = AbortSignal.timeout(5000);
@@ -63,18 +62,18 @@ async function follow({ api }: Member, second: number): Promise<void> {
   for (const answer of answers) void answer.arrayBuffer().catch(() => undefined); // The signal ends it.
 }
 
-async function replace(cluster: Cluster, old: Member): Promise<Member> {
-  const fresh = await cluster.add();
+async function replace(fleet: Fleet, old: Host): Promise<Host> {
+  const fresh = await fleet.install("iad");
   fresh.launch();
   await until(`${fresh.name} is ready`, async () => (await fresh.readiness()).ready, RESTORES_WITHIN_MS);
   await old.stop();
   const removal = async (): Promise<boolean> =>
-    succeeds(cluster.member(0).client.request(`/v1/workers/${old.name}`, { method: "DELETE" }));
+    succeeds(fleet.host("iad-1").client.request(`/v1/workers/${old.name}`, { method: "DELETE" }));
   await until(`${old.name} is removed`, removal, RESTORES_WITHIN_MS);
   return fresh;
 }
 
-async function testRestoreAndTakeBase(tester: Member, taker: Member): Promise<void> {
+async function testRestoreAndTakeBase(tester: Host, taker: Host): Promise<void> {
   await tester.client.request("/v1/checkpoints/latest/drill", { method: "POST", timeoutMs: RESTORES_WITHIN_MS });
   await taker.client.request("/v1/checkpoints", { method: "POST", timeoutMs: RESTORES_WITHIN_MS });
 }
@@ -83,15 +82,10 @@ test.skipIf(MINUTES === 0)(
   "with writes, deletions, followers and replaced hosts, memory, descriptors and files stop growing",
   { timeout: (2 * MINUTES + 5) * 60_000 },
   async () => {
-    const dir = mkdtempSync(join(tmpdir(), "patina-hour-"));
-    const cluster = await Cluster.create(await placesOnLoopback(MINUTES + 4), 3, dir, { takesCheckpoints: true });
-    onTestFinished(async () => {
-      await Promise.all(cluster.members.map(async (member) => member.kill()));
-      rmSync(dir, { recursive: true });
-    });
-    await cluster.start();
-    const [writer, reader] = [cluster.member(0), cluster.member(1)];
-    let passing = Promise.resolve(cluster.member(2));
+    const fleet = await Fleet.start(openRegion(3));
+    onTestFinished(async () => fleet.stop());
+    const [writer, reader] = [fleet.host("iad-1"), fleet.host("iad-2")];
+    let passing = Promise.resolve(fleet.host("iad-3"));
     let checkpointing = Promise.resolve();
     const samples: Usage[][] = [];
     let second = 0;
@@ -102,7 +96,7 @@ test.skipIf(MINUTES === 0)(
       await writeAndDelete(writer, second);
       if (second % 3 === 0) await follow(reader, second);
       if (second % SECONDS_PER_HOST === 30) {
-        passing = passing.then(async (old) => replace(cluster, old));
+        passing = passing.then(async (old) => replace(fleet, old));
         passing.catch((thrown: unknown) => broken.abort(thrown));
       }
       if (second % SECONDS_PER_BASE === SECONDS_PER_BASE / 2) {

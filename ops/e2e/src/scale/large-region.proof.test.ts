@@ -2,11 +2,8 @@
  * As many real agents as two cores carry. Beyond 64 members, changes travel through relays. No other test could run beside them,
  * so set PATINA_LARGE_REGION=1 to run this.
  */
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { must } from "@patina/base";
-import { Cluster, type Member, placesOnLoopback, until, untilEqual } from "@patina/testkit";
+import { Fleet, type Host, NO_CHECKPOINTS, openRegion, until, untilEqual } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 
 const SIZE = 150;
@@ -15,29 +12,29 @@ const STARTED_AT_ONCE = 10;
 const MINUTE_MS = 60_000;
 const WITHIN_MS = 6 * MINUTE_MS;
 
-async function write(member: Member, id: string): Promise<void> {
-  const body = { id, app: `app-${member.port % 7}`, worker: member.name, state: "started" };
+async function write(member: Host, id: string): Promise<void> {
+  const body = { id, app: `app-${member.name.at(-1)}`, worker: member.name, state: "started" };
   await member.client.request("/v1/tables/machines/rows", { method: "PUT", body });
 }
 
 /** One after the other, since the test needs the same cores. */
 async function untilEach(
-  members: readonly Member[],
+  members: readonly Host[],
   what: string,
-  isMet: (member: Member) => Promise<boolean>,
+  isMet: (member: Host) => Promise<boolean>,
 ): Promise<void> {
   for (const member of members)
     await until(`${member.name} ${what}`, async () => isMet(member).catch(() => false), WITHIN_MS);
 }
 
 /** Asking all agents again and again would keep them from catching up, so they are first compared in pairs. */
-async function untilAlike(members: readonly Member[]): Promise<void> {
+async function untilAlike(members: readonly Host[]): Promise<void> {
   const first = must(members[0], "a member");
   for (const member of members.slice(1)) await untilEqual([first, member], WITHIN_MS);
   await untilEqual(members, WITHIN_MS);
 }
 
-async function seenAs(member: Member, state: string): Promise<string[]> {
+async function seenAs(member: Host, state: string): Promise<string[]> {
   return (await member.members()).flatMap((it) => (it.state === state ? it.nodeId : [])).sort();
 }
 
@@ -45,13 +42,9 @@ test.skipIf(process.env["PATINA_LARGE_REGION"] !== "1")(
   "150 agents form one region, take writes, lose ten members, and end with equal rows",
   { timeout: 40 * MINUTE_MS },
   async () => {
-    const dir = mkdtempSync(join(tmpdir(), "patina-large-"));
-    const cluster = await Cluster.create(await placesOnLoopback(SIZE), SIZE, dir);
-    const { members } = cluster;
-    onTestFinished(async () => {
-      await Promise.all(members.map(async (member) => member.kill()));
-      rmSync(dir, { recursive: true });
-    });
+    const fleet = await Fleet.start(openRegion(0, NO_CHECKPOINTS));
+    onTestFinished(async () => fleet.stop());
+    const members = await Promise.all(Array.from({ length: SIZE }, async () => fleet.install("iad")));
     for (let first = 0; first < SIZE; first += STARTED_AT_ONCE) {
       const wave = members.slice(first, first + STARTED_AT_ONCE);
       for (const member of wave) member.launch();
@@ -64,7 +57,7 @@ test.skipIf(process.env["PATINA_LARGE_REGION"] !== "1")(
     await untilAlike(members);
     const dead = (await Promise.all(lost.map(async (member) => member.digest()))).map(({ node }) => node).sort();
     await Promise.all(lost.map(async (member) => member.kill()));
-    const { running } = cluster;
+    const running = members.filter(({ isRunning }) => isRunning);
     for (const member of running) await write(member, `second-${member.name}`);
     await untilEach(running, "knows the dead", async (it) => (await seenAs(it, "dead")).join() === dead.join());
 

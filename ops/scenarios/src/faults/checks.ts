@@ -1,19 +1,19 @@
 /** Checks the region and the histories of all clients, once the faults are over and no client writes any more. */
 import { seconds, until } from "@patina/testkit";
+import { divergencesAt } from "../runner/divergence.js";
 import { type Rows, rowsAt } from "./clients/client.js";
 import type { Clients } from "./clients/clients.js";
 import type { Follower } from "./clients/follower.js";
 import type { Watcher } from "./clients/watcher.js";
 import type { History } from "./history.js";
-import { waitUntilCovered } from "./region/checkpoints.js";
-import { verifyFleet } from "./region/patina.js";
-import type { Region } from "./region/region.js";
-import type { Report } from "./report.js";
+import { waitUntilCovered } from "./checkpoints.js";
+import { verifyFleet } from "./patina.js";
+import type { Region } from "./agents.js";
+import type { Report } from "../runner/report.js";
 
 const SETTLED_WITHIN_MS = 90_000;
 const WRITE_WINS_WITHIN_MS = 10_000;
 const FOLLOWED_WITHIN_MS = 30_000;
-const FORKED = "two databases issued different changes under the same origin and version";
 
 interface Parts {
   readonly region: Region;
@@ -33,17 +33,7 @@ export async function checkAfterFaults(parts: Parts): Promise<void> {
   await checkFollowers(clients.followers, rows, report);
   await checkWatchers(clients.watchers, rows, report);
   report.check("`patina verify` finds equal copies and a correct index", await verifyFleet(region));
-  const divergences = await Promise.all(
-    region.agents.map(async (agent) => {
-      const count = await agent.member.metric("patina_divergence_total");
-      const isForked = agent.member.logged().some(({ msg }) => msg === FORKED);
-      return [
-        ...(count > 0 ? [`${agent.name} saw equal holdings with unequal digests ${count} times`] : []),
-        ...(isForked ? [`${agent.name} saw a forked history`] : []),
-      ];
-    }),
-  );
-  report.check("no divergence", divergences.flat());
+  report.check("no divergence", await divergencesAt(region.fleet.workers));
 }
 
 /** Compares every agent's rows with the histories. Returns the rows. */

@@ -1,7 +1,8 @@
 /** The writes that clients have sent to agents, with the outcome of each as its client knows it. */
 import { AppError, type Holdings, holds } from "@patina/base";
 import { systemNow } from "@patina/system";
-import type { Agent } from "./region/agent.js";
+import { until } from "@patina/testkit";
+import type { Agent } from "./agents.js";
 
 /** The version that a write has created. */
 export interface Committed {
@@ -32,6 +33,7 @@ export class History {
   readonly writes: Write[] = [];
   /** Why agents have refused writes, with the number of times. */
   readonly refusals = new Map<string, number>();
+  readonly #open = new Set<Write>();
 
   /** Sends a write, and remembers its outcome. */
   async send(agent: Agent, request: (id: string) => Promise<Committed>): Promise<Write> {
@@ -47,6 +49,7 @@ export class History {
       wasLate: false,
     };
     this.writes.push(write);
+    this.#open.add(write);
     try {
       write.committed = await request(write.id);
       write.acknowledgedMs = systemNow().monotonicMs;
@@ -56,8 +59,15 @@ export class History {
       if (thrown.code === "agent-unreachable") return write;
       write.outcome = "refused";
       this.refusals.set(thrown.code, (this.refusals.get(thrown.code) ?? 0) + 1);
+    } finally {
+      this.#open.delete(write);
     }
     return write;
+  }
+
+  /** Waits until the clients of these writes have an answer, or have given up. */
+  async untilOver(writes: readonly Write[]): Promise<void> {
+    await until("writes are over", () => !writes.some((write) => this.#open.has(write)));
   }
 
   /** The acknowledged writes that must still be there. */

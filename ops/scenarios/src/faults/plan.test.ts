@@ -1,6 +1,7 @@
 /** A failing run is reduced by leaving faults out, so the other faults must stay as they were. */
 import { expect, test } from "vitest";
-import { chosenFaults, KINDS, planFaults } from "./plan.js";
+import { chosen } from "../runner/plan.js";
+import { KINDS, planFaults } from "./plan.js";
 
 const AGENTS = 5;
 const HOUR_MS = 3_600_000;
@@ -13,15 +14,15 @@ test("the same seed draws the same faults, and another seed draws others", () =>
 test("an hour has every kind of fault, and none lasts longer than the run", () => {
   const faults = planFaults(1, AGENTS, HOUR_MS);
   expect(new Set(faults.map(({ kind }) => kind))).toEqual(new Set(KINDS));
-  expect(faults.filter(({ atMs, lastsMs }) => atMs + lastsMs > HOUR_MS)).toEqual([]);
+  expect(faults.filter(({ afterMs, lastsMs }) => afterMs + lastsMs > HOUR_MS)).toEqual([]);
 });
 
 test("faults are chosen by kind and by number, and keep their time and agents", () => {
   const faults = planFaults(1, AGENTS, HOUR_MS);
   const [first, second] = faults;
-  expect(chosenFaults(faults, ["1", "2"], [])).toEqual([first, second]);
-  expect(chosenFaults(faults, ["kill"], [])).toEqual(faults.filter(({ kind }) => kind === "kill"));
-  expect(chosenFaults(faults, [], ["kill", "1"])).toEqual(
+  expect(chosen(faults, { only: ["1", "2"] })).toEqual([first, second]);
+  expect(chosen(faults, { only: ["kill"] })).toEqual(faults.filter(({ kind }) => kind === "kill"));
+  expect(chosen(faults, { without: ["kill", "1"] })).toEqual(
     faults.filter(({ kind, number }) => kind !== "kill" && number !== 1),
   );
 });

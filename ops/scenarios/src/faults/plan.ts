@@ -1,31 +1,12 @@
-/** Draws the faults of a run from its seed, before it starts. So a run without some kinds of fault has the others unchanged. */
+/** Draws the faults of a run from its seed. */
 import { must, Rng } from "@patina/base";
+import type { Planned } from "../runner/plan.js";
 
-export const KINDS = [
-  "kill",
-  "pause",
-  "empty-disk",
-  "old-disk",
-  "partition",
-  "isolate",
-  "one-way-cut",
-  "loss",
-  "clock",
-  "full-disk",
-  "kill-all",
-  "rolling-restart",
-  "kill-router",
-  "cut-global",
-] as const;
+export type Kind = keyof typeof WEIGHTS;
 
-export type Kind = (typeof KINDS)[number];
-
-export interface PlannedFault {
+export interface PlannedFault extends Planned<Kind> {
   /** From 1 on. `--only` and `--without` accept it as well as a kind. */
   readonly number: number;
-  readonly kind: Kind;
-  readonly atMs: number;
-  readonly lastsMs: number;
   /** The agents in random order. A fault affects the first one, or the first few. */
   readonly agents: readonly number[];
   /** A random number from 0 to 1, for whatever else the fault needs. */
@@ -33,7 +14,7 @@ export interface PlannedFault {
 }
 
 /** Rarer kinds affect all agents, and would leave no time for others. */
-const WEIGHTS: Readonly<Record<Kind, number>> = {
+const WEIGHTS = {
   kill: 4,
   pause: 3,
   "empty-disk": 2,
@@ -50,6 +31,8 @@ const WEIGHTS: Readonly<Record<Kind, number>> = {
   "cut-global": 1,
 };
 
+export const KINDS = Object.keys(WEIGHTS) as Kind[];
+
 const EVERY_MS = { from: 1500, to: 6000 };
 const LASTS_MS = { from: 1000, to: 20_000 };
 
@@ -61,22 +44,11 @@ export function planFaults(seed: number, agents: number, durationMs: number): Pl
     faults.push({
       number: faults.length + 1,
       kind: must(rng.pick(kinds), "a kind of fault"),
-      atMs,
+      afterMs: atMs,
       lastsMs: Math.min(rng.between(LASTS_MS.from, LASTS_MS.to), durationMs - atMs),
       agents: rng.shuffle(Array.from({ length: agents }, (_, n) => n)),
       amount: rng.float(),
     });
   }
   return faults;
-}
-
-/** The faults that a user has chosen by kind or number. */
-export function chosenFaults(
-  faults: readonly PlannedFault[],
-  only: readonly string[],
-  without: readonly string[],
-): PlannedFault[] {
-  const isIn = (names: readonly string[], { kind, number }: PlannedFault): boolean =>
-    names.includes(kind) || names.includes(String(number));
-  return faults.filter((fault) => (only.length === 0 || isIn(only, fault)) && !isIn(without, fault));
 }

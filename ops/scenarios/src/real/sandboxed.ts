@@ -1,32 +1,36 @@
-/**
- * Runs inside a sandbox: plays one scenario and exits. `main.ts` starts it as the first process of a process namespace, so that
- * everything it has started ends with it.
- */
-import { parseArgs } from "node:util";
+/** Plays one scenario in a sandbox: starts its region, causes its faults, and checks that no effect of them is left. */
 import { must } from "@patina/base";
+import { expectThat, Fleet, NO_CHECKPOINTS, openRegion, playInSandbox, untilEqual, untilJoined } from "@patina/testkit";
+import { divergencesAt } from "../runner/divergence.js";
+import { Report } from "../runner/report.js";
 import { REAL_SCENARIOS } from "./list.js";
-import { playScenario } from "./play.js";
+import type { Stage } from "./scenario.js";
+import { Writer } from "./writer.js";
 
-const INTERRUPTED = 130;
+const WHOLE_WITHIN_MS = 60_000;
 
-const { values, positionals } = parseArgs({
-  options: { short: { type: "boolean", default: false }, members: { type: "string" } },
-  allowPositionals: true,
-});
-const [name, dir] = positionals;
-// The kernel ignores signals to the first process of a namespace unless it handles them.
-for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => process.exit(INTERRUPTED));
-process.stdin.on("end", () => process.exit(INTERRUPTED)).resume();
-
-const hasPassed = await playScenario(
-  must(
-    REAL_SCENARIOS.find((scenario) => scenario.name === name),
-    "a scenario of the list",
-  ),
-  {
-    dir: must(dir, "an empty directory"),
-    isShort: values.short,
-    members: values.members === undefined ? undefined : Number(values.members),
-  },
+/** `count` replaces the scenario's own number of members, unless it is empty. */
+const [name, length, count] = process.argv.slice(2);
+const scenario = must(
+  REAL_SCENARIOS.find((each) => each.name === name),
+  "a scenario of the list",
 );
-process.exit(hasPassed ? 0 : 1);
+
+await playInSandbox(`${name}: ${scenario.title}`, async (under) => {
+  const { say } = new Report();
+  const size: Stage["size"] = ({ full, short }) => (length === "short" ? short : full);
+  const region = openRegion(Number(count) || size(scenario.members), scenario.takesCheckpoints ? {} : NO_CHECKPOINTS);
+  const fleet = await Fleet.start({ ...region, network: "real", under });
+  const [members, writer] = [fleet.workers, new Writer()];
+  say(`${members.length} members know each other`);
+  await scenario.play({ fleet, members, writer, size, say });
+  await untilJoined(members, WHOLE_WITHIN_MS);
+  await untilEqual(members, WHOLE_WITHIN_MS);
+  const divergences = await divergencesAt(members);
+  expectThat(divergences.length === 0, divergences.join(", "));
+  const missing = await writer.missingAt(fleet.host("iad-1")); // The other members have the same rows.
+  expectThat(missing.length === 0, `acknowledged and gone: ${missing.length}, e.g. ${missing.slice(0, 3).join(", ")}`);
+  say(
+    `ok: members alive, digests and holdings equal, ${writer.acknowledged.size} acknowledged rows there, no divergence`,
+  );
+});

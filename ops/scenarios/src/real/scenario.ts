@@ -1,15 +1,13 @@
 /** A fault of real machines, played on real agents in a sandbox. */
-import type { Cluster, Network } from "@patina/testkit";
-import type { Writer } from "./cluster/writer.js";
+import type { Fleet, Host } from "@patina/testkit";
+import type { Writer } from "./writer.js";
 
 export interface Scenario {
   readonly name: string;
   readonly title: string;
   readonly members: Sizes;
-  /** True if the members take checkpoints, to a directory beside their own. */
+  /** True if the members take checkpoints. */
   readonly takesCheckpoints?: boolean;
-  /** Why the scenario cannot be played here. */
-  readonly whyNot?: () => string | undefined;
   /** Throws `ExpectationFailed`. The conditions that every cluster must meet at the end are checked afterwards. */
   readonly play: (stage: Stage) => Promise<void>;
 }
@@ -21,11 +19,9 @@ export interface Sizes {
 }
 
 export interface Stage {
-  readonly cluster: Cluster;
-  readonly network: Network;
+  readonly fleet: Fleet;
+  readonly members: readonly Host[];
   readonly writer: Writer;
-  /** Starts the members, and waits until all see each other. A scenario can prepare disks and clocks before. */
-  readonly start: () => Promise<void>;
   /** Returns the value for this run. */
   readonly size: (sizes: Sizes) => number;
   /** Prints a step. */

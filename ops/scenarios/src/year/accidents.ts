@@ -1,19 +1,16 @@
 /** Plays an accident, ends it, and says which wrong answers the guide expects meanwhile. */
-import { setTimeout as delay } from "node:timers/promises";
 import { Rng } from "@patina/base";
 import { monotonicMs } from "@patina/system";
 import type { Host } from "@patina/testkit";
+import { type Fault, playFault } from "../runner/plan.js";
 import type { Allowance } from "./checks/verdicts.js";
 import { DELAYS_MS } from "./delays.js";
 import type { Accident, PlannedAccident } from "./plan.js";
 import { SERVED_APP } from "./services.js";
 import { disturb, GLOBAL, REGIONS, type Scene, startBlank } from "./world.js";
 
-interface Happening {
-  readonly to: string;
+interface Happening extends Required<Fault> {
   readonly allowance: Allowance;
-  readonly begin: () => Promise<unknown>;
-  readonly end: () => Promise<unknown>;
 }
 
 /** Undefined if the accident finds nothing to hit. */
@@ -31,17 +28,15 @@ const PREPARE: Readonly<Record<Accident, Prepare>> = {
   "registrar-down": registrarDown,
 };
 
-export async function playAccident(scene: Scene, { kind, afterMs, lastsMs, seed }: PlannedAccident): Promise<void> {
-  await delay(afterMs);
-  const happening = PREPARE[kind](scene, new Rng(seed));
-  if (happening === undefined) return scene.say(`${kind} finds nothing to hit`);
-  scene.say(`${kind} hits ${happening.to}`);
-  const endAllowance = scene.verdicts.allow(happening.allowance);
-  await happening.begin();
-  await delay(lastsMs);
-  await happening.end();
-  endAllowance(DELAYS_MS.recovery);
-  scene.say(`${kind} has ended`);
+export async function playAccident(scene: Scene, planned: PlannedAccident): Promise<void> {
+  let endAllowance: ((afterMs: number) => void) | undefined;
+  const prepare = (): Fault | undefined => {
+    const happening = PREPARE[planned.kind](scene, new Rng(planned.seed));
+    endAllowance = happening && scene.verdicts.allow(happening.allowance);
+    return happening;
+  };
+  await playFault(planned, prepare, scene.say);
+  endAllowance?.(DELAYS_MS.recovery);
 }
 
 function atHost(prepare: (scene: Scene, host: Host) => Pick<Happening, "begin" | "end">): Prepare {

@@ -1,18 +1,19 @@
 /** What the seeds of a year draw. */
 import { expect, test } from "vitest";
-import { ACCIDENTS, chosenEpisodes, DAYS, OPERATIONS, planYear } from "./plan.js";
+import { chosen } from "../runner/plan.js";
+import { ACCIDENTS, DAYS, OPERATIONS, planYear } from "./plan.js";
 
 const YEARS = Array.from({ length: 20 }, (_, n) => planYear(n + 1));
 
 test("a seed always draws the same year, and a part of it keeps its episodes", () => {
   expect(planYear(7)).toEqual(YEARS[6]);
   expect(planYear(8)).not.toEqual(YEARS[6]);
-  expect(chosenEpisodes(planYear(7), ["2", "renew"])).toEqual([planYear(7)[1], planYear(7).at(-1)]);
+  expect(chosen(planYear(7), { only: ["2", "renew"] })).toEqual([planYear(7)[1], planYear(7).at(-1)]);
 });
 
 test("the first twenty seeds have every operation and every accident five times or more, and accidents overlap", () => {
   const episodes = YEARS.flat();
-  const drawn = episodes.flatMap(({ operation, accidents }) => [operation, ...accidents.map(({ kind }) => kind)]);
+  const drawn = episodes.flatMap((episode) => [episode, ...episode.accidents]).map(({ kind }) => kind);
   expect([...OPERATIONS, ...ACCIDENTS].filter((name) => drawn.filter((it) => it === name).length < 5)).toEqual([]);
   expect(episodes.filter(({ accidents }) => accidents.length > 1).length).toBeGreaterThan(20);
 });

@@ -1,5 +1,6 @@
 /** Draws a year from its seed, before it starts: what operators do, which accidents meet them, and how many days lie between. */
 import { must, Rng } from "@patina/base";
+import type { Planned } from "../runner/plan.js";
 
 export const OPERATIONS = [
   "upgrade",
@@ -33,11 +34,7 @@ export const ACCIDENTS = [
 export type Operation = (typeof OPERATIONS)[number];
 export type Accident = (typeof ACCIDENTS)[number];
 
-export interface PlannedAccident {
-  readonly kind: Accident;
-  /** Since the operation began. */
-  readonly afterMs: number;
-  readonly lastsMs: number;
+export interface PlannedAccident extends Planned<Accident> {
   readonly seed: number;
 }
 
@@ -45,7 +42,7 @@ export interface Episode {
   /** From 1 on, and the same in a part of the year. */
   readonly number: number;
   readonly day: number;
-  readonly operation: Operation;
+  readonly kind: Operation;
   readonly accidents: readonly PlannedAccident[];
   /** For the operation's choice of hosts and rows. */
   readonly seed: number;
@@ -68,7 +65,7 @@ export function planYear(seed: number): Episode[] {
   dated.push(["renew", DAYS.renewal]);
   return dated.map(([operation, day], at) => {
     const accidents = operation === "renew" ? [] : drawAccidents(rng);
-    return { number: at + 1, day, operation, accidents, seed: rng.u32() };
+    return { number: at + 1, day, kind: operation, accidents, seed: rng.u32() };
   });
 }
 
@@ -77,18 +74,11 @@ export function planShortYear(): Episode[] {
   const cut: PlannedAccident = { kind: "cut-host", afterMs: 0, lastsMs: 25_000, seed: 1 };
   const crash: PlannedAccident = { kind: "crash", afterMs: 500, lastsMs: 2000, seed: 1 };
   return [
-    { number: 1, day: 30, operation: "revoke", accidents: [crash], seed: 1 },
-    { number: 2, day: 90, operation: "deploy", accidents: [cut], seed: 1 },
-    { number: 3, day: 150, operation: "undo", accidents: [], seed: 1 },
-    { number: 4, day: 200, operation: "restore", accidents: [], seed: 1 },
+    { number: 1, day: 30, kind: "revoke", accidents: [crash], seed: 1 },
+    { number: 2, day: 90, kind: "deploy", accidents: [cut], seed: 1 },
+    { number: 3, day: 150, kind: "undo", accidents: [], seed: 1 },
+    { number: 4, day: 200, kind: "restore", accidents: [], seed: 1 },
   ];
-}
-
-/** The episodes that a user has chosen by operation or number. */
-export function chosenEpisodes(episodes: readonly Episode[], only: readonly string[]): Episode[] {
-  return episodes.filter(
-    ({ operation, number }) => only.length === 0 || only.includes(operation) || only.includes(String(number)),
-  );
 }
 
 function drawAccidents(rng: Rng): PlannedAccident[] {

@@ -9,7 +9,6 @@ import type { Proxy } from "./checks/proxy.js";
 import type { Allowance, Verdicts } from "./checks/verdicts.js";
 import { DELAYS_MS, WITHIN_MS } from "./delays.js";
 import type { Services } from "./services.js";
-import type { Store } from "./store.js";
 
 export const REGIONS = ["iad", "fra"] as const;
 export const GLOBAL = "global";
@@ -17,7 +16,7 @@ export const GLOBAL = "global";
 export interface World {
   readonly fleet: Fleet;
   /** Undefined if the checkpoints are in a directory. */
-  readonly store: Store | undefined;
+  readonly store: Fleet["store"] | undefined;
   readonly services: Services;
   /** Undefined without HAProxy. */
   readonly proxy: Proxy | undefined;

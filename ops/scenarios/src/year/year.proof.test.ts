@@ -7,7 +7,10 @@ const MAIN = fileURLToPath(new URL("../../dist/main.js", import.meta.url));
 
 test("a short year loses no row, and shows no wrong endpoint, revoked credential or green status", async () => {
   const { status, stdout, stderr } = await runCommand(process.execPath, [MAIN, "year", "--short"]);
-  const verdict = stdout.slice(stdout.indexOf("seed 1:")).replaceAll("\n", " ").trim();
+  const verdict = stdout
+    .slice(stdout.search(/FAILED|seed 1:/))
+    .replaceAll("\n", " ")
+    .trim();
   expect(verdict, `${verdict}\n${stdout}${stderr}`).toBe("seed 1: ok");
   expect(stdout).toMatch(/[1-9]\d* tries of revoked credentials, [1-9]\d* alarms of status/);
   expect(status).toBe(0);

@@ -2,7 +2,7 @@
 import { messageOf, Rng } from "@patina/base";
 import { isInstalled } from "@patina/base/testing";
 import { freePorts } from "@patina/security/testing";
-import { buildRelease, Fleet, type Observer } from "@patina/testkit";
+import { buildRelease, Fleet, type Observer, S3_PROGRAMS } from "@patina/testkit";
 import { playAccident } from "./accidents.js";
 import { Credentials } from "./checks/credentials.js";
 import { EARLIER_INTERFACES, observe } from "./checks/endpoints.js";
@@ -18,7 +18,6 @@ import { renew, revoke, rotateKeys } from "./operations/keys.js";
 import { restore, rollBack, undo } from "./operations/recovery.js";
 import { DAYS, type Episode, type Operation } from "./plan.js";
 import { Services } from "./services.js";
-import { Store } from "./store.js";
 import { patina, REGIONS, type Scene, type World } from "./world.js";
 
 const PLAY: Readonly<Record<Operation, (scene: Scene, rng: Rng) => Promise<void>>> = {
@@ -66,15 +65,13 @@ export async function playYear(order: YearOrder): Promise<string[]> {
 
 async function setUp(order: YearOrder, verdicts: Verdicts, ends: (() => Promise<unknown>)[]): Promise<World> {
   const { seed, episodes, installed, say } = order;
-  const store = await Store.start();
-  if (store === undefined) say("Ceph or libfaketime is missing, so the checkpoints are in a directory");
-  ends.push(async () => store?.stop());
-  store?.setDaysAgo(DAYS.all);
-  const release = episodes[0]?.operation === "upgrade" ? buildRelease("b5eda3d") : undefined;
+  const hasS3 = S3_PROGRAMS.every(isInstalled);
+  if (!hasS3) say("Ceph or libfaketime is missing, so the checkpoints are in a directory");
+  const release = episodes[0]?.kind === "upgrade" ? buildRelease("b5eda3d") : undefined;
   const fleet = await Fleet.start({
     installed,
     daysAgo: DAYS.all,
-    ...(store === undefined ? {} : { checkpoints: store.url }),
+    ...(hasS3 ? { checkpoints: "s3" } : {}),
     ...(release === undefined ? {} : { release, madeBy: release }),
   });
   ends.push(async () => fleet.stop());
@@ -87,7 +84,7 @@ async function setUp(order: YearOrder, verdicts: Verdicts, ends: (() => Promise<
     async () => services.stop(),
     async () => Promise.all([proxy?.stop(), ledger.pause(), credentials.stop()]),
   );
-  return { fleet, store, services, proxy, verdicts, ledger, credentials, say };
+  return { fleet, store: hasS3 ? fleet.store : undefined, services, proxy, verdicts, ledger, credentials, say };
 }
 
 class Year {
@@ -107,14 +104,14 @@ class Year {
     const { fleet, verdicts, ledger, credentials, proxy, say } = world;
     for (const region of REGIONS) await editSchema(world, region, (sql) => `${sql}\n${LEDGER_TABLE}\n${NOTES_TABLE}\n`);
     ledger.resume();
-    if (episodes[0]?.operation === "upgrade") this.#observer = await observe(fleet, verdicts, EARLIER_INTERFACES);
+    if (episodes[0]?.kind === "upgrade") this.#observer = await observe(fleet, verdicts, EARLIER_INTERFACES);
     else await this.#startServing();
     say("the fleet serves");
     await this.#audit();
     for (const episode of episodes) {
       await this.#skipTo(episode.day);
       await this.#playEpisode(episode);
-      if (episode.operation === "upgrade") await this.#startServing();
+      if (episode.kind === "upgrade") await this.#startServing();
       await this.#audit();
     }
     await patina(world, "verify", "--all", "--within", "60");
@@ -137,7 +134,7 @@ class Year {
     await patina(this.#world, "checkpoint", "create"); // The tables and the observer's tokens must outlast an early loss.
   }
 
-  async #playEpisode({ number, day, operation, accidents, seed }: Episode): Promise<void> {
+  async #playEpisode({ number, day, kind: operation, accidents, seed }: Episode): Promise<void> {
     this.#world.say(`day ${day}, episode ${number}: ${operation}`);
     const happening: Promise<void>[] = [];
     const calm = async (): Promise<unknown> => Promise.all(happening);
@@ -150,11 +147,10 @@ class Year {
 
   /** Leases and followed apps run out in a jump of the clocks, as they never would in days that really pass. */
   async #skipTo(day: number): Promise<void> {
-    const { fleet, store, verdicts } = this.#world;
+    const { fleet, verdicts } = this.#world;
     if (day === this.#day) return;
     const end = verdicts.allow({ endpoints: ({ kind }) => kind === "missing" });
     await fleet.skip({ hours: (day - this.#day) * 24 });
-    store?.setDaysAgo(DAYS.all - day);
     this.#day = day;
     await this.#observer?.untilRight(WITHIN_MS);
     end(0);

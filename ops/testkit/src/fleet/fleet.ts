@@ -26,6 +26,8 @@ import type { Settings } from "./settings.js";
 export const DEFAULT_APP = "web";
 const DEFAULT_HOSTS = { global: 2, iad: 3, fra: 2 };
 const DEFAULT_MACHINES = 40;
+/** As many agents as two cores start in time. */
+const STARTS_AT_ONCE = 10;
 /** Outlasts the weeks that tests skip. */
 const TOKEN_SECONDS = 365 * 86_400;
 /** The readers of a killed agent may still close their files. */
@@ -35,8 +37,15 @@ const REMOVE_RETRIES_MAX = 5;
 const SHORT_LIVED = "--liftoff-only";
 
 export interface FleetOptions {
-  /** Default: `loopback`, which needs nothing but Node. `real` needs a sandbox: see `needsRealNetwork`. */
-  readonly network?: "loopback" | "real";
+  /**
+   * Default: `loopback`, which needs nothing but Node. `real` needs a sandbox: see `needsRealNetwork`. `bare` is for measurements:
+   * loopback without host names and imitated faults, so that agents run no code of the kit.
+   */
+  readonly network?: "loopback" | "real" | "bare";
+  /** Whether an agent starts again after a failure. Default: true. */
+  readonly restarts?: boolean;
+  /** Where the fleet's directory is made. Default: the system's place for temporary files. */
+  readonly under?: string;
   /** The number of hosts in `global` and in each region. */
   readonly hosts?: Readonly<Record<string, number>>;
   /** The number of machines of `DEFAULT_APP`. */
@@ -89,8 +98,12 @@ export class Fleet {
 
   /** Resolves once all agents are ready and know each other. After a failure, nothing is left. */
   static async start(options: FleetOptions = {}): Promise<Fleet> {
-    const dir = mkdtempSync(join(tmpdir(), "patina-fleet-"));
-    const conditions = new ConditionsFile(dir, msOf({ hours: 24 * (options.daysAgo ?? 0) }));
+    const dir = mkdtempSync(join(options.under ?? tmpdir(), "patina-fleet-"));
+    const conditions = new ConditionsFile(
+      dir,
+      msOf({ hours: 24 * (options.daysAgo ?? 0) }),
+      options.network !== "bare",
+    );
     const network =
       options.network === "real" ? new RealNetwork(dir, conditions.env) : await Loopback.create(conditions);
     const fleet = new Fleet(dir, network, conditions, options);
@@ -102,6 +115,12 @@ export class Fleet {
       await fleet.stop();
       throw thrown;
     }
+  }
+
+  /** Runs `work` with a new fleet, and stops that. */
+  static async with<T>(options: FleetOptions, work: (fleet: Fleet) => Promise<T>): Promise<T> {
+    const fleet = await Fleet.start(options);
+    return work(fleet).finally(async () => fleet.stop());
   }
 
   /** Ends all processes. With PATINA_KEEP=1 the files stay, and their place is printed. */
@@ -150,6 +169,11 @@ export class Fleet {
       this.hosts().find((host) => host.name === name),
       `a host ${name}`,
     );
+  }
+
+  /** The other hosts of a host's cluster. */
+  peersOf(host: Host): Host[] {
+    return this.hosts(host.cluster).filter((other) => other !== host);
   }
 
   /** Calls a host's agent as the operator. */
@@ -341,9 +365,9 @@ export class Fleet {
     return Date.now() + this.#conditions.aheadMs;
   }
 
-  /** Waits until the agents of a cluster have the same data, apart from those that the test has ended. */
-  async untilEqual(cluster: string, withinMs?: number): Promise<void> {
-    await untilEqual(this.#running(cluster), withinMs);
+  /** Waits until the agents of a cluster have the same data, apart from those that the test has ended. Returns the time in ms. */
+  async untilEqual(cluster: string, withinMs?: number): Promise<number> {
+    return untilEqual(this.#running(cluster), withinMs);
   }
 
   get #realNetwork(): RealNetwork {
@@ -361,7 +385,9 @@ export class Fleet {
     this.#counts.set(cluster, n);
     const name = `${cluster}-${n}`;
     const place = { cluster, name, dir: join(this.dir, name), network: this.#network };
-    const host = new Host({ ...place, isNamed: n % 2 === 0, release, installed: this.installed });
+    const { network, restarts = true } = this.#options;
+    const isNamed = n % 2 === 0 && network !== "bare";
+    const host = new Host({ ...place, isNamed, restarts, release, installed: this.installed });
     this.#hosts.add(host);
     this.#actAsOperatorAt(host);
     return host;
@@ -385,7 +411,9 @@ export class Fleet {
     await Promise.allSettled(installing); // After a failure, no command may still write to the directory.
     await Promise.all(installing);
     await this.startAgents(GLOBAL); // A region that starts before the routers is unknown to them until its next heartbeat.
-    await this.startAgents();
+    for (const waiting = this.workers; waiting.length > 0;) {
+      await Promise.all(waiting.splice(0, STARTS_AT_ONCE).map(async (host) => host.start()));
+    }
     for (const cluster of this.clusters) await untilJoined(this.hosts(cluster));
     await this.machines.spread(DEFAULT_APP, machines, this.workers);
     for (const cluster of this.clusters) await this.untilEqual(cluster);

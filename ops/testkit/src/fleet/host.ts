@@ -35,6 +35,7 @@ export interface HostPlace {
   readonly network: FleetNetwork;
   /** Whether the fleet knows it by a host name, or by its address. */
   readonly isNamed: boolean;
+  readonly restarts: boolean;
   /** The directory of the release that its agent runs. Default: `installed`. */
   readonly release: string | undefined;
   /** The directory of today's release. */
@@ -52,6 +53,8 @@ export class Host extends Agent {
   readonly dir: string;
   /** The host name or the address under which the fleet knows it. */
   readonly address: string;
+  /** The URL of its API without TLS and host name. */
+  readonly plainApi: string;
   /** `HOST:PORT` of its gossip. */
   readonly gossip: string;
   /** `IP:PORT` of its DNS. */
@@ -75,7 +78,7 @@ export class Host extends Agent {
   readonly #programs: Service[] = [];
   #clockAheadMs = 0;
 
-  constructor({ cluster, name, dir, network, isNamed, release, installed }: HostPlace) {
+  constructor({ cluster, name, dir, network, isNamed, restarts, release, installed }: HostPlace) {
     const { ports } = network;
     const computer = network.addComputer(name, dir);
     const { ip } = computer;
@@ -88,6 +91,7 @@ export class Host extends Agent {
       command,
       api: `https://${address}:${ports.api}`,
       log: join(dir, "agent.log"),
+      restarts,
       env: computer.env,
       within: computer.within,
     });
@@ -100,6 +104,7 @@ export class Host extends Agent {
     this.role = role;
     this.ip = ip;
     this.address = address;
+    this.plainApi = `http://${ip}:${ports.api}`;
     this.gossip = `${address}:${ports.gossip}`;
     this.dns = `${ip}:${ports.dns}`;
     this.consul = `https://${address}:${ports.consul}`;
@@ -211,6 +216,11 @@ export class Host extends Agent {
   /** Kills the agent, and deletes all its data. Configuration and keys stay. */
   async loseDisk(): Promise<void> {
     await this.kill();
+    this.emptyDisk();
+  }
+
+  /** The agent must not be running. */
+  emptyDisk(): void {
     // The disk itself may be a mount point.
     for (const name of readdirSync(this.disk)) rmSync(join(this.disk, name), { recursive: true });
     mkdirSync(join(this.disk, this.cluster), { recursive: true });

@@ -12,9 +12,12 @@ const TAKES_EFFECT_MS = 2 * READ_EVERY_MS;
 
 export class ConditionsFile {
   readonly #file: string;
+  readonly #isFollowed: boolean;
   #conditions: Conditions;
 
-  constructor(dir: string, behindMs: number) {
+  /** Unless `isFollowed`, programs run without the preload, and nothing can change. */
+  constructor(dir: string, behindMs: number, isFollowed: boolean) {
+    this.#isFollowed = isFollowed;
     const skips = behindMs === 0 ? [] : [{ atMs: 0, byMs: -behindMs }];
     this.#conditions = { cuts: {}, delays: {}, clocks: {}, bootMs: Date.now() - sinceBootMs(), skips };
     this.#file = join(dir, "conditions.json");
@@ -27,6 +30,7 @@ export class ConditionsFile {
 
   /** Makes a Node program follow the file. */
   get env(): Environment {
+    if (!this.#isFollowed) return {};
     const options = `${process.env["NODE_OPTIONS"] ?? ""} --import=${PRELOAD.href}`;
     return { NODE_OPTIONS: options, [CONDITIONS_VARIABLE]: this.#file };
   }
@@ -43,6 +47,7 @@ export class ConditionsFile {
   }
 
   async change(change: Partial<Conditions>): Promise<void> {
+    assert(this.#isFollowed, 'a fleet with `network: "bare"` has no cuts, delays or wrong clocks');
     this.#conditions = { ...this.#conditions, ...change };
     this.#write();
     const effectiveMs = Date.now() + TAKES_EFFECT_MS;

@@ -34,6 +34,11 @@ export function needsRealNetwork(...programs: readonly string[]): SkipOptions {
   return installed.skip ? installed : { ...skipBecause(whyNoSandbox()), tags: installed.tags };
 }
 
+/** Undefined if it can be built here. */
+export function whyNoRealNetwork(): string | undefined {
+  return needsRealNetwork().meta.skipReason;
+}
+
 export class RealNetwork implements FleetNetwork {
   readonly ports: Ports = {
     gossip: 7946,

@@ -19,16 +19,18 @@ import {
   RecentOrigins,
 } from "@patina/gossip";
 import { defaultMembershipConfig } from "@patina/membership";
+import { type AuthorityDir, issueMember, MEMBER_DAYS, memberPathsIn } from "@patina/provisioning";
 import { type Keyring, readSecurity, type Security } from "@patina/security";
 import { newNodeId, systemNow } from "@patina/system";
-import { type Cluster, until } from "@patina/testkit";
+import { type Host, until } from "@patina/testkit";
 import { History } from "./history.js";
 import { StandIn } from "./stand-in.js";
 
 export interface CrowdOptions {
-  /** Its first member is the real agent, which runs. */
-  readonly cluster: Cluster;
-  readonly agentAddress: string;
+  /** The real agent, which runs, with its node id and the authority of its region. */
+  readonly agent: Host;
+  readonly node: NodeId;
+  readonly authority: AuthorityDir;
   readonly protocol: ProtocolRange;
   readonly members: number;
   /** Hosts that have come and gone. */
@@ -63,7 +65,7 @@ export class Crowd {
 
   /** Resolves when the agent knows all members and has all rows. */
   async start(): Promise<void> {
-    const { cluster, members, machines, formerHosts, rng } = this.#options;
+    const { agent, members, machines, formerHosts, rng } = this.#options;
     const { keyring } = await this.#securityOf(newNodeId());
     for (let n = 1; n < members; n++) await this.#addStandIn(n, keyring);
     const history = (this.#history = new History([...this.#standIns.keys()], machines, rng));
@@ -76,11 +78,11 @@ export class Crowd {
     await this.untilHeld();
     for (const standIn of this.#connected()) standIn.dial();
     this.#rounds = setInterval(() => this.#round(), 1000);
-    await cluster.member(0).ready();
+    await agent.ready();
   }
 
   async untilHeld(): Promise<void> {
-    const agent = this.#options.cluster.member(0);
+    const { agent } = this.#options;
     const holdsAll = async (): Promise<boolean> => {
       await delay(1000); // The answer names every origin.
       const { holdings } = await agent.digest().catch(() => ({ holdings: {} as Record<string, number> }));
@@ -124,22 +126,22 @@ export class Crowd {
   }
 
   async #securityOf(node: NodeId): Promise<Security> {
-    const { cluster, dir } = this.#options;
-    const { keyring, tls } = await cluster.authority.issue(join(dir, node), "regional", node);
-    return readSecurity({ ...tls, keyring }, "iad", "regional");
+    const dir = join(this.#options.dir, node);
+    await issueMember(dir, this.#options.authority, { role: "regional", node, days: MEMBER_DAYS });
+    return readSecurity(memberPathsIn(dir), "iad", "regional");
   }
 
   async #addStandIn(n: number, keyring: Keyring): Promise<void> {
-    const { cluster, agentAddress, protocol } = this.#options;
+    const { agent, protocol } = this.#options;
     const node = newNodeId();
     const standIn = new StandIn({
       cluster: { name: "iad", generation: 1 },
       // The agent's port is free on all other loopback addresses.
-      address: agentAddress.replace("127.0.0.1", `127.1.${Math.floor(n / 250)}.${1 + (n % 250)}`),
+      address: agent.gossip.replace(agent.ip, `127.1.${Math.floor(n / 250)}.${1 + (n % 250)}`),
       node,
       keyring,
       credentials: async () => (await this.#securityOf(node)).credentials,
-      agent: { node: cluster.member(0).node, address: agentAddress },
+      agent: { node: this.#options.node, address: agent.gossip },
       protocol,
       onFrame: (to, frame) => this.#answer(to, frame),
     });
@@ -148,7 +150,7 @@ export class Crowd {
   }
 
   async #introduce(): Promise<void> {
-    const agent = this.#options.cluster.member(0);
+    const { agent } = this.#options;
     const knowsAll = async (): Promise<boolean> => {
       const known = new Set((await agent.members().catch(() => [])).map(({ nodeId }) => nodeId));
       const unknown = [...this.#standIns.values()].filter(({ member }) => !known.has(member.nodeId));
@@ -164,7 +166,7 @@ export class Crowd {
   }
 
   #isInGroup(node: NodeId): boolean {
-    return groupOf(node, this.#groups) === groupOf(this.#options.cluster.member(0).node, this.#groups);
+    return groupOf(node, this.#groups) === groupOf(this.#options.node, this.#groups);
   }
 
   #connected(): StandIn[] {
@@ -173,10 +175,10 @@ export class Crowd {
 
   /** A busy writer sends its change to one relay of a group, and only its head to the other. */
   #deliver(change: Change, isBusy: boolean): void {
-    const { rng, cluster } = this.#options;
+    const { rng } = this.#options;
     const [writer, changes] = [originNode(change.origin), [change]];
     if (this.#isInGroup(writer)) return this.#standIns.get(writer)?.send({ kind: "changes", changes });
-    const interval = intervalOf(groupOf(cluster.member(0).node, this.#groups), this.#groups);
+    const interval = intervalOf(groupOf(this.#options.node, this.#groups), this.#groups);
     for (let copy = 0; copy < config.relaysPerGroup; copy++) {
       const [via, isOwnTurn] = [rng.pick(this.#group), rng.below(this.#group.length + 1) === 0];
       if (!isBusy || copy === 0)
@@ -208,7 +210,7 @@ export class Crowd {
     if (frame.kind === "changes" || frame.kind === "relay") return frame.changes.forEach((it) => history.add(it));
     if (frame.kind === "holdings" || frame.kind === "recent") {
       // The agent has enlisted before it knew any member.
-      const own = [...frame.holdings].filter(([origin]) => originNode(origin) === this.#options.cluster.member(0).node);
+      const own = [...frame.holdings].filter(([origin]) => originNode(origin) === this.#options.node);
       const wants = needFrom(history.held, new Map(own), config.wantVersionsMax, () => Ranges.empty);
       if (wants.length > 0) to.send({ kind: "want", wants });
     } else if (frame.kind === "sum" && !frame.isReply) {

@@ -8,10 +8,11 @@ import { isInstalled } from "@patina/base/testing";
 import { until } from "@patina/testkit";
 import { cpuMsOf, memoryMibOf } from "../../meters/process-tree.js";
 import { closedLoopRate } from "../../pacing.js";
+import { CORROSION } from "../../peers/corrosion.js";
 import { type Figure, figure, unmeasured } from "../../report.js";
 import { median } from "../../rounds.js";
 import { withScratch } from "../../scratch.js";
-import { CORROSION, putMachine, SqlCluster, type System } from "../../subjects/sql-cluster.js";
+import { putMachine, SqlAgents, type System } from "../../subjects/sql-agents.js";
 import { manyQueries } from "../live/many-queries.js";
 import { measuredOf, NumberedWrites, type Reading, spreadOf } from "../live/readings.js";
 import type { SuiteOptions } from "../suite.js";
@@ -20,7 +21,7 @@ const FULL = { rounds: 3, seconds: 4, rows: 100_000 };
 const QUICK = { rounds: 1, seconds: 0.5, rows: 2000 };
 const NOTICED_WITHIN_MS = 120_000;
 
-type Work = readonly [name: string, agents: number, work: (cluster: SqlCluster) => Promise<Reading[]>];
+type Work = readonly [name: string, agents: number, work: (cluster: SqlAgents) => Promise<Reading[]>];
 
 export async function corrosionFigures({ isQuick, rng }: SuiteOptions): Promise<Figure[]> {
   if (!isInstalled(CORROSION)) return [unmeasured(`${CORROSION}: absent`)];
@@ -41,7 +42,7 @@ async function compare([name, agents, work]: Work, rounds: number, rng: SuiteOpt
   for (let round = 0; round < rounds; round++) {
     for (const system of rng.shuffle<System>(["Patina", "Corrosion"])) {
       try {
-        readings[system].push(...(await withScratch(async (dir) => SqlCluster.with(system, dir, agents, work))));
+        readings[system].push(...(await withScratch(async (dir) => SqlAgents.with(system, dir, agents, work))));
       } catch (thrown) {
         // Corrosion can fall behind on slow cores. That must not discard the other figures of the suite.
         if (system === "Patina") throw thrown;
@@ -56,17 +57,17 @@ async function compare([name, agents, work]: Work, rounds: number, rng: SuiteOpt
   });
 }
 
-async function idle(cluster: SqlCluster, seconds: number): Promise<Reading[]> {
+async function idle(cluster: SqlAgents, seconds: number): Promise<Reading[]> {
   await delay(seconds * 1000); // The work of the start is not counted.
-  const beforeMs = cpuMsOf(cluster.pid(1));
+  const beforeMs = cpuMsOf(cluster.service(1).pid);
   await delay(seconds * 2000);
   return [
-    ["an idle agent, processor", "%", (cpuMsOf(cluster.pid(1)) - beforeMs) / (seconds * 20)],
-    ["an idle agent, memory", "MiB", memoryMibOf(cluster.pid(1))],
+    ["an idle agent, processor", "%", (cpuMsOf(cluster.service(1).pid) - beforeMs) / (seconds * 20)],
+    ["an idle agent, memory", "MiB", memoryMibOf(cluster.service(1).pid)],
   ];
 }
 
-async function latencies(cluster: SqlCluster, seconds: number): Promise<Reading[]> {
+async function latencies(cluster: SqlAgents, seconds: number): Promise<Reading[]> {
   const writes = new NumberedWrites(cluster.client(0));
   await cluster.client(1).follow(["SELECT id, n FROM machines", []], writes.onSeen);
   await writes.paced((n) => putMachine(n, n), 500, seconds); // Warms up.
@@ -79,7 +80,7 @@ async function latencies(cluster: SqlCluster, seconds: number): Promise<Reading[
   return readings;
 }
 
-async function throughput(cluster: SqlCluster, seconds: number): Promise<Reading[]> {
+async function throughput(cluster: SqlAgents, seconds: number): Promise<Reading[]> {
   let row = 0;
   const rateOf = async (length: number, inFlight: number): Promise<number> => {
     const write = async (): Promise<void> =>
@@ -94,20 +95,20 @@ async function throughput(cluster: SqlCluster, seconds: number): Promise<Reading
   ];
 }
 
-async function catchingUp(cluster: SqlCluster, rows: number): Promise<Reading[]> {
+async function catchingUp(cluster: SqlAgents, rows: number): Promise<Reading[]> {
   const secondsUntilAlive = async (count: number): Promise<number> =>
     (await until(`${count} others are alive`, async () => (await cluster.aliveAt(0)) === count, NOTICED_WITHIN_MS)) /
     1000;
-  await cluster.kill(2);
+  await cluster.service(2).kill();
   const readings: Reading[] = [["a killed agent no longer counts as alive", "s", await secondsUntilAlive(1)]];
   const beganMs = performance.now();
   await cluster.load(rows, (row) => putMachine(row, 0));
   readings.push([`${rows.toLocaleString("en-US")} rows written`, "s", (performance.now() - beganMs) / 1000]);
   readings.push(["until the second agent has them", "s", (await cluster.copied(1)) / 1000]);
-  cluster.start(2);
+  cluster.service(2).launch();
   readings.push(["until an agent that was down has them", "s", (await cluster.copied(2)) / 1000]);
-  readings.push(["memory of an agent with them", "MiB", memoryMibOf(cluster.pid(1))]);
+  readings.push(["memory of an agent with them", "MiB", memoryMibOf(cluster.service(1).pid)]);
   await secondsUntilAlive(2);
-  process.kill(cluster.pid(2), "SIGSTOP");
+  cluster.service(2).freeze();
   return [...readings, ["a frozen agent no longer counts as alive", "s", await secondsUntilAlive(1)]];
 }

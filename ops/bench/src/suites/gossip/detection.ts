@@ -5,10 +5,9 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { isInstalled } from "@patina/base/testing";
-import { until } from "@patina/testkit";
+import { Fleet, NO_CHECKPOINTS, openRegion, until } from "@patina/testkit";
 import { SERF, SerfCluster } from "../../peers/serf.js";
 import { type Figure, figure, unmeasured } from "../../report.js";
-import { RealAgents } from "../../subjects/real-agents.js";
 import type { SuiteOptions } from "../suite.js";
 
 const DIES_WITHIN_MS = 60_000;
@@ -21,7 +20,7 @@ export async function detectionFigures({ isQuick, dir }: SuiteOptions): Promise<
   for (let round = 0; round < rounds; round++) {
     const home = join(dir, `detection-${round}`);
     mkdirSync(home);
-    ours.push(await detectionMs(home, size));
+    ours.push(await Fleet.with(openRegion(size, NO_CHECKPOINTS), detectionMs));
     if (isInstalled(SERF)) theirs.push(await serfDetectionMs(home, size));
   }
   const measured = { name: `one of ${size} agents killed → all others know`, unit: "ms", values: ours };
@@ -30,24 +29,19 @@ export async function detectionFigures({ isQuick, dir }: SuiteOptions): Promise<
   return [figure(serf), figure(measured, { versus: serf, better: "less", goal: { of: "ratio", atLeast: 1 } })];
 }
 
-async function detectionMs(dir: string, size: number): Promise<number> {
-  const agents = await RealAgents.start(dir, size, 0);
-  try {
-    const victim = agents.cluster.member(size - 1);
-    const others = agents.cluster.others(victim);
-    const killedMs = Date.now();
-    const deaths = (): (number | undefined)[] => {
-      return others.map((member) => {
-        const lines = member.logged(killedMs);
-        return lines.find(({ msg, nodeId }) => msg === "member is dead" && nodeId === victim.node)?.time;
-      });
-    };
-    await victim.kill();
-    await until("a death is known", () => deaths().every((time) => time !== undefined), DIES_WITHIN_MS);
-    return Math.max(...deaths().map((time) => must(time, "a death"))) - killedMs;
-  } finally {
-    await agents.stop();
-  }
+async function detectionMs(fleet: Fleet): Promise<number> {
+  const victim = must(fleet.workers.at(-1), "an agent");
+  const { node } = await victim.digest();
+  const killedMs = Date.now();
+  const deaths = (): (number | undefined)[] => {
+    return fleet.peersOf(victim).map((member) => {
+      const lines = member.logged(killedMs);
+      return lines.find(({ msg, nodeId }) => msg === "member is dead" && nodeId === node)?.time;
+    });
+  };
+  await victim.kill();
+  await until("a death is known", () => deaths().every((time) => time !== undefined), DIES_WITHIN_MS);
+  return Math.max(...deaths().map((time) => must(time, "a death"))) - killedMs;
 }
 
 async function serfDetectionMs(dir: string, size: number): Promise<number> {

@@ -34,7 +34,7 @@ export async function latencyFigures({ isQuick, dir, rng }: SuiteOptions): Promi
   const { rounds, seconds, warmUps } = isQuick ? QUICK : FULL;
   const closing: (() => Promise<void>)[] = [];
   try {
-    const agents = await RealAgents.start(dir, 3, VALUE_BYTES);
+    const agents = await RealAgents.start(3, VALUE_BYTES);
     closing.push(() => agents.stop());
     const bare = await MinimalPipeline.start(dir, VALUE_BYTES);
     closing.push(() => bare.stop());

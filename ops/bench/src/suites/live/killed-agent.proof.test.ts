@@ -8,7 +8,7 @@ import { until } from "@patina/testkit";
 import { expect, test } from "vitest";
 import { withScratch } from "../../scratch.js";
 import type { SqlClient, SqlStatement } from "../../subjects/sql-client.js";
-import { SqlCluster } from "../../subjects/sql-cluster.js";
+import { SqlAgents } from "../../subjects/sql-agents.js";
 
 /** `PATINA_PROOF=10 npm run proof -- killed-agent` kills it ten times. */
 const KILLS = Number(process.env["PATINA_PROOF"] ?? 1);
@@ -67,7 +67,7 @@ class Resuming extends Follower {
 }
 
 /** One write a millisecond. A third of them go to the agent that is killed, and to its peer while it is down. */
-function startWrites(cluster: SqlCluster): {
+function startWrites(cluster: SqlAgents): {
   readonly counts: { done: number; open: number };
   readonly stop: () => void;
 } {
@@ -92,7 +92,7 @@ function startWrites(cluster: SqlCluster): {
   return { counts, stop: () => clearInterval(timer) };
 }
 
-async function killUnderWrites(cluster: SqlCluster, followers: readonly Resuming[]): Promise<string> {
+async function killUnderWrites(cluster: SqlAgents, followers: readonly Resuming[]): Promise<string> {
   await until("all follow", () => followers.every(({ changeId }) => changeId !== undefined), WITHIN_MS);
   const { counts, stop } = startWrites(cluster);
   const beganMs = performance.now();
@@ -100,8 +100,8 @@ async function killUnderWrites(cluster: SqlCluster, followers: readonly Resuming
     for (let kill = 1; kill <= KILLS; kill++) {
       const wanted = counts.done + WRITES_PER_LIFE;
       await until("writes flow", () => counts.done > wanted, WITHIN_MS);
-      await cluster.kill(1);
-      cluster.start(1);
+      await cluster.service(1).kill();
+      cluster.service(1).launch();
       await until("all have resumed", () => followers.every(({ connections }) => connections > kill), WITHIN_MS);
     }
   } finally {
@@ -131,11 +131,11 @@ async function killUnderWrites(cluster: SqlCluster, followers: readonly Resuming
 test("followers of a killed agent resume exactly", { timeout: (KILLS + 2) * WITHIN_MS }, async ({ annotate }) => {
   const followers = SHAPES.flatMap((sql) => Array.from({ length: APPS }, (_, app) => new Resuming([sql, [`a${app}`]])));
   const over = new AbortController();
-  const work = async (cluster: SqlCluster): Promise<string> => {
+  const work = async (cluster: SqlAgents): Promise<string> => {
     for (const follower of followers) void follower.follow(cluster.client(1), over.signal);
     return killUnderWrites(cluster, followers).finally(() => over.abort());
   };
-  await annotate(await withScratch(async (dir) => SqlCluster.with("Patina", dir, 2, work)));
+  await annotate(await withScratch(async (dir) => SqlAgents.with("Patina", dir, 2, work)));
   expect(followers.map(({ ids, resets, changes }) => [ids.size, resets, changes > 0])).toEqual(
     followers.map(() => [1, 0, true]),
   );

@@ -1,13 +1,13 @@
 /** A thousand live queries `WHERE app = …` at one agent, while another agent changes rows that each concern one of them. */
 import { cpuMsOf, memoryMibOf } from "../../meters/process-tree.js";
-import { APPS, putMachine, type SqlCluster } from "../../subjects/sql-cluster.js";
+import { APPS, putMachine, type SqlAgents } from "../../subjects/sql-agents.js";
 import { NumberedWrites, type Reading, spreadOf } from "./readings.js";
 
 /** More than the writes of one turn, so that no change hides another. */
 const ROWS = 10_000;
 
-export async function manyQueries(cluster: SqlCluster, rounds: number, seconds: number): Promise<Reading[]> {
-  const [writes, pid] = [new NumberedWrites(cluster.client(0)), cluster.pid(1)];
+export async function manyQueries(cluster: SqlAgents, rounds: number, seconds: number): Promise<Reading[]> {
+  const [writes, pid] = [new NumberedWrites(cluster.client(0)), cluster.service(1).pid];
   const paced = async (rate: number): Promise<number[]> =>
     (await writes.paced((n) => putMachine(n % ROWS, n), rate, seconds)).seenMs;
   const follow = async (app: number): Promise<void> =>

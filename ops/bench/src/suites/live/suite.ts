@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { LOST_AFTER_MS, within } from "../../pacing.js";
 import { type Figure, figure, figureAlone } from "../../report.js";
 import type { SqlStatement } from "../../subjects/sql-client.js";
-import { putMachine, SqlCluster, WORKERS } from "../../subjects/sql-cluster.js";
+import { putMachine, SqlAgents, WORKERS } from "../../subjects/sql-agents.js";
 import type { SuiteOptions } from "../suite.js";
 import { manyQueries } from "./many-queries.js";
 import { measuredOf, NumberedWrites, type Reading, spreadOf } from "./readings.js";
@@ -28,8 +28,8 @@ const LARGE: readonly (readonly [name: string, sql: string, change: typeof setMa
 
 export async function liveSuite({ isQuick, dir }: SuiteOptions): Promise<Figure[]> {
   const { rounds, seconds, rows, changes } = isQuick ? QUICK : FULL;
-  const many = measuredOf(await SqlCluster.with("Patina", dir, 2, async (it) => manyQueries(it, rounds, seconds)));
-  const large = measuredOf(await SqlCluster.with("Patina", dir, 2, async (it) => largeQueries(it, rows, changes)));
+  const many = measuredOf(await SqlAgents.with("Patina", dir, 2, async (it) => manyQueries(it, rounds, seconds)));
+  const large = measuredOf(await SqlAgents.with("Patina", dir, 2, async (it) => largeQueries(it, rows, changes)));
   return [
     ...many.map((it) =>
       it.name.includes("knows") ? figureAlone(it, { of: "value", atMost: KNOWN_WITHIN_MS }) : figure(it),
@@ -38,7 +38,7 @@ export async function liveSuite({ isQuick, dir }: SuiteOptions): Promise<Figure[
   ];
 }
 
-async function largeQueries(cluster: SqlCluster, rows: number, changes: number): Promise<Reading[]> {
+async function largeQueries(cluster: SqlAgents, rows: number, changes: number): Promise<Reading[]> {
   await cluster.load(WORKERS, (row) => ["INSERT INTO workers (id) VALUES (?)", [`w${row}`]]);
   await cluster.load(rows, (row) => putMachine(row, 0));
   await cluster.copied(1);

@@ -1,14 +1,13 @@
 /** What one real agent costs in regions of many sizes, whose other members are imitated. */
-import { mkdtempSync } from "node:fs";
-import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { ExpectationFailed } from "@patina/testkit";
+import { openAuthorityDir } from "@patina/provisioning";
+import { ExpectationFailed, Fleet } from "@patina/testkit";
 import { type Cost, costOf } from "../../meters/cost.js";
 import { type Figure, figure, unmeasured } from "../../report.js";
 import { Crowd } from "../../subjects/crowd/crowd.js";
 import type { SuiteOptions } from "../suite.js";
 import { shareOf } from "./real-region.js";
-import { type Release, releases, TODAY, withRegion } from "./releases.js";
+import { regionOf, type Release, releases, TODAY } from "./releases.js";
 
 interface Size {
   readonly members: number;
@@ -64,12 +63,13 @@ function figuresOf(name: string, { perSecond }: Size, { idle, busy, streamBytes 
   return values.map(([what, unit, value]) => figure({ name: `${name}: ${what}`, unit, values: [value] }));
 }
 
-async function measure(release: Release, size: Size, { isQuick, dir, rng }: SuiteOptions): Promise<Measures> {
+async function measure(release: Release, size: Size, { isQuick, rng }: SuiteOptions): Promise<Measures> {
   const seconds = isQuick ? 1 : 15;
-  return withRegion({ release, size: 1, dir }, async (cluster, agentAddress) => {
-    const home = mkdtempSync(join(dir, "crowd-"));
-    const crowd = new Crowd({ ...size, cluster, agentAddress, protocol: release.protocol, dir: home, rng });
-    const pids = [cluster.member(0).pid];
+  return Fleet.with(regionOf(release, 1), async (fleet) => {
+    const agent = fleet.host("iad-1");
+    const [{ node }, authority] = await Promise.all([agent.digest(), openAuthorityDir(fleet.authority("iad"))]);
+    const crowd = new Crowd({ ...size, agent, node, authority, protocol: release.protocol, dir: fleet.dir, rng });
+    const pids = [agent.pid];
     try {
       await crowd.start();
       await crowd.write(size.perSecond, seconds); // Until the code is compiled, and the start's work is done.

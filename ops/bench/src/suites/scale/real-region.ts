@@ -1,13 +1,13 @@
 /** What real agents of one region cost: idle, and for each change that another one writes. */
 import { setTimeout as delay } from "node:timers/promises";
-import { type Cluster, untilEqual } from "@patina/testkit";
+import { Fleet } from "@patina/testkit";
 import { MachinePuts } from "../../machine-puts.js";
 import { type Cost, costOf } from "../../meters/cost.js";
 import { closedLoopRate, pacedLatencies } from "../../pacing.js";
 import { type Figure, figure, figureAlone } from "../../report.js";
 import { interleave } from "../../rounds.js";
 import type { SuiteOptions } from "../suite.js";
-import { besideRelease, type Release, releases, TODAY, withRegion } from "./releases.js";
+import { besideRelease, regionOf, type Release, releases, TODAY } from "./releases.js";
 
 const PER_SECOND = 500;
 const IN_FLIGHT = 64;
@@ -22,7 +22,7 @@ interface Measures {
 }
 
 export async function threeAgentsFigures(options: SuiteOptions): Promise<Figure[]> {
-  const all = await withRegions(releases(), options.dir, async (clusters) => measure(clusters, options));
+  const all = await withRegions(releases(), async (fleets) => measure(fleets, options));
   const perChange = (key: "cpuMs" | "diskBytes", unit: number): number[][] =>
     all.map(({ changes }) => changes.map((cost) => cost[key] / unit / (cost.seconds * PER_SECOND)));
   const ratio = (atLeast: number) => ({ goal: { of: "ratio", atLeast } }) as const;
@@ -63,9 +63,9 @@ export async function threeAgentsFigures(options: SuiteOptions): Promise<Figure[
 }
 
 /** As many idle agents as two cores can start within minutes. */
-export async function manyAgentsFigures({ isQuick, dir }: SuiteOptions): Promise<Figure[]> {
+export async function manyAgentsFigures({ isQuick }: SuiteOptions): Promise<Figure[]> {
   const size = isQuick ? 5 : 100;
-  const idle = await withRegion({ release: TODAY, size, dir }, async (cluster) => idleCost(cluster, isQuick));
+  const idle = await Fleet.with(regionOf(TODAY, size), async (fleet) => idleCost(fleet, isQuick));
   return [
     figure({ name: `${size} idle agents: processor`, unit: "% of a core", values: [shareOf(idle)] }),
     figure({ name: `${size} idle agents: memory (RSS)`, unit: "MiB", values: [idle.rssMib] }),
@@ -76,10 +76,10 @@ export function shareOf({ cpuMs, seconds }: Cost): number {
   return cpuMs / seconds / 10;
 }
 
-async function idleCost({ members }: Cluster, isQuick: boolean): Promise<Cost> {
+async function idleCost({ workers }: Fleet, isQuick: boolean): Promise<Cost> {
   await delay(isQuick ? 0 : CALM_MS);
   return costOf(
-    members.map(({ pid }) => pid),
+    workers.map(({ pid }) => pid),
     async () => delay(isQuick ? 1000 : 20_000),
   );
 }
@@ -87,18 +87,15 @@ async function idleCost({ members }: Cluster, isQuick: boolean): Promise<Cost> {
 /** A region of three for each release, all running at once. */
 async function withRegions<T>(
   [release, ...others]: readonly Release[],
-  dir: string,
-  use: (clusters: readonly Cluster[]) => Promise<T>,
+  use: (fleets: readonly Fleet[]) => Promise<T>,
 ): Promise<T> {
   if (release === undefined) return use([]);
-  return withRegion({ release, size: 3, dir }, async (first) =>
-    withRegions(others, dir, async (rest) => use([first, ...rest])),
-  );
+  return Fleet.with(regionOf(release, 3), async (first) => withRegions(others, async (rest) => use([first, ...rest])));
 }
 
-async function measure(clusters: readonly Cluster[], { isQuick, rng }: SuiteOptions): Promise<Measures[]> {
-  const idles = await Promise.all(clusters.map(async (cluster) => idleCost(cluster, isQuick)));
-  const writers = clusters.map((cluster) => new Writer(cluster));
+async function measure(fleets: readonly Fleet[], { isQuick, rng }: SuiteOptions): Promise<Measures[]> {
+  const idles = await Promise.all(fleets.map(async (fleet) => idleCost(fleet, isQuick)));
+  const writers = fleets.map((fleet) => new Writer(fleet));
   const [rounds, seconds] = isQuick ? [1, 0.5] : [3, 4];
   const inTurns = async <T>(turn: (writer: Writer) => Promise<T>): Promise<Record<string, T[]>> =>
     interleave(Object.fromEntries(writers.map((writer, n) => [n, async () => turn(writer)])), { rounds, rng });
@@ -112,31 +109,31 @@ async function measure(clusters: readonly Cluster[], { isQuick, rng }: SuiteOpti
 
 /** Changes one column of machines all over the table, at the first agent. */
 class Writer {
-  readonly #cluster: Cluster;
+  readonly #fleet: Fleet;
   readonly #puts: MachinePuts;
   #rows = 0;
   #written = 0;
 
-  constructor(cluster: Cluster) {
-    this.#cluster = cluster;
-    this.#puts = new MachinePuts(cluster.member(0).client.url);
+  constructor(fleet: Fleet) {
+    this.#fleet = fleet;
+    this.#puts = new MachinePuts(fleet.host("iad-1").plainApi);
   }
 
   async fill(rows: number): Promise<void> {
     for (; this.#rows < rows; this.#rows += 1000)
       await this.#puts.put(Array.from({ length: 1000 }, (_, n) => this.#machine(this.#rows + n)));
-    await untilEqual(this.#cluster.members);
+    await this.#fleet.untilEqual("iad");
   }
 
   async rate(seconds: number): Promise<number> {
     const rate = await closedLoopRate(async () => this.#put(), IN_FLIGHT, seconds);
-    await untilEqual(this.#cluster.members);
+    await this.#fleet.untilEqual("iad");
     return rate;
   }
 
   /** Includes a time after the last change, in which the agents write their logs back. */
   async receiversCost(seconds: number): Promise<Cost> {
-    const receivers = this.#cluster.others(this.#cluster.member(0)).map(({ pid }) => pid);
+    const receivers = this.#fleet.workers.slice(1).map(({ pid }) => pid);
     const cost = await costOf(receivers, async () => {
       await pacedLatencies(async () => this.#put(), PER_SECOND, seconds);
       await delay(seconds * 625);

@@ -1,8 +1,6 @@
 /** The two releases that the suite compares. */
-import { mkdtempSync } from "node:fs";
-import { join } from "node:path";
 import { PROTOCOL, type ProtocolRange } from "@patina/gossip";
-import { buildRelease, Cluster, hasRelease, placesOnLoopback } from "@patina/testkit";
+import { buildRelease, type FleetOptions, hasRelease, NO_CHECKPOINTS, openRegion } from "@patina/testkit";
 import { type Figure, figure, type Goal } from "../../report.js";
 
 export interface Release {
@@ -20,19 +18,8 @@ export function releases(): Release[] {
   return [TODAY, { name: "b5eda3d", dir: buildRelease("b5eda3d"), protocol: { oldest: 1, newest: 1 } }];
 }
 
-/** Runs `use` with a secured region of real agents, and ends them. */
-export async function withRegion<T>(
-  { release, size, dir }: { readonly release: Release; readonly size: number; readonly dir: string },
-  use: (cluster: Cluster, firstAddress: string) => Promise<T>,
-): Promise<T> {
-  const places = await placesOnLoopback(size);
-  const cluster = await Cluster.create(places, size, mkdtempSync(join(dir, "region-")), { release: release.dir });
-  try {
-    await cluster.start();
-    return await use(cluster, places.gossipOf(0));
-  } finally {
-    await Promise.all(cluster.members.map(async (member) => member.kill()));
-  }
+export function regionOf({ dir }: Release, size: number): FleetOptions {
+  return { ...openRegion(size, NO_CHECKPOINTS), ...(dir === undefined ? {} : { release: dir }) };
 }
 
 /** The figure of each release, from values in the order of `releases`. Today's is compared with the other. */

@@ -1,5 +1,5 @@
 /** The parts that all clients of a fault test share: the rows that they write, and the check of their history. */
-import type { Agent } from "../region/agent.js";
+import type { Agent } from "../agents.js";
 
 /** A row of `machines`, with the columns that clients write. */
 export interface Row {
@@ -26,7 +26,7 @@ export interface Client {
 export const COLUMNS = ["id", "app", "worker", "role", "address"] as const;
 
 export async function rowsAt(agent: Agent): Promise<Rows> {
-  const { rows } = await agent.member.client.query(`SELECT ${COLUMNS.join(", ")} FROM machines`);
+  const { rows } = await agent.host.client.query(`SELECT ${COLUMNS.join(", ")} FROM machines`);
   return new Map((rows as string[][]).map((cells) => [String(cells[0]), rowOf(cells)]));
 }
 

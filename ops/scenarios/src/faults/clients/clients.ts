@@ -2,7 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import type { Rng } from "@patina/base";
 import type { History } from "../history.js";
-import type { Region } from "../region/region.js";
+import type { Region } from "../agents.js";
 import type { Client } from "./client.js";
 import { ConditionalClient } from "./conditional.js";
 import { DeleteClient } from "./deletes.js";

@@ -4,7 +4,7 @@
  */
 import type { Rng } from "@patina/base";
 import { type History, isKept, type Write } from "../history.js";
-import type { Region } from "../region/region.js";
+import type { Region } from "../agents.js";
 import type { Client, Rows } from "./client.js";
 import { type Found, putRow, readRow } from "./objects.js";
 
@@ -33,7 +33,7 @@ export class ConditionalClient implements Client {
   async step(): Promise<void> {
     const agent = this.#region.random(this.#rng);
     const key = `conditional-${agent.name}`;
-    const { ready, unconfirmed } = await agent.readiness();
+    const { ready, unconfirmed } = await agent.host.readiness();
     if (!ready || unconfirmed === true) return; // The agent may have old rows, and says so.
     const found = await readRow(agent, key).catch(() => "unreachable" as const);
     if (found === "unreachable") return;

@@ -1,7 +1,7 @@
 /** Deletes rows, and writes some of them again. A deleted row must stay away, and a row that was written again must be there. */
 import type { Rng } from "@patina/base";
 import { type History, isKept, type Write } from "../history.js";
-import type { Region } from "../region/region.js";
+import type { Region } from "../agents.js";
 import type { Client, Rows } from "./client.js";
 import { deleteRow, putRow, readRow } from "./objects.js";
 

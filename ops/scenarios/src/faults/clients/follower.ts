@@ -5,7 +5,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { errorOf } from "@patina/api";
 import { AppError, type Rng } from "@patina/base";
-import type { Agent } from "../region/agent.js";
+import type { Agent } from "../agents.js";
 import { COLUMNS, type Row, rowOf, type Rows } from "./client.js";
 
 const SQL = `SELECT ${COLUMNS.join(", ")} FROM machines`;

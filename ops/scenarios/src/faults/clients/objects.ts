@@ -2,10 +2,8 @@
 import { errorOf } from "@patina/api";
 import { AppError, messageOf } from "@patina/base";
 import type { Committed } from "../history.js";
-import type { Agent } from "../region/agent.js";
+import { type Agent, ANSWER_WITHIN_MS } from "../agents.js";
 import type { Row } from "./client.js";
-
-const ANSWER_WITHIN_MS = 5000;
 
 export interface Found {
   readonly row: Row;
@@ -40,8 +38,8 @@ async function write(agent: Agent, method: "PUT" | "DELETE", body: object, condi
 }
 
 async function request(agent: Agent, query: string, init: RequestInit): Promise<Response> {
-  const url = `${agent.client.url}/v1/tables/machines/rows${query}`;
-  return fetch(url, { ...init, signal: AbortSignal.timeout(ANSWER_WITHIN_MS) }).catch(unreachable);
+  const path = `/v1/tables/machines/rows${query}`;
+  return agent.host.fetch(path, { ...init, signal: AbortSignal.timeout(ANSWER_WITHIN_MS) }).catch(unreachable);
 }
 
 async function documentOf(response: Response): Promise<unknown> {

@@ -6,7 +6,7 @@ import type { Rng } from "@patina/base";
 import { systemNow } from "@patina/system";
 import { seconds } from "@patina/testkit";
 import { type History, isKept, isOn, type Write } from "../history.js";
-import type { Region } from "../region/region.js";
+import type { Region } from "../agents.js";
 import type { Client, Rows } from "./client.js";
 
 /** Few enough that the index takes back all apps that a lost region had started since its newest checkpoint. */

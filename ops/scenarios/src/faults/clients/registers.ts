@@ -1,7 +1,7 @@
 /** Several writers overwrite the same rows at random agents, as whole objects and with SQL. The last write of a row wins. */
 import { must, type Rng } from "@patina/base";
 import { type History, isKept, type Write } from "../history.js";
-import type { Region } from "../region/region.js";
+import type { Region } from "../agents.js";
 import type { Client, Rows } from "./client.js";
 import { putRow } from "./objects.js";
 

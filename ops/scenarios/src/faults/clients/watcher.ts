@@ -4,7 +4,7 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError, type Rng } from "@patina/base";
-import type { Agent } from "../region/agent.js";
+import type { Agent } from "../agents.js";
 import type { Row, Rows } from "./client.js";
 
 const STAYS_MS = { from: 1000, to: 15_000 };

@@ -12,10 +12,9 @@ export const absence: Scenario = {
   name: "absence",
   title: "a member misses more versions (200,000) than it could ask for: it catches up by snapshot",
   members: { full: 3, short: 3 },
-  async play({ cluster, start, writer, size, say }) {
-    await start();
-    const away = cluster.member(2);
-    const others = cluster.others(away);
+  async play({ fleet, members, writer, size, say }) {
+    const away = fleet.host("iad-3");
+    const others = fleet.peersOf(away);
     await away.stop();
     const versions = size({ full: 200_000, short: 60_000 });
     const { monotonicMs } = systemNow();
@@ -27,7 +26,7 @@ export const absence: Scenario = {
     const startMs = systemNow();
     await away.start();
     const readyMs = systemNow().monotonicMs - startMs.monotonicMs;
-    await untilEqual(cluster.members, CATCHES_UP_WITHIN_MS);
+    await untilEqual(members, CATCHES_UP_WITHIN_MS);
     say(
       `it is ready ${seconds(readyMs)} after its start, and equal after ${seconds(systemNow().monotonicMs - startMs.monotonicMs)}`,
     );

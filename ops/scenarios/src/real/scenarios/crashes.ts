@@ -1,7 +1,7 @@
 /** Members that are killed during their work, or restarted in order. */
 import { must } from "@patina/base";
 import { systemNow } from "@patina/system";
-import { expectThat, type Member, seconds, until, untilEqual } from "@patina/testkit";
+import { expectThat, type Host, seconds, until, untilEqual } from "@patina/testkit";
 import type { Scenario } from "../scenario.js";
 import { deathMs, isDeadForAll } from "./deaths.js";
 
@@ -14,19 +14,16 @@ export const crash: Scenario = {
   name: "crash",
   title: "a member is killed with SIGKILL under writes: all others know within 8 s, and it catches up",
   members: { full: 10, short: 5 },
-  async play({ cluster, start, writer, say, size }) {
-    await start();
-    const victim = cluster.member(cluster.members.length - 1);
-    const others = cluster.others(victim);
-    const load = { members: () => cluster.running, perSecond: WRITES_PER_SECOND };
+  async play({ fleet, members, writer, say, size }) {
+    const victim = fleet.host(`iad-${members.length}`);
+    const others = fleet.peersOf(victim);
+    const load = { members: () => members.filter(({ isRunning }) => isRunning), perSecond: WRITES_PER_SECOND };
     await writer.keepWriting(load, async () => {
       const killedMs = systemNow().wallMs;
       await victim.kill();
       await until(
         `all others know that ${victim.name} is dead`,
-        () => {
-          return isDeadForAll(others, victim, killedMs);
-        },
+        () => isDeadForAll(others, victim, killedMs),
         size(DETECTED_WITHIN_MS),
       );
       const detectedMs = others.map((member) => must(deathMs(member, victim, killedMs), "a death") - killedMs);
@@ -34,9 +31,7 @@ export const crash: Scenario = {
       say(`${victim.name} is killed: the first knows after ${seconds(first)}, the last after ${seconds(last)}`);
       await victim.start();
     });
-    say(
-      `it is back, and all are equal ${seconds(await untilEqual(cluster.members, SETTLED_WITHIN_MS))} after the last write`,
-    );
+    say(`it is back, and all are equal ${seconds(await untilEqual(members, SETTLED_WITHIN_MS))} after the last write`);
   },
 };
 
@@ -44,20 +39,20 @@ export const rollingRestart: Scenario = {
   name: "rolling-restart",
   title: "every member is stopped and started in turn under writes: none that was acknowledged is lost",
   members: { full: 10, short: 3 },
-  async play({ cluster, start, writer, say }) {
-    await start();
-    const load = { members: () => cluster.running.filter((member) => member !== next), perSecond: WRITES_PER_SECOND };
-    let next: Member | undefined;
+  async play({ members, writer, say }) {
+    const load = { members: () => members.filter((member) => member !== next), perSecond: WRITES_PER_SECOND };
+    let next: Host | undefined;
     const { latenciesMs, refused } = await writer.keepWriting(load, async () => {
-      for (const member of cluster.members) {
-        next = member; // Sends it no more writes, as a load balancer would.
+      for (const member of members) {
+        next = member; // Sends it no more writes and awaits the last ones, as a load balancer would.
+        await writer.untilAnswered();
         await member.stop();
         await member.start();
         next = undefined;
       }
     });
-    say(`all ${cluster.members.length} restarted: ${latenciesMs.length} writes acknowledged, ${refused} refused`);
+    say(`all ${members.length} restarted: ${latenciesMs.length} writes acknowledged, ${refused} refused`);
     expectThat(refused === 0, `${refused} writes were refused by members that were not restarting`);
-    say(`all are equal ${seconds(await untilEqual(cluster.members, SETTLED_WITHIN_MS))} after the last write`);
+    say(`all are equal ${seconds(await untilEqual(members, SETTLED_WITHIN_MS))} after the last write`);
   },
 };

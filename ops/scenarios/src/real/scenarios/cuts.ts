@@ -2,7 +2,7 @@
 import { availableParallelism } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import { systemNow } from "@patina/system";
-import { type Cluster, expectThat, seconds, until, untilEqual } from "@patina/testkit";
+import { expectThat, type Host, seconds, until, untilEqual } from "@patina/testkit";
 import type { Scenario } from "../scenario.js";
 import { expectNoDeaths, isDeadForAll } from "./deaths.js";
 
@@ -17,14 +17,11 @@ export const partition: Scenario = {
   title:
     "the cluster falls in two halves that both go on writing: once it is healed, all are equal within 2 s beside the work of it",
   members: { full: 10, short: 6 },
-  async play({ cluster, start, network, writer, size, say }) {
-    await start();
-    const half = Math.floor(cluster.members.length / 2);
-    const [left, right] = [cluster.members.slice(0, half), cluster.members.slice(half)] as const;
-    const [ports, others] = [left.map(({ port }) => port), right.map(({ port }) => port)] as const;
+  async play({ fleet, members, writer, size, say }) {
+    const half = Math.floor(members.length / 2);
+    const [left, right] = [members.slice(0, half), members.slice(half)] as const;
     const cutMs = systemNow();
-    network.cut(ports, others);
-    network.cut(others, ports);
+    await fleet.cutOff(left);
     const writes = size({ full: 10_000, short: 500 });
     await Promise.all([writer.write(left, writes), writer.write(right, writes)]);
     say(`parted, and ${writes} writes acknowledged a side in ${seconds(systemNow().monotonicMs - cutMs.monotonicMs)}`);
@@ -38,10 +35,10 @@ export const partition: Scenario = {
       PARTED_WITHIN_MS,
     );
     await delay(Math.max(0, size({ full: 60_000, short: 0 }) - (systemNow().monotonicMs - cutMs.monotonicMs)));
-    const spentMs = cpuMsOf(cluster);
-    network.heal();
-    const tookMs = await untilEqual(cluster.members, SETTLED_WITHIN_MS);
-    const workMs = (cpuMsOf(cluster) - spentMs) / availableParallelism();
+    const spentMs = cpuMsOf(members);
+    await fleet.heal();
+    const tookMs = await untilEqual(members, SETTLED_WITHIN_MS);
+    const workMs = (cpuMsOf(members) - spentMs) / availableParallelism();
     say(`healed, and all are equal after ${seconds(tookMs)}, with all cores at it for ${seconds(workMs)}`);
     // On separate machines, the members would do this work in parallel.
     const waitedMs = tookMs - workMs;
@@ -53,25 +50,22 @@ export const oneWayCut: Scenario = {
   name: "one-way-cut",
   title: "one member no longer hears another: the others vouch for it, and pass on what it writes",
   members: { full: 10, short: 5 },
-  async play({ cluster, start, network, writer, size, say }) {
-    await start();
-    const [deaf, unheard] = [cluster.member(0), cluster.member(1)];
+  async play({ fleet, members, writer, size, say }) {
+    const [deaf, unheard] = [fleet.host("iad-1"), fleet.host("iad-2")];
     await writer.missingAt(deaf); // An agent's first query starts a process, which takes seconds on a busy machine.
     const { wallMs } = systemNow();
-    network.cut([unheard.port], [deaf.port]);
+    fleet.drop([unheard], { to: [deaf], oneWay: true });
     const load = { members: () => [unheard], perSecond: WRITES_PER_SECOND };
     await writer.keepWriting(load, () => delay(size({ full: 30_000, short: 8000 })));
     const tookMs = await until(
       `${deaf.name} has what ${unheard.name} wrote`,
-      async () => {
-        return (await writer.missingAt(deaf)).length === 0;
-      },
+      async () => (await writer.missingAt(deaf)).length === 0,
       PASSED_ON_WITHIN_MS,
     );
     say(`${deaf.name} has all that ${unheard.name} wrote ${seconds(tookMs)} after the last write, by way of others`);
-    expectNoDeaths(cluster.members, wallMs);
+    expectNoDeaths(members, wallMs);
     say("nobody was taken for dead");
-    network.heal();
+    await fleet.heal();
   },
 };
 
@@ -79,18 +73,17 @@ export const loss: Scenario = {
   name: "loss",
   title: "one datagram in ten is lost, for everyone: nobody is taken for dead",
   members: { full: 10, short: 5 },
-  async play({ cluster, start, network, writer, size, say }) {
-    await start();
+  async play({ fleet, members, writer, size, say }) {
     const { wallMs } = systemNow();
     const lastsMs = size({ full: 60_000, short: 8000 });
-    network.loseDatagrams(10);
-    await writer.keepWriting({ members: () => cluster.members, perSecond: WRITES_PER_SECOND }, () => delay(lastsMs));
-    expectNoDeaths(cluster.members, wallMs);
-    say(`no false death in ${seconds(lastsMs)} among ${cluster.members.length} members`);
-    network.heal();
+    fleet.drop(members, { to: members, oneWay: true, protocol: "udp", percent: 10 });
+    await writer.keepWriting({ members: () => members, perSecond: WRITES_PER_SECOND }, () => delay(lastsMs));
+    expectNoDeaths(members, wallMs);
+    say(`no false death in ${seconds(lastsMs)} among ${members.length} members`);
+    await fleet.heal();
   },
 };
 
-function cpuMsOf({ members }: Cluster): number {
+function cpuMsOf(members: readonly Host[]): number {
   return members.reduce((sum, member) => sum + member.cpuMs(), 0);
 }

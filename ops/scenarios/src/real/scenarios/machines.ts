@@ -1,10 +1,8 @@
 /** Faults of the machine below a member: a full disk, and a clock that is an hour ahead. */
-import { join } from "node:path";
 import { must } from "@patina/base";
-import { expectThat, isFakeTimeInstalled, seconds, SmallDisk, until, untilEqual, WrongClock } from "@patina/testkit";
+import { expectThat, seconds, until, untilEqual } from "@patina/testkit";
 import type { Scenario } from "../scenario.js";
 
-const DISK_MEGABYTES = 32;
 const ENDS_WITHIN_MS = 10_000;
 const SETTLED_WITHIN_MS = 20_000;
 const ALARM_WITHIN_MS = 10_000;
@@ -14,14 +12,12 @@ export const fullDisk: Scenario = {
   name: "full-disk",
   title: "one member's disk is full: it ends rather than serve what it cannot keep, and the others go on",
   members: { full: 5, short: 3 },
-  async play({ cluster, start, writer, size, say }) {
-    const full = cluster.member(0);
-    const disk = new SmallDisk(join(full.dir, "disk"), DISK_MEGABYTES);
-    await start();
-    const others = cluster.others(full);
+  async play({ fleet, members, writer, size, say }) {
+    const full = fleet.host("iad-1");
+    const others = fleet.peersOf(full);
     const writes = size({ full: 5000, short: 500 });
-    await writer.write(cluster.members, writes);
-    disk.fill();
+    await writer.write(members, writes);
+    full.fillDisk();
     let more = 0; // The files may have free space inside, which is used up first.
     await until(
       `${full.name} ends by itself`,
@@ -36,11 +32,9 @@ export const fullDisk: Scenario = {
     say(
       `the others took ${more} more writes and are equal after ${seconds(await untilEqual(others, SETTLED_WITHIN_MS))}`,
     );
-    disk.clear();
+    full.freeDisk();
     await full.start();
-    say(
-      `with room again it starts, and all are equal after ${seconds(await untilEqual(cluster.members, SETTLED_WITHIN_MS))}`,
-    );
+    say(`with room again it starts, and all are equal after ${seconds(await untilEqual(members, SETTLED_WITHIN_MS))}`);
   },
 };
 
@@ -48,20 +42,13 @@ export const clockAhead: Scenario = {
   name: "clock-ahead",
   title: "one clock is an hour ahead: its changes wait, with an alarm, and nobody else is dragged along",
   members: { full: 5, short: 3 },
-  whyNot: () => (isFakeTimeInstalled() ? undefined : "libfaketime is not installed"),
-  async play({ cluster, start, writer, size, say }) {
-    const clocks = cluster.members.map((member) => {
-      const clock = new WrongClock(member.dir);
-      member.env = clock.env;
-      return clock;
-    });
-    await start();
-    const ahead = cluster.member(0);
-    const others = cluster.others(ahead);
+  async play({ fleet, members, writer, size, say }) {
+    const ahead = fleet.host("iad-1");
+    const others = fleet.peersOf(ahead);
     const writes = size({ full: 2000, short: 200 });
-    await writer.write(cluster.members, writes);
-    await untilEqual(cluster.members, SETTLED_WITHIN_MS);
-    must(clocks[0], "a clock").set(3_600_000);
+    await writer.write(members, writes);
+    await untilEqual(members, SETTLED_WITHIN_MS);
+    await ahead.setClock({ hours: 1 });
     await until(
       `the clock of ${ahead.name} is seen to step`,
       async () => {
@@ -77,7 +64,7 @@ export const clockAhead: Scenario = {
     const waiting = (await writer.missingAt(must(other, "another member"))).length;
     expectThat(waiting > 0, "a change from an hour ahead was taken at once");
     say(`the others write on and are equal after ${seconds(equalMs)}; ${waiting} changes wait`);
-    for (const clock of clocks) clock.set(3_600_000);
-    say(`an hour later all are equal after ${seconds(await untilEqual(cluster.members, SETTLED_WITHIN_MS))}`);
+    await Promise.all(others.map(async (member) => member.setClock({ hours: 1 })));
+    say(`an hour later all are equal after ${seconds(await untilEqual(members, SETTLED_WITHIN_MS))}`);
   },
 };

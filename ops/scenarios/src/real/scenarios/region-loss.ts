@@ -22,33 +22,28 @@ export const regionLoss: Scenario = {
   title: "every member and every disk is lost at once under writes: nothing older than 10 s and an upload is missing",
   members: { full: 3, short: 3 },
   takesCheckpoints: true,
-  async play({ cluster, start, writer, size, say }) {
-    await start();
-    const store = join(cluster.member(0).dir, "..", "checkpoints", "v1", "iad", "m");
+  async play({ fleet, members, writer, size, say }) {
+    const store = join(fleet.dir, "checkpoints", "v1", "iad", "m");
     const rng = new Rng(systemNow().wallMs % 2 ** 31);
     const oldestMs: number[] = [];
-    const load = { members: () => cluster.running, perSecond: WRITES_PER_SECOND };
+    const load = { members: () => members, perSecond: WRITES_PER_SECOND };
     for (let round = 0; round < size(ROUNDS); round++) {
       let killedMs = 0;
       await writer.keepWriting(load, async () => {
         await until(
           "there is a checkpoint",
-          async () => {
-            return (await readdir(store).catch(() => [])).length > 0;
-          },
+          async () => (await readdir(store).catch(() => [])).length > 0,
           SETTLED_WITHIN_MS,
         );
         await delay(LIVES_MS.from + rng.below(LIVES_MS.to - LIVES_MS.from));
         killedMs = systemNow().wallMs;
-        await Promise.all(cluster.members.map((member) => member.kill()));
+        await fleet.loseDisks("iad");
       });
-      for (const member of cluster.members) await member.loseDisk();
       const { monotonicMs } = systemNow();
-      for (const member of cluster.members) member.launch();
-      await Promise.all(cluster.members.map((member) => member.ready()));
-      await untilEqual(cluster.members, SETTLED_WITHIN_MS);
+      await fleet.startAgents();
+      await untilEqual(members, SETTLED_WITHIN_MS);
       const tookMs = systemNow().monotonicMs - monotonicMs;
-      const missing = await writer.missingAt(cluster.member(0));
+      const missing = await writer.missingAt(fleet.host("iad-1"));
       const lostMs = missing.map((key) => killedMs - (writer.acknowledged.get(key) ?? 0));
       oldestMs.push(Math.max(0, ...lostMs));
       writer.ignoreLosses(missing);

@@ -1,12 +1,10 @@
 /** Waits until the newest checkpoint has all writes, and says which agents cannot take another one. */
-import { pathToFileURL } from "node:url";
 import { heldVersions, type Holdings, NO_HOLDING } from "@patina/base";
-import { type Manifest, manifestHoldings, openCheckpointStore, readManifest } from "@patina/checkpoint";
-import { newBytes, systemNow } from "@patina/system";
+import { type Manifest, manifestHoldings, openObjectStore, readManifest } from "@patina/checkpoint";
+import { systemNow } from "@patina/system";
 import { seconds, until } from "@patina/testkit";
-import { type History, isOn } from "../history.js";
-import type { Agent } from "./agent.js";
-import { REGION, type Region } from "./region.js";
+import { type History, isOn } from "./history.js";
+import { type Agent, REGION, type Region } from "./agents.js";
 
 /** A delta is taken every 10 s. Its upload may take a few seconds more. So much may be missing after a loss. */
 export const CHECKPOINT_WINDOW_MS = 10_000 + 3000;
@@ -22,12 +20,7 @@ interface Coverage {
 /** No client may write meanwhile. */
 export async function waitUntilCovered(region: Region, history: History): Promise<Coverage> {
   const lastMs = Math.max(...history.kept.map(({ acknowledgedMs }) => acknowledgedMs));
-  const wallMs = (): number => systemNow().wallMs;
-  const store = await openCheckpointStore(pathToFileURL(region.checkpoints).href, {
-    wallMs,
-    keyFile: undefined,
-    entropy: newBytes,
-  });
+  const store = openObjectStore(region.fleet.checkpoints, { wallMs: () => systemNow().wallMs });
   let newest: Manifest | undefined;
   let obstacles: readonly string[] = [];
   const isCovered = async (): Promise<boolean> => {
@@ -57,6 +50,6 @@ async function obstacleAt(agent: Agent, checkpoint: Holdings): Promise<string> {
     const versions = heldVersions(holding).subtract(heldVersions(here.get(origin) ?? NO_HOLDING));
     return versions.isEmpty ? [] : [`${origin}:${versions.toString()}`];
   });
-  const isWhole = (await agent.member.metric("patina_whole")) === 1;
+  const isWhole = (await agent.host.metric("patina_whole")) === 1;
   return `${agent.name}: patina_whole is ${isWhole ? 1 : 0}, and it lacks ${lacking.join(" ") || "nothing"} of this checkpoint`;
 }

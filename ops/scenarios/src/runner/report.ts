@@ -1,4 +1,4 @@
-/** Prints the progress and the results of a fault test. */
+/** Prints the progress and the results of a run. */
 import { systemNow } from "@patina/system";
 import { seconds } from "@patina/testkit";
 
@@ -8,9 +8,9 @@ export class Report {
   readonly #startMs = systemNow().monotonicMs;
   failed = 0;
 
-  say(line: string): void {
+  readonly say = (line: string): void => {
     process.stdout.write(`  ${seconds(systemNow().monotonicMs - this.#startMs).padStart(7)}  ${line}\n`);
-  }
+  };
 
   /** Prints the result of a check with its problems. */
   check(name: string, problems: readonly string[], facts = ""): void {

@@ -1,7 +1,8 @@
 /** Writes rows and remembers the acknowledged ones, which must all be there at the end. */
 import { setTimeout as delay } from "node:timers/promises";
+import { PatinaClient } from "@patina/api/client";
 import { systemNow } from "@patina/system";
-import type { Member } from "@patina/testkit";
+import type { Host } from "@patina/testkit";
 
 const IN_FLIGHT = 16;
 /** These writes share one sync to disk, which is the fastest way to create many versions. */
@@ -12,7 +13,7 @@ const APPS = 100;
 
 export interface Load {
   /** The members to write to, read again before each write. */
-  readonly members: () => readonly Member[];
+  readonly members: () => readonly Host[];
   readonly perSecond: number;
   /** The size of each row's padding. */
   readonly bytes?: number;
@@ -27,13 +28,16 @@ export interface Steady {
 export class Writer {
   /** By key, when the write of the row was acknowledged, in Unix ms. */
   readonly acknowledged = new Map<string, number>();
+  /** Without TLS, which would take the cores from the agents. */
+  readonly #clients = new Map<Host, PatinaClient>();
+  readonly #underWay = new Set<Promise<void>>();
   #written = 0;
 
   /**
    * Writes this many rows, one per transaction, to these members in turn and as fast as they accept them. Throws the first
    * error.
    */
-  async write(members: readonly Member[], count: number): Promise<void> {
+  async write(members: readonly Host[], count: number): Promise<void> {
     let left = count;
     const inTurn = async (): Promise<void> => {
       while (left-- > 0) await this.#writeOne(pick(members, left), this.#nextKey());
@@ -42,7 +46,7 @@ export class Writer {
   }
 
   /** Writes the same few rows again and again, which creates more versions than rows. */
-  async overwrite(members: readonly Member[], count: number, rows: number): Promise<void> {
+  async overwrite(members: readonly Host[], count: number, rows: number): Promise<void> {
     let left = count;
     const inTurn = async (): Promise<void> => {
       while (left-- > 0) {
@@ -62,9 +66,8 @@ export class Writer {
     during: () => Promise<T>,
   ): Promise<Steady & { readonly result: T }> {
     const latenciesMs: number[] = [];
-    const under = new Set<Promise<void>>();
     let [isOver, refused] = [false, 0];
-    const one = async (member: Member): Promise<void> => {
+    const one = async (member: Host): Promise<void> => {
       const { monotonicMs } = systemNow();
       try {
         await this.#writeOne(member, this.#nextKey(), bytes);
@@ -75,11 +78,11 @@ export class Writer {
     };
     const writing = (async () => {
       for (let n = 0; !isOver; n++) {
-        const it: Promise<void> = one(pick(members(), n)).finally(() => under.delete(it));
-        under.add(it);
+        const it: Promise<void> = one(pick(members(), n)).finally(() => this.#underWay.delete(it));
+        this.#underWay.add(it);
         await delay(1000 / perSecond);
       }
-      await Promise.all(under);
+      await this.untilAnswered();
     })();
     try {
       return {
@@ -95,8 +98,13 @@ export class Writer {
     }
   }
 
+  /** Waits for the steady writes that were sent so far. */
+  async untilAnswered(): Promise<void> {
+    await Promise.all(this.#underWay);
+  }
+
   /** The acknowledged rows that a member lacks. */
-  async missingAt(member: Member): Promise<string[]> {
+  async missingAt(member: Host): Promise<string[]> {
     const { rows } = await member.client.query("SELECT id FROM machines");
     const there = new Set(rows.map(([id]) => id));
     return [...this.acknowledged.keys()].filter((key) => !there.has(key));
@@ -107,10 +115,12 @@ export class Writer {
     for (const key of keys) this.acknowledged.delete(key);
   }
 
-  async #writeOne(member: Member, key: string, bytes = 0): Promise<void> {
+  async #writeOne(member: Host, key: string, bytes = 0): Promise<void> {
     this.#written++;
     const params = [key, `app-${this.#written % APPS}`, member.name, "x".repeat(bytes), this.#written];
-    await member.client.transact([[INSERT, params]]);
+    const client = this.#clients.get(member) ?? new PatinaClient(member.plainApi);
+    this.#clients.set(member, client);
+    await client.transact([[INSERT, params]]);
     this.acknowledged.set(key, systemNow().wallMs);
   }
 
@@ -119,7 +129,7 @@ export class Writer {
   }
 }
 
-function pick(members: readonly Member[], n: number): Member {
+function pick(members: readonly Host[], n: number): Host {
   const member = members[n % members.length];
   if (member === undefined) throw new Error("nobody to write at");
   return member;

@@ -146,6 +146,14 @@ describe("on the real network", needsRealNetwork(), () => {
     expect(await lookUp(a)).toBe(b.ip);
   });
 
+  test("a host's own clock lets a waiting thread sleep", async () => {
+    const script = `const before = process.cpuUsage();
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000);
+      const { user, system } = process.cpuUsage(before);
+      process.stdout.write(String((user + system) / 1000));`;
+    expect(Number(await nodeOn(a, script))).toBeLessThan(100);
+  });
+
   test("a host without power says nothing, and has forgotten its connections when it is back", async () => {
     const socket = connect(PORT, b.ip);
     await once(socket, "connect");

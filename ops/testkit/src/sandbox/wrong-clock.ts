@@ -27,6 +27,7 @@ export class WrongClock {
       FAKETIME_TIMESTAMP_FILE: this.#file,
       FAKETIME_CACHE_DURATION: String(CACHE_SECONDS),
       FAKETIME_DONT_FAKE_MONOTONIC: "1",
+      FAKETIME_FORCE_MONOTONIC_FIX: "0", // With it, a thread that waits for a time takes a whole core.
       NO_FAKE_STAT: "1",
     };
   }

@@ -120,7 +120,11 @@ export class Fleet {
   /** Runs `work` with a new fleet, and stops that. */
   static async with<T>(options: FleetOptions, work: (fleet: Fleet) => Promise<T>): Promise<T> {
     const fleet = await Fleet.start(options);
-    return work(fleet).finally(async () => fleet.stop());
+    try {
+      return await work(fleet);
+    } finally {
+      await fleet.stop();
+    }
   }
 
   /** Ends all processes. With PATINA_KEEP=1 the files stay, and their place is printed. */

@@ -28,7 +28,7 @@ export {
 export { agentCommand, CHECKOUT, type CommandLine, PATINA, patinaIn } from "./processes/programs.js";
 export { type Logged, RESTART_AFTER_MS, Service } from "./processes/service.js";
 export { run } from "./sandbox/command.js";
-export { Network, type Port, type Undo } from "./sandbox/network.js";
+export { Network } from "./sandbox/network.js";
 export { playInSandbox } from "./sandbox/play-in-sandbox.js";
 export { runInSandbox, sandboxed, whyNoSandbox } from "./sandbox/sandbox.js";
 export { isFakeTimeInstalled, WrongClock } from "./sandbox/wrong-clock.js";

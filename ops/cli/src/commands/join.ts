@@ -58,7 +58,10 @@ export function addJoin(program: Command): void {
     .option("--name <name>", "with URLs: the worker's name (default: this host's name)")
     .option("--address <host>", "with URLs: how other hosts reach it (default: its address towards the signer)")
     .addOption(
-      new Option("--wait <time>", "with URLs: how long to try signers that do not answer")
+      new Option(
+        "--wait <time>",
+        "with URLs: how long to try signers that do not answer, or an address that a member still has",
+      )
         .argParser(duration)
         .default(WAIT_MS, "5m"),
     )

@@ -169,6 +169,18 @@ test("a host gets no name and no address that is another's", async () => {
   expect((await Promise.allSettled(twins)).map(({ status }) => status).toSorted()).toEqual(["fulfilled", "rejected"]);
 });
 
+test("a new host waits for the address of one that has just crashed", async () => {
+  const host = fleet.blankHost("iad");
+  await outputOf(enrol(host, signer, token));
+  await host.start();
+  await untilJoined([signer, worker, host]);
+  const former = nodeOf(host);
+  await host.loseDisk();
+  await outputOf(enrol(host, signer, token));
+  expect(nodeOf(host)).not.toBe(former);
+  await fleet.discard(host);
+});
+
 test("only an enrolled host renews, and a signer's key makes no operator", async () => {
   const identity = { certificate: keyFileOf(worker, "member.crt"), key: keyFileOf(worker, "member.key") };
   expect(await call(API.renew.path, { identity })).toMatchObject({

@@ -72,6 +72,7 @@ export function checkFree(
       `${address} is the address of ${owner.name ?? "another agent of the fleet"}`,
       {
         hint: `Choose another with --address. ${gone}`,
+        details: mayEnd(owner),
       },
     );
   }
@@ -80,6 +81,11 @@ export function checkFree(
   throw new AppError("name-taken", `the worker at ${namesake.address ?? "another host"} has the name ${name}`, {
     hint: `Choose another with --name. ${gone}`,
   });
+}
+
+/** A member may have crashed a moment ago, so the host may wait for its address. The hosts of the fleet's list keep theirs. */
+function mayEnd({ node }: Holder): Record<string, string> {
+  return node === undefined ? {} : { member: node };
 }
 
 /** Throws `credential-refused`. */

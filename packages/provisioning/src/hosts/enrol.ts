@@ -164,16 +164,21 @@ async function askUntil({ urls, token, waitMs, tell }: Enrolment, applicant: App
         return await ask(url, token, applicant);
       } catch (thrown) {
         const error = asAppError(thrown);
-        if (!OF_ONE_SIGNER.has(error.code)) throw error;
+        if (!OF_ONE_SIGNER.has(error.code) && !isHeldByMember(error)) throw error;
         errors.push(error);
       }
     }
-    const passing = errors.find(({ code }) => PASSING.has(code));
+    const passing = errors.find((error) => PASSING.has(error.code) || isHeldByMember(error));
     const leftMs = endMs - systemNow().monotonicMs;
     if (passing === undefined || leftMs <= 0) throw asAppError(passing ?? errors[0]);
     if (pauseMs === RETRY_FIRST_MS) tell(`${passing.message}. Trying again for ${Math.ceil(leftMs / 1000)} s.`);
     await delay(Math.min(leftMs, pauseMs * (0.5 + rng.float() / 2)));
   }
+}
+
+/** The address becomes free when the region notices that the member which had it has died. */
+function isHeldByMember({ code, details }: AppError): boolean {
+  return code === "address-refused" && details?.["member"] !== undefined;
 }
 
 async function ask(url: string, text: string, { token, key, name, address: wanted }: Applicant): Promise<Accepted> {

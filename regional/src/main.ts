@@ -32,7 +32,7 @@ await runProgram({
       holdDownMs: config.summary.hold_down_ms,
       location: config.location,
     });
-    const workers = new WorkerParts(daemon);
+    const workers = new WorkerParts(daemon, config.endpoints.address_column);
     try {
       const { address_column: addressColumn, only, keep } = config.endpoints;
       const endpointRules = { addressColumn, only };

@@ -11,6 +11,7 @@ import { PLANTED_MOVES } from "./planted-moves.mjs";
 import { PLANTED_ROUTER } from "./planted-router.mjs";
 import { PLANTED_TIERS } from "./planted-tiers.mjs";
 import { PLANTED_VIEW } from "./planted-view.mjs";
+import { PLANTED_WORKERS } from "./planted-workers.mjs";
 import { PLANTED_YEAR } from "./planted-year.mjs";
 
 const STORE = "packages/store/src";
@@ -23,6 +24,7 @@ export const PLANTED = [
   ...PLANTED_ROUTER,
   ...PLANTED_TIERS,
   ...PLANTED_VIEW,
+  ...PLANTED_WORKERS,
   ...PLANTED_YEAR,
   ...PLANTED_BAD_ITEMS,
   ...PLANTED_CHECKPOINTS,

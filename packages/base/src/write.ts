@@ -33,6 +33,8 @@ export interface RowWrite {
   readonly deleted?: boolean;
   /** This member's worker takes the row over, whoever owns it. If the values name another worker, it passes on to that one. */
   readonly claim?: true;
+  /** Only for the engine: a removal or a rescue, which acts for the row's worker, and leaves the row in its epoch. */
+  readonly asOwner?: true;
   /** The row is left alone, without an error, if it was written or deleted after this stamp. */
   readonly unlessAfter?: Hlc;
   /** Checked inside the transaction. If it does not hold, the transaction fails with `version-mismatch`. */

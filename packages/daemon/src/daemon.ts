@@ -39,7 +39,7 @@ export class Daemon {
   readonly #dataDir: DataDir;
   readonly #parts: DaemonParts;
   readonly #closing: Closing;
-  #assertTierAllows = (): void => undefined;
+  #assertTierAllows: (write: Write) => void = () => undefined;
 
   private constructor(parts: DaemonParts) {
     this.#parts = parts;
@@ -106,12 +106,12 @@ export class Daemon {
 
   /** One durable transaction; see `AgentDriver.write`. */
   async write(write: Write): Promise<WriteOutcome> {
-    this.#assertMayWrite();
+    this.#assertMayWrite(write);
     return this.#driver.write(write);
   }
 
-  /** `assert` throws while the tier allows this agent no write. */
-  guardWrites(assert: () => void): void {
+  /** `assert` throws for a write that the tier does not allow this agent. */
+  guardWrites(assert: (write: Write) => void): void {
     this.#assertTierAllows = assert;
   }
 
@@ -188,10 +188,10 @@ export class Daemon {
   }
 
   /** The writes of a revoked host would reach no other agent. */
-  #assertMayWrite(): void {
+  #assertMayWrite(write: Write): void {
     const { revoked } = this.access;
     if (revoked !== undefined) throw revoked;
-    this.#assertTierAllows();
+    this.#assertTierAllows(write);
   }
 
   #watchSalvage(): SalvageFiles {
@@ -217,7 +217,7 @@ export class Daemon {
       },
       write: (write, asker) => {
         refuseDerived(write, derivedTables);
-        this.#assertMayWrite();
+        this.#assertMayWrite(write);
         return write.kind === "statements" ? userWrites.write(write.statements, asker) : driver.write(write);
       },
       object: (table, key) => store.readObject(table, key),

@@ -1,4 +1,5 @@
 /** Where an app can be reached: endpoints, the health of their workers, and moves between regions. */
+export { AbsenceCount, absenceOf, type AbsenceRecord, areAutoRemoved, type MissedHost } from "./absences.js";
 export { type Address, formatAddress, isIpv4, isIpv6, parseAddress } from "./address.js";
 export {
   ClusterLeases,
@@ -55,14 +56,13 @@ export type { MoveStep } from "./moves-survey.js";
 export { type MoveNote, type Moves, placesOf, withTrustedCopies } from "./moves.js";
 export { type Bar, failedCheck, isLastResort, type Out, REASON_TEXTS } from "./out.js";
 export { RegistrarLeases, type RegistrarReport, type RegistrarState } from "./registrar-leases.js";
-export { type Absence, type AgentSeen, WorkerHealth, type WorkersDown } from "./worker-health.js";
+export { type Absence, type AgentSeen, type NodeAbsence, WorkerHealth, type WorkersDown } from "./worker-health.js";
+export { holderAt, hostOfRow, hostsOf, type NamedHost, withTakeover } from "./worker-hosts.js";
 export {
-  type AwayWorker,
   type Order,
   orderedBar,
   type OrderKind,
   type Orders,
-  overdueWorkers,
   removedNodes,
   replacedNodes,
   WHOLE_REGION,

@@ -10,11 +10,13 @@ export interface Out {
   readonly workers?: Readonly<Record<string, Bar>>;
   /** Registrars that have fallen silent, as the beginnings of their rows' ids: `WORKER/SOURCE/`, or `k8s/CLUSTER/[NAMESPACE/]` for rows without a worker. */
   readonly registrars?: readonly string[];
+  /** By worker, the ids of machines that came from a former host of that name. They are in no list. */
+  readonly former?: Readonly<Record<string, Readonly<Record<string, true>>>>;
   /** By id, the failed check for which a registrar has stopped a machine. */
   readonly checks?: Readonly<Record<string, string>>;
 }
 
-export type Reason = Bar | "region-drained" | "region-lost" | "worker-down" | "registrar-down";
+export type Reason = Bar | "former-host" | "region-drained" | "region-lost" | "worker-down" | "registrar-down";
 
 export const REASON_TEXTS: Readonly<Record<Reason, string>> = {
   "region-drained": "its region is drained",
@@ -25,6 +27,7 @@ export const REASON_TEXTS: Readonly<Record<Reason, string>> = {
   evicted: "its worker's agent was evicted",
   left: "its worker's agent has been stopped for over a minute",
   renamed: "its worker has another name now",
+  "former-host": "it came from a former host with its worker's name",
   "worker-down": "its worker's agent does not answer",
   "registrar-down": "its registrar does not run",
 };
@@ -40,6 +43,7 @@ export function reasonOf({ id, worker, isWorkerDown }: MachineOnWorker, out: Out
   if (worker !== undefined && out?.workers !== undefined && Object.hasOwn(out.workers, worker))
     return out.workers[worker];
   if (out?.drained === true) return "region-drained";
+  if (worker !== undefined && out?.former?.[worker]?.[id] === true) return "former-host";
   if (isWorkerDown) return "worker-down";
   const isSilent = (prefix: string): boolean => id.startsWith(prefix) && prefix.startsWith(`${worker ?? "k8s"}/`);
   return out?.registrars?.some(isSilent) === true ? "registrar-down" : undefined;

@@ -41,6 +41,11 @@ export interface Absence {
   readonly isRecorded: boolean;
 }
 
+export interface NodeAbsence extends Pick<Absence, "isRecorded"> {
+  /** Since when this agent has missed the node, by its monotonic clock. */
+  readonly sinceMs: number;
+}
+
 /** Workers without a running agent. */
 export type WorkersDown = ReadonlyMap<string, Absence>;
 
@@ -51,6 +56,8 @@ export class WorkerHealth {
   readonly #config: WorkerHealthConfig;
   /** Since when an agent has been away without being dead. */
   readonly #awaySince = new Map<string, number>();
+  readonly #missedSince = new Map<string, number>();
+  readonly #absent = new Map<string, NodeAbsence>();
   #isWaiting = false;
 
   constructor(config: WorkerHealthConfig = defaultWorkerHealthConfig) {
@@ -60,6 +67,11 @@ export class WorkerHealth {
   /** The last look has given an absent agent more time, so the answer will change by itself. */
   get isWaiting(): boolean {
     return this.#isWaiting;
+  }
+
+  /** Undefined if the node counted as up at the last look that included it. */
+  absenceOf(node: string): NodeAbsence | undefined {
+    return this.#absent.get(node);
   }
 
   /** `agents` are all enlisted ones with this agent, and any others together with all agents of the same worker. */
@@ -76,12 +88,23 @@ export class WorkerHealth {
       const { worker } = agent;
       const absence = this.#isUp(agent, nowMs) ? undefined : absenceOf(agent);
       this.#isWaiting ||= absence === undefined && !isVisible(agent);
+      const isUp = absence === undefined || (isInDoubt && !absence.isRecorded);
+      this.#note(agent, isUp ? undefined : absence, nowMs);
       if (worker === undefined) continue;
-      if (absence === undefined || (isInDoubt && !absence.isRecorded)) up.add(worker);
+      if (isUp) up.add(worker);
       else if (isLikelier(absence, down.get(worker))) down.set(worker, absence);
     }
     for (const worker of up) down.delete(worker);
     return down;
+  }
+
+  #note(agent: AgentSeen, absence: Absence | undefined, nowMs: number): void {
+    const { node } = agent;
+    const sinceMs = this.#missedSince.get(node) ?? nowMs;
+    if (isVisible(agent)) this.#missedSince.delete(node);
+    else this.#missedSince.set(node, sinceMs);
+    if (absence === undefined) this.#absent.delete(node);
+    else this.#absent.set(node, { sinceMs, isRecorded: absence.isRecorded });
   }
 
   #isUp(agent: AgentSeen, nowMs: number): boolean {

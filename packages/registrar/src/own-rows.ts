@@ -1,6 +1,7 @@
 /** The rows that one source of one worker has registered. Their ids begin with `WORKER/SOURCE/`, or without a worker with `k8s/CLUSTER/` or `k8s/CLUSTER/NAMESPACE/`. No other row is touched. */
 import type { PatinaClient } from "@patina/api/client";
 import { asAppError } from "@patina/base";
+import { API } from "@patina/contract";
 import { NO_WORKER, rowPrefix } from "@patina/endpoints";
 import { isRefusal } from "./refusal.js";
 
@@ -48,10 +49,15 @@ export class OwnRows {
     return this.#prefix + service;
   }
 
+  /** Leaves out the rows of another host with this worker's name. So they are written again if their services run here, and never deleted. */
   async read(): Promise<{ columns: string[]; rows: StoredRows }> {
     const sql = "SELECT * FROM machines WHERE worker = ? AND instr(id, ?) = 1";
     const { columns, rows } = await this.#client.query([sql, [this.#worker, this.#prefix]]);
-    const objects = rows.map((cells) => Object.fromEntries(columns.map((name, at) => [name, cells[at]])));
+    const mayShare = rows.length > 0 && this.#worker !== NO_WORKER;
+    const foreign = new Set(mayShare ? (await this.#client.callIfThere(API.listNamesakeMachines))?.ids : []);
+    const objects = rows
+      .map((cells) => Object.fromEntries(columns.map((name, at) => [name, cells[at]])))
+      .filter((row) => !foreign.has(String(row["id"])));
     return { columns, rows: new Map(objects.map((row) => [String(row["id"]).slice(this.#prefix.length), row])) };
   }
 

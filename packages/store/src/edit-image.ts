@@ -2,6 +2,7 @@
 import {
   type Forgetting,
   heldVersions,
+  hlcToMs,
   holdsUpTo,
   NO_HOLDING,
   Ranges,
@@ -20,7 +21,7 @@ import { rowsTable } from "./tables/layout.js";
 import { MEMBERS_TABLE } from "./tables/members.js";
 import { ORDERS } from "./tables/orders.js";
 import { TOKENS } from "./tables/tokens.js";
-import { workerDeletions } from "./worker-deletions.js";
+import { deletionOf } from "./workers/worker-rows.js";
 
 const PART_BYTES = 1 << 20;
 const ROWS_AT_ONCE = 5000;
@@ -166,7 +167,10 @@ function rowsOfRemoved(store: SqliteStore): RowWrite[] {
   return [...store.orders.all()].flatMap(([worker, { removal }]) =>
     removal === undefined
       ? []
-      : workerDeletions(store, { worker, rowsMax: Number.MAX_SAFE_INTEGER, writtenUntilMs: removal.atMs }),
+      : store.workerRows
+          .of(worker)
+          .filter(({ hlc }) => hlcToMs(hlc) <= removal.atMs)
+          .map(deletionOf),
   );
 }
 

@@ -10,6 +10,7 @@ import { ChangeLog } from "./log/change-log.js";
 import type { GenerationFence } from "./log/generation-fence.js";
 import type { Digest } from "./log/digest.js";
 import { DroppedNames } from "./rows/dropped-names.js";
+import type { NeedsStamp } from "./rows/pending-row.js";
 import { Eraser } from "./migration/eraser.js";
 import { Extractor } from "./log/extract.js";
 import { tablesOf } from "./tables/hidden.js";
@@ -55,6 +56,7 @@ export interface EngineParts {
   readonly moves: MoveNotes;
   readonly limits: StoreLimits;
   readonly onRow: RowWatch;
+  readonly needsStamp: NeedsStamp;
 }
 
 /** What the parts of a store share. A schema change replaces the engine, so they read `engine` anew for each call. */
@@ -80,20 +82,7 @@ export class Engine {
   readonly #tables: ReadonlyMap<string, Table>;
 
   constructor(schema: Schema, drops: Drops, parts: EngineParts) {
-    const {
-      sql,
-      plain: db,
-      unknownData,
-      origins,
-      quarantine,
-      digest,
-      clock,
-      sync,
-      self,
-      owners,
-      limits,
-      onRow,
-    } = parts;
+    const { sql, plain: db, unknownData, origins, quarantine, digest, clock, sync, self, owners, limits } = parts;
     this.schema = schema;
     forgetTemporary(sql);
     forgetTemporary(db);
@@ -111,13 +100,14 @@ export class Engine {
     this.log = new ChangeLog(db, reader, origins);
     const names = new DroppedNames(drops);
     const shared = { log: this.log, origins, digest, clock, owners, dropped: names, limits };
+    const capture = new Capture(sql, visible, limits.touchesMax);
     this.writer = new LocalWriter({
       ...shared,
       captured,
       plain,
-      objects: new ObjectWrites(clock, origins),
+      objects: new ObjectWrites(clock, origins, parts.needsStamp),
       handoffs: new HandoffWrites(owners),
-      statements: new CapturedWrites(new Capture(sql, visible, limits.touchesMax), statements, origins, captured.rows),
+      statements: new CapturedWrites(capture, statements, origins, captured.rows, parts.needsStamp),
       moves: parts.moves,
       self,
     });
@@ -130,7 +120,7 @@ export class Engine {
       ...shared,
       ...plain,
       fence: parts.fence,
-      onRow,
+      onRow: parts.onRow,
       db,
       unknownRows,
       quarantine,

@@ -49,7 +49,8 @@ export { SCHEMAS_TABLE_NAME, type SchemaVersion } from "./tables/schema-history.
 export { isSameValue } from "./tables/affinity.js";
 export { rowsTable } from "./tables/layout.js";
 export { ownerName } from "./rows/rows.js";
-export { workerDeletions } from "./worker-deletions.js";
+export type { Rescue } from "./workers/dropped-rows.js";
+export { deletionOf, type WorkerRow } from "./workers/worker-rows.js";
 export { WORKERS_TABLE_NAME } from "./tables/workers.js";
 export { ORDERS } from "./tables/orders.js";
 export { TOKENS } from "./tables/tokens.js";

@@ -66,6 +66,8 @@ import { Schemas } from "./migration/schemas.js";
 import type { SnapshotPiece } from "./log/snapshot.js";
 import type { StoreOptions } from "./store-options.js";
 import { WriteGuard } from "./sqlite/write-guard.js";
+import { DroppedRows } from "./workers/dropped-rows.js";
+import { WorkerRows } from "./workers/worker-rows.js";
 
 export class SqliteStore {
   readonly cluster: ClusterId;
@@ -88,6 +90,8 @@ export class SqliteStore {
   readonly checkpoints: CheckpointNotes;
   readonly workers: Workers;
   readonly orders: WorkerOrders;
+  readonly workerRows: WorkerRows;
+  readonly droppedRows: DroppedRows;
   readonly registrars: Registrars;
   /** Machines that moved to or from another region. */
   readonly moves: MoveNotes;
@@ -132,7 +136,8 @@ export class SqliteStore {
       const digest = new Digest(sql);
       const { worker = options.node, onRow = () => undefined } = options;
       this.owners = new Owners(plain, { node: options.node, worker }, origins, limits.conflictsKeptMax);
-      const data = { unknownData, origins, fence, quarantine, digest };
+      const needsStamp: StoreContext["needsStamp"] = (...row) => this.workerRows.isOfNamesake(...row);
+      const data = { unknownData, origins, fence, quarantine, digest, needsStamp };
       const parts = { sql, plain, ...data, clock, sync, owners: this.owners, moves: this.moves, limits, onRow, self };
       const context = { ...parts, guard: this.#guard, engine: new Engine(schema, readDrops(sql), parts) };
       this.#context = context;
@@ -141,6 +146,8 @@ export class SqliteStore {
       this.apps = new Apps(context, (text, params) => this.read(text, params));
       this.repairs = new Repairs(context, (rows) => this.#onSystemRows(rows));
       this.deletions = new Deletions(context);
+      this.workerRows = new WorkerRows(context, this.workers, this.orders);
+      this.droppedRows = new DroppedRows(context);
       this.chains = new Chains(context);
       this.merges = new Merges(context, this.deletions.collector, (rows) => this.#onSystemRows(rows));
       if (before !== schema.sql) this.#active.retryAll();
@@ -310,8 +317,8 @@ export class SqliteStore {
     for (const { table, key } of rows) {
       if (table === MEMBERS_TABLE.name) this.members.reload(String(key[0]));
       else if (table === WORKERS_TABLE_NAME) this.workers.reload(String(key[0]));
+      else if (table === ORDERS.table) this.orders.reload(String(key[0]));
     }
-    if (rows.some(({ table }) => table === ORDERS.table)) this.orders.reload();
     if (rows.some(({ table }) => table === MOVES_TABLE.name)) this.moves.reload();
     return rows.some(({ table }) => table === SCHEMAS_TABLE.name) ? this.#active.adoptLatest() : [];
   }

@@ -2,6 +2,7 @@
 import type { ChangedRow } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import {
+  areAutoRemoved,
   type Bar,
   type DownWorkers,
   type MachineRow,
@@ -14,6 +15,7 @@ import {
   WHOLE_REGION,
 } from "@patina/endpoints";
 import { ORDERS, WORKERS_TABLE_NAME } from "@patina/store";
+import { FormerHosts } from "./former-hosts.js";
 import type { Workers } from "./workers.js";
 
 export interface Vouched {
@@ -33,21 +35,31 @@ interface Registered {
 const WORKERS_KEPT_MAX = 20_000;
 
 export class Vouching {
+  readonly formerHosts: FormerHosts;
+  readonly #addressColumn: string;
   readonly #store: Daemon["store"];
-  readonly #workers: Pick<Workers, "down" | "nodesOf" | "onChanged">;
+  readonly #workers: Workers;
   /** By worker, for those that an answer has named. */
   readonly #registered = new Map<string, Registered>();
   readonly #listeners = new Set<(workers: readonly string[] | undefined) => void>();
 
-  constructor(daemon: Pick<Daemon, "store" | "onEvent">, workers: Pick<Workers, "down" | "nodesOf" | "onChanged">) {
+  constructor(daemon: Pick<Daemon, "store" | "onEvent" | "hasSynced">, workers: Workers, addressColumn: string) {
+    this.formerHosts = new FormerHosts(daemon, workers, addressColumn);
+    this.#addressColumn = addressColumn;
     this.#store = daemon.store;
     this.#workers = workers;
-    workers.onChanged((changed) => this.#tell(changed));
+    workers.onChanged((changed) => {
+      for (const worker of changed) this.formerHosts.forget(worker);
+      this.#tell(changed);
+    });
     daemon.onEvent((event) => {
       if (event.kind !== "changed") return;
       const rows = event.rows.filter(({ table }) => table === ORDERS.table || table === this.#store.registrars.table);
       const changed = [...new Set([...rows.map(({ key }) => String(key[0])), ...this.#retaken(event.rows)])];
-      for (const worker of changed) this.#registered.delete(worker);
+      for (const worker of changed) {
+        this.#registered.delete(worker);
+        this.formerHosts.forget(worker);
+      }
       // The lease of a cluster has no worker, and may concern any app.
       const isOfAll = [WHOLE_REGION, NO_WORKER].some((name) => changed.includes(name));
       if (changed.length > 0) this.#tell(isOfAll ? undefined : changed);
@@ -68,7 +80,15 @@ export class Vouching {
     return orderedBar(this.#store.orders.of(worker), this.#workers.nodesOf(worker));
   }
 
+  /** An automatic removal holds only while the worker's agent is away. */
+  isAutoRemoved(worker: string): boolean {
+    return (
+      this.#workers.down.has(worker) && areAutoRemoved(this.#store.orders.of(worker), this.#workers.nodesOf(worker))
+    );
+  }
+
   barOf(worker: string): Bar | undefined {
+    if (this.isAutoRemoved(worker)) return "removed";
     return this.orderFor(worker) ?? this.#workers.down.get(worker)?.bar;
   }
 
@@ -90,6 +110,7 @@ export class Vouching {
     const out = {
       ...(drained && { drained }),
       ...(bars.size > 0 && { workers: Object.fromEntries(bars) }),
+      ...this.#ofFormerHosts(machines, all),
       ...this.#ofRegistrars(machines, [...all, NO_WORKER]),
     };
     return Object.keys(out).length === 0 ? { hosts } : { hosts, out };
@@ -103,6 +124,18 @@ export class Vouching {
     return nodes
       .flatMap((node) => names.get(node) ?? [])
       .filter((it) => this.#store.orders.of(it).removal !== undefined);
+  }
+
+  #ofFormerHosts(machines: readonly MachineRow[], workers: readonly string[]): Pick<Out, "former"> {
+    let ids: ReadonlySet<string> | undefined;
+    const former = entriesOf(workers, (worker) => {
+      const waiting = this.formerHosts.waiting(worker).filter(({ id }) => {
+        ids ??= new Set(machines.map((row) => String(row["id"] ?? row[this.#addressColumn])));
+        return ids.has(id);
+      });
+      return waiting.length === 0 ? undefined : Object.fromEntries(waiting.map(({ id }) => [id, true as const]));
+    });
+    return former.length === 0 ? {} : { former: Object.fromEntries(former) };
   }
 
   #ofRegistrars(machines: readonly MachineRow[], workers: readonly string[]): Pick<Out, "registrars" | "checks"> {

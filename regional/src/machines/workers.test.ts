@@ -1,10 +1,11 @@
 /** Which workers run, and what an app's readers hear of it. */
 import type { AgentEvent } from "@patina/agent";
-import { must, type RowWrite } from "@patina/base";
+import { must, type RowWrite, type Write } from "@patina/base";
 import type { Member } from "@patina/membership";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { appsOn, machinesOf } from "./machines.js";
 import { openRegionStore, type RegionStore } from "../testing/region-store.js";
+import { OwnName } from "../workers/own-name.js";
 import { Vouching } from "./vouching.js";
 import { Workers } from "./workers.js";
 
@@ -30,7 +31,6 @@ beforeEach(() => {
     deadAtLastStop: new Set(),
     members: () => members,
     onEvent: (listener) => void (onEvent = listener),
-    write: async (write) => must(store.commit([write], 1)[0], "an outcome"),
   });
 });
 
@@ -40,10 +40,15 @@ afterEach(() => {
 
 test("an agent names its own worker once", async () => {
   const { store } = region;
-  workers.start();
+  const write = async (one: Write) => must(store.commit([one], 1)[0], "an outcome");
+  const ownName = new OwnName(
+    { store, log, write, nodeId: store.owners.self.node, credentials: undefined, hasSynced: true },
+    workers,
+  );
+  ownName.tick();
   await vi.waitFor(() => expect([...store.workers.all().values()]).toEqual([store.owners.self.worker]));
   const { head } = store.holdings().get(store.origin) ?? { head: 0 };
-  for (let second = 0; second < 3; second++) workers.look();
+  for (let second = 0; second < 3; second++) ownName.tick();
   expect(store.holdings().get(store.origin)?.head).toBe(head);
 });
 
@@ -61,7 +66,7 @@ test("machines of a worker that goes down are named until it returns, and only r
   }
   const told: (readonly string[])[] = [];
   workers.onChanged((changed) => told.push(changed));
-  const vouching = new Vouching({ store, onEvent: () => undefined }, workers);
+  const vouching = new Vouching({ store, onEvent: () => undefined, hasSynced: true }, workers, "address");
   const hosts = (): unknown => machinesOf(store, vouching, "web", { limit: 10 }).hosts;
   members = [member("a", "alive"), member("b", "alive")];
   workers.start();

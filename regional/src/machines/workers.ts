@@ -1,20 +1,25 @@
-/**
- * Follows which workers of the region run, so that answers can say which machines are unreachable. This agent names its own worker in a
- * replicated row.
- */
+/** Follows which workers of the region run, so that answers can say which machines are unreachable. */
 import { isDeepStrictEqual } from "node:util";
 import { type ChangedRow, hlcToMs } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
-import { type Absence, type AgentSeen, replacedNodes, WorkerHealth, type WorkersDown } from "@patina/endpoints";
+import {
+  type Absence,
+  type AgentSeen,
+  type NodeAbsence,
+  removedNodes,
+  replacedNodes,
+  WorkerHealth,
+  type WorkersDown,
+} from "@patina/endpoints";
 import { MEMBERS_TABLE_NAME, ORDERS, WORKERS_TABLE_NAME } from "@patina/store";
 import { systemNow } from "@patina/system";
 
 /** The parts of a daemon that this reads. */
-export interface WorkersInputs extends Pick<Daemon, "nodeId" | "members" | "onEvent" | "write" | "deadAtLastStop"> {
+export interface WorkersInputs extends Pick<Daemon, "nodeId" | "members" | "onEvent" | "deadAtLastStop"> {
   readonly store: Pick<Daemon["store"], "members" | "workers" | "orders"> & {
     readonly owners: { readonly self: { readonly worker: string } };
   };
-  readonly log: Pick<Daemon["log"], "debug" | "info">;
+  readonly log: Pick<Daemon["log"], "info">;
 }
 
 /** A cut has usually lasted less than this when the members behind it are suspected. */
@@ -47,7 +52,8 @@ export class Workers {
   #gathering: NodeJS.Timeout | undefined;
   readonly #cutListeners = new Set<() => void>();
   #cutOffSinceMs: number | undefined;
-  #isNaming = false;
+  /** By worker, its nodes that are not up, as a text to notice changes. */
+  readonly #absentHosts = new Map<string, string>();
   #isReplaced = false;
 
   constructor(daemon: WorkersInputs) {
@@ -61,6 +67,21 @@ export class Workers {
   /** This agent was removed, and a new host has its worker's name. */
   get isReplaced(): boolean {
     return this.#isReplaced;
+  }
+
+  /** The names of which at least one host is not up. */
+  get withAbsentHosts(): Iterable<string> {
+    return this.#absentHosts.keys();
+  }
+
+  absenceOf(node: string): NodeAbsence | undefined {
+    return this.#health.absenceOf(node);
+  }
+
+  /** Whether the node vouches for its machines. One that an operator has removed does not. */
+  isUp(node: string): boolean {
+    const { workers, orders } = this.#daemon.store;
+    return this.absenceOf(node) === undefined && !removedNodes(orders.of(workers.all().get(node) ?? "")).includes(node);
   }
 
   /** Every name that an agent has or had. */
@@ -116,7 +137,6 @@ export class Workers {
   /** Call it every second. */
   tick(): void {
     if (this.#hasNews || this.#health.isWaiting) this.look();
-    else if (!this.#isNaming) this.#nameOwn();
   }
 
   /** Also runs whenever a member's state or name changes. */
@@ -139,16 +159,23 @@ export class Workers {
     }
     const present = agents.filter(({ isEnlisted, departure, state }) => isEnlisted && !departure && state !== "left");
     this.#noteCutOff(present.filter(({ state }) => state === "alive").length * 2 < present.length, nowMs);
-    if (!this.#isNaming) this.#nameOwn();
   }
 
-  /** Returns whether the worker's absence has changed. */
+  /** Returns whether the worker's absence has changed, or that of one of its hosts. */
   #update(worker: string, agents: readonly AgentSeen[], absence: Absence | undefined, wallMs: number): boolean {
     if (agents.length === 0) this.#byWorker.delete(worker);
     else this.#byWorker.set(worker, { agents, wallMs });
     const isSettled = agents.length === 0 || (absence !== undefined && agents.every(({ isEnlisted }) => !isEnlisted));
     if (isSettled) this.#unsettled.delete(worker);
-    if (isDeepStrictEqual(this.#down.get(worker), absence)) return false;
+    const absent = agents
+      .flatMap(({ node }) => (this.absenceOf(node) === undefined ? [] : node))
+      .sort()
+      .join();
+    const isSame =
+      absent === (this.#absentHosts.get(worker) ?? "") && isDeepStrictEqual(this.#down.get(worker), absence);
+    if (isSame) return false;
+    if (absent === "") this.#absentHosts.delete(worker);
+    else this.#absentHosts.set(worker, absent);
     if (absence === undefined) this.#down.delete(worker);
     else this.#down.set(worker, absence);
     return true;
@@ -217,17 +244,5 @@ export class Workers {
     if (isCutOff === (this.#cutOffSinceMs !== undefined)) return;
     this.#cutOffSinceMs = isCutOff ? nowMs - NOTICED_WITHIN_MS : undefined;
     for (const listener of this.#cutListeners) listener();
-  }
-
-  /** Fails until the agent accepts writes. */
-  #nameOwn(): void {
-    const { store, nodeId, log } = this.#daemon;
-    const naming = store.workers.naming(nodeId, store.owners.self.worker);
-    if (naming.length === 0) return;
-    this.#isNaming = true;
-    this.#daemon
-      .write({ kind: "rows", rows: naming })
-      .catch((err: unknown) => log.debug({ err }, "cannot name this agent's worker yet"))
-      .finally(() => (this.#isNaming = false));
   }
 }

@@ -1,14 +1,13 @@
 /** What can be wrong with workers and registrars, for `patina status`, the page and the alerts. */
 import type { Daemon } from "@patina/daemon";
-import { NO_WORKER, rowPrefix } from "@patina/endpoints";
+import { absenceOf, NO_WORKER, rowPrefix, WHOLE_REGION } from "@patina/endpoints";
 import { monotonicMs, systemNow } from "@patina/system";
 import type { LifeCycle } from "./life-cycle.js";
 import { reportIn, type Vouching } from "../machines/vouching.js";
 import { withMachines } from "./worker-rows.js";
 import type { Workers } from "../machines/workers.js";
-
-export const REPLACED = "this worker was removed, and a new host has its name, so this agent takes no writes";
-export const REPLACED_REMEDY = "Stop this host, or give its worker another name.";
+import { type OwnName, RENAME, REPLACED } from "./own-name.js";
+import type { OwnReturn } from "./own-return.js";
 
 const NAMED_MAX = 5;
 /** The registrar's log has all of them. */
@@ -34,7 +33,7 @@ export function watchWorkers(daemon: Daemon, workers: Workers, vouching: Vouchin
       : `its registrar reports: ${named([...new Set(problems)], "; ", PROBLEMS_NAMED_MAX)}`;
   });
   daemon.watchFault("removed-worker", () => {
-    if (workers.isReplaced) return `${REPLACED}. ${REPLACED_REMEDY}`;
+    if (workers.isReplaced) return `${REPLACED}. ${RENAME}`;
     return vouching.orderFor(self) === "removed"
       ? `this worker was removed, so its machines get no traffic. Stop the host, or take it back: ${resume}`
       : undefined;
@@ -49,7 +48,12 @@ export function watchWorkers(daemon: Daemon, workers: Workers, vouching: Vouchin
   });
   daemon.watchFault("abandoned-rows", () => {
     if (!lifeCycle.isInCharge) return undefined;
-    const isGone = (worker: string): boolean => ["evicted", "removed"].includes(vouching.barOf(worker) ?? "");
+    const awaitsDrop = (worker: string): boolean =>
+      store.orders.of(WHOLE_REGION)["auto-remove"] !== undefined &&
+      vouching.isAutoRemoved(worker) &&
+      workers.nodesOf(worker).some((node) => absenceOf(store.orders.of(worker), node)?.droppedIn === undefined);
+    const isGone = (worker: string): boolean =>
+      !awaitsDrop(worker) && ["evicted", "removed"].includes(vouching.barOf(worker) ?? "");
     const names = abandoned.among(() => [...workers.down.keys()].filter(isGone));
     return names.length === 0
       ? undefined
@@ -67,6 +71,31 @@ export function watchWorkers(daemon: Daemon, workers: Workers, vouching: Vouchin
     const whole = isTold ? [`this region is drained. To end that: patina region resume --region ${region}`] : [];
     return [...whole, ...own].join("; ") || undefined;
   });
+}
+
+/** What each agent reports about the other hosts with its worker's name, and about its own rows. */
+export function watchOwnHost(daemon: Daemon, vouching: Vouching, ownName: OwnName, ownReturn: OwnReturn): void {
+  const { worker } = daemon.store.owners.self;
+  const name = shellWord(worker);
+  daemon.watchFault("duplicate-worker", () => {
+    const { refusal, runningNamesakes: others } = ownName;
+    if (refusal !== undefined) return refusal.message === REPLACED ? undefined : `${refusal.message}. ${refusal.hint}`;
+    return others.length === 0
+      ? undefined
+      : `node ${named(others, " and ")} also runs with the name ${name}. Stop one host, or give its worker another name`;
+  });
+  daemon.watchFault("waiting-machines", () => {
+    const ids = vouching.formerHosts.waiting(worker).flatMap(({ id, isAutoRemoved }) => (isAutoRemoved ? [] : id));
+    return ids.length === 0 || ownName.refusal !== undefined
+      ? undefined
+      : `machines of a former host with this worker's name get no traffic: ${named(ids, ", ")}. If they run here, write them again, or run \`patina workers resume ${name} --adopt\`. If not: patina workers remove ${name} --former`;
+  });
+  daemon.watchFault(
+    "dropped-rows",
+    () =>
+      ownReturn.failure &&
+      `the region has dropped rows of this worker in its absence, and they cannot be written again yet: ${ownReturn.failure}`,
+  );
 }
 
 /** Quotes a name, so that a command with it can be pasted. */

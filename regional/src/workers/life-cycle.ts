@@ -1,34 +1,28 @@
 /** Drains, resumes and removes workers. Each order is one replicated write, which any agent of the region can make. */
 import { AppError, type RowWrite } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
-import { type AwayWorker, type OrderKind, overdueWorkers, removedNodes, WHOLE_REGION } from "@patina/endpoints";
-import { workerDeletions } from "@patina/store";
+import { type OrderKind, removedNodes } from "@patina/endpoints";
+import { deletionOf, type WorkerRow } from "@patina/store";
 import { systemNow } from "@patina/system";
 import type { Vouching } from "../machines/vouching.js";
 import { withMachines } from "./worker-rows.js";
 import type { Workers } from "../machines/workers.js";
+import { inTransactions, writeRows } from "./write-rows.js";
 
-/** Rows of one transaction. A worker with more is out of all lists after the first one. */
-const DELETED_MAX = 5000;
+interface Removed {
+  readonly evicted: number;
+  readonly rows: number;
+}
 
 export class LifeCycle {
   readonly #daemon: Daemon;
   readonly #workers: Workers;
   readonly #vouching: Vouching;
-  /** By worker that is down, since when this agent has missed it. */
-  readonly #missedSince = new Map<string, number>();
-  #isRemoving = false;
 
   constructor(daemon: Daemon, workers: Workers, vouching: Vouching) {
     this.#daemon = daemon;
     this.#workers = workers;
     this.#vouching = vouching;
-    workers.onChanged((changed) => {
-      for (const worker of changed) {
-        if (!workers.down.has(worker)) this.#missedSince.delete(worker);
-        else if (!this.#missedSince.has(worker)) this.#missedSince.set(worker, systemNow().monotonicMs);
-      }
-    });
   }
 
   /** Work that one agent does for its region falls to the running agent with the lowest id. */
@@ -49,89 +43,105 @@ export class LifeCycle {
   }
 
   async order(worker: string, kind: OrderKind, detail?: string): Promise<void> {
-    await this.#write([this.#daemon.store.orders.ordering(worker, kind, systemNow().wallMs, detail)]);
+    await writeRows(this.#daemon, [this.#daemon.store.orders.ordering(worker, kind, systemNow().wallMs, detail)]);
   }
 
   async lift(worker: string, kinds: readonly OrderKind[]): Promise<void> {
-    await this.#write(this.#liftings(worker, kinds));
+    await writeRows(this.#daemon, this.#liftings(worker, kinds));
   }
 
-  /** The removal of an earlier host with this name stays. */
+  /** The removal of an earlier host with this name stays. An absent host's time counts from the beginning. */
   async resume(worker: string): Promise<void> {
     const isRemoved = this.#vouching.orderFor(worker) === "removed";
-    await this.lift(worker, ["drain", "shutdown", ...(isRemoved ? (["removal"] as const) : [])]);
+    const removal = isRemoved ? ["removal" as const, ...this.#inForce(worker, "clearing/")] : [];
+    const absences = this.#workers.down.has(worker) ? this.#inForce(worker, "absence/") : [];
+    await this.lift(worker, ["drain", "shutdown", ...removal, ...absences]);
+  }
+
+  /** Without their tenures, all hosts that have had the name count as one. Throws `bad-request` while two of them run. */
+  async adopt(worker: string): Promise<void> {
+    if (this.#running(worker).length > 1) {
+      throw new AppError("bad-request", `several hosts run with the name ${worker}`, {
+        hint: "Stop all but one, or give them other names.",
+      });
+    }
+    // A removed host that returns would otherwise delete the rows of all of them.
+    await this.lift(worker, [...this.#inForce(worker, "tenure/"), ...this.#inForce(worker, "clearing/")]);
   }
 
   /** Evicts the worker's agents and deletes its rows. Throws `bad-request` while its agent runs. */
-  async remove(worker: string): Promise<{ readonly evicted: number; readonly rows: number }> {
+  async remove(worker: string): Promise<Removed> {
     const { store } = this.#daemon;
-    this.#workers.look();
-    if (this.#workers.agentsOf(worker).some(({ state }) => state === "alive")) {
+    if (this.#running(worker).length > 0) {
       throw new AppError("bad-request", `the agent of worker ${worker} runs`, {
-        hint: `Run \`patina workers drain ${worker} --wait\`, and stop the host or its agent. Then remove it.`,
+        hint: `Run \`patina workers drain ${worker} --wait\`, and stop the host or its agent. Then remove it. For former hosts of this name, add --former.`,
       });
     }
-    const nodes = this.#workers.nodesOf(worker);
-    const evictions = nodes.flatMap((node) => store.members.eviction(node) ?? []);
-    let deletions = workerDeletions(store, { worker, rowsMax: DELETED_MAX });
-    let rows = deletions.length;
-    await this.#write([
-      store.orders.ordering(
-        worker,
-        "removal",
-        systemNow().wallMs,
-        [...new Set([...removedNodes(store.orders.of(worker)), ...nodes])].join(),
-      ),
+    return this.#remove(worker, this.#workers.nodesOf(worker), store.workerRows.of(worker), systemNow().wallMs, [
       ...this.#liftings(worker, ["drain", "shutdown"]),
       ...store.registrars.of(worker).map(({ source }) => store.registrars.forgetting(worker, source)),
-      ...evictions,
-      ...deletions,
     ]);
-    while (deletions.length === DELETED_MAX) {
-      deletions = workerDeletions(store, { worker, rowsMax: DELETED_MAX });
-      rows += deletions.length;
-      if (deletions.length > 0) await this.#write(deletions);
+  }
+
+  /** The same for the other hosts of a running worker's name. Throws `bad-request` if none runs. */
+  async removeFormer(worker: string): Promise<Removed> {
+    const { store } = this.#daemon;
+    const running = this.#running(worker);
+    if (running.length === 0) {
+      throw new AppError("bad-request", `no agent of worker ${worker} runs, so its present host is not known`, {
+        hint: "Start it, or remove the whole worker.",
+      });
     }
-    return { evicted: evictions.length, rows };
+    const isFormer = ({ nodes }: { readonly nodes: readonly string[] }): boolean =>
+      !nodes.some((node) => running.includes(node));
+    const nodes = store.workerRows
+      .hosts(worker)
+      .filter(isFormer)
+      .flatMap((host) => host.nodes);
+    if (nodes.length === 0) return { evicted: 0, rows: 0 };
+    // A restore deletes all of a worker's rows up to the time of its removal, so that time must not move.
+    return this.#remove(
+      worker,
+      nodes,
+      store.workerRows.of(worker).filter(isFormer),
+      store.orders.of(worker).removal?.atMs ?? 0,
+      [],
+    );
   }
 
-  /** Removes workers that have stayed away for longer than the region allows. Call it every second. */
-  tick(): void {
-    const { down } = this.#workers;
-    const { monotonicMs: nowMs } = systemNow();
-    const seconds = this.#daemon.store.orders.of(WHOLE_REGION)["auto-remove"]?.detail;
-    if (seconds === undefined || this.#isRemoving || !this.isInCharge) return;
-    const [worker] = overdueWorkers(down, Number(seconds) * 1000, (it) => this.#awayOf(it, nowMs));
-    if (worker === undefined) return;
-    this.#isRemoving = true;
-    const { log } = this.#daemon;
-    void this.remove(worker)
-      .then(
-        (done) => log.info({ worker, ...done }, "removed a worker that has stayed away"),
-        (err: unknown) => {
-          // It counts as just missed, so the next attempt waits, and the other workers get their turn.
-          if (down.has(worker)) this.#missedSince.set(worker, systemNow().monotonicMs);
-          log.warn({ err, worker }, "cannot remove a worker that has stayed away");
-        },
-      )
-      .finally(() => (this.#isRemoving = false));
+  async #remove(
+    worker: string,
+    nodes: readonly string[],
+    rows: readonly WorkerRow[],
+    atMs: number,
+    more: readonly RowWrite[],
+  ): Promise<Removed> {
+    const { orders, members } = this.#daemon.store;
+    const evictions = nodes.flatMap((node) => members.eviction(node) ?? []);
+    const [first = [], ...rest] = inTransactions(rows.map(deletionOf));
+    await writeRows(this.#daemon, [
+      orders.ordering(worker, "removal", atMs, [...new Set([...removedNodes(orders.of(worker)), ...nodes])].join()),
+      ...nodes.map((node) => orders.ordering(worker, `clearing/${node}`, systemNow().wallMs)),
+      ...more,
+      ...evictions,
+      ...first,
+    ]);
+    for (const deletions of rest) await writeRows(this.#daemon, deletions);
+    return { evicted: evictions.length, rows: rows.length };
   }
 
-  #awayOf(worker: string, nowMs: number): AwayWorker {
-    const missedMs = nowMs - (this.#missedSince.get(worker) ?? nowMs);
-    const recordedMs = this.#workers
-      .agentsOf(worker)
-      .reduce((least, it) => Math.min(least, it.departure?.agoMs ?? Infinity), Infinity);
-    const awayMs = Math.max(missedMs, recordedMs === Infinity ? 0 : recordedMs);
-    return { awayMs, missedMs, ordered: this.#vouching.orderFor(worker) };
+  #running(worker: string): string[] {
+    this.#workers.look();
+    return this.#workers.agentsOf(worker).flatMap(({ node, state }) => (state === "alive" ? node : []));
+  }
+
+  #inForce(worker: string, prefix: OrderKind): OrderKind[] {
+    return Object.keys(this.#daemon.store.orders.of(worker)).filter((kind): kind is OrderKind =>
+      kind.startsWith(prefix),
+    );
   }
 
   #liftings(worker: string, kinds: readonly OrderKind[]): RowWrite[] {
     return kinds.map((kind) => this.#daemon.store.orders.lifting(worker, kind, systemNow().wallMs));
-  }
-
-  async #write(rows: readonly RowWrite[]): Promise<void> {
-    const outcome = await this.#daemon.write({ kind: "rows", rows });
-    if (!outcome.ok) throw outcome.error;
   }
 }

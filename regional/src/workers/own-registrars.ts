@@ -10,6 +10,7 @@ import {
   type RegistrarReport,
 } from "@patina/endpoints";
 import { bootId } from "@patina/system";
+import { writeRows } from "./write-rows.js";
 
 /** Every agent reads their leases each second. */
 const CLUSTERS_MAX = 256;
@@ -79,11 +80,7 @@ export class OwnRegistrars {
 
   /** One after the other, so that each write is decided from the result of the last. */
   async #write(decide: () => readonly RowWrite[]): Promise<void> {
-    const written = this.#writing.then(async () => {
-      const rows = decide();
-      const outcome = rows.length === 0 ? undefined : await this.#daemon.write({ kind: "rows", rows });
-      if (outcome?.ok === false) throw outcome.error;
-    });
+    const written = this.#writing.then(async () => writeRows(this.#daemon, decide()));
     this.#writing = written.catch(() => undefined); // The caller gets the error.
     await written;
   }

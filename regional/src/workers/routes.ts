@@ -32,7 +32,7 @@ const source = z
   );
 
 export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
-  const { lifeCycle, registrars } = parts.workers;
+  const { lifeCycle, registrars, ownName, vouching } = parts.workers;
   const { worker: self } = parts.daemon.store.owners.self;
   const named = (c: Context): string => {
     const worker = c.req.param("name") ?? "";
@@ -55,8 +55,22 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
     const worker = named(c);
     return { ...(await lifeCycle.remove(worker)), ...workerState(parts, worker) };
   });
-  serve(app, API.drainHost, async (c) => drain(c, parts, self, "shutdown", workerState));
+  serve(app, API.adoptMachines, async (c) => {
+    const worker = named(c);
+    await lifeCycle.adopt(worker);
+    return workerState(parts, worker);
+  });
+  serve(app, API.removeFormerHosts, async (c) => {
+    const worker = named(c);
+    return { ...(await lifeCycle.removeFormer(worker)), ...workerState(parts, worker) };
+  });
+  serve(app, API.listNamesakeMachines, () => ({ ids: vouching.formerHosts.ofNamesakes() }));
+  serve(app, API.drainHost, async (c) => {
+    if (ownName.refusal !== undefined) throw ownName.refusal;
+    return drain(c, parts, self, "shutdown", workerState);
+  });
   serve(app, API.resumeHost, async () => {
+    if (ownName.refusal !== undefined) throw ownName.refusal;
     await lifeCycle.lift(self, ["shutdown"]);
     return workerState(parts, self);
   });
@@ -100,7 +114,7 @@ async function drain<State>(
 ): Promise<State | (State & DrainProgress)> {
   const { daemon, detail, routers, workers } = parts;
   const withinMs = valid(waitMs, c.req.query("wait_ms"), "wait_ms");
-  await workers.lifeCycle.order(worker, kind);
+  await workers.lifeCycle.order(worker, kind, kind === "shutdown" ? daemon.nodeId : "");
   const isRegion = worker === WHOLE_REGION;
   const state = stateOf(parts, worker);
   if (withinMs === undefined) return state;
@@ -130,7 +144,7 @@ function workerState(
     region: store.cluster.name,
     worker,
     agent: states.length === 0 ? "none" : isRunning ? "running" : away,
-    drained: vouching.orderFor(worker) !== undefined,
+    drained: vouching.orderFor(worker) !== undefined || vouching.isAutoRemoved(worker),
     out: vouching.barOf(worker) ?? (vouching.isRegionDrained ? "region-drained" : isDown ? "down" : null),
     registrars: Object.fromEntries(
       store.registrars.of(worker).map((it) => [it.source, it.isLapsed ? "silent" : "running"]),

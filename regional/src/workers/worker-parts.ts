@@ -1,9 +1,11 @@
 /** Assembles what an agent knows and does about the workers of its region. */
-import { AppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { everySeconds, type Stop } from "@patina/system";
-import { REPLACED, REPLACED_REMEDY, watchWorkers } from "./findings.js";
+import { AutoRemoval } from "./auto-removal.js";
+import { watchOwnHost, watchWorkers } from "./findings.js";
 import { LifeCycle } from "./life-cycle.js";
+import { OwnName } from "./own-name.js";
+import { OwnReturn } from "./own-return.js";
 import { OwnRegistrars } from "./own-registrars.js";
 import { Vouching } from "../machines/vouching.js";
 import { Workers } from "../machines/workers.js";
@@ -13,31 +15,39 @@ export class WorkerParts {
   readonly vouching: Vouching;
   readonly lifeCycle: LifeCycle;
   readonly registrars: OwnRegistrars;
+  readonly ownName: OwnName;
+  readonly #ownReturn: OwnReturn;
+  readonly #autoRemoval: AutoRemoval;
   #stopTicking: Stop | undefined;
 
-  constructor(daemon: Daemon) {
+  constructor(daemon: Daemon, addressColumn: string) {
     this.workers = new Workers(daemon);
-    this.vouching = new Vouching(daemon, this.workers);
+    this.vouching = new Vouching(daemon, this.workers, addressColumn);
     this.lifeCycle = new LifeCycle(daemon, this.workers, this.vouching);
     this.registrars = new OwnRegistrars(daemon, {
       isUp: (worker) => this.workers.agentsOf(worker).some(({ state }) => state === "alive" || state === "suspect"),
       isInCharge: () => this.lifeCycle.isInCharge,
     });
-    // Its registrar would otherwise overwrite and delete the new host's rows.
-    daemon.guardWrites(() => {
-      if (this.workers.isReplaced) throw new AppError("not-owner", REPLACED, { hint: REPLACED_REMEDY });
-    });
+    this.ownName = new OwnName(daemon, this.workers);
+    this.#ownReturn = new OwnReturn(daemon);
+    this.#autoRemoval = new AutoRemoval(daemon, this.workers);
+    this.vouching.onChanged(() => queueMicrotask(() => this.ownName.tick()));
+    daemon.guardWrites((write) => this.ownName.assertMayWrite(write));
+    watchOwnHost(daemon, this.vouching, this.ownName, this.#ownReturn);
     watchWorkers(daemon, this.workers, this.vouching, this.lifeCycle);
   }
 
   /** Call it before the agent answers: no answer may list the machines of a worker that is known to be gone. */
   start(): void {
     this.workers.start();
+    this.ownName.tick();
     this.registrars.tick();
     this.#stopTicking = everySeconds(1, () => {
       this.workers.tick();
       this.registrars.tick();
-      this.lifeCycle.tick();
+      this.ownName.tick();
+      this.#ownReturn.tick();
+      this.#autoRemoval.tick(() => this.lifeCycle.isInCharge);
     });
   }
 

@@ -44,8 +44,15 @@ export function addWorkers(program: Command): void {
     .option("--all", "also workers that are gone and have no rows")
     .action(list);
   withWait(orSelf(add("drain", "take a worker's machines out of all lists"))).action(drain);
-  orSelf(add("resume", "give a drained or removed worker traffic again")).action(resume);
-  add("remove", "evict a stopped worker's agent, and delete its rows").argument("<name...>").action(remove);
+  orSelf(add("resume", "give a drained or removed worker traffic again"))
+    .addOption(
+      new Option("--adopt", "only let it vouch for the machines of former hosts with its name").conflicts("self"),
+    )
+    .action(resume);
+  add("remove", "evict a stopped worker's agent, and delete its rows")
+    .argument("<name...>")
+    .option("--former", "only the former hosts with the name of a worker that runs")
+    .action(remove);
   withCommon(withRegion(workers.command("auto-remove")).description("let a region remove workers that stay away"))
     .argument("<time>", "such as 10m; at least 1m, or `never`")
     .action(inRegion(autoRemove));
@@ -108,10 +115,11 @@ async function drain(name: string | undefined, options: Flags & WaitFlags): Prom
   );
 }
 
-async function resume(name: string | undefined, options: Flags): Promise<void> {
+async function resume(name: string | undefined, options: Flags & { readonly adopt?: boolean }): Promise<void> {
   const worker = nameOrSelf(name, options);
   const found = worker === undefined ? undefined : await find(await fleetOf(options), worker, options);
-  const state = await (found?.client.call(API.resumeWorker, { path: found.path }) ?? resumeSelf(options));
+  const route = options.adopt === true ? API.adoptMachines : API.resumeWorker;
+  const state = await (found?.client.call(route, { path: found.path }) ?? resumeSelf(options));
   const result = state.out === null ? "gets traffic again" : `still gets no traffic: ${state.out}`;
   print(options.output, state, () => `${printable(state.worker)} in ${state.region} ${result}\n`);
 }
@@ -129,21 +137,25 @@ async function resumeSelf(options: Flags): Promise<WorkerState> {
 }
 
 /** Finds all workers first, so that a typo removes none. */
-async function remove(names: readonly string[], options: Flags): Promise<void> {
+async function remove(names: readonly string[], options: Flags & { readonly former?: boolean }): Promise<void> {
+  const [route, done] =
+    options.former === true
+      ? [API.removeFormerHosts, "has its former hosts removed"]
+      : [API.removeWorker, "is removed"];
   const fleet = await fleetOf(options);
   const found = [];
   for (const name of names) found.push(await find(fleet, name, options));
   const removed: Answer<typeof API.removeWorker>[] = [];
   try {
     for (const { client, path } of found)
-      removed.push(await client.call(API.removeWorker, { path, timeoutMs: REMOVE_TIMEOUT_MS }));
+      removed.push(await client.call(route, { path, timeoutMs: REMOVE_TIMEOUT_MS }));
   } finally {
     const lines = removed.map(
-      (it) => `${printable(it.worker)} in ${it.region} is removed, with ${counted(it.rows, "row")}\n`,
+      (it) => `${printable(it.worker)} in ${it.region} ${done}, with ${counted(it.rows, "row")}\n`,
     );
     if (removed.length > 0) print(options.output, removed, () => lines.join(""));
   }
-  for (const { worker, region } of removed)
+  for (const { worker, region } of options.former === true ? [] : removed)
     note(pc.dim(`If its host is not revoked yet, run: patina fleet remove ${printable(worker)} --region ${region}`));
 }
 

@@ -174,7 +174,8 @@ test("workers", async () => {
   await worker.call(API.listWorkers, { query: { details: true } });
   await worker.call(API.forgetRegistrar, { path: { source: "file" } });
   await worker.call(API.getWorker, { ...second, query: { apps: true } });
-  await worker.call(API.resumeWorker, second);
+  for (const route of [API.resumeWorker, API.adoptMachines, API.removeFormerHosts]) await worker.call(route, second);
+  await worker.call(API.listNamesakeMachines);
   for (const route of [API.drainHost, API.resumeHost, API.drainRegion, API.getRegion, API.resumeRegion])
     await worker.call(route);
   await worker.call(API.setAutoRemove, { body: { after_seconds: 3600 } });

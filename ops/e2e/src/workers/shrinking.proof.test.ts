@@ -1,6 +1,7 @@
-/** A region of ten workers shrinks to two, and one of these dies. Then it removes the workers that stay away. */
+/** A region of ten workers shrinks to two, and one of these dies. Then it removes the workers that stay away, until one is left. */
 import { Fleet, Observer, outputOf, seconds, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
+import { expectPassing, outOf, SOON } from "../testing/workers.js";
 
 const GONE_WITHIN_MS = 15_000;
 
@@ -37,5 +38,14 @@ test("the machines of a dead worker leave all lists, and no restart brings any b
   );
   expect((await left()).split(",")).toHaveLength(10);
   await fleet.skip({ seconds: 600 });
+  await expect.poll(async () => outOf("iad-10", first), SOON).toBe("removed");
+  expect((await left()).split(",")).toHaveLength(10);
+  await fleet.skip({ hours: 72 });
   await until("all but the drained worker are removed", async () => (await left()) === "iad-1,iad-2,iad-3", 90_000);
+
+  await outputOf(fleet.patina("workers", "resume", "iad-3"));
+  await fleet.powerOff(second);
+  await expectPassing(first, ["web-1"]);
+  await fleet.skip({ hours: 73 });
+  await expect.poll(left, SOON).toBe("iad-1");
 }, 300_000);

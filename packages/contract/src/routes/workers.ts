@@ -51,6 +51,8 @@ const workerState = named("Worker", () =>
   z.object({ ...workerFields(), apps: strings().optional().describe("With `apps`."), ...progress() }),
 );
 
+const removedWorker = named("RemovedWorker", () => z.object({ ...workerFields(), evicted: z.int(), rows: z.int() }));
+
 const regionState = named("Region", () =>
   z.object({
     ...regionFields(),
@@ -155,7 +157,27 @@ export const workerRoutes = declare({
     summary: "Evicts a stopped worker's agent, and deletes its rows.",
     right: "operate",
     isRepeatable: true,
-    answer: named("RemovedWorker", () => z.object({ ...workerFields(), evicted: z.int(), rows: z.int() })),
+    answer: removedWorker,
+  },
+  adoptMachines: {
+    at: "POST /v1/workers/:name/former-hosts/adopt",
+    summary: "Lets a worker's present host vouch for the machines of former hosts with its name.",
+    right: "operate",
+    isRepeatable: true,
+    answer: workerState,
+  },
+  removeFormerHosts: {
+    at: "DELETE /v1/workers/:name/former-hosts",
+    summary: "Removes the stopped hosts that have a running worker's name, and deletes their rows.",
+    right: "operate",
+    isRepeatable: true,
+    answer: removedWorker,
+  },
+  listNamesakeMachines: {
+    at: "GET /v1/host/namesake-machines",
+    summary: "Lists the machines that have this agent's worker's name, but came from another host.",
+    right: "read",
+    answer: named("NamesakeMachines", () => z.object({ ids: strings() })),
   },
   drainHost: {
     at: "POST /v1/host/drain",

@@ -11,6 +11,10 @@ const out = named("Out", () =>
       drained: z.literal(true).optional().describe("The whole region is drained."),
       workers: z.record(z.string(), bar()).optional().describe("Workers whose machines are in no list."),
       registrars: strings().optional().describe("Silent registrars, as the beginnings of their rows' ids."),
+      former: z
+        .record(z.string(), z.record(z.string(), z.literal(true)))
+        .optional()
+        .describe("By worker, the ids of machines that came from a former host of that name."),
       checks: z.record(z.string(), z.string()).optional().describe("By id, the failed check of a stopped machine."),
     })
     .describe("Why machines get no traffic. `endpoints` takes it into account."),

@@ -67,8 +67,8 @@ export function entryOf(instance: Instance): object {
 }
 
 /** These reasons fail the service's check and not the node's, since another app of that node may still get traffic. */
-function isOfService(reason: Instance["reason"]): reason is "registrar-down" | "region-lost" {
-  return reason === "registrar-down" || reason === "region-lost";
+function isOfService(reason: Instance["reason"]): reason is "registrar-down" | "region-lost" | "former-host" {
+  return reason === "registrar-down" || reason === "region-lost" || reason === "former-host";
 }
 
 export function workerCheck(instance: Instance) {

@@ -16,6 +16,7 @@ import type { Origins } from "../log/origins.js";
 import type { Owners } from "../owners/ownership.js";
 import { resolve, type RowState } from "../owners/resolve.js";
 import type { DroppedNames } from "../rows/dropped-names.js";
+import { keepIfOwn } from "../rows/kept-rows.js";
 import {
   decodeKey,
   type DecodedState,
@@ -167,6 +168,7 @@ export class RowMerger {
     };
     if (decoded === undefined) {
       noteAppLeft(row.app);
+      keepIfOwn(this.#parts.db, this.#parts.owners.self.worker, { rows, key, keyBytes: row.key, stored });
       if (stored !== undefined) rows.delete(key);
       rows.clearUnknown(row.key);
       rows.putTombstone(row.key, clock, row.app);

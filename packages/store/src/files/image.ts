@@ -6,6 +6,7 @@ import { AppError, heldVersions } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { Digest, sumText } from "../log/digest.js";
 import { tablesOf } from "../tables/hidden.js";
+import { KEPT_ROWS } from "../rows/kept-rows.js";
 import { readMeta } from "../tables/layout.js";
 import { CHECKPOINTS_TABLE } from "../tables/checkpoint-notes.js";
 import { MEMBERS_TABLE } from "../tables/members.js";
@@ -57,7 +58,7 @@ export function becomeImage(imagePath: string): ImageFacts {
   const image = new Database(imagePath, { fileMustExist: true });
   try {
     image.pragma("journal_mode = DELETE"); // One file: a copy of a database with a write-ahead log would create a log too.
-    image.prepare("DELETE FROM _patina_meta WHERE key IN ('node', 'db')").run();
+    image.prepare(`DELETE FROM _patina_meta WHERE key IN ('node', 'db') OR ${KEPT_ROWS}`).run();
     image.prepare("DELETE FROM _patina_fenced").run();
     checkPages(image);
     return readFacts(image, "with rows counted");

@@ -20,11 +20,13 @@ import { dropTombstone } from "../rows/tombstones.js";
 /** The result of a pass: tombstones kept, how many of them no member needs, and the oldest stamp among those. */
 interface Kept {
   count: number;
+  /** Not in `count`. */
+  forEver: number;
   unneeded: number;
   oldest: Hlc;
 }
 
-const noneKept = (): Kept => ({ count: 0, unneeded: 0, oldest: 1n << 63n });
+const noneKept = (): Kept => ({ count: 0, forEver: 0, unneeded: 0, oldest: 1n << 63n });
 
 /** Key in `_patina_meta`: see `TombstoneCollector.horizon`. */
 const HORIZON = "horizon";
@@ -68,6 +70,8 @@ export class TombstoneCollector {
   #room: Hlc | undefined;
   /** What the current pass has kept so far. */
   #kept = noneKept();
+  /** As the last pass has counted them. */
+  #keptForEver = 0;
   /** Where the current pass continues; undefined between passes. */
   #after: readonly [tbl: string, key: Uint8Array] | undefined;
   /** The latest stamp that the current sweep has dropped. */
@@ -103,7 +107,7 @@ export class TombstoneCollector {
 
   /** Whether more than half of the tombstones that may be kept are there. */
   get isHalfFull(): boolean {
-    return this.#beyond.get(Math.floor(this.#keptMax / 2)) !== undefined;
+    return this.#beyond.get(this.#keptForEver + Math.floor(this.#keptMax / 2)) !== undefined;
   }
 
   /** The pass continues at the next `begin`. */
@@ -150,7 +154,9 @@ export class TombstoneCollector {
     return Number(version) <= (this.#stable.get(Number(origin)) ?? 0);
   }
 
-  #keep([, , hlc]: Row, isUnneeded: boolean): void {
+  /** Tombstones that stay for ever take no room, or they would soon leave none for the others. */
+  #keep([, , hlc, , , , hasCut]: Row, isUnneeded: boolean): void {
+    if (hasCut !== 0n) return void this.#kept.forEver++;
     this.#kept.count++;
     if (!isUnneeded) return;
     this.#kept.unneeded++;
@@ -159,7 +165,8 @@ export class TombstoneCollector {
 
   /** Estimates from the last pass how far back tombstones fit into the limit, as if deletions came evenly. */
   #makeRoom(): void {
-    const { count, unneeded, oldest } = this.#kept;
+    const { count, unneeded, oldest, forEver } = this.#kept;
+    this.#keptForEver = forEver;
     this.#kept = noneKept();
     const left = Math.max(0, this.#keptMax - (count - unneeded));
     this.#room = unneeded <= left ? undefined : ((this.#beforeIfMany - oldest) * BigInt(left)) / BigInt(unneeded);

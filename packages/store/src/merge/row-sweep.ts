@@ -1,6 +1,7 @@
 /** Walks over all live rows in slices, and removes those that a peer has deleted and forgotten. They leave no tombstone. */
 import type { ChangedRow, SqlValue } from "@patina/base";
 import type { Engine, StoreContext } from "../engine.js";
+import { keepIfOwn } from "../rows/kept-rows.js";
 import { dropMark } from "../rows/ownership-marks.js";
 import { decodeKey, encodeKey } from "../rows/row-codec.js";
 import { clockOf, type HashedClock } from "../rows/rows.js";
@@ -79,7 +80,9 @@ export class RowSweep {
       return [];
     }
     const key = decodeKey(keyBytes, keyBytes.length);
-    const appBefore = rows.appOf(key, rows.read(key, keyBytes)?.values);
+    const stored = rows.read(key, keyBytes);
+    keepIfOwn(plain, owners.self.worker, { rows, key, keyBytes, stored });
+    const appBefore = rows.appOf(key, stored?.values);
     // The deletion's own stamp is forgotten. It was later than the row's.
     rows.noteAppLeft(appBefore, undefined, clock.hlc + 1n);
     rows.delete(key);

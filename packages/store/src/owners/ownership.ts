@@ -74,6 +74,7 @@ export class Owners {
     const owner = isThere ? row.ownerBefore : mark?.owner;
     const claimant = row.isClaim === true ? this.self.worker : owner;
     const next = row.state === undefined ? claimant : row.rows.ownerOf(row.values);
+    if (row.asOwner === true && isThere && row.state === undefined) return withMark(row, mark);
     if (isThere) this.#assertMayWrite(row, owner);
     if (next !== undefined && next !== this.self.worker && !(isThere && owner === this.self.worker)) {
       throw notOwner(row, next, "would be");

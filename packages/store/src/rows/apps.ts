@@ -36,12 +36,6 @@ export class Apps {
     );
   }
 
-  /** The schema's tables whose rows have owners. */
-  ownedTables(): string[] {
-    const tables = [...this.#context.engine.tables.values()];
-    return tables.flatMap(({ name, ownerIndex, isHidden }) => (ownerIndex === -1 || isHidden === true ? [] : [name]));
-  }
-
   /** The column that names a row's app, if the table has one. */
   column(table: string): string | undefined {
     return this.#context.engine.tables.get(table)?.appColumn;

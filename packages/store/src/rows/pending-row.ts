@@ -8,7 +8,7 @@ import type { UnknownColumn } from "./unknown-columns.js";
 import type { Table } from "../tables/layout.js";
 import type { Mark } from "./ownership-marks.js";
 import { rowHash } from "./row-codec.js";
-import type { HashedClock, TableRows } from "./rows.js";
+import type { HashedClock, StoredRow, TableRows } from "./rows.js";
 
 export interface PendingRow {
   readonly rows: TableRows;
@@ -29,6 +29,8 @@ export interface PendingRow {
   readonly beginsEpoch?: true;
   /** The worker takes the row over from its owner. */
   readonly isClaim?: true;
+  /** See `RowWrite.asOwner`. */
+  readonly asOwner?: true;
   /**
    * A stamp set by the caller, for example of a summary row with its region's high-water mark. Default: the version's
    * stamp.
@@ -55,6 +57,13 @@ export function unknownColumnsLeft(
     return index === -1 || isSameValue(values[index] ?? null, table.values[index]?.defaultValue ?? null);
   });
 }
+
+/** Whether a write of this row counts even if it changes no value. */
+export type NeedsStamp = (
+  rows: TableRows,
+  key: readonly SqlValue[],
+  row: Pick<StoredRow, "values" | "clock">,
+) => boolean;
 
 /** Whether the row already had this state, according to its hash. */
 export function isUnchanged(

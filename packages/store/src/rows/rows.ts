@@ -1,5 +1,6 @@
 /** Reads and writes one table's rows with their clocks. Statements are compiled at their first use. */
 import { type Hlc, must, type SqlValue } from "@patina/base";
+import { WORKER_COLUMN } from "@patina/endpoints";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { isSameValue, isStoredAsIs } from "../tables/affinity.js";
 import type { UnknownRows, UnknownRow } from "./unknown-rows.js";
@@ -220,6 +221,21 @@ export class TableRows {
   /** The owner of a row with these values; undefined if it has none, or its table has no owner column. */
   ownerOf(values: readonly SqlValue[] | undefined): string | undefined {
     return ownerName(values?.[this.table.ownerIndex]);
+  }
+
+  /** The column that names a row's worker: the owner's, or in a table of apps the usual one. */
+  get workerColumn(): string | undefined {
+    const { values, ownerIndex, appColumn, writable, isHidden, name } = this.table;
+    if (isHidden || name.startsWith("_patina_")) return undefined;
+    return (
+      values[ownerIndex]?.name ?? (appColumn !== undefined && writable.has(WORKER_COLUMN) ? WORKER_COLUMN : undefined)
+    );
+  }
+
+  workerOf(key: readonly SqlValue[], values: readonly SqlValue[]): string | undefined {
+    const { workerColumn: column, table } = this;
+    if (column === undefined) return undefined;
+    return ownerName(key[table.key.indexOf(column)] ?? values[table.values.findIndex(({ name }) => name === column)]);
   }
 
   /** The owner of a row that is kept beside its table. */

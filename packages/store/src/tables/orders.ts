@@ -1,6 +1,6 @@
 /** Drains and removals, in a replicated table: any agent takes an order, also for a worker that is down. */
 import { must, type RowWrite } from "@patina/base";
-import type { Order, OrderKind, Orders } from "@patina/endpoints";
+import type { OrderKind, Orders } from "@patina/endpoints";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { rowsTable } from "./layout.js";
 import { parseSchema, type TableSchema } from "./schema.js";
@@ -28,20 +28,23 @@ export const ORDERS = { table: ORDERS_TABLE.name, rows: rowsTable(ORDERS_TABLE.n
 
 export class WorkerOrders {
   readonly #read: PreparedStatement;
-  #byWorker: ReadonlyMap<string, Orders> = new Map();
+  readonly #byWorker = new Map<string, Orders>();
 
   constructor(db: Database) {
     const sql = `SELECT worker, kind, detail, at FROM ${ORDERS.rows} WHERE active <> 0`;
-    this.#read = db.prepare(sql).raw();
-    this.reload();
+    this.#read = db.prepare(`${sql} AND worker = ?`).raw();
+    this.#put(db.prepare(sql).raw().all());
   }
 
-  /** Call it after rows of the table have changed. */
-  reload(): void {
-    const byWorker = new Map<string, Partial<Record<OrderKind, Order>>>();
-    for (const [worker, kind, detail, at] of this.#read.all() as [string, OrderKind, string, number][])
-      byWorker.set(worker, { ...byWorker.get(worker), [kind]: { detail, atMs: Number(at) } });
-    this.#byWorker = byWorker;
+  /** Call it after rows of this worker have changed. */
+  reload(worker: string): void {
+    this.#byWorker.delete(worker);
+    this.#put(this.#read.all(worker));
+  }
+
+  #put(rows: readonly unknown[]): void {
+    for (const [worker, kind, detail, at] of rows as [string, OrderKind, string, number][])
+      this.#byWorker.set(worker, { ...this.#byWorker.get(worker), [kind]: { detail, atMs: Number(at) } });
   }
 
   /** The orders in force, by worker. */

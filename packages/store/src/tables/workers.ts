@@ -18,6 +18,8 @@ export const WORKERS_TABLE: TableSchema = must(
 
 export const WORKERS_TABLE_NAME = WORKERS_TABLE.name;
 
+export const SHARED_NAMES = `SELECT worker FROM ${rowsTable(WORKERS_TABLE_NAME)} GROUP BY worker HAVING count(*) > 1`;
+
 export class Workers {
   readonly #read: PreparedStatement;
   readonly #present = new Map<NodeId, string>();

@@ -2,7 +2,7 @@
 import { AppError, must, type SqlValue, type Statement } from "@patina/base";
 import type { Capture, TouchedRow } from "./capture.js";
 import type { Origins } from "../log/origins.js";
-import { unknownColumnsLeft, isUnchanged, type PendingRow } from "../rows/pending-row.js";
+import { unknownColumnsLeft, isUnchanged, type NeedsStamp, type PendingRow } from "../rows/pending-row.js";
 import { encodeState } from "../rows/row-codec.js";
 import { changedColumns, type StoredRow, type TableRows, UNSTAMPED } from "../rows/rows.js";
 import { assertUnicode } from "../rows/unicode.js";
@@ -17,13 +17,16 @@ export class CapturedWrites {
   readonly #statements: StatementCache;
   readonly #origins: Pick<Origins, "originOf">;
   readonly #tables: ReadonlyMap<string, TableRows>;
+  readonly #needsStamp: NeedsStamp;
 
   constructor(
     capture: Capture,
     statements: StatementCache,
     origins: Pick<Origins, "originOf">,
     tables: ReadonlyMap<string, TableRows>,
+    needsStamp: NeedsStamp,
   ) {
+    this.#needsStamp = needsStamp;
     this.#capture = capture;
     this.#statements = statements;
     this.#origins = origins;
@@ -92,9 +95,10 @@ export class CapturedWrites {
     const ownerBefore = before === undefined ? undefined : ownerWas === undefined ? isStill : ownerWas.owner;
     if (row === undefined && before === undefined) return undefined;
     const left = row && this.#leftBy(row, rows, key);
-    if (left && before && isUnchanged(this.#origins, table, keyBytes, before, left.state)) {
+    const isSame = row && left && before && isUnchanged(this.#origins, table, keyBytes, before, left.state);
+    if (isSame === true && row && before && !this.#needsStamp(rows, key, { values: row.values, clock: before })) {
       // A REPLACE dropped the clock, or the row was moved here with the clock of another key.
-      if (row?.clock?.hash !== before.hash) rows.stamp(key, before);
+      if (row.clock?.hash !== before.hash) rows.stamp(key, before);
       return undefined;
     }
     const tombstone = before === undefined ? rows.tombstone(keyBytes) : undefined;

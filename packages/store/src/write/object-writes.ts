@@ -6,7 +6,7 @@ import { type Hlc, type HlcClock, must, type RowWrite, type SqlValue } from "@pa
 import { isStoredAsIs } from "../tables/affinity.js";
 import { checkCondition, columnUnknown, keyMissing, tableNamed, tagAt } from "./object.js";
 import type { Origins } from "../log/origins.js";
-import { unknownColumnsLeft, isUnchanged, type PendingRow } from "../rows/pending-row.js";
+import { unknownColumnsLeft, isUnchanged, type NeedsStamp, type PendingRow } from "../rows/pending-row.js";
 import { encodeKey, encodeState, rowId } from "../rows/row-codec.js";
 import { changedColumns, type HashedClock, type StoredRow, type TableRows, UNSTAMPED } from "../rows/rows.js";
 import { assertKeyText, notUnicode } from "../rows/unicode.js";
@@ -28,8 +28,10 @@ type NewState = Pick<PendingRow, "state" | "values" | "unknownColumns" | "todo">
 export class ObjectWrites {
   readonly #clock: HlcClock;
   readonly #origins: Origins;
+  readonly #needsStamp: NeedsStamp;
 
-  constructor(clock: HlcClock, origins: Origins) {
+  constructor(clock: HlcClock, origins: Origins, needsStamp: NeedsStamp) {
+    this.#needsStamp = needsStamp;
     this.#clock = clock;
     this.#origins = origins;
   }
@@ -53,7 +55,7 @@ export class ObjectWrites {
   /** The row after the write; undefined if it does not change, or is newer already. */
   #pendingRow(target: Target): PendingRow | undefined {
     const { write, rows, key, keyBytes, all } = target;
-    const { deleted, stamp, condition, claim } = write;
+    const { deleted, stamp, condition, claim, asOwner } = write;
     const current = rows.read(key, keyBytes);
     if (all !== undefined || condition !== undefined) this.#checkConditions(all ?? [write], current);
     const tombstone = current === undefined ? rows.tombstone(keyBytes) : undefined;
@@ -69,7 +71,8 @@ export class ObjectWrites {
     // arrive later.
     if (deleted === true && before === undefined && (stamp === undefined || isRepeated)) return undefined;
     // The same values with a later stamp must outrank older writes that arrive later, so the row takes the stamp.
-    const isRaised = stamp !== undefined && !isRepeated;
+    const isRaised =
+      (stamp !== undefined && !isRepeated) || (current !== undefined && this.#needsStamp(rows, key, current));
     const made = deleted === true ? deletionOf(current) : this.#newState(target, current, before, isRaised);
     if (made === undefined) return undefined;
     const { state, values, unknownColumns, todo } = made;
@@ -87,7 +90,7 @@ export class ObjectWrites {
       hasTombstone: tombstone !== undefined,
       appBefore: rows.appOf(key, current?.values),
       ownerBefore: unknownRow === undefined ? rows.ownerOf(current?.values) : rows.ownerOfUnknown(unknownRow),
-      ...(claim === true ? { isClaim: claim } : {}),
+      ...(claim === true ? { isClaim: claim } : asOwner && { asOwner }),
     };
   }
 

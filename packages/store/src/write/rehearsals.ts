@@ -5,7 +5,7 @@
  */
 import { AppError, type Statement } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import type { PendingRow } from "../rows/pending-row.js";
+import type { NeedsStamp, PendingRow } from "../rows/pending-row.js";
 import { rowsOf } from "../rows/rows.js";
 import { UnknownColumns } from "../rows/unknown-columns.js";
 import { UnknownRows } from "../rows/unknown-rows.js";
@@ -17,6 +17,7 @@ import { tablesOf } from "../tables/hidden.js";
 import { readMeta, type Table } from "../tables/layout.js";
 import { parseSchema } from "../tables/schema.js";
 import { Capture } from "./capture.js";
+import { SHARED_NAMES } from "../tables/workers.js";
 import { CapturedWrites } from "./captured-writes.js";
 import { checkLimits } from "./local-writer.js";
 import { StatementCache } from "./statement-cache.js";
@@ -39,6 +40,8 @@ interface ForSchema {
 
 export class Rehearsals {
   readonly #db: Database;
+  /** The names that several hosts have had, once this rehearsal has needed them. */
+  #sharedNames: ReadonlySet<unknown> | undefined;
   #forSchema: ForSchema | undefined;
 
   constructor(path: string) {
@@ -51,6 +54,7 @@ export class Rehearsals {
   /** Throws the error that the store would have for these statements. */
   run(statements: readonly Statement[]): Rehearsed {
     const { capture, writes } = this.#prepare();
+    this.#sharedNames = undefined;
     if (statements.length === 0) return { statements, rowsAffected: [] };
     try {
       this.#db.exec("BEGIN IMMEDIATE");
@@ -86,8 +90,20 @@ export class Rehearsals {
     const originAt = db.prepare<[number], string>("SELECT origin FROM _patina_origins WHERE idx = ?").pluck();
     const origins = { originOf: (index: number) => originAt.get(index) ?? "" };
     const rows = rowsOf(db, tables, { columns: new UnknownColumns(db), rows: new UnknownRows(db) });
-    return (this.#forSchema = { version, capture, writes: new CapturedWrites(capture, cache, origins, rows) });
+    return (this.#forSchema = {
+      version,
+      capture,
+      writes: new CapturedWrites(capture, cache, origins, rows, this.#mayNeedStamp),
+    });
   }
+
+  /** The store decides, so such a row is passed on although it has not changed. */
+  readonly #mayNeedStamp: NeedsStamp = (rows, key, { values }) => {
+    const worker = rows.workerOf(key, values);
+    return (
+      worker !== undefined && (this.#sharedNames ??= new Set(this.#db.prepare(SHARED_NAMES).pluck().all())).has(worker)
+    );
+  };
 }
 
 function writeByKey({ rows: { table }, key, values }: PendingRow): Statement {

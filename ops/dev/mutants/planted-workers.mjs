@@ -1,0 +1,65 @@
+/** Planted bugs in removals of workers, and in the names of hosts. */
+const STORE = "packages/store/src";
+const DROPPED = `${STORE}/workers/dropped-rows.ts`;
+const RULES = `${STORE}/workers/dropped-rows.test.ts`;
+const HISTORIES = "ops/sim/src/explore/removals/removals.test.ts";
+const ABSENCES = "packages/endpoints/src/absences.test.ts";
+
+export const PLANTED_WORKERS = [
+  {
+    name: "workers: an automatic removal claims the rows",
+    file: `${STORE}/workers/worker-rows.ts`,
+    from: "asOwner: true",
+    to: "claim: true",
+    test: RULES,
+  },
+  {
+    name: "workers: the owner obeys a drop",
+    file: `${STORE}/apply/row-merger.ts`,
+    from: "this.#parts.owners.self.worker",
+    to: '""',
+    test: HISTORIES,
+  },
+  {
+    name: "workers: a merge takes the owner's rows",
+    file: `${STORE}/merge/row-sweep.ts`,
+    from: "owners.self.worker",
+    to: '""',
+    test: HISTORIES,
+  },
+  {
+    name: "workers: a rescue brings back rows that no guess has dropped",
+    file: DROPPED,
+    from: "record.hashes.has(hash)",
+    to: "true",
+    test: HISTORIES,
+  },
+  {
+    name: "workers: an old drop explains a user's later deletion",
+    file: DROPPED,
+    from: "hlc === tombstone.hlc",
+    to: "true",
+    test: RULES,
+  },
+  {
+    name: "workers: tombstones that stay for ever take the others' room",
+    file: `${STORE}/log/tombstone-collector.ts`,
+    from: "void this.#kept.forEver++",
+    to: "void this.#kept.count++",
+    test: RULES,
+  },
+  {
+    name: "workers: time without a witness counts",
+    file: "packages/endpoints/src/absences.ts",
+    from: "last?.beganMs ?? sinceMs",
+    to: "last?.beganMs ?? 0",
+    test: ABSENCES,
+  },
+  {
+    name: "workers: the newest host has the name",
+    file: "packages/endpoints/src/worker-hosts.ts",
+    from: "namedMs(a) - namedMs(b)",
+    to: "namedMs(b) - namedMs(a)",
+    test: ABSENCES,
+  },
+];

@@ -1,0 +1,105 @@
+/** A worker's name belongs to one host at a time, and each machine to the host that it came from. */
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { EXIT } from "@patina/base";
+import { type Fleet, type Host, outputOf, PATINA, untilJoined } from "@patina/testkit";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { startQuietFleet } from "../testing/fleets.js";
+import { expectPassing, machineIds, SOON } from "../testing/workers.js";
+
+const NAME = "iad-2";
+const [KEPT, ENDED] = [`${NAME}/file/kept`, `${NAME}/file/ended`];
+const ALL = ["a", "b", "c", "d", KEPT, ENDED];
+let fleet: Fleet;
+let router: Host;
+let elder: Host;
+let newcomer: Host;
+
+beforeAll(async () => {
+  fleet = await startQuietFleet({ global: 1, iad: 2 });
+  [router, elder] = [fleet.host("global-1"), fleet.host(NAME)];
+  for (const id of ALL) await put(elder, id);
+  newcomer = await fleet.add("iad", { settings: { worker: NAME } });
+  await untilJoined(fleet.hosts("iad"));
+});
+afterAll(async () => fleet.stop());
+
+async function put({ client }: Host, id: string): Promise<unknown> {
+  const body = { id, app: "web", worker: NAME, state: "started", address: "127.9.0.1:80" };
+  return client.request("/v1/tables/machines/rows", { method: "PUT", body });
+}
+
+async function expectProblem(host: Host, text: string): Promise<void> {
+  await expect.poll(async () => JSON.stringify(await host.readiness()), SOON).toContain(text);
+  expect(await fleet.patina("status")).toMatchObject({
+    status: EXIT.findings,
+    stdout: expect.stringContaining(text) as unknown,
+  });
+}
+
+test("a newcomer displaces no running holder, also while that restarts", async () => {
+  await expect(put(newcomer, "a")).rejects.toMatchObject({ code: "not-owner" });
+  await expect(newcomer.client.request("/v1/host/drain", { method: "POST" })).rejects.toMatchObject({
+    code: "not-owner",
+  });
+  await expectProblem(newcomer, "belongs to an older host");
+  await elder.stop();
+  await expect(put(newcomer, "a")).rejects.toThrow("belongs to an older host");
+  await elder.start();
+  await expectPassing(router, ALL);
+});
+
+test("it vouches for a dead host's machines only once it has written them again, and deletes none", async () => {
+  await elder.kill();
+  await expectPassing(router, []);
+  await expectProblem(newcomer, "get no traffic: a, b, c, d");
+  await put(newcomer, "a");
+  await newcomer.client.transact([["UPDATE machines SET state = 'started' WHERE id LIKE 'b%'", []]]);
+  const dir = join(fleet.dir, "services");
+  mkdirSync(dir);
+  writeFileSync(
+    join(dir, "kept.json"),
+    JSON.stringify({ service: { id: "kept", name: "web", address: "127.9.0.1", port: 80 } }),
+  );
+  newcomer.startService("registrar", [
+    process.execPath,
+    PATINA,
+    "register",
+    "--agent",
+    `unix:${newcomer.socket}`,
+    "--services",
+    dir,
+  ]);
+  await expectPassing(router, ["a", "b", KEPT]);
+  expect(await machineIds(newcomer)).toEqual(ALL.toSorted());
+  await newcomer.killPrograms();
+  await newcomer.start();
+  await newcomer.client.request("/v1/registrars/file", { method: "DELETE" });
+});
+
+test("a host that keeps its certificate keeps its machines and its name, also without its disk", async () => {
+  await elder.loseDisk();
+  await elder.start();
+  await expectPassing(router, ALL);
+  await expectProblem(elder, "also runs with the name");
+  await put(elder, "a");
+  await expect(put(newcomer, "a")).rejects.toMatchObject({ code: "not-owner" });
+});
+
+test("a host's drain for its shutdown does not hold for the next one, and an operator removes what it has left", async () => {
+  await elder.client.request("/v1/host/drain", { method: "POST" });
+  await fleet.untilEqual("iad");
+  await fleet.remove(elder);
+  await expectPassing(router, ["b", KEPT]);
+  expect(await outputOf(fleet.patina("workers", "remove", NAME, "--former"))).toContain("with 4 rows");
+  await expect.poll(async () => machineIds(newcomer), SOON).toEqual(["b", KEPT]);
+});
+
+test("an operator lets a new host adopt the machines", async () => {
+  await fleet.add("iad", { settings: { worker: NAME } });
+  await untilJoined(fleet.hosts("iad"));
+  await fleet.remove(newcomer, "kill");
+  await expectPassing(router, []);
+  await outputOf(fleet.patina("workers", "resume", NAME, "--adopt"));
+  await expectPassing(router, ["b", KEPT]);
+});

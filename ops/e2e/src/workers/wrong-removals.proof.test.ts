@@ -1,0 +1,124 @@
+/** Automatic removals that turn out to be wrong cost no row and no traffic. */
+import { Fleet, type Host, outputOf, until } from "@patina/testkit";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { expectPassing, machineIds, outOf, SOON } from "../testing/workers.js";
+
+let fleet: Fleet;
+let first: Host;
+let second: Host;
+let lone: Host;
+
+beforeAll(async () => {
+  fleet = await Fleet.start({ hosts: { global: 1, iad: 3 }, machines: 9, daysAgo: 30 });
+  [first, second, lone] = [fleet.host("iad-1"), fleet.host("iad-2"), fleet.host("iad-3")];
+  await outputOf(fleet.patina("workers", "auto-remove", "iad", "10m"));
+});
+afterAll(async () => fleet.stop());
+
+const running = (...on: Host[]): string[] =>
+  fleet.machines
+    .running()
+    .flatMap(({ id, worker }) => (on.includes(worker) ? id : []))
+    .sort();
+const count = async ({ client }: Host, from: string): Promise<unknown> =>
+  (await client.query(`SELECT count(*) FROM ${from}`)).rows[0]?.[0];
+
+/** Each agent records the departure of the one before it, so the last one believes that it is the whole region. */
+async function stopInTurn(): Promise<void> {
+  for (const [n, host] of [first, second].entries()) {
+    await host.stop();
+    await expect.poll(async () => count(lone, "_patina_rows__patina_members WHERE db = 'left'"), SOON).toBe(n + 1);
+  }
+  await lone.stop();
+}
+
+async function divide(): Promise<void> {
+  await stopInTurn();
+  await fleet.cutOff([lone]);
+  for (const host of [first, second, lone]) host.launch();
+  await Promise.all([first, second, lone].map(async (host) => host.ready()));
+  await skipUntil(
+    660,
+    async () => (await outOf("iad-3", first)) === "removed" && (await outOf("iad-1", lone)) === "removed",
+  );
+}
+
+async function skipUntil(seconds: number, isDone: () => Promise<boolean>): Promise<void> {
+  await fleet.skip({ seconds });
+  await expect
+    .poll(async () => (await isDone()) || fleet.skip({ seconds: 120 }), { ...SOON, interval: 2000 })
+    .toBe(true);
+}
+
+async function expectWhole(): Promise<void> {
+  for (const host of fleet.hosts()) await expectPassing(host, running(...fleet.workers));
+  await fleet.untilEqual("iad", SOON.timeout);
+}
+
+test("time in which the whole region was off removes nobody", async () => {
+  await stopInTurn();
+  await fleet.skip({ seconds: 1200 });
+  await lone.start();
+  await fleet.skip({ seconds: 90 });
+  await expectPassing(lone, running(lone));
+  await Promise.all([first.start(), second.start()]);
+  await expectWhole();
+  expect(lone.log()).not.toContain("removed a worker");
+});
+
+test("a lone host and its region remove each other, and all is back after the cut", async () => {
+  await divide();
+  for (const host of [first, lone]) expect(await machineIds(host)).toHaveLength(9);
+  await fleet.heal();
+  await expectWhole();
+  await expect.poll(async () => fleet.patina("status"), { ...SOON, interval: 2000 }).toMatchObject({ status: 0 });
+});
+
+test("the same after both have dropped the rows, and have forgotten that", async () => {
+  await divide();
+  await fleet.machines.stop(
+    fleet.machines
+      .running()
+      .filter(({ worker }) => worker === lone)
+      .slice(0, 1),
+  );
+  await skipUntil(
+    3 * 86_400,
+    async () => (await machineIds(first)).length === 6 && (await machineIds(lone)).length === 2,
+  );
+  await skipUntil(
+    3 * 3600,
+    async () => (await count(first, "_patina_tombstones")) === 0 && (await count(lone, "_patina_tombstones")) === 0,
+  );
+  await fleet.heal();
+  await expectWhole();
+  expect(await machineIds(first)).toHaveLength(8);
+});
+
+test("a new host that restores the lone host's branch takes no machine away", async () => {
+  await divide();
+  await skipUntil(3 * 86_400, async () => (await machineIds(lone)).length === 2);
+  await lone.client.request("/v1/checkpoints", { method: "POST", timeoutMs: SOON.timeout });
+  await fleet.remove(lone, "kill");
+  const before = first.log().length;
+  await fleet.add("iad");
+  await until(
+    "the drop has arrived",
+    () => first.log().includes("wrote this worker's rows again", before),
+    SOON.timeout,
+  );
+  await expectWhole();
+});
+
+test("an operator's removal wins, also over later writes behind the cut", async () => {
+  await fleet.heal();
+  await fleet.cutOff([second]);
+  await expect.poll(async () => (await first.fetch("/v1/workers/iad-2", { method: "DELETE" })).status, SOON).toBe(200);
+  await second.client.transact([["UPDATE machines SET cpus = 2 WHERE worker = 'iad-2'", []]]);
+  await fleet.heal();
+  for (const host of [second, first])
+    await expect
+      .poll(async () => (await machineIds(host)).filter((id) => running(second).includes(id)), SOON)
+      .toEqual([]);
+  await expectPassing(fleet.host("global-1"), running(first));
+});

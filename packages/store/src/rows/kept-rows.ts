@@ -1,0 +1,51 @@
+/**
+ * Rows of this agent's worker that another member has deleted. Their last state is kept in the transaction that removes them, until
+ * `workers/dropped-rows.ts` has found out whether a user or a guess was behind that.
+ */
+import type { Hlc, SqlValue } from "@patina/base";
+import type { Database } from "@patina/sqlite";
+import { dropMeta, writeMeta } from "../tables/layout.js";
+import { encodeState } from "./row-codec.js";
+import type { StoredRow, TableRows } from "./rows.js";
+
+export interface KeptRow {
+  /** Its key in `_patina_meta`. */
+  readonly id: string;
+  readonly table: string;
+  readonly key: Uint8Array;
+  readonly hlc: Hlc;
+  readonly state: Uint8Array;
+}
+
+/** Selects them in `_patina_meta`. They belong to one host, so an image leaves them out. */
+export const KEPT_ROWS = "key > 'kept-row/' AND key < 'kept-row0'";
+
+interface Removed {
+  readonly rows: TableRows;
+  readonly key: readonly SqlValue[];
+  readonly keyBytes: Uint8Array;
+  readonly stored: StoredRow | undefined;
+}
+
+export function keepIfOwn(db: Database, worker: string, { rows, key, keyBytes, stored }: Removed): void {
+  if (stored?.clock === undefined || rows.workerOf(key, stored.values) !== worker) return;
+  const [{ name }, state] = [rows.table, encodeState(rows.table, stored.values)];
+  const fields = [name, base64(keyBytes), String(stored.clock.hlc), base64(state)];
+  writeMeta(db, `kept-row/${name}/${base64(keyBytes)}/${stored.clock.hlc}`, JSON.stringify(fields));
+}
+
+export function keptRows(db: Database, afterId: string, rowsMax: number): KeptRow[] {
+  const sql = `SELECT key, value FROM _patina_meta WHERE ${KEPT_ROWS} AND key > ? ORDER BY key LIMIT ?`;
+  return (db.prepare(sql).raw().all(afterId, rowsMax) as [string, string][]).map(([id, text]) => {
+    const [table, key, hlc, state] = JSON.parse(text) as [string, string, string, string];
+    return { id, table, key: Buffer.from(key, "base64"), hlc: BigInt(hlc), state: Buffer.from(state, "base64") };
+  });
+}
+
+export function forgetKept(db: Database, { id }: KeptRow): void {
+  dropMeta(db, id);
+}
+
+function base64(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString("base64");
+}

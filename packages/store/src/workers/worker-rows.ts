@@ -1,0 +1,71 @@
+/** A worker's rows, with the host that each came from: those of every table with owners, and of every table of apps with a column for the worker. */
+import { type Hlc, hlcToMs, originNode, type RowWrite, type SqlValue } from "@patina/base";
+import { hostOfRow, hostsOf, type NamedHost } from "@patina/endpoints";
+import type { StoreContext } from "../engine.js";
+import type { Clock, StoredRow, TableRows } from "../rows/rows.js";
+import { quoteName } from "../sql/tokens.js";
+import type { WorkerOrders } from "../tables/orders.js";
+import type { Workers } from "../tables/workers.js";
+
+export interface WorkerRow {
+  readonly table: string;
+  /** By column, in the key's order. */
+  readonly key: RowWrite["values"];
+  readonly keyValues: readonly SqlValue[];
+  readonly hlc: Hlc;
+  /** The nodes of the host that it came from; none if no agent has had the worker's name. */
+  readonly nodes: readonly string[];
+}
+
+export class WorkerRows {
+  readonly #context: StoreContext;
+  readonly #names: Workers;
+  readonly #orders: WorkerOrders;
+
+  constructor(context: StoreContext, names: Workers, orders: WorkerOrders) {
+    this.#context = context;
+    this.#names = names;
+    this.#orders = orders;
+  }
+
+  /** The oldest first. */
+  hosts(worker: string): NamedHost[] {
+    return hostsOf(this.#orders.of(worker), this.#names.nodesNamed(worker));
+  }
+
+  of(worker: string): WorkerRow[] {
+    const { engine, plain, guard } = this.#context;
+    const hosts = this.hosts(worker);
+    return [...engine.tables.values()].flatMap(({ name: table, key: columns, rowsTable }) => {
+      const column = engine.rows.get(table)?.workerColumn;
+      if (column === undefined) return [];
+      const sql = `SELECT _patina_hlc, _patina_origin, ${columns.map(quoteName).join()} FROM ${quoteName(rowsTable)}
+        WHERE ${quoteName(column)} = ? AND _patina_hash IS NOT NULL`;
+      const rows = guard.read(() => plain.prepare(sql).raw().safeIntegers(true).all(worker));
+      return (rows as [Hlc, bigint, ...SqlValue[]][]).map(([hlc, origin, ...keyValues]) => {
+        const key = Object.fromEntries(columns.map((name, at) => [name, keyValues[at] ?? null]));
+        return { table, key, keyValues, hlc, nodes: this.#nodesOf(hosts, { hlc, origin: Number(origin) }) };
+      });
+    });
+  }
+
+  /** Whether a row has this worker's name, and came from another host. A write of it counts even if no value changes. */
+  isOfNamesake(
+    rows: TableRows,
+    key: readonly SqlValue[],
+    { values, clock }: Pick<StoredRow, "values" | "clock">,
+  ): boolean {
+    const { node, worker } = this.#context.owners.self;
+    if (clock === undefined || this.#names.nodesNamed(worker).length < 2) return false;
+    return rows.workerOf(key, values) === worker && !this.#nodesOf(this.hosts(worker), clock).includes(node);
+  }
+
+  #nodesOf(hosts: readonly NamedHost[], { hlc, origin }: Pick<Clock, "hlc" | "origin">): readonly string[] {
+    return hostOfRow(hosts, originNode(this.#context.origins.originOf(origin)), hlcToMs(hlc))?.nodes ?? [];
+  }
+}
+
+/** It claims nothing, so its tombstone is forgotten like any other. A row that has changed since it was read stays. */
+export function deletionOf({ table, key, hlc }: WorkerRow): RowWrite {
+  return { table, values: key, deleted: true, asOwner: true, unlessAfter: hlc };
+}

@@ -1,0 +1,114 @@
+/** Removes hosts that stay away for longer than the region allows. That is a guess, so each step is one that the host can take back. */
+import type { RowWrite } from "@patina/base";
+import type { Daemon } from "@patina/daemon";
+import {
+  AbsenceCount,
+  absenceOf,
+  type AbsenceRecord,
+  type MissedHost,
+  removedNodes,
+  WHOLE_REGION,
+} from "@patina/endpoints";
+import { systemNow } from "@patina/system";
+import type { Workers } from "../machines/workers.js";
+import { inTransactions, writeRows } from "./write-rows.js";
+
+interface Missed extends MissedHost {
+  readonly worker: string;
+  readonly nodes: readonly string[];
+}
+
+/** Further hosts wait for the next second. */
+const HOSTS_AT_ONCE_MAX = 20;
+/** A host whose rows cannot be dropped lets the others go first for this long. */
+const RETRY_AFTER_MS = 30_000;
+
+export class AutoRemoval {
+  readonly #daemon: Daemon;
+  readonly #workers: Workers;
+  readonly #count: AbsenceCount;
+  readonly #failedMs = new Map<string, number>();
+  /** An agent that is cut off is no witness of anybody's absence. */
+  #cutOffUntilMs = -Infinity;
+  #isWriting = false;
+
+  constructor(daemon: Daemon, workers: Workers) {
+    this.#daemon = daemon;
+    this.#workers = workers;
+    this.#count = new AbsenceCount(daemon.store.cluster.generation);
+    workers.onCutOff(() => (this.#cutOffUntilMs = systemNow().monotonicMs));
+  }
+
+  /** Call it every second. */
+  tick(isInCharge: () => boolean): void {
+    const seconds = this.#daemon.store.orders.of(WHOLE_REGION)["auto-remove"]?.detail;
+    if (seconds === undefined || this.#isWriting || !isInCharge()) return;
+    const nowMs = systemNow().monotonicMs;
+    for (const [id, atMs] of this.#failedMs) if (nowMs - atMs > RETRY_AFTER_MS) this.#failedMs.delete(id);
+    const due = this.#count
+      .due(this.#missed(), Number(seconds) * 1000, nowMs)
+      .filter(([{ id }]) => !this.#failedMs.has(id));
+    this.#isWriting = true;
+    void this.#writeAll(due.slice(0, HOSTS_AT_ONCE_MAX)).finally(() => (this.#isWriting = false));
+  }
+
+  /** An operator's drain keeps a worker, because a repair may take days. A former name has no host, and its machines may run. */
+  #missed(): Missed[] {
+    const { store } = this.#daemon;
+    return [...this.#workers.withAbsentHosts].flatMap((worker) => {
+      const orders = store.orders.of(worker);
+      return store.workerRows.hosts(worker).flatMap(({ nodes }): Missed[] => {
+        const absences = nodes.flatMap((node) => this.#workers.absenceOf(node) ?? []);
+        const isOrdered = orders.drain !== undefined || nodes.every((node) => removedNodes(orders).includes(node));
+        if (isOrdered || absences.length < nodes.length) return [];
+        const records = nodes.map((node) => absenceOf(orders, node));
+        const sinceMs = Math.max(this.#cutOffUntilMs, ...absences.map((it) => it.sinceMs));
+        const isDeparted = absences.every(({ isRecorded }) => isRecorded);
+        return [
+          {
+            id: nodes.join(),
+            worker,
+            nodes,
+            sinceMs,
+            isDeparted,
+            record: records.includes(undefined) ? undefined : records[0],
+          },
+        ];
+      });
+    });
+  }
+
+  async #writeAll(due: readonly [Missed, AbsenceRecord][]): Promise<void> {
+    for (const [host, record] of due) {
+      await this.#write(host, record).catch((err: unknown) => {
+        this.#failedMs.set(host.id, systemNow().monotonicMs);
+        this.#daemon.log.warn({ err, worker: host.worker }, "cannot remove a worker that has stayed away");
+      });
+    }
+  }
+
+  async #write(host: Missed, next: AbsenceRecord): Promise<void> {
+    const { store, log } = this.#daemon;
+    const { worker, nodes, record } = host;
+    const leftovers = next.droppedIn === record?.droppedIn ? [] : await this.#dropRows(host);
+    await writeRows(this.#daemon, [
+      ...nodes.map((node) =>
+        store.orders.ordering(worker, `absence/${node}`, systemNow().wallMs, JSON.stringify(next)),
+      ),
+      ...(next.isRemoved === true ? nodes.flatMap((node) => store.members.eviction(node) ?? []) : []),
+      ...leftovers,
+    ]);
+    if (next.isRemoved !== record?.isRemoved) log.info({ worker }, "removed a worker that has stayed away");
+  }
+
+  /** Returns the writes that forget its registrars, unless another host of its name may need them. */
+  async #dropRows({ id, worker }: Missed): Promise<RowWrite[]> {
+    const { store, log } = this.#daemon;
+    const all = store.workerRows.of(worker);
+    const rows = all.filter(({ nodes }) => nodes.join() === id);
+    for (const some of inTransactions(rows)) await writeRows(this.#daemon, store.droppedRows.dropping(worker, some));
+    if (rows.length > 0) log.info({ worker, rows: rows.length }, "dropped the rows of a worker that has stayed away");
+    if (rows.length < all.length || !this.#workers.down.has(worker)) return [];
+    return store.registrars.of(worker).map(({ source }) => store.registrars.forgetting(worker, source));
+  }
+}

@@ -94,6 +94,7 @@ export function addIndexRoutes(app: Hono, parts: IndexParts): void {
       const stamps = [BigInt(beat.high_water)];
       const sentMs = holder?.sentMs;
       judge(parts, door, holder?.region, { region, generation: beat.generation, stamps, sentMs });
+      if (holder !== undefined) daemon.confirmTime();
       const { high_water: highWater, location, ...rest } = beat;
       const apis = rest.apis.flatMap((api) => (typeof api === "string" ? (usableApi(api) ?? []) : []));
       const told = { ...rest, apis, highWater: BigInt(highWater), location: location ?? undefined };

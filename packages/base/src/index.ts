@@ -69,3 +69,4 @@ export type {
   WriteOutcome,
 } from "./write.js";
 export { durationMs } from "./duration.js";
+export { type ClockFault, type TimeWitness, TrustedClock, witnessedMsOf } from "./trusted-clock.js";

@@ -4,4 +4,6 @@ export interface Now {
   readonly monotonicMs: number;
   /** Unix time in milliseconds. May step in either direction. Only for the hybrid logical clock and for display. */
   readonly wallMs: number;
+  /** Only while nobody has confirmed `wallMs`: an earlier time that has surely come. See `witnessedMsOf`. */
+  readonly witnessedMs?: number;
 }

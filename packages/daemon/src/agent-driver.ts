@@ -6,7 +6,7 @@ import { Agent, type AgentEvent, type AgentTimer, type Effect, type Input } from
 import { AppError, asAppError, must, Rng, type Write, type WriteOutcome } from "@patina/base";
 import type { DataDir } from "@patina/data-dir";
 import type { Member } from "@patina/membership";
-import type { Credentials, Security } from "@patina/security";
+import type { Security } from "@patina/security";
 import type { BucketRow, QuarantineCursor, Repaired, SqliteStore } from "@patina/store";
 import { everySeconds, newSeed, type Stop, syncAhead, systemNow } from "@patina/system";
 import { type AgentDriverOptions, seedsOf, startMembership } from "./driver-options.js";
@@ -74,7 +74,7 @@ export class AgentDriver {
   /** Listens and joins the cluster. Throws `port-in-use` or `config-invalid` when an address cannot be used. */
   static async start(options: AgentDriverOptions): Promise<AgentDriver> {
     const driver = new AgentDriver(options);
-    driver.#streams = await driver.#openStreams(options.gossip.address, options.security?.credentials);
+    driver.#streams = await driver.#openStreams(options);
     try {
       driver.#membership = await startMembership(options, driver.#blackBox, {
         onInput: (input) => driver.#step(input),
@@ -255,7 +255,7 @@ export class AgentDriver {
     }
   }
 
-  async #openStreams(address: string, credentials: Credentials | undefined): Promise<Streams> {
+  async #openStreams({ gossip, security, tellTime }: AgentDriverOptions): Promise<Streams> {
     const events: StreamEvents = {
       onOpened: (stream, direction, node) => {
         this.#step({ kind: "stream-opened", stream, direction, ...(node === undefined ? {} : { node }) });
@@ -264,8 +264,9 @@ export class AgentDriver {
       onFlushed: (stream, bytes) => this.#step({ kind: "stream-flushed", stream, bytes }),
       onClosed: (stream, reason, isRefused) => this.#step({ kind: "stream-closed", stream, reason, isRefused }),
       onRefused: (from, reason) => this.#step({ kind: "refused", transport: "stream", from, reason, times: 1 }),
+      tellTime,
     };
-    return Streams.open(address, events, credentials);
+    return Streams.open(gossip.address, events, security?.credentials);
   }
 
   #step(input: Input): void {

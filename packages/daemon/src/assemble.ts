@@ -34,6 +34,7 @@ import { type SetupFaults, watchSetup } from "./setup-faults/setup-faults.js";
 import { openTransport, watchSecurity } from "./security/transport.js";
 import { sqlLimits } from "./sql/sql-limits.js";
 import { UserWrites } from "./sql/user-writes.js";
+import { Timekeeper } from "./time/timekeeper.js";
 
 export interface Tier {
   readonly role: "regional" | "global";
@@ -76,6 +77,7 @@ export interface DaemonParts {
   readonly derivedTables: readonly string[];
   readonly notifies: boolean;
   readonly lag: Lag;
+  readonly time: Timekeeper;
   readonly setupFaults: SetupFaults;
   readonly closing: Closing;
 }
@@ -85,6 +87,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   const { name } = config.cluster;
   const log = createLogger(config.log.level, `${tier.role}/${name}`);
   const security = await openTransport(config, tier.role);
+  const time = await openTime(config, security, closing);
   const objects = config.checkpoint === undefined ? undefined : await openCheckpoints(config.checkpoint);
 
   const { generation, ...atStart } = await restoreIfNecessary(config, security?.credentials, log);
@@ -98,12 +101,13 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   const liveQueries = openLiveQueries({ config, dataDir, closing, log });
 
   const apiUrl = config.api.advertise ?? `http://${config.api.address}`;
-  const driver = await startRuntime({ config, dataDir, store, apiUrl, blackBox, security });
+  const driver = await startRuntime({ config, dataDir, store, apiUrl, blackBox, security, time });
   closing.add(() => driver.stop());
   const maintenance = new Maintenance(dataDir.databasePath, { holdWrites: () => driver.holdWrites() });
   closing.add(() => maintenance.close());
   const watch = security === undefined ? undefined : watchSecurity({ config, role: tier.role, driver, security, log });
   closing.add(() => watch?.close());
+  time.run({ driver, dataDir, credentials: () => watch?.credentials, onFatal });
   const metrics = openMetrics({ store, driver, role: tier.role, version, watch });
   metrics.watchDisk(dataDir.databasePath);
   const schemas = new SchemaWatch(store, log, config.schema?.paths);
@@ -116,11 +120,8 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   const access = await Access.open({ config, node: dataDir.identity.nodeId, driver, security: watch, metrics, log });
   closing.add(() => access.close());
   const setupFaults = watchSetup(config, driver, service, log);
-  setupFaults.watch("open-api", () => access.fault);
   const listeners = new Listeners({ config, guard: access.guard, security: watch, metrics, log, closing });
-  setupFaults.watch("open-listener", () => listeners.fault);
-  setupFaults.watch("expiring-certificate", () => watch?.fault);
-  setupFaults.watch("schema-file", () => schemas.fileFault());
+  watchParts({ setupFaults, access, listeners, security: watch, time }, schemas);
   closing.add(() => setupFaults.close());
   metrics.watchSetup(FINDINGS, () => setupFaults.found);
   return {
@@ -144,9 +145,37 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
     derivedTables: tier.derivedTables ?? [],
     notifies: options.notifySocket !== undefined,
     lag,
+    time,
     setupFaults,
     closing,
   };
+}
+
+async function openTime(config: DaemonConfig, security: Security | undefined, closing: Closing): Promise<Timekeeper> {
+  const remembered = DataDir.peersIn(config.node_dir).flatMap(({ state, address }) =>
+    state === "alive" ? address : [],
+  );
+  const time = await Timekeeper.open([...config.gossip.seeds, ...remembered], security?.credentials);
+  closing.add(() => time.close());
+  return time;
+}
+
+function watchParts(
+  {
+    setupFaults,
+    access,
+    listeners,
+    security,
+    time,
+  }: Pick<DaemonParts, "setupFaults" | "access" | "listeners" | "security" | "time">,
+  schemas: SchemaWatch,
+): void {
+  setupFaults.watch("open-api", () => access.fault);
+  setupFaults.watch("open-listener", () => listeners.fault);
+  setupFaults.watch("expiring-certificate", () => security?.fault);
+  setupFaults.watch("schema-file", () => schemas.fileFault());
+  setupFaults.watch("wrong-clock", () => time.faultText("wrong", "disputed"));
+  setupFaults.watch("unconfirmed-clock", () => time.faultText("unconfirmed"));
 }
 
 export function openReaders(
@@ -251,8 +280,10 @@ async function startRuntime(parts: {
   readonly apiUrl: string;
   readonly blackBox: BlackBox;
   readonly security: Security | undefined;
+  readonly time: Timekeeper;
 }): Promise<AgentDriver> {
-  const { config, dataDir, store, apiUrl, blackBox, security } = parts;
+  const { config, dataDir, store, apiUrl, blackBox, security, time } = parts;
+  time.guard(store, dataDir.isJoining || store.held.size === 0, security?.credentials.validFromMs ?? 0);
   const { address, advertise = address, seeds } = config.gossip;
   return AgentDriver.start({
     dataDir,
@@ -261,6 +292,7 @@ async function startRuntime(parts: {
     api: apiUrl,
     config: defaultAgentConfig,
     blackBox,
+    tellTime: time.header,
     watchdog: { ...defaultWatchdogConfig, abortAfterMs: config.watchdog.abort_after_ms },
     ...(security === undefined ? {} : { security }),
   });

@@ -104,6 +104,11 @@ export class Daemon {
     this.#parts.setupFaults.watch(fault, text, afterSeconds);
   }
 
+  /** Call it when this agent and one of the other tier have agreed on the time of a signature. */
+  confirmTime(): void {
+    this.#parts.time.confirm();
+  }
+
   /** One durable transaction; see `AgentDriver.write`. */
   async write(write: Write): Promise<WriteOutcome> {
     this.#assertMayWrite(write);

@@ -19,6 +19,8 @@ export interface AgentDriverOptions {
   readonly security?: Security;
   /** Shared memory in which this thread records its current step, for the watchdog. Pass the store the same one. */
   readonly blackBox?: BlackBox;
+  /** Answers members that ask for the time. */
+  readonly tellTime?: () => string;
   readonly watchdog?: WatchdogConfig;
 }
 

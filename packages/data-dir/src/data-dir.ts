@@ -69,9 +69,18 @@ export class DataDir {
     writeText(join(this.path, IDENTITY_FILE), JSON.stringify({ nodeId, boot: Math.max(boot, this.identity.boot) }));
   }
 
-  /** The members known when the process last ran. A damaged file counts as empty, since seeds are configured, too. */
+  /** The next start takes its number from the clock again. Members have refused the present one, so it may be lower. */
+  forgetStart(): void {
+    writeText(join(this.path, IDENTITY_FILE), JSON.stringify({ nodeId: this.identity.nodeId, boot: 0 }));
+  }
+
   rememberedPeers(): Remembered[] {
-    const peers = parsed(readText(join(this.path, "peers.json")));
+    return DataDir.peersIn(this.path);
+  }
+
+  /** The members known when the process last ran. A damaged file counts as empty, since seeds are configured, too. */
+  static peersIn(path: string): Remembered[] {
+    const peers = parsed(readText(join(path, "peers.json")));
     return Array.isArray(peers) ? peers.filter(isRemembered) : [];
   }
 

@@ -49,7 +49,16 @@ export class BorderDriver {
     // Each region has its own order of global agents, which spreads the load. All its borders use the same order.
     const apis = (): string[] => routers.inOrder(region);
     const revokedHosts = new RevokedHosts(daemon);
-    this.#globals = new GlobalClient({ apis, region, generation, location, sign: signer(daemon), revokedHosts });
+    const onAccepted = (): void => daemon.confirmTime();
+    this.#globals = new GlobalClient({
+      apis,
+      region,
+      generation,
+      location,
+      sign: signer(daemon),
+      revokedHosts,
+      onAccepted,
+    });
     const summary = { ...defaultBorderConfig.summary, holdDownMs };
     const config = { ...defaultBorderConfig, summary };
     this.#view = new StoreView(daemon);

@@ -19,6 +19,8 @@ export interface GlobalClientOptions {
   readonly location: { readonly lat: number; readonly lon: number } | undefined;
   readonly sign: Sign;
   readonly revokedHosts: RevokedHosts;
+  /** A router has accepted a heartbeat, and so the time of its signature. */
+  readonly onAccepted: () => void;
 }
 
 type IndexPage = Answer<typeof API.listPlacements>;
@@ -51,6 +53,7 @@ export class GlobalClient {
     const body = { generation, high_water: String(highWater), ...beat, location };
     const client = this.#client(to);
     const { revoked } = await client.call(API.heartbeat, { path: { region }, body });
+    this.#options.onAccepted();
     void this.#options.revokedHosts.compare(client.url, revoked);
   }
 

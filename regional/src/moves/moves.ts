@@ -5,7 +5,15 @@
  * The step that gives the machine to a worker must be sent to that worker's agent, which then owns the row.
  */
 import { bodyOf, serve, toValues } from "@patina/api";
-import { AppError, hlcToMs, type RowCondition, type RowWrite, type SqlValue, valueToJson } from "@patina/base";
+import {
+  AppError,
+  hlcToMs,
+  type RowCondition,
+  type RowWrite,
+  type SqlValue,
+  valueToJson,
+  witnessedMsOf,
+} from "@patina/base";
 import { API, type Body, type GivenAnswer, MOVED_TABLE } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { isAsRead, isExpired, isUnfinished, type MachineAt, type MoveNote, WORKER_COLUMN } from "@patina/endpoints";
@@ -105,7 +113,9 @@ function noteWrites({ moves }: Store, { table, id, note, seen }: NotedStep, app:
   const { wallMs: atMs } = systemNow();
   const kept = moves.writing({ table, id, app, atMs, note: note as MoveNote });
   const condition: RowCondition = seen === null ? { kind: "absent" } : { kind: "at", tags: [seen] };
-  const old = moves.all().filter((move) => isExpired(move, atMs) && !(move.id === id && move.table === table));
+  const old = moves
+    .all()
+    .filter((move) => isExpired(move, witnessedMsOf(systemNow())) && !(move.id === id && move.table === table));
   return [{ ...kept, condition }, ...old.slice(0, FORGOTTEN_MAX).map((move) => moves.forgetting(move))];
 }
 

@@ -1,5 +1,5 @@
 /** Gives this agent its worker's name in the region's records, and keeps it from acting for that name while an older host has it. */
-import { AppError, hlcToMs, type RowWrite, type Write } from "@patina/base";
+import { AppError, hlcToMs, type RowWrite, type Write, witnessedMsOf } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { areAutoRemoved, holderAt, removedNodes, withTakeover } from "@patina/endpoints";
 import { systemNow } from "@patina/system";
@@ -88,7 +88,7 @@ export class OwnName {
     const [worker, kind] = [this.#worker, `tenure/${nodeId}`] as const;
     const tenure = store.orders.of(worker)[kind];
     // Later than every row that is here, whatever this host's clock says.
-    const nowMs = Math.max(Math.floor(systemNow().wallMs), hlcToMs(store.highWater()) + 1);
+    const nowMs = Math.max(Math.floor(witnessedMsOf(systemNow())), hlcToMs(store.highWater()) + 1);
     const naming = store.workers.naming(nodeId, worker);
     if (naming.length > 0) {
       // A host that has lost its disk would otherwise record itself as new.

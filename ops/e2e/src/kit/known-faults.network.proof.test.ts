@@ -65,19 +65,3 @@ describe("a tunnel with a wrong MTU between two zones", needsRealNetwork(), () =
   test("makes no age false", KNOWN_FAULT, () => expect(report.falseAges).toBe(0));
   test("makes no running app absent", KNOWN_FAULT, () => expect(report.falseAbsences).toBe(0));
 });
-
-describe("a clock that was eight hours ahead for one write", needsRealNetwork(), () => {
-  let hasSpread: boolean;
-  beforeAll(async () => {
-    hasSpread = await playOn({ iad: 3 }, async (fleet) => {
-      const host = fleet.host("iad-3");
-      await host.setClock({ hours: 8 });
-      await succeeds(fleet.machines.spread("during", 1, [host]));
-      await host.correctClock();
-      await until("it takes a write", async () => succeeds(fleet.machines.spread("after", 1, [host])));
-      return succeeds(fleet.untilEqual("iad", SHOWS_WITHIN_MS));
-    });
-  });
-
-  test("holds no write back once it is right", KNOWN_FAULT, () => expect(hasSpread).toBe(true));
-});

@@ -1,22 +1,20 @@
 /** The proof of a wrong clock, which is the same on both of the kit's networks. */
-import { type Fleet, type Host, succeeds, until } from "@patina/testkit";
+import type { Fleet, Host } from "@patina/testkit";
 import { expect } from "vitest";
-
-const HOUR_MS = 3_600_000;
+import { SOON } from "./workers.js";
 
 /** One host boots with a clock that is ahead, is set back while it runs, and is corrected. The other keeps the fleet's time. */
 export async function expectOwnClock(fleet: Fleet, wrong: Host, right: Host): Promise<void> {
-  // An agent accepts the kit's signatures only within a minute of its own time, and the kit signs by the time that it has set.
-  const expectCallsPass = async (): Promise<unknown> => Promise.all([wrong.members(), right.members()]);
-  const loggedAheadHours = (): number => ((wrong.logged().at(-1)?.time ?? 0) - fleet.nowMs()) / HOUR_MS;
+  const clockOf = async (host: Host): Promise<string | undefined> =>
+    /clock is (\d+ s \w+)/.exec(JSON.stringify(await host.readiness()))?.[1];
   await wrong.stop();
   await wrong.setClock({ hours: 8 });
-  wrong.launch();
-  await until("the agent answers", async () => succeeds(wrong.members()));
-  expect(loggedAheadHours()).toBeCloseTo(8, 0);
-  await expectCallsPass();
-  await wrong.setClock({ seconds: -180 });
-  await expectCallsPass();
+  await wrong.start();
+  await expect.poll(async () => clockOf(wrong), SOON).toMatch(/^2880\d s ahead/);
+  await wrong.setClock({ seconds: -185 });
+  await expect.poll(async () => clockOf(wrong), SOON).toMatch(/^18\d s behind/);
+  expect(await clockOf(right)).toBeUndefined();
   await wrong.correctClock();
-  await expectCallsPass();
+  await expect.poll(async () => clockOf(wrong), SOON).toBeUndefined();
+  await fleet.untilEqual(wrong.cluster);
 }

@@ -38,7 +38,6 @@ export const PATHS = [
   "a node began from a checkpoint",
   "an outdated copy removed deleted rows",
   "rows waited for what a lost node alone held",
-  "what a lost node left owing was made up for",
   "two histories under one name were found",
   "a copied node was told that another counts",
   "a write was refused to a worker that is no owner",
@@ -49,6 +48,7 @@ export const PATHS = [
 
 /** Too rare for a few hundred seeds. `few-seeds.test.ts` reaches them with chosen seeds and plans. */
 export const RARER_PATHS = [
+  "what a lost node left owing was made up for",
   "rows of a lost node stayed without their version",
   "a start was numbered below one that was gone",
 ] as const;

@@ -9,6 +9,11 @@ type History = readonly [what: string, history: string, limits: Readonly<Record<
 
 const HISTORIES: readonly History[] = [
   [
+    "a write of a clock that was ahead holds back all later ones",
+    "ahead | write 2 a · settle · write 2 b · delete 0 a",
+    {},
+  ],
+  [
     "a late write stays at members that have forgotten its deletion, and loses at one that has not",
     "3 | write 0 a · settle · alone 2 · write 2 a · quiet · evict 0 2 · delete 0 a · talk 0 1 · image 1 · quiet · lose 1",
     {},

@@ -237,7 +237,7 @@ function syncAll(world: World): void {
 export function heal(world: World): void {
   if (world.aheadMs.length > 0) {
     world.aheadMs = [];
-    world.pass(QUIET_MS);
+    world.pass(0); // Agents look again at the changes that have waited.
   }
   for (const link of [...world.cut]) healLink(world, ...(link.split("-").map(Number) as [number, number]));
   for (const { i, isUp, absence } of world.nodes) if (!isUp && absence === undefined) world.start(i);

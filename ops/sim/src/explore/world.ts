@@ -3,7 +3,7 @@
  * steps that the explorer chooses (`steps.ts`). `check.ts` has the checks of the healed world.
  */
 import { Agent, type Effect, type Input } from "@patina/agent";
-import { must, type NodeId, type Write, type WriteOutcome } from "@patina/base";
+import { must, type NodeId, type Now, TrustedClock, type Write, type WriteOutcome } from "@patina/base";
 import type { Member, MemberState } from "@patina/membership";
 import { type AcknowledgedWrite, acknowledge, markLate, type WrittenText } from "./acknowledged.js";
 import { exploredConfig, FixedRng, syncTarget } from "./controlled-chance.js";
@@ -99,8 +99,12 @@ export class World {
     return node;
   }
 
-  now(i: number): { monotonicMs: number; wallMs: number } {
-    return { monotonicMs: this.nowMs, wallMs: this.wallMs + (this.aheadMs[i] ?? 0) };
+  /** A wrong clock has jumped, and its agent has found no witness, which is the worst case. */
+  now(i: number): Now {
+    const right = { monotonicMs: this.nowMs, wallMs: this.wallMs };
+    const [clock, host] = [new TrustedClock(right), { ...right, wallMs: this.wallMs + (this.aheadMs[i] ?? 0) }];
+    clock.followHost(host);
+    return clock.read(host);
   }
 
   storeOf(i: number): ExploredStore {

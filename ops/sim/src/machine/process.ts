@@ -39,6 +39,8 @@ export interface ProcessOptions {
 const MAINTAIN_ROWS = 3;
 /** Tombstones kept before there are too many: few, so that the limit is reached. */
 const DELETIONS_KEPT = 1;
+/** Within the difference that agents tolerate between their clocks, so that the alarm is reached. */
+const AHEAD_ALARM_MS = 1000;
 
 export class SimProcess {
   readonly agent: SingleThread;
@@ -96,7 +98,7 @@ export class SimProcess {
 }
 
 function configOf({ evictAfterMs, directMembersMax }: ProcessOptions): AgentConfig {
-  const gossip = { ...testAgentConfig.gossip, directMembersMax };
+  const gossip = { ...testAgentConfig.gossip, directMembersMax, aheadAlarmMs: AHEAD_ALARM_MS };
   return { ...testAgentConfig, gossip, ...(evictAfterMs === undefined ? {} : { evictAfterMs }) };
 }
 

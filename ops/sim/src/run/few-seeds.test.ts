@@ -16,11 +16,30 @@ test(
   { timeout: 120_000 },
   () => {
     const results = [10, 192, 33, 1028, 1807, 2234, 7715, 12143, 12724, 13521, 16691].map((seed) => runSeed(seed));
+    results.push(runSeed(1, { plan: lostWithEarlyChanges() }));
     expect(results.flatMap(({ problems }) => problems)).toEqual([]);
     const paths = results.flatMap((result) => result.paths);
     expect(paths).toContain("what a lost node left owing was made up for");
   },
 );
+
+/** The last changes of a node wait for the others' clocks. It is lost, and they restart, so no copy of those changes is left. */
+function lostWithEarlyChanges(): Plan {
+  const faults: Plan["faults"] = [
+    { atMs: 3500, fault: { kind: "step-clock", node: 2, byMs: 1900 } },
+    ...[0, 1, 2].map((node) => ({ atMs: 5000, fault: { kind: "end", node } }) as const),
+    ...[0, 1].map((node) => ({ atMs: 5100, fault: { kind: "restart", node } }) as const),
+  ];
+  const writing = { writes: 150, writesEndMs: 5000, broadcasts: false };
+  return {
+    ...parted(3),
+    ...writing,
+    classes: ["clock-step", "eviction", "minority-lost"],
+    faults,
+    lost: [2],
+    faultsEndMs: 15_000,
+  };
+}
 
 const isLeft = (node: number): boolean => node < 2;
 
@@ -61,7 +80,7 @@ test("a cluster with evictions and an old copy of a disk converges", () => {
   expect(runSeed(23021).problems).toEqual([]);
 });
 
-/** The node starts, and then gets back an earlier disk and an earlier clock. */
+/** The node starts, and then gets back an earlier disk and an earlier clock. At its next start, it can ask nobody for the time. */
 function putBack(nodes: number): Plan {
   return {
     ...parted(nodes),
@@ -72,7 +91,12 @@ function putBack(nodes: number): Plan {
       { atMs: 2100, fault: { kind: "restart", node: 1 } },
       { atMs: 4000, fault: { kind: "restore-disk", node: 1 } },
       { atMs: 4000, fault: { kind: "step-clock", node: 1, byMs: -5000 } },
+      {
+        atMs: 5999,
+        fault: { kind: "partition", cut: Array.from({ length: nodes }, (_, other) => [1, other] as const) },
+      },
       { atMs: 6000, fault: { kind: "restart", node: 1 } },
+      { atMs: 6001, fault: { kind: "heal" } },
     ],
   };
 }

@@ -1,10 +1,12 @@
 /**
  * The clocks of all nodes. Monotonic time is that of the world. Wall clocks have offsets and drifts, and may be set or stand
- * still.
+ * still. Each process reads its own through the production `TrustedClock`. Its questions to other nodes are modelled, and take no time.
  */
-import type { Now } from "@patina/base";
+import { type Now, TrustedClock } from "@patina/base";
 
 const EPOCH_MS = 1_790_000_000_000;
+/** Shorter than in production, like all times of a simulation. */
+const [TOLERANCE_MS, ASK_EVERY_MS, UNWITNESSED_MS] = [2000, 200, 5000];
 
 interface WallClock {
   offsetMs: number;
@@ -15,18 +17,44 @@ interface WallClock {
 
 export class Clocks {
   readonly #clocks: WallClock[];
-  #baseMs = EPOCH_MS;
-  /** The latest time that any clock has shown. */
-  #latestMs = EPOCH_MS;
+  readonly #processes = new Map<number, { readonly clock: TrustedClock; askedMs: number }>();
+  readonly #witnessesOf: (node: number) => readonly number[];
 
-  constructor(offsetsMs: readonly number[], drifts: readonly number[]) {
+  /** `witnessesOf` gives the running nodes that a node reaches. */
+  constructor(
+    offsetsMs: readonly number[],
+    drifts: readonly number[],
+    witnessesOf: (node: number) => readonly number[] = () => [],
+  ) {
     this.#clocks = offsetsMs.map((offsetMs, i) => ({ offsetMs, drift: drifts[i] ?? 0, frozen: undefined }));
+    this.#witnessesOf = witnessesOf;
+  }
+
+  /** A process starts, and knows the time at which the last one ran. */
+  start(node: number, nowMs: number): void {
+    const host = this.#hostNow(node, nowMs);
+    const clock = new TrustedClock(host, TOLERANCE_MS);
+    clock.limitTo(EPOCH_MS + (this.#processes.get(node)?.askedMs ?? 0) + UNWITNESSED_MS, host);
+    this.#processes.set(node, { clock, askedMs: -Infinity });
   }
 
   now(node: number, nowMs: number): Now {
-    const wallMs = Math.floor(this.#wallMs(this.#clock(node), nowMs));
-    this.#latestMs = Math.max(this.#latestMs, wallMs);
-    return { monotonicMs: nowMs, wallMs };
+    const [host, process] = [this.#hostNow(node, nowMs), this.#processes.get(node)];
+    if (process === undefined) return host;
+    const { clock } = process;
+    if (nowMs - process.askedMs >= ASK_EVERY_MS) {
+      process.askedMs = nowMs;
+      const witnesses = this.#witnessesOf(node).flatMap(
+        (other) => this.#processes.get(other)?.clock.testimony(this.#hostNow(other, nowMs)) ?? [],
+      );
+      if (witnesses.length === 0) clock.followHost(host);
+      else clock.hear(witnesses, host);
+    }
+    return clock.read(host);
+  }
+
+  isConfirmed(node: number): boolean {
+    return this.#processes.get(node)?.clock.isConfirmed === true;
   }
 
   step(node: number, byMs: number): void {
@@ -38,18 +66,18 @@ export class Clocks {
     clock.frozen = { untilMs: nowMs + forMs, wallMs: this.#wallMs(clock, nowMs) };
   }
 
-  /**
-   * Corrects all clocks, and sets them to the latest time that any of them has shown, so that every stamp is due. To wait for
-   * that time would have the same effect, but would have to be simulated.
-   */
-  heal(nowMs: number): void {
-    this.#baseMs = Math.max(this.#baseMs, this.#latestMs - nowMs);
+  /** Corrects all clocks. A stamp from the future stays in the future. */
+  heal(): void {
     for (const clock of this.#clocks) Object.assign(clock, { offsetMs: 0, drift: 0, frozen: undefined });
+  }
+
+  #hostNow(node: number, nowMs: number): Now {
+    return { monotonicMs: nowMs, wallMs: Math.floor(this.#wallMs(this.#clock(node), nowMs)) };
   }
 
   #wallMs({ offsetMs, drift, frozen }: WallClock, nowMs: number): number {
     if (frozen !== undefined && frozen.untilMs > nowMs) return frozen.wallMs;
-    return this.#baseMs + offsetMs + nowMs * (1 + drift);
+    return EPOCH_MS + offsetMs + nowMs * (1 + drift);
   }
 
   /** A copied machine has no planned clock, and a correct one. */

@@ -2,7 +2,7 @@
  * Does what a host does for an agent: starts its process, restarts it after a stop, and reacts to its events. It also reports
  * events that must not happen.
  */
-import type { AgentEvent, NodeEffect } from "@patina/agent";
+import { type AgentEvent, type NodeEffect, testAgentConfig } from "@patina/agent";
 import { AppError } from "@patina/base";
 import type { Machine } from "../machine/machine.js";
 import { isOn } from "../plan/fault-classes.js";
@@ -33,6 +33,16 @@ export class Supervisor {
 
   startLater(machine: Machine): void {
     this.#world.startLater(machine, RESTART_AFTER_MS);
+  }
+
+  /** As in production, a process that finds its start numbered in the future begins again. */
+  restartIfAhead(machine: Machine): void {
+    const { index: node, disk, isUp } = machine;
+    if (!isUp || disk.boot <= this.#world.now(node).wallMs + testAgentConfig.membership.bootAheadMs) return;
+    if (!this.#world.clocks.isConfirmed(node)) return;
+    disk.boot = 0;
+    this.#stop(machine);
+    this.startLater(machine);
   }
 
   onEvent(machine: Machine, event: AgentEvent): void {
@@ -70,6 +80,7 @@ export class Supervisor {
   /** Undefined if a full disk prevents the start. */
   #tryStart(machine: Machine): NodeEffect[] | undefined {
     try {
+      this.#world.clocks.start(machine.index, this.#world.nowMs);
       return machine.start(this.#world.now(machine.index));
     } catch (thrown) {
       if (machine.isFull && thrown instanceof AppError && thrown.code === "store-failed") return undefined;

@@ -69,7 +69,11 @@ export class World {
     this.streams = new Streams(this.network, (end, atMs, input, isStillOpen) =>
       this.#deliverTo(end, atMs, input, isStillOpen),
     );
-    this.clocks = new Clocks(plan.clockOffsetsMs, plan.clockDrifts);
+    this.clocks = new Clocks(plan.clockOffsetsMs, plan.clockDrifts, (node) =>
+      this.machines.flatMap(({ index, isUp }) =>
+        isUp && index !== node && this.network.areJoined(node, index) ? index : [],
+      ),
+    );
     this.watch = new MemberWatch(this.history);
     this.machines = buildMachines(this, home, wrapStore);
     this.#queue.push(WARM_UP_MS, { kind: "weather" });
@@ -125,7 +129,7 @@ export class World {
   /** Starts and connects the core. All other nodes stop for good. */
   heal(): void {
     this.network.conditions = PERFECT_NETWORK;
-    this.clocks.heal(this.#nowMs);
+    this.clocks.heal();
     inject(this, { kind: "heal" });
     for (const machine of this.machines) {
       const { index: node } = machine;
@@ -195,6 +199,7 @@ export class World {
     }
     if (isStillOpen?.() === false) return;
     this.handleNow(machine, input);
+    if (input.kind === "wake") this.supervisor.restartIfAhead(machine);
   }
 
   /** Handles an input at once, even on a stalled machine. */

@@ -379,9 +379,10 @@ export class Fleet {
     return this.#network;
   }
 
-  /** Signs by the host's clock, so that a test can still call an agent whose clock is wrong. */
+  /** Signs by the time that the agent believes, which is a wrong clock's only if its whole cluster has that clock. */
   #actAsOperatorAt(host: Host): void {
-    actAsOperator(host.api, host.cluster, this.identity, () => this.nowMs() + host.clockAheadMs);
+    const isBelieved = (): boolean => this.hosts(host.cluster).every((it) => it.clockAheadMs === host.clockAheadMs);
+    actAsOperator(host.api, host.cluster, this.identity, () => this.nowMs() + (isBelieved() ? host.clockAheadMs : 0));
   }
 
   #newHost(cluster: string, release?: string): Host {

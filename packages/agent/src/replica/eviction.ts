@@ -2,7 +2,7 @@
  * Decides which members have departed, and which to evict. A departed member counts in no majority. An evicted member's copy
  * also no longer delays forgetting deletions. Neither loses anything when it returns.
  */
-import { hlcToMs, type NodeId, type Now, originNode, type RowWrite } from "@patina/base";
+import { hlcToMs, type NodeId, type Now, originNode, type RowWrite, witnessedMsOf } from "@patina/base";
 import type { MemberState } from "@patina/membership";
 import type { AgentConfig } from "../config.js";
 import type { StorePort } from "../ports.js";
@@ -79,7 +79,7 @@ export class Eviction {
       const areMost = heard.length > voters.length / 2;
       const [departure, state, goneMs] = [members.departure(node), stateOf(node), this.goneForMs(node, now)];
       // The record is older than this process where hosts are replaced every day.
-      const departedMs = departure === undefined ? 0 : now.wallMs - hlcToMs(departure.hlc);
+      const departedMs = departure === undefined ? 0 : witnessedMsOf(now) - hlcToMs(departure.hlc);
       const isOverdue = isSettled && goneMs !== undefined && Math.max(goneMs, departedMs) > evictAfterMs;
       if (place === 0 && areMost && isOverdue) return members.eviction(node) ?? [];
       // Its streams may close before its farewell arrives.

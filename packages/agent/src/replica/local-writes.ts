@@ -2,7 +2,7 @@
  * Commits writes of this node's clients, and rows that the agent writes by itself. After a restart, writes may have to
  * wait.
  */
-import { asAppError, type NodeId, type Now, type RowWrite } from "@patina/base";
+import { asAppError, type NodeId, type Now, type RowWrite, witnessedMsOf } from "@patina/base";
 import type { StorePort } from "../ports.js";
 import type { Ticketed } from "../protocol.js";
 import type { StaleDiskCheck } from "./stale-disk-check.js";
@@ -61,7 +61,7 @@ export class LocalWrites {
     try {
       outcomes = this.#store.commit(
         writes.map(({ write }) => write),
-        now.wallMs,
+        witnessedMsOf(now),
       );
     } catch (thrown) {
       const error = asAppError(thrown, "store-failed");

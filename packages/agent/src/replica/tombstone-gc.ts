@@ -13,6 +13,7 @@ import {
   type Now,
   type OriginId,
   originNode,
+  witnessedMsOf,
 } from "@patina/base";
 import { Stability } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
@@ -124,7 +125,7 @@ export class TombstoneGc {
     this.#isDue &&= copies === this.#stable.copies || copies.join() === this.#stable.copies.join();
     if (!this.#isDue || isMerging || this.#joining.isWaiting || this.#readUntilMs.size > 0) return;
     this.#isDue = false;
-    const before = (ms: number): Hlc => hlcFromMs(Math.max(0, now.wallMs - ms));
+    const before = (ms: number): Hlc => hlcFromMs(Math.max(0, witnessedMsOf(now) - ms));
     const { tombstoneTtlMs, tombstoneTtlMinMs } = this.#config;
     this.#store.deletions.noteStable(
       this.#stable.heads,

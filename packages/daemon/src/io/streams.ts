@@ -10,6 +10,7 @@ import { type Credentials, dialRefusalOf, MemberTls, refusalOf } from "@patina/s
 import { type ClientOptions, type RawData, WebSocket, WebSocketServer } from "ws";
 import { everySeconds, listenError, parseAddress, type Stop } from "@patina/system";
 import { Silence, type SilenceLimits } from "./silence.js";
+import { TIME_HEADER } from "./time-question.js";
 
 /** Larger than any frame: a batch of changes stays far below this, unless it is one very large change. */
 const FRAME_BYTES_MAX = 32 << 20;
@@ -56,6 +57,8 @@ export interface StreamEvents {
   readonly onClosed: (stream: string, reason: string, isRefused: boolean) => void;
   /** One end refused the other's certificate, or found none. */
   readonly onRefused: (from: string, reason: string) => void;
+  /** The value of `TIME_HEADER`. */
+  readonly tellTime?: (() => string) | undefined;
 }
 
 export class Streams {
@@ -100,7 +103,7 @@ export class Streams {
   ): Promise<Streams> {
     const { host, port } = parseAddress(address);
     const memberTls = credentials === undefined ? undefined : new MemberTls(credentials);
-    const listener = createListener(memberTls);
+    const listener = createListener(memberTls, events.tellTime);
     listener.maxConnections = CONNECTIONS_MAX;
     await new Promise<void>((resolve, reject) => {
       listener.once("error", (thrown) => reject(listenError(thrown, "gossip", address)));
@@ -250,15 +253,17 @@ function memberAt(memberTls: MemberTls, socket: TLSSocket | undefined): NodeId |
   return admitted !== undefined && "node" in admitted ? admitted.node : undefined;
 }
 
-function createListener(memberTls: MemberTls | undefined): Server | SecureServer {
-  /** This port serves only streams. */
-  const refuse: RequestListener = (_request, response) => {
-    response.writeHead(426, { connection: "close" }).end();
+function createListener(memberTls: MemberTls | undefined, tellTime: StreamEvents["tellTime"]): Server | SecureServer {
+  /** This port serves only streams, and the time. */
+  const answer: RequestListener = ({ url }, response) => {
+    if (url === "/time" && tellTime !== undefined)
+      response.writeHead(204, { connection: "close", [TIME_HEADER]: tellTime() }).end();
+    else response.writeHead(426, { connection: "close" }).end();
   };
   const limits = { headersTimeout: HANDSHAKE_TIMEOUT_MS, requestTimeout: HANDSHAKE_TIMEOUT_MS };
-  if (memberTls === undefined) return createServer(limits, refuse);
+  if (memberTls === undefined) return createServer(limits, answer);
   const options = { ...memberTls.serverOptions(), ...limits, handshakeTimeout: HANDSHAKE_TIMEOUT_MS };
-  return createSecureServer(options, refuse);
+  return createSecureServer(options, answer);
 }
 
 function addressOf({ remoteAddress, remotePort }: Socket): string {

@@ -57,7 +57,7 @@ export class Lag {
     if (!hasSeeds || this.#up > 0 || aheadMs <= defaultMembershipConfig.bootAheadMs) return [];
     const ahead = `refused by others: its start number is ${Math.round(aheadMs / 1000)} s ahead of the clock`;
     return [
-      `${ahead}. Correct the clock; if it was wrong at an earlier start, stop the agent and set boot in node.json to the time in ms`,
+      `${ahead}. Correct the clock. If it was wrong at the start, the agent restarts once a member has confirmed the time`,
     ];
   }
 

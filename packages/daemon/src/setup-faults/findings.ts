@@ -42,6 +42,8 @@ export const FINDINGS = {
   "dropped-rows": "problem",
   "unfinished-shutdown": "problem",
   "abandoned-rows": "warning",
+  "wrong-clock": "problem",
+  "unconfirmed-clock": "warning",
   "overloaded-host": "warning",
   drained: "note",
 } as const satisfies Record<string, Severity>;

@@ -1,7 +1,7 @@
 /** Writes changed machines to the journal, shortly after their transaction and in small steps. A failing journal never stops the agent. */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { AppError, type ChangedRow, hlcToMs, messageOf, type SqlValue, valueToJson } from "@patina/base";
+import { AppError, type ChangedRow, hlcToMs, messageOf, type SqlValue, valueToJson, witnessedMsOf } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import { decodeKey, encodeKey, quoteName, SCHEMAS_TABLE_NAME } from "@patina/store";
 import { systemNow } from "@patina/system";
@@ -70,7 +70,7 @@ export class Recorder {
   }
 
   #step(): void {
-    const nowMs = Math.floor(systemNow().wallMs);
+    const nowMs = Math.floor(witnessedMsOf(systemNow()));
     try {
       if (this.#journal === undefined)
         this.#scan = this.#allRows((this.#journal = new HistoryJournal(this.#path, nowMs)));

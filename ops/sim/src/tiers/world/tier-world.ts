@@ -156,7 +156,7 @@ export class TierWorld {
     this.isHealed = true;
     this.network.lossProbability = 0;
     this.network.joinAll();
-    this.clocks.heal(this.#nowMs);
+    this.clocks.heal();
     for (const region of this.regions) region.heal();
     this.globals.heal();
   }

@@ -1,0 +1,34 @@
+/** Planted bugs in the time that an agent believes. */
+const CLOCK = "packages/base/src/trusted-clock.ts";
+const RULES = "packages/base/src/trusted-clock.test.ts";
+
+export const PLANTED_CLOCKS = [
+  {
+    name: "clocks: a stamp takes any wall time",
+    file: "packages/agent/src/replica/local-writes.ts",
+    from: "witnessedMsOf(now)",
+    to: "now.wallMs",
+    test: "ops/sim/src/explore/explore.test.ts",
+  },
+  {
+    name: "clocks: half of the clocks are a majority",
+    file: CLOCK,
+    from: ".length > clocks.length",
+    to: ".length >= clocks.length",
+    test: RULES,
+  },
+  {
+    name: "clocks: one peer moves a confirmed time",
+    file: CLOCK,
+    from: "if (this.#isConfirmed) this.#disputedOffsetMs",
+    to: "if (false) this.#disputedOffsetMs",
+    test: RULES,
+  },
+  {
+    name: "clocks: a start without witnesses believes its clock",
+    file: CLOCK,
+    from: "this.#knownOffsetMs ?? Infinity",
+    to: "Infinity",
+    test: RULES,
+  },
+];

@@ -1,0 +1,143 @@
+/** Gives this process the time of its cluster: asks members at the start, after each jump of the host's clock, and now and then. */
+import { AppError, asAppError, type ClockFault, hlcToMs, Rng, TrustedClock } from "@patina/base";
+import type { DataDir } from "@patina/data-dir";
+import { defaultMembershipConfig } from "@patina/membership";
+import { type Credentials, MemberTls } from "@patina/security";
+import { everySeconds, hostNow, newNodeId, newSeed, type Stop, systemNow, useClock } from "@patina/system";
+import type { AgentDriver } from "../agent-driver.js";
+import { askTime, timeHeaderOf } from "../io/time-question.js";
+
+export interface RunningParts {
+  readonly driver: AgentDriver;
+  readonly dataDir: DataDir;
+  readonly credentials: () => Credentials | undefined;
+  readonly onFatal: (error: AppError) => void;
+}
+
+/** With its own, an agent compares five clocks. */
+const WITNESSES_MAX = 4;
+/** The start waits no longer for silent members. */
+const START_WITHIN_MS = 1500;
+const ANSWER_WITHIN_MS = 5000;
+/** While the time is in doubt, the pause between two rounds doubles up to the limit. */
+const PAUSE_MS = { min: 1000, max: 16_000, settled: 600_000 } as const;
+/** Stamps of a restarted agent may be so far beyond its last one without a witness. So an ordinary restart changes nothing. */
+const UNWITNESSED_MS = 30_000;
+
+export class Timekeeper {
+  readonly #clock = new TrustedClock(hostNow());
+  /** Tells this agent's own answer from others, and one member's two addresses from two members. */
+  readonly #process = newNodeId();
+  readonly #rng = new Rng(newSeed());
+  readonly #known: readonly string[];
+  readonly #stops: Stop[];
+  #askedMs = -Infinity;
+  #pauseMs: number = PAUSE_MS.min;
+  #isAsking = false;
+  /** Only agents of an earlier release have answered. They cannot confirm anything, so the host's clock counts as it does for them. */
+  #isAmongEarlier = false;
+  #lastFault: ClockFault["kind"] | undefined;
+
+  /** `known` are the gossip addresses of seeds and former members. */
+  private constructor(known: readonly string[]) {
+    this.#known = [...new Set(known)];
+    this.#stops = [useClock(this.#clock)];
+  }
+
+  static async open(known: readonly string[], credentials: Credentials | undefined): Promise<Timekeeper> {
+    const keeper = new Timekeeper(known);
+    await keeper.#ask([], credentials, START_WITHIN_MS);
+    return keeper;
+  }
+
+  readonly header = (): string => timeHeaderOf(this.#process, this.#clock.testimony(hostNow()));
+
+  /** Call it when the other tier and this agent have agreed on the time of a signature. */
+  confirm(): void {
+    this.#clock.confirm();
+  }
+
+  /** Call it before the first write. A host that has never had other members has nobody to wait for. */
+  guard(store: AgentDriver["store"], isJoining: boolean, certifiedMs: number): void {
+    const knownMs = Math.max(hlcToMs(store.highWater()), certifiedMs);
+    if (knownMs > 0 && !this.#isAmongEarlier && (isJoining || hasOthers(store)))
+      this.#clock.limitTo(knownMs + UNWITNESSED_MS, hostNow());
+  }
+
+  run(parts: RunningParts): void {
+    parts.driver.onEvent((event) => {
+      if (event.kind !== "synced" && !(event.kind === "member" && event.member.state === "alive")) return;
+      this.#pauseMs = 0;
+      this.#look(parts);
+    });
+    this.#stops.push(everySeconds(1, () => this.#look(parts)));
+  }
+
+  /** Undefined unless the clock has a fault of these kinds. */
+  faultText(...kinds: readonly ClockFault["kind"][]): string | undefined {
+    const fault = this.#clock.fault(hostNow());
+    if (fault === undefined || !kinds.includes(fault.kind)) return undefined;
+    const off = `this host's clock is ${Math.abs(Math.round(fault.aheadMs / 1000))} s ${fault.aheadMs > 0 ? "ahead of" : "behind"}`;
+    return {
+      wrong: `${off} its cluster's time, which the agent uses instead. Correct the clock`,
+      disputed: `${off} another member's, and no majority says which is right. Check the clocks of this cluster`,
+      unconfirmed: `${off} where it was before a jump, and no other agent confirms the new time. Correct the clock, or if it is right, restart the agent`,
+    }[fault.kind];
+  }
+
+  close(): void {
+    for (const stop of this.#stops.splice(0)) stop();
+  }
+
+  #look({ driver, dataDir, credentials, onFatal }: RunningParts): void {
+    const host = hostNow();
+    const isAhead = dataDir.identity.boot > systemNow().wallMs + defaultMembershipConfig.bootAheadMs;
+    if (isAhead && this.#clock.isConfirmed) return onFatal(startAnew(dataDir));
+    if (!driver.agent.isJoining && !hasOthers(driver.store)) this.#clock.limitTo(undefined, host);
+    const fault = this.#clock.fault(host)?.kind;
+    if (fault !== this.#lastFault) [this.#lastFault, this.#pauseMs] = [fault, 0];
+    const isSettled = (this.#clock.isConfirmed || this.#isAmongEarlier) && fault === undefined;
+    if (this.#isAsking || host.monotonicMs - this.#askedMs < (isSettled ? PAUSE_MS.settled : this.#pauseMs)) return;
+    this.#pauseMs = Math.min(PAUSE_MS.max, Math.max(PAUSE_MS.min, 2 * this.#pauseMs));
+    const alive = driver.members().flatMap(({ state, address }) => (state === "alive" ? address : []));
+    this.#isAsking = true;
+    void this.#ask(alive, credentials(), ANSWER_WITHIN_MS).finally(() => (this.#isAsking = false));
+  }
+
+  async #ask(alive: readonly string[], credentials: Credentials | undefined, withinMs: number): Promise<void> {
+    const addresses = this.#rng.shuffle([...(alive.length > 0 ? alive : this.#known)]).slice(0, WITNESSES_MAX);
+    const [tls, signal] = [credentials && new MemberTls(credentials), AbortSignal.timeout(withinMs)];
+    // An unusable seed has a finding of its own.
+    const answers = await Promise.all(
+      addresses.map(async (address) => askTime(address, tls, signal).catch(() => undefined)),
+    );
+    const witnesses = new Map(answers.flatMap((it) => (typeof it === "object" ? [[it.process, it] as const] : [])));
+    witnesses.delete(this.#process);
+    const host = hostNow();
+    this.#askedMs = host.monotonicMs;
+    this.#isAmongEarlier = witnesses.size === 0 && answers.includes("earlier-release");
+    if (this.#isAmongEarlier) this.#clock.limitTo(undefined, host);
+    // Members that run and cannot be asked are a sign of a wrong clock, since TLS checks their certificates by it.
+    if (witnesses.size === 0 && (alive.length === 0 || this.#isAmongEarlier)) this.#clock.followHost(host);
+    else this.#clock.hear([...witnesses.values()], host);
+  }
+}
+
+function hasOthers({ members, owners }: AgentDriver["store"]): boolean {
+  return members.roster().some((node) => node !== owners.self.node);
+}
+
+function startAnew(dataDir: DataDir): AppError {
+  try {
+    dataDir.forgetStart();
+  } catch (thrown) {
+    return asAppError(thrown);
+  }
+  return new AppError(
+    "member-outlived",
+    "this agent has started while its clock was ahead, so members refuse its start number",
+    {
+      hint: "Start it again.",
+    },
+  );
+}

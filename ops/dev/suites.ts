@@ -5,7 +5,7 @@ import { join } from "node:path";
 const HOMES = ["packages", "regional", "global", "ops"];
 const GENERATED = ["dist", "node_modules"];
 /** Tests that start fleets take most of the time. */
-const FLEET_TEST = /^ops\/e2e\/|^ops\/scenarios\/src\/hosts\/|\.network\./;
+const FLEET_TEST = /^ops\/e2e\/|\.network\./;
 /** The fleet tests of `npm test`: the three jobs, and the README's commands. */
 const QUICK_FLEET_TESTS = ["ops/e2e/src/setup/three-jobs.test.ts", "ops/e2e/src/setup/dev-fleet.test.ts"];
 /** CI runs the upgrade from the last release for every commit. */

@@ -54,7 +54,7 @@ async function startClients(fleet: Fleet, agent: Host): Promise<Clients> {
   }
   for (const language of hasPythonGrpc() ? (["node", "python"] as const) : (["node"] as const)) {
     const caller = await startGrpcCaller(fleet, language, agent, DEADLINE_SECONDS);
-    onTestFinished(async () => void (await caller.stop()));
+    onTestFinished(async () => caller.stop());
     clients.set(`gRPC for ${language}`, () => caller.output().split("\n").slice(0, -1));
   }
   return clients;

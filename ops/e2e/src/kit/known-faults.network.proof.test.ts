@@ -10,8 +10,7 @@ const KNOWN_FAULT = { fails: true };
 const SHOWS_WITHIN_MS = 30_000;
 
 async function playOn<T>(hosts: Record<string, number>, play: (fleet: Fleet) => Promise<T>): Promise<T> {
-  const fleet = await Fleet.start({ network: "real", hosts, machines: 0 });
-  return play(fleet).finally(async () => fleet.stop());
+  return Fleet.with({ network: "real", hosts, machines: 0 }, play);
 }
 
 /** Ends early once the report shows the fault. */

@@ -27,7 +27,7 @@ test(
 function lostWithEarlyChanges(): Plan {
   const faults: Plan["faults"] = [
     { atMs: 3500, fault: { kind: "step-clock", node: 2, byMs: 1900 } },
-    ...[0, 1, 2].map((node) => ({ atMs: 5000, fault: { kind: "end", node } }) as const),
+    ...[0, 1, 2].map((node) => ({ atMs: 5000, fault: { kind: "crash", node } }) as const),
     ...[0, 1].map((node) => ({ atMs: 5100, fault: { kind: "restart", node } }) as const),
   ];
   const writing = { writes: 150, writesEndMs: 5000, broadcasts: false };

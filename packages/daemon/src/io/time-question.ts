@@ -32,7 +32,7 @@ export async function askTime(address: string, tls: MemberTls | undefined, signa
   }).finally(() => socket.destroy());
 }
 
-function answerIn(header: unknown, sentMs: number): TimeAnswer {
+function answerIn(header: string | string[] | undefined, sentMs: number): TimeAnswer {
   if (header === undefined) return "earlier-release";
   const [, process, clock, trusted] = /^(\w+) (\d{1,14})(?: (\d{1,14}))?/.exec(String(header)) ?? [];
   const nowMs = monotonicMs();

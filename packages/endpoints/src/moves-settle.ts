@@ -20,7 +20,7 @@ import {
   Survey,
   told,
 } from "./moves-survey.js";
-import { homeOf, originOf } from "./moves.js";
+import { homeOf, isOpenHere, originOf } from "./moves.js";
 
 interface Stepping {
   readonly kind: "step";
@@ -98,6 +98,9 @@ function tidy(survey: Survey, head: NotedAt): Settling | undefined {
   const others = survey.places.filter((place) => place !== head);
   const old = others.find((place) => isRowOf(place, head));
   const isSure = head.note.life !== undefined && head.note.open !== true;
+  // Readers list such a row already.
+  if (old !== undefined && isNoted(old) && isOpenHere(old) && isOpenHere(head) && !hasNotedRow(head))
+    return stay(survey, head, old, head.region);
   if (old !== undefined && !hasNotedRow(head) && !isSure)
     return {
       kind: "orphaned",

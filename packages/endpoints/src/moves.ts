@@ -52,7 +52,10 @@ export interface Noted {
 export function placesOf(regions: readonly RegionMachines[]): readonly Place[] {
   const notes = notesById(regions);
   const places = regions.flatMap(({ region, instances, hosts }) =>
-    instances.flatMap((row) => (counts(region, notes.get(String(row["id"]))) ? [{ region, row, hosts }] : [])),
+    instances.flatMap((row) => {
+      const id = String(row["id"]);
+      return counts(region, id, notes.get(id), regions) ? [{ region, row, hosts }] : [];
+    }),
   );
   const copies = [...notes].flatMap(([id, all]) =>
     all.flatMap((noted) => {
@@ -83,11 +86,34 @@ function notesById(regions: readonly RegionMachines[]): ReadonlyMap<string, read
 }
 
 /** Whether a region's row is the machine, given all notes about its id. */
-function counts(region: string, notes: readonly Noted[] | undefined): boolean {
+function counts(
+  region: string,
+  id: string,
+  notes: readonly Noted[] | undefined,
+  regions: readonly RegionMachines[],
+): boolean {
   if (notes === undefined) return true;
   const own = notes.find((it) => it.region === region);
   const latest = notes.find((it) => (own === undefined ? originOf(it) === region : isSameLife(own.note, it.note)));
-  return latest === undefined || homeOf(latest) === region;
+  if (latest === undefined || homeOf(latest) === region) return true;
+  // A region that has not heard of a cancel lets its app create the row again. So an open move whose own row is deleted hides no arrival.
+  const isDeleted = (it: Noted): boolean =>
+    isOpenHere(it) &&
+    !hasRow(
+      regions.find((part) => part.region === it.region),
+      id,
+    );
+  return (
+    own !== undefined && isOpenHere(own) && notes.find((it) => isSameLife(own.note, it.note) && !isDeleted(it)) === own
+  );
+}
+
+export function isOpenHere({ note }: Noted): boolean {
+  return note.state === "here" && note.open === true;
+}
+
+function hasRow(part: RegionMachines | undefined, id: string): boolean {
+  return part?.instances.some((row) => String(row["id"]) === id) === true;
 }
 
 /** Whether the copy in a note is all that the reader knows of the machine's new home. */
@@ -97,7 +123,7 @@ function standsIn(noted: Noted, id: string, notes: readonly Noted[], regions: re
   const home = regions.find(({ region }) => region === note.region);
   if (home === undefined) return note.late !== true;
   if ((notes.find(({ region }) => region === home.region)?.note.number ?? 0) >= note.number) return false;
-  return !home.instances.some((row) => String(row["id"]) === id);
+  return !hasRow(home, id);
 }
 
 export function isSameLife(a: MoveNote, b: MoveNote): boolean {

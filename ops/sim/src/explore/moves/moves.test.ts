@@ -21,6 +21,8 @@ test.each([
   "checkpoint iad · move web fra · delete fra · rollback",
   "checkpoint fra · move web fra · rollback",
   "move web fra · week · checkpoint fra · move web syd · rollback",
+  "step web syd · step web syd · step web iad · delete iad · delete syd · create syd web",
+  "move web fra · plan web iad · late · step web iad · delete iad · step web fra · delete fra · create iad web",
   "create fra db · plan web syd · move db syd",
   "step web fra · delete iad · create fra web · checkpoint iad · move web iad · rollback",
   "checkpoint iad · delete iad · create fra web · move web iad · rollback",

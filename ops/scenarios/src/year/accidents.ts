@@ -1,4 +1,5 @@
 /** Plays an accident, ends it, and says which wrong answers the guide expects meanwhile. */
+import { setTimeout as delay } from "node:timers/promises";
 import { Rng } from "@patina/base";
 import { monotonicMs } from "@patina/system";
 import type { Host } from "@patina/testkit";
@@ -8,6 +9,9 @@ import { DELAYS_MS } from "./delays.js";
 import type { Accident, PlannedAccident } from "./plan.js";
 import { SERVED_APP } from "./services.js";
 import { disturb, GLOBAL, REGIONS, type Scene, startBlank } from "./world.js";
+
+/** Departure, eviction and forgetting each need some seconds of their own. */
+const ABSENCE = { skips: 3, stepMs: 8000 };
 
 interface Happening extends Required<Fault> {
   readonly allowance: Allowance;
@@ -101,8 +105,11 @@ function cutHost(scene: Scene, rng: Rng): Happening | undefined {
   const host = rng.pick(fleet.workers);
   if (host === undefined) return undefined;
   const isRecent = since(monotonicMs());
+  const lostMs = monotonicMs() + DELAYS_MS.loss;
   const allowance: Allowance = {
     endpoints: ({ at, through, kind, machine, changedMs }) => {
+      // A host that reaches no other member ranks its region last, with its own machines.
+      if (at === host && kind === "missing" && monotonicMs() > lostMs) return true;
       // A placement everywhere comes from a router, which asks the other side about this host's own machines, too.
       const isAcross = (at === host) !== (machine.worker === host) || (at === host && through === "placement");
       return isAcross && (kind === "missing" || isRecent(changedMs));
@@ -113,16 +120,20 @@ function cutHost(scene: Scene, rng: Rng): Happening | undefined {
   return { to: host.name, allowance, begin: async () => fleet.cutOff([host]), end: async () => fleet.heal() };
 }
 
-/** Both sides keep the other's machines as last known. */
+/** Both sides keep the other's machines as last known, until the routers count the region as lost. */
 function cutRegion({ fleet, blank }: Scene, rng: Rng): Happening {
   const region = rng.pick(REGIONS) ?? REGIONS[0];
   const isRecent = since(monotonicMs());
   const others = fleet.hosts().filter(({ cluster }) => cluster !== region);
+  const lostMs = monotonicMs() + DELAYS_MS.loss;
   return {
     to: region,
     allowance: {
-      endpoints: ({ at, machine, changedMs }) =>
-        (at.cluster === region) !== (machine.worker.cluster === region) && (isRecent(changedMs) || blank.has(at)),
+      endpoints: ({ at, kind, machine, changedMs }) => {
+        const isAcross = (at.cluster === region) !== (machine.worker.cluster === region);
+        const isLost = kind === "missing" && machine.worker.cluster === region && monotonicMs() > lostMs;
+        return isAcross && (isLost || isRecent(changedMs) || blank.has(at));
+      },
     },
     begin: async () => fleet.cutOff(fleet.hosts(region), others),
     end: async () => fleet.heal(),
@@ -165,4 +176,16 @@ function registrarDown({ fleet, services, claimed }: Scene, rng: Rng): Happening
     begin: async () => registrar.kill(),
     end: async () => registrar.launch(),
   };
+}
+
+/** A worker is cut off while days pass. The others evict it and forget deletions, so it has to merge when it returns. */
+export async function playAbsence(scene: Scene, seed: number, hours: number): Promise<void> {
+  const skip = async (): Promise<void> => {
+    for (let step = 0; step < ABSENCE.skips; step++) {
+      await delay(ABSENCE.stepMs);
+      await scene.fleet.skip({ hours: hours / ABSENCE.skips });
+    }
+  };
+  const lastsMs = (ABSENCE.skips + 1) * ABSENCE.stepMs;
+  await Promise.all([playAccident(scene, { kind: "cut-host", afterMs: 0, lastsMs, seed }), skip()]);
 }

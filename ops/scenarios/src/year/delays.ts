@@ -4,6 +4,8 @@ export const DELAYS_MS = {
   change: 5000,
   /** Until the machines of a host without power have left every list. */
   death: 15_000,
+  /** Until a silent region may count as lost. */
+  loss: 9000,
   /** Until answers are right again after an accident has ended. */
   recovery: 15_000,
   /** Until `patina status` fails while an answer is wrong. */

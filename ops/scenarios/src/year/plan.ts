@@ -44,6 +44,8 @@ export interface Episode {
   readonly day: number;
   readonly kind: Operation;
   readonly accidents: readonly PlannedAccident[];
+  /** A worker is cut off during the days before. */
+  readonly hasAbsence?: boolean;
   /** For the operation's choice of hosts and rows. */
   readonly seed: number;
 }
@@ -52,6 +54,7 @@ export interface Episode {
 export const DAYS = { green: 345, renewal: 358, all: 360 } as const;
 const DRAWN_OPERATIONS = 7;
 const ACCIDENT_COUNTS = [0, 1, 1, 2, 2];
+const ABSENCE_EVERY = 3;
 const AFTER_MS_MAX = 2000;
 const LASTS_MS = { from: 2000, to: 16_000 };
 
@@ -65,18 +68,25 @@ export function planYear(seed: number): Episode[] {
   dated.push(["renew", DAYS.renewal]);
   return dated.map(([operation, day], at) => {
     const accidents = operation === "renew" ? [] : drawAccidents(rng);
-    return { number: at + 1, day, kind: operation, accidents, seed: rng.u32() };
+    return {
+      number: at + 1,
+      day,
+      kind: operation,
+      accidents,
+      hasAbsence: at % ABSENCE_EVERY === ABSENCE_EVERY - 1,
+      seed: rng.u32(),
+    };
   });
 }
 
-/** Reaches each of the four checks in about two minutes. */
+/** Reaches each of the four checks in about three minutes. */
 export function planShortYear(): Episode[] {
   const cut: PlannedAccident = { kind: "cut-host", afterMs: 0, lastsMs: 25_000, seed: 1 };
   const crash: PlannedAccident = { kind: "crash", afterMs: 500, lastsMs: 2000, seed: 1 };
   return [
     { number: 1, day: 30, kind: "revoke", accidents: [crash], seed: 1 },
     { number: 2, day: 90, kind: "deploy", accidents: [cut], seed: 1 },
-    { number: 3, day: 150, kind: "undo", accidents: [], seed: 1 },
+    { number: 3, day: 150, kind: "undo", accidents: [], hasAbsence: true, seed: 1 },
     { number: 4, day: 200, kind: "restore", accidents: [], seed: 1 },
   ];
 }

@@ -3,7 +3,7 @@ import { messageOf, Rng } from "@patina/base";
 import { isInstalled } from "@patina/base/testing";
 import { freePorts } from "@patina/security/testing";
 import { buildRelease, Fleet, type Observer, S3_PROGRAMS } from "@patina/testkit";
-import { playAccident } from "./accidents.js";
+import { playAbsence, playAccident } from "./accidents.js";
 import { Credentials } from "./checks/credentials.js";
 import { EARLIER_INTERFACES, observe } from "./checks/endpoints.js";
 import { Ledger, LEDGER_TABLE } from "./checks/ledger.js";
@@ -109,7 +109,7 @@ class Year {
     say("the fleet serves");
     await this.#audit();
     for (const episode of episodes) {
-      await this.#skipTo(episode.day);
+      await this.#skipTo(episode);
       await this.#playEpisode(episode);
       if (episode.kind === "upgrade") await this.#startServing();
       await this.#audit();
@@ -137,23 +137,29 @@ class Year {
   async #playEpisode({ number, day, kind: operation, accidents, seed }: Episode): Promise<void> {
     this.#world.say(`day ${day}, episode ${number}: ${operation}`);
     const happening: Promise<void>[] = [];
-    const calm = async (): Promise<unknown> => Promise.all(happening);
-    const scene: Scene = { ...this.#world, claimed: new Set(), blank: new Set(), disturbedMs: new Map(), calm };
+    const scene = this.#scene(happening);
     happening.push(...accidents.map(async (accident) => playAccident(scene, accident)));
     const all = [PLAY[operation](scene, new Rng(seed)), ...happening];
     await Promise.allSettled(all); // After a failure, nothing may start an agent behind the fleet's stop.
     await Promise.all(all);
   }
 
+  #scene(happening: readonly Promise<void>[]): Scene {
+    const calm = async (): Promise<unknown> => Promise.all(happening);
+    return { ...this.#world, claimed: new Set(), blank: new Set(), disturbedMs: new Map(), calm };
+  }
+
   /** Leases and followed apps run out in a jump of the clocks, as they never would in days that really pass. */
-  async #skipTo(day: number): Promise<void> {
+  async #skipTo({ day, hasAbsence = false, seed }: Episode): Promise<void> {
     const { fleet, verdicts } = this.#world;
     if (day === this.#day) return;
     const end = verdicts.allow({ endpoints: ({ kind }) => kind === "missing" });
-    await fleet.skip({ hours: (day - this.#day) * 24 });
+    const hours = (day - this.#day) * 24;
+    await (hasAbsence ? playAbsence(this.#scene([]), seed, hours) : fleet.skip({ hours }));
     this.#day = day;
     await this.#observer?.untilRight(WITHIN_MS);
     end(0);
+    if (hasAbsence) await this.#audit();
   }
 
   /** Everything must be right again, and `status` must say so. */

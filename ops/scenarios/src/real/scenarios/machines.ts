@@ -1,12 +1,10 @@
 /** Faults of the machine below a member: a full disk, and a clock that is an hour ahead. */
-import { must } from "@patina/base";
-import { expectThat, seconds, until, untilEqual } from "@patina/testkit";
+import { expectThat, type Host, seconds, until, untilEqual } from "@patina/testkit";
 import type { Scenario } from "../scenario.js";
 
 const ENDS_WITHIN_MS = 10_000;
 const SETTLED_WITHIN_MS = 20_000;
-const ALARM_WITHIN_MS = 10_000;
-const CLOCK_AHEAD = "a member's clock is far ahead: its changes are held back";
+const ALARM_WITHIN_MS = 30_000;
 
 export const fullDisk: Scenario = {
   name: "full-disk",
@@ -40,31 +38,26 @@ export const fullDisk: Scenario = {
 
 export const clockAhead: Scenario = {
   name: "clock-ahead",
-  title: "one clock is an hour ahead: its changes wait, with an alarm, and nobody else is dragged along",
+  title: "one clock is an hour ahead: its host says so, and all writes spread before and after the correction",
   members: { full: 5, short: 3 },
   async play({ fleet, members, writer, size, say }) {
     const ahead = fleet.host("iad-1");
-    const others = fleet.peersOf(ahead);
     const writes = size({ full: 2000, short: 200 });
     await writer.write(members, writes);
     await untilEqual(members, SETTLED_WITHIN_MS);
     await ahead.setClock({ hours: 1 });
-    await until(
-      `the clock of ${ahead.name} is seen to step`,
-      async () => {
-        await writer.write([ahead], 1);
-        return others.every((member) => member.logged().some(({ msg }) => msg === CLOCK_AHEAD));
-      },
-      ALARM_WITHIN_MS,
-    );
-    say(`${ahead.name} is an hour ahead and writes: every other raises the alarm`);
-    await writer.write(others, writes);
-    const [other] = others;
-    const equalMs = await untilEqual(others, SETTLED_WITHIN_MS);
-    const waiting = (await writer.missingAt(must(other, "another member"))).length;
-    expectThat(waiting > 0, "a change from an hour ahead was taken at once");
-    say(`the others write on and are equal after ${seconds(equalMs)}; ${waiting} changes wait`);
-    await Promise.all(others.map(async (member) => member.setClock({ hours: 1 })));
-    say(`an hour later all are equal after ${seconds(await untilEqual(members, SETTLED_WITHIN_MS))}`);
+    await writer.write(members, writes);
+    await until(`${ahead.name} reports its clock`, async () => reportsClock(ahead), ALARM_WITHIN_MS);
+    say(`${ahead.name} is an hour ahead: all are equal after ${seconds(await untilEqual(members, SETTLED_WITHIN_MS))}`);
+    for (const other of fleet.peersOf(ahead))
+      expectThat(!(await reportsClock(other)), `${other.name} doubts a right clock`);
+    await ahead.correctClock();
+    await writer.write(members, writes);
+    say(`after the correction all are equal after ${seconds(await untilEqual(members, SETTLED_WITHIN_MS))}`);
+    await until(`${ahead.name} ends its report`, async () => !(await reportsClock(ahead)), ALARM_WITHIN_MS);
   },
 };
+
+async function reportsClock(host: Host): Promise<boolean> {
+  return ((await host.readiness()).warnings ?? []).some((text) => text.includes("clock"));
+}

@@ -17,7 +17,7 @@ const ASK_EVERY_MS = 3000;
 const ALL_OTHERS = "(all others)";
 
 /** `b5eda3d` has only these at every host. */
-export const EARLIER_INTERFACES: Partial<ObserverOptions> = { interfaces: ["placement", "consul"] };
+export const EARLIER_INTERFACES: Partial<ObserverOptions> = { interfaces: ["placement", "everywhere", "consul"] };
 
 export async function observe(
   fleet: Fleet,

@@ -10,6 +10,7 @@ import { removeScratch, withScratch } from "./scratch.js";
 import { checkpointSuite } from "./suites/checkpoint.js";
 import { checkpointLargeSuite } from "./suites/checkpoint-large.js";
 import { mergeSuite } from "./suites/merge.js";
+import { openingSuite } from "./suites/opening.js";
 import { disruptionsSuite } from "./suites/disruptions.js";
 import { drainSuite } from "./suites/drain.js";
 import { growthSuite } from "./suites/growth.js";
@@ -48,6 +49,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["xds", xdsSuite],
   ["growth", growthSuite],
   ["merge", mergeSuite],
+  ["opening", openingSuite],
   ["disruptions", disruptionsSuite],
   ["scale", scaleSuite],
   ...scaleParts,

@@ -28,7 +28,7 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "agent: a fork under the same version numbers is not detected",
     file: `${AGENT}/replica/stale-disk-check.ts`,
-    from: "return chain === undefined || chain === link.chain ? [] : this.#onFork(now);",
+    from: "return chain === undefined || chain === link.chain ? [] : this.#onFork(link.version, now);",
     to: "return [];",
     test: `${AGENT}/replica/stale-disk-check.test.ts`,
   },
@@ -63,9 +63,30 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: a merge removes rows of a forked id",
     file: "packages/agent/src/replica/merge.ts",
-    from: "this.#forks.set(origin, after);",
-    to: "",
+    from: "forks.get(origin) ?? Infinity",
+    to: "Infinity",
     test: "packages/agent/src/replica/merge.test.ts",
+  },
+  {
+    name: "lineage: a clone writes under the id of its original",
+    file: "packages/store/src/log/lineage.ts",
+    from: "return this.#place !== undefined && ",
+    to: "return false && ",
+    test: "packages/store/src/log/lineage.test.ts",
+  },
+  {
+    name: "lineage: a restart forgets a fork",
+    file: "packages/store/src/log/lineage.ts",
+    from: 'readMeta(db, FORKS) ?? "{}"',
+    to: '"{}"',
+    test: "packages/store/src/log/lineage.test.ts",
+  },
+  {
+    name: "lineage: an answer among many origins never fits its lane",
+    file: "packages/agent/src/streams/lanes.ts",
+    from: "if (!isSequel) queue",
+    to: "queue",
+    test: "packages/agent/src/streams/lanes.test.ts",
   },
   {
     name: "merging: a merge goes on although the peer has forgotten more",

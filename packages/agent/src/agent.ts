@@ -141,6 +141,11 @@ export class Agent {
     return this.#replica.defersWrites;
   }
 
+  /** Changes that peers have offered for a minute, and that are still missing here. */
+  overdue(now: Now): ReturnType<Replica["overdue"]> {
+    return this.#replica.overdue(now);
+  }
+
   get parkedBytes(): number {
     return this.#replica.parkedBytes;
   }
@@ -373,10 +378,11 @@ export class Agent {
   }
 
   #replicate(effects: readonly ReplicaEffect[]): Effect[] {
+    const begun = new Set<string>();
     return effects.flatMap((effect): Effect[] => {
       switch (effect.kind) {
         case "frame":
-          return this.#delivery.sendFrame(effect.to, effect.frame);
+          return this.#delivery.sendFrame(effect.to, effect.frame, begun);
         case "broadcast":
           return this.#delivery.broadcast(effect.changes, effect.isUrgent, this.#replica.isBusy);
         case "forward":

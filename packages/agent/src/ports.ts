@@ -94,6 +94,16 @@ export interface ChainsPort {
   own(version: number): bigint | undefined;
 }
 
+/** What a database remembers about other copies of itself. Every member may throw `store-failed`. */
+export interface LineagePort {
+  /** The present id was given at another address or in another directory, where a copy may still use it. */
+  readonly hasMoved: boolean;
+  /** Per earlier id of this database, the version after which peers may hold other content under its numbers. */
+  readonly forks: Heads;
+  /** The next durable commit puts them on disk. */
+  setForks(forks: Heads): void;
+}
+
 /** All methods are synchronous, so that a step runs to completion. Their results are committed when they return. */
 export interface StorePort {
   /** The id under which this database issues versions. */
@@ -104,6 +114,7 @@ export interface StorePort {
    */
   renew(): void;
   readonly chains: ChainsPort;
+  readonly lineage: LineagePort;
   readonly cluster: ClusterId;
   /**
    * Commits all writes in one durable transaction and returns one outcome per write. Throws `store-failed` if nothing

@@ -124,7 +124,7 @@ export type Effect =
 /** `replica/merge.ts` explains these. */
 export type MergeReason = "behind" | "outdated" | "lost-writer" | "differing";
 
-export type RenewReason = "old-copy" | "unconfirmed" | "forked" | "evicted";
+export type RenewReason = "old-copy" | "moved" | "unconfirmed" | "forked" | "evicted";
 
 /** Events for logs, metrics and subscriptions. The agent itself neither logs nor counts. */
 export type AgentEvent =

@@ -108,6 +108,7 @@ export class AgentDriver {
     | "isUnconfirmed"
     | "defersWrites"
     | "supersededBy"
+    | "overdue"
     | "parkedBytes"
     | "stableRounds"
   > {

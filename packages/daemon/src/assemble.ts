@@ -267,6 +267,7 @@ function openStore(parts: {
     node: dataDir.identity.nodeId,
     worker: config.worker ?? dataDir.identity.nodeId,
     newDbId,
+    place: `${config.gossip.advertise ?? config.gossip.address} ${dataDir.inode}`,
     schemaSql: withoutDroppedIndexes(tier.schemaSql),
     walAutocheckpointPages: 0,
     onRow: (table, key) => blackBox.noteRow(table, key),

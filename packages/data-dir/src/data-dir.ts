@@ -9,7 +9,7 @@
  *   joining      marks a new database, until it has caught up with its cluster
  *   lock         held while a process uses the directory
  */
-import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { isRemembered, type Remembered } from "@patina/agent";
 import { AppError, isNodeId, messageOf, type NodeId } from "@patina/base";
@@ -47,6 +47,11 @@ export class DataDir {
     }
     // An earlier release marked a database that it could not merge.
     rmSync(join(path, "abandoned"), { force: true });
+  }
+
+  /** A copy of the directory has another one, unless the whole disk was copied. */
+  get inode(): bigint {
+    return statSync(this.path, { bigint: true }).ino;
   }
 
   get databasePath(): string {

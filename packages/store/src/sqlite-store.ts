@@ -55,6 +55,7 @@ import { ActiveSchema } from "./active-schema.js";
 import { Adoption } from "./migration/adoption.js";
 import { readObject, type StoredObject, tableNamed, tableUnknown } from "./write/object.js";
 import { cannotOpen, openBoth } from "./sqlite/open-database.js";
+import { Lineage } from "./log/lineage.js";
 import { Origins } from "./log/origins.js";
 import { Owners, ownershipIn } from "./owners/ownership.js";
 import { Quarantine, type QuarantineCursor, type QuarantinedChange } from "./log/quarantine.js";
@@ -87,6 +88,7 @@ export class SqliteStore {
   readonly repairs: Repairs;
   readonly apps: Apps;
   readonly chains: Chains;
+  readonly lineage: Lineage;
   readonly checkpoints: CheckpointNotes;
   readonly workers: Workers;
   readonly orders: WorkerOrders;
@@ -149,6 +151,7 @@ export class SqliteStore {
       this.workerRows = new WorkerRows(context, this.workers, this.orders);
       this.droppedRows = new DroppedRows(context);
       this.chains = new Chains(context);
+      this.lineage = new Lineage(plain, this.#guard, options.place);
       this.merges = new Merges(context, this.deletions.collector, (rows) => this.#onSystemRows(rows));
       if (before !== schema.sql) this.#active.retryAll();
     } catch (thrown) {
@@ -169,7 +172,11 @@ export class SqliteStore {
   /** Goes on under a new database id. The old id's versions stay, like another writer's. Throws like `commit`. */
   renew(): void {
     const [node, id] = [originNode(this.origin), this.#newDbId()];
-    this.#guard.write(() => this.#engine.transactions.run("FULL", (db) => nameDatabase(db, node, id)));
+    const rename = (db: Database): void => {
+      nameDatabase(db, node, id);
+      this.lineage.notePlace(db);
+    };
+    this.#guard.write(() => this.#engine.transactions.run("FULL", rename));
     this.#context.self = originId(node, id);
     this.members.rename(id);
     this.#active.rebuild();

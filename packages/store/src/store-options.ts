@@ -11,6 +11,8 @@ export interface StoreOptions {
   readonly worker?: string;
   /** Called if the file is new, restored or another node's, so that no version is ever issued twice. */
   readonly newDbId: () => DbId;
+  /** Any text that differs between a database and its copies, and seldom between two starts of one database. */
+  readonly place?: string;
   readonly schemaSql: string;
   readonly limits?: StoreLimits;
   /**

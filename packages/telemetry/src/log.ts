@@ -14,6 +14,8 @@ export function createLogger(level: string, name: string): Logger {
 const RENEWED = {
   "old-copy":
     "this database is an old copy: new versions use a new id, and the missing ones come from the other members",
+  moved:
+    "this database last ran at another address or in another directory: new versions use a new id, in case it is a copy",
   unconfirmed: "not every member has confirmed that this database is the latest of its node: new versions use a new id",
   forked:
     "another copy of this database has used the same version numbers: new versions use a new id, and the members merge their rows",

@@ -53,9 +53,14 @@ export async function untilOthersDeparted(hosts: readonly Host[]): Promise<void>
   await until("the departures are recorded", () => hosts.every(isDone), WITHIN_MS);
 }
 
-export async function untilForgotten(hosts: readonly Host[]): Promise<void> {
+/** The search for forgettable deletions rests for minutes among many origins, which `meanwhile` can skip. */
+export async function untilForgotten(hosts: readonly Host[], meanwhile?: () => Promise<void>): Promise<void> {
   const isDone = (host: Host): boolean => count(host, "_patina_tombstones WHERE tbl NOT GLOB '_patina_*'") === 0;
-  await until("the deletions are forgotten", () => hosts.every(isDone), WITHIN_MS);
+  const areDone = async (): Promise<boolean> => {
+    await meanwhile?.();
+    return hosts.every(isDone);
+  };
+  await until("the deletions are forgotten", areDone, WITHIN_MS);
 }
 
 export async function untilEnlisted(hosts: readonly Host[]): Promise<void> {

@@ -144,8 +144,7 @@ function lostWrites({ history }: World, stores: readonly SqliteStore[]): string[
   return stores.flatMap((store, node) => {
     const ids = new Set(store.read("SELECT id FROM ledger").map(([id]) => id));
     const lost = history.acknowledged.filter(
-      ({ ledgerId, origin }) =>
-        !ids.has(ledgerId) && !history.allowedLosses.has(ledgerId) && !history.forked.has(origin),
+      ({ ledgerId }) => !ids.has(ledgerId) && !history.allowedLosses.has(ledgerId),
     );
     const [first] = lost;
     return first === undefined

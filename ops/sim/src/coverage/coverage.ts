@@ -73,7 +73,6 @@ const EVENT_PATHS: Partial<Record<AgentEvent["kind"], PathName>> = {
   "peer-lagging": "a peer lagged behind",
   refused: "a stranger was refused",
   "store-failed": "a full disk stopped a node",
-  forked: "two histories under one name were found",
   fenced: "a late write was fenced off",
   doubtful: "a row had two owners for a while",
 };

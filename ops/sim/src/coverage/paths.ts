@@ -38,7 +38,7 @@ export const PATHS = [
   "a node began from a checkpoint",
   "an outdated copy removed deleted rows",
   "rows waited for what a lost node alone held",
-  "two histories under one name were found",
+  "a clone took an id of its own",
   "a copied node was told that another counts",
   "a write was refused to a worker that is no owner",
   "a late write was fenced off",

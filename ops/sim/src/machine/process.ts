@@ -55,6 +55,7 @@ export class SimProcess {
       node: nodeId,
       worker,
       newDbId: options.newDbId,
+      place: address,
       schemaSql: SIM_SCHEMA,
       walAutocheckpointPages: 0, // A power loss truncates the log, so no page may move out of it.
       limits: {

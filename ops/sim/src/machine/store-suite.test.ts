@@ -136,6 +136,10 @@ class ReopeningStore implements StorePort {
     this.fresh.renew();
   }
 
+  get lineage(): StorePort["lineage"] {
+    return this.fresh.lineage;
+  }
+
   get chains(): StorePort["chains"] {
     return this.fresh.chains;
   }

@@ -83,6 +83,10 @@ export class Witness implements StorePort {
     this.#report.tookPath("a database got a new id");
   }
 
+  get lineage(): StorePort["lineage"] {
+    return this.#store.lineage;
+  }
+
   get chains(): StorePort["chains"] {
     return this.#store.chains;
   }

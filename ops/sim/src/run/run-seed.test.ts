@@ -34,6 +34,7 @@ function withBug(store: StorePort, bug: Partial<StorePort>): StorePort {
     },
     renew: () => store.renew(),
     chains: store.chains,
+    lineage: store.lineage,
     cluster: store.cluster,
     commit: bug.commit ?? ((writes, wallMs) => store.commit(writes, wallMs)),
     apply: bug.apply ?? ((changes, empties, owed) => store.apply(changes, empties, owed)),

@@ -28,8 +28,8 @@ export class History {
    */
   readonly lostConflicts = new Set<string>();
   /**
-   * Origins that issued a version twice or on two machines, because a machine was copied. Their versions do not form one
-   * history.
+   * Origins that issued a version twice, because a disk was put back and no member that held the version was asked. Their
+   * versions do not form one history. That excuses no lost write.
    */
   readonly forked = new Set<OriginId>();
   /**
@@ -57,7 +57,9 @@ export class History {
     const isAgain = before !== undefined && before.node === node && version <= before.version && !isHeld;
     if (isAgain) this.#forgetFrom(origin, version);
     const last = isAgain ? undefined : before;
-    if (last !== undefined && (version <= last.version || last.node !== node)) this.forked.add(origin);
+    if (last !== undefined && last.node !== node)
+      this.violated("H1", `nodes ${last.node} and ${node} wrote as ${origin}`);
+    else if (last !== undefined && version <= last.version) this.forked.add(origin);
     else if (last !== undefined && hlc <= last.hlc)
       this.violated("H1", `${origin} stamped ${version} no later than the one before`);
     if (isAgain || last === undefined || version > last.version) this.#lastStamp.set(origin, { node, version, hlc });

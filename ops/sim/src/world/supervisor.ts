@@ -52,8 +52,7 @@ export class Supervisor {
       if (event.member.state === "dead") watch.noteDeath(machine, event.member, machines, nowMs);
       watch.onMember(machine, event.member, nowMs);
     } else if (event.kind === "divergence") {
-      if (history.forked.size > 0) coverage.seen.add("two histories under one name were found");
-      else if (!history.mayDiffer) history.violated("C2", `node ${node} and ${event.peer} hold the same and differ`);
+      if (!history.mayDiffer) history.violated("C2", `node ${node} and ${event.peer} hold the same and differ`);
     } else if (event.kind === "restituted") {
       history.hasLostRows ||=
         event.from === "all" || coverage.seen.has("rows of a lost node stayed without their version");
@@ -72,6 +71,8 @@ export class Supervisor {
       coverage.seen.add("a copied node was told that another counts");
       const isCopied = machines.some((it) => it !== machine && it.nodeId === machine.nodeId && it.life > 0);
       if (!isCopied) history.violated("M7", `node ${node} takes itself for a copy, and there never was one`);
+    } else if (event.kind === "renewed" && event.reason === "moved") {
+      coverage.seen.add("a clone took an id of its own");
     } else if (event.kind === "renewed" && event.reason === "old-copy") {
       coverage.seen.add("an old disk was found out");
     } else if (event.kind === "renewed" && event.reason === "evicted") coverage.seen.add("a member was given up");

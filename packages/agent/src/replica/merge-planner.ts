@@ -4,6 +4,7 @@ import type { AgentConfig } from "../config.js";
 import type { StorePort } from "../ports.js";
 import { LostWriterRepair } from "./lost-writer-repair.js";
 import type { Merge, Merged } from "./merge.js";
+import { Offers } from "./offers.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
 
 export class MergePlanner {
@@ -20,12 +21,19 @@ export class MergePlanner {
   #isCatchingUp = false;
   /** This copy has rows that its versions do not explain. A busy cluster compares digests too rarely to notice. */
   #hasNews = false;
+  /** An earlier process found a fork, and may have ended before the members had merged. */
+  #hasOpenFork: boolean;
+  /** The peer of the last comparison had the same rows. */
+  #hasAgreed = false;
+  readonly offers: Offers;
 
   constructor(store: StorePort, config: AgentConfig, merge: Merge) {
     this.#store = store;
     this.#config = config;
     this.#merge = merge;
     this.#repair = new LostWriterRepair(store, config);
+    this.#hasOpenFork = store.lineage.forks.size > 0;
+    this.offers = new Offers(store);
   }
 
   /** No single versions are requested meanwhile: nearly all of them come with the rows. */
@@ -36,10 +44,13 @@ export class MergePlanner {
   /** A peer reports what it holds, at least where it differs from this copy. */
   onHoldings(peer: NodeId, theirs: Holdings, now: Now): ReplicaEffect[] {
     this.#repair.noteOffer(theirs, now);
+    this.#merge.noteOrigins(theirs.size);
     let lacking = 0;
     for (const [origin, holding] of theirs) {
       if (origin === this.#store.origin) continue;
-      lacking += versionsBeyond(holding, this.#store.held.get(origin)).size;
+      const versions = versionsBeyond(holding, this.#store.held.get(origin));
+      this.offers.note(origin, versions, now);
+      lacking += versions.size;
     }
     const { snapshotFromVersions, snapshotAgainFromVersions } = this.#config.gossip;
     if (lacking <= snapshotFromVersions) this.#isCatchingUp = false;
@@ -53,6 +64,7 @@ export class MergePlanner {
 
   /** The result of comparing digests at equal versions. */
   noteCompared(peer: NodeId, isEqual: boolean): void {
+    this.#hasAgreed = isEqual;
     if (!isEqual) return void this.#differing.add(peer);
     if (this.#differing.delete(peer)) this.#fruitless = 0;
   }
@@ -66,6 +78,8 @@ export class MergePlanner {
   noteFork(peer: NodeId): void {
     this.#differing.add(peer);
     this.#hasNews = true;
+    this.#hasAgreed = false;
+    this.#hasOpenFork = false;
   }
 
   forgetPeer(peer: NodeId): void {
@@ -76,6 +90,7 @@ export class MergePlanner {
 
   /** Called once per round of anti-entropy. Throws `store-failed`. */
   onRoundDue(peers: readonly NodeId[], now: Now): ReplicaEffect[] {
+    this.#keepForks(peers);
     const effects = this.#merge.reason === undefined ? this.#beginNext(peers, now) : this.#merge.onRoundDue(now);
     if (!this.#hasNews) return effects;
     this.#hasNews = false;
@@ -85,6 +100,8 @@ export class MergePlanner {
   /** Throws `store-failed`. */
   onMerged(merged: Merged, now: Now): ReplicaEffect[] {
     this.#isCatchingUp = true;
+    // Peers take no rows of held versions from a copy that is outdated, so they are asked again.
+    if (merged.reason !== "differing" && this.#store.lineage.forks.size > 0) this.noteFork(merged.peer);
     if (merged.reason === "lost-writer") {
       this.#repair.onMerged(merged, now);
       return this.#endRepair();
@@ -97,6 +114,13 @@ export class MergePlanner {
     if (!merged.hasRecovered && pauseMs < mergePauseMaxMs) this.#fruitless++;
     this.#pausedUntilMs = now.monotonicMs + pauseMs;
     return [];
+  }
+
+  /** Once a peer has the rows of both histories, a row that it lacks later was deleted. */
+  #keepForks([peer]: readonly NodeId[]): void {
+    const { lineage } = this.#store;
+    if (this.#hasOpenFork && peer !== undefined) this.noteFork(peer);
+    if (lineage.forks.size > 0 && this.#hasAgreed && this.#differing.size === 0) lineage.setForks(new Map());
   }
 
   #beginNext(peers: readonly NodeId[], now: Now): ReplicaEffect[] {

@@ -114,7 +114,8 @@ describe.each([1, 2])("protocol %i", (protocol) => {
     give(theirs, made(new ModelStore(1), row("y", "1")));
     made(theirs, row("c", "2"));
     forgotten(theirs, gone("a"));
-    merge(ours, theirs, "differing", (_, merging) => merging.noteFork(ours.origin, 0));
+    ours.lineage.setForks(new Map([[ours.origin, 0]]));
+    merge(ours, theirs, "differing");
     expect(keysOf(ours)).toBe("bcxy");
   });
 });

@@ -72,6 +72,9 @@ export interface MergeStep {
   readonly merged?: Merged;
 }
 
+/** A piece may name every origin four times. That takes this long at 4 Mbit/s. */
+const WAIT_PER_1000_ORIGINS_MS = 200;
+
 /** Only the other reasons suggest that rows of held versions are missing here. */
 const isCatchUp = (reason: MergeReason): boolean => reason === "behind" || reason === "outdated";
 
@@ -82,8 +85,8 @@ export class Merge {
   readonly #protocols: PeerProtocols;
   #reading: Reading | undefined;
   #progress: Progress | undefined;
-  /** Per earlier id of this database, the version after which peers may hold other content under our numbers. */
-  readonly #forks = new Map<OriginId, number>();
+  /** The most origins that a peer has reported. */
+  #origins = 0;
 
   constructor(store: StorePort, config: AgentConfig, early: EarlyChanges, protocols: PeerProtocols) {
     this.#protocols = protocols;
@@ -102,8 +105,8 @@ export class Merge {
     return this.#progress?.forgetting !== undefined;
   }
 
-  noteFork(origin: OriginId, after: number): void {
-    this.#forks.set(origin, after);
+  noteOrigins(count: number): void {
+    this.#origins = Math.max(this.#origins, count);
   }
 
   /** Does nothing while another merge is under way. */
@@ -170,9 +173,10 @@ export class Merge {
     if (reading === undefined || progress?.forgetting === undefined) return { effects: [] };
     reading.untilMs = monotonicMs + this.#config.gossip.wantTimeoutMs;
     const { settled, horizon } = progress.forgetting;
+    const { forks } = this.#store.lineage;
     const versions = new Map<OriginId, Ranges>();
     for (const [origin, held] of progress.held) {
-      const last = Math.min(settled.get(origin) ?? 0, this.#forks.get(origin) ?? Infinity);
+      const last = Math.min(settled.get(origin) ?? 0, forks.get(origin) ?? Infinity);
       versions.set(origin, held.intersect(Ranges.of(1, last)));
     }
     const { rows, isDone } = this.#store.merges.sweep(versions, horizon, this.#config.sweepRowsMax);
@@ -259,8 +263,10 @@ export class Merge {
   }
 
   #want(reading: Reading, now: Now): ReplicaEffect {
-    reading.untilMs = now.monotonicMs + this.#config.gossip.wantTimeoutMs;
     const { peer: to, previous } = reading;
+    const origins = Math.max(this.#origins, this.#store.held.size);
+    reading.untilMs =
+      now.monotonicMs + this.#config.gossip.wantTimeoutMs + Math.floor(origins / 1000) * WAIT_PER_1000_ORIGINS_MS;
     const after = this.#progress?.after ?? NO_CURSOR;
     if (this.#protocols.readsBrief(to)) return { kind: "frame", to, frame: { kind: "piece-want", after, previous } };
     return { kind: "frame", to, frame: { kind: "snapshot-want", after } };

@@ -22,6 +22,7 @@ import { Reconciliation } from "./reconciliation.js";
 import { Announcements } from "./forgetting.js";
 import { Merge } from "./merge.js";
 import { MergePlanner } from "./merge-planner.js";
+import type { Overdue } from "./offers.js";
 import { orStoreEvents, type ReplicaEffect, storeEvents } from "./replica-effect.js";
 import { RemoteChanges } from "./remote-changes.js";
 import { Spread } from "./spread.js";
@@ -126,6 +127,10 @@ export class Replica {
     return this.#eviction.goneForMs(node, now);
   }
 
+  overdue(now: Now): Overdue | undefined {
+    return this.#planner.offers.overdue(now);
+  }
+
   get hasManyTombstones(): boolean {
     try {
       return this.#store.deletions.areMany();
@@ -155,7 +160,7 @@ export class Replica {
   start(now: Now): ReplicaEffect[] {
     const enlist = (): ReplicaEffect[] => {
       this.#diskCheck.replaceUnusedId();
-      return this.#writes.writeOwn(this.#store.members.enlistment(), now);
+      return [...this.#diskCheck.renewIfMoved(now), ...this.#writes.writeOwn(this.#store.members.enlistment(), now)];
     };
     return [this.#reconciliation.wakeForRound(), ...orStoreEvents(enlist)];
   }
@@ -234,11 +239,7 @@ export class Replica {
   onFrame(from: NodeId, frame: ReplicaFrame, now: Now): ReplicaEffect[] {
     const isPush = frame.kind === "changes" || frame.kind === "relay" || frame.kind === "heads";
     const effects = [...(isPush ? [] : this.#remote.applyGathered(now)), ...this.#dispatch(from, frame, now)];
-    const fork = this.#diskCheck.takeFork();
-    if (fork !== undefined) {
-      this.#merge.noteFork(fork.origin, fork.after);
-      this.#planner.noteFork(from);
-    }
+    if (this.#diskCheck.takeFork()) this.#planner.noteFork(from);
     return effects;
   }
 

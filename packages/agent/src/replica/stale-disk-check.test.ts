@@ -78,5 +78,14 @@ test("a database that has reused version numbers gets a new id, and names the fo
   expect(check.onLinks([{ origin, version: 2, chain }], at(1))).toEqual([]);
   const [effect] = check.onLinks([{ origin, version: 2, chain: chain + 1n }], at(2));
   expect(effect).toMatchObject({ event: { kind: "renewed", reason: "forked" } });
-  expect([check.takeFork(), check.takeFork()]).toEqual([{ origin, after: 2 }, undefined]);
+  expect([check.takeFork(), check.takeFork()]).toEqual([true, false]);
+  expect(store.lineage.forks).toEqual(new Map([[origin, 0]]));
+});
+
+test("a fork that this process has caused leaves the earlier versions out", () => {
+  const { origin } = store;
+  const check = new StaleDiskCheck(store, config, false);
+  write("c");
+  expect(reasons(check.onOwnVersion(9, at(0)))).toEqual(["forked"]);
+  expect(store.lineage.forks).toEqual(new Map([[origin, 2]]));
 });

@@ -7,6 +7,7 @@
  * members. If one does not confirm, or knows more versions, the next ones are issued under a new id, which is always
  * safe. The missing versions of the old id are fetched like those of any member.
  *
+ * A clone would be confirmed like its original, so a database that starts in another place takes a new id at once.
  * If numbers were issued twice all the same, the database gets a new id, too, and the members merge their rows.
  *
  *   start ──► checking ──all members have confirmed──► writing
@@ -14,18 +15,12 @@
  *                 ├── some have confirmed, the others not in time ──► new id ──► writing
  *                 └── no peer at all for `aloneAfterMs` ──► new id ──► writing, unconfirmed
  */
-import { type HoldingLookup, type NodeId, type Now, type OriginId, originNode, VERSION_MAX } from "@patina/base";
+import { type HoldingLookup, type NodeId, type Now, originNode, VERSION_MAX } from "@patina/base";
 import type { OriginLink } from "@patina/gossip";
 import type { AgentConfig } from "../config.js";
 import type { StorePort } from "../ports.js";
 import type { RenewReason, Ticketed } from "../protocol.js";
 import { event, type ReplicaEffect } from "./replica-effect.js";
-
-/** Other members have other content for versions of this origin `after` this one. */
-interface Fork {
-  readonly origin: OriginId;
-  readonly after: number;
-}
 
 export class StaleDiskCheck {
   readonly #store: StorePort;
@@ -39,7 +34,7 @@ export class StaleDiskCheck {
   #renewedMs: number | undefined;
   /** Nodes evicted later may have received versions that this disk has lost. */
   readonly #evictedAtStart: ReadonlySet<NodeId>;
-  #fork: Fork | undefined;
+  #hasForked = false;
   readonly #confirmed = new Set<NodeId>();
   /** Peers whose answer to our first request is incomplete. It may name further members. */
   readonly #awaited = new Set<NodeId>();
@@ -67,6 +62,11 @@ export class StaleDiskCheck {
     if (this.#issued === 0 && this.#store.held.originsOf(node).length > 0) this.#store.renew();
   }
 
+  /** Throws `store-failed`. */
+  renewIfMoved(now: Now): ReplicaEffect[] {
+    return this.#store.lineage.hasMoved ? this.renew("moved", now) : [];
+  }
+
   /** Whether this database may issue versions. */
   get mayWrite(): boolean {
     return this.#isOpen;
@@ -83,11 +83,11 @@ export class StaleDiskCheck {
     return [...members.roster(), ...members.evicted().filter((node) => !this.#evictedAtStart.has(node))];
   }
 
-  /** The fork that the last frame has revealed. */
-  takeFork(): Fork | undefined {
-    const fork = this.#fork;
-    this.#fork = undefined;
-    return fork;
+  /** Whether the last frame has revealed a fork. */
+  takeFork(): boolean {
+    const hasForked = this.#hasForked;
+    this.#hasForked = false;
+    return hasForked;
   }
 
   defer(writes: readonly Ticketed[]): void {
@@ -125,7 +125,7 @@ export class StaleDiskCheck {
   /** Another member knows this version of our database. */
   onOwnVersion(version: number, now: Now): ReplicaEffect[] {
     if (version <= this.#issued || version === VERSION_MAX) return []; // Earlier releases mark a lost writer so.
-    return this.#issued === this.#issuedBefore ? this.renew("old-copy", now) : this.#onFork(now);
+    return this.#issued === this.#issuedBefore ? this.renew("old-copy", now) : this.#onFork(version, now);
   }
 
   /** A peer reports the hash chain of this node's versions as it knows them. */
@@ -134,7 +134,7 @@ export class StaleDiskCheck {
     if (link === undefined) return [];
     if (link.version > this.#issued) return this.onOwnVersion(link.version, now);
     const chain = this.#store.chains.own(link.version);
-    return chain === undefined || chain === link.chain ? [] : this.#onFork(now);
+    return chain === undefined || chain === link.chain ? [] : this.#onFork(link.version, now);
   }
 
   /** Decides whether writes may begin. `members` are all others that may hold versions of this database. */
@@ -176,8 +176,11 @@ export class StaleDiskCheck {
     return [event({ kind: "renewed", origin: this.#store.origin, reason })];
   }
 
-  #onFork(now: Now): ReplicaEffect[] {
-    this.#fork = { origin: this.#store.origin, after: this.#issuedBefore };
+  /** A peer has another history up to `version`. If an earlier process issued that, the two may have parted anywhere. */
+  #onFork(version: number, now: Now): ReplicaEffect[] {
+    const { lineage, origin } = this.#store;
+    lineage.setForks(new Map(lineage.forks).set(origin, version > this.#issuedBefore ? this.#issuedBefore : 0));
+    this.#hasForked = true;
     return this.renew("forked", now);
   }
 }

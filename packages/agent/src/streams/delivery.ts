@@ -64,8 +64,12 @@ export class Delivery {
     return effects;
   }
 
-  sendFrame(to: NodeId, frame: Frame): Effect[] {
-    return this.#streams.send(to, REPAIRS.has(frame.kind) ? "repair" : "control", encodeFrame(frame));
+  /** The frames of one step for one lane are one message. `begun` collects the messages of this step. */
+  sendFrame(to: NodeId, frame: Frame, begun = new Set<string>()): Effect[] {
+    const lane = REPAIRS.has(frame.kind) ? "repair" : "control";
+    const isSequel = begun.has(lane + to);
+    begun.add(lane + to);
+    return this.#streams.send(to, lane, encodeFrame(frame), isSequel);
   }
 
   /**

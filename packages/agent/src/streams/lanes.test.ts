@@ -5,11 +5,11 @@ import { Lanes } from "./lanes.js";
 
 const frame = (bytes: number): Uint8Array => new Uint8Array(bytes);
 
-test("drops the rest of an answer whose beginning did not fit, until the lane is empty", () => {
+test("drops the rest of an answer whose beginning did not fit", () => {
   const lanes = new Lanes(config);
   const most = config.laneBytesMax.repair;
   expect(lanes.add("repair", frame(most - 2))).toBe(true);
-  expect([lanes.add("repair", frame(3)), lanes.add("repair", frame(1))]).toEqual([false, false]);
+  expect([lanes.add("repair", frame(3)), lanes.add("repair", frame(1), true)]).toEqual([false, false]);
   let left = 0;
   for (let taken = lanes.leaving(); taken.length > 0; taken = lanes.leaving()) {
     left += taken.reduce((sum, { length }) => sum + length, 0);
@@ -17,3 +17,15 @@ test("drops the rest of an answer whose beginning did not fit, until the lane is
   }
   expect([left, lanes.add("repair", frame(3)), lanes.add("repair", frame(1))]).toEqual([most - 2, true, true]);
 });
+
+test.each(["repair", "control"] as const)(
+  "the lane %s takes a message that is larger than itself, but no second one",
+  (lane) => {
+    const lanes = new Lanes(config);
+    const send = (): boolean[] => [0, 1, 2].map((n) => lanes.add(lane, frame(config.laneBytesMax[lane]), n > 0));
+    expect([send(), send()]).toEqual([
+      [true, true, true],
+      [false, false, false],
+    ]);
+  },
+);

@@ -9,8 +9,10 @@
  *   repair    answers to wants. They get at least a tenth of the bytes, so that catching up never starves
  *
  * A full lane refuses new frames and keeps the older ones, because a peer applies versions in order. The peer is then
- * lagging: it gets heads in place of changes until the lanes are empty, and then the two compare. A full repair lane
- * refuses everything until it is empty, because the end of an answer must not arrive without its beginning.
+ * lagging: it gets heads in place of changes until the lanes are empty, and then the two compare.
+ *
+ * A message of several frames is taken whole or not at all, and an empty lane takes one of any size. Reports and answers
+ * grow with the cluster's origins, so no fixed limit would hold them for good.
  */
 import type { AgentConfig } from "../config.js";
 
@@ -24,16 +26,19 @@ interface Queue {
   readonly frames: Uint8Array[];
   next: number;
   bytes: number;
+  /** The last message did not fit. */
+  isRefusing: boolean;
 }
 
 export class Lanes {
   readonly #config: AgentConfig;
-  readonly #queues = new Map<Lane, Queue>(BY_RANK.map((lane) => [lane, { frames: [], next: 0, bytes: 0 }]));
+  readonly #queues = new Map<Lane, Queue>(
+    BY_RANK.map((lane) => [lane, { frames: [], next: 0, bytes: 0, isRefusing: false }]),
+  );
   /** Bytes given to the transport that have not left yet. */
   #unflushed = 0;
   #sinceRepair = 0;
   #isLagging = false;
-  #isRepairFull = false;
 
   constructor(config: AgentConfig) {
     this.#config = config;
@@ -48,13 +53,15 @@ export class Lanes {
     return this.#queue(lane).bytes === 0;
   }
 
-  /** Queues a frame. Returns false if the lane is full, or if the frame has changes and the peer is lagging. */
-  add(lane: Lane, frame: Uint8Array): boolean {
+  /**
+   * Queues a frame. Returns false if the lane is full, or if the frame has changes and the peer is lagging. `isSequel`: the frame
+   * continues the lane's last message.
+   */
+  add(lane: Lane, frame: Uint8Array, isSequel = false): boolean {
     const queue = this.#queue(lane);
     const isChange = lane === "urgent" || lane === "own" || lane === "relayed";
-    const wasFull = lane === "repair" && this.#isRepairFull;
-    const isFull = queue.bytes > 0 && (wasFull || queue.bytes + frame.length > this.#config.laneBytesMax[lane]);
-    if (lane === "repair") this.#isRepairFull = isFull;
+    if (!isSequel) queue.isRefusing = queue.bytes > 0 && queue.bytes + frame.length > this.#config.laneBytesMax[lane];
+    const isFull = queue.isRefusing;
     if (isChange && isFull) this.#isLagging = true;
     if (isFull || (isChange && this.#isLagging)) return false;
     queue.frames.push(frame);

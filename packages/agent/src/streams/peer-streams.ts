@@ -248,11 +248,11 @@ export class PeerStreams {
    * Sends on the best stream to the node. Does nothing without a stream or with a full lane: anti-entropy makes up for
    * it.
    */
-  send(node: NodeId, lane: Lane, bytes: Uint8Array): Effect[] {
+  send(node: NodeId, lane: Lane, bytes: Uint8Array, isSequel = false): Effect[] {
     const stream = this.#streamTo(node);
     if (stream === undefined) return [];
     const wasLagging = stream.lanes.isLagging;
-    stream.lanes.add(lane, bytes);
+    stream.lanes.add(lane, bytes, isSequel);
     if (!wasLagging && stream.lanes.isLagging) return [{ kind: "event", event: { kind: "peer-lagging", peer: node } }];
     return leaving(stream);
   }

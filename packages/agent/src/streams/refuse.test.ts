@@ -39,6 +39,7 @@ class CountingStore implements StorePort {
 
   renew(): void {}
   readonly chains = new ModelStore(1).chains;
+  readonly lineage = new ModelStore(1).lineage;
 
   commit(): [] {
     return [];

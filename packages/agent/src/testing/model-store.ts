@@ -64,6 +64,7 @@ export interface ModelDisk {
   readonly collected: Heads;
   readonly horizon: Hlc;
   readonly settled: Heads;
+  readonly forks: Heads;
   readonly chains: ReadonlyMap<number, bigint>;
 }
 
@@ -95,6 +96,7 @@ export class ModelStore implements StorePort {
   settled: Heads;
   /** The rows of the peer that is being merged. */
   marks = new Set<string>();
+  forks: Heads;
   isDurable = false;
   /** All calls of `noteStable`. */
   readonly stable: { heads: Heads; before: Hlc }[] = [];
@@ -125,6 +127,7 @@ export class ModelStore implements StorePort {
     this.forgotten = disk?.collected ?? new Map();
     this.horizon = disk?.horizon ?? 0n;
     this.settled = disk?.settled ?? new Map();
+    this.forks = disk?.forks ?? new Map();
     this.#chains = new Map(disk?.db === "" ? undefined : disk?.chains);
     this.#clock.observe(this.horizon);
     for (const { hlc } of this.origins.values()) this.#clock.observe(hlc);
@@ -164,10 +167,10 @@ export class ModelStore implements StorePort {
   }
 
   disk(): ModelDisk {
-    const { forgotten: collected, horizon, settled } = this;
+    const { forgotten: collected, horizon, settled, forks } = this;
     const rows = new Map(this.places);
     const [log, origins, chains] = [new Map(this.log), new Map(this.origins), new Map(this.#chains)];
-    return Object.freeze({ db: this.#db, rows, log, origins, collected, horizon, settled, chains });
+    return Object.freeze({ db: this.#db, rows, log, origins, collected, horizon, settled, chains, forks });
   }
 
   commit(writes: readonly Write[], wallMs: number): WriteOutcome[] {
@@ -293,6 +296,10 @@ export class ModelStore implements StorePort {
     this.#db = this.nextDbId();
     this.#chains = new Map();
     this.makeDurable();
+  }
+
+  get lineage(): StorePort["lineage"] {
+    return { hasMoved: false, forks: this.forks, setForks: (forks) => void (this.forks = forks) };
   }
 
   get chains(): ChainsPort {

@@ -2,7 +2,7 @@
  * Reports faults that leave an agent ready, and would be found only when it is too late: those of its configuration, and items that were
  * left out so that they hold up no others. Each one is logged when it appears, and shown in `/readyz` and the metrics while it lasts.
  */
-import { usableApi } from "@patina/base";
+import { originNode, usableApi } from "@patina/base";
 import type { Member } from "@patina/membership";
 import type { CheckpointService } from "@patina/recovery";
 import { everySeconds, type Stop, systemNow } from "@patina/system";
@@ -103,7 +103,7 @@ export function watchSetup(
     gossip,
     api,
   }: { gossip: Pick<DaemonConfig["gossip"], "address" | "advertise">; api: { advertise?: string | undefined } },
-  driver: Pick<AgentDriver, "members" | "membership" | "slowdown" | "store">,
+  driver: Pick<AgentDriver, "agent" | "members" | "membership" | "slowdown" | "store">,
   checkpoints: Pick<CheckpointService, "separateStore" | "ownership" | "status" | "generations"> | undefined,
   log: SetupFaultsOptions["log"],
 ): SetupFaults {
@@ -117,6 +117,7 @@ export function watchSetup(
       "unreadable-store": () => checkpoints?.generations.fault,
       "failing-checkpoints": () => checkpoints?.status.fault,
       "unusable-api": () => apiFault(api.advertise),
+      "overdue-changes": () => overdueFault(driver.agent.overdue(systemNow())),
       "quarantined-changes": () => quarantineFault(driver.store.quarantinedCount()),
     },
     log,
@@ -133,6 +134,11 @@ function overloadFault(slowdown: number): string | undefined {
 function apiFault(advertise: string | undefined): string | undefined {
   if (advertise === undefined || usableApi(advertise) !== undefined) return undefined;
   return "routers cannot use this agent's api.advertise, and ask the region's other agents: write it as http://HOST:PORT, without credentials, query and fragment";
+}
+
+function overdueFault(overdue: ReturnType<AgentDriver["agent"]["overdue"]>): string | undefined {
+  if (overdue === undefined) return undefined;
+  return `other agents have had changes of node ${originNode(overdue.origin)} for ${Math.round(overdue.forMs / 1000)} s that are still missing here, so some rows are outdated: check that node's clock, and this host's network and log`;
 }
 
 function quarantineFault(changes: number): string | undefined {

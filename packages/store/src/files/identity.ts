@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { AppError, type ClusterId, type DbId, type NodeId } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { forgetLinks } from "../log/kept-links.js";
+import { forgetPlace } from "../log/lineage.js";
 import { FORMAT, readMeta, writeMeta } from "../tables/layout.js";
 
 /**
@@ -49,6 +50,7 @@ export function nameDatabase(db: Database, node: NodeId, id: DbId): void {
   writeMeta(db, "node", node);
   writeMeta(db, "db", id);
   forgetLinks(db);
+  forgetPlace(db);
 }
 
 /** The generation of the database at `path`; undefined if there is none, or if it was never opened. */

@@ -41,9 +41,9 @@ const SETTLED = "settled";
 /** Earlier releases forgot deletions without recording the versions that they held then. They hold no fewer now. */
 const UNSETTLED = `
   INSERT OR REPLACE INTO _patina_meta SELECT '${SETTLED}', json_group_object(origin, head) FROM _patina_origins
-  WHERE EXISTS (SELECT 1 FROM _patina_collected AS gone JOIN _patina_origins AS known ON known.idx = gone.origin
-    WHERE gone.version > coalesce((SELECT value ->> ('$."' || known.origin || '"') FROM _patina_meta WHERE key = '${SETTLED}'), 0))
   HAVING count(*) > 0`;
+const FORGOTTEN =
+  "SELECT known.origin, gone.version FROM _patina_collected AS gone JOIN _patina_origins AS known ON known.idx = gone.origin";
 
 /** The state of the copy when a pass begins. */
 export interface Held {
@@ -84,7 +84,8 @@ export class TombstoneCollector {
     this.#db = db;
     this.#keptMax = keptMax;
     db.exec(UNNOTED);
-    db.exec(UNSETTLED);
+    const forgotten = new Map(db.prepare(FORGOTTEN).raw().all() as [OriginId, number][]);
+    if (!coversHeads(this.settled(), forgotten)) db.exec(UNSETTLED);
     this.#next = db
       .prepare(
         `SELECT tbl, key, hlc, origin, version, app, EXISTS (

@@ -4,6 +4,7 @@
  */
 import { PLANTED_BAD_ITEMS } from "./planted-bad-items.mjs";
 import { PLANTED_CHECKPOINTS } from "./planted-checkpoints.mjs";
+import { PLANTED_ADMISSION } from "./planted-admission.mjs";
 import { PLANTED_CLOCKS } from "./planted-clocks.mjs";
 import { PLANTED_IN_CLUSTERS } from "./planted-in-clusters.mjs";
 import { PLANTED_IN_OLD_COPIES } from "./planted-in-old-copies.mjs";
@@ -26,6 +27,7 @@ export const PLANTED = [
   ...PLANTED_TIERS,
   ...PLANTED_VIEW,
   ...PLANTED_WORKERS,
+  ...PLANTED_ADMISSION,
   ...PLANTED_CLOCKS,
   ...PLANTED_YEAR,
   ...PLANTED_BAD_ITEMS,

@@ -67,5 +67,6 @@ export { verifyCheckpoint, type VerifyOptions, type VerifyReport } from "./resto
 export { DEFAULT_S3_LIMITS, type S3Limits } from "./s3/s3-limits.js";
 export { UPLOAD_MS_MAX } from "./gc/gc-timing.js";
 export { type CatalogEntry, ifReadable, includes } from "./manifest/branches.js";
-export { type Claimant, claimStore, foreignStore, type Standing, standingOf } from "./manifest/owner.js";
+export { hasNotice, postNotices } from "./manifest/revocation-notices.js";
+export { authoritiesOf, type Claimant, claimStore, foreignStore, type Standing, standingOf } from "./manifest/owner.js";
 export { guardWrites } from "./guarded-object-store.js";

@@ -7,7 +7,9 @@ import { LiveQueriesHost, ReaderPool } from "@patina/queries";
 import {
   Checkpoints,
   type GenerationWatch,
+  keepFleetMark,
   openCheckpoints,
+  refuseForeignDatabase,
   removeLeftovers,
   removeUntaken,
   restoreIfNecessary,
@@ -67,6 +69,8 @@ export interface DaemonParts {
   readonly liveQueries: LiveQueriesHost;
   readonly checkpoints: Checkpoints;
   readonly generations: GenerationWatch | undefined;
+  /** Set once this agent knows that its host was revoked or rotated out. */
+  readonly shutOut: () => AppError | undefined;
   readonly integrity: Integrity;
   readonly metrics: AgentMetrics;
   readonly apiUrl: string;
@@ -88,12 +92,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   const log = createLogger(config.log.level, `${tier.role}/${name}`);
   const security = await openTransport(config, tier.role);
   const time = await openTime(config, security, closing);
-  const objects = config.checkpoint === undefined ? undefined : await openCheckpoints(config.checkpoint);
-
-  const { generation, ...atStart } = await restoreIfNecessary(config, security?.credentials, log);
-  const dataDir = new DataDir(config.node_dir, systemNow().wallMs, security?.credentials.self.node);
-  closing.add(() => dataDir.close());
-  await Promise.all([removeLeftovers(dataDir.path), removeUntaken(dataDir.path)]);
+  const { objects, generation, atStart, dataDir } = await openData({ config, log, closing }, security);
   const blackBox = new BlackBox();
   const store = openStore({ config, tier, dataDir, blackBox, generation });
   closing.add(() => store.close());
@@ -107,6 +106,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   closing.add(() => maintenance.close());
   const watch = security === undefined ? undefined : watchSecurity({ config, role: tier.role, driver, security, log });
   closing.add(() => watch?.close());
+  if (watch !== undefined) keepFleetMark(dataDir.databasePath, watch, log);
   time.run({ driver, dataDir, credentials: () => watch?.credentials, onFatal });
   const metrics = openMetrics({ store, driver, role: tier.role, version, watch });
   metrics.watchDisk(dataDir.databasePath);
@@ -135,6 +135,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
     liveQueries,
     checkpoints: service?.checkpoints ?? new Checkpoints(undefined),
     generations: service?.generations,
+    shutOut: () => access.revoked ?? service?.shutOut.whyUnready,
     integrity: new Integrity(driver, maintenance),
     metrics,
     apiUrl,
@@ -149,6 +150,20 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
     setupFaults,
     closing,
   };
+}
+
+/** Restores the data directory if necessary, and locks it. */
+async function openData(
+  { config, log, closing }: Pick<DaemonParts, "config" | "log" | "closing">,
+  security: Security | undefined,
+) {
+  const objects = config.checkpoint === undefined ? undefined : await openCheckpoints(config.checkpoint);
+  const { generation, ...atStart } = await restoreIfNecessary(config, security?.credentials, log);
+  await refuseForeignDatabase(config, security?.credentials, objects);
+  const dataDir = new DataDir(config.node_dir, systemNow().wallMs, security?.credentials.self.node);
+  closing.add(() => dataDir.close());
+  await Promise.all([removeLeftovers(dataDir.path), removeUntaken(dataDir.path)]);
+  return { objects, generation, atStart, dataDir };
 }
 
 async function openTime(config: DaemonConfig, security: Security | undefined, closing: Closing): Promise<Timekeeper> {

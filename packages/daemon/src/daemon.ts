@@ -241,7 +241,7 @@ export class Daemon {
         return store.members.roster().map((nodeId) => ({ nodeId, worker: workers.get(nodeId) ?? null }));
       },
       eviction: (node) => store.members.eviction(node),
-      readiness: () => readinessOf(driver, store, lag, setupFaults, this.access.revoked),
+      readiness: () => readinessOf(driver, store, lag, setupFaults, this.#parts.shutOut()),
       metrics: () => metrics.text(),
     };
   }

@@ -15,6 +15,8 @@ export { Checkpoints } from "./checkpoints.js";
 export { checkpointConfigSchema } from "./config.js";
 export { removeLeftovers } from "./drill/drill-runner.js";
 export { openCheckpoints, restoreIfNecessary, startCheckpoints } from "./open.js";
+export { futureStampsFault } from "./future-stamps.js";
+export { keepFleetMark, refuseForeignDatabase } from "./own-database.js";
 export { claimantOf, PLAINTEXT } from "./claimant.js";
 export { askAgents, refuseForeignStore } from "./procedures/agents.js";
 export { checkpointStoreOf, openStore, testRestorePrefix } from "./procedures/checkpoint-store.js";

@@ -47,6 +47,7 @@ export async function restoreIfNecessary(
     seeds: config.gossip.seeds,
     nodeDir: config.node_dir,
     bootstrap: config.checkpoint?.bootstrap ?? true,
+    wallMs: () => systemNow().wallMs,
     lookWithinMs: LOOK_WITHIN_MS,
     onUnread: (reason) => (whyUnread = reason),
     say: (message, details) => log.warn(details, message),
@@ -63,7 +64,7 @@ export function startCheckpoints(
     readonly config: RecoveryConfig;
     readonly objects: ObjectStore | undefined;
     /** Has the present certificates; undefined for plaintext. */
-    readonly watch: { readonly credentials: Credentials } | undefined;
+    readonly watch: { readonly credentials: Credentials; follow(onRenewed: () => void): void } | undefined;
     readonly store: SqliteStore;
     readonly driver: RunningAgent;
     readonly dataDir: DataDir;
@@ -77,7 +78,7 @@ export function startCheckpoints(
   const { schedule, retention, store, key_file: keyFile } = config.checkpoint;
   const { path: nodeDir, databasePath, identity } = dataDir;
   const { nodeId } = identity;
-  return new CheckpointService({
+  const service = new CheckpointService({
     ...rest,
     objects,
     claimant: () => claimantOf(watch?.credentials),
@@ -88,4 +89,6 @@ export function startCheckpoints(
     databasePath,
     nodeId,
   });
+  watch?.follow(() => service.ownership.look());
+  return service;
 }

@@ -26,6 +26,7 @@ import { CheckpointMaintenance } from "./schedule/maintenance.js";
 import { DrillRunner } from "./drill/drill-runner.js";
 import { GenerationWatch } from "./restoring/generation-watch.js";
 import { SeparateStore } from "./separate-store.js";
+import { ShutOutWatch } from "./shut-out-watch.js";
 import { CheckpointStatus } from "./status.js";
 import { StoreClock } from "./store-clock.js";
 import { StoreOwnership } from "./store-ownership.js";
@@ -70,6 +71,8 @@ export class CheckpointService {
   readonly status: CheckpointStatus;
   readonly separateStore: SeparateStore;
   readonly ownership: StoreOwnership;
+  readonly shutOut: ShutOutWatch;
+  readonly clock: StoreClock;
   readonly #drills: DrillRunner;
   readonly #deltas: DeltaThread;
   readonly #bases = new OneShotProcess<BaseRequest>(
@@ -82,18 +85,20 @@ export class CheckpointService {
   constructor(options: CheckpointServiceOptions) {
     const { schedule, store, driver, nodeId, log, location, nodeDir, databasePath: livePath } = options;
     const cluster = store.cluster.name;
-    const onFailed = (err: unknown): void => log.debug({ err }, "cannot claim the checkpoint store");
+    const onFailed = (err: unknown): void =>
+      log.debug({ err }, "cannot read or write the fleet's records in the checkpoint store");
     this.ownership = new StoreOwnership({ ...options, cluster, onFailed });
     const objects = guardWrites(options.objects, async () => this.ownership.permit());
     this.#deltas = new DeltaThread(options.databasePath);
     const deltas = this.#deltas;
-    const clock = new StoreClock(objects, () => systemNow().wallMs);
+    const clock = (this.clock = new StoreClock(objects, () => systemNow().wallMs));
     const taking = this.#openTaking({ ...options, objects }, clock);
     const onTaken = async (manifest: Manifest): Promise<void> => {
       await note(driver, store, manifest);
       log.info({ checkpoint: manifest.id, bytes: manifest.content.bytes }, "checkpoint taken");
     };
     const others = (): string[] => aliveIn(driver.members());
+    this.shutOut = new ShutOutWatch({ ...options, objects, onFailed, isAlone: () => others().length === 0 });
     this.status = new CheckpointStatus({
       store,
       clock,
@@ -149,6 +154,7 @@ export class CheckpointService {
     const { driver, log, location, databasePath } = options;
     return new Taking({
       ...options,
+      authority: () => options.claimant().issuer,
       deltas: this.#deltas,
       divergence: watchDivergence(driver, clock),
       takeBase: async (request) => {
@@ -199,6 +205,7 @@ export class CheckpointService {
   async close(): Promise<void> {
     this.generations.close();
     this.ownership.close();
+    this.shutOut.close();
     this.#due.close();
     await this.#scheduler?.close();
     await this.#drills.close();

@@ -21,9 +21,13 @@ export class StoreOwnership {
 
   constructor(options: StoreOwnershipOptions) {
     this.#options = options;
-    const look = (): void => void this.permit().catch(options.onFailed);
-    this.#stopLooking = everySeconds(LOOK_EVERY_SECONDS, look);
-    look();
+    this.#stopLooking = everySeconds(LOOK_EVERY_SECONDS, () => this.look());
+    this.look();
+  }
+
+  /** Call it when the authorities change: the store must see every round of a rotation. */
+  look(): void {
+    this.permit().catch(this.#options.onFailed);
   }
 
   /** Throws `store-foreign`, and as the store does. `afresh` asks in any case: the store may have been emptied or exchanged. */

@@ -15,6 +15,7 @@ export {
   authoritiesIn,
   type Credentials,
   expiryOf,
+  authorityOf,
   fingerprintsOf,
   parseCredentials,
   validityProblem,

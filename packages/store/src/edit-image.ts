@@ -1,7 +1,9 @@
-/** Changes a restored database before an agent opens it. All changes are ordinary replicated ones, so a delta can carry them. */
+/** Changes a restored database before an agent opens it. A delta can carry all changes but merges and lowered stamps. */
 import {
   type Forgetting,
   heldVersions,
+  type Hlc,
+  hlcFromMs,
   hlcToMs,
   holdsUpTo,
   NO_HOLDING,
@@ -13,6 +15,7 @@ import type { OrderKind } from "@patina/endpoints";
 import { Database } from "@patina/sqlite";
 import { NO_DB, NOBODY } from "./adopt-image.js";
 import { type ImageFacts, readFacts } from "./files/image.js";
+import { beatenDeletions, lowerStamps } from "./files/lower-stamps.js";
 import { decodeKey } from "./rows/row-codec.js";
 import { SqliteStore } from "./sqlite-store.js";
 import { defaultStoreLimits } from "./sqlite/limits.js";
@@ -88,7 +91,15 @@ function pullInto(target: SqliteStore, source: SqliteStore): void {
     ([origin, version]) => !holdsUpTo(held.get(origin) ?? NO_HOLDING, version),
   );
   if (isMissed) removeForgotten(target, source, forgetting);
+  pullVersions(target, source, () => true);
+  if (isMissed) target.merges.finish(new Map(), forgetting);
+  while (target.schemas.isErasing) target.maintain(ROWS_AT_ONCE);
+}
+
+function pullVersions(target: SqliteStore, source: SqliteStore, isWanted: (origin: string) => boolean): void {
+  const held = new Map(target.holdings());
   for (const [origin, holding] of source.holdings()) {
+    if (!isWanted(origin)) continue;
     let wanted = heldVersions(holding).subtract(heldVersions(held.get(origin) ?? NO_HOLDING));
     while (!wanted.isEmpty) {
       const { changes, empty } = source.extract(origin, wanted, PART_BYTES);
@@ -96,8 +107,30 @@ function pullInto(target: SqliteStore, source: SqliteStore): void {
       wanted = wanted.subtract(empty).subtract(Ranges.from(changes.map(({ version }) => [version, version])));
     }
   }
-  if (isMissed) target.merges.finish(new Map(), forgetting);
-  while (target.schemas.isErasing) target.maintain(ROWS_AT_ONCE);
+}
+
+/** Adds the other database's versions of the origins that `admits` accepts by their latest stamp, unless it has forgotten deletions among them. */
+export function mergeOrigins(path: string, otherPath: string, admits: (origin: string, hlc: Hlc) => boolean): void {
+  const rows = queryImage(otherPath, "SELECT origin, CAST(hlc AS TEXT) FROM _patina_origins") as [string, string][];
+  const admitted = new Set(rows.flatMap(([origin, hlc]) => (admits(origin, BigInt(hlc)) ? origin : [])));
+  const pull = (target: SqliteStore, source: SqliteStore): void => {
+    for (const [origin, version] of source.deletions.forgotten())
+      if (!holdsUpTo(target.holdings().get(origin) ?? NO_HOLDING, version)) admitted.delete(origin);
+    pullVersions(target, source, (origin) => admitted.has(origin));
+    while (target.schemas.isErasing) target.maintain(ROWS_AT_ONCE);
+  };
+  withStore(path, (target) => withStore(otherPath, (source) => pull(target, source)));
+}
+
+/** The deletions in `soundPath` that stamps from the future have beaten in `path`. */
+export function deletionsBeatenIn(path: string, soundPath: string, nowMs: number): RowWrite[] {
+  return reading(path, (db) => reading(soundPath, (sound) => beatenDeletions(db, sound, hlcFromMs(nowMs))));
+}
+
+/** Lowers all later stamps to the editor's time, and then writes `rows`. */
+export function restampImage(path: string, rows: readonly RowWrite[], { node, wallMs }: Editor): void {
+  reading(path, (db) => lowerStamps(db, hlcFromMs(wallMs)));
+  withStore(path, (store) => commit(store, wallMs, rows), node);
 }
 
 /** A row was deleted if the source holds its version, and lacks the row. */
@@ -154,6 +187,16 @@ export function prepareSuccession(path: string, succession: Succession): string 
 export function revokedIn(path: string): ReadonlySet<string> {
   const keys = queryImage(path, `SELECT key FROM _patina_tombstones WHERE tbl = '${TOKENS.table}'`);
   return new Set(keys.map(([key]) => String(decodeKey(key as Uint8Array, defaultStoreLimits.rowBytesMax)[0])));
+}
+
+/** Writes these rows of the other database's table of tokens, where `path` lacks them. */
+export function copyTokens(path: string, otherPath: string, ids: ReadonlySet<string>, { node, wallMs }: Editor): void {
+  const had = new Set(queryImage(path, `SELECT id FROM ${TOKENS.rows}`).map(String));
+  const sql = `SELECT id, name, scope, hash, expires FROM ${TOKENS.rows}`;
+  const rows = reading(otherPath, (db) => db.prepare(sql).safeIntegers(true).all() as RowWrite["values"][])
+    .filter(({ id }) => ids.has(String(id)) && !had.has(String(id)))
+    .map((values) => ({ table: TOKENS.table, values }));
+  if (rows.length > 0) withStore(path, (store) => commit(store, wallMs, rows), node);
 }
 
 export function revokeIn(path: string, tokens: ReadonlySet<string>, { node, wallMs }: Editor): void {

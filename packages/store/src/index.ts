@@ -20,11 +20,15 @@ export type { Repaired } from "./repair.js";
 export { compareSample, type Sample } from "./check/sample.js";
 export { adoptImage, type AdoptImage } from "./adopt-image.js";
 export {
+  copyTokens,
   createImage,
+  deletionsBeatenIn,
   describeImage,
+  mergeOrigins,
   mergeImages,
   prepareSuccession,
   queryImage,
+  restampImage,
   revokedIn,
   revokeIn,
   type Succession,
@@ -34,6 +38,7 @@ export { DEFAULT_DELTA_LIMITS, type Delta, type DeltaLimits, readDelta, takeDelt
 export { becomeImage, type ImageFacts, takeImage } from "./files/image.js";
 export { countBeyond, salvage, type SalvagedRow } from "./files/salvage.js";
 export { generationIn } from "./files/identity.js";
+export { type FleetMark, fleetMarkIn, markFleet } from "./files/fleet-mark.js";
 export { Digest } from "./log/digest.js";
 export type { Extract } from "./log/extract.js";
 export { defaultStoreLimits, type StoreLimits } from "./sqlite/limits.js";

@@ -1,5 +1,8 @@
 /** Judges a recovery by its rows. */
-import { type Fleet, type Host, type Machine, until } from "@patina/testkit";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { PatinaClient } from "@patina/api/client";
+import { type Fleet, type Host, type Machine, succeeds, until } from "@patina/testkit";
 import { expect } from "vitest";
 
 const WITHIN_MS = 60_000;
@@ -34,4 +37,25 @@ export async function untilCheckpointed(host: Host): Promise<string> {
   };
   await until(`a checkpoint has the data of ${host.name}`, isStored, WITHIN_MS);
   return latest.id ?? "";
+}
+
+export async function checkpointAt({ name, client }: Host): Promise<void> {
+  await until(
+    `${name} takes a base`,
+    async () => succeeds(client.request("/v1/checkpoints", { method: "POST" })),
+    WITHIN_MS,
+  );
+}
+
+/** The rows of the checkpoints that the host's last restore has refused, as text. */
+export function salvageAt({ nodeDir }: Host): string {
+  const names = readdirSync(nodeDir).filter((name) => /^salvage\.refused-.*\.ndjson$/.test(name));
+  return names.map((name) => readFileSync(join(nodeDir, name), "utf8")).join("");
+}
+
+/** Asks a worker at its socket, since it may no longer accept the operator's certificate. */
+export async function expectFinding({ role, client, socket }: Host, words: string): Promise<void> {
+  const asked = role === "global" ? client : new PatinaClient(`unix:${socket}`);
+  const readiness = async (): Promise<string> => JSON.stringify(await asked.request("/readyz", { accept: [503] }));
+  await expect.poll(readiness, { timeout: WITHIN_MS, interval: 250 }).toContain(words);
 }

@@ -73,8 +73,24 @@ export class ChainSearch {
   /** Undefined if no further checkpoint is worth a try. */
   async next(): Promise<Branches | undefined> {
     if (this.#tries++ >= TRIES_MAX) return undefined;
+    return this.#branchesAmong(this.#candidates);
+  }
+
+  /** Like the last `next`, but no refused checkpoint is a tip. Others may still build on one, since their takers held its versions. */
+  async without(isRefused: (manifest: Manifest) => boolean): Promise<Branches | undefined> {
+    const candidates = this.#candidates;
+    if (typeof candidates === "string") return undefined;
+    const refused = new Set<string>();
+    await forEachConcurrent(candidates, DEFAULT_LIMITS.concurrency, async ({ id }) => {
+      const manifest = await ifReadable(this.#objects, this.#cluster, id);
+      if (manifest !== undefined && isRefused(manifest)) refused.add(id);
+    });
+    return this.#branchesAmong(candidates.filter(({ id }) => !refused.has(id)));
+  }
+
+  async #branchesAmong(candidates: readonly CatalogEntry[] | string): Promise<Branches | undefined> {
     // Each round that fails rules out a candidate.
-    for (let tips = await this.#tips(); tips.length > 0; tips = await this.#tips()) {
+    for (let tips = await this.#tips(candidates); tips.length > 0; tips = await this.#tips(candidates)) {
       const chains: Chain[] = [];
       for (const id of tips) {
         try {
@@ -91,8 +107,7 @@ export class ChainSearch {
     return undefined;
   }
 
-  async #tips(): Promise<string[]> {
-    const candidates = this.#candidates;
+  async #tips(candidates: readonly CatalogEntry[] | string): Promise<string[]> {
     if (typeof candidates === "string") return this.damaged.length === 0 ? [candidates] : [];
     const usable = this.damaged.length === 0 ? candidates : await this.#withoutDamage(candidates);
     const compared = usable[0]?.generation === OPENING ? usable.slice(0, 1) : usable;

@@ -24,6 +24,8 @@ const generationSchema = z.object({
   by: z.string(),
   /** What the command needs to go on after an interruption, as JSON. Agents do not read it. */
   resume: z.string().optional(),
+  /** Checkpoints of hosts that were shut out. Agents put their rows aside. */
+  refused: z.array(z.string()).optional(),
 });
 
 export type GenerationRecord = z.infer<typeof generationSchema>;

@@ -10,7 +10,8 @@
  *     v1/<cluster>/claims/probes/<random>.json     shows a command which store an agent uses; pruned like a claim
  *     v1/<cluster>/epochs/<10 digits>.json         the record that opened a generation
  *     v1/<cluster>/finished/<10 digits>.json       says that the command which opened that generation ran to its end
- *     v1/<cluster>/owners/<6 digits>.json          certificate authorities of the fleet that may write here
+ *     v1/<cluster>/owners/<6 digits>.json          certificate authorities of the fleet that may write here, and the ends of replaced ones
+ *     v1/<cluster>/revoked/<node>.json             tells a host that it was revoked
  *     v1/<cluster>/v/<id of a base>/<time>-<node>.json   a proof: the record of a test restore
  *     v1/<cluster>/pins/<id>/<n>.json              marks a checkpoint that is being restored
  *     v1/<cluster>/trash/<time>-<by>.json          a trash list: what is deleted a day later
@@ -165,6 +166,14 @@ export function generationOfKey(key: string): number | undefined {
 
 export function finishedKey(cluster: string, generation: number): string {
   return `${clusterPrefix(cluster)}finished/${String(generation).padStart(10, "0")}.json`;
+}
+
+export function noticePrefix(cluster: string): string {
+  return `${clusterPrefix(cluster)}revoked/`;
+}
+
+export function noticeKey(cluster: string, node: string): string {
+  return `${noticePrefix(cluster)}${node}.json`;
 }
 
 export function ownerPrefix(cluster: string): string {

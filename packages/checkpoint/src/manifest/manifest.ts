@@ -51,7 +51,8 @@ const manifestSchema = z.object({
   /** The checkpoint that a delta applies to; null for a base. */
   parent: z.string().nullable(),
   takenAtMs: count,
-  by: z.object({ node: z.string(), origin }),
+  /** `authority` is the fingerprint behind the node's certificate. Plaintext agents and earlier releases name none. */
+  by: z.object({ node: z.string(), origin, authority: z.string().optional() }),
   /** The release of Patina that took it. */
   app: z.string(),
   schema: z.object({ hash: z.string(), sql: z.string() }),
@@ -77,7 +78,7 @@ export interface CheckpointFacts {
   readonly parent: string | null;
   readonly generation: number;
   readonly takenAtMs: number;
-  readonly by: { readonly node: string; readonly origin: OriginId };
+  readonly by: { readonly node: string; readonly origin: OriginId; readonly authority?: string | undefined };
   readonly app: string;
   readonly schema: { readonly hash: string; readonly sql: string };
   readonly holdings: Holdings;
@@ -96,7 +97,11 @@ export function buildManifest(cluster: string, facts: CheckpointFacts, described
     level: facts.level,
     parent: facts.parent,
     takenAtMs: facts.takenAtMs,
-    by: { node: facts.by.node, origin: facts.by.origin },
+    by: {
+      node: facts.by.node,
+      origin: facts.by.origin,
+      ...(facts.by.authority === undefined ? {} : { authority: facts.by.authority }),
+    },
     app: facts.app,
     schema: { hash: facts.schema.hash, sql: facts.schema.sql },
     holdings: writtenHoldings(facts.holdings),

@@ -3,8 +3,8 @@
  * every disk and host. This guards against a wrong URL; the store's own permissions and signing guard against attackers.
  */
 import { AppError, originNode } from "@patina/base";
-import { z } from "zod";
 import type { ObjectStore } from "../object-store.js";
+import { endedIn, type OwnerRecord, ownerRecordSchema, replacedBy } from "./authority-history.js";
 import { ifReadable } from "./branches.js";
 import { canonicalBytes } from "./canonical-json.js";
 import { listCheckpoints } from "./catalog.js";
@@ -15,6 +15,8 @@ import { ownerKey, ownerPrefix } from "./keys.js";
 export interface Claimant {
   /** Fingerprints of the authorities that it trusts for the cluster. There are two while one replaces the other. */
   readonly authorities: readonly string[];
+  /** The authority behind an agent's own certificate. */
+  readonly issuer?: string | undefined;
   /** Present and former members. Empty if it cannot know them. */
   readonly nodes: readonly string[];
 }
@@ -22,14 +24,13 @@ export interface Claimant {
 /** `unproven`: an earlier release wrote the checkpoints without naming their fleet, and none of the claimant's members is in them. */
 export type Standing = "own" | "unproven" | "foreign";
 
-const ownerSchema = z.object({ authorities: z.array(z.string()) });
-
 /** The newest checkpoints in which a claimant's members are looked for. One alone may be damaged, or of an isolated agent. */
 const SEARCHED_MAX = 8;
 /** Each further try means that somebody else has just written a record. */
 const CLAIM_TRIES_MAX = 5;
 
 interface Owners {
+  readonly records: readonly OwnerRecord[];
   readonly authorities: ReadonlySet<string>;
   /** The number of the next record. */
   readonly next: number;
@@ -40,7 +41,16 @@ export async function standingOf(objects: ObjectStore, cluster: string, claimant
   return judge(objects, cluster, claimant, await readOwners(objects, cluster));
 }
 
-/** If the store is the claimant's, or `isForced`, records those of its authorities that the store does not know yet. */
+/** All authorities that the cluster has had, and when rotations ended them. Only reads. */
+export async function authoritiesOf(
+  objects: ObjectStore,
+  cluster: string,
+): Promise<{ known: ReadonlySet<string>; ended: ReadonlyMap<string, number> }> {
+  const { authorities, records } = await readOwners(objects, cluster);
+  return { known: authorities, ended: endedIn(records) };
+}
+
+/** If the store is the claimant's, or `isForced`, records its new authorities, and those that an agent has given up. */
 export async function claimStore(
   objects: ObjectStore,
   cluster: string,
@@ -51,8 +61,13 @@ export async function claimStore(
   for (let tries = 0; tries < CLAIM_TRIES_MAX; tries++) {
     const owners = await readOwners(objects, cluster);
     const standing = isForced ? "own" : await judge(objects, cluster, claimant, owners);
-    if (standing !== "own" || authorities.every((it) => owners.authorities.has(it))) return standing;
-    const record = canonicalBytes({ fmt: 1, authorities: [...authorities] });
+    const replaced = claimant.issuer === undefined ? [] : replacedBy(authorities, owners.records);
+    const adopted = isForced && authorities.some((it) => endedIn(owners.records).has(it));
+    const isNews = adopted || replaced.length > 0 || authorities.some((it) => !owners.authorities.has(it));
+    if (standing !== "own" || !isNews) return standing;
+    const nowMs = Math.floor(await objects.now());
+    const ended = Object.fromEntries(replaced.map((it) => [it, nowMs]));
+    const record = canonicalBytes({ fmt: 1, authorities: [...authorities], ended, adopted });
     if ((await objects.putIfAbsent(ownerKey(cluster, owners.next), record)) === "created") return standing;
   }
   throw new AppError("checkpoint-conflict", `others keep claiming ${cluster} in ${objects.url}`, {
@@ -74,7 +89,7 @@ async function judge(objects: ObjectStore, cluster: string, claimant: Claimant, 
 
 /** A damaged record counts as none: the members then prove themselves by their checkpoints. */
 async function readOwners(objects: ObjectStore, cluster: string): Promise<Owners> {
-  const authorities = new Set<string>();
+  const records: OwnerRecord[] = [];
   let last = 0;
   for (const { key } of await objects.list(ownerPrefix(cluster))) {
     last = Math.max(last, Number(/(\d+)\.json$/.exec(key)?.[1] ?? 0));
@@ -82,9 +97,9 @@ async function readOwners(objects: ObjectStore, cluster: string): Promise<Owners
       if (thrown instanceof AppError && thrown.code === "checkpoint-forged") return undefined;
       throw thrown;
     });
-    for (const each of ownerSchema.safeParse(bytes && jsonIn(bytes)).data?.authorities ?? []) authorities.add(each);
+    records.push(ownerRecordSchema.safeParse(bytes && jsonIn(bytes)).data ?? { authorities: [] });
   }
-  return { authorities, next: last + 1 };
+  return { records, authorities: new Set(records.flatMap((it) => it.authorities)), next: last + 1 };
 }
 
 export function foreignStore({ url }: Pick<ObjectStore, "url">, cluster: string): AppError {

@@ -33,7 +33,7 @@ const manifest = named("Manifest", () =>
     level: level(),
     parent: z.string().nullable().describe("The checkpoint that a delta applies to."),
     takenAtMs: z.int(),
-    by: z.object({ node: z.string(), origin: z.string() }),
+    by: z.object({ node: z.string(), origin: z.string(), authority: z.string().optional() }),
     app: z.string().describe("The release of Patina that took it."),
     schema: z.object({ hash: z.string(), sql: z.string() }),
     holdings: z.record(z.string(), z.string()).describe("The versions held of each origin, such as `1-4,7`."),

@@ -44,6 +44,8 @@ export const FINDINGS = {
   "unfinished-shutdown": "problem",
   "abandoned-rows": "warning",
   "wrong-clock": "problem",
+  "future-stamps": "problem",
+  "shut-out": "problem",
   "unconfirmed-clock": "warning",
   "overloaded-host": "warning",
   drained: "note",

@@ -4,7 +4,7 @@
  */
 import { originNode, usableApi } from "@patina/base";
 import type { Member } from "@patina/membership";
-import type { CheckpointService } from "@patina/recovery";
+import { type CheckpointService, futureStampsFault } from "@patina/recovery";
 import { everySeconds, type Stop, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import type { AgentDriver } from "../agent-driver.js";
@@ -104,7 +104,9 @@ export function watchSetup(
     api,
   }: { gossip: Pick<DaemonConfig["gossip"], "address" | "advertise">; api: { advertise?: string | undefined } },
   driver: Pick<AgentDriver, "agent" | "members" | "membership" | "slowdown" | "store">,
-  checkpoints: Pick<CheckpointService, "separateStore" | "ownership" | "status" | "generations"> | undefined,
+  checkpoints:
+    | Pick<CheckpointService, "separateStore" | "ownership" | "status" | "generations" | "clock" | "shutOut">
+    | undefined,
   log: SetupFaultsOptions["log"],
 ): SetupFaults {
   const faults = new SetupFaults({
@@ -114,6 +116,9 @@ export function watchSetup(
     others: {
       "separate-store": () => checkpoints?.separateStore.fault,
       "foreign-store": () => checkpoints?.ownership.fault,
+      "shut-out": () => checkpoints?.shutOut.fault,
+      "future-stamps": () =>
+        futureStampsFault(driver.store, Math.max(systemNow().wallMs, checkpoints?.clock.estimateMs() ?? 0)),
       "unreadable-store": () => checkpoints?.generations.fault,
       "failing-checkpoints": () => checkpoints?.status.fault,
       "unusable-api": () => apiFault(api.advertise),

@@ -58,6 +58,7 @@ export async function openNextGeneration(
     floor: String(floorOf(opening, atMs)),
     atMs,
     by: `patina ${reason}`,
+    ...(plan.refused === undefined ? {} : { refused: plan.refused }),
     resume: JSON.stringify({ request: requestOf(restore), plan }),
   });
 }

@@ -21,13 +21,15 @@ import {
 import { mapLimited } from "@patina/fleet";
 import { becomeImage, createImage, prepareSuccession, takeDelta } from "@patina/store";
 import { newNodeId } from "@patina/system";
-import { tipOf, withRestoredState } from "../restoring/restore-aside.js";
+import { tipOf } from "../restoring/guarded-search.js";
+import { withRestoredState } from "../restoring/restore-aside.js";
 import { factsOfCheckpoint } from "../taking/facts.js";
 import type { AskedAgent } from "./agents.js";
 import { readOnly, testRestorePrefix } from "./checkpoint-store.js";
 import { createFreshIndex } from "./fresh-index.js";
+import { bringToPresent, presentMs } from "./present-stamps.js";
 import type { RestoreCluster } from "./request.js";
-import { presentOrders, type TokenWitness, validTokens, witnessAt, witnessIn } from "./tokens.js";
+import { presentOrders, revokedHostsAt, type TokenWitness, validTokens, witnessAt, witnessIn } from "./tokens.js";
 
 interface Data {
   /** A temporary file. */
@@ -35,6 +37,9 @@ interface Data {
   /** None for a rebuilt index. */
   readonly branches: readonly Chain[];
   readonly damaged: readonly Damaged[];
+  readonly refused: readonly string[];
+  /** Stamps from the future were lowered. */
+  readonly isRestamped: boolean;
 }
 
 export interface Opening extends Data {
@@ -54,10 +59,12 @@ export async function withOpening<T>(
   use: (opening: Opening) => Promise<T>,
 ): Promise<T> {
   const isCopy = restore.source !== undefined;
-  return withData(restore, objects, async (data) => {
+  return withData(restore, objects, running, async (data) => {
     const witnesses = await tokenWitnesses(restore, objects, running, data);
     const isKnown = witnesses.length > 0 || isCopy;
-    const [tokens, orders] = isKnown ? [validTokens(witnesses), presentOrders(witnesses)] : [];
+    const [tokens, orders] = isKnown
+      ? [validTokens(witnesses), presentOrders(witnesses, await presentMs(objects))]
+      : [];
     // Running agents are back in seconds, and their machines must not count as down meanwhile.
     const members = new Set(running.map(({ node }) => node));
     const atMs = Math.floor(await objects.now());
@@ -73,7 +80,12 @@ export async function withOpening<T>(
   });
 }
 
-async function withData<T>(restore: RestoreCluster, own: ObjectStore, use: (data: Data) => Promise<T>): Promise<T> {
+async function withData<T>(
+  restore: RestoreCluster,
+  own: ObjectStore,
+  running: readonly AskedAgent[],
+  use: (data: Data) => Promise<T>,
+): Promise<T> {
   const { cluster, from: which, source, mode, say, onProgress } = restore;
   const prefix = testRestorePrefix();
   if (which !== undefined) {
@@ -85,9 +97,11 @@ async function withData<T>(restore: RestoreCluster, own: ObjectStore, use: (data
         hint: "Nothing was changed. Name an earlier checkpoint by its id.",
       });
     };
-    return withRestoredState(
-      { objects, cluster, which, prefix, onDamaged, onProgress: (at) => onProgress(cluster, at) },
-      use,
+    const distinct = new Map(running.map(({ lastingDigest, api }) => [lastingDigest, api]));
+    const revoked = (await mapLimited([...distinct.values()], async (api) => revokedHostsAt(api, cluster))).flat();
+    const wanted = { objects, cluster, which, prefix, revoked, say };
+    return withRestoredState({ ...wanted, onDamaged, onProgress: (at) => onProgress(cluster, at) }, async (state) =>
+      use({ ...state, isRestamped: await bringToPresent(wanted, state, await presentMs(own)) }),
     );
   }
   const dir = await mkdtemp(prefix);
@@ -97,7 +111,7 @@ async function withData<T>(restore: RestoreCluster, own: ObjectStore, use: (data
     if (restore.isDryRun === true)
       createImage(database, { name: cluster, schemaSql: "", rows: [] }, { node: newNodeId(), wallMs });
     else await createFreshIndex(database, restore, wallMs);
-    return await use({ database, branches: [], damaged: [] });
+    return await use({ database, branches: [], damaged: [], refused: [], isRestamped: false });
   } finally {
     await rm(dir, { recursive: true, force: true });
   }
@@ -130,13 +144,16 @@ async function tokenWitnesses(
   return witnesses;
 }
 
-/** Uploads only the difference to its parent, unless branches were merged: that can change rows without a new version. */
+/** Uploads only the difference to its parent, unless branches were merged or stamps lowered: that can change rows without a new version. */
 export async function storeOpening(
   objects: ObjectStore,
-  { database, branches, parent, origin, atMs }: Opening,
+  { database, branches, parent, origin, atMs, isRestamped }: Opening,
 ): Promise<Manifest> {
   const deltaPath = `${database}.delta`;
-  const delta = parent && branches.length === 1 ? takeDelta(database, manifestHoldings(parent), deltaPath) : undefined;
+  const delta =
+    parent && branches.length === 1 && !isRestamped
+      ? takeDelta(database, manifestHoldings(parent), deltaPath)
+      : undefined;
   const { path, image, ...occasion } =
     parent !== undefined && delta?.kind === "delta"
       ? { path: deltaPath, image: delta.facts, level: "d0" as const, parent }

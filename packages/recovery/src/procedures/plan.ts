@@ -3,7 +3,7 @@ import { PatinaClient } from "@patina/api/client";
 import { OPENING } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { describeImage, parseSchema, quoteName } from "@patina/store";
-import { tipOf } from "../restoring/restore-aside.js";
+import { tipOf } from "../restoring/guarded-search.js";
 import type { AskedAgent } from "./agents.js";
 import type { Opening } from "./opening.js";
 import type { RestoreCluster, RestorePlan } from "./request.js";
@@ -15,7 +15,7 @@ const COUNTING_MAX = 4;
 
 export async function planOf(
   { cluster }: RestoreCluster,
-  { database, branches, damaged, parent, atMs }: Opening,
+  { database, branches, damaged, refused, parent, atMs }: Opening,
   running: readonly AskedAgent[],
   generation: number,
 ): Promise<RestorePlan> {
@@ -33,6 +33,7 @@ export async function planOf(
     checkpoint,
     merged,
     damaged: [...damaged],
+    ...(refused.length === 0 ? {} : { refused: [...refused] }),
     takenAt: checkpoint === null ? null : new Date(takenAtMs).toISOString(),
     lostSeconds: Math.max(0, Math.round((atMs - takenAtMs) / 1000)),
     checkpoints: manifests.length,

@@ -37,6 +37,8 @@ export const planSchema = z.object({
   merged: z.array(z.string()),
   /** Checkpoints that could not be restored. Their writes are missing. */
   damaged: z.array(z.object({ checkpoint: z.string(), reason: z.string() })),
+  /** The last checkpoints of hosts that were shut out. Their later writes are put aside. */
+  refused: z.array(z.string()).optional(),
   takenAt: z.string().nullable(),
   /** The checkpoint's age. Writes of that time are lost, if there were any. */
   lostSeconds: z.number(),

@@ -11,6 +11,7 @@ import { interruptedPlan, markFinished, nextGeneration, openNextGeneration } fro
 import { startLocalAgents } from "./local-agents.js";
 import { storeOpening, withOpening } from "./opening.js";
 import { planOf } from "./plan.js";
+import { presentMs, storeIfAhead } from "./present-stamps.js";
 import type { RestoreCluster, RestoredCluster } from "./request.js";
 import { waitForRouters } from "./routers.js";
 import { refuseOtherStore } from "./same-store.js";
@@ -33,6 +34,8 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
   if (plan === undefined) {
     await refuseUnfit(restore, running);
     const generation = await nextGeneration(restore, objects, running);
+    const wantsLatest = restore.mode === "replace" && restore.from === "latest" && restore.source === undefined;
+    if (wantsLatest && !isDryRun) await storeIfAhead(running, await presentMs(objects), say);
     say("building and checking the new state on this host");
     plan = await withOpening(restore, objects, running, async (opening) => {
       const planned = await planOf(restore, opening, running, generation);

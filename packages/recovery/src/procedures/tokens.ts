@@ -2,6 +2,7 @@
 import { PatinaClient } from "@patina/api/client";
 import { asAppError, Ranges, type RowWrite } from "@patina/base";
 import { ORDERS, queryImage, TOKENS } from "@patina/store";
+import { REVOKED_HOSTS, type RevokedHost, revokedHostsIn } from "../restoring/admission.js";
 
 /** What one copy of the present generation knows. */
 export interface TokenWitness {
@@ -42,13 +43,13 @@ export function countTokens(database: string): number {
   return Number(queryImage(database, `SELECT count(*) FROM ${TOKENS.rows} WHERE id NOT LIKE '%:%'`)[0]?.[0]);
 }
 
-/** The orders in force. Of two copies of an order, the later one counts. */
-export function presentOrders(witnesses: readonly TokenWitness[]): RowWrite["values"][] {
+/** The orders in force. Of two copies of an order, the later one counts. None is dated after `nowMs`. */
+export function presentOrders(witnesses: readonly TokenWitness[], nowMs: number): RowWrite["values"][] {
   const rows = witnesses.flatMap(({ orders = [] }) => orders.map((row) => row.map(String)));
   const oldestFirst = rows.toSorted((a, b) => Number(BigInt(a[4] ?? 0) - BigInt(b[4] ?? 0)));
   const latest = new Map(oldestFirst.map((row) => [JSON.stringify(row.slice(0, 2)), row]));
   return [...latest.values()].flatMap(([worker = "", kind = "", active, detail = "", , at = "0"]) =>
-    active === "0" ? [] : [{ worker, kind, active: 1n, detail, at: BigInt(at) }],
+    active === "0" ? [] : [{ worker, kind, active: 1n, detail, at: BigInt(Math.min(Number(at), nowMs)) }],
   );
 }
 
@@ -67,6 +68,18 @@ export async function witnessAt(api: string): Promise<TokenWitness[]> {
     // Holdings first: otherwise a token that arrives in between would look revoked.
     const witness = witnessOf(await query(HOLDINGS), await query(TOKEN_ROWS));
     return [{ ...witness, orders: (await query(HAS_ORDERS)).length === 0 ? [] : await query(ORDER_ROWS) }];
+  } catch (thrown) {
+    if (asAppError(thrown).code === "agent-unreachable") return [];
+    throw thrown;
+  }
+}
+
+/** The hosts of `cluster` that an agent knows to be revoked. Nothing in the same cases. */
+export async function revokedHostsAt(api: string, cluster: string): Promise<RevokedHost[]> {
+  const client = new PatinaClient(api);
+  try {
+    if ((await client.query(HAS_TOKENS)).rows.length === 0) return [];
+    return revokedHostsIn((await client.query(REVOKED_HOSTS)).rows, cluster);
   } catch (thrown) {
     if (asAppError(thrown).code === "agent-unreachable") return [];
     throw thrown;

@@ -11,6 +11,7 @@ import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError, asAppError, messageOf } from "@patina/base";
 import {
+  authoritiesOf,
   chainBytes,
   ChainSearch,
   completeRestore,
@@ -39,7 +40,9 @@ import { generationIn, revokedIn, revokeIn, salvage } from "@patina/store";
 import { newNodeId, whyUnreachable } from "@patina/system";
 import { adoptChain } from "./adopt-chain.js";
 import { takeEndedMark } from "./ended-mark.js";
-import { mergeBranches, tipOf } from "./restore-aside.js";
+import { GuardedSearch, tipOf } from "./guarded-search.js";
+import { salvageRefused } from "./refused-rows.js";
+import { mergeBranches, mergeRelayed } from "./restore-aside.js";
 
 export interface Start {
   readonly objects: ObjectStore | undefined;
@@ -53,6 +56,8 @@ export interface Start {
   readonly seeds?: readonly string[];
   /** For a caller that keeps asking the store: a node with data starts with it after this time, or after any error of the store or its key. */
   readonly lookWithinMs?: number;
+  /** The time that the agent believes. It counts if the store's clock is behind it. */
+  readonly wallMs?: () => number;
   /** The node starts without the store's answer. */
   readonly onUnread?: (reason: string) => void;
   /** A checkpoint cannot be restored. */
@@ -126,7 +131,7 @@ async function generationToBegin(
   return now ?? { generation: FIRST_GENERATION, opened: undefined };
 }
 
-async function answerWithin<T>(answer: Promise<T>, ms: number | undefined, { url }: ObjectStore): Promise<T> {
+export async function answerWithin<T>(answer: Promise<T>, ms: number | undefined, { url }: ObjectStore): Promise<T> {
   if (ms === undefined) return answer;
   const answered = new AbortController();
   const late = delay(ms, undefined, { signal: answered.signal }).then(() => {
@@ -177,17 +182,30 @@ async function beginFromIntact(
   const search = new ChainSearch(objects, cluster, candidates, ({ checkpoint, reason }) => {
     onDamaged?.(checkpoint, reason);
   });
-  for (let branches = await search.next(); branches !== undefined; branches = await search.next()) {
+  const guard = new GuardedSearch(search, {
+    cluster,
+    clock: { nowMs, behindMs: Math.max(0, (start.wallMs?.() ?? 0) - nowMs) },
+    ended: (await authoritiesOf(objects, cluster)).ended,
+    revoked: [],
+    findMembers: async () => isAnyRunning(start.seeds ?? []),
+    hasOpening: typeof now.opened?.manifestId === "string",
+    say: (message) => start.say(message, {}),
+  });
+  for (let branches = await guard.next(); branches !== undefined; branches = await guard.next()) {
     try {
-      await beginFrom({ ...start, objects, ...inOrder(branches, now.opened), fence });
+      await beginFrom({ ...start, objects, ...inOrder(branches, now.opened), fence, guard });
       return true;
     } catch (thrown) {
-      search.reject(tipOf(branches[0]).id, thrown);
+      guard.reject(branches, thrown);
     }
   }
   const { opened } = now;
   if (opened === undefined || opened.manifestId === null) return false;
-  return beginFromOpening(start, objects, { opened, fence, hasOwn: own.length > 0 });
+  return beginFromOpening(start, objects, { opened, fence, hasOwn: own.length > 0, refused: refusedBy(guard) });
+}
+
+function refusedBy(guard: GuardedSearch | undefined): string[] {
+  return guard?.refused.map((chain) => tipOf(chain).id) ?? [];
 }
 
 /** If the generation's opening is a branch, the node starts from that one, since only that sets up the generation's fence. */
@@ -201,12 +219,17 @@ function inOrder(branches: Branches, opened: GenerationRecord | undefined): Pick
 async function beginFromOpening(
   start: Start,
   objects: ObjectStore,
-  from: { readonly opened: GenerationRecord; readonly fence: Manifest | undefined; readonly hasOwn: boolean },
+  from: {
+    readonly opened: GenerationRecord;
+    readonly fence: Manifest | undefined;
+    readonly hasOwn: boolean;
+    readonly refused: readonly string[];
+  },
 ): Promise<boolean> {
-  const { opened, fence, hasOwn } = from;
+  const { opened, fence, hasOwn, refused } = from;
   try {
     const chain = await readChain(objects, start.cluster, opened.manifestId ?? "");
-    await beginFrom({ ...start, objects, branches: [chain], opened, fence });
+    await beginFrom({ ...start, objects, branches: [chain], opened, fence, refused });
     return true;
   } catch (thrown) {
     if (!isDamage(thrown)) throw thrown;
@@ -250,6 +273,10 @@ export interface BeginFrom extends Pick<Start, "nodeDir" | "say"> {
   readonly opened?: GenerationRecord;
   /** The old directory's rows beyond this checkpoint are saved to a file. */
   readonly fence?: Manifest | undefined;
+  /** Has chosen the branches. */
+  readonly guard?: GuardedSearch;
+  /** Checkpoints whose further rows are put aside. Default: those that `guard` has refused. */
+  readonly refused?: readonly string[];
   readonly onProgress?: OnProgress;
 }
 
@@ -258,7 +285,7 @@ export interface BeginFrom extends Pick<Start, "nodeDir" | "say"> {
  * there was one; its `salvage.ndjson` has the rows that the checkpoint lacks.
  */
 export async function beginFrom(begin: BeginFrom): Promise<string | undefined> {
-  const { objects, nodeDir, branches, opened, fence, say, onProgress } = begin;
+  const { objects, nodeDir, branches, opened, fence, say, onProgress, guard, refused = refusedBy(guard) } = begin;
   const [chain] = branches;
   const newest = tipOf(chain);
   const generation = opened?.generation ?? newest.generation;
@@ -273,7 +300,10 @@ export async function beginFrom(begin: BeginFrom): Promise<string | undefined> {
     isDone: (image) => generationIn(image) === generation,
     prepare: async (image, deltas) => {
       adoptChain(image, chain, deltas, opened);
-      await mergeBranches(image, branches, { objects, prefix: `${image}.branch-` });
+      const aside = { objects, prefix: `${image}.branch-` };
+      await mergeBranches(image, branches, aside, guard);
+      if (guard !== undefined) await mergeRelayed(image, guard, aside);
+      await salvageRefused(objects, image, [...refused, ...(opened?.refused ?? [])], say);
       revokeIn(image, revocationsIn(nodeDir, say), { node: newNodeId(), wallMs: Math.floor(await objects.now()) });
       await keepOwnFiles(nodeDir, dirname(image));
       if (fence !== undefined) salvageInto(nodeDir, fence, say, image);

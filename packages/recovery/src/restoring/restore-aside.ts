@@ -4,11 +4,11 @@
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { must } from "@patina/base";
-import { mergeImages } from "@patina/store";
+import { copyTokens, mergeImages, mergeOrigins } from "@patina/store";
+import { newNodeId } from "@patina/system";
 import {
+  authoritiesOf,
   type Branches,
-  type Chain,
   type OnProgress,
   type Damaged,
   DATABASE_FILE,
@@ -24,6 +24,8 @@ import {
   type VerifyReport,
 } from "@patina/checkpoint";
 import { adoptChain } from "./adopt-chain.js";
+import type { RevokedHost } from "./admission.js";
+import { GuardedSearch, tipOf } from "./guarded-search.js";
 import { removeGently } from "../remove-gently.js";
 
 export interface RestoreAside {
@@ -63,18 +65,38 @@ export async function restoreAside<T>(restore: RestoreAside, use: (database: str
   }
 }
 
-export function tipOf(chain: Chain): Manifest {
-  return must(chain.at(-1), "a checkpoint");
-}
-
-/** Adds the further branches to `database`, which was restored from the first. Throws like `restoreAside`. */
+/** Adds the further branches to `database`, which was restored from the first. Throws like `restoreAside` and `guard.confirm`. */
 export async function mergeBranches(
   database: string,
   branches: Branches,
   restore: Omit<RestoreAside, "chain">,
+  guard: GuardedSearch | undefined,
 ): Promise<void> {
-  for (const chain of branches.slice(1))
-    await restoreAside({ ...restore, chain }, (other) => mergeImages(database, other));
+  guard?.learn(database);
+  for (const chain of branches.slice(1)) {
+    await restoreAside({ ...restore, chain }, (other) => {
+      guard?.learn(other);
+      mergeImages(database, other);
+    });
+  }
+  guard?.confirm(branches);
+}
+
+/** A refused branch may have the only copy of other members' versions, and of its own host's revocation. Throws like `restoreAside`. */
+export async function mergeRelayed(
+  database: string,
+  guard: GuardedSearch,
+  restore: Omit<RestoreAside, "chain">,
+): Promise<void> {
+  // Running members have their versions whole, while the branch may have overwritten parts of them.
+  if (guard.hasMembers) return;
+  for (const chain of guard.refused) {
+    const editor = { node: newNodeId(), wallMs: Math.floor(await restore.objects.now()) };
+    await restoreAside({ ...restore, chain }, (other) => {
+      mergeOrigins(database, other, guard.admitsFrom(tipOf(chain)));
+      copyTokens(database, other, guard.revocations, editor);
+    });
+  }
 }
 
 export interface RestoreState extends Omit<RestoreAside, "chain"> {
@@ -82,6 +104,11 @@ export interface RestoreState extends Omit<RestoreAside, "chain"> {
   /** `latest` or a time, for everything that the store has up to then. An id selects only that checkpoint. */
   readonly which: string;
   readonly onDamaged?: (damaged: Damaged) => void;
+  /** Revocations that the checkpoints may lack. */
+  readonly revoked?: readonly RevokedHost[];
+  /** Leaves out checkpoints with later stamps. */
+  readonly stampsUntilMs?: number;
+  readonly say?: (message: string) => void;
 }
 
 export interface RestoredState {
@@ -90,6 +117,8 @@ export interface RestoredState {
   readonly branches: Branches;
   /** Checkpoints that were left out, because they cannot be restored. */
   readonly damaged: readonly Damaged[];
+  /** The last checkpoints of branches that were left out, because members would refuse their rows. */
+  readonly refused: readonly string[];
 }
 
 /** Returns what `use` makes of the most complete state that can be restored. Throws `checkpoint-damaged` if none can. */
@@ -98,17 +127,32 @@ export async function withRestoredState<T>(
   use: (state: RestoredState) => T | Promise<T>,
 ): Promise<T> {
   const search = await ChainSearch.from(restore.objects, restore.cluster, restore.which, restore.onDamaged);
-  for (let branches = await search.next(); branches !== undefined; branches = await search.next()) {
+  const { objects, cluster, revoked = [], stampsUntilMs = Infinity, say = () => undefined } = restore;
+  const { ended } = await authoritiesOf(objects, cluster);
+  const guard = new GuardedSearch(search, {
+    cluster,
+    revoked,
+    ended,
+    clock: { nowMs: stampsUntilMs, behindMs: 0 },
+    say,
+  });
+  for (let branches = await guard.next(); branches !== undefined; branches = await guard.next()) {
     const attempt = { isRestored: false };
     try {
       return await restoreAside({ ...restore, chain: branches[0] }, async (database) => {
-        await mergeBranches(database, branches, restore);
+        await mergeBranches(database, branches, restore, guard);
+        await mergeRelayed(database, guard, restore);
         attempt.isRestored = true;
-        return use({ database, branches, damaged: search.damaged });
+        return use({
+          database,
+          branches,
+          damaged: search.damaged,
+          refused: guard.refused.map((chain) => tipOf(chain).id),
+        });
       });
     } catch (thrown) {
       if (attempt.isRestored) throw thrown;
-      search.reject(tipOf(branches[0]).id, thrown);
+      guard.reject(branches, thrown);
     }
   }
   throw search.exhausted;

@@ -3,6 +3,7 @@
  *
  *   NODE_DIR/state.abandoned-N.ndjson                   an earlier release gave a database up
  *   NODE_DIR.replaced-by-generation-N/salvage.ndjson    an operator rolled the cluster back
+ *   NODE_DIR/salvage.refused-ID.ndjson                  a restore refused that checkpoint
  *   FILE.dismissed                                      the size and time of FILE when it was dismissed
  */
 import { createHash } from "node:crypto";

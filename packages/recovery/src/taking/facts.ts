@@ -6,6 +6,7 @@ import type { ImageFacts } from "@patina/store";
 export interface Taker {
   readonly node: string;
   readonly origin: string;
+  readonly authority?: string | undefined;
   readonly version: string;
 }
 
@@ -18,7 +19,7 @@ export interface Occasion {
 
 export function factsOfCheckpoint(
   { generation, schema, holdings, hlc, digest, tables }: ImageFacts,
-  { node, origin, version }: Taker,
+  { node, origin, authority, version }: Taker,
   { level, atMs, parent }: Occasion,
 ): CheckpointFacts {
   return {
@@ -27,7 +28,7 @@ export function factsOfCheckpoint(
     generation,
     // Servers of one object store differ slightly, and a child must not be older than its parent.
     takenAtMs: Math.max(parent?.takenAtMs ?? 0, Math.floor(atMs)),
-    by: { node, origin },
+    by: { node, origin, authority },
     app: version,
     schema,
     holdings: parseHoldings(holdings),

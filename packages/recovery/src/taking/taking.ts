@@ -38,6 +38,8 @@ export interface TakingOptions {
   readonly nodeDir: string;
   readonly databasePath: string;
   readonly nodeId: string;
+  /** The authority behind this node's present certificate. */
+  readonly authority?: () => string | undefined;
   readonly version: string;
   /** How often a delta is taken while nothing changes. */
   readonly heartbeatMs: number;
@@ -187,8 +189,8 @@ export class Taking {
   }
 
   get #taker(): Taker {
-    const { store, nodeId: node, version } = this.#options;
-    return { node, origin: store.origin, version };
+    const { store, nodeId: node, authority, version } = this.#options;
+    return { node, origin: store.origin, authority: authority?.(), version };
   }
 
   async #take(path: string, delta: ImageFacts, level: Level, parent: Manifest): Promise<Manifest> {

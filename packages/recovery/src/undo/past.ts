@@ -4,7 +4,8 @@ import type { Manifest } from "@patina/checkpoint";
 import { Database } from "@patina/sqlite";
 import { parseSchema, type Schema } from "@patina/store";
 import { readOnly, testRestorePrefix } from "../procedures/checkpoint-store.js";
-import { type RestoreState, tipOf, withRestoredState } from "../restoring/restore-aside.js";
+import { tipOf } from "../restoring/guarded-search.js";
+import { type RestoreState, withRestoredState } from "../restoring/restore-aside.js";
 
 export interface Past {
   /** Of the most complete branch, if several were merged. */

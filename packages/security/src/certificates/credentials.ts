@@ -74,6 +74,13 @@ export function fingerprintsOf(ca: string): string[] {
   return certificatesIn(ca, "ca").map(({ fingerprint256 }) => fingerprint256);
 }
 
+/** The fingerprint of the trusted authority behind the certificate, which may have signed it through a signer. */
+export function authorityOf({ ca, certificate }: CredentialTexts): string | undefined {
+  const chain = certificatesIn(certificate, "cert");
+  return authoritiesIn({ ca }).find((it) => chain.some((link) => link.checkIssued(it) && link.verify(it.publicKey)))
+    ?.fingerprint256;
+}
+
 function certificatesIn(pem: string, key: string): X509Certificate[] {
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
   if (blocks.length === 0) throw invalid(key, "it holds no certificate");

@@ -1,0 +1,106 @@
+/** Moves stamps from the future to the present. Rows change without a new version, so only a new generation may begin with the result. */
+import { type Hlc, must, originNode, type RowWrite } from "@patina/base";
+import type { Database } from "@patina/sqlite";
+import { Digest } from "../log/digest.js";
+import { Origins } from "../log/origins.js";
+import { encodeState, rowHash } from "../rows/row-codec.js";
+import { type Clock, eachRow } from "../rows/rows.js";
+import { readTombstone } from "../rows/tombstones.js";
+import { UnknownColumns } from "../rows/unknown-columns.js";
+import { UnknownRows } from "../rows/unknown-rows.js";
+import { RESERVED_PREFIX } from "../sql/reserved.js";
+import { quoteName } from "../sql/tokens.js";
+import { tablesOf } from "../tables/hidden.js";
+import { readMeta, type Table, writeMeta } from "../tables/layout.js";
+import { parseSchema } from "../tables/schema.js";
+
+const STAMPED_TABLES = ["origins", "tombstones", "quarantine", "app_high", "aside", "marks"];
+const STAMPED_META = ["floor", "horizon"];
+
+type Lowered = (hlc: Hlc) => Hlc;
+
+/** Stamps above `now` follow it tick by tick. They keep their order, which decides about dropped columns and hand-overs. */
+export function lowerStamps(db: Database, now: Hlc): void {
+  const places = [
+    ...STAMPED_TABLES.map((name) => [RESERVED_PREFIX + name, "hlc"] as const),
+    ...tablesIn(db).map(({ rowsTable }) => [quoteName(rowsTable), "_patina_hlc"] as const),
+  ];
+  const meta = STAMPED_META.map((key) => [key, BigInt(readMeta(db, key) ?? 0)] as const).filter(([, hlc]) => hlc > now);
+  const found = places.flatMap(
+    ([table, column]) =>
+      db
+        .prepare(`SELECT DISTINCT ${column} FROM ${table} WHERE ${column} > ?`)
+        .pluck()
+        .safeIntegers(true)
+        .all(now) as Hlc[],
+  );
+  const inOrder = [...new Set([...found, ...meta.map(([, hlc]) => hlc)])].sort((a, b) => Number(a - b));
+  const ticks = new Map(inOrder.map((hlc, at) => [hlc, now + BigInt(at + 1)]));
+  const lowered: Lowered = (hlc) => must(ticks.get(hlc), "a stamp from the future");
+  db.function("lowered", { safeIntegers: true }, (hlc) => lowered(hlc as Hlc));
+  db.transaction(() => {
+    rehash(db, now, lowered);
+    for (const [table, column] of places)
+      db.prepare(`UPDATE ${table} SET ${column} = lowered(${column}) WHERE ${column} > ?`).run(now);
+    for (const [key, hlc] of meta) writeMeta(db, key, String(lowered(hlc)));
+  })();
+}
+
+/** A row's hash covers its stamp. */
+function rehash(db: Database, now: Hlc, lowered: Lowered): void {
+  const [origins, digest, unknown] = [new Origins(db), new Digest(db), new UnknownRows(db)];
+  const replaceHash = (table: string, key: Uint8Array, clock: Omit<Clock, "hash">, state: Uint8Array): bigint => {
+    const stamp = { ...clock, origin: origins.originOf(clock.origin) };
+    const hash = rowHash(table, key, { ...stamp, hlc: lowered(stamp.hlc) }, state);
+    digest.add(table, key, hash - rowHash(table, key, stamp, state));
+    return hash;
+  };
+  for (const table of tablesIn(db)) {
+    const isRow = table.key.map((name) => `${quoteName(name)} = ?`).join(" AND ");
+    const update = db.prepare(`UPDATE ${quoteName(table.rowsTable)} SET _patina_hash = ? WHERE ${isRow}`);
+    const hashes = Array.from(rowsAfter(db, table, now), ({ key, keyBytes, clock, values, unknownColumns }) => [
+      replaceHash(table.name, keyBytes, clock, encodeState(table, values, unknownColumns)),
+      ...key,
+    ]);
+    for (const params of hashes) update.run(...params);
+  }
+  const update = db.prepare("UPDATE _patina_aside SET hash = ? WHERE tbl = ? AND key = ?");
+  for (const table of unknown.tables()) {
+    for (const { key, row } of Array.from(unknown.rows(db, table)))
+      if (row.clock.hlc > now) update.run(replaceHash(table, key, row.clock, row.state), table, key);
+  }
+  digest.flush(db);
+}
+
+/**
+ * The deletions of `sound` that a stamp above `now` has beaten in `db`. A deletion from before the writer's last right stamp is left out,
+ * since the writer has certainly created the row again after it.
+ */
+export function beatenDeletions(db: Database, sound: Database, now: Hlc): RowWrite[] {
+  const origins = new Origins(db);
+  const lastRight = sound
+    .prepare("SELECT max(hlc) FROM _patina_origins WHERE origin LIKE ? || '%'")
+    .pluck()
+    .safeIntegers(true);
+  const deletions: RowWrite[] = [];
+  for (const table of tablesIn(db).filter(({ name, isHidden }) => !isHidden && !name.startsWith(RESERVED_PREFIX))) {
+    for (const { key, keyBytes, clock } of rowsAfter(db, table, now)) {
+      const deleted = readTombstone(sound, table.name, keyBytes);
+      if (deleted?.epoch !== clock.epoch) continue;
+      const rightUntil = lastRight.get(originNode(origins.originOf(clock.origin))) as Hlc | null;
+      if (rightUntil === null || deleted.hlc <= rightUntil) continue;
+      const values = Object.fromEntries(table.key.map((name, at) => [name, key[at] ?? null]));
+      deletions.push({ table: table.name, values, deleted: true, asOwner: true });
+    }
+  }
+  return deletions;
+}
+
+function* rowsAfter(db: Database, table: Table, now: Hlc) {
+  for (const { clock, ...row } of eachRow(db, table, new UnknownColumns(db)))
+    if (clock !== undefined && clock.hlc > now) yield { ...row, clock };
+}
+
+function tablesIn(db: Database): Table[] {
+  return tablesOf(db, parseSchema(readMeta(db, "schema") ?? ""));
+}

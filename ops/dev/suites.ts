@@ -4,8 +4,8 @@ import { join } from "node:path";
 
 const HOMES = ["packages", "regional", "global", "ops"];
 const GENERATED = ["dist", "node_modules"];
-/** Tests that start fleets take most of the time. */
-const FLEET_TEST = /^ops\/e2e\/|\.network\./;
+/** Tests that start fleets, simulate them, or kill processes take most of the time. */
+const FLEET_TEST = /^ops\/(e2e|scenarios)\/|^ops\/sim\/src\/(?!explore\/)|\/src\/proof\/|\.(network|int)\./;
 /** The fleet tests of `npm test`: the three jobs, and the README's commands. */
 const QUICK_FLEET_TESTS = ["ops/e2e/src/setup/three-jobs.test.ts", "ops/e2e/src/setup/dev-fleet.test.ts"];
 /** CI runs the upgrade from the last release for every commit. */

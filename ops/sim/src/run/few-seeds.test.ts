@@ -11,17 +11,18 @@ test("the first seeds pass", { timeout: 120_000 }, () => {
   for (let seed = 1; seed <= SEEDS; seed++) expect(runSeed(seed).problems).toEqual([]);
 });
 
-test(
-  "members drop dependencies on a lost node's versions, even if all members have such dependencies",
-  { timeout: 120_000 },
-  () => {
-    const results = [10, 192, 33, 1028, 1807, 2234, 7715, 12143, 12724, 13521, 16691].map((seed) => runSeed(seed));
-    results.push(runSeed(1, { plan: lostWithEarlyChanges() }));
-    expect(results.flatMap(({ problems }) => problems)).toEqual([]);
-    const paths = results.flatMap((result) => result.paths);
-    expect(paths).toContain("what a lost node left owing was made up for");
+test.each([10, 192, 33, 1028, 1807, 2234, 7715, 12143, 12724, 13521, 16691])(
+  "seed %i, which once left a dependency open, passes",
+  (seed) => {
+    expect(runSeed(seed).problems).toEqual([]);
   },
 );
+
+test("members drop dependencies on a lost node's versions, even if all members have such dependencies", () => {
+  const { problems, paths } = runSeed(1, { plan: lostWithEarlyChanges() });
+  expect(problems).toEqual([]);
+  expect(paths).toContain("what a lost node left owing was made up for");
+});
 
 /** The last changes of a node wait for the others' clocks. It is lost, and they restart, so no copy of those changes is left. */
 function lostWithEarlyChanges(): Plan {

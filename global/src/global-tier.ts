@@ -87,6 +87,7 @@ export class GlobalTier {
     // A region without authorities is given up: its row stays, but its silence causes no alert.
     const expected = (): RegionState[] => [...rib.regions.values()].filter(({ region }) => borders.mayPublish(region));
     metrics.watchRegions(() => gradesOf(expected(), systemNow(), resolving.config));
+    watchLost(daemon, () => expected().filter(({ region }) => router.links.find(region)?.contact === "lost"));
     const planIntroductions = introduceRouters(daemon, expected);
     borders.onRead(planIntroductions);
     rib.followRegions(planIntroductions);
@@ -132,6 +133,19 @@ function watchLeftOut(
     if (size === 0) return undefined;
     return `placements ignore ${size} invalid rows of the index: \`patina quarantine list\` shows the reasons`;
   });
+}
+
+/** A restore may take a region away for a moment. */
+const REPORT_LOSS_AFTER_SECONDS = 10;
+
+/** A region may announce itself although its API is out of reach. */
+function watchLost(daemon: Daemon, lost: () => readonly RegionState[]): void {
+  const text = (): string | undefined => {
+    const names = lost().map(({ region }) => region);
+    if (names.length === 0) return undefined;
+    return `this router counts ${names.join(", ")} as lost, and sends that traffic to other regions: check that most agents run there, and that routers reach their API`;
+  };
+  daemon.watchFault("lost-region", text, REPORT_LOSS_AFTER_SECONDS);
 }
 
 /** Creates the map, which is empty until it is loaded. */

@@ -20,7 +20,7 @@ export interface Stream {
 
 const RETRY_MIN_MS = 100;
 const RETRY_MAX_MS = 5000;
-/** Agents send a sign of life every 15 s. A stream that is silent for longer than this is opened again. */
+/** Agents send a sign of life every 15 s. A stream that is silent for longer than this, or than its agent says, is opened again. */
 const SILENT_MAX_MS = 35_000;
 const OPEN_MAX_MS = 60_000;
 
@@ -111,11 +111,12 @@ async function* open(
     const response = await agents.fetch(url, next(), anyOf(signal, over.signal));
     if (response.status >= 300) throw errorIn(response, await response.text());
     clearTimeout(silence);
-    silence = abortAfter(SILENT_MAX_MS);
+    const silentMaxMs = Number(response.headers.get("patina-silent-max-ms")) || SILENT_MAX_MS;
+    silence = abortAfter(silentMaxMs);
     onOpen?.(response.headers);
     for await (const lines of linesOf(response)) {
       clearTimeout(silence);
-      silence = abortAfter(SILENT_MAX_MS);
+      silence = abortAfter(silentMaxMs);
       yield lines;
     }
   } finally {

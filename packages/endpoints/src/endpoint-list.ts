@@ -25,6 +25,7 @@ export interface RegionMachines {
   readonly out?: Out;
   /** Missing for a live region. */
   readonly contact?: Contact;
+  readonly ageMs?: number;
 }
 
 export interface EndpointRules {
@@ -48,6 +49,9 @@ export interface Endpoint {
   readonly health: "passing" | "critical";
 }
 
+/** Regions that fell silent within this time of each other are equally likely to run. */
+const LOST_TOGETHER_MS = 10_000;
+
 /** The column that names the worker in tables that do not say which one does. */
 export const WORKER_COLUMN = "worker";
 
@@ -62,7 +66,8 @@ export function endpointsToUse(regions: readonly RegionMachines[], rules: Endpoi
 /** For callers that follow the order: the endpoints to use, and behind them those of lost regions. */
 export function endpointsByRank(regions: readonly RegionMachines[], rules: EndpointRules): readonly Endpoint[] {
   const started = judgeAll(regions, rules).filter((it) => it.isStarted);
-  return [...toUse(started), ...started.filter(({ reason }) => reason === "region-lost")].map((it) => it.endpoint);
+  const isLast = ({ reason }: Judged): boolean => reason === "region-lost";
+  return [...toUse(started).filter((it) => !isLast(it)), ...started.filter(isLast)].map((it) => it.endpoint);
 }
 
 /** Whether `endpointsByRank` has it. */
@@ -82,8 +87,12 @@ export interface ListedMachine extends Endpoint {
   readonly check?: string;
 }
 
-/** Every machine with an address, in all regions or in one, for tools that also show those that get no traffic. */
-export function listMachines(regions: readonly RegionMachines[], rules: EndpointRules, only?: string): ListedMachine[] {
+/** Every machine with an address, in all regions or in some, for tools that also show those that get no traffic. */
+export function listMachines(
+  regions: readonly RegionMachines[],
+  rules: EndpointRules,
+  only?: string | readonly string[],
+): ListedMachine[] {
   const all = judgeAll(regions, rules, only);
   const used = new Set(toUse(all.filter((it) => it.isStarted)));
   return all.map((it) => {
@@ -102,7 +111,7 @@ export function reasonFor(region: RegionMachines, row: MachineRow): Reason | und
 export function whyOut(region: RegionMachines, row: MachineRow, rules: EndpointRules): string | undefined {
   const { id, reason } = standingOf({ ...region, row, hosts: region.hosts }, region.out, rules);
   const unmet = unmetIn(row, rules);
-  if (unmet !== undefined) return failedCheck(id, region.out) ?? `its ${unmet} is ${String(row[unmet])}`;
+  if (unmet !== undefined) return failedCheck(id, region.out) ?? `its ${unmet} is ${String(valueOf(row, unmet))}`;
   if (reason !== undefined) return REASON_TEXTS[reason];
   return addressOf(row, rules) === undefined ? `its ${rules.addressColumn} is empty or invalid` : undefined;
 }
@@ -123,25 +132,38 @@ interface Judged {
 
 function toUse(started: readonly Judged[]): readonly Judged[] {
   const passing = started.filter(({ reason }) => reason === undefined);
-  return passing.length > 0 ? passing : started.filter(({ reason }) => isLastResort(reason));
+  return passing.length > 0
+    ? passing
+    : started.filter(({ reason }) => isLastResort(reason) || reason === "region-lost");
 }
 
-function judgeAll(regions: readonly RegionMachines[], rules: EndpointRules, only?: string): Judged[] {
+function judgeAll(
+  regions: readonly RegionMachines[],
+  rules: EndpointRules,
+  only?: string | readonly string[],
+): Judged[] {
   const outs = new Map(regions.map(({ region, out }) => [region, out]));
+  const wanted = typeof only === "string" ? [only] : only;
   const all = placesOf(regions)
-    .filter(({ region }) => (only ?? region) === region)
+    .filter(({ region }) => wanted?.includes(region) ?? true)
     .flatMap((place) => judge(place, outs.get(place.region), rules) ?? []);
-  const lost = regions.filter(({ contact }) => contact === "lost").map(({ region }) => region);
+  const lost = regions.filter(({ contact }) => contact === "lost");
   return lost.length === 0 ? all : withLostRegions(all, lost);
 }
 
-/** Often only the way to a region's agents is broken. So its machines stay as they were unless another region can take their traffic. */
-function withLostRegions(all: Judged[], lost: readonly string[]): Judged[] {
-  const passes = ({ isStarted, reason }: Judged): boolean => isStarted && reason === undefined;
-  const isLost = ({ endpoint }: Judged): boolean => lost.includes(endpoint.region);
-  if (all.filter(passes).every(isLost)) return all;
+/**
+ * Often only the way to a region's agents is broken. So its machines stay as they were unless a better region can take their traffic:
+ * a live one, or one that was heard much later.
+ */
+function withLostRegions(all: Judged[], lost: readonly RegionMachines[]): Judged[] {
+  const ages = new Map(lost.map(({ region, ageMs = 0 }) => [region, ageMs]));
+  const silenceOf = ({ endpoint }: Judged): number => ages.get(endpoint.region) ?? -Infinity;
+  const usable = all.filter(({ isStarted, reason }) => isStarted && (reason === undefined || isLastResort(reason)));
+  const leastMs = usable.reduce((least, it) => Math.min(least, silenceOf(it)), Infinity);
   return all.map((it) =>
-    passes(it) && isLost(it) ? { ...it, reason: "region-lost", endpoint: { ...it.endpoint, health: "critical" } } : it,
+    it.isStarted && it.reason === undefined && silenceOf(it) > leastMs + LOST_TOGETHER_MS
+      ? { ...it, reason: "region-lost", endpoint: { ...it.endpoint, health: "critical" } }
+      : it,
   );
 }
 
@@ -176,10 +198,19 @@ function standingOf({ row, hosts }: PlacedMachine, out: Out | undefined, rules: 
 
 /** The first column without the value that the rules ask for. */
 function unmetIn(row: MachineRow, { only }: EndpointRules): string | undefined {
-  return Object.keys(only).find((column) => column in row && row[column] !== only[column]);
+  return Object.keys(only).find((column) => {
+    const value = valueOf(row, column);
+    return value !== undefined && value !== only[column];
+  });
 }
 
 function addressOf(row: MachineRow, { addressColumn }: EndpointRules): Address | undefined {
-  const text = row[addressColumn];
+  const text = valueOf(row, addressColumn);
   return typeof text === "string" ? parseAddress(text) : undefined;
+}
+
+/** SQL ignores the case of a column's name. */
+function valueOf(row: MachineRow, column: string): unknown {
+  if (column in row) return row[column];
+  return row[Object.keys(row).find((name) => name.toLowerCase() === column.toLowerCase()) ?? column];
 }

@@ -1,6 +1,6 @@
 /** The answer of `/v1/apps/:app/endpoints`, without its age: what a proxy needs of a placement. */
 import { AppError, hash32 } from "@patina/base";
-import { type Endpoint, type EndpointRules, isRanked, listMachines } from "@patina/endpoints";
+import { type Endpoint, type EndpointRules, isRanked, type ListedMachine, listMachines } from "@patina/endpoints";
 import { type Location, type Missing, type Near, nearestFirst, type Placement } from "@patina/router";
 import { tagsOf } from "@patina/view";
 import { resolveOptions } from "./resolve-options.js";
@@ -62,11 +62,7 @@ export function endpointList(
     return { app, result: "unknown", complete: false, missing: strangers };
   }
   const missing = placement.missing.length === 0 ? {} : { missing: placement.missing };
-  // With `regions`, each region is judged by itself: its machines are the last resort if all its workers are down.
-  const listed =
-    query.regions === undefined
-      ? listMachines(regions, rules)
-      : [...new Set(query.regions)].flatMap((region) => listMachines(regions, rules, region));
+  const listed = query.regions === undefined ? listMachines(regions, rules) : listNamed(regions, query.regions, rules);
   const used = listed.filter(isRanked);
   const isUntold = ({ region }: Missing): boolean =>
     (isWanted(region) || region.startsWith("(")) &&
@@ -78,8 +74,10 @@ export function endpointList(
   const place = new Map(regions.map(({ region }, at) => [region, at]));
   const turn = (it: Endpoint): number => (query.nearest === undefined ? 0 : hash32(`${seed} ${it.id}`));
   const ranked = used
-    .map(({ row, isStarted: _started, isUsed: _used, reason: _reason, check: _check, ...endpoint }) => ({
+    .map(({ row, isStarted: _started, isUsed, reason, check: _check, ...endpoint }) => ({
       endpoint,
+      isUsed,
+      isLast: reason === "region-lost",
       tags: tagsOf(row),
       turn: turn(endpoint),
     }))
@@ -87,13 +85,22 @@ export function endpointList(
     .sort((a, b) => {
       const byRegion =
         (place.get(a.endpoint.region) ?? regions.length) - (place.get(b.endpoint.region) ?? regions.length);
-      return byRegion || a.turn - b.turn || (a.endpoint.id < b.endpoint.id ? -1 : 1);
+      return (
+        Number(a.isLast) - Number(b.isLast) || byRegion || a.turn - b.turn || (a.endpoint.id < b.endpoint.id ? -1 : 1)
+      );
     });
   // A caller that asks for the nearest machines uses all of them, so a lost region does not fill up a short list.
-  const lost = new Set(regions.filter(({ contact }) => contact === "lost").map(({ region }) => region));
-  const live = ranked.filter(({ endpoint }) => !lost.has(endpoint.region));
+  const live = ranked.filter(({ isUsed }) => isUsed);
   const endpoints = (query.nearest !== undefined && live.length > 0 ? live : ranked)
     .slice(0, query.nearest)
     .map(({ endpoint, tags }) => (tags.length === 0 ? endpoint : { ...endpoint, tags }));
   return { app, result, complete, endpoints, ...missing };
+}
+
+/** A live region is judged by itself, so its machines are the last resort if all its workers are down. A lost one is compared with the others. */
+function listNamed(regions: Placement["regions"], named: readonly string[], rules: EndpointRules): ListedMachine[] {
+  return [...new Set(named)].flatMap((name) => {
+    const isLost = regions.some(({ region, contact }) => region === name && contact === "lost");
+    return listMachines(regions, rules, isLost ? named : name).filter(({ region }) => region === name);
+  });
 }

@@ -54,8 +54,8 @@ export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute
     const { pathname, search, searchParams } = new URL(c.req.url);
     const query = endpointsQuery(searchParams);
     const seen = await settled(view, c.req.param("app"));
-    const list = endpointList(seen.placement, query, { ...parts, places: view.regions });
-    const prepared = prepare(seen, list, query);
+    const { list, regions } = listWithin(seen, query, { ...parts, places: view.regions });
+    const prepared = prepare(seen, list, { ...query, regions });
     // Any number of unknown names would otherwise displace the texts of apps.
     if (list.result === "found") byUrl.set(pathname + search, prepared);
     const { status, json, headers = [] } = answerOf(prepared, monotonicMs(), c.req.header("if-none-match"));
@@ -74,9 +74,36 @@ export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute
     const nowMs = monotonicMs();
     if (!prepared.seen.isCurrent(nowMs)) return void byUrl.delete(url);
     const answer = answerOf(prepared, nowMs, ifNoneMatch(request));
-    onAnswered?.(answer.status === PLACEMENT_STATUS.unknown ? "unknown" : prepared.result);
+    // The list has become too old, but some of its regions may still be young enough.
+    if (answer.status === PLACEMENT_STATUS.unknown) return undefined;
+    onAnswered?.(prepared.result);
     return answer;
   };
+}
+
+/** Leaves out regions that are older than `max_age`, if another has a passing machine. `regions` are those whose age counts. */
+function listWithin(
+  seen: Seen,
+  query: EndpointsQuery,
+  parts: ListParts,
+): { list: EndpointList } & Pick<Prepared, "regions"> {
+  const [{ placement }, nowMs] = [seen, monotonicMs()];
+  const wanted = query.regions ?? placement.regions.map(({ region }) => region);
+  const old = wanted.filter((region) => seen.ageMs(nowMs, [region]) > query.maxAgeMs);
+  if (old.length > 0) {
+    const regions = placement.regions.map((it) => (old.includes(it.region) ? { ...it, instances: [] } : it));
+    const unnamed = old.filter((region) => !placement.missing.some((it) => it.region === region));
+    const missing = [
+      ...placement.missing,
+      ...unnamed.map((region) => ({ region, reason: "its machines are older than max_age" })),
+    ];
+    const list = endpointList({ ...placement, regions, missing, complete: false }, query, parts);
+    if (list.endpoints?.some(({ health }) => health === "passing") === true)
+      return { list, regions: wanted.filter((region) => !old.includes(region)) };
+  }
+  const list = endpointList(placement, query, parts);
+  const listed = [...new Set(list.endpoints?.map(({ region }) => region))];
+  return { list, regions: query.nearest !== undefined && listed.length > 0 ? listed : query.regions };
 }
 
 function prepare(seen: Seen, list: EndpointList, { maxAgeMs, regions }: EndpointsQuery): Prepared {

@@ -62,8 +62,9 @@ export const routerLinkConfig: LinkConfig = {
   pingEveryMs: 500,
   idlePingEveryMs: undefined,
   askTimeoutMs: 1500,
-  // By then every router has noticed a dead region, so its death does not move all workers.
-  compareEveryMs: 10_000,
+  // By then every router has noticed a dead region, so its death does not move all workers. And a worker leaves a router
+  // with a broken link before that router calls the region lost.
+  compareEveryMs: 6000,
 };
 
 export interface ViewConfig {

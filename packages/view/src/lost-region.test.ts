@@ -123,3 +123,17 @@ test("a worker's own region is lost only while it hears a router, but not its re
   fleet.set("down", "router-1");
   expect(await after(5)).toEqual(LIVE);
 });
+
+test("of two lost regions, the one that was heard much later keeps the traffic", async () => {
+  iad.state = "frozen";
+  await after(60);
+  fleet.set("frozen", "syd-1");
+  expect(await after(15)).toEqual(LOST);
+});
+
+test("a worker leaves a router whose own link is broken before any traffic moves", async () => {
+  fleet.addRouter();
+  await after(2);
+  fleet.refused.add("router-1>iad-1");
+  for (let step = 0; step < 60; step++) expect(await after(0.25)).toEqual(LIVE);
+});

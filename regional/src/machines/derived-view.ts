@@ -5,11 +5,13 @@ import { quoteName, type SqliteStore } from "@patina/store";
 export function derivedView(store: Pick<SqliteStore, "apps" | "columns">): string | undefined {
   const tables = store.apps.tables();
   if (tables.length === 0) return undefined;
-  const withState = tables.filter((table) => store.columns(table).includes("state"));
+  const has = (table: string, column: string): boolean =>
+    store.columns(table).some((name) => name.toLowerCase() === column);
+  const withState = tables.filter((table) => has(table, "state"));
   const rows = tables.map((table) => {
     const app = quoteName(store.apps.column(table) ?? "app");
     // Beside a table of machines, one without states and addresses has things like volumes, which must not attract traffic.
-    const assumed = withState.length === 0 || store.columns(table).includes("address") ? "'started'" : "'stopped'";
+    const assumed = withState.length === 0 || has(table, "address") ? "'started'" : "'stopped'";
     const state = withState.includes(table) ? "state" : assumed;
     return `SELECT ${app} AS app, ${state} IS 'started' AS serves FROM ${quoteName(table)}
       WHERE ${app} IS NOT NULL AND ${state} IS NOT 'destroyed'`;

@@ -109,3 +109,9 @@ test.each([
 ])("a view that can publish nothing is a fault: %s", (text, schema) => {
   expect(detailOf(schema).schemaFault).toContain(text);
 });
+
+test("without a view, apps may be numbers, and columns may have capitals", () => {
+  const jobs = "-- @app svc\nCREATE TABLE jobs (id TEXT NOT NULL PRIMARY KEY, svc INTEGER, State TEXT);\n";
+  const detail = detailOf(PODS + jobs, "INSERT INTO jobs VALUES ('1', 42, 'started'), ('2', 7, 'stopped')");
+  expect(["42", "7"].map((app) => detail.classOf(app))).toEqual(["serving", "standby"]);
+});

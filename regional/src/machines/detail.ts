@@ -102,7 +102,10 @@ export class Detail {
   }
 
   classOf(app: string): PlacementClass | "unreadable" | undefined {
-    const rows = this.#readView(`SELECT class FROM ${this.#source} WHERE app = ? LIMIT 1`, [app]);
+    const read = (name: SqlValue) => this.#readView(`SELECT class FROM ${this.#source} WHERE app = ? LIMIT 1`, [name]);
+    const asText = read(app);
+    // A union of tables compares a column of numbers with text without converting either.
+    const rows = asText.length === 0 && /^(0|[1-9]\d{0,17})$/.test(app) ? read(BigInt(app)) : asText;
     if (rows === "unreadable") return rows;
     const [row] = rows;
     return row === undefined ? undefined : classFrom(row[0]);

@@ -48,7 +48,7 @@ export class PlacementFinder {
     const here = part && placedHere(region, part);
     // It is not complete, because the other regions have not been asked.
     const own = here && this.#placement(app, [here], { complete: false, missing: [] });
-    const isLost = monotonicMs() >= source.ownRegionLostAtMs;
+    const isLost = link.failure === undefined && monotonicMs() >= source.ownRegionLostAtMs;
     if (!isLost && own?.endpoints?.some(({ health }) => health === "passing") === true) return own;
     const options = resolveOptions((name) => query.get(name) ?? undefined);
     const recalled = this.#recall(this.#follow(app), options);

@@ -54,6 +54,7 @@ test("a lost region comes last or is left out, also after restarts of the router
     for (const ask of ["endpoints", "resolve"] as const)
       expect(listOf(await patina[ask]("web", { near: "iad" }))).toEqual(["syd passing", "iad critical"]);
     expect(listOf(await patina.endpoints("web", { near: "iad", nearest: 3 }))).toEqual(["syd passing"]);
+    expect(listOf(await patina.endpoints("web", { regions: ["iad", "syd"] }))).toEqual(["syd passing", "iad critical"]);
     const resolver = new Resolver();
     resolver.setServers([fleet.host(name).dns]);
     expect(await resolver.resolve4(`web.${DNS_DOMAIN}`)).toEqual([inSyd?.ip]);
@@ -63,6 +64,11 @@ test("a lost region comes last or is left out, also after restarts of the router
     await expect.poll(() => xds.lists("web").at(-1), SOON).toEqual([`0 syd ${inSyd?.address}`, "1 iad"]);
   }
   for (const name of ["global-1", "fra-1"]) await expectLastAt(name);
+  const young = await clientAt("fra-1").endpoints("web", { maxAge: 5 });
+  expect([listOf(young), young.complete]).toEqual([["syd passing"], false]);
+  await expect
+    .poll(async () => (await fleet.host("global-1").readiness()).warnings?.join(), SOON)
+    .toContain("counts iad as lost");
   await fleet.killAgents("global");
   await fleet.host("fra-1").restart();
   await expectLastAt("fra-1");

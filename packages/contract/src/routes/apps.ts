@@ -57,7 +57,9 @@ export const appRoutes = declare({
       regions: REGIONS,
       tag: texts("Only machines with these tags."),
       nearest: whole("Only so many machines, the nearest first.", 1),
-      max_age: amount("Answers `unknown` instead of data that is older than so many seconds."),
+      max_age: amount(
+        "Leaves out regions that are older than so many seconds. Answers `unknown` if no passing machine is left.",
+      ),
     },
     headers: { "if-none-match": text("The ETag of the last list.") },
     answer: endpointList,

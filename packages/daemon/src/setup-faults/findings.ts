@@ -34,6 +34,7 @@ export const FINDINGS = {
   "expiring-certificate": "problem",
   "failing-renewal": "warning",
   "unreachable-routers": "problem",
+  "lost-region": "problem",
   "silent-registrar": "problem",
   "registrar-problems": "warning",
   "removed-worker": "problem",

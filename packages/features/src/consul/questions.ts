@@ -22,7 +22,7 @@ export type View = (instances: readonly Instance[], query: Query, name: string) 
 export const OF_ONE_APP: Readonly<Record<string, View>> = {
   "/v1/catalog/service/": (instances, query) => filtered(instances.map(flatOf), query),
   "/v1/health/service/": (instances, query) =>
-    filtered(instances.filter((it) => it.isUsed || !query.isPassing).map(entryOf), query),
+    filtered((query.isPassing ? passing(instances) : instances).map(entryOf), query),
   "/v1/health/checks/": (instances, query) => filtered(instances.map(stateCheck), query),
 };
 
@@ -95,6 +95,12 @@ export function select(catalog: Catalog, { dc, tags, nodeMeta }: Query, service:
       .filter(({ row }) => tags.every((wanted) => tagsOf(row).some((tag) => tag.toLowerCase() === wanted)))
       .map((machine) => ({ ...machine, app })),
   );
+}
+
+/** A tag may select only machines of a lost region, which are then the last resort. */
+function passing(instances: readonly Instance[]): Instance[] {
+  const used = instances.filter(({ isUsed }) => isUsed);
+  return used.length > 0 ? used : instances.filter(({ reason }) => reason === "region-lost");
 }
 
 function servicesOf(instances: readonly Instance[], { filter }: Query): Record<string, string[]> {

@@ -135,7 +135,7 @@ export class Assignments {
     const localities = localitiesOf(placement, { near, places: view.regions, rules, addressesOf });
     followed.hostNames = hostNames;
     if (this.#awaitsNames(followed) || localities === undefined) return;
-    const bytes = encodeAssignment(app, followed.returns.named(localities));
+    const bytes = encodeAssignment(app, followed.returns.named(localities, this.#parts.clock.now().wallMs));
     if (followed.bytes === undefined || Buffer.compare(bytes, followed.bytes) !== 0) followed.bytes = bytes;
     followed.isTrusted ||=
       followed.isWarm || (placement.complete && placement.regions.every(({ grade }) => grade === "live"));

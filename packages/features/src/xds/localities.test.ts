@@ -57,13 +57,15 @@ test("a lost region comes last, and has machines only as the last resort", () =>
   const lost: PlacedRegion = { ...region("iad", "10.0.0.1:1"), contact: "lost" };
   expect(listed(lost, region("fra", "10.0.0.2:1"))).toEqual(["fra 10.0.0.2:1", "iad"]);
   expect(listed(lost, region("fra", "10.0.0.2:1", "10.0.0.3:1!"))).toEqual(["fra 10.0.0.2:1 10.0.0.3:1!", "iad"]);
-  expect(listed(lost, region("fra", "10.0.0.3:1!"))).toEqual(["iad 10.0.0.1:1"]);
+  expect(listed(lost, region("fra", "10.0.0.3:1!"))).toEqual(["fra 10.0.0.3:1", "iad 10.0.0.1:1"]);
+  const lately: PlacedRegion = { ...region("fra", "10.0.0.2:1"), contact: "lost", ageMs: 10_000 };
+  expect(listed({ ...lost, ageMs: 60_000 }, lately)).toEqual(["fra 10.0.0.2:1", "iad"]);
 });
 
 test("a region returns under a new name after each loss", () => {
   const [returns, some] = [new Returns(), [{ ip: "10.0.0.1", port: 1, isHealthy: true }]];
   const names = [some, [], some, some, [], some].map(
-    (targets) => returns.named([{ region: "iad", targets }])[0]?.subZone,
+    (targets, wallMs) => returns.named([{ region: "iad", targets }], wallMs)[0]?.subZone,
   );
-  expect(names).toEqual([undefined, undefined, "return-1", "return-1", "return-1", "return-2"]);
+  expect(names).toEqual([undefined, undefined, "return-2", "return-2", "return-2", "return-5"]);
 });

@@ -46,20 +46,21 @@ export function localitiesOf(placement: Placement, viewpoint: Viewpoint): Locali
   for (const endpoint of used) add(endpoint, true);
   if (byRegion.size === 0 && used.some(({ port }) => port !== undefined)) return undefined; // No name has an address.
   // By the share of such machines, Envoy moves a part of a region's traffic to the next one.
-  for (const machine of listMachines(placement.regions, rules))
+  const machines = listMachines(placement.regions, rules);
+  for (const machine of machines)
     if (machine.isStarted && isLastResort(machine.reason) && byRegion.has(machine.region)) add(machine, false);
   return withLostEmptied(
     [...byRegion].map(([region, targets]) => ({ region, targets })),
-    placement,
+    new Set(machines.flatMap(({ region, isUsed }) => (isUsed ? region : []))),
   );
 }
 
 /**
  * Clients keep their connections to listed machines, and a host that has lost power resets them at the first request after its return.
- * So a lost region gets no machines while another has some. Its locality stays, or gRPC would keep it unchanged for 15 minutes.
+ * So a lost region gets no machines while another has passing ones. Its locality stays, or gRPC would keep it unchanged for 15 minutes.
  */
-function withLostEmptied(localities: Locality[], { regions }: Placement): Locality[] {
-  const isLost = ({ region }: Locality): boolean => regions.some((it) => it.region === region && it.contact === "lost");
+function withLostEmptied(localities: Locality[], inUse: ReadonlySet<string>): Locality[] {
+  const isLost = ({ region }: Locality): boolean => !inUse.has(region);
   return localities.every(isLost) ? localities : localities.map((it) => (isLost(it) ? { ...it, targets: [] } : it));
 }
 
@@ -69,15 +70,17 @@ function withLostEmptied(localities: Locality[], { regions }: Placement): Locali
  */
 export class Returns {
   readonly #emptied = new Set<string>();
-  readonly #counts = new Map<string, number>();
+  readonly #returnedMs = new Map<string, number>();
 
-  /** Call it with each list of one app. */
-  named(localities: readonly Locality[]): Locality[] {
+  /** Call it with each list of one app. The time keeps names from repeating at another agent, or after a restart. */
+  named(localities: readonly Locality[], wallMs: number): Locality[] {
     return localities.map((locality) => {
       const { region, targets } = locality;
       if (targets.length === 0) this.#emptied.add(region);
-      else if (this.#emptied.delete(region)) this.#counts.set(region, (this.#counts.get(region) ?? 0) + 1);
-      return this.#counts.has(region) ? { ...locality, subZone: `return-${this.#counts.get(region)}` } : locality;
+      else if (this.#emptied.delete(region)) this.#returnedMs.set(region, wallMs);
+      return this.#returnedMs.has(region)
+        ? { ...locality, subZone: `return-${this.#returnedMs.get(region)}` }
+        : locality;
     });
   }
 }

@@ -11,8 +11,10 @@ import type { Context } from "hono";
 import { stream } from "hono/streaming";
 import type { Watches } from "./watches.js";
 
-/** Clients open a stream again after 35 s of silence. A space before the next line disturbs no reader of JSON, as in live queries. */
-const KEEP_ALIVE_MS = 15_000;
+/** A space before the next line disturbs no reader of JSON, as in live queries. */
+const KEEP_ALIVE_MS = 4000;
+/** A client leaves this agent after such a silence. The agent may be lost with a region, whose loss others report by then. */
+const SILENT_MAX_MS = 10_000;
 
 export async function streamWatch(
   c: Context,
@@ -22,6 +24,7 @@ export async function streamWatch(
 ): Promise<Response> {
   const watcher = await watches.open(app, c.req.query("from"));
   c.header("content-type", "application/x-ndjson");
+  c.header("patina-silent-max-ms", String(SILENT_MAX_MS));
   return stream(c, async (out) => {
     out.onAbort(() => watcher.close());
     if (c.req.raw.signal.aborted) watcher.close(); // The client has left while the watch was opening.

@@ -35,6 +35,7 @@ export interface LinkOptions<Part> extends Omit<MirrorOptions<Part>, "resumingMa
 
 /** The part of a question's deadline that an agent may spend waiting for a write. */
 const WAIT_SHARE = 0.8;
+const SILENT = "it does not answer";
 
 export class Link<Part> {
   readonly mirror: Mirror<Part>;
@@ -175,7 +176,7 @@ export class Link<Part> {
     const nowMs = clock.monotonicMs();
     for (const peer of this.#peers.values()) {
       const isDead = peer.owesMs(nowMs) > config.closeAfterMs && nowMs - peer.heardMs > config.closeAfterMs;
-      if (isDead) this.#fail(peer, "it does not answer");
+      if (isDead) this.#fail(peer, SILENT);
     }
     this.#isIdle = !this.mirror.isInUse && this.#rounds.size === 0 && this.#callers.length === 0;
     const pauseMs = this.#isIdle ? config.idlePingEveryMs : config.pingEveryMs;
@@ -369,7 +370,7 @@ export class Link<Part> {
     if (!this.#rounds.has(round.question.ask)) return;
     const { clock, config } = this.#options;
     const nowMs = clock.monotonicMs();
-    const isLate = round.open.size > 0;
+    const isLate = round.open.size > 0 || (this.isSilent && [...round.tried].every((it) => it.failure === SILENT));
     for (const peer of [...round.open]) {
       peer.failedMs = nowMs;
       round.giveUpOn(peer, `no answer within ${config.askTimeoutMs} ms`);

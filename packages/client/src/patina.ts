@@ -69,11 +69,22 @@ export interface Client<Tables extends Schema> extends Patina<Tables> {
   endpoints(app: string, options?: EndpointsOptions): Promise<EndpointList>;
 }
 
+type AnyTables = Record<string, Record<string, unknown>>;
+
 const TIMEOUT_MS = 10_000;
 const MADE = new WeakMap<object, { readonly agents: Agents; readonly options: CallOptions }>();
 
 /** `urls`: agents of one region for its rows, or global ones. When one does not answer, the next one is asked. */
-export function connect<Tables extends Schema = Record<string, Record<string, unknown>>>(
+export function connect<Tables extends Schema = AnyTables>(
+  urls: string | readonly string[],
+  options?: ConnectOptions,
+): Client<Tables>;
+/** `ReturnType` reads the last signature, and programs give that type to their stand-ins. */
+export function connect<Tables extends Schema = AnyTables>(
+  urls: string | readonly string[],
+  options?: ConnectOptions,
+): Patina<Tables>;
+export function connect<Tables extends Schema>(
   urls: string | readonly string[],
   { token, ca, fetch, ...options }: ConnectOptions = {},
 ): Client<Tables> {

@@ -261,7 +261,7 @@ address = "127.0.0.1:${port + 1}"
   });
 });
 
-describe("the command line", { timeout: 30_000 }, () => {
+describe("the command line", () => {
   test("has different exit statuses for success, a missing object, wrong usage and a failure", async () => {
     const { patina } = fleet;
     expect((await patina("verify")).status).toBe(0);

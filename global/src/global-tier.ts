@@ -84,13 +84,7 @@ export class GlobalTier {
     });
     const { router } = resolving;
     this.#closing.add(() => router.close());
-    // A region without authorities is given up: its row stays, but its silence causes no alert.
-    const expected = (): RegionState[] => [...rib.regions.values()].filter(({ region }) => borders.mayPublish(region));
-    metrics.watchRegions(() => gradesOf(expected(), systemNow(), resolving.config));
-    watchLost(daemon, () => expected().filter(({ region }) => router.links.find(region)?.contact === "lost"));
-    const planIntroductions = introduceRouters(daemon, expected);
-    borders.onRead(planIntroductions);
-    rib.followRegions(planIntroductions);
+    watchRegions(daemon, { rib, borders, metrics, resolving });
     const watches: Watches = new Watches({ view: router.view, rules, isOff: isOff("watch") });
     this.#closing.add(() => watches.close());
     rib.follow((app) => router.source.onRoutes(app));
@@ -133,6 +127,26 @@ function watchLeftOut(
     if (size === 0) return undefined;
     return `placements ignore ${size} invalid rows of the index: \`patina quarantine list\` shows the reasons`;
   });
+}
+
+/** Reports silent regions, and tells the others where the routers are. */
+function watchRegions(
+  daemon: Daemon,
+  {
+    rib,
+    borders,
+    metrics,
+    resolving,
+  }: { readonly rib: Rib; readonly borders: Borders; readonly metrics: RouterMetrics; readonly resolving: Resolving },
+): void {
+  const { router } = resolving;
+  // A region without authorities is given up: its row stays, but its silence causes no alert.
+  const expected = (): RegionState[] => [...rib.regions.values()].filter(({ region }) => borders.mayPublish(region));
+  metrics.watchRegions(() => gradesOf(expected(), systemNow(), resolving.config));
+  watchLost(daemon, () => expected().filter(({ region }) => router.links.find(region)?.contact === "lost"));
+  const planIntroductions = introduceRouters(daemon, expected);
+  borders.onRead(planIntroductions);
+  rib.followRegions(planIntroductions);
 }
 
 /** A restore may take a region away for a moment. */

@@ -56,8 +56,8 @@ export const PLANTED_IN_OLD_COPIES = [
   {
     name: "merging: a merge removes rows of versions that are not settled",
     file: "packages/agent/src/replica/merge.ts",
-    from: "settled.get(origin) ?? 0, this",
-    to: "1000, this",
+    from: "settled.get(origin) ?? 0, forks",
+    to: "1000, forks",
     test: "packages/agent/src/replica/merge.test.ts",
   },
   {

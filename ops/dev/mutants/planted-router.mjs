@@ -36,7 +36,7 @@ export const PLANTED_ROUTER = [
   {
     name: "a drained machine is the last resort",
     file: "packages/endpoints/src/endpoint-list.ts",
-    from: "started.filter(({ reason }) => isLastResort(reason))",
+    from: 'started.filter(({ reason }) => isLastResort(reason) || reason === "region-lost")',
     to: "started",
     test: "packages/endpoints/src/out.test.ts",
   },
@@ -71,7 +71,7 @@ export const PLANTED_ROUTER = [
   {
     name: "a machine that moves is listed in both regions",
     file: "packages/endpoints/src/moves.ts",
-    from: "return latest === undefined || homeOf(latest) === region;",
+    from: "if (latest === undefined || homeOf(latest) === region) return true;",
     to: "return true;",
     test: "packages/endpoints/src/moves.test.ts",
   },

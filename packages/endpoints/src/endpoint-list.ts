@@ -132,9 +132,8 @@ interface Judged {
 
 function toUse(started: readonly Judged[]): readonly Judged[] {
   const passing = started.filter(({ reason }) => reason === undefined);
-  return passing.length > 0
-    ? passing
-    : started.filter(({ reason }) => isLastResort(reason) || reason === "region-lost");
+  const lastResort = () => started.filter(({ reason }) => isLastResort(reason) || reason === "region-lost");
+  return passing.length > 0 ? passing : lastResort();
 }
 
 function judgeAll(

@@ -4,8 +4,11 @@ import {
   ByteWriter,
   type Change,
   type ChangedRow,
+  type DbId,
   hash32,
+  type Heads,
   type Hlc,
+  type OriginId,
   Ranges,
   type RowWrite,
   type Stamp,
@@ -108,4 +111,18 @@ export function changedRow({ table, values, deleted }: RowWrite): ChangedRow {
     appBefore: undefined,
     app: undefined,
   };
+}
+
+/** Everything that a process finds on its disk. */
+export interface ModelDisk {
+  /** Empty in a checkpoint, which belongs to no node. */
+  readonly db: DbId;
+  readonly rows: ReadonlyMap<string, ModelRow>;
+  readonly log: ReadonlyMap<string, readonly string[]>;
+  readonly origins: ReadonlyMap<OriginId, ModelOrigin>;
+  readonly collected: Heads;
+  readonly horizon: Hlc;
+  readonly settled: Heads;
+  readonly forks: Heads;
+  readonly chains: ReadonlyMap<number, bigint>;
 }

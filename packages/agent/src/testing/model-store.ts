@@ -38,6 +38,7 @@ import {
   changedRow,
   decodeRows,
   encodeRows,
+  type ModelDisk,
   type ModelOrigin,
   type ModelRow,
   MODEL_TABLES,
@@ -53,20 +54,6 @@ import { Chains, Merges, Deletions, type Enlisted, enlistedIn, Members, NO_MEMBE
 export const cluster: ClusterId = { name: "iad", generation: 1 };
 export const idOf = (n: number): NodeId => n.toString(16).padStart(32, "0");
 export const originOf = (n: number): OriginId => idOf(n) + "0".repeat(16);
-
-/** Everything that a process finds on its disk. */
-export interface ModelDisk {
-  /** Empty in a checkpoint, which belongs to no node. */
-  readonly db: DbId;
-  readonly rows: ReadonlyMap<string, ModelRow>;
-  readonly log: ReadonlyMap<string, readonly string[]>;
-  readonly origins: ReadonlyMap<OriginId, ModelOrigin>;
-  readonly collected: Heads;
-  readonly horizon: Hlc;
-  readonly settled: Heads;
-  readonly forks: Heads;
-  readonly chains: ReadonlyMap<number, bigint>;
-}
 
 export interface ModelOptions {
   /** The disk that the process finds. Undefined for a new one. */

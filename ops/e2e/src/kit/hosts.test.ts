@@ -31,7 +31,7 @@ test("an added host gets the region's rows, and the observer asks it too", async
   await observer.untilRight();
   expect([host.name, await countAt(host, "web")]).toEqual(["iad-3", 4]);
   await host.restart();
-  expect((await observer.stop()).findings).toMatchObject([{ host: "iad-3" }]);
+  expect((await observer.stop()).findings).toMatchObject([{ host: "iad-3" }, { host: "iad-3" }]);
 });
 
 test("a stopped agent leaves, a killed one falls silent, and both stay down", async () => {

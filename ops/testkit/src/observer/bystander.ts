@@ -15,8 +15,12 @@ export function changeBystander(machines: Machines, steady: Machine): () => Prom
       .flatMap(({ machine, deletedMs }) => (deletedMs === undefined && machine !== steady ? machine : []));
   const replace = async (): Promise<void> => {
     while (!over.signal.aborted) {
+      // The successor comes first, so a list that stands still at any moment has a machine that will end.
+      const former = hasRow();
+      const starting = succeeds(machines.spread(BYSTANDER_APP, 1, [steady.worker]));
+      await Promise.race([starting, delay(REPLACE_EVERY_MS)]);
       // A write that fails or hangs leaves an ended machine in the lists, which counts as lateness.
-      await Promise.all([machines.stop(hasRow()), machines.spread(BYSTANDER_APP, 1, [steady.worker])].map(succeeds));
+      await Promise.all([starting, succeeds(machines.stop(former))]);
       await delay(REPLACE_EVERY_MS);
     }
   };

@@ -79,7 +79,7 @@ export class Observer {
       clusters.map(async (cluster) => [cluster, await fleet.token(cluster, "read")] as const),
     );
     const apps = chosen.bystander === undefined ? chosen.apps : [...chosen.apps, BYSTANDER_APP];
-    const [steady] = chosen.bystander ? await fleet.machines.spread(BYSTANDER_APP, 1, [chosen.bystander]) : [];
+    const [steady] = chosen.bystander ? await fleet.machines.spread(BYSTANDER_APP, 2, [chosen.bystander]) : [];
     const observer = new Observer(fleet, { ...chosen, apps }, new Map(tokens));
     try {
       await observer.untilRight();

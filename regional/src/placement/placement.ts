@@ -5,7 +5,7 @@
 import { PatinaClient } from "@patina/api";
 import { appNameProblem, asAppError } from "@patina/base";
 import { API } from "@patina/contract";
-import type { EndpointRules } from "@patina/endpoints";
+import { type EndpointRules, listMachines } from "@patina/endpoints";
 import { requestAny, resolveOptions } from "@patina/resolver";
 import { nearestFirst, type PlacedRegion, type Placement, type ResolveOptions, withEndpoints } from "@patina/router";
 import { monotonicMs } from "@patina/system";
@@ -49,7 +49,7 @@ export class PlacementFinder {
     // It is not complete, because the other regions have not been asked.
     const own = here && this.#placement(app, [here], { complete: false, missing: [] });
     const isLost = link.failure === undefined && monotonicMs() >= source.ownRegionLostAtMs;
-    if (!isLost && own?.endpoints?.some(({ health }) => health === "passing") === true) return own;
+    if (!isLost && own !== undefined && this.#serves(own)) return own;
     const options = resolveOptions((name) => query.get(name) ?? undefined);
     const recalled = this.#recall(this.#follow(app), options);
     if (recalled !== undefined) return recalled;
@@ -63,6 +63,12 @@ export class PlacementFinder {
     if (regions.length === 0) return answer;
     const { endpoints: _beforeAmending, ...rest } = answer;
     return { ...rest, ...this.#placement(app, this.#inOrder(regions, options.near), answer) };
+  }
+
+  /** An app whose machines have no addresses has no endpoints anywhere, so its class decides. */
+  #serves({ regions, endpoints = [] }: Placement): boolean {
+    if (endpoints.some(({ health }) => health === "passing")) return true;
+    return regions[0]?.class === "serving" && listMachines(regions, this.#options.rules).length === 0;
   }
 
   /**

@@ -84,13 +84,15 @@ function play(world: World): { problems: readonly string[]; healedMs: number } {
   };
   world.start();
   world.runUntil(world.plan.faultsEndMs, look);
+  // Stamps of a majority of wrong clocks have to fall due first. Any other wrong clock gets no extra time.
+  const withinMs = CONVERGE_WITHIN_MS + world.clocks.sharedLeadMs(world.nowMs);
   world.heal();
   const healedMs = world.nowMs;
   let remaining: string[];
   do {
     world.runUntil(world.nowMs + LOOK_EVERY_MS, look);
     remaining = checkQuiet(world);
-  } while (remaining.length > 0 && findings.length === 0 && world.nowMs < healedMs + CONVERGE_WITHIN_MS);
+  } while (remaining.length > 0 && findings.length === 0 && world.nowMs < healedMs + withinMs);
   if (remaining.length === 0) checkNow(world, 0);
   return { problems: findings.length > 0 ? findings : remaining, healedMs };
 }

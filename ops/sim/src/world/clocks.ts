@@ -66,6 +66,14 @@ export class Clocks {
     clock.frozen = { untilMs: nowMs + forMs, wallMs: this.#wallMs(clock, nowMs) };
   }
 
+  /** How far most clocks are ahead together. No member can tell that from the right time. */
+  sharedLeadMs(nowMs: number): number {
+    const leads = this.#clocks.map((clock) => this.#wallMs(clock, nowMs) - EPOCH_MS - nowMs);
+    const isShared = (ms: number): boolean =>
+      2 * leads.filter((it) => Math.abs(it - ms) <= TOLERANCE_MS).length > leads.length;
+    return Math.max(0, ...leads.filter(isShared));
+  }
+
   /** Corrects all clocks. A stamp from the future stays in the future. */
   heal(): void {
     for (const clock of this.#clocks) Object.assign(clock, { offsetMs: 0, drift: 0, frozen: undefined });

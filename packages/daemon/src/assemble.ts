@@ -107,7 +107,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   const watch = security === undefined ? undefined : watchSecurity({ config, role: tier.role, driver, security, log });
   closing.add(() => watch?.close());
   if (watch !== undefined) keepFleetMark(dataDir.databasePath, watch, log);
-  time.run({ driver, dataDir, credentials: () => watch?.credentials, onFatal });
+  time.run({ driver, dataDir, objects, credentials: () => watch?.credentials, onFatal });
   const metrics = openMetrics({ store, driver, role: tier.role, version, watch });
   metrics.watchDisk(dataDir.databasePath);
   const schemas = new SchemaWatch(store, log, config.schema?.paths);

@@ -58,6 +58,7 @@ export class WorkerHealth {
   readonly #awaySince = new Map<string, number>();
   readonly #missedSince = new Map<string, number>();
   readonly #absent = new Map<string, NodeAbsence>();
+  readonly #overdue = new Set<string>();
   #isWaiting = false;
 
   constructor(config: WorkerHealthConfig = defaultWorkerHealthConfig) {
@@ -74,6 +75,11 @@ export class WorkerHealth {
     return this.#absent.get(node);
   }
 
+  /** Whether the node has been silent for longer than a restart takes, even if this agent may be the isolated one. */
+  isOverdue(node: string): boolean {
+    return this.#overdue.has(node);
+  }
+
   /** `agents` are all enlisted ones with this agent, and any others together with all agents of the same worker. */
   look(agents: readonly AgentSeen[], nowMs: number): WorkersDown {
     // An agent that sees fewer than half of its region may be the isolated one. Agents that have departed say nothing about that.
@@ -88,6 +94,8 @@ export class WorkerHealth {
       const { worker } = agent;
       const absence = this.#isUp(agent, nowMs) ? undefined : absenceOf(agent);
       this.#isWaiting ||= absence === undefined && !isVisible(agent);
+      if (absence === undefined) this.#overdue.delete(agent.node);
+      else this.#overdue.add(agent.node);
       const isUp = absence === undefined || (isInDoubt && !absence.isRecorded);
       this.#note(agent, isUp ? undefined : absence, nowMs);
       if (worker === undefined) continue;

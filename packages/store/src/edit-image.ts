@@ -239,3 +239,12 @@ function commit(store: SqliteStore, wallMs: number, rows: readonly RowWrite[]): 
     if (outcome?.ok === false) throw outcome.error;
   }
 }
+
+/** Lets the agent of the replaced database `formerPath` write its rows again that a guess has dropped in `path`. */
+export function keepDroppedRows(path: string, formerPath: string): void {
+  const hasOrders =
+    queryImage(path, `SELECT 1 FROM sqlite_schema WHERE name = '${rowsTable(ORDERS.table)}'`).length > 0;
+  if (!hasOrders || queryImage(path, `SELECT 1 FROM ${ORDERS.rows} WHERE kind GLOB 'dropped/*' LIMIT 1`).length === 0)
+    return;
+  reading(formerPath, (former) => withStore(path, (store) => store.droppedRows.keepFrom(former)));
+}

@@ -30,6 +30,7 @@ export {
   queryImage,
   restampImage,
   revokedIn,
+  keepDroppedRows,
   revokeIn,
   type Succession,
 } from "./edit-image.js";

@@ -149,7 +149,7 @@ export class SqliteStore {
       this.repairs = new Repairs(context, (rows) => this.#onSystemRows(rows));
       this.deletions = new Deletions(context);
       this.workerRows = new WorkerRows(context, this.workers, this.orders);
-      this.droppedRows = new DroppedRows(context);
+      this.droppedRows = new DroppedRows(context, this.workerRows, this.workers);
       this.chains = new Chains(context);
       this.lineage = new Lineage(plain, this.#guard, options.place);
       this.merges = new Merges(context, this.deletions.collector, (rows) => this.#onSystemRows(rows));

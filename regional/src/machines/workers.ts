@@ -80,7 +80,9 @@ export class Workers {
 
   /** Whether the node vouches for its machines. One that an operator has removed does not. */
   isUp(node: string): boolean {
-    const { workers, orders } = this.#daemon.store;
+    const { workers, orders, owners } = this.#daemon.store;
+    // A host that replaces another may never hear a majority, and must not wait for its predecessor for ever.
+    if (workers.all().get(node) === owners.self.worker && this.#health.isOverdue(node)) return false;
     return this.absenceOf(node) === undefined && !removedNodes(orders.of(workers.all().get(node) ?? "")).includes(node);
   }
 

@@ -1,7 +1,7 @@
 /** What an agent does about the region's decisions in its absence: it refutes a guess, and obeys an operator's removal. */
 import { asAppError, messageOf } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
-import { absenceOf } from "@patina/endpoints";
+import { absenceOf, removedNodes } from "@patina/endpoints";
 import { deletionOf, ORDERS, type Rescue } from "@patina/store";
 import { systemNow } from "@patina/system";
 import { inTransactions, writeRows } from "./write-rows.js";
@@ -48,8 +48,9 @@ export class OwnReturn {
     const { worker } = store.owners.self;
     await this.#rescueRows();
     if (store.orders.of(worker)[`clearing/${nodeId}`] !== undefined) {
-      // The removal could not delete what this host had written behind a cut.
-      const rows = store.workerRows.of(worker).filter(({ nodes }) => nodes.includes(nodeId));
+      // The removal could not delete what this host had written behind a cut. An agent of 0.2.0 lifts only the removal itself.
+      const isRemoved = removedNodes(store.orders.of(worker)).includes(nodeId);
+      const rows = store.workerRows.of(worker).filter(({ nodes }) => isRemoved && nodes.includes(nodeId));
       for (const some of inTransactions(rows)) await writeRows(this.#daemon, some.map(deletionOf));
       await writeRows(this.#daemon, [store.orders.lifting(worker, `clearing/${nodeId}`, systemNow().wallMs)]);
       if (rows.length > 0)

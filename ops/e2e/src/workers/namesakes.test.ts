@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EXIT } from "@patina/base";
-import { type Fleet, type Host, outputOf, PATINA, untilJoined } from "@patina/testkit";
+import { Fleet, type Host, outputOf, PATINA, untilJoined } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 import { expectPassing, machineIds, SOON } from "../testing/workers.js";
@@ -103,3 +103,13 @@ test("an operator lets a new host adopt the machines", async () => {
   await outputOf(fleet.patina("workers", "resume", NAME, "--adopt"));
   await expectPassing(router, ["b", KEPT]);
 });
+
+test("a host that replaces another takes writes although it hears no majority", async () =>
+  Fleet.with({ hosts: { iad: 2 }, machines: 2 }, async (small) => {
+    await small.client("iad-1").request("/v1/checkpoints", { method: "POST", timeoutMs: SOON.timeout });
+    await small.killAgents("iad");
+    const successor = await small.install("iad", { settings: { worker: "iad-1" } });
+    successor.launch();
+    const write = async () => successor.client.transact(["REPLACE INTO machines (id, worker) VALUES ('new', 'iad-1')"]);
+    await expect.poll(write, { timeout: 90_000 }).toBeDefined();
+  }));

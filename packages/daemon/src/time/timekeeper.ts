@@ -11,6 +11,8 @@ export interface RunningParts {
   readonly driver: AgentDriver;
   readonly dataDir: DataDir;
   readonly credentials: () => Credentials | undefined;
+  /** The checkpoint store, if there is one. */
+  readonly objects: { now(): Promise<number> } | undefined;
   readonly onFatal: (error: AppError) => void;
 }
 
@@ -71,6 +73,13 @@ export class Timekeeper {
       this.#look(parts);
     });
     this.#stops.push(everySeconds(1, () => this.#look(parts)));
+    // The store witnesses the time for which a lone agent was down. Its failure has a finding of its own.
+    if (systemNow().witnessedMs !== undefined) this.#askStore(parts).catch(() => undefined);
+  }
+
+  async #askStore({ objects }: RunningParts): Promise<void> {
+    const storeMs = (await objects?.now()) ?? 0;
+    if (storeMs > (systemNow().witnessedMs ?? Infinity)) this.#clock.limitTo(storeMs, hostNow());
   }
 
   /** Undefined unless the clock has a fault of these kinds. */

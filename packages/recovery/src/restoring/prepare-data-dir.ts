@@ -36,7 +36,7 @@ import {
   quarantineDataDir,
 } from "@patina/checkpoint";
 import { DataDir } from "@patina/data-dir";
-import { generationIn, revokedIn, revokeIn, salvage } from "@patina/store";
+import { generationIn, keepDroppedRows, revokedIn, revokeIn, salvage } from "@patina/store";
 import { newNodeId, whyUnreachable } from "@patina/system";
 import { adoptChain } from "./adopt-chain.js";
 import { takeEndedMark } from "./ended-mark.js";
@@ -305,6 +305,7 @@ export async function beginFrom(begin: BeginFrom): Promise<string | undefined> {
       if (guard !== undefined) await mergeRelayed(image, guard, aside);
       await salvageRefused(objects, image, [...refused, ...(opened?.refused ?? [])], say);
       revokeIn(image, revocationsIn(nodeDir, say), { node: newNodeId(), wallMs: Math.floor(await objects.now()) });
+      keepOwnRows(nodeDir, image, say);
       await keepOwnFiles(nodeDir, dirname(image));
       if (fence !== undefined) salvageInto(nodeDir, fence, say, image);
     },
@@ -329,6 +330,15 @@ function quarantineNameIn(nodeDir: string, generation: number): string {
 
 async function keepOwnFiles(from: string, to: string): Promise<void> {
   for (const name of OWN_FILES) if (existsSync(join(from, name))) await copyFile(join(from, name), join(to, name));
+}
+
+function keepOwnRows(nodeDir: string, image: string, say: Start["say"]): void {
+  const database = join(nodeDir, DATABASE_FILE);
+  try {
+    if (existsSync(database)) keepDroppedRows(image, database);
+  } catch (thrown) {
+    say("cannot read this worker's rows in the old database", { reason: messageOf(thrown) });
+  }
 }
 
 /** Always writes the file anew, since an earlier, interrupted restore may have left an incomplete one. */

@@ -166,9 +166,10 @@ export class RowMerger {
     const noteAppLeft = (app: string | undefined): void => {
       rows.noteAppLeft(appBefore ?? tombstone?.app, app, clock.hlc);
     };
+    if (decoded === undefined || this.#isRival(rows, stored?.clock, clock))
+      keepIfOwn(this.#parts.db, this.#parts.owners.self.worker, { rows, key, keyBytes: row.key, stored });
     if (decoded === undefined) {
       noteAppLeft(row.app);
-      keepIfOwn(this.#parts.db, this.#parts.owners.self.worker, { rows, key, keyBytes: row.key, stored });
       if (stored !== undefined) rows.delete(key);
       rows.clearUnknown(row.key);
       rows.putTombstone(row.key, clock, row.app);
@@ -179,6 +180,14 @@ export class RowMerger {
     const app = rows.appOf(key, values);
     noteAppLeft(app);
     return { table, key, kind: "upsert", appBefore, app };
+  }
+
+  /** Whether another node overwrites an owned row of this one, without a claim or a hand-over. */
+  #isRival({ table }: TableRows, before: Clock | undefined, after: Clock): boolean {
+    if (table.ownerIndex === -1 || before?.epoch !== after.epoch || before.origin === after.origin) return false;
+    const { origins, owners } = this.#parts;
+    const isOwn = ({ origin }: Clock): boolean => origins.originOf(origin).startsWith(owners.self.node);
+    return isOwn(before) && !isOwn(after);
   }
 
   /** Keeps the row until a schema brings a table that can take it. `state` lacks dropped columns, like the state that was hashed. */

@@ -1,6 +1,6 @@
 /**
- * Rows of this agent's worker that another member has deleted. Their last state is kept in the transaction that removes them, until
- * `workers/dropped-rows.ts` has found out whether a user or a guess was behind that.
+ * Rows of this agent's worker that another member has deleted, or overwritten as a rival owner. Their last state is kept in the
+ * transaction that removes them, until `workers/dropped-rows.ts` has found out whether that member had the right.
  */
 import type { Hlc, SqlValue } from "@patina/base";
 import type { Database } from "@patina/sqlite";
@@ -14,6 +14,8 @@ export interface KeptRow {
   readonly table: string;
   readonly key: Uint8Array;
   readonly hlc: Hlc;
+  /** The dense number of the origin that wrote it; null for a row of the database before a restore. */
+  readonly origin: number | null;
   readonly state: Uint8Array;
 }
 
@@ -29,16 +31,27 @@ interface Removed {
 
 export function keepIfOwn(db: Database, worker: string, { rows, key, keyBytes, stored }: Removed): void {
   if (stored?.clock === undefined || rows.workerOf(key, stored.values) !== worker) return;
-  const [{ name }, state] = [rows.table, encodeState(rows.table, stored.values)];
-  const fields = [name, base64(keyBytes), String(stored.clock.hlc), base64(state)];
-  writeMeta(db, `kept-row/${name}/${base64(keyBytes)}/${stored.clock.hlc}`, JSON.stringify(fields));
+  const { hlc, origin } = stored.clock;
+  keep(db, { table: rows.table.name, key: keyBytes, hlc, origin, state: encodeState(rows.table, stored.values) });
+}
+
+export function keep(db: Database, { table, key, hlc, origin, state }: Omit<KeptRow, "id">): void {
+  const fields = [table, base64(key), String(hlc), base64(state), origin];
+  writeMeta(db, `kept-row/${table}/${base64(key)}/${hlc}`, JSON.stringify(fields));
 }
 
 export function keptRows(db: Database, afterId: string, rowsMax: number): KeptRow[] {
   const sql = `SELECT key, value FROM _patina_meta WHERE ${KEPT_ROWS} AND key > ? ORDER BY key LIMIT ?`;
   return (db.prepare(sql).raw().all(afterId, rowsMax) as [string, string][]).map(([id, text]) => {
-    const [table, key, hlc, state] = JSON.parse(text) as [string, string, string, string];
-    return { id, table, key: Buffer.from(key, "base64"), hlc: BigInt(hlc), state: Buffer.from(state, "base64") };
+    const [table, key, hlc, state, origin] = JSON.parse(text) as [string, string, string, string, number | null];
+    return {
+      id,
+      table,
+      key: Buffer.from(key, "base64"),
+      hlc: BigInt(hlc),
+      origin,
+      state: Buffer.from(state, "base64"),
+    };
   });
 }
 

@@ -1,6 +1,7 @@
 /** What a removal leaves behind, and how a host tells it from a user's deletion in a table without owners. */
-import { hlcFromMs, must, type RowWrite } from "@patina/base";
-import { afterAll, afterEach, beforeEach, expect, test } from "vitest";
+import { type Change, hlcFromMs, must, type RowWrite } from "@patina/base";
+import { afterAll, afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
+import { Database } from "@patina/sqlite";
 import { defaultStoreLimits } from "../sqlite/limits.js";
 import type { SqliteStore } from "../sqlite-store.js";
 import { openStore, Scratch } from "../testing/scratch-store.js";
@@ -12,12 +13,17 @@ CREATE TABLE free (id TEXT NOT NULL PRIMARY KEY, app TEXT, worker TEXT, data BLO
 CREATE TABLE owned (id TEXT NOT NULL PRIMARY KEY, worker TEXT);`;
 const IDS = Array.from({ length: 30 }, (_, n) => String(n));
 const scratch = new Scratch("dropped");
+let hostPath: string;
 let host: SqliteStore;
 let other: SqliteStore;
 
 beforeEach(() => {
-  host = openStore(scratch.newPath(), 1, SCHEMA, { worker: "w" });
-  other = openStore(scratch.newPath(), 2, SCHEMA, { limits: { ...defaultStoreLimits, deletionsKeptMax: 10 } });
+  hostPath = scratch.newPath();
+  host = openStore(hostPath, 1, SCHEMA, { worker: "w" });
+  other = openStore(scratch.newPath(), 2, SCHEMA, {
+    worker: "x",
+    limits: { ...defaultStoreLimits, deletionsKeptMax: 10 },
+  });
   write(host, host.workers.naming(host.owners.self.node, "w"));
 });
 afterEach(() => [host, other].forEach((store) => store.close()));
@@ -25,9 +31,13 @@ afterAll(() => scratch.remove());
 
 /** Both stores get it. */
 function write(at: SqliteStore, rows: readonly RowWrite[], wallMs = 1000): void {
+  (at === host ? other : host).apply([writeAlone(at, rows, wallMs)]);
+}
+
+function writeAlone(at: SqliteStore, rows: readonly RowWrite[], wallMs: number): Change {
   const outcome = must(at.commit([{ kind: "rows", rows }], wallMs)[0], "an outcome");
   if (!outcome.ok) throw outcome.error;
-  (at === host ? other : host).apply([must(outcome.change, "a change")]);
+  return must(outcome.change, "a change");
 }
 
 const rescues = (): RowWrite[] => host.droppedRows.nextRescues(100).rescues.map((it) => it.write);
@@ -77,4 +87,41 @@ test("tombstones of claimed rows stay, and take no room from others", () => {
   );
   write(host, [{ table: "owned", values: { id: "last" }, deleted: true }], 6000);
   expect([forget(5000), other.deletions.areMany(), forget(7000)]).toEqual([31, false, 30]);
+});
+
+const ownedBy = (worker: string): RowWrite[] => [{ table: "owned", values: { id: "m", worker } }];
+
+test("a host takes back a drop that was meant for the key's former owner", () => {
+  const mine = writeAlone(host, ownedBy("w"), 3000);
+  write(other, ownedBy("x"), 2000);
+  write(other, other.droppedRows.dropping("x", other.workerRows.of("x")), 4000);
+  other.apply([mine]);
+  write(host, rescues(), 5000);
+  expect(other.read("SELECT * FROM owned")).toEqual([["m", "w"]]);
+});
+
+test.each([false, true])("a late write of a removed host costs its successor no row (cleared: %s)", (isCleared) => {
+  const { node } = other.owners.self;
+  write(other, other.workers.naming(node, "x"));
+  const removal = [
+    host.orders.ordering("x", "removal", 2000, node),
+    host.orders.ordering("x", `clearing/${node}`, 2000),
+  ];
+  const unsent = [writeAlone(host, removal, 2000), writeAlone(host, ownedBy("w"), 3000)];
+  write(other, ownedBy("x"), 4000);
+  other.apply(unsent);
+  if (isCleared) write(other, other.workerRows.of("x").map(deletionOf), 5000);
+  write(host, rescues(), 6000);
+  expect(other.read("SELECT * FROM owned")).toEqual([["m", "w"]]);
+});
+
+test("a host takes back a drop that it gets with a restore", () => {
+  write(host, ownedBy("w"));
+  writeAlone(other, other.droppedRows.dropping("w", other.workerRows.of("w")), 2000);
+  const [former, restored] = [new Database(hostPath), openStore(scratch.newPath(), 1, SCHEMA, { worker: "w" })];
+  onTestFinished(() => [former, restored].forEach((it) => it.close()));
+  restored.renew();
+  restored.join(other.snapshot(undefined, 1 << 20).changes, new Map());
+  restored.droppedRows.keepFrom(former);
+  expect(restored.droppedRows.nextRescues(9).rescues).toMatchObject([{ write: { values: { id: "m", worker: "w" } } }]);
 });

@@ -2,16 +2,22 @@
  * Drops the rows of a host that seems gone for good, so that the host can take that back. The transaction also writes a record with a
  * hash of each row's key. The record outlasts the tombstones, and tells the host which of its missing rows no user has deleted.
  */
-import { type Hlc, holds, type RowWrite } from "@patina/base";
+import { type Hlc, holds, originNode, type RowWrite, type SqlValue } from "@patina/base";
+import type { Database } from "@patina/sqlite";
 import type { StoreContext } from "../engine.js";
-import { forgetKept, type KeptRow, keptRows } from "../rows/kept-rows.js";
-import { decodeKey, decodeState, encodeKey, hashOf, rowId } from "../rows/row-codec.js";
-import type { TableRows } from "../rows/rows.js";
+import { forgetKept, keep, type KeptRow, keptRows } from "../rows/kept-rows.js";
+import { decodeKey, decodeState, encodeKey, encodeState, hashOf, rowId } from "../rows/row-codec.js";
+import type { Clock, TableRows } from "../rows/rows.js";
+import { quoteName } from "../sql/tokens.js";
+import { readMeta } from "../tables/layout.js";
 import { ORDERS } from "../tables/orders.js";
-import { deletionOf, type WorkerRow } from "./worker-rows.js";
+import type { Workers } from "../tables/workers.js";
+import { deletionOf, type WorkerRow, type WorkerRows } from "./worker-rows.js";
 
 interface DropRecord {
   readonly hlc: Hlc;
+  /** The nodes of the host whose rows it has dropped. */
+  readonly nodes: string;
   readonly hashes: ReadonlySet<string>;
 }
 
@@ -22,15 +28,23 @@ export interface Rescue {
 
 /** 36 bits. A user's deletion passes for a guess once in 14 million times, with a full record. */
 const HASH_CHARS = 6;
-const RECORDS = `SELECT _patina_hlc, detail FROM ${ORDERS.rows} WHERE worker = ? AND kind > 'dropped/' AND kind < 'dropped0'`;
+const RECORDS = `SELECT _patina_hlc, detail FROM ${ORDERS.rows} WHERE kind > 'dropped/' AND kind < 'dropped0'`;
+/** Finds a row if an operator removed a node before `@kept`, and the node wrote at `@written` before it had obeyed. */
+const REMOVED_BETWEEN = `SELECT 1 FROM ${ORDERS.rows} AS removal JOIN ${ORDERS.rows} AS clearing USING (worker)
+  WHERE worker = @worker AND removal.kind = 'removal' AND removal.active AND instr(removal.detail, @node) AND removal._patina_hlc < @kept
+    AND clearing.kind = 'clearing/' || @node AND (clearing.active OR clearing._patina_hlc > @written)`;
 
 export class DroppedRows {
   readonly #context: StoreContext;
+  readonly #workerRows: WorkerRows;
+  readonly #names: Workers;
   /** Rows that have to wait hold up no others. */
   #afterId = "";
 
-  constructor(context: StoreContext) {
+  constructor(context: StoreContext, workerRows: WorkerRows, names: Workers) {
     this.#context = context;
+    this.#workerRows = workerRows;
+    this.#names = names;
   }
 
   /** One transaction, for rows of one host. Commit it before the next call. */
@@ -51,11 +65,49 @@ export class DroppedRows {
     const { plain, guard } = this.#context;
     const all = guard.read(() => keptRows(plain, this.#afterId, rowsMax));
     this.#afterId = all[rowsMax - 1]?.id ?? "";
-    const records = all.length === 0 ? [] : this.#ownRecords();
+    const oldest = all.reduce((least, { hlc }) => (hlc < least ? hlc : least), all[0]?.hlc ?? 0n);
+    const records = all.length === 0 ? [] : this.#records("_patina_hlc > ?", oldest);
     const judged = all.map((kept) => ({ kept, write: this.#judge(kept, records) }));
     this.forget(judged.flatMap(({ kept, write }) => (write === "forget" ? kept : [])));
     const rescues = judged.flatMap(({ kept, write }) => (typeof write === "string" ? [] : { kept, write }));
     return { rescues, hasMore: this.#afterId !== "" };
+  }
+
+  /** A restore may bring a drop that the host never applied. So the host keeps the dropped rows that its replaced database has. */
+  keepFrom(former: Database): void {
+    const { engine, plain } = this.#context;
+    const worker = this.#names.all().get(readMeta(former, "node") ?? "") ?? "";
+    const records = this.#records("worker = ?", worker);
+    if (records.length === 0) return;
+    for (const { table, workerColumn } of engine.rows.values()) {
+      const columns = [...table.key, ...table.values.map(({ name }) => name)];
+      const known = former.prepare("SELECT name FROM pragma_table_xinfo(?)").pluck().all(table.rowsTable);
+      if (workerColumn === undefined || ![workerColumn, ...table.key].every((it) => known.includes(it))) continue;
+      const defaults = new Map(
+        plain.prepare("SELECT name, dflt_value FROM pragma_table_xinfo(?)").raw().all(table.rowsTable) as [
+          string,
+          string | null,
+        ][],
+      );
+      const cells = columns.map((name) => (known.includes(name) ? quoteName(name) : (defaults.get(name) ?? "NULL")));
+      const sql = `SELECT _patina_hlc, ${cells.join()} FROM ${quoteName(table.rowsTable)} WHERE ${quoteName(workerColumn)} = ?`;
+      for (const [hlc, ...values] of former.prepare(sql).raw().safeIntegers(true).all(worker) as [
+        Hlc,
+        ...SqlValue[],
+      ][]) {
+        const key = encodeKey(values.splice(0, table.key.length));
+        const record = records.findLast(({ hashes }) => hashes.has(hashKey(table.name, key)));
+        // The restore has ended the host's writes since the drop, so none of them undoes it.
+        if (record !== undefined)
+          keep(plain, {
+            table: table.name,
+            key,
+            hlc: hlc < record.hlc ? hlc : record.hlc - 1n,
+            origin: null,
+            state: encodeState(table, values),
+          });
+      }
+    }
   }
 
   /** Throws like `commit`. */
@@ -66,13 +118,22 @@ export class DroppedRows {
   }
 
   #judge(kept: KeptRow, records: readonly DropRecord[]): RowWrite | "wait" | "forget" {
-    const { engine, origins } = this.#context;
+    const { engine, origins, owners } = this.#context;
     const [rows, key] = [engine.rows.get(kept.table), decodeKey(kept.key, kept.key.length)];
-    if (rows?.table.key.length !== key.length || rows.read(key, kept.key) !== undefined) return "forget";
+    if (rows?.table.key.length !== key.length) return "forget";
     const [tombstone, hash] = [rows.tombstone(kept.key), hashKey(kept.table, kept.key)];
+    const { hlc: keptHlc, origin } = kept;
+    const isOwn = origin !== null && this.#workerRows.isOwn({ hlc: keptHlc, origin });
+    const present = rows.read(key, kept.key);
+    const last = present?.clock ?? tombstone;
+    if (isOwn && last !== undefined && this.#isOfPredecessor(kept, rows, last))
+      return { table: kept.table, values: valuesOf(rows, kept), claim: true, unlessAfter: last.hlc };
+    if (present !== undefined) return "forget";
+    // A host behind a cut may drop a key that has long belonged to a host which it never knew.
+    const isMeant = ({ nodes }: DropRecord): boolean => isOwn || nodes.includes(owners.self.node);
     const isBehindIt = ({ hlc }: DropRecord): boolean =>
       tombstone === undefined ? hlc > kept.hlc : hlc === tombstone.hlc;
-    if (records.some((record) => isBehindIt(record) && record.hashes.has(hash)))
+    if (records.some((record) => isMeant(record) && isBehindIt(record) && record.hashes.has(hash)))
       return { table: kept.table, values: valuesOf(rows, kept), asOwner: true, unlessAfter: tombstone?.hlc ?? 0n };
     // A merge brings the rows of one transaction in different pieces, so the record may still come.
     const isWhole =
@@ -80,14 +141,27 @@ export class DroppedRows {
     return isWhole ? "forget" : "wait";
   }
 
-  #ownRecords(): DropRecord[] {
-    const { plain, owners } = this.#context;
-    const rows = plain.prepare(RECORDS).raw().safeIntegers(true).all(owners.self.worker) as [Hlc, string][];
-    return rows.flatMap(([hlc, detail]) => {
+  /** Whether a host has replaced the row with a late write, although the region had taken that key from it before. */
+  #isOfPredecessor(kept: KeptRow, rows: TableRows, last: Clock): boolean {
+    const { plain, origins, owners } = this.#context;
+    const node = originNode(origins.originOf(last.origin));
+    const worker = this.#names.all().get(node);
+    if (worker === undefined || node === owners.self.node || rows.table.ownerIndex === -1) return false;
+    if (plain.prepare(REMOVED_BETWEEN).get({ worker, node, kept: kept.hlc, written: last.hlc }) !== undefined)
+      return true;
+    // An older host of this name takes its machines back together with the name.
+    if (worker === owners.self.worker || rows.tombstone(kept.key) !== undefined) return false;
+    return this.#records("worker = ?", worker).some(
+      ({ hlc, nodes, hashes }) => hlc < kept.hlc && nodes.includes(node) && hashes.has(hashKey(kept.table, kept.key)),
+    );
+  }
+
+  /** The oldest first. */
+  #records(condition: string, value: SqlValue): DropRecord[] {
+    const statement = this.#context.plain.prepare(`${RECORDS} AND ${condition} ORDER BY _patina_hlc`);
+    return (statement.raw().safeIntegers(true).all(value) as [Hlc, string][]).map(([hlc, detail]) => {
       const [nodes = "", text = ""] = detail.split(" ");
-      return nodes.includes(owners.self.node)
-        ? { hlc, hashes: new Set(text.match(new RegExp(`.{${HASH_CHARS}}`, "g"))) }
-        : [];
+      return { hlc, nodes, hashes: new Set(text.match(new RegExp(`.{${HASH_CHARS}}`, "g"))) };
     });
   }
 }

@@ -60,6 +60,12 @@ export class WorkerRows {
     return rows.workerOf(key, values) === worker && !this.#nodesOf(this.hosts(worker), clock).includes(node);
   }
 
+  /** Whether a row of this agent's worker with this clock came from this host. */
+  isOwn(clock: Pick<Clock, "hlc" | "origin">): boolean {
+    const { node, worker } = this.#context.owners.self;
+    return this.#nodesOf(this.hosts(worker), clock).includes(node);
+  }
+
   #nodesOf(hosts: readonly NamedHost[], { hlc, origin }: Pick<Clock, "hlc" | "origin">): readonly string[] {
     return hostOfRow(hosts, originNode(this.#context.origins.originOf(origin)), hlcToMs(hlc))?.nodes ?? [];
   }

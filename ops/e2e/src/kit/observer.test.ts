@@ -54,7 +54,8 @@ test("the default fleet has TLS, enforced access, owned rows, 40 machines, and n
 });
 
 test("machines that start and stop in order are no fault", async () => {
-  const observer = await Observer.start(fleet, { bystander: fleet.host("fra-1") });
+  // The bystander changes all the time, so with the usual lag this test would measure the computer's load.
+  const observer = await Observer.start(fleet, { bystander: fleet.host("fra-1"), lagMs: 5000 });
   await fleet.machines.spread(DEFAULT_APP, 5, fleet.workers);
   await fleet.machines.stop(fleet.machines.running().slice(0, 5));
   await observer.untilRight();

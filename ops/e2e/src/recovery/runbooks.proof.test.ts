@@ -325,6 +325,8 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
   test("no agent is left with a warning", async () => {
     const warnings = async (): Promise<string[]> =>
       (await Promise.all(fleet.hosts().map(async (host) => host.readiness()))).flatMap((it) => it.warnings ?? []);
-    await expect.poll(warnings, { timeout: NOTICED_WITHIN_MS }).toEqual([]);
+    // As lost-bucket.md says, an agent that has looked into the empty store reports that for ten minutes.
+    const others = async (): Promise<string[]> => (await warnings()).filter((it) => !it.endsWith("lost-bucket.md)"));
+    await expect.poll(others, { timeout: NOTICED_WITHIN_MS }).toEqual([]);
   });
 });

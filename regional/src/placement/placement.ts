@@ -6,7 +6,7 @@ import { PatinaClient } from "@patina/api";
 import { appNameProblem, asAppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { type EndpointRules, listMachines } from "@patina/endpoints";
-import { requestAny, resolveOptions } from "@patina/resolver";
+import { requestAny, resolveOptions, settled } from "@patina/resolver";
 import { nearestFirst, type PlacedRegion, type Placement, type ResolveOptions, withEndpoints } from "@patina/router";
 import { monotonicMs } from "@patina/system";
 import { aged, ALL_OTHERS, placedHere, type Seen, type View, type WorkerSource } from "@patina/view";
@@ -49,7 +49,7 @@ export class PlacementFinder {
     // It is not complete, because the other regions have not been asked.
     const own = here && this.#placement(app, [here], { complete: false, missing: [] });
     const isLost = link.failure === undefined && monotonicMs() >= source.ownRegionLostAtMs;
-    if (!isLost && own !== undefined && this.#serves(own)) return own;
+    if (!isLost && own !== undefined && (await this.#serves(own))) return own;
     const options = resolveOptions((name) => query.get(name) ?? undefined);
     const recalled = this.#recall(this.#follow(app), options);
     if (recalled !== undefined) return recalled;
@@ -65,10 +65,13 @@ export class PlacementFinder {
     return { ...rest, ...this.#placement(app, this.#inOrder(regions, options.near), answer) };
   }
 
-  /** An app whose machines have no addresses has no endpoints anywhere, so its class decides. */
-  #serves({ regions, endpoints = [] }: Placement): boolean {
+  /** Machines without addresses are enough for an app that has no endpoint in any region, such as the consumer of a queue. */
+  async #serves({ app, regions, endpoints = [] }: Placement): Promise<boolean> {
+    const { rules, view } = this.#options;
     if (endpoints.some(({ health }) => health === "passing")) return true;
-    return regions[0]?.class === "serving" && listMachines(regions, this.#options.rules).length === 0;
+    if (regions[0]?.class !== "serving" || listMachines(regions, rules).length > 0) return false;
+    const seen = this.#follow(app) && (await settled(view, app));
+    return (seen?.placement.endpoints?.length ?? 0) === 0;
   }
 
   /**

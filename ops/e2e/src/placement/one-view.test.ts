@@ -78,6 +78,8 @@ test("a frozen agent holds up no interface, and no query across regions", { time
   const kept = "INSERT INTO machines (id, app, state) VALUES ('kept', ?, 'started')";
   await fleet.client("iad-1").transact([[kept, [DEFAULT_APP]]]);
   await fleet.machines.stop(fleet.machines.running().filter(({ worker }) => worker.cluster === "iad"));
+  // The random changes above may have left none. With one, the row without an address must not hide it from the workers of iad.
+  await fleet.machines.spread(DEFAULT_APP, 1, fleet.hosts("fra"));
   await untilConsistent(fleet);
   // The router follows one of the three, and moves on to another each time.
   for (const frozen of fleet.hosts("iad")) {

@@ -13,6 +13,7 @@ export interface KeptRow {
   readonly id: string;
   readonly table: string;
   readonly key: Uint8Array;
+  readonly epoch: number;
   readonly hlc: Hlc;
   /** The dense number of the origin that wrote it; null for a row of the database before a restore. */
   readonly origin: number | null;
@@ -21,6 +22,8 @@ export interface KeptRow {
 
 /** Selects them in `_patina_meta`. They belong to one host, so an image leaves them out. */
 export const KEPT_ROWS = "key > 'kept-row/' AND key < 'kept-row0'";
+
+type Fields = [table: string, key: string, hlc: string, state: string, origin: number | null, epoch: number];
 
 interface Removed {
   readonly rows: TableRows;
@@ -31,23 +34,25 @@ interface Removed {
 
 export function keepIfOwn(db: Database, worker: string, { rows, key, keyBytes, stored }: Removed): void {
   if (stored?.clock === undefined || rows.workerOf(key, stored.values) !== worker) return;
-  const { hlc, origin } = stored.clock;
-  keep(db, { table: rows.table.name, key: keyBytes, hlc, origin, state: encodeState(rows.table, stored.values) });
+  const { epoch, hlc, origin } = stored.clock;
+  const state = encodeState(rows.table, stored.values);
+  keep(db, { table: rows.table.name, key: keyBytes, epoch, hlc, origin, state });
 }
 
-export function keep(db: Database, { table, key, hlc, origin, state }: Omit<KeptRow, "id">): void {
-  const fields = [table, base64(key), String(hlc), base64(state), origin];
+export function keep(db: Database, { table, key, epoch, hlc, origin, state }: Omit<KeptRow, "id">): void {
+  const fields: Fields = [table, base64(key), String(hlc), base64(state), origin, epoch];
   writeMeta(db, `kept-row/${table}/${base64(key)}/${hlc}`, JSON.stringify(fields));
 }
 
 export function keptRows(db: Database, afterId: string, rowsMax: number): KeptRow[] {
   const sql = `SELECT key, value FROM _patina_meta WHERE ${KEPT_ROWS} AND key > ? ORDER BY key LIMIT ?`;
   return (db.prepare(sql).raw().all(afterId, rowsMax) as [string, string][]).map(([id, text]) => {
-    const [table, key, hlc, state, origin] = JSON.parse(text) as [string, string, string, string, number | null];
+    const [table, key, hlc, state, origin, epoch] = JSON.parse(text) as Fields;
     return {
       id,
       table,
       key: Buffer.from(key, "base64"),
+      epoch,
       hlc: BigInt(hlc),
       origin,
       state: Buffer.from(state, "base64"),

@@ -66,7 +66,8 @@ export class DroppedRows {
     const all = guard.read(() => keptRows(plain, this.#afterId, rowsMax));
     this.#afterId = all[rowsMax - 1]?.id ?? "";
     const oldest = all.reduce((least, { hlc }) => (hlc < least ? hlc : least), all[0]?.hlc ?? 0n);
-    const records = all.length === 0 ? [] : this.#records("_patina_hlc > ?", oldest);
+    // A drop may have the very time of the write that it beats, since origins break such ties.
+    const records = all.length === 0 ? [] : this.#records("_patina_hlc >= ?", oldest);
     const judged = all.map((kept) => ({ kept, write: this.#judge(kept, records) }));
     this.forget(judged.flatMap(({ kept, write }) => (write === "forget" ? kept : [])));
     const rescues = judged.flatMap(({ kept, write }) => (typeof write === "string" ? [] : { kept, write }));
@@ -102,6 +103,7 @@ export class DroppedRows {
           keep(plain, {
             table: table.name,
             key,
+            epoch: 0, // Only a record that names this host brings the row back, in any epoch.
             hlc: hlc < record.hlc ? hlc : record.hlc - 1n,
             origin: null,
             state: encodeState(table, values),
@@ -129,10 +131,12 @@ export class DroppedRows {
     if (isOwn && last !== undefined && this.#isOfPredecessor(kept, rows, last))
       return { table: kept.table, values: valuesOf(rows, kept), claim: true, unlessAfter: last.hlc };
     if (present !== undefined) return "forget";
-    // A host behind a cut may drop a key that has long belonged to a host which it never knew.
-    const isMeant = ({ nodes }: DropRecord): boolean => isOwn || nodes.includes(owners.self.node);
+    // A host behind a cut may drop a key that has long belonged to a host which it never knew. But in a later epoch, the
+    // dropped row was that of a worker which had claimed it.
+    const isUnclaimed = isOwn && (tombstone?.epoch ?? 0) <= kept.epoch;
+    const isMeant = ({ nodes }: DropRecord): boolean => isUnclaimed || nodes.includes(owners.self.node);
     const isBehindIt = ({ hlc }: DropRecord): boolean =>
-      tombstone === undefined ? hlc > kept.hlc : hlc === tombstone.hlc;
+      tombstone === undefined ? hlc >= kept.hlc : hlc === tombstone.hlc;
     if (records.some((record) => isMeant(record) && isBehindIt(record) && record.hashes.has(hash)))
       return { table: kept.table, values: valuesOf(rows, kept), asOwner: true, unlessAfter: tombstone?.hlc ?? 0n };
     // A merge brings the rows of one transaction in different pieces, so the record may still come.

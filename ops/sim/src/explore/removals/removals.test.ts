@@ -10,6 +10,8 @@ test.each([
   ["the owner crashes before it has written its rows again", "guess 0 2 · settle · crash 2"],
   ["a claim crosses the rescue", "alone 1 · seize 1 2 a · guess 0 2 · talk 0 2 · rescue 2"],
   ["a claimed row is dropped", "seize 1 2 a · settle · alone 1 · days · guess 0 1 · quiet"],
+  ["a drop has the same time as the owner's write", "seize 0 1 b · guess 2 1 · run 1 a"],
+  ["the former owner hears of a claim only by its drop", "run 0 c · days · alone 0 · seize 2 0 c · quiet · guess 1 2"],
   ["the owner deletes a rescued row", "guess 0 2 · settle · finish 2 a · settle · quiet"],
   [
     "the owner returns with a disk from before its own deletion",

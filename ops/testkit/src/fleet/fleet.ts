@@ -12,7 +12,7 @@ import { resolveHostNames } from "../loopback/names.js";
 import type { Packets } from "../network/drops.js";
 import type { NameServer } from "../network/name-server.js";
 import { RealNetwork } from "../network/real-network.js";
-import { untilEqual, untilJoined } from "../processes/agreement.js";
+import { untilEqual, untilJoined, untilNamed } from "../processes/agreement.js";
 import { type CommandResult, type Environment, outputOf, QUICK_START, runCommand } from "../processes/commands.js";
 import { CHECKOUT, patinaIn } from "../processes/programs.js";
 import { succeeds, until } from "../until.js";
@@ -420,6 +420,7 @@ export class Fleet {
       await Promise.all(waiting.splice(0, STARTS_AT_ONCE).map(async (host) => host.start()));
     }
     for (const cluster of this.clusters) await untilJoined(this.hosts(cluster));
+    for (const region of Object.keys(regions)) await untilNamed(this.hosts(region));
     await this.machines.spread(DEFAULT_APP, machines, this.workers);
     for (const cluster of this.clusters) await this.untilEqual(cluster);
     for (const { name, client } of this.hosts(GLOBAL)) {

@@ -13,6 +13,16 @@ export async function untilJoined(agents: readonly Agent[], withinMs = WITHIN_MS
   return until("everyone knows everyone alive", isJoined, withinMs);
 }
 
+/** Waits until each agent of a region knows all of them as workers. An agent records its name a moment after it is ready. */
+export async function untilNamed(agents: readonly Agent[]): Promise<void> {
+  const knowsAll = async ({ client }: Agent): Promise<boolean> => {
+    // The first release has no workers, and lacks the route.
+    const { workers } = await client.request<{ workers?: { state: string }[] }>("/v1/workers", { accept: [404] });
+    return workers === undefined || workers.filter(({ state }) => state === "up").length >= agents.length;
+  };
+  for (const agent of agents) await until(`${agent.name} knows all workers`, async () => knowsAll(agent), WITHIN_MS);
+}
+
 /** Waits until all agents hold the same versions with the same digest. Returns how long that took, in ms. */
 export async function untilEqual(agents: readonly Agent[], withinMs?: number): Promise<number> {
   let digests: readonly (Digest | undefined)[] = [];

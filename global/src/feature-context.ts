@@ -1,7 +1,7 @@
 /** Offers the router's map and its ways to the regions to the features. */
 import type { Daemon } from "@patina/daemon";
 import { catalogOnDemand, type GlobalContext } from "@patina/features";
-import type { Rib } from "@patina/router";
+import type { Rib } from "@patina/placement";
 import type { Hono } from "hono";
 import type { Borders } from "./index/borders.js";
 import type { Reloads } from "./index/reloads.js";

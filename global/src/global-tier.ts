@@ -2,8 +2,8 @@
 import { serve } from "@patina/api";
 import { API } from "@patina/contract";
 import { type Daemon } from "@patina/daemon";
-import { LINK_PATH, linkSocket, streamWatch, Watches, watchSocket } from "@patina/resolver";
-import { defaultRouterConfig, type Feature, gradesOf, type RegionState, Rib } from "@patina/router";
+import { LINK_PATH, linkSocket, streamWatch, Watches, watchSocket } from "@patina/view-io";
+import { defaultRouterConfig, type Feature, gradesOf, type RegionState, Rib } from "@patina/placement";
 import { Closing, systemNow } from "@patina/system";
 import { RouterMetrics, watchView } from "@patina/telemetry";
 import { Hono } from "hono";

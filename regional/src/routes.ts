@@ -4,7 +4,7 @@ import { AppError } from "@patina/base";
 import { API, INSTANCES_PAGE, NDJSON } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
-import { addEndpointsRoute, LINK_PATH, linkSocket, PLACEMENT_STATUS, streamWatch, watchSocket } from "@patina/resolver";
+import { addEndpointsRoute, LINK_PATH, linkSocket, PLACEMENT_STATUS, streamWatch, watchSocket } from "@patina/view-io";
 import { type Context, Hono } from "hono";
 import { stream } from "hono/streaming";
 import type { Routers } from "./routers/routers.js";

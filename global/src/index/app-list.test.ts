@@ -1,7 +1,7 @@
 /** Pages of the app list, compared with the sorted map. */
 import { problemResponse } from "@patina/api";
 import { APPS_PAGE_MAX } from "@patina/contract";
-import { Fib, type Route } from "@patina/router";
+import { Fib, type Route } from "@patina/placement";
 import fc from "fast-check";
 import { Hono } from "hono";
 import { expect, test } from "vitest";

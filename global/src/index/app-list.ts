@@ -3,7 +3,7 @@ import { setImmediate } from "node:timers/promises";
 import { serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API, APPS_PAGE_MAX } from "@patina/contract";
-import type { Fib } from "@patina/router";
+import type { Fib } from "@patina/placement";
 import type { Context, Hono } from "hono";
 
 /** Names per step of about two milliseconds. A search may pass millions, and resolutions must not wait. */

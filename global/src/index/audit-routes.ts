@@ -3,7 +3,7 @@ import { setImmediate } from "node:timers/promises";
 import { serve } from "@patina/api";
 import { amongParts, AppError, INDEX_PARTS_MAX, isPartCount, partOf } from "@patina/base";
 import { API, type GivenAnswer } from "@patina/contract";
-import type { Rib, StoredPlacement } from "@patina/router";
+import type { Rib, StoredPlacement } from "@patina/placement";
 import type { Context, Hono } from "hono";
 import type { Reloads } from "./reloads.js";
 import type { StoreRows, WithdrawnRow } from "./store-rows.js";

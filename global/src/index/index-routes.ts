@@ -15,7 +15,7 @@ import {
   type Refusal,
   REGION_NAME,
   type Rib,
-} from "@patina/router";
+} from "@patina/placement";
 import { systemNow } from "@patina/system";
 import type { RouterMetrics } from "@patina/telemetry";
 import type { Context, Hono } from "hono";

@@ -5,7 +5,7 @@
  */
 import { closeSync, ftruncateSync, openSync, readFileSync, writeSync } from "node:fs";
 import { messageOf } from "@patina/base";
-import type { TakingJournal } from "@patina/router";
+import type { TakingJournal } from "@patina/placement";
 
 export class Journal implements TakingJournal {
   readonly #file: number;

@@ -1,7 +1,7 @@
 /** Rows that are kept out of the map, and this router's switches. */
 import { bodyOf, serve } from "@patina/api";
 import { type Answer, API } from "@patina/contract";
-import type { Rib } from "@patina/router";
+import type { Rib } from "@patina/placement";
 import type { Hono } from "hono";
 import type { Reloads } from "./reloads.js";
 import type { RibFiles } from "./rib-files.js";

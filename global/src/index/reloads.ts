@@ -4,7 +4,7 @@
  */
 import { setImmediate as othersFirst } from "node:timers/promises";
 import { AppError } from "@patina/base";
-import type { Rib } from "@patina/router";
+import type { Rib } from "@patina/placement";
 
 export class Reloads {
   readonly #rib: Rib;

@@ -3,7 +3,7 @@ import { setImmediate } from "node:timers/promises";
 import { serve } from "@patina/api";
 import { AppError, type RowWrite, type SqlValue } from "@patina/base";
 import { API, PUBLISHED_ROWS_MAX } from "@patina/contract";
-import { defaultRouterConfig, gradeOf } from "@patina/router";
+import { defaultRouterConfig, gradeOf } from "@patina/placement";
 import { systemNow } from "@patina/system";
 import type { Hono } from "hono";
 import { StoreRows } from "./store-rows.js";

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { messageOf } from "@patina/base";
 import { API } from "@patina/contract";
-import { NOTHING_OFF, Quarantine, type QuarantinedRow, suspectsIn, type Switches } from "@patina/router";
+import { NOTHING_OFF, Quarantine, type QuarantinedRow, suspectsIn, type Switches } from "@patina/placement";
 import type { Logger } from "@patina/telemetry";
 import { z } from "zod";
 import { DirectoryWatch } from "./directory-watch.js";

@@ -9,7 +9,7 @@ import { Hono } from "hono";
 import { problemResponse } from "@patina/api";
 import { partOf, type RowWrite } from "@patina/base";
 import type { Answer, API } from "@patina/contract";
-import { placementWrites, Rib } from "@patina/router";
+import { placementWrites, Rib } from "@patina/placement";
 import { newDbId, newNodeId, systemNow } from "@patina/system";
 import { SqliteStore } from "@patina/store";
 import { createLogger } from "@patina/telemetry";

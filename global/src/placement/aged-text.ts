@@ -1,6 +1,6 @@
 /** A placement as JSON text, split at the regions' ages, which are the only part that changes while the placement is valid. */
 import { assert } from "@patina/base";
-import type { Placement } from "@patina/router";
+import type { Placement } from "@patina/placement";
 
 export class AgedText {
   readonly #pieces: readonly string[];

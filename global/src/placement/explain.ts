@@ -5,7 +5,7 @@
 import { hlcToMs, messageOf } from "@patina/base";
 import { API, type GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { gradeOf, type Rib } from "@patina/router";
+import { gradeOf, type Rib } from "@patina/placement";
 import { systemNow } from "@patina/system";
 import { regionRequests } from "../regions/region-requests.js";
 import type { Resolving } from "./resolving.js";

@@ -4,7 +4,7 @@
  */
 import { type DirectRoute, serve } from "@patina/api";
 import { API } from "@patina/contract";
-import { PLACEMENT_STATUS, resolveOptions } from "@patina/resolver";
+import { PLACEMENT_STATUS, resolveOptions } from "@patina/view-io";
 import { monotonicMs } from "@patina/system";
 import type { Recalled } from "@patina/view";
 import type { Hono } from "hono";

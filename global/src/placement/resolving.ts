@@ -1,6 +1,6 @@
 /** Runs a router's view on real time and sockets, and reports what it finds: to the metrics, and to regions with wrong routes. */
-import { connectToRegions, systemClock } from "@patina/resolver";
-import type { Correction, Placement, ResolveOptions, RouterConfig, RouterView, Switches } from "@patina/router";
+import { connectToRegions, systemClock } from "@patina/view-io";
+import type { Correction, Placement, ResolveOptions, RouterConfig, RouterView, Switches } from "@patina/placement";
 import type { RouterMetrics } from "@patina/telemetry";
 import { defaultLinkConfig, defaultViewConfig, type Router, startRouter } from "@patina/view";
 import type { Doubt } from "../regions/doubts.js";

@@ -1,8 +1,8 @@
 /** The routes of the router: apps, regions, placements and their explanations. */
 import { type DirectRoute, serve } from "@patina/api";
 import { API } from "@patina/contract";
-import { addEndpointsRoute } from "@patina/resolver";
-import { gradeOf, type Placement } from "@patina/router";
+import { addEndpointsRoute } from "@patina/view-io";
+import { gradeOf, type Placement } from "@patina/placement";
 import { systemNow } from "@patina/system";
 import type { Hono } from "hono";
 import { explainApp, type ExplainParts } from "./explain.js";

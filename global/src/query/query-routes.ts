@@ -8,7 +8,7 @@
 import { jsonBody, problemOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
-import type { Rib } from "@patina/router";
+import type { Rib } from "@patina/placement";
 import { systemNow } from "@patina/system";
 import type { Router } from "@patina/view";
 import type { Context, Hono } from "hono";

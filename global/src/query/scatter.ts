@@ -4,7 +4,7 @@
  */
 import { AppError, asAppError, messageOf } from "@patina/base";
 import { deadlineSignal, errorOf, PatinaClient } from "@patina/api";
-import { requestAny } from "@patina/resolver";
+import { requestAny } from "@patina/view-io";
 
 export interface Target {
   readonly region: string;

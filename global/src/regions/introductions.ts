@@ -6,7 +6,7 @@ import { PatinaClient } from "@patina/api";
 import { messageOf, Rng } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { defaultRouterConfig, gradeOf, type RegionState } from "@patina/router";
+import { defaultRouterConfig, gradeOf, type RegionState } from "@patina/placement";
 import { newSeed, systemNow } from "@patina/system";
 
 const EVERY_MS = 5000;

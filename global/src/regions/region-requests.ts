@@ -2,7 +2,7 @@
 import { PatinaClient } from "@patina/api";
 import { AppError } from "@patina/base";
 import type { RegionRequests } from "@patina/features";
-import { requestAny } from "@patina/resolver";
+import { requestAny } from "@patina/view-io";
 import type { RegionLinks } from "@patina/view";
 
 const TIMEOUT_MS = 2000;

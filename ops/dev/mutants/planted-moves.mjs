@@ -1,61 +1,62 @@
 /** Planted bugs in moves between regions. */
-const MOVES = "packages/endpoints/src/moves";
+const NOTES = "packages/endpoints/src/move-notes.ts";
+const MOVES = "packages/moves/src";
 const HISTORIES = "ops/sim/src/explore/moves/moves.test.ts";
-const RULES = `${MOVES}.test.ts`;
+const RULES = `${MOVES}/moves.test.ts`;
 
 export const PLANTED_MOVES = [
   {
     name: "moves: a note hides every row of its id",
-    file: `${MOVES}.ts`,
+    file: NOTES,
     from: "originOf(it) === region :",
     to: "true :",
     test: HISTORIES,
   },
   {
     name: "moves: a copy outlives its machine",
-    file: `${MOVES}.ts`,
+    file: NOTES,
     from: "return note.late !== true;",
     to: "return true;",
     test: HISTORIES,
   },
   {
     name: "moves: the note of an open move expires",
-    file: `${MOVES}-in-region.ts`,
+    file: `${MOVES}/in-region.ts`,
     from: `state === "leaving" || open === true`,
     to: `state === "leaving"`,
     test: HISTORIES,
   },
   {
     name: "moves: a life claims its origin for ever",
-    file: `${MOVES}-in-region.ts`,
+    file: `${MOVES}/in-region.ts`,
     from: "(note.life ?? 0) < MOVE_NOTES_FOR_MS",
     to: "(note.life ?? 0) < Infinity",
     test: RULES,
   },
   {
     name: "moves: a step overwrites a row that it has not read",
-    file: `${MOVES}-in-region.ts`,
+    file: `${MOVES}/in-region.ts`,
     from: "return read === null && row === undefined;",
     to: "return true;",
     test: HISTORIES,
   },
   {
     name: "moves: a move is closed while a region is silent",
-    file: `${MOVES}-settle.ts`,
+    file: `${MOVES}/settle.ts`,
     from: "return survey.isWhole",
     to: "return true",
     test: HISTORIES,
   },
   {
     name: "moves: a row is deleted without its successor",
-    file: `${MOVES}-settle.ts`,
+    file: `${MOVES}/settle.ts`,
     from: "!hasNotedRow(head) && !isSure",
     to: "false",
     test: RULES,
   },
   {
     name: "moves: a newer row is taken for the old one",
-    file: `${MOVES}-survey.ts`,
+    file: `${MOVES}/survey.ts`,
     from: "isAtOrigin && isOlder",
     to: "isAtOrigin",
     test: RULES,

@@ -1,5 +1,5 @@
 /** Planted bugs in the router and the certificates. */
-const ROUTER = "packages/router/src";
+const ROUTER = "packages/placement/src";
 const VIEW = "packages/view/src";
 const WATCH = `${VIEW}/watch/watch.test.ts`;
 const RESOLVE = `${ROUTER}/resolve.test.ts`;
@@ -14,10 +14,10 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "two moves with one number end in two regions",
-    file: "packages/endpoints/src/moves.ts",
+    file: "packages/endpoints/src/move-notes.ts",
     from: "(a.region < b.region ? -1 : 1)",
     to: "0",
-    test: "packages/endpoints/src/moves.test.ts",
+    test: "packages/moves/src/moves.test.ts",
   },
   {
     name: "the DNS looks up names of its own domain, and waits for itself",
@@ -70,10 +70,10 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "a machine that moves is listed in both regions",
-    file: "packages/endpoints/src/moves.ts",
+    file: "packages/endpoints/src/move-notes.ts",
     from: "if (latest === undefined || homeOf(latest) === region) return true;",
     to: "return true;",
-    test: "packages/endpoints/src/moves.test.ts",
+    test: "packages/moves/src/moves.test.ts",
   },
   {
     name: "an app with a name that cannot be published is sent all the same",

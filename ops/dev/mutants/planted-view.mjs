@@ -29,7 +29,7 @@ export const PLANTED_VIEW = [
   },
   {
     name: "view: workers are not told that their router waits for apps",
-    file: `${VIEW}/sources/router-feed.ts`,
+    file: `${VIEW}/router/router-feed.ts`,
     from: "mirror.allCurrentAtMs",
     to: "mirror.currentAtMs",
     test: LINK,
@@ -99,7 +99,7 @@ export const PLANTED_VIEW = [
   },
   {
     name: "view: a placement is given again however old it is",
-    file: `${VIEW}/sources/resolver.ts`,
+    file: `${VIEW}/router/resolver.ts`,
     from: "ages.every((ageMs) => ageMs <= plan.keptMaxMs)",
     to: "ages.every((ageMs) => ageMs >= 0)",
     test: LINK,
@@ -120,14 +120,14 @@ export const PLANTED_VIEW = [
   },
   {
     name: "view: a worker without routers calls an app absent",
-    file: `${VIEW}/sources/worker-source.ts`,
+    file: `${VIEW}/worker/worker-source.ts`,
     from: "if (reason !== undefined) return { ...without(reason), regions, expiresAtMs };",
     to: "",
     test: VIEWS,
   },
   {
     name: "view: a router without a map empties a worker's view",
-    file: `${VIEW}/sources/carry-over.ts`,
+    file: `${VIEW}/worker/carry-over.ts`,
     from: "if (carried.length === 0) return next;",
     to: "if (carried.length >= 0) return next;",
     test: VIEWS,

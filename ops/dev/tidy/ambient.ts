@@ -16,7 +16,7 @@ const DRIVERS = new Set([
   "queries",
   "fleet",
   "importer",
-  "resolver",
+  "view-io",
   "recovery",
   "registrar",
   "daemon",

@@ -9,10 +9,11 @@ import { type Finding, type Import, importsOf, type Rule, type Source } from "./
 const LAYERS: readonly (readonly string[])[] = [
   ["base", "client", "sqlite"],
   ["system", "endpoints"],
-  ["membership", "gossip", "summary", "router", "store", "security", "consul-protocol"],
+  ["moves"],
+  ["membership", "gossip", "summary", "placement", "store", "security", "consul-protocol"],
   ["agent", "queries", "view", "contract"],
   ["api", "checkpoint", "telemetry", "data-dir"],
-  ["fleet", "importer", "resolver"],
+  ["fleet", "importer", "view-io"],
   ["recovery", "registrar"],
   ["daemon"],
   ["features"],
@@ -35,7 +36,8 @@ const PURE: ReadonlySet<string> = new Set([
   "membership",
   "gossip",
   "summary",
-  "router",
+  "moves",
+  "placement",
   "agent",
 ]);
 

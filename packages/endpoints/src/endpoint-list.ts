@@ -3,7 +3,7 @@
  * read this list, so they never contradict each other.
  */
 import { type Address, parseAddress } from "./address.js";
-import { type Moves, placesOf } from "./moves.js";
+import { type Moves, placesOf } from "./move-notes.js";
 import { failedCheck, isLastResort, type Out, type Reason, REASON_TEXTS, reasonOf } from "./out.js";
 
 /** One machine as its region stores it. */

@@ -1,4 +1,4 @@
-/** Where an app can be reached: endpoints, the health of their workers, and moves between regions. */
+/** Where an app can be reached: endpoints, the health of their workers, and which region counts for a machine that moves. */
 export { AbsenceCount, absenceOf, type AbsenceRecord, areAutoRemoved, type MissedHost } from "./absences.js";
 export { type Address, formatAddress, isIpv4, isIpv6, parseAddress } from "./address.js";
 export {
@@ -37,23 +37,17 @@ export {
   type PastMachines,
 } from "./history.js";
 export {
-  isAsRead,
-  isExpired,
-  isNews,
-  isUnfinished,
-  keepsOut,
-  type KeptNote,
-  type MachineAt,
-  MOVE_COPY_FOR_MS,
-  MOVE_INDEXED_AFTER_MS,
-  MOVE_NOTES_FOR_MS,
-  toldNote,
-  toldUntilMs,
-} from "./moves-in-region.js";
-export { type MovePlan, planMove } from "./moves-plan.js";
-export { planSettling, type Settling } from "./moves-settle.js";
-export type { MoveStep } from "./moves-survey.js";
-export { type MoveNote, type Moves, placesOf, withTrustedCopies } from "./moves.js";
+  homeOf,
+  isOpenHere,
+  isSameLife,
+  latestFirst,
+  type MoveNote,
+  type Moves,
+  type Noted,
+  originOf,
+  placesOf,
+  withTrustedCopies,
+} from "./move-notes.js";
 export { type Bar, failedCheck, isLastResort, type Out, REASON_TEXTS } from "./out.js";
 export { RegistrarLeases, type RegistrarReport, type RegistrarState } from "./registrar-leases.js";
 export { type Absence, type AgentSeen, type NodeAbsence, WorkerHealth, type WorkersDown } from "./worker-health.js";

@@ -2,7 +2,7 @@
 import type { PatinaClient } from "@patina/api";
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
-import type { Rib } from "@patina/router";
+import type { Rib } from "@patina/placement";
 import type { Catalog, View } from "@patina/view";
 import type { Hono } from "hono";
 

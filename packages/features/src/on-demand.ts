@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
-import { systemClock } from "@patina/resolver";
+import { systemClock } from "@patina/view-io";
 import { Catalog, defaultCatalogLimits, type RegionLink } from "@patina/view";
 import type { CatalogSource, FollowedCatalog } from "./context.js";
 

@@ -5,7 +5,8 @@
 import { isUntrusted } from "@patina/api/client";
 import { AppError, must } from "@patina/base";
 import { API } from "@patina/contract";
-import { isUnfinished, type MovePlan, type MoveStep, NO_WORKER, planMove, WORKER_COLUMN } from "@patina/endpoints";
+import { NO_WORKER, WORKER_COLUMN } from "@patina/endpoints";
+import { isUnfinished, type MovePlan, type MoveStep, planMove } from "@patina/moves";
 import { isDenied, isUnreachable } from "./find-agent.js";
 import type { Fleet } from "./fleet-file.js";
 import {

@@ -2,7 +2,7 @@
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, ERRORS, must } from "@patina/base";
 import { type Answer, API, type Arguments } from "@patina/contract";
-import type { MachineAt, MoveStep } from "@patina/endpoints";
+import type { MachineAt, MoveStep } from "@patina/moves";
 import { systemNow } from "@patina/system";
 import { learnApi } from "./caller.js";
 import { findAgent, isDenied } from "./find-agent.js";

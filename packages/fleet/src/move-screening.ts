@@ -1,7 +1,8 @@
 /** Reads all notes of a region at once, and the rows of their ids, to tell the few moves that may need work from the finished ones. */
 import type { PatinaClient } from "@patina/api/client";
 import { hlcToMs } from "@patina/base";
-import { type MachineAt, type MoveNote, planSettling } from "@patina/endpoints";
+import type { MoveNote } from "@patina/endpoints";
+import { type MachineAt, planSettling } from "@patina/moves";
 import { ask, type Found, type MachineKey, NOTES, placeOf, read, type Region } from "./move-regions.js";
 
 export interface NoteRead extends MachineKey {

@@ -1,6 +1,7 @@
 /** Finds the moves that an interruption or a restore has left open, and ends them where no judgement is needed. */
 import { AppError, messageOf, must } from "@patina/base";
-import { type MoveStep, planSettling, type Settling, WORKER_COLUMN } from "@patina/endpoints";
+import { WORKER_COLUMN } from "@patina/endpoints";
+import { type MoveStep, planSettling, type Settling } from "@patina/moves";
 import { systemNow } from "@patina/system";
 import { isDenied } from "./find-agent.js";
 import type { Fleet } from "./fleet-file.js";

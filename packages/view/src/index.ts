@@ -22,10 +22,10 @@ export type {
 export { connectLocally } from "./link/local-channel.js";
 export { aged } from "./sources/ages.js";
 export { type RegionLink, sizeOfRegionPart } from "./sources/region-answers.js";
-export { RegionLinks } from "./sources/region-links.js";
-export type { Recalled, Resolved } from "./sources/resolver.js";
-export { type Router, type RouterOptions, startRouter } from "./sources/router.js";
-export { ALL_OTHERS, type OwnRegion, placedHere, WorkerSource } from "./sources/worker-source.js";
+export { RegionLinks } from "./router/region-links.js";
+export type { Recalled, Resolved } from "./router/resolver.js";
+export { type Router, type RouterOptions, startRouter } from "./router/router.js";
+export { ALL_OTHERS, type OwnRegion, placedHere, WorkerSource } from "./worker/worker-source.js";
 export { Seen, View } from "./view.js";
 export { AppWatch, defaultWatchConfig, type WatchEvent } from "./watch/app-watch.js";
 export { WatcherQueue } from "./watch/watcher-queue.js";

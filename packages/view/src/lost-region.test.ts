@@ -1,7 +1,7 @@
 /** When a region counts as lost, and where its machines stand then. The worker is in `fra`, which is nearer to `iad` than to `syd`. */
 import { must } from "@patina/base";
 import { beforeEach, expect, test } from "vitest";
-import type { Router } from "./sources/router.js";
+import type { Router } from "./router/router.js";
 import { type RegionAgent, SmallFleet } from "./testing/small-fleet.js";
 import type { Seen, View } from "./view.js";
 

@@ -3,7 +3,7 @@
  * an app that nobody asks for is dropped. Every interface formats a `Seen`, and may keep its bytes while that is current.
  */
 import { AppError, appNameProblem } from "@patina/base";
-import { appNamed, type Location, type Placement, type Spellings } from "@patina/router";
+import { appNamed, type Location, type Placement, type Spellings } from "@patina/placement";
 import type { Cancel, Clock } from "./clock.js";
 import type { ViewConfig } from "./config.js";
 

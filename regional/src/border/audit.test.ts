@@ -1,6 +1,6 @@
 /** A border's audit against a router's real map: what it sends, what it reads, and what it repairs. */
 import { amongParts, partOf } from "@patina/base";
-import { defaultRouterConfig, Fib, planResolve } from "@patina/router";
+import { defaultRouterConfig, Fib, planResolve } from "@patina/placement";
 import {
   type AuditRequest,
   Border,

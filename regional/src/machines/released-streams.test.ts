@@ -1,6 +1,6 @@
 /** What routers of earlier releases receive, also from an agent that has not caught up. */
 import type { AgentEvent } from "@patina/agent";
-import { systemClock } from "@patina/resolver";
+import { systemClock } from "@patina/view-io";
 import { Feed } from "@patina/view";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { openRegionStore, type RegionStore } from "../testing/region-store.js";

@@ -16,7 +16,8 @@ import {
 } from "@patina/base";
 import { API, type Body, type GivenAnswer, MOVED_TABLE } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { isAsRead, isExpired, isUnfinished, type MachineAt, type MoveNote, WORKER_COLUMN } from "@patina/endpoints";
+import { type MoveNote, WORKER_COLUMN } from "@patina/endpoints";
+import { isAsRead, isExpired, isUnfinished, type MachineAt } from "@patina/moves";
 import { quoteName, rowsTable } from "@patina/store";
 import { systemNow } from "@patina/system";
 import type { Hono } from "hono";

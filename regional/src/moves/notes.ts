@@ -1,5 +1,6 @@
 /** The notes about an app's moves, as readers get them. */
-import { isNews, type Moves, toldNote, toldUntilMs } from "@patina/endpoints";
+import type { Moves } from "@patina/endpoints";
+import { isNews, toldNote, toldUntilMs } from "@patina/moves";
 import type { SqliteStore } from "@patina/store";
 import { systemNow } from "@patina/system";
 

@@ -1,11 +1,11 @@
 /** Follows the apps of this region whose names have capitals or dots, so that the DNS finds them without a router. */
 import type { Daemon } from "@patina/daemon";
-import { AppNames, relatedNames, type Spellings } from "@patina/router";
+import { AppNames, relatedNames, type Spellings } from "@patina/placement";
 import { appNames } from "../machines/app-list.js";
 import type { Detail } from "../machines/detail.js";
 import type { RegionParts } from "../machines/region-parts.js";
 import { Backlog } from "@patina/view";
-import { systemClock } from "@patina/resolver";
+import { systemClock } from "@patina/view-io";
 
 export class OwnNames {
   readonly #daemon: Daemon;

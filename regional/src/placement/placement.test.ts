@@ -3,7 +3,7 @@ import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { must } from "@patina/base";
 import { defaultEndpointRules as rules } from "@patina/endpoints";
-import { connectToRouters, systemClock } from "@patina/resolver";
+import { connectToRouters, systemClock } from "@patina/view-io";
 import { defaultViewConfig, routerLinkConfig, View, WorkerSource } from "@patina/view";
 import { afterAll, afterEach, expect, onTestFinished, test } from "vitest";
 import { RegionParts } from "../machines/region-parts.js";

@@ -2,7 +2,7 @@
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
 import type { CatalogParts } from "@patina/features";
-import { connectToRouters, systemClock as clock, Watches } from "@patina/resolver";
+import { connectToRouters, systemClock as clock, Watches } from "@patina/view-io";
 import { watchView } from "@patina/telemetry";
 import {
   connectLocally,

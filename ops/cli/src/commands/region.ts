@@ -2,7 +2,7 @@
  * `patina region restore|rollback` and `patina global rebuild`: start a new generation of a cluster from a
  * checkpoint, or from nothing.
  */
-import { MOVE_NOTES_FOR_MS } from "@patina/endpoints";
+import { MOVE_NOTES_FOR_MS } from "@patina/moves";
 import { GLOBAL_CLUSTER, type MovesFound, settleMoves } from "@patina/fleet";
 import { openStore, readmitRegion, type RestoreCluster, restoreCluster, type RestoredCluster } from "@patina/recovery";
 import { systemNow } from "@patina/system";

@@ -1,6 +1,6 @@
 /** Routes between the tiers, and those that show and steer them: borders publish, and routers keep the index. */
 import { INDEX_PARTS_MAX } from "@patina/base";
-import { FEATURES, REGION_NAME, SWITCHES_MAX } from "@patina/router";
+import { FEATURES, REGION_NAME, SWITCHES_MAX } from "@patina/placement";
 import { z } from "zod";
 import { AFTER, flag, text, whole } from "../parameters.js";
 import { declare } from "../route.js";

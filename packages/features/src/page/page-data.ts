@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import type { PatinaClient } from "@patina/api";
 import { AppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
-import { defaultRouterConfig, gradeOf, type Rib } from "@patina/router";
+import { defaultRouterConfig, gradeOf, type Rib } from "@patina/placement";
 import { systemNow } from "@patina/system";
 import { LRUCache } from "lru-cache";
 import type { RegionRequests } from "../context.js";

@@ -6,7 +6,7 @@ import { type Caller, type Protocol, rightMissing } from "@patina/api";
 import { AppError, asAppError, ERRORS, matchesApp } from "@patina/base";
 import type { Daemon, ListenerAuth } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
-import { systemClock } from "@patina/resolver";
+import { systemClock } from "@patina/view-io";
 import { newNodeId } from "@patina/system";
 import type { View } from "@patina/view";
 import type { Counter, Gauge } from "prom-client";

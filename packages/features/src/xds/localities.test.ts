@@ -1,6 +1,6 @@
 /** The lists that Envoy or gRPC would refuse or misread. */
 import { defaultEndpointRules as rules } from "@patina/endpoints";
-import type { PlacedRegion } from "@patina/router";
+import type { PlacedRegion } from "@patina/placement";
 import { expect, test } from "vitest";
 import { localitiesOf, Returns } from "./localities.js";
 

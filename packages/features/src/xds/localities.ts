@@ -1,8 +1,8 @@
 /** Turns a placement into the regions and addresses of one xDS update, within what Envoy and gRPC accept. */
 import { isIP, SocketAddress } from "node:net";
 import { type Endpoint, type EndpointRules, isLastResort, listMachines } from "@patina/endpoints";
-import { endpointList } from "@patina/resolver";
-import type { Location, Placement } from "@patina/router";
+import { endpointList } from "@patina/view-io";
+import type { Location, Placement } from "@patina/placement";
 
 interface Target {
   readonly ip: string;

@@ -2,7 +2,7 @@
 import { appNameProblem, messageOf, type RowWrite } from "@patina/base";
 import { API } from "@patina/contract";
 import { agentsOf, findRegionAgent, findRouter, type Fleet, GLOBAL_CLUSTER, mapLimited } from "@patina/fleet";
-import { heartbeatWrite, placementWrites } from "@patina/router";
+import { heartbeatWrite, placementWrites } from "@patina/placement";
 import { createImage } from "@patina/store";
 import { newNodeId } from "@patina/system";
 import type { RestoreCluster } from "./request.js";

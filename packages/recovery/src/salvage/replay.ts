@@ -1,7 +1,8 @@
 /** Counts salvaged rows, and writes them again. Members save the same rows, so a temporary database keeps one of each. */
 import { toValues } from "@patina/api";
 import { AppError, originNode } from "@patina/base";
-import { MOVE_NOTES_FOR_MS, type MoveNote } from "@patina/endpoints";
+import type { MoveNote } from "@patina/endpoints";
+import { MOVE_NOTES_FOR_MS } from "@patina/moves";
 import type { Fleet } from "@patina/fleet";
 import { Database } from "@patina/sqlite";
 import type { SalvagedRow, TableSchema } from "@patina/store";

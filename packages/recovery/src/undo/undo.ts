@@ -1,7 +1,7 @@
 /** Takes rows of a running region back to their state in a checkpoint, with ordinary writes. Nothing restarts. */
 import { AppError, type Hlc, hlcToMs, type SqlValue } from "@patina/base";
 import { type Damaged, type Manifest, readManifest } from "@patina/checkpoint";
-import { MOVE_NOTES_FOR_MS } from "@patina/endpoints";
+import { MOVE_NOTES_FOR_MS } from "@patina/moves";
 import { agentsOf, type Fleet } from "@patina/fleet";
 import type { Database } from "@patina/sqlite";
 import { quoteName, rowsTable, sqlError, type TableSchema } from "@patina/store";

@@ -1,7 +1,7 @@
 /** Notes about machines that moved to another region, and the engine's newer tables in older databases. */
 import { afterAll, beforeEach, expect, test } from "vitest";
 import type { WriteOutcome } from "@patina/base";
-import { MOVE_NOTES_FOR_MS } from "@patina/endpoints";
+import { MOVE_NOTES_FOR_MS } from "@patina/moves";
 import { Database } from "@patina/sqlite";
 import type { SqliteStore } from "../sqlite-store.js";
 import { moveTableOut } from "../migration/move-data.js";

@@ -3,7 +3,8 @@
  * and keep a worker from creating the row of a machine again that has moved away.
  */
 import { AppError, must, type RowWrite, type SqlValue } from "@patina/base";
-import { keepsOut, type KeptNote, type MoveNote } from "@patina/endpoints";
+import type { MoveNote } from "@patina/endpoints";
+import { keepsOut, type KeptNote } from "@patina/moves";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { rowsTable } from "./layout.js";
 import { parseSchema, type TableSchema } from "./schema.js";

@@ -6,7 +6,7 @@
  *      └──failed──► unknown ──keepMs after the start──┘
  */
 import { type EndpointRules, type ListedMachine, listMachines, type RegionMachines } from "@patina/endpoints";
-import { appNamed, AppNames } from "@patina/router";
+import { appNamed, AppNames } from "@patina/placement";
 import type { Cancel, Clock } from "../clock.js";
 import { machinesIn, type RegionLink } from "../sources/region-answers.js";
 

@@ -2,7 +2,7 @@
 import { must } from "@patina/base";
 import { beforeEach, expect, test } from "vitest";
 import { defaultLinkConfig } from "../config.js";
-import type { Router } from "../sources/router.js";
+import type { Router } from "../router/router.js";
 import { idsOf, type RegionAgent, SmallFleet } from "../testing/small-fleet.js";
 import type { View } from "../view.js";
 

@@ -3,7 +3,7 @@
  * `ops/decisions/0046-one-link-and-one-view.md` describes their order.
  */
 import type { DownWorkers, Moves, Out } from "@patina/endpoints";
-import type { InstanceRow, Location, Missing, PlacedRegion, PlacementClass, Spellings } from "@patina/router";
+import type { InstanceRow, Location, Missing, PlacedRegion, PlacementClass, Spellings } from "@patina/placement";
 
 export type LinkRequest =
   /** Send this app now, and after every change. */

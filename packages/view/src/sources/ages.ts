@@ -1,5 +1,5 @@
 /** The ages in a `Composed`, which grow while its placement stays the same. */
-import type { PlacedRegion } from "@patina/router";
+import type { PlacedRegion } from "@patina/placement";
 import type { Held, Mirror } from "../link/mirror.js";
 import type { Composed } from "../view.js";
 

@@ -1,5 +1,5 @@
 /** Turns what a region has sent into the answer that a placement is merged from. */
-import type { Ask, RegionAnswer } from "@patina/router";
+import type { Ask, RegionAnswer } from "@patina/placement";
 import type { Link } from "../link/link.js";
 import type { RegionPart } from "../link/messages.js";
 

@@ -8,13 +8,13 @@ import {
   type Placement,
   type RegionState,
   type ResolveOptions,
-} from "@patina/router";
+} from "@patina/placement";
 import type { Clock } from "../clock.js";
 import { defaultLinkConfig, defaultViewConfig, type LinkConfig, routerLinkConfig, type ViewConfig } from "../config.js";
 import { Feed } from "../link/feed.js";
 import type { AppReply, Connect, LinkReply, RegionPart } from "../link/messages.js";
-import { type Router, startRouter } from "../sources/router.js";
-import { WorkerSource } from "../sources/worker-source.js";
+import { type Router, startRouter } from "../router/router.js";
+import { WorkerSource } from "../worker/worker-source.js";
 import { type Seen, View } from "../view.js";
 
 export class VirtualClock implements Clock {

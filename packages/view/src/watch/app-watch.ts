@@ -4,7 +4,7 @@
  */
 import { assert } from "@patina/base";
 import { type Endpoint, type EndpointRules, endpointsToUse } from "@patina/endpoints";
-import { endpointsIn, type Missing, type PlacedRegion } from "@patina/router";
+import { endpointsIn, type Missing, type PlacedRegion } from "@patina/placement";
 
 /** Where to connect, with the machines of all regions. Undefined as in a placement. */
 interface Endpoints {

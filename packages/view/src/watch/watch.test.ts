@@ -2,7 +2,7 @@
 import { defaultEndpointRules } from "@patina/endpoints";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import type { PlacedRegion } from "@patina/router";
+import type { PlacedRegion } from "@patina/placement";
 import { AppWatch, type WatchConfig, type WatchEvent } from "./app-watch.js";
 import { WatcherQueue } from "./watcher-queue.js";
 

@@ -1,6 +1,7 @@
 /** Moves between regions as the search sees them, and the rules that hold in every state. */
 import { createHash } from "node:crypto";
-import { MOVE_COPY_FOR_MS, MOVE_INDEXED_AFTER_MS, placesOf } from "@patina/endpoints";
+import { placesOf } from "@patina/endpoints";
+import { MOVE_COPY_FOR_MS, MOVE_INDEXED_AFTER_MS } from "@patina/moves";
 import type { Explorable } from "../search.js";
 import type { MoveScope } from "./scopes.js";
 import { choicesOf, create, move, pass, sendLate, settle, takeStep } from "./steps.js";

@@ -7,7 +7,7 @@ import {
   planMove,
   planSettling,
   type Settling,
-} from "@patina/endpoints";
+} from "@patina/moves";
 import type { MoveScope, MoveStepKind } from "./scopes.js";
 import { type MoveWorld, REGIONS } from "./world.js";
 

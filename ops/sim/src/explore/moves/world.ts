@@ -2,6 +2,7 @@
  * Three regions with one machine id, and the machines that really run. Planning, the regions' rules and the readers are production code;
  * a region's table is a row and a note. Each row names its machine in a column that no production code reads.
  */
+import type { RegionMachines } from "@patina/endpoints";
 import {
   isAsRead,
   isExpired,
@@ -10,9 +11,8 @@ import {
   type KeptNote,
   type MachineAt,
   type MoveStep,
-  type RegionMachines,
   toldNote,
-} from "@patina/endpoints";
+} from "@patina/moves";
 
 export const REGIONS = ["iad", "fra", "syd"] as const;
 const ID = "m";

@@ -13,7 +13,7 @@ import {
   Quarantine,
   type Refusal,
   Rib,
-} from "@patina/router";
+} from "@patina/placement";
 import type { Heartbeat, PublishedHeartbeat, SummaryRow } from "@patina/summary";
 import { TIER_ROUTER_CONFIG } from "../../tiers/global/global-agent.js";
 import { changedRowOf, type IndexState, IndexTable } from "../../tiers/global/index-table.js";

@@ -1,5 +1,5 @@
 /** Regions, borders and the index as the search explores them, and single histories for tests and `--replay`. */
-import { defaultAdmissionConfig } from "@patina/router";
+import { defaultAdmissionConfig } from "@patina/placement";
 import { testBorderConfig } from "@patina/summary";
 import { deepCopy } from "../deep-copy.js";
 import type { Explorable } from "../search.js";

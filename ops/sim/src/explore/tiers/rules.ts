@@ -2,7 +2,7 @@
  * What must hold between a region and the global agents. `watch` checks it all the time, `disagreements` once every fault is over
  * and the tiers had time to agree.
  */
-import { gradeOf } from "@patina/router";
+import { gradeOf } from "@patina/placement";
 import type { PlacementClass } from "@patina/summary";
 import { TIER_ROUTER_CONFIG } from "../../tiers/global/global-agent.js";
 import { SETTLED_AFTER_MS } from "../../tiers/checkers/truth.js";

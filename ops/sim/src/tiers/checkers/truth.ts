@@ -3,7 +3,7 @@
  * has been there long enough is settled: no router may call it absent, whatever else is down.
  */
 import { appNameProblem } from "@patina/base";
-import type { PlacementClass } from "@patina/router";
+import type { PlacementClass } from "@patina/placement";
 import type { RegionSite } from "../region/region-site.js";
 import type { TierWorld } from "../world/tier-world.js";
 

@@ -1,6 +1,6 @@
 /** Answers a border's audit from the production map and the model of the table, as a global agent's routes do. */
 import { amongParts, partOf } from "@patina/base";
-import type { Rib } from "@patina/router";
+import type { Rib } from "@patina/placement";
 import type { AuditRequest, BorderInput, IndexedRow } from "@patina/summary";
 import type { IndexTable } from "./index-table.js";
 

@@ -19,7 +19,7 @@ import {
   Rib,
   type RouterConfig,
   defaultRouterConfig,
-} from "@patina/router";
+} from "@patina/placement";
 import { type Clock, type Connect, type RegionPart, type Router, startRouter } from "@patina/view";
 import { TIER_LINK_CONFIG, TIER_VIEW_CONFIG } from "../links/settings.js";
 import { changedRowOf, type IndexState, IndexTable } from "./index-table.js";

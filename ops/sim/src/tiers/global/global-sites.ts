@@ -4,7 +4,7 @@
  */
 import { must, rendezvous } from "@patina/base";
 import type { AuditRequest, BorderInput, Heartbeat, PublishedHeartbeat, SummaryRow } from "@patina/summary";
-import { gradeOf, type Refusal } from "@patina/router";
+import { gradeOf, type Refusal } from "@patina/placement";
 import type { Connect, RegionPart } from "@patina/view";
 import { connect } from "../links/connection.js";
 import { processClock } from "../links/process-clock.js";

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Change, RowWrite } from "@patina/base";
-import { placementWrites } from "@patina/router";
+import { placementWrites } from "@patina/placement";
 import { SqliteStore } from "@patina/store";
 import { SCRATCH_DIR } from "../../machine/scratch.js";
 import { type IndexState, IndexTable } from "./index-table.js";

@@ -4,7 +4,7 @@
  */
 import { hash32, type Hlc } from "@patina/base";
 import type { MoveNote, Moves } from "@patina/endpoints";
-import type { PlacementClass } from "@patina/router";
+import type { PlacementClass } from "@patina/placement";
 
 export type MachineState = "created" | "started" | "destroyed";
 

@@ -2,7 +2,7 @@
  * One agent of a simulated region: its copy of the data, the peers it hears from, and the production border that runs in it.
  */
 import { type Hlc, HlcClock } from "@patina/base";
-import type { PlacementClass } from "@patina/router";
+import type { PlacementClass } from "@patina/placement";
 import { Border, type RegionMember, type RegionView, testBorderConfig } from "@patina/summary";
 import { type AppReply, type Clock, Feed, type RegionPart, type View } from "@patina/view";
 import { Detail } from "./detail.js";

@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { sized, skipBecause } from "@patina/base/testing";
 import { expect, test } from "vitest";
 import { hash32, must } from "@patina/base";
-import type { Placement } from "@patina/router";
+import type { Placement } from "@patina/placement";
 import { checkTiersQuiet, TierChecks } from "../checkers/check-tiers.js";
 import { GhostWatch } from "../checkers/ghost-watch.js";
 import type { TierPlan } from "../plan/tier-plan.js";

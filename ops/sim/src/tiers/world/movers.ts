@@ -2,7 +2,7 @@
  * Moves one machine from region to region, step by step as `patina move` does. Movers start, meet rivals and lose answers, and each goes on
  * until the machine is where it wants it, or another move is under way.
  */
-import { type MachineAt, type MoveStep, planMove } from "@patina/endpoints";
+import { type MachineAt, type MoveStep, planMove } from "@patina/moves";
 import type { DetailEntry } from "../region/detail.js";
 import type { RegionAgent } from "../region/region-agent.js";
 import type { RegionSite } from "../region/region-site.js";

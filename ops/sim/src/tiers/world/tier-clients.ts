@@ -3,7 +3,7 @@
  * runs.
  */
 import { must, type Rng } from "@patina/base";
-import type { Placement } from "@patina/router";
+import type { Placement } from "@patina/placement";
 import type { Resolved } from "@patina/view";
 import { type GlobalAgent, placementText } from "../global/global-agent.js";
 import type { MachineState } from "../region/detail.js";

@@ -3,7 +3,14 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { assert, must } from "@patina/base";
 import { defaultEndpointRules } from "@patina/endpoints";
-import { defaultRouterConfig, Fib, type InstanceRow, NOTHING_OFF, relatedNames, type RouterView } from "@patina/router";
+import {
+  defaultRouterConfig,
+  Fib,
+  type InstanceRow,
+  NOTHING_OFF,
+  relatedNames,
+  type RouterView,
+} from "@patina/placement";
 import { freePorts } from "@patina/security/testing";
 import { systemNow } from "@patina/system";
 import {

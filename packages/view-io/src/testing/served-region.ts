@@ -1,6 +1,6 @@
 /** One agent of a region that serves its feed on a real socket, and a router that follows it. Only the rows are in memory. */
 import { type Port, serveApi } from "@patina/api";
-import { defaultRouterConfig, Fib, type InstanceRow, NOTHING_OFF } from "@patina/router";
+import { defaultRouterConfig, Fib, type InstanceRow, NOTHING_OFF } from "@patina/placement";
 import { systemNow } from "@patina/system";
 import { defaultLinkConfig, defaultViewConfig, Feed, type Router, startRouter } from "@patina/view";
 import { Hono } from "hono";

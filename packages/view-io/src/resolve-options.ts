@@ -1,6 +1,6 @@
 /** Parses the query parameters of `/v1/apps/:app/placement`, most of which `/endpoints` shares. */
 import { AppError } from "@patina/base";
-import type { Near, Placement, ResolveOptions, Token } from "@patina/router";
+import type { Near, Placement, ResolveOptions, Token } from "@patina/placement";
 
 /** Certain absence is 404. Uncertainty is 503, because a retry may help. */
 export const PLACEMENT_STATUS = { found: 200, absent: 404, unknown: 503 } as const satisfies Record<

@@ -2,7 +2,8 @@
  * Ends moves that an interruption or a restore has left open. A row is deleted only after its successor was read in the successor's own
  * region: the new row, or the note of a finished move whose row was deleted there. Every other doubt is left to the operator.
  */
-import { isUnfinished, type MachineAt } from "./moves-in-region.js";
+import { homeOf, isOpenHere, originOf } from "@patina/endpoints";
+import { isUnfinished, type MachineAt } from "./in-region.js";
 import {
   appOfNote,
   firstNote,
@@ -19,8 +20,7 @@ import {
   stepAt,
   Survey,
   told,
-} from "./moves-survey.js";
-import { homeOf, isOpenHere, originOf } from "./moves.js";
+} from "./survey.js";
 
 interface Stepping {
   readonly kind: "step";

@@ -1,6 +1,6 @@
 /** The next step of a move. It follows from what the regions have, so a move that was interrupted continues with the step that is missing. */
-import type { MachineAt } from "./moves-in-region.js";
-import { type Settling, settleLives, stay, step } from "./moves-settle.js";
+import type { MachineAt } from "./in-region.js";
+import { type Settling, settleLives, stay, step } from "./settle.js";
 import {
   appOfNote,
   firstNote,
@@ -14,7 +14,7 @@ import {
   noteOf,
   stepAt,
   Survey,
-} from "./moves-survey.js";
+} from "./survey.js";
 
 export interface MoveWish {
   /** A region that was read. */

@@ -4,7 +4,7 @@ import type { Clock } from "../clock.js";
 import { Feed, type FeedSource } from "../link/feed.js";
 import type { AppReply, FleetPart, KnownPlace } from "../link/messages.js";
 import type { Seen, View } from "../view.js";
-import { aged } from "./ages.js";
+import { aged } from "../sources/ages.js";
 import type { RegionLinks } from "./region-links.js";
 
 export interface RouterFeedOptions {

@@ -1,16 +1,9 @@
 /** Single rules of moves, and the notes of release b5eda3d. `ops/sim/src/explore/moves/` plays whole histories. */
+import { type MachineRow, type MoveNote, placesOf, type RegionMachines, withTrustedCopies } from "@patina/endpoints";
 import { describe, expect, test } from "vitest";
-import type { MachineRow, RegionMachines } from "./endpoint-list.js";
-import {
-  type MachineAt,
-  MOVE_COPY_FOR_MS,
-  MOVE_INDEXED_AFTER_MS,
-  MOVE_NOTES_FOR_MS,
-  toldNote,
-} from "./moves-in-region.js";
-import { planMove } from "./moves-plan.js";
-import { planSettling } from "./moves-settle.js";
-import { type MoveNote, placesOf, withTrustedCopies } from "./moves.js";
+import { type MachineAt, MOVE_COPY_FOR_MS, MOVE_INDEXED_AFTER_MS, MOVE_NOTES_FOR_MS, toldNote } from "./in-region.js";
+import { planMove } from "./plan.js";
+import { planSettling } from "./settle.js";
 
 const rowIn = (region: string, app = "web"): MachineRow => ({ id: "m", app, address: `${region}:80` });
 

@@ -13,10 +13,10 @@ import {
   type RegionAnswer,
   type ResolveOptions,
   type RouterConfig,
-} from "@patina/router";
+} from "@patina/placement";
 import type { Clock } from "../clock.js";
 import type { Seen, View } from "../view.js";
-import { answerOf, unreachable, whyReplaced } from "./region-answers.js";
+import { answerOf, unreachable, whyReplaced } from "../sources/region-answers.js";
 import type { RegionLinks } from "./region-links.js";
 import type { RouterSource } from "./router-source.js";
 

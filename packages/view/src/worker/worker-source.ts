@@ -11,16 +11,16 @@ import {
   type PlacedRegion,
   type Spellings,
   withEndpoints,
-} from "@patina/router";
+} from "@patina/placement";
 import type { Clock } from "../clock.js";
 import type { LinkConfig, ViewConfig } from "../config.js";
 import { Link } from "../link/link.js";
 import type { AppReply, Connect, FleetPart, KnownPlace, RegionPart } from "../link/messages.js";
 import type { Held } from "../link/mirror.js";
 import type { Composed, ViewSource } from "../view.js";
-import { ageAt, aged, liveAgeOf } from "./ages.js";
+import { ageAt, aged, liveAgeOf } from "../sources/ages.js";
 import { carryOver, type KeptRegion } from "./carry-over.js";
-import { machinesIn } from "./region-answers.js";
+import { machinesIn } from "../sources/region-answers.js";
 
 export interface OwnRegion {
   readonly name: string;

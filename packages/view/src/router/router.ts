@@ -1,5 +1,5 @@
 /** Assembles the parts with which a router answers: for the agent, and for the simulator. */
-import type { Correction } from "@patina/router";
+import type { Correction } from "@patina/placement";
 import type { ViewConfig } from "../config.js";
 import type { Feed } from "../link/feed.js";
 import { View } from "../view.js";

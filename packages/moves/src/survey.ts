@@ -1,15 +1,14 @@
 /** What a mover has read of one id in the regions: which notes and rows belong to one life, and the steps that it can ask for. */
-import type { MachineRow } from "./endpoint-list.js";
 import {
-  isExpired,
-  isNews,
-  isUnfinished,
-  type KeptNote,
-  type MachineAt,
-  type RowRead,
-  toldNote,
-} from "./moves-in-region.js";
-import { homeOf, isSameLife, latestFirst, type MoveNote, type Noted, originOf } from "./moves.js";
+  homeOf,
+  isSameLife,
+  latestFirst,
+  type MachineRow,
+  type MoveNote,
+  type Noted,
+  originOf,
+} from "@patina/endpoints";
+import { isExpired, isNews, isUnfinished, type KeptNote, type MachineAt, type RowRead, toldNote } from "./in-region.js";
 
 /** One transaction in `region`. It is refused if that region's row or note has changed since it was read. */
 export type MoveStep = {

@@ -7,12 +7,12 @@ import {
   type RouterView,
   rttRank,
   type Switches,
-} from "@patina/router";
+} from "@patina/placement";
 import type { Cancel, Clock } from "../clock.js";
 import type { LinkConfig } from "../config.js";
 import { Link } from "../link/link.js";
 import type { Connect, RegionPart } from "../link/messages.js";
-import { type RegionLink, sizeOfRegionPart } from "./region-answers.js";
+import { type RegionLink, sizeOfRegionPart } from "../sources/region-answers.js";
 
 export interface RegionLinksOptions {
   readonly clock: Clock;

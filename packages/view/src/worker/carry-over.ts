@@ -2,7 +2,7 @@
  * A router that has just started knows less than the worker that turns to it. So the worker keeps the machines of regions that the
  * router cannot tell about.
  */
-import type { PlacedRegion } from "@patina/router";
+import type { PlacedRegion } from "@patina/placement";
 import type { FleetPart } from "../link/messages.js";
 import type { Before } from "../link/mirror.js";
 

@@ -1,6 +1,5 @@
 /** What a region does with its notes of moves: for how long it tells them, whom they keep out, and which steps it takes. */
-import type { MachineRow } from "./endpoint-list.js";
-import type { MoveNote } from "./moves.js";
+import type { MachineRow, MoveNote } from "@patina/endpoints";
 
 /** Readers need a note only while they have old answers, and an old worker may write for a while. A later move then deletes it. */
 export const MOVE_NOTES_FOR_MS = 7 * 86_400_000;

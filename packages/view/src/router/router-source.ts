@@ -11,12 +11,12 @@ import {
   type ResolveOptions,
   type RouterConfig,
   type Switches,
-} from "@patina/router";
+} from "@patina/placement";
 import type { Clock } from "../clock.js";
 import type { ViewConfig } from "../config.js";
 import type { Composed, ViewSource } from "../view.js";
-import { ageAt, liveAgeOf } from "./ages.js";
-import { answerOf, keptUntilMs, unreachable, whyReplaced } from "./region-answers.js";
+import { ageAt, liveAgeOf } from "../sources/ages.js";
+import { answerOf, keptUntilMs, unreachable, whyReplaced } from "../sources/region-answers.js";
 import type { RegionLinks } from "./region-links.js";
 
 export interface RouterSourceOptions {

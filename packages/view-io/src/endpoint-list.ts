@@ -1,7 +1,7 @@
 /** The answer of `/v1/apps/:app/endpoints`, without its age: what a proxy needs of a placement. */
 import { AppError, hash32 } from "@patina/base";
 import { type Endpoint, type EndpointRules, isRanked, type ListedMachine, listMachines } from "@patina/endpoints";
-import { type Location, type Missing, type Near, nearestFirst, type Placement } from "@patina/router";
+import { type Location, type Missing, type Near, nearestFirst, type Placement } from "@patina/placement";
 import { tagsOf } from "@patina/view";
 import { resolveOptions } from "./resolve-options.js";
 

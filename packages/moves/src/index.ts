@@ -1,0 +1,18 @@
+/** Decides the steps that move a machine between regions, and how an interrupted move is settled. No I/O of any kind. */
+export {
+  isAsRead,
+  isExpired,
+  isNews,
+  isUnfinished,
+  keepsOut,
+  type KeptNote,
+  type MachineAt,
+  MOVE_COPY_FOR_MS,
+  MOVE_INDEXED_AFTER_MS,
+  MOVE_NOTES_FOR_MS,
+  toldNote,
+  toldUntilMs,
+} from "./in-region.js";
+export { type MovePlan, planMove } from "./plan.js";
+export { planSettling, type Settling } from "./settle.js";
+export type { MoveStep } from "./survey.js";

@@ -33,7 +33,7 @@ export { socketOptions } from "./socket-options.js";
 export { JSON_DEPTH_MAX, LongNumber, parseExactly, parseKeepingReals, stringifyExactly } from "./bodies/exact-json.js";
 export { assertFewStatements } from "./bodies/statement.js";
 export { jsonBody } from "./bodies/json-body.js";
-export { bodyOf } from "./bodies/declared-body.js";
+export { bodyOf, LIST_ITEMS_MAX } from "./bodies/declared-body.js";
 export type { RewriteAnswer, RewriteBatch, SalvageFile, SalvagePort } from "./routes/rewrite-routes.js";
 export { toValues } from "./bodies/object-line.js";
 export { type Line, linesOf } from "./bodies/ndjson-lines.js";

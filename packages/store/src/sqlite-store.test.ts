@@ -163,6 +163,23 @@ describe("versions", () => {
     expect(all(store)).toEqual([]);
   });
 
+  test("a list of rows is counted before any is read, and the work ends at the first row beyond a limit", () => {
+    const limits = { ...defaultStoreLimits, touchesMax: 5, transactionRowsMax: 2, transactionBytesMax: 1000 };
+    const store = node(1, { limits });
+    const put = (...all: Record<string, SqlValue>[]): string | undefined => {
+      const rows = all.map((values) => ({ table: "machines", values }));
+      const [outcome] = store.commit([{ kind: "rows", rows }], WALL);
+      return outcome?.ok === false ? outcome.error.code : undefined;
+    };
+    // Whoever reaches these rows reports another error.
+    const [withoutKey, notUnicode] = [{}, { id: "z", note: "\ud800" }];
+    const [a, b, c] = [{ id: "a" }, { id: "b" }, { id: "c" }];
+    expect(put(withoutKey, a, a, a, a, a)).toBe("transaction-too-large");
+    expect(put(a, b, c, notUnicode)).toBe("transaction-too-large");
+    expect(put({ id: "a", note: "x".repeat(1000) }, notUnicode)).toBe("transaction-too-large");
+    expect([put(a, b), put(a, b, c)]).toEqual([undefined, undefined]); // Unchanged rows do not count.
+  });
+
   test("the clock never goes back, neither with the wall clock nor after a restart", () => {
     const dir = mkdtempSync(join(tmpdir(), "patina-store-"));
     const store = node(1, { dir });

@@ -34,9 +34,17 @@ const LONG = /[\d.]{16}|\de[+-]?\d{3}/i;
 /** All but short integers, of which a text can have millions. */
 const NUMBERS = /-?(?:\d{1,15}[.eE]|\d{16})[\d.eE+-]*/g;
 
+/** The length of a list is judged on the text, before any of its items costs anything. */
+export interface ListLimit {
+  readonly itemsMax: number;
+  /** Lists in deeper places have no limit, since a value may be a list. */
+  readonly depthMax: number;
+  readonly refusal: () => AppError;
+}
+
 /** Throws JSON.parse's own errors, and `bad-request` for a value that is nested too deeply or has too many parts. */
-export function parseExactly(text: string): unknown {
-  if (text.length > JSON_DEPTH_MAX) assertShallow(text);
+export function parseExactly(text: string, lists?: ListLimit): unknown {
+  if (text.length > JSON_DEPTH_MAX) assertShallow(text, lists);
   const rounded: unknown = JSON.parse(text);
   if (!LONG.test(text)) return rounded;
   const marked = markNumbers(text, LONG, isRounded);
@@ -60,18 +68,23 @@ export function stringifyExactly(value: unknown): string {
   return text.replaceAll(MARKED_IN_JSON, "$1");
 }
 
-function assertShallow(text: string): void {
+function assertShallow(text: string, lists?: ListLimit): void {
   /** The names of the open object at each depth. */
   const names: number[] = [];
+  /** The items of the open list at each depth. An object has no limit here, and never gets above zero. */
+  const items: number[] = [];
   for (let at = 0, depth = 0, parts = 0; at < text.length; at++) {
     const character = text[at];
     if (character === '"') at = endOfString(text, at) - 1;
     else if (character === ":" && (names[depth] = (names[depth] ?? 0) + 1) > NAMES_MAX)
       throw tooManyParts("names in one object", NAMES_MAX);
-    else if (character === "]" || character === "}") depth--;
+    else if (character === "," && lists !== undefined && depth <= lists.depthMax) {
+      if ((items[depth] = (items[depth] ?? 0) + 1) > lists.itemsMax) throw lists.refusal();
+    } else if (character === "]" || character === "}") depth--;
     else if (character === "[" || character === "{") {
       if (++parts > PARTS_MAX) throw tooManyParts("lists and objects");
       names[++depth] = 0;
+      items[depth] = character === "[" ? 1 : -Infinity;
       if (depth <= JSON_DEPTH_MAX) continue;
       throw new AppError("bad-request", `the JSON is nested more than ${JSON_DEPTH_MAX} levels deep`, {
         hint: "Flatten the value, or send it as text.",

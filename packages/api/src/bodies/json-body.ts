@@ -1,12 +1,12 @@
 /** Reads a request's body as JSON. */
 import { AppError } from "@patina/base";
 import type { Context } from "hono";
-import { parseExactly } from "./exact-json.js";
+import { type ListLimit, parseExactly } from "./exact-json.js";
 
 const utf8 = new TextDecoder("utf-8", { fatal: true });
 
 /** Throws `bad-request` for invalid JSON, and for invalid UTF-8, which would otherwise turn into question marks. */
-export async function jsonBody(c: Context): Promise<unknown> {
+export async function jsonBody(c: Context, lists?: ListLimit): Promise<unknown> {
   const bytes = await c.req.arrayBuffer();
   let text: string;
   try {
@@ -15,7 +15,7 @@ export async function jsonBody(c: Context): Promise<unknown> {
     throw new AppError("bad-request", "the body is not valid UTF-8", { cause, hint: "Send the text as UTF-8." });
   }
   try {
-    return parseExactly(text);
+    return parseExactly(text, lists);
   } catch (cause) {
     if (cause instanceof AppError) throw cause;
     throw new AppError("bad-request", "the body is not JSON", { cause, hint: "Send a JSON document." });

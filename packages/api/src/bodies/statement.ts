@@ -5,10 +5,19 @@
 import { AppError, quoted, type SqlValue, type Statement } from "@patina/base";
 import { API, type Body } from "@patina/contract";
 import { checked, mismatch } from "./declared-body.js";
-import { LongNumber, stringifyExactly } from "./exact-json.js";
+import { type ListLimit, LongNumber, stringifyExactly } from "./exact-json.js";
 
 /** Twice as many as may touch a row. */
 const STATEMENTS_MAX = 100_000;
+
+export const STATEMENT_LIST: ListLimit = {
+  itemsMax: STATEMENTS_MAX,
+  depthMax: 1,
+  refusal: () =>
+    new AppError("transaction-too-large", `the transaction has more than ${STATEMENTS_MAX} statements`, {
+      hint: "Split it into smaller transactions.",
+    }),
+};
 
 /** Throws `bad-request` unless the body is one statement. */
 export function parseStatement(body: unknown, parametersMax: number): Statement {

@@ -33,7 +33,7 @@ import type {
 import { problemOf, problemResponse } from "../problem.js";
 import { addRewriteRoutes, type RewritePort, type SalvagePort } from "./rewrite-routes.js";
 import { addSchemaRoutes } from "./schema-routes.js";
-import { parseStatement, parseTransaction } from "../bodies/statement.js";
+import { parseStatement, parseTransaction, STATEMENT_LIST } from "../bodies/statement.js";
 
 export interface ApiLimits {
   readonly bodyBytesMax: number;
@@ -111,7 +111,7 @@ function addDocumentRoute(app: Hono, tier: Tier): void {
 function addSqlRoutes(app: Hono, { agent, monotonicMs }: AgentRoutes, limits: ApiLimits): void {
   serve(app, API.transact, async (c) => {
     const began = monotonicMs();
-    const statements = parseTransaction(await jsonBody(c), limits.parametersMax);
+    const statements = parseTransaction(await jsonBody(c, STATEMENT_LIST), limits.parametersMax);
     const outcome = await agent.write({ kind: "statements", statements }, leaseOf(c));
     return transactionAnswer(outcome, agent.origin, (monotonicMs() - began) / 1000);
   });

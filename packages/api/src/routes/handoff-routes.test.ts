@@ -81,3 +81,7 @@ test("conflicts are listed with names, and without an owner as null", async () =
     fenced: [{ table: "t", key: ["m"], version: 7, owner: "v", epoch: 3 }],
   });
 });
+
+test("too many rows are refused before any of them is checked", async () => {
+  expect((await post(Array(50_001).fill(0))).json).toMatchObject({ code: "transaction-too-large" });
+});

@@ -2,7 +2,7 @@
 import { type Handoff, type SqlValue, valueToJson } from "@patina/base";
 import { API, type Body, type GivenAnswer } from "@patina/contract";
 import type { Hono } from "hono";
-import { bodyOf } from "../bodies/declared-body.js";
+import { bodyOf, ROW_LIST } from "../bodies/declared-body.js";
 import type { AgentPort, OwnersPort } from "../ports.js";
 import { toSqlValue } from "../bodies/statement.js";
 import { serve } from "../serve.js";
@@ -12,7 +12,7 @@ type Asked = Body<typeof API.handOff>[number];
 export function addHandoffRoutes(app: Hono, agent: Pick<AgentPort, "origin" | "write">, owners: OwnersPort): void {
   serve(app, API.listHandoffs, () => reportOf(owners));
   serve(app, API.handOff, async (c) => {
-    const handoffs = (await bodyOf(c, API.handOff)).map(toHandoff);
+    const handoffs = (await bodyOf(c, API.handOff, { ...ROW_LIST, depthMax: Infinity })).map(toHandoff);
     const outcome = await agent.write({ kind: "handoffs", handoffs });
     if (!outcome.ok) throw outcome.error;
     const rows = outcome.rows.map(({ table, key: at }) => {

@@ -99,3 +99,12 @@ test("with on_error=continue the answer lists the invalid lines, up to a limit, 
   expect(await send("ignore", '{"id":1}')).toMatchObject({ status: 400, hint: "It is stop or continue." });
   expect(await send("continue", '{"id":1}', {})).toMatchObject({ status: 400, code: "bad-request" });
 });
+
+test("a list that is too long is refused before it is parsed, but a value may be a longer list", async () => {
+  const send = async (body: string): Promise<unknown> =>
+    (await routes({}).request(URL, { method: "PUT", body })).json();
+  const rows = (count: number): string => Array(count).fill('{"id":1,"a":","}').join();
+  expect(await send(`[${rows(50_001)} and no JSON`)).toMatchObject({ code: "transaction-too-large" });
+  expect(await send(`[${rows(50_000)}]`)).toMatchObject({ version: null });
+  expect(await send(JSON.stringify({ id: 1, blob: Array(60_000).fill(0) }))).toMatchObject({ version: null });
+}, 30_000);

@@ -22,8 +22,8 @@ export class HandoffWrites {
    * The rows that the hand-overs change. Throws `row-absent`, `table-unknown`, or `bad-request` for a table without
    * owners or an invalid key.
    */
-  pending(db: Database, handoffs: readonly Handoff[], tables: ReadonlyMap<string, TableRows>): PendingRow[] {
-    const pending = new Map<string, PendingRow>();
+  *pending(db: Database, handoffs: readonly Handoff[], tables: ReadonlyMap<string, TableRows>): Generator<PendingRow> {
+    const pending = new Set<string>();
     for (const handoff of handoffs) {
       const rows = rowsOf(handoff, tables);
       const key = rows.storedKey(keyOf(handoff, rows.table.key));
@@ -31,9 +31,10 @@ export class HandoffWrites {
       const id = rowId(handoff.table, keyBytes);
       if (pending.has(id)) throw new AppError("bad-request", `${handoff.table} lists one row twice`);
       const row = this.#pendingRow(db, handoff, rows, { key, keyBytes });
-      if (row !== undefined) pending.set(id, row);
+      if (row === undefined) continue;
+      pending.add(id);
+      yield row;
     }
-    return [...pending.values()];
   }
 
   #pendingRow(

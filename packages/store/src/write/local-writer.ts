@@ -92,16 +92,20 @@ export class LocalWriter {
   }
 
   #run(connection: WriteConnection, db: Database, write: Write, wallMs: number): WriteOutcome {
-    const { objects, statements, handoffs } = this.#parts;
+    const { objects, statements, handoffs, limits } = this.#parts;
     if (write.kind === "statements") {
       const { pending, rowsAffected } = statements.run(write.statements, write.isLate);
       return this.#finish(db, pending, rowsAffected, wallMs);
     }
     if (write.kind === "handoffs") {
-      const pending = handoffs.pending(db, write.handoffs, connection.rows);
+      const pending = withinLimits(
+        write.handoffs.length,
+        handoffs.pending(db, write.handoffs, connection.rows),
+        limits,
+      );
       return this.#finish(db, pending, [pending.length], wallMs);
     }
-    const pending = objects.pending(write.rows, connection.rows);
+    const pending = withinLimits(write.rows.length, objects.pending(write.rows, connection.rows), limits);
     if (write.apps !== undefined) checkApps(pending, write.apps);
     const outcome = this.#finish(db, pending, [pending.length], wallMs);
     const [only, more] = write.rows;
@@ -200,24 +204,42 @@ function checkApps(pending: readonly PendingRow[], patterns: readonly string[]):
   }
 }
 
+function tooLarge(what: string): AppError {
+  return new AppError("transaction-too-large", `the transaction ${what}`, {
+    hint: "Split it, or stream the objects to /v1/tables/TABLE/rows as application/x-ndjson: that has no limit.",
+  });
+}
+
+/**
+ * Takes the rows that a list of `listed` writes changes, and gives up at the first one beyond a limit, before the others cost anything.
+ * Throws `transaction-too-large` and `row-too-large`.
+ */
+function withinLimits(listed: number, changed: Iterable<PendingRow>, limits: StoreLimits): PendingRow[] {
+  const { touchesMax, transactionRowsMax, transactionBytesMax, rowBytesMax } = limits;
+  if (listed > touchesMax) throw tooLarge(`lists ${listed} rows; at most ${touchesMax} are allowed`);
+  const pending: PendingRow[] = [];
+  let bytes = 0;
+  for (const row of changed) {
+    if (pending.push(row) > transactionRowsMax) throw tooLarge(`changes more than ${transactionRowsMax} rows`);
+    if ((bytes += checkedSize(row, rowBytesMax)) > transactionBytesMax)
+      throw tooLarge(`changes more than ${transactionBytesMax} bytes of rows`);
+  }
+  return pending;
+}
+
 /** Throws `transaction-too-large` and `row-too-large`. */
 export function checkLimits(pending: readonly PendingRow[], limits: StoreLimits): void {
   const { transactionRowsMax, transactionBytesMax, rowBytesMax } = limits;
-  const split = "Split it, or stream the objects to /v1/tables/TABLE/rows as application/x-ndjson: that has no limit.";
-  if (pending.length > transactionRowsMax) {
-    const message = `the transaction changes ${pending.length} rows; at most ${transactionRowsMax} are allowed`;
-    throw new AppError("transaction-too-large", message, { hint: split });
-  }
-  let bytes = 0;
-  for (const { rows, keyBytes, state } of pending) {
-    const rowBytes = keyBytes.length + (state?.length ?? 0);
-    if (rowBytes > rowBytesMax) {
-      const message = `a row of ${rows.table.name} has ${rowBytes} bytes; at most ${rowBytesMax} are allowed`;
-      throw new AppError("row-too-large", message, { hint: "Keep large values in object storage and a link here." });
-    }
-    bytes += rowBytes;
-  }
-  if (bytes <= transactionBytesMax) return;
-  const message = `the transaction changes ${bytes} bytes of rows; at most ${transactionBytesMax} are allowed`;
-  throw new AppError("transaction-too-large", message, { hint: split });
+  if (pending.length > transactionRowsMax)
+    throw tooLarge(`changes ${pending.length} rows; at most ${transactionRowsMax} are allowed`);
+  const bytes = pending.reduce((sum, row) => sum + checkedSize(row, rowBytesMax), 0);
+  if (bytes > transactionBytesMax)
+    throw tooLarge(`changes ${bytes} bytes of rows; at most ${transactionBytesMax} are allowed`);
+}
+
+function checkedSize({ rows, keyBytes, state }: PendingRow, rowBytesMax: number): number {
+  const bytes = keyBytes.length + (state?.length ?? 0);
+  if (bytes <= rowBytesMax) return bytes;
+  const message = `a row of ${rows.table.name} has ${bytes} bytes; at most ${rowBytesMax} are allowed`;
+  throw new AppError("row-too-large", message, { hint: "Keep large values in object storage and a link here." });
 }

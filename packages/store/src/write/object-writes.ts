@@ -37,13 +37,11 @@ export class ObjectWrites {
   }
 
   /** The rows that the writes change, in values or in their given stamps. Throws `sql-error` or `bad-request` for an object that its table cannot take. */
-  pending(writes: readonly RowWrite[], tables: ReadonlyMap<string, TableRows>): PendingRow[] {
-    const pending: PendingRow[] = [];
+  *pending(writes: readonly RowWrite[], tables: ReadonlyMap<string, TableRows>): Generator<PendingRow> {
     for (const target of targetsOf(writes, tables)) {
       const row = this.#pendingRow(target);
-      if (row !== undefined) pending.push(row);
+      if (row !== undefined) yield row;
     }
-    return pending;
   }
 
   /** The current version tag of the object that a write is about; undefined if the object does not exist. */

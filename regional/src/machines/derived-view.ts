@@ -1,9 +1,9 @@
 /** The query that stands for the view of a region's apps in a schema that has none. */
 import { quoteName, type SqliteStore } from "@patina/store";
 
-/** Has the meaning of the default schema's view, over all tables with `@app`. Undefined if there is no such table. */
+/** Has the meaning of the default schema's view, over all tables of machines. Undefined if there is no such table. */
 export function derivedView(store: Pick<SqliteStore, "apps" | "columns">): string | undefined {
-  const tables = store.apps.tables();
+  const tables = store.apps.machineTables();
   if (tables.length === 0) return undefined;
   const has = (table: string, column: string): boolean =>
     store.columns(table).some((name) => name.toLowerCase() === column);

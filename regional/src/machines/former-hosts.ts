@@ -72,8 +72,9 @@ export class FormerHosts {
 
   #machinesAmong(rows: readonly WorkerRow[]): { id: string; app: string; nodes: readonly string[] }[] {
     const { store } = this.#daemon;
+    const tables = store.apps.machineTables();
     return rows.flatMap(({ table, key, nodes }) => {
-      const appColumn = store.apps.column(table);
+      const appColumn = tables.includes(table) ? store.apps.column(table) : undefined;
       const values = appColumn === undefined ? undefined : store.readObject(table, key)?.values;
       if (appColumn === undefined || values === undefined) return [];
       return { id: String(values["id"] ?? values[this.#addressColumn]), app: String(values[appColumn]), nodes };

@@ -52,7 +52,7 @@ export function listInstances(store: SqliteStore, app: string, limit: number, af
 /** The started machines of all tables, then the others. */
 function groupsOf(store: SqliteStore): Group[] {
   const tables = store.apps
-    .tables()
+    .machineTables()
     .map((table) => ({ table, columns: store.columns(table), key: store.apps.key(table) }));
   const withState = tables.filter(({ columns }) => columns.includes(STATE));
   return [

@@ -31,7 +31,7 @@ export function machinesOf(
 /** Apps with machines on these workers. */
 export function appsOn(store: SqliteStore, workers: readonly string[]): string[] {
   const marks = workers.map(() => "?").join(", ");
-  const apps = store.apps.tables().flatMap((table) => {
+  const apps = store.apps.machineTables().flatMap((table) => {
     const worker = workerColumn(store, table);
     if (worker === undefined) return [];
     const app = quoteName(store.apps.column(table) ?? "app");
@@ -42,7 +42,7 @@ export function appsOn(store: SqliteStore, workers: readonly string[]): string[]
 }
 
 function workerColumns(store: SqliteStore): string[] {
-  return [...new Set(store.apps.tables().flatMap((table) => workerColumn(store, table) ?? []))];
+  return [...new Set(store.apps.machineTables().flatMap((table) => workerColumn(store, table) ?? []))];
 }
 
 export function workerColumn({ apps }: Pick<SqliteStore, "apps">, table: string): string | undefined {

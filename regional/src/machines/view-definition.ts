@@ -16,6 +16,8 @@ const ALL_COLUMNS = /(?<!\(\s*)\*/;
 export class ViewDefinition {
   readonly #store: SqliteStore;
   #schemaVersion: SqlValue | undefined;
+  /** A comment can change the derived view, and SQLite knows nothing of that. */
+  #schemaSql: string | undefined;
   #text: string | undefined;
   #version = 0;
 
@@ -26,7 +28,9 @@ export class ViewDefinition {
   /** Changes with the view, the views and tables that it names, and the columns of those tables that it names. Undefined without it. */
   get version(): number | undefined {
     const [[schemaVersion] = []] = this.#store.read("PRAGMA schema_version");
-    if (schemaVersion !== this.#schemaVersion) {
+    const { sql } = this.#store.schemas;
+    if (schemaVersion !== this.#schemaVersion || sql !== this.#schemaSql) {
+      this.#schemaSql = sql;
       this.#schemaVersion = schemaVersion;
       const text = this.#read();
       if (text !== this.#text) this.#version++;

@@ -1,4 +1,4 @@
-/** Counts a worker's machines, in every table of apps that has a column for it. */
+/** Counts a worker's machines, in every table of machines that has a column for it. */
 import { quoteName, type SqliteStore } from "@patina/store";
 import { workerColumn } from "../machines/machines.js";
 
@@ -8,7 +8,7 @@ interface WorkerTable {
 }
 
 function tablesIn(store: SqliteStore): WorkerTable[] {
-  return store.apps.tables().flatMap((table) => {
+  return store.apps.machineTables().flatMap((table) => {
     const column = workerColumn(store, table);
     return column === undefined ? [] : [{ table, column }];
   });

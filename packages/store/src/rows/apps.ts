@@ -1,13 +1,19 @@
 /** Tables whose rows belong to apps, and the latest stamp of an app's rows, which its region's summary carries. */
 import { type Change, type Hlc, MalformedError, type SqlValue } from "@patina/base";
 import type { Table } from "../tables/layout.js";
+import type { Schema } from "../tables/schema.js";
+import { machineTablesOf } from "../tables/schema-plan.js";
 import { quoteName } from "../sql/tokens.js";
 import { decodeBody, decodeKey, decodeState, encodeKey } from "./row-codec.js";
 import type { TableRows } from "./rows.js";
 
 /** The store's context: a schema change replaces its engine, and with it the tables. */
 interface TablesContext {
-  readonly engine: { readonly tables: ReadonlyMap<string, Table>; readonly rows: ReadonlyMap<string, TableRows> };
+  readonly engine: {
+    readonly schema: Schema;
+    readonly tables: ReadonlyMap<string, Table>;
+    readonly rows: ReadonlyMap<string, TableRows>;
+  };
   readonly quarantine: {
     next(after: Change | undefined, changesMax: number): readonly Change[];
     list(after: Change | undefined, changesMax: number): readonly { readonly reason: string }[];
@@ -34,6 +40,11 @@ export class Apps {
     return [...this.#context.engine.tables.values()].flatMap(({ name, appColumn }) =>
       appColumn === undefined ? [] : [name],
     );
+  }
+
+  /** Those of `tables` whose rows are machines: the ones with `-- @machines`, or all if none has it. */
+  machineTables(): string[] {
+    return machineTablesOf(this.#context.engine.schema);
   }
 
   /** The column that names a row's app, if the table has one. */

@@ -8,13 +8,13 @@ import { typeWarning } from "./column-kind.js";
 import type { NamedStatement, Schema, TableSchema } from "./schema.js";
 
 /** Whether a removed name is a comment such as `machines.@app`. */
-export const isAnnotation = (name: string): boolean => /\.@(app|owner)$/.test(name);
+export const isAnnotation = (name: string): boolean => /\.@(app|owner|machines)$/.test(name);
 
 export interface SchemaPlan {
   /** New tables, `table.column`s, indexes and views, and changed indexes and views. */
   readonly adds: readonly string[];
   /**
-   * Removed tables and `table.column`s, and `table.@app` or `table.@owner` for a comment that is gone. Indexes and views hold no data, so
+   * Removed tables and `table.column`s, and names such as `table.@app` for a comment that is gone. Indexes and views hold no data, so
    * their removal needs no name.
    */
   readonly removes: readonly string[];
@@ -22,7 +22,7 @@ export interface SchemaPlan {
   readonly apps: readonly string[];
   /** Columns and keys whose definition changes. */
   readonly conflicts: readonly string[];
-  /** New columns whose type SQLite reads differently than its name suggests. */
+  /** New columns whose type SQLite reads differently than its name suggests, and tables that cease to hold machines. */
   readonly warnings: readonly string[];
 }
 
@@ -48,7 +48,20 @@ export function planSchema(current: Schema, wanted: Schema): SchemaPlan {
     const known = byName(before.get(name)?.columns ?? []);
     return columns.flatMap((column) => (known.has(column.name) ? [] : (typeWarning(name, column) ?? [])));
   });
+  const machines = machineTablesOf(wanted);
+  for (const name of machineTablesOf(current))
+    if (apps.includes(name) && !machines.includes(name))
+      warnings.push(
+        `the rows of ${name} are no longer machines, since only tables with \`-- @machines\` hold machines`,
+      );
   return { adds, removes, conflicts, apps, warnings };
+}
+
+/** The tables of apps that have `-- @machines`, or all of them if none has. */
+export function machineTablesOf({ tables }: Schema): string[] {
+  const ofApps = tables.filter(({ appColumn }) => appColumn !== undefined);
+  const marked = ofApps.filter(({ isOfMachines }) => isOfMachines);
+  return (marked.length > 0 ? marked : ofApps).map(({ name }) => name);
 }
 
 /**
@@ -66,7 +79,7 @@ export function assertAdditive({ removes, conflicts }: SchemaPlan, ignored: read
   const comments = unnamed.filter(isAnnotation);
   if (comments.length > 0) {
     throw new AppError("schema-destructive", `the schema no longer has the comments ${comments.join(", ")}`, {
-      hint: `Comments before CREATE TABLE say whose rows these are: put \`-- @app COLUMN\` or \`-- @owner COLUMN\` back, or name what is gone with --ignore ${comments.join(",")}.`,
+      hint: `Comments before CREATE TABLE say whose rows these are: put \`-- @app COLUMN\`, \`-- @owner COLUMN\` or \`-- @machines\` back, or name what is gone with --ignore ${comments.join(",")}.`,
     });
   }
   if (unnamed.length > 0) {
@@ -88,8 +101,13 @@ export function assertAdditive({ removes, conflicts }: SchemaPlan, ignored: read
  */
 export function assertUsable({ tables, indexes, views }: Schema): void {
   for (const { name } of [...indexes, ...views]) refuseLongName(name);
-  for (const { name, columns, appColumn } of tables) {
+  for (const { name, columns, appColumn, isOfMachines } of tables) {
     refuseLongName(name);
+    if (isOfMachines && appColumn === undefined) {
+      throw new AppError("schema-invalid", `table ${name} has @machines without @app`, {
+        hint: "Name the column with each machine's app above the table: -- @app COLUMN.",
+      });
+    }
     for (const column of columns) refuseLongName(column.name);
     if (columns.some((column) => column.name === appColumn && column.isGenerated)) {
       throw new AppError("schema-invalid", `table ${name}: @app names ${appColumn}, which is generated`, {
@@ -125,6 +143,7 @@ function planTable(
   for (const [annotation, before, after] of [
     ["@app", known.appColumn, wanted.appColumn],
     ["@owner", known.ownerColumn, wanted.ownerColumn],
+    ["@machines", known.isOfMachines || undefined, wanted.isOfMachines || undefined],
   ] as const) {
     if (before === after) continue;
     if (before !== undefined) removes.push(`${name}.${annotation}`);

@@ -4,8 +4,10 @@
  * SQLite itself compiles the text in a scratch database, and the result is read back through pragmas. So a schema means
  * what SQLite understands. Refused, with the reason, is whatever cannot converge (foreign keys, unique indexes beside
  * the primary key, defaults that differ by node), and whatever a peer without the column could not fill in (NOT NULL
- * without a default). An annotation above a CREATE TABLE names the column with the row's app or owner:
+ * without a default). An annotation above a CREATE TABLE names the column with the row's app or owner, or says that the rows are
+ * machines:
  *
+ *   -- @machines
  *   -- @app app_id
  *   -- @owner worker_id
  *   CREATE TABLE machines (…)
@@ -50,6 +52,8 @@ export interface TableSchema {
   readonly appColumn: string | undefined;
   /** The column with the worker that owns the row, from `-- @owner`. Only that worker may write the row. */
   readonly ownerColumn: string | undefined;
+  /** It has the comment `-- @machines`, which earlier releases take for any other comment. */
+  readonly isOfMachines: boolean;
 }
 
 export interface NamedStatement {
@@ -219,6 +223,7 @@ function readTable(
     options,
     checks,
     ...annotations,
+    isOfMachines: commentsAbove(sql, statement).some((line) => /^--\s*@machines$/.test(line)),
   };
 }
 
@@ -366,13 +371,19 @@ function checksIn(part: readonly Token[]): string[] {
 
 /** Finds `-- @key value` in the comment lines just above a statement. */
 function annotation(sql: string, statement: Statement, key: string): string | undefined {
+  const matches = commentsAbove(sql, statement).map((line) => /^--\s*@(\w+)\s+(\S+)/.exec(line));
+  return matches.find((match) => match?.[1] === key)?.[2];
+}
+
+/** The nearest first. */
+function commentsAbove(sql: string, statement: Statement): string[] {
+  const lines: string[] = [];
   for (let end = sql.lastIndexOf("\n", statement.tokens[0]?.start ?? 0); end > 0;) {
     const start = sql.lastIndexOf("\n", end - 1);
     const line = sql.slice(start + 1, end).trim();
     end = start;
-    if (!line.startsWith("--")) return undefined;
-    const match = /^--\s*@(\w+)\s+(\S+)/.exec(line);
-    if (match?.[1] === key) return match[2];
+    if (!line.startsWith("--")) break;
+    lines.push(line);
   }
-  return undefined;
+  return lines;
 }

@@ -56,6 +56,7 @@ export { printable, printableJson, printableLines, quoted, shortened } from "./p
 export { APP_CHARS_MAX, appNameProblem, usableApi } from "./published-names.js";
 export { type Range, Ranges } from "./ranges.js";
 export { Rng } from "./rng.js";
+export { Shares } from "./shares.js";
 export { compareStamps, type Stamp } from "./stamp.js";
 export { sizeOfValue, readValue, type SqlValue, valueToJson, writeValue } from "./value.js";
 export type {

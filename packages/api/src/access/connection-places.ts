@@ -3,6 +3,7 @@
  * connections push out only each other, and a caller fills a listener only while no other caller needs it.
  */
 import type { Socket } from "node:net";
+import { Shares } from "@patina/base";
 
 /** Connections that may wait at a full listener. */
 const WAITING_MIN = 32;
@@ -12,8 +13,7 @@ export class Places<Connection> {
   readonly #max: number;
   /** The oldest first. */
   readonly #waiting = new Set<Connection>();
-  readonly #shareOf = new Map<Connection, string>();
-  readonly #byShare = new Map<string, Set<Connection>>();
+  readonly #placed = new Shares<Connection>();
 
   constructor(max: number) {
     this.#max = max;
@@ -21,7 +21,7 @@ export class Places<Connection> {
 
   open(connection: Connection): Connection | undefined {
     this.#waiting.add(connection);
-    if (this.#waiting.size <= Math.max(WAITING_MIN, this.#max - this.#shareOf.size)) return undefined;
+    if (this.#waiting.size <= Math.max(WAITING_MIN, this.#max - this.#placed.size)) return undefined;
     const [oldest] = this.#waiting;
     return this.#pushOut(oldest);
   }
@@ -29,27 +29,17 @@ export class Places<Connection> {
   /** At a full listener, the caller with the most places loses one. If that is this caller, the connection keeps waiting and is returned. */
   admit(connection: Connection, share: string): Connection | undefined {
     if (!this.#waiting.has(connection)) return undefined;
-    const own = this.#byShare.get(share) ?? new Set();
-    let loser: Connection | undefined;
-    if (this.#shareOf.size >= this.#max) {
-      const most = [...this.#byShare.values()].reduce((a, b) => (b.size > a.size ? b : a), own);
-      if (most.size <= own.size + 1) return connection;
-      [loser] = most;
-    }
+    const isFull = this.#placed.size >= this.#max;
+    const loser = isFull ? this.#placed.loserFor(share) : undefined;
+    if (isFull && loser === undefined) return connection;
     this.#waiting.delete(connection);
-    this.#shareOf.set(connection, share);
-    this.#byShare.set(share, own.add(connection));
+    this.#placed.hold(connection, share);
     return this.#pushOut(loser);
   }
 
   close(connection: Connection): void {
     this.#waiting.delete(connection);
-    const share = this.#shareOf.get(connection);
-    if (share === undefined) return;
-    this.#shareOf.delete(connection);
-    const own = this.#byShare.get(share);
-    own?.delete(connection);
-    if (own?.size === 0) this.#byShare.delete(share);
+    this.#placed.delete(connection);
   }
 
   #pushOut(connection: Connection | undefined): Connection | undefined {

@@ -1,6 +1,6 @@
 /** The routes of a regional agent, in addition to those of every agent. */
 import { bodyOf, type ExtraHandlers, problemResponse, serve } from "@patina/api";
-import { AppError } from "@patina/base";
+import { AppError, appNameProblem } from "@patina/base";
 import { API, INSTANCES_PAGE, NDJSON } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
@@ -65,6 +65,8 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
   const direct = addEndpointsRoute(app, { view, rules, seed: daemon.nodeId });
   serve(app, API.watchApp, async (c) => {
     if (c.req.query("everywhere") === "true") return streamWatch(c, watches, c.req.param("app"));
+    const problem = appNameProblem(c.req.param("app"));
+    if (problem !== undefined) throw new AppError("bad-request", `no app has this name: ${problem}`);
     return streamLines(c, (gone) => streams.watch(c.req.param("app"), limitOf(c), gone));
   });
   addInstancesRoute(app, parts);

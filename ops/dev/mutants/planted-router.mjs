@@ -174,10 +174,10 @@ export const PLANTED_ROUTER = [
     test: WATCH,
   },
   {
-    name: "a slow watcher's queue is not bounded",
-    file: `${VIEW}/watch/watcher-queue.ts`,
-    from: "this.#lagged > 0 || this.#events.length + events.length > this.#queueMax",
-    to: "this.#lagged > 0",
+    name: "a watch's history is not bounded by its size",
+    file: `${VIEW}/watch/app-watch.ts`,
+    from: " || this.#historyChars > charsMax",
+    to: "",
     test: WATCH,
   },
 ];

@@ -9,4 +9,4 @@ export { settled } from "./settled.js";
 export { systemClock } from "./system-clock.js";
 export { streamWatch } from "./watch/watch-routes.js";
 export { watchSocket } from "./watch/watch-socket.js";
-export { Watches } from "./watch/watches.js";
+export { defaultWatchLimits, Watches } from "./watch/watches.js";

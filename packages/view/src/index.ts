@@ -27,5 +27,5 @@ export type { Recalled, Resolved } from "./router/resolver.js";
 export { type Router, type RouterOptions, startRouter } from "./router/router.js";
 export { ALL_OTHERS, type OwnRegion, placedHere, WorkerSource } from "./worker/worker-source.js";
 export { Seen, View } from "./view.js";
-export { AppWatch, defaultWatchConfig, type WatchEvent } from "./watch/app-watch.js";
-export { WatcherQueue } from "./watch/watcher-queue.js";
+export { AppWatch, defaultWatchConfig, type WatchLine } from "./watch/app-watch.js";
+export { RestingApps } from "./watch/resting-apps.js";

@@ -24,8 +24,8 @@ export interface ApiSocket {
   onClose(listener: () => void): void;
 }
 
-/** `caller` is undefined without a guard. A socket needs the right `read`, unless `need` says otherwise. */
-export type SocketHandler = ((socket: ApiSocket, caller: Caller | undefined) => void) & {
+/** `caller` is undefined without a guard, and `share` names it where callers share a budget. A socket needs the right `read`, unless `need` says otherwise. */
+export type SocketHandler = ((socket: ApiSocket, caller: Caller | undefined, share: string) => void) & {
   readonly messageBytesMax?: number;
   readonly need?: Need;
 };
@@ -62,7 +62,7 @@ export function serveSockets(
       const lease = await admit(request, path, handler.need ?? { right: "read" });
       if (!takePlace(served.places, stream, lease?.share ?? "")) throw tooMany(socketsMax);
       served.sockets.handleUpgrade(request, stream, head, (socket) =>
-        endingOnError(stream, () => handler(apiSocketOf(socket, stream), lease?.caller)),
+        endingOnError(stream, () => handler(apiSocketOf(socket, stream), lease?.caller, lease?.share ?? "")),
       );
     } catch (thrown) {
       await refuse(thrown, stream);

@@ -7,6 +7,8 @@
  * A worker serves the first with `everywhere=true`. Both start with a snapshot, or after `from` with the missed changes, and continue with every change. `watch-socket.ts` has
  * the second.
  */
+import { leaseOf } from "@patina/api";
+import type { WatchLine } from "@patina/view";
 import type { Context } from "hono";
 import { stream } from "hono/streaming";
 import type { Watches } from "./watches.js";
@@ -15,6 +17,14 @@ import type { Watches } from "./watches.js";
 const KEEP_ALIVE_MS = 4000;
 /** A client leaves this agent after such a silence. The agent may be lost with a region, whose loss others report by then. */
 const SILENT_MAX_MS = 10_000;
+/** All watchers of an app are sent the same bytes, so those that do not read share one copy. */
+const encoded = new WeakMap<WatchLine, Uint8Array>();
+
+function bytesOf(line: WatchLine): Uint8Array {
+  const bytes = encoded.get(line) ?? Buffer.from(`${line.text}\n`);
+  encoded.set(line, bytes);
+  return bytes;
+}
 
 export async function streamWatch(
   c: Context,
@@ -22,7 +32,7 @@ export async function streamWatch(
   app: string,
   keepAliveMs = KEEP_ALIVE_MS,
 ): Promise<Response> {
-  const watcher = await watches.open(app, c.req.query("from"));
+  const watcher = await watches.open(app, c.req.query("from"), leaseOf(c).share);
   c.header("content-type", "application/x-ndjson");
   c.header("patina-silent-max-ms", String(SILENT_MAX_MS));
   return stream(c, async (out) => {
@@ -30,16 +40,18 @@ export async function streamWatch(
     if (c.req.raw.signal.aborted) watcher.close(); // The client has left while the watch was opening.
     let isWriting = false;
     const keepAlive = setInterval(() => (isWriting ? undefined : void write(" ")), keepAliveMs);
-    const write = async (text: string): Promise<void> => {
+    const write = async (piece: string | Uint8Array): Promise<void> => {
       isWriting = true;
-      await out.write(text);
+      await out.write(piece);
       isWriting = false;
     };
     try {
-      for (let events = await watcher.next(); events.length > 0; events = await watcher.next())
-        await write(events.map((event) => `${JSON.stringify(event)}\n`).join(""));
+      while (await watcher.ready()) for (const line of watcher.take()) await write(bytesOf(line));
+    } catch {
+      // Released clients know no line for an error. They return when the stream ends, and learn the reason if it still holds.
     } finally {
       clearInterval(keepAlive);
+      watcher.close();
     }
   });
 }

@@ -6,7 +6,7 @@ import { Hono } from "hono";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { WebSocket } from "ws";
 import { type ServedRegion, serveRegion } from "../testing/served-region.js";
-import { Watches } from "./watches.js";
+import { defaultWatchLimits, Watches } from "./watches.js";
 import { watchSocket } from "./watch-socket.js";
 
 let region: ServedRegion;
@@ -80,3 +80,22 @@ test("a refusal has a remedy", async () => {
   const error = expect.objectContaining({ code: "switched-off", hint });
   await vi.waitFor(() => expect(received).toContainEqual({ app: "off", error }));
 });
+
+test(
+  "a watch that gives way to another caller says so, and the socket's others go on",
+  { timeout: 60_000 },
+  async () => {
+    const inTime = { timeout: 20_000 };
+    for (const app of ["first", "web"]) region.place(app, [{ id: 1 }]);
+    send(watch("first"), watch("web"));
+    await vi.waitFor(() => expect(received).toHaveLength(2), inTime);
+    for (let open = 2; open < defaultWatchLimits.watchersMax; open++) await watches.open("web", undefined);
+    await watches.open("web", undefined, "other");
+    region.place("web", [{ id: 2 }]);
+    await vi.waitFor(() => expect(received).toHaveLength(4), inTime);
+    expect(received.slice(2)).toMatchObject([
+      { app: "first", error: { code: "too-many" } },
+      { app: "web", region: {} },
+    ]);
+  },
+);

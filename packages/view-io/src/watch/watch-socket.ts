@@ -4,6 +4,7 @@
  */
 import { type ApiSocket, assertOwnApp, type Caller, problemOf, type SocketHandler } from "@patina/api";
 import { asAppError, AppError } from "@patina/base";
+import type { WatchLine } from "@patina/view";
 import { z } from "zod";
 import type { Watcher, Watches } from "./watches.js";
 
@@ -20,7 +21,7 @@ const request = z.union([
 ]);
 
 export function watchSocket(watches: Watches): SocketHandler {
-  const serve: SocketHandler = (socket, caller) => void new WatchSocket(watches, socket, caller);
+  const serve: SocketHandler = (socket, caller, share) => void new WatchSocket(watches, socket, caller, share);
   return Object.assign(serve, { need: { right: "discover", checksApps: true } as const });
 }
 
@@ -34,11 +35,15 @@ class WatchSocket {
   readonly #watches: Watches;
   readonly #socket: ApiSocket;
   readonly #caller: Caller | undefined;
+  readonly #share: string;
   readonly #open = new Map<string, Following>();
   /** All watches that have not ended, including those of apps that the client no longer watches. */
   #underWay = 0;
+  /** The watches send one after the other, so that only one of them can overfill the socket. */
+  #turn: Promise<unknown> = Promise.resolve();
 
-  constructor(watches: Watches, socket: ApiSocket, caller: Caller | undefined) {
+  constructor(watches: Watches, socket: ApiSocket, caller: Caller | undefined, share: string) {
+    this.#share = share;
     this.#caller = caller;
     this.#watches = watches;
     this.#socket = socket;
@@ -81,15 +86,26 @@ class WatchSocket {
 
   async #follow(app: string, from: string | undefined, following: Following): Promise<void> {
     if (this.#caller !== undefined) assertOwnApp(this.#caller, app);
-    const watcher = await this.#watches.open(app, from);
+    const watcher = await this.#watches.open(app, from, this.#share);
     if (this.#open.get(app) !== following) return watcher.close(); // The client has ended the watch meanwhile.
     following.watcher = watcher;
-    for (;;) {
-      await this.#socket.drained(BUFFERED_BYTES_MAX);
-      const events = await watcher.next();
-      if (events.length === 0) return;
-      for (const event of events) this.#socket.send(JSON.stringify({ app, ...event }));
+    const textOf = ({ text }: WatchLine): string => `{"app":${JSON.stringify(app)},${text.slice(1)}`;
+    try {
+      while (await watcher.ready()) await this.#sendInTurn(() => watcher.take().map(textOf));
+    } catch (thrown) {
+      watcher.close();
+      // `#refuse` would end the other watches too, if one of them has just filled the socket.
+      await this.#sendInTurn(() => [JSON.stringify({ app, error: problemOf(asAppError(thrown)) })]);
     }
+  }
+
+  async #sendInTurn(texts: () => readonly string[]): Promise<void> {
+    const sent = this.#turn.then(async () => {
+      await this.#socket.drained(BUFFERED_BYTES_MAX);
+      for (const text of texts()) this.#socket.send(text);
+    });
+    this.#turn = sent.catch(() => undefined);
+    await sent;
   }
 
   #refuse(document: unknown): void {

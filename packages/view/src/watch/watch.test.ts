@@ -4,9 +4,8 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { PlacedRegion } from "@patina/placement";
 import { AppWatch, type WatchConfig, type WatchEvent } from "./app-watch.js";
-import { WatcherQueue } from "./watcher-queue.js";
 
-const config: WatchConfig = { historyMax: 3, queueMax: 4 };
+const config: WatchConfig = { historyMax: 3, historyCharsMax: 2000 };
 const at = (region: string, machines: number, ageMs = 0): PlacedRegion => ({
   region,
   class: "serving",
@@ -18,11 +17,22 @@ const at = (region: string, machines: number, ageMs = 0): PlacedRegion => ({
 const tokenOf = (event: WatchEvent | undefined): string | undefined =>
   event !== undefined && "token" in event ? event.token : undefined;
 
+const since = (watch: AppWatch, token: string | undefined): WatchEvent[] =>
+  watch.since(token).map(({ text }) => JSON.parse(text) as WatchEvent);
+
+/** Returns the events. */
+function update(watch: AppWatch, ...state: Parameters<AppWatch["update"]>): WatchEvent[] {
+  const { token } = watch;
+  watch.update(...state);
+  return since(watch, token);
+}
+
 /** Changes one region, and returns the event. */
 function set(watch: AppWatch, region: string, state: PlacedRegion | undefined): WatchEvent | undefined {
-  const now = watch.snapshot();
-  const others = "snapshot" in now ? now.snapshot.regions.filter((it) => it.region !== region) : [];
-  return watch.update(state === undefined ? others : [...others, state])[0];
+  const [now] = since(watch, undefined);
+  const others =
+    now !== undefined && "snapshot" in now ? now.snapshot.regions.filter((it) => it.region !== region) : [];
+  return update(watch, state === undefined ? others : [...others, state])[0];
 }
 
 describe("a watched app", () => {
@@ -30,9 +40,9 @@ describe("a watched app", () => {
     const watch = new AppWatch("web", "e", config, defaultEndpointRules);
     const missing = [{ region: "iad", reason: "silent" }];
     watch.update([at("iad", 1)]);
-    expect(watch.update([], missing)).toEqual([{ snapshot: { app: "web", regions: [], missing }, token: "e-2" }]);
-    expect(watch.update([], missing)).toEqual([]);
-    expect(watch.update([])).toEqual([{ snapshot: { app: "web", regions: [], endpoints: [] }, token: "e-3" }]);
+    expect(update(watch, [], missing)).toEqual([{ snapshot: { app: "web", regions: [], missing }, token: "e-2" }]);
+    expect(update(watch, [], missing)).toEqual([]);
+    expect(update(watch, [])).toEqual([{ snapshot: { app: "web", regions: [], endpoints: [] }, token: "e-3" }]);
   });
 
   test("reports changes, and nothing if the state is unchanged", () => {
@@ -46,35 +56,56 @@ describe("a watched app", () => {
     expect(set(watch, "iad", undefined)).toBeUndefined();
   });
 
+  test("keeps one state of a large app: a prompt watcher gets each change, and a slow one the latest snapshot", () => {
+    const watch = new AppWatch("web", "e", config, defaultEndpointRules);
+    const events = [500, 501, 502].map((n) => set(watch, "iad", at("iad", n)));
+    expect(events).toMatchObject(Array(3).fill({ region: { region: "iad" } }));
+    expect(since(watch, tokenOf(events[0]))).toMatchObject([{ lagged: 2 }, { snapshot: {}, token: "e-3" }]);
+    expect(watch.snapshot()).toBe(watch.snapshot());
+  });
+
+  test("does not repeat a long list of endpoints for each of many regions", () => {
+    const watch = new AppWatch("web", "e", config, defaultEndpointRules);
+    const instances = Array.from({ length: 50 }, (_, id) => ({ id, address: `10.0.0.${id}:80` }));
+    const regions = ["a", "b", "c"].map((region) => ({ ...at(region, 0), instances }));
+    expect(update(watch, regions)).toMatchObject([{ snapshot: { regions: [{}, {}, {}] } }]);
+  });
+
+  test("does not read rows that have kept their identity", () => {
+    const watch = new AppWatch("web", "e", config, defaultEndpointRules);
+    let reads = 0;
+    const row = Object.defineProperty({}, "id", { enumerable: true, get: () => (reads++, 1) });
+    watch.update([{ ...at("iad", 0), instances: [row] }]);
+    reads = 0;
+    expect([update(watch, [{ ...at("iad", 0), instances: [row] }]), reads]).toEqual([[], 0]);
+  });
+
   test("resumes after a token, or says that it cannot", () => {
     const watch = new AppWatch("web", "e", config, defaultEndpointRules);
     const tokens = [1, 2, 3, 4, 5].map((n) => tokenOf(set(watch, "iad", at("iad", n))));
-    expect(watch.since(tokens[4])).toEqual([]);
-    expect(watch.since(tokens[2]).map(tokenOf)).toEqual(tokens.slice(3));
-    expect(watch.since(tokens[0])).toMatchObject([{ lagged: 4 }, { snapshot: {} }]);
+    expect(since(watch, tokens[4])).toEqual([]);
+    expect(since(watch, tokens[2]).map(tokenOf)).toEqual(tokens.slice(3));
+    expect(since(watch, tokens[0])).toMatchObject([{ lagged: 4 }, { snapshot: {} }]);
     for (const foreign of ["f-1", "e-9", "e-x", "", "e"]) {
-      expect(watch.since(foreign)).toMatchObject([{ reset: expect.any(String) }, { snapshot: {} }]);
+      expect(since(watch, foreign)).toMatchObject([{ reset: expect.any(String) }, { snapshot: {} }]);
     }
   });
 });
 
-test("a watcher that is slow or reconnects ends with the current state, and its queue is limited", () => {
+test("a watcher that is slow or reconnects ends with the current state", () => {
   const name = fc.constantFrom("a", "b", "c");
   const step = fc.oneof(
     fc.record({ what: fc.constant("set" as const), region: name, machines: fc.nat(2) }),
     fc.record({ what: fc.constant("gone" as const), region: name, machines: fc.constant(0) }),
     fc.record({ what: fc.constant("read" as const), region: name, machines: fc.constant(0) }),
-    fc.record({ what: fc.constant("return" as const), region: name, machines: fc.constant(0) }),
   );
   const property = fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
     const watch = new AppWatch("web", "e", config, defaultEndpointRules);
     const seen = new Map<string, PlacedRegion>();
     let token: string | undefined;
-    let queue = new WatcherQueue(config);
-    queue.push(...watch.since(undefined));
     const read = (): void => {
-      const events = queue.take(() => watch.snapshot());
-      expect(events.length).toBeLessThanOrEqual(config.queueMax);
+      const events = since(watch, token);
+      expect(events.length).toBeLessThanOrEqual(config.historyMax);
       for (const event of events) {
         if ("snapshot" in event) {
           seen.clear();
@@ -86,16 +117,10 @@ test("a watcher that is slow or reconnects ends with the current state, and its 
     };
     for (const { what, region, machines } of steps) {
       if (what === "read") read();
-      else if (what === "return") {
-        queue = new WatcherQueue(config);
-        queue.push(...watch.since(token));
-      } else {
-        const change = set(watch, region, what === "set" ? at(region, machines) : undefined);
-        if (change !== undefined) queue.push(change);
-      }
+      else set(watch, region, what === "set" ? at(region, machines) : undefined);
     }
     read();
-    const [now] = watch.since(undefined);
+    const [now] = since(watch, undefined);
     if (now === undefined || !("snapshot" in now)) throw new Error("no snapshot");
     expect([...seen.values()].sort((a, b) => (a.region < b.region ? -1 : 1))).toEqual(now.snapshot.regions);
   });

@@ -3,22 +3,25 @@
  * is in use is looked up again in the background. It keeps its last addresses while the resolver fails.
  */
 import { lookup } from "node:dns/promises";
+import { Shares } from "@patina/base";
+import { type Job, LookupTurns } from "./lookup-turns.js";
 
 export type Lookup = (name: string) => Promise<readonly { readonly address: string }[]>;
 
-/** Names that are remembered, and so also names that wait for a lookup. Beyond this, the one that came first is forgotten. */
+/** Names that are remembered, and so also names that wait for a lookup. Beyond this, the app with the most loses its oldest. */
 const NAMES_MAX = 50_000;
-/** Lookups at a time. The system's resolver runs in few threads, which also read files. */
-const LOOKUPS_MAX = 2;
-/** How long answers wait for a new name. After that they leave it out until it has an address. */
+/** How long answers wait for a new name. After that they leave it out until it has an address, and its lookup counts as slow. */
 const WAIT_MS = 1000;
 const ADDRESSES_MAX = 16;
 const NONE: readonly string[] = [];
+/** All features of a process share the system's resolver. */
+const SYSTEM_TURNS = new LookupTurns();
 
-interface Known {
+interface Known extends Job {
   readonly name: string;
   addresses: readonly string[];
-  /** Infinite while a lookup waits or runs. */
+  wasSlow: boolean;
+  /** Infinite while a lookup runs. */
   dueMs: number;
   /** Set while answers wait for the first lookup. */
   first: { readonly over: Promise<void>; readonly end: () => void } | undefined;
@@ -39,15 +42,14 @@ export class HostNames {
   readonly #options: HostNamesOptions;
   readonly #lookup: Lookup;
   readonly #known = new Map<string, Known>();
-  /** The names that wait for a lookup. New ones go first, since answers wait for them. */
-  readonly #new = new Set<Known>();
-  readonly #due = new Set<Known>();
-  #lookups = 0;
+  readonly #shares = new Shares<Known>();
+  readonly #turns: LookupTurns;
   #edition = 0;
 
   constructor(options: HostNamesOptions) {
     this.#options = options;
     this.#lookup = options.lookup ?? (async (name) => lookup(name, { all: true }));
+    this.#turns = options.lookup === undefined ? SYSTEM_TURNS : new LookupTurns();
   }
 
   /** Grows whenever the addresses of a name change. */
@@ -60,16 +62,13 @@ export class HostNames {
     return this.#known.has(name);
   }
 
-  /** The same list until the addresses change. Starts a lookup if one is due. */
-  addressesOf(name: string): readonly string[] {
+  /** The same list until the addresses change. Starts a lookup if one is due, in the turn of `app`, or else of the name's first app. */
+  addressesOf(name: string, app?: string): readonly string[] {
     const { domain, nowMs } = this.#options;
     if (domain !== undefined && (name === domain || name.endsWith(`.${domain}`))) return NONE;
-    const known = this.#known.get(name) ?? this.#add(name);
-    if (nowMs() >= known.dueMs) {
-      known.dueMs = Infinity;
-      (known.first === undefined ? this.#due : this.#new).add(known);
-      this.#lookNext();
-    }
+    const known = this.#known.get(name) ?? this.#add(name, app ?? "");
+    if (nowMs() >= known.dueMs)
+      this.#turns.add(known, app ?? this.#shares.payerOf(known) ?? "", known.dueMs === -Infinity);
     return known.addresses;
   }
 
@@ -81,18 +80,22 @@ export class HostNames {
 
   /** Lookups that have not begun are given up. */
   close(): void {
-    this.#new.clear();
-    this.#due.clear();
+    for (const known of this.#known.values()) this.#turns.delete(known);
   }
 
-  #add(name: string): Known {
-    const [oldest] = this.#known.size >= NAMES_MAX ? this.#known.values() : [];
-    if (oldest !== undefined) {
-      this.#known.delete(oldest.name);
-      this.#new.delete(oldest);
-      this.#due.delete(oldest);
-    }
-    const known: Known = { name, addresses: NONE, dueMs: -Infinity, first: undefined };
+  #forgetOne(app: string): void {
+    const [[own], [oldest]] = [this.#shares.itemsOf(app), this.#known.values()];
+    const loser = this.#shares.loserFor(app) ?? own ?? oldest;
+    if (loser === undefined) return;
+    this.#known.delete(loser.name);
+    this.#shares.delete(loser);
+    this.#turns.delete(loser);
+  }
+
+  #add(name: string, app: string): Known {
+    if (this.#known.size >= NAMES_MAX) this.#forgetOne(app);
+    const run = async (): Promise<void> => this.#look(known);
+    const known: Known = { name, addresses: NONE, dueMs: -Infinity, first: undefined, wasSlow: false, run };
     let release = (): void => undefined;
     const over = new Promise<void>((resolve) => (release = resolve));
     const end = (): void => {
@@ -103,21 +106,14 @@ export class HostNames {
     const timer = setTimeout(end, WAIT_MS).unref();
     known.first = { over, end };
     this.#known.set(name, known);
+    this.#shares.hold(known, app);
     return known;
   }
 
-  #lookNext(): void {
-    if (this.#lookups >= LOOKUPS_MAX) return;
-    const queue = this.#new.size > 0 ? this.#new : this.#due;
-    const [next] = queue;
-    if (next === undefined) return;
-    queue.delete(next);
-    void this.#look(next);
-  }
-
   async #look(known: Known): Promise<void> {
-    const { encode = (ip) => ip, onChanged } = this.#options;
-    this.#lookups++;
+    const { encode = (ip) => ip, onChanged, nowMs, keepMs } = this.#options;
+    const beganMs = nowMs();
+    known.dueMs = Infinity;
     try {
       const found = await this.#lookup(known.name);
       // Resolvers rotate their answers. That is no change.
@@ -130,9 +126,8 @@ export class HostNames {
     } catch {
       // The last addresses are the best answer while the resolver fails.
     }
-    known.dueMs = this.#options.nowMs() + this.#options.keepMs;
+    known.wasSlow = nowMs() - beganMs >= WAIT_MS;
+    known.dueMs = nowMs() + keepMs;
     known.first?.end();
-    this.#lookups--;
-    this.#lookNext();
   }
 }

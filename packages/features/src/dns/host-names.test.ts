@@ -42,6 +42,14 @@ test("a name that hangs is looked up once, and delays only the first answers of 
   expect(asked.filter((name) => name === "hangs")).toHaveLength(1);
 });
 
+test("many names that hang hold up no other app, not even one that shares a name that waits behind them", async () => {
+  const lookup: Lookup = async (name) => (name === "db" ? [{ address: "10.0.0.1" }] : new Promise(() => undefined));
+  const hanging = Array.from({ length: 100 }, (_, n) => `hangs-${n}:80`);
+  const served = await serve(lookup, { far: [...hanging, "db:80"], db: ["db:80"] });
+  await served.find("far");
+  await expect.poll(async () => served.find("db"), { timeout: 10_000 }).toBe("10.0.0.1");
+});
+
 test("names of the server's own domain are not looked up", async () => {
   const asked: string[] = [];
   const lookup: Lookup = async (name) => (asked.push(name), [{ address: "10.0.0.1" }]);

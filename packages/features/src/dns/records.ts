@@ -39,6 +39,7 @@ const HOSTS_CHECK_EVERY_MS = 1000;
 let lastSetId = 0;
 
 export class Records {
+  readonly #app: string;
   readonly #places: Places;
   readonly #zone: Zone;
   readonly #hosts: HostNames;
@@ -50,13 +51,14 @@ export class Records {
   #addresses: Partial<Record<"v4" | "v6" | "both", AddressSet>> = {};
   #services: ServiceSet | undefined;
 
-  constructor(places: Places, zone: Zone, hosts: HostNames) {
+  constructor(app: string, places: Places, zone: Zone, hosts: HostNames) {
+    this.#app = app;
     this.#places = places;
     this.#zone = zone;
     this.#hosts = hosts;
     const names = places.flatMap((endpoints) => endpoints.flatMap(({ host }) => (isIP(host) === 0 ? [host] : [])));
     if (names.length === 0) return;
-    this.#named = new Map(names.map((name) => [name, hosts.addressesOf(name)]));
+    this.#named = new Map(names.map((name) => [name, hosts.addressesOf(name, app)]));
     this.#lookingUp = hosts.firstLookups(names)?.then(() => (this.#lookingUp = undefined));
   }
 
@@ -77,7 +79,7 @@ export class Records {
     this.#hostsEdition = this.#hosts.edition;
     this.#hostsCheckMs = nowMs + HOSTS_CHECK_EVERY_MS;
     for (const [name, before] of this.#named) {
-      const addresses = this.#hosts.addressesOf(name);
+      const addresses = this.#hosts.addressesOf(name, this.#app);
       if (addresses === before) continue;
       this.#named.set(name, addresses);
       this.#addresses = {};

@@ -118,7 +118,8 @@ export class Responder {
     if (meaning.kind === "pending") return (again) => view.settled(meaning.app, again);
     if (meaning.kind === "unknown") return { code: CODE.SERVFAIL };
     if (meaning.kind === "absent") return this.#zone.negative(query, CODE.NXDOMAIN);
-    const records = new Records(meaning.places, this.#zone, this.#hosts);
+    const app = grounds.findLast(({ placement }) => placement.regions.length > 0)?.placement.app ?? "";
+    const records = new Records(app, meaning.places, this.#zone, this.#hosts);
     const prepared = { grounds, regions: view.regions, records, turns };
     this.#prepared.set(dependsOnCase ? EXACT + query.name : query.lowerName, prepared);
     return this.#answer(query, arrival, prepared, nowMs());

@@ -1,15 +1,25 @@
 /** Follows the apps that clients subscribe to. Each update is encoded once for all clients of a region. */
-import { AppError } from "@patina/base";
+import { AppError, asAppError, Shares } from "@patina/base";
 import type { EndpointRules } from "@patina/endpoints";
-import type { Cancel, Clock, View } from "@patina/view";
+import { type Cancel, type Clock, RestingApps, type View } from "@patina/view";
 import { HostNames } from "../host-names.js";
 import { localitiesOf, Returns } from "./localities.js";
 import { encodeAssignment } from "./messages.js";
 
-/** Pairs of an app and a client's region. Further subscriptions are refused with `too-many`. */
-const ASSIGNMENTS_MAX = 50_000;
-/** A deploy changes an app many times in a row. */
-const GATHER_MS = 20;
+export const defaultAssignmentLimits = {
+  /** Pairs of an app and a client's region. Further subscriptions are refused with `too-many`. */
+  pairsMax: 50_000,
+  /** So many more are only for callers with fewer than `reserveShare`. Nobody is displaced: its clients would keep old lists unawares. */
+  reserve: 10_000,
+  reserveShare: 1000,
+};
+
+/** The least time between two updates of one app, since a deploy changes it many times in a row. */
+const GAP_MS = 20;
+/** An app's turn ends after this time, though the lists for some regions still wait. */
+const TURN_MS = 20;
+/** A list that could not be made is tried again after this time. */
+const RETRY_MS = 1000;
 /** Host names are looked up again after this time. */
 const NAMES_KEEP_MS = 5000;
 /**
@@ -38,24 +48,32 @@ interface Followed {
   isWarm: boolean;
   /** Its list may replace one that a client has. */
   isTrusted: boolean;
+  /** Set while its last update has failed. */
+  cancelRetry: Cancel | undefined;
 }
 
 export interface AssignmentParts {
   readonly view: View;
   readonly rules: EndpointRules;
   readonly clock: Clock;
+  /** An app's list could not be made. Its clients keep what they have. */
+  readonly onFault: (app: string, error: AppError) => void;
+  readonly limits?: typeof defaultAssignmentLimits;
 }
 
 export class Assignments {
   readonly #parts: AssignmentParts;
   readonly #followed = new Map<string, Followed>();
-  readonly #outdated = new Set<Followed>();
+  readonly #shares = new Shares<Followed>();
+  /** By app. */
+  readonly #outdated = new Map<string, Set<Followed>>();
+  readonly #changed: RestingApps;
   readonly #hosts: HostNames;
-  #cancelUpdate: Cancel | undefined;
   #cancelLookups: Cancel | undefined;
 
   constructor(parts: AssignmentParts) {
     this.#parts = parts;
+    this.#changed = new RestingApps(parts.clock, GAP_MS, (app) => this.#takeTurn(app));
     this.#hosts = new HostNames({
       keepMs: NAMES_KEEP_MS,
       nowMs: () => parts.clock.monotonicMs(),
@@ -66,33 +84,40 @@ export class Assignments {
     this.#renewNames();
   }
 
-  /** Calls the listener when `latest` may have changed. Throws `bad-request` and `too-many`. */
-  subscribe(app: string, near: string | undefined, listener: () => void): Subscription {
+  /** Calls the listener when `latest` may have changed. `share` names the caller. Throws `bad-request` and `too-many`. */
+  subscribe(app: string, near: string | undefined, share: string, listener: () => void): Subscription {
     const key = JSON.stringify([app, near]);
-    const followed = this.#followed.get(key) ?? this.#follow(app, near);
+    const followed = this.#followed.get(key) ?? this.#follow(app, near, share);
     this.#followed.set(key, followed);
     followed.listeners.add(listener);
+    this.#shares.hold(followed, share);
     return {
       latest: (hasList) => (hasList && !followed.isTrusted ? undefined : followed.bytes),
       end: () => {
-        if (!followed.listeners.delete(listener) || followed.listeners.size > 0) return;
+        if (!followed.listeners.delete(listener)) return;
+        this.#shares.release(followed, share);
+        if (followed.listeners.size > 0) return;
         this.#followed.delete(key);
-        this.#outdated.delete(followed);
+        this.#outdated.get(app)?.delete(followed);
+        followed.cancelRetry?.();
         for (const end of followed.ends) end();
       },
     };
   }
 
   close(): void {
-    this.#cancelUpdate?.();
+    this.#changed.clear();
     this.#cancelLookups?.();
     this.#hosts.close();
   }
 
-  #follow(app: string, near: string | undefined): Followed {
-    const { view, clock } = this.#parts;
-    if (this.#followed.size >= ASSIGNMENTS_MAX)
-      throw new AppError("too-many", `xDS clients follow ${ASSIGNMENTS_MAX} apps here`, { hint: "Ask another agent." });
+  #follow(app: string, near: string | undefined, share: string): Followed {
+    const { view, clock, limits: { pairsMax, reserve, reserveShare } = defaultAssignmentLimits } = this.#parts;
+    if (this.#followed.size >= pairsMax + (this.#shares.itemsOf(share).size < reserveShare ? reserve : 0)) {
+      throw new AppError("too-many", `xDS clients follow ${this.#followed.size} apps here`, {
+        hint: "The list comes when there is room. Or ask another agent.",
+      });
+    }
     const unwatch = view.watch(app, () => this.#outdate(followed));
     const cancel = clock.after(WARMING_MS, () => {
       followed.isWarm = true;
@@ -105,6 +130,7 @@ export class Assignments {
       listeners: new Set(),
       ends: [unwatch, cancel],
       names: "known",
+      cancelRetry: undefined,
       returns: new Returns(),
       ...state,
     };
@@ -113,13 +139,32 @@ export class Assignments {
   }
 
   #outdate(followed: Followed): void {
-    this.#outdated.add(followed);
-    this.#cancelUpdate ??= this.#parts.clock.after(GATHER_MS, () => {
-      this.#cancelUpdate = undefined;
-      const all = [...this.#outdated];
-      this.#outdated.clear();
-      for (const each of all) if (each.listeners.size > 0) this.#update(each);
-    });
+    const { app } = followed;
+    this.#outdated.set(app, (this.#outdated.get(app) ?? new Set<Followed>()).add(followed));
+    this.#changed.add(app);
+  }
+
+  #takeTurn(app: string): void {
+    const { clock } = this.#parts;
+    const [outdated = new Set<Followed>(), untilMs] = [this.#outdated.get(app), clock.monotonicMs() + TURN_MS];
+    for (const followed of [...outdated]) {
+      outdated.delete(followed);
+      if (followed.listeners.size > 0) this.#tryUpdate(followed);
+      if (clock.monotonicMs() >= untilMs) break;
+    }
+    if (outdated.size > 0) this.#changed.add(app);
+    else this.#outdated.delete(app);
+  }
+
+  #tryUpdate(followed: Followed): void {
+    followed.cancelRetry?.();
+    try {
+      this.#update(followed);
+      followed.cancelRetry = undefined;
+    } catch (thrown) {
+      if (followed.cancelRetry === undefined) this.#parts.onFault(followed.app, asAppError(thrown));
+      followed.cancelRetry = this.#parts.clock.after(RETRY_MS, () => this.#outdate(followed));
+    }
   }
 
   #update(followed: Followed): void {
@@ -130,7 +175,7 @@ export class Assignments {
     const hostNames = new Set<string>();
     const addressesOf = (name: string): readonly string[] => {
       hostNames.add(name);
-      return this.#hosts.addressesOf(name);
+      return this.#hosts.addressesOf(name, app);
     };
     const localities = localitiesOf(placement, { near, places: view.regions, rules, addressesOf });
     followed.hostNames = hostNames;
@@ -155,7 +200,8 @@ export class Assignments {
   }
 
   #renewNames(): void {
-    for (const { hostNames } of this.#followed.values()) for (const name of hostNames) this.#hosts.addressesOf(name);
+    for (const { app, hostNames } of this.#followed.values())
+      for (const name of hostNames) this.#hosts.addressesOf(name, app);
     this.#cancelLookups = this.#parts.clock.after(NAMES_KEEP_MS, () => this.#renewNames());
   }
 }

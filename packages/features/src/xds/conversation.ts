@@ -3,6 +3,7 @@
  * to be sent. Nothing is queued. A slow client gets the latest lists when it reads again.
  */
 import { AppError, asAppError } from "@patina/base";
+import type { Cancel, Clock } from "@patina/view";
 import type { Assignments, Subscription } from "./assignments.js";
 import { type DiscoveryRequest, encodeCluster, encodeListener, encodeResponse, TYPE } from "./messages.js";
 
@@ -12,6 +13,11 @@ const NAMES_MAX = 5000;
 const RESPONSE_BYTES_MAX = 1 << 20;
 /** Of a client's id, its region and its reasons. The rest is cut. */
 const TEXT_CHARS_MAX = 500;
+/** Names that found no room are tried again at this interval, until so many have been refused. The others come first the next time. */
+const RETRY_MS = 1000;
+const RETRY_REFUSALS_MAX = 20;
+/** These refusals would be the same at every try. */
+const LASTING: readonly string[] = ["bad-request", "right-missing"];
 
 /** In the order in which clients need them. Their resources depend on the name alone. */
 const FIXED = new Map<string, (name: string) => Uint8Array>([
@@ -21,12 +27,15 @@ const FIXED = new Map<string, (name: string) => Uint8Array>([
 
 export interface ConversationParts {
   readonly assignments: Pick<Assignments, "subscribe">;
+  readonly clock: Clock;
+  /** Names the caller. */
+  readonly share: string;
   /** Throws `right-missing`. */
   readonly assertMayAsk: (app: string) => void;
   /** `next` may have a response. */
   readonly onDue: () => void;
   readonly onRefusal: (type: string, reason: string) => void;
-  /** The client gets no list for this name, and keeps its other ones. */
+  /** The client gets no list for this name, at least for now, and keeps its other ones. */
   readonly onUnserved: (name: string, error: AppError) => void;
 }
 
@@ -44,6 +53,9 @@ export class Conversation {
   #near: string | undefined;
   readonly #names = new Map<string, ReadonlySet<string>>();
   readonly #subscribed = new Map<string, Subscribed>();
+  /** The names that wait for room, and whether the client had a list of each. */
+  readonly #refused = new Map<string, boolean>();
+  #cancelRetry: Cancel | undefined;
   readonly #dueTypes = new Set<string>();
   readonly #dueApps = new Set<string>();
   /** By type, the version that the client has kept when it refused an update. */
@@ -105,6 +117,7 @@ export class Conversation {
   end(): void {
     this.#resubscribe(new Set(), [], false);
     this.#dueTypes.clear();
+    this.#cancelRetry?.();
   }
 
   /** `*` asks for all resources, and Patina has none without a name. */
@@ -113,7 +126,7 @@ export class Conversation {
   }
 
   #resubscribe(names: ReadonlySet<string>, added: readonly string[], hasList: boolean): void {
-    const { assignments, assertMayAsk, onDue, onUnserved } = this.#parts;
+    for (const app of this.#refused.keys()) if (!names.has(app)) this.#refused.delete(app);
     for (const [app, { subscription }] of this.#subscribed) {
       if (names.has(app)) continue;
       subscription.end();
@@ -121,18 +134,41 @@ export class Conversation {
       this.#dueApps.delete(app);
     }
     for (const app of added) {
-      try {
-        assertMayAsk(app);
-        const subscription = assignments.subscribe(app, this.#near, () => {
-          this.#dueApps.add(app);
-          onDue();
-        });
-        this.#subscribed.set(app, { subscription, hasList });
-        this.#dueApps.add(app);
-      } catch (thrown) {
-        onUnserved(app.slice(0, TEXT_CHARS_MAX), asAppError(thrown));
-      }
+      const error = this.#subscribe(app, hasList);
+      if (error !== undefined) this.#parts.onUnserved(app.slice(0, TEXT_CHARS_MAX), error);
     }
+  }
+
+  /** Returns why it could not. Clients never ask again for a name, so this side has to. */
+  #subscribe(app: string, hasList: boolean): AppError | undefined {
+    const { assignments, assertMayAsk, onDue, clock, share } = this.#parts;
+    this.#refused.delete(app);
+    try {
+      assertMayAsk(app);
+      const subscription = assignments.subscribe(app, this.#near, share, () => {
+        this.#dueApps.add(app);
+        onDue();
+      });
+      this.#subscribed.set(app, { subscription, hasList });
+      this.#dueApps.add(app);
+      return undefined;
+    } catch (thrown) {
+      const error = asAppError(thrown);
+      if (LASTING.includes(error.code)) return error;
+      this.#refused.set(app, hasList);
+      this.#cancelRetry ??= clock.after(RETRY_MS, () => this.#retry());
+      return error;
+    }
+  }
+
+  #retry(): void {
+    this.#cancelRetry = undefined;
+    let [refusals, triesLeft] = [0, this.#refused.size];
+    for (const [app, hasList] of this.#refused) {
+      if (this.#subscribe(app, hasList) !== undefined && this.#refused.has(app)) refusals++;
+      if (refusals >= RETRY_REFUSALS_MAX || --triesLeft === 0) break;
+    }
+    this.#parts.onDue();
   }
 
   #response(type: string, resources: readonly Uint8Array[]): Uint8Array {

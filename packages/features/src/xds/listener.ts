@@ -2,7 +2,7 @@
 import { type IncomingHttpHeaders, performServerHandshake, type ServerHttp2Stream } from "node:http2";
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
-import { type Caller, type Protocol, rightMissing } from "@patina/api";
+import { type Caller, type Lease, type Protocol, rightMissing } from "@patina/api";
 import { AppError, asAppError, ERRORS, matchesApp } from "@patina/base";
 import type { Daemon, ListenerAuth } from "@patina/daemon";
 import type { EndpointRules } from "@patina/endpoints";
@@ -38,7 +38,12 @@ export interface XdsParts {
 }
 
 export function xdsProtocol(parts: XdsParts): Protocol {
-  const assignments = new Assignments({ view: parts.view, rules: parts.rules, clock: systemClock });
+  const { view, rules, log, meters } = parts;
+  const onFault = (app: string, { code, message }: AppError): void => {
+    meters.unserved.inc();
+    log.warn({ app, code, reason: message }, "xDS clients get no new list of an app");
+  };
+  const assignments = new Assignments({ view, rules, clock: systemClock, onFault });
   const onConnection = (socket: Socket): void => {
     const session = performServerHandshake(socket, { settings: { maxConcurrentStreams: STREAMS_MAX } });
     let streams = 0;
@@ -48,7 +53,9 @@ export function xdsProtocol(parts: XdsParts): Protocol {
       streams++;
       stream.on("error", () => stream.destroy()).once("close", () => streams--);
       admit(parts.auth, socket, stream, headers)
-        .then((caller) => converse({ ...parts, assignments, caller, from: socket.remoteAddress }, stream))
+        .then(({ caller, share }) =>
+          converse({ ...parts, assignments, caller, share, from: socket.remoteAddress }, stream),
+        )
         .catch((thrown: unknown) => refuse(stream, asAppError(thrown)));
     });
   };
@@ -65,7 +72,7 @@ async function admit(
   socket: Socket,
   stream: ServerHttp2Stream,
   headers: IncomingHttpHeaders,
-): Promise<Caller> {
+): Promise<Lease> {
   if (headers[":path"] !== METHOD)
     throw new AppError("bad-request", `this listener has only the method ${METHOD}`, {
       hint: "Use `ads_config` with the `api_type` GRPC, as in ops/guide/integrate/xds.md.",
@@ -84,16 +91,17 @@ async function admit(
     socket,
     held: stream,
   };
-  return (await auth.admit(request, { right: "discover", route: "xDS", checksApps: true })).caller;
+  return auth.admit(request, { right: "discover", route: "xDS", checksApps: true });
 }
 
 interface Admitted extends XdsParts {
   readonly assignments: Assignments;
   readonly caller: Caller;
+  readonly share: string;
   readonly from: string | undefined;
 }
 
-function converse({ assignments, caller, from, meters, log }: Admitted, stream: ServerHttp2Stream): void {
+function converse({ assignments, caller, share, from, meters, log }: Admitted, stream: ServerHttp2Stream): void {
   if (stream.destroyed) return;
   let [warnings, wasRefusing] = [0, false];
   const warn = (about: object, text: string): void => {
@@ -108,6 +116,8 @@ function converse({ assignments, caller, from, meters, log }: Admitted, stream: 
   };
   const conversation = new Conversation(newNodeId(), {
     assignments,
+    clock: systemClock,
+    share,
     onDue: send,
     assertMayAsk: (app) => {
       if (caller.apps !== undefined && !matchesApp(caller.apps, app))

@@ -2,7 +2,7 @@
 import { AppError } from "@patina/base";
 
 export interface LiveQueriesLimits {
-  /** Further queries are refused. */
+  /** Callers share them, as they share the rows and bytes of all queries. One that has its share is refused. */
   readonly queriesMax: number;
   /** Rows per query, and of all queries together. A query that grows beyond them ends. */
   readonly rowsMax: number;
@@ -59,4 +59,14 @@ export function tooLarge(limit: number, unit: "rows" | "bytes"): AppError {
   return new AppError("too-many", `the live query would hold more than ${limit} ${unit}`, {
     hint: "Narrow its WHERE, or close live queries that are not needed.",
   });
+}
+
+export function displaced(what: "clients" | "queries" | "rows" | "bytes"): AppError {
+  return new AppError(
+    "too-many",
+    `live queries are at their limit of ${what}, and this caller had more than its share`,
+    {
+      hint: "Close live queries that are not needed, or use another agent.",
+    },
+  );
 }

@@ -2,13 +2,14 @@
  * All live queries of one database. Changed keys come in, and the change events for each query's clients go out. A client that applies
  * all events has the query's current result.
  */
-import { AppError, must } from "@patina/base";
+import { AppError, must, Shares } from "@patina/base";
 import type { Database } from "@patina/sqlite";
 import type { TableKeys } from "./changed-keys.js";
+import { fairSize, greediest, type Sized } from "./fair-sizes.js";
 import { QueryIndex } from "./increments/query-index.js";
 import type { Journal, StoredQuery } from "./journal.js";
-import type { LiveQueriesLimits } from "./limits.js";
-import { LiveQuery, type RunPorts, type Surroundings } from "./live-query.js";
+import { displaced, type LiveQueriesLimits } from "./limits.js";
+import { LiveQuery, type RunPorts, type Surroundings, type Unit } from "./live-query.js";
 import type { LiveRow } from "./live-rows.js";
 import { identityOf, type QuerySpec, sizeOfSpec } from "./query-spec.js";
 import { addLiveFunctions } from "./sql-functions.js";
@@ -63,6 +64,8 @@ const HASH_DIGITS = 16;
 const CROWDED_SHARE = 0.5;
 
 export class LiveQueries {
+  /** The callers whose clients follow each query, by its id. */
+  readonly callers = new Shares<string>();
   readonly #parts: LiveQueriesParts;
   readonly #around: Surroundings;
   readonly #queries = new Map<string, LiveQuery>();
@@ -98,6 +101,11 @@ export class LiveQueries {
       publish: (query, run) => this.#publish([query], run),
       onExact: (id) => parts.onExact?.(id),
       end: (query, error) => this.#end(query, error),
+      fairSize: (query, unit) => {
+        const others = this.#sizes(unit).filter((it) => it.query !== query);
+        return fairSize(others, this.callers.payerOf(query.id) ?? "", this.#totalMax(unit));
+      },
+      makeRoom: () => this.#makeRoom(),
     };
     for (const stored of journal.found.splice(0)) this.#add(stored);
   }
@@ -143,14 +151,15 @@ export class LiveQueries {
   }
 
   /** Like `find`, but adds a missing query. It first runs with `join`. Throws `too-many`. */
-  open(spec: QuerySpec): string {
+  open(spec: QuerySpec, share = ""): string {
     const existing = this.find(spec);
     if (existing !== undefined) return existing;
     if (this.#queries.size >= this.#parts.limits.queriesMax) {
       // A query without clients must not keep new ones out.
       const unused = [...this.#queries.values()].find(({ isDormant, columns }) => isDormant && columns !== undefined);
-      if (unused === undefined) throw tooManyQueries(this.#queries.size);
-      this.close(unused.id);
+      const loser = unused ?? this.#queries.get(this.callers.loserFor(share) ?? "");
+      if (loser === undefined) throw tooManyQueries(this.#queries.size);
+      this.#end(loser, loser === unused ? unknownQuery(loser.id) : displaced("queries"));
     }
     const id = this.#parts.newId();
     const changeId = this.#parts.newFirstChangeId();
@@ -252,6 +261,26 @@ export class LiveQueries {
     if (query !== undefined) this.#end(query, unknownQuery(id));
   }
 
+  #totalMax(unit: Unit): number {
+    return this.#parts.limits[unit === "rows" ? "rowsTotalMax" : "bytesTotalMax"];
+  }
+
+  #sizes(unit: Unit): Sized<LiveQuery>[] {
+    return [...this.#queries.values()].map((query) => {
+      return { query, share: this.callers.payerOf(query.id) ?? "", size: query.counted[unit] };
+    });
+  }
+
+  #makeRoom(): void {
+    for (const unit of ["rows", "bytes"] as const) {
+      while (this.#around.totals[unit] > this.#totalMax(unit)) {
+        const loser = greediest(this.#sizes(unit));
+        if (loser === undefined) break;
+        this.#end(loser, displaced(unit));
+      }
+    }
+  }
+
   #awake(): LiveQuery[] {
     return [...this.#queries.values()].filter(({ isDormant }) => !isDormant);
   }
@@ -293,6 +322,7 @@ export class LiveQueries {
     if (this.#queries.get(query.id) !== query) return; // It has ended, or a dormant one has taken its place.
     this.#queries.delete(query.id);
     this.#restingBytes.delete(query.id);
+    this.callers.delete(query.id);
     this.#byIdentity.delete(query.identity);
     this.#parts.journal.forget(query.number);
     query.close(error);

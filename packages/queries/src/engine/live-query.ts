@@ -47,7 +47,13 @@ export interface Surroundings extends RunPorts {
   /** The changes that were sent so far lead to the result of one snapshot. */
   onExact(id: string): void;
   end(query: LiveQuery, error: AppError): void;
+  /** What the query may hold though others have to give way for it. */
+  fairSize(query: LiveQuery, unit: Unit): number;
+  /** Ends queries of the callers with the most until the totals are within their limits. */
+  makeRoom(): void;
 }
+
+export type Unit = "rows" | "bytes";
 
 /** A plan repeats the text of its query. */
 const SPEC_COPIES = 4;
@@ -105,6 +111,11 @@ export class LiveQuery {
     return this.#state === "current";
   }
 
+  /** Its part of the totals. */
+  get counted(): Readonly<Record<Unit, number>> {
+    return this.#counted;
+  }
+
   /** Calls `onReady` between two changes, as soon as a client can begin. */
   whenReady(needsRows: boolean, waiter: Waiter): void {
     if (this.#isPresentable || (!needsRows && this.isCurrent)) return waiter.onReady();
@@ -136,11 +147,11 @@ export class LiveQuery {
     if (updates === undefined) return this.runAgain();
     for (const [key, cells] of updates) this.known.set(key, cells);
     if (updates.size > 0 && this.planned?.plan.isSorted === true) this.#isPresentable = false;
-    if (this.known.size > this.#rowsMax) return this.#around.end(this, tooLarge(this.#rowsMax, "rows"));
-    if (this.known.bytes > this.#bytesMax)
-      return this.#around.end(this, tooLarge(Math.max(0, this.#bytesMax), "bytes"));
+    const excess = this.#excess(this.known.size, this.known.bytes);
+    if (excess !== undefined) return this.#around.end(this, excess);
     if ((this.#increments?.size ?? 0) > this.#matchesMax) this.runAgain();
     this.#count(this.known.size, this.known.bytes);
+    this.#around.makeRoom();
   }
 
   close(error: AppError): void {
@@ -195,9 +206,16 @@ export class LiveQuery {
     this.#missed.clear();
     collecting.add(this);
     const { groupRowsMax } = limits;
-    const resultBytesMax = Math.max(0, this.#bytesMax);
+    const resultBytesMax = Math.max(0, this.#bytesMax());
     const matchesMax = nowMs() < this.#wholeUntilMs ? 0 : this.#matchesMax;
-    return { spec: this.spec, planned: this.planned, rowsMax: this.#rowsMax, resultBytesMax, matchesMax, groupRowsMax };
+    return {
+      spec: this.spec,
+      planned: this.planned,
+      rowsMax: this.#rowsMax(),
+      resultBytesMax,
+      matchesMax,
+      groupRowsMax,
+    };
   }
 
   async #adopt(run: Run): Promise<void> {
@@ -206,10 +224,11 @@ export class LiveQuery {
     const isFirst = this.columns === undefined;
     if (!isFirst && JSON.stringify(this.columns) !== JSON.stringify(plan.columns))
       throw schemaChanged("its columns differ");
-    if (run.rows.length > this.#rowsMax) throw tooLarge(this.#rowsMax, "rows"); // Other queries have grown meanwhile.
     const bytes = run.rows.reduce((sum, [key, cells]) => sum + bytesOf(key, cells), 0);
-    if (bytes > this.#bytesMax) throw tooLarge(Math.max(0, this.#bytesMax), "bytes");
+    const excess = this.#excess(run.rows.length, bytes); // Other queries may have grown meanwhile.
+    if (excess !== undefined) throw excess;
     this.#count(run.rows.length, bytes);
+    this.#around.makeRoom();
     this.#runs++;
     this.planned = run.planned;
     this.#isPresentable = false;
@@ -277,16 +296,25 @@ export class LiveQuery {
     if (this.#ended !== undefined) throw this.#ended;
   }
 
-  /** The rows that this query may have, given the rows of the others. */
-  get #rowsMax(): number {
+  #excess(rows: number, bytes: number): AppError | undefined {
+    const [rowsMax, bytesMax] = [this.#rowsMax(rows), this.#bytesMax(bytes)];
+    if (rows > rowsMax) return tooLarge(rowsMax, "rows");
+    return bytes > bytesMax ? tooLarge(Math.max(0, bytesMax), "bytes") : undefined;
+  }
+
+  /** The rows that this query may have, given those of the others. Its caller's part is worked out only if `wanted` are not free. */
+  #rowsMax(wanted = this.#around.limits.rowsMax): number {
     const { limits, totals } = this.#around;
-    return Math.min(limits.rowsMax, limits.rowsTotalMax - totals.rows + this.#counted.rows);
+    const free = limits.rowsTotalMax - totals.rows + this.#counted.rows;
+    return Math.min(limits.rowsMax, wanted <= free ? free : Math.max(free, this.#around.fairSize(this, "rows")));
   }
 
   /** Below zero if the others leave no room even for this query's text. */
-  get #bytesMax(): number {
+  #bytesMax(wanted = this.#around.limits.resultBytesMax): number {
     const { limits, totals } = this.#around;
-    return Math.min(limits.resultBytesMax, limits.bytesTotalMax - totals.bytes + this.#counted.bytes - this.#specBytes);
+    const free = limits.bytesTotalMax - totals.bytes + this.#counted.bytes;
+    const room = wanted + this.#specBytes <= free ? free : Math.max(free, this.#around.fairSize(this, "bytes"));
+    return Math.min(limits.resultBytesMax, room - this.#specBytes);
   }
 
   get #matchesMax(): number {

@@ -33,7 +33,7 @@ export interface LiveQueriesConfig extends LiveQueriesLimits {
   readonly markWithinMs: number;
   /** A stream without events gets a space at this interval. */
   readonly keepAliveMs: number;
-  /** Clients, including those that wait for their first line. Further ones are refused. */
+  /** Clients, including those that wait for their first line. Callers share them. */
   readonly clientsMax: number;
   /** Change lines queued for one client. A client beyond the limit is disconnected. One batch and one whole run always fit. */
   readonly clientLinesMax: number;

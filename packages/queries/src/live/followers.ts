@@ -31,7 +31,7 @@ const CHUNK_CHARS = 1 << 20;
 export class Followers {
   readonly #live: LiveQueries;
   readonly #config: LiveQueriesConfig;
-  readonly #queryOf = new Map<number, string>();
+  readonly #queryOf = new Map<number, { readonly id: string; readonly share: string }>();
   readonly #cursors = new Map<number, Cursor>();
   readonly #uses = new Map<string, Use>();
 
@@ -75,7 +75,8 @@ export class Followers {
   }
 
   leave(client: number): void {
-    const id = this.#queryOf.get(client) ?? "";
+    const { id = "", share = "" } = this.#queryOf.get(client) ?? {};
+    this.#live.callers.release(id, share);
     const use = this.#uses.get(id);
     this.#queryOf.delete(client);
     this.#cursors.delete(client);
@@ -98,12 +99,14 @@ export class Followers {
     if (this.#live.isCrowded) this.#restIdle(typeof query === "string" ? query : this.#live.find(query));
     if (typeof query === "string" && !this.#uses.has(query)) throw unknownQuery(query);
     if (options.mayReadSecrets !== true) refuseSecrets(typeof query === "string" ? this.#live.sqlOf(query) : query.sql);
-    const id = typeof query === "string" ? query : this.#live[mayOpen ? "open" : "find"](query);
+    const share = options.share ?? "";
+    const id = typeof query === "string" ? query : mayOpen ? this.#live.open(query, share) : this.#live.find(query);
     if (id === undefined) throw unknownQuery("with this text and these parameters");
     const use = this.#uses.get(id);
     use?.timers.forEach(clearTimeout);
-    this.#uses.set(id, { clients: (use?.clients ?? 0) + 1, share: options.share ?? "", timers: [] });
-    this.#queryOf.set(client, id);
+    this.#uses.set(id, { clients: (use?.clients ?? 0) + 1, share, timers: [] });
+    this.#queryOf.set(client, { id, share });
+    this.#live.callers.hold(id, share);
     return id;
   }
 

@@ -5,11 +5,12 @@
  *   onChanged ──► ChangedKeys ──► thread: what did that change? ──► journal ──► lines ──► each client of the query
  *                                    └─► processes, for runs of whole queries
  */
-import { AppError, type ChangedRow } from "@patina/base";
+import { AppError, type ChangedRow, Shares } from "@patina/base";
 import { SCHEMAS_TABLE_NAME } from "@patina/store";
 import { assertShortSql } from "@patina/store/threads";
 import { monotonicMs } from "@patina/system";
 import { ChangedKeys } from "../engine/changed-keys.js";
+import { displaced } from "../engine/limits.js";
 import { type LiveParams } from "../engine/live-parameters.js";
 import { LiveClient, type RowsChunk } from "./client.js";
 import { defaultLiveQueriesConfig, type LiveQueriesConfig } from "./config.js";
@@ -39,6 +40,11 @@ export interface HostOptions {
   readonly onWarning?: (text: string) => void;
 }
 
+/** A client, from its request on. */
+interface Place {
+  end: (error: AppError) => void;
+}
+
 const stopping = (): AppError =>
   new AppError("not-ready", "the agent is stopping", { hint: "Subscribe at another agent." });
 
@@ -56,6 +62,7 @@ export class LiveQueriesHost {
   #lastClient = 0;
   /** Including those that are joining. */
   #clients = 0;
+  readonly #places = new Shares<Place>();
   #isDispatching = false;
   #isClosed = false;
 
@@ -114,29 +121,42 @@ export class LiveQueriesHost {
   async #join(query: LiveJoin["query"], options: LiveStreamOptions, signal?: AbortSignal): Promise<LiveStream> {
     signal?.throwIfAborted();
     if (this.#isClosed) throw stopping();
-    if (this.#clients >= this.#config.clientsMax) {
-      throw new AppError("too-many", `${this.#clients} clients already follow live queries`, {
-        hint: "Use another agent.",
-      });
-    }
+    const share = options.share ?? "";
+    this.#makeRoom(share);
     this.#clients++;
     this.#wantsChanges = true;
     const request: LiveJoin = { kind: "join", query, options, client: ++this.#lastClient };
     const leave = (): void => this.#leave(request.client);
     signal?.addEventListener("abort", leave);
     return new Promise((resolve, reject) => {
+      const place: Place = { end: (error) => (leave(), reject(error)) };
+      this.#places.hold(place, share);
       this.#thread.ask(request, (reply) => {
         signal?.removeEventListener("abort", leave);
-        if (reply.kind === "joined") resolve(this.#admit(request, reply));
-        else if (reply.kind === "failed") {
-          this.#clients--;
-          reject(errorOf(reply.failure));
-        }
+        if (reply.kind === "joined" && this.#places.has(place)) return resolve(this.#admit(request, reply, place));
+        this.#clients--;
+        this.#places.delete(place);
+        if (reply.kind === "failed") reject(errorOf(reply.failure));
       });
     });
   }
 
-  #admit({ client: number, options }: LiveJoin, joined: Extract<LiveReply, { kind: "joined" }>): LiveStream {
+  /** At the limit, the caller with the most clients loses one. Throws `too-many` if this caller has its share. */
+  #makeRoom(share: string): void {
+    const { size } = this.#places;
+    if (size < this.#config.clientsMax) return;
+    const loser = this.#places.loserFor(share);
+    if (loser === undefined)
+      throw new AppError("too-many", `${size} clients already follow live queries`, { hint: "Use another agent." });
+    this.#places.delete(loser);
+    loser.end(displaced("clients"));
+  }
+
+  #admit(
+    { client: number, options }: LiveJoin,
+    joined: Extract<LiveReply, { kind: "joined" }>,
+    place: Place,
+  ): LiveStream {
     const { id, hash, lines: head, hasRows } = joined;
     const siblings = this.#clientsByQuery.get(id) ?? new Set();
     const client: LiveClient = new LiveClient(this.#config, {
@@ -146,12 +166,14 @@ export class LiveQueriesHost {
       fetchRows: hasRows ? async () => this.#fetchRows(client, number) : undefined,
       onGone: () => {
         this.#clients--;
+        this.#places.delete(place);
         siblings.delete(client);
         this.#marks.forget(id, client);
         if (siblings.size === 0) this.#clientsByQuery.delete(id);
         this.#leave(number);
       },
     });
+    place.end = (error) => client.fail(error);
     this.#clientsByQuery.set(id, siblings.add(client));
     if (client.isMarked) {
       this.#marks.owe(id, client, monotonicMs());

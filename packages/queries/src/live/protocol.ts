@@ -24,7 +24,7 @@ export interface LiveStreamOptions {
   /** For Corrosion's clients: typed numbers, nothing but changes with `skipRows`, and errors without code and hint. */
   readonly isCorrosion?: boolean;
   readonly mayReadSecrets?: boolean;
-  /** Names the caller. Callers take turns at the processes for whole runs. */
+  /** Names the caller. Callers share the limits, and take turns at the processes for whole runs. */
   readonly share?: string;
 }
 

@@ -191,6 +191,33 @@ test("a limited token sees and changes its own apps, and no row of another app i
   });
 }, 60_000);
 
+test("where names ignore case, a limited token needs the app that is found, also after a wait", async () => {
+  const host = fleet.host("iad-1");
+  const authorization = `Bearer ${await newToken(fleet, "iad", "--right", "discover", "--apps", "case-*")}`;
+  const put = async (app: string): Promise<unknown> =>
+    host.client.request(ROWS, {
+      method: "PUT",
+      body: { id: app, app, worker: "iad-1", state: "started", address: "10.0.0.1:80" },
+    });
+  const ask = async (name: string): Promise<Response> =>
+    fetch(`${withoutTls(host.consul)}/v1/health/service/${name}`, { headers: { authorization } });
+  await until("the token is known", async () => (await ask("case-b")).ok);
+  await put("case-a");
+  await until("its own app is found in capitals", async () => (await ask("CASE-A")).ok);
+  const index = (await ask("case-b")).headers.get("x-consul-index");
+  const waiting = ask(`case-b?index=${index}`);
+  await put("Case-B");
+  expect((await waiting).status).toBe(403);
+  expect((await ask("case-b")).status).toBe(403);
+}, 60_000);
+
+test("a worker refuses to watch a name that no app can have", async () => {
+  for (const query of ["", "?everywhere=true"]) {
+    const watch = fleet.client("iad-1").request(`/v1/apps/${"x".repeat(256)}/watch${query}`);
+    await expect(watch).rejects.toMatchObject({ code: "bad-request" });
+  }
+});
+
 test("the command resolves and imports with a limited token, at a worker and at a router", async () => {
   const file = fileIn(fleet, "rows.csv", "id,app,worker,state,address\nc-1,shop-cli,iad-1,started,10.0.0.1:80\n");
   const commandAt = async (

@@ -4,12 +4,13 @@
  */
 import { EventEmitter, once } from "node:events";
 import { setTimeout as delay } from "node:timers/promises";
+import { Shares } from "@patina/base";
 import type { Catalog } from "@patina/view";
 import { ConsulError } from "@patina/consul-protocol";
 import { LRUCache } from "lru-cache";
 
 export const defaultConsulLimits = {
-  /** Further blocking queries get status 429. */
+  /** Beyond this, the caller with the most blocking queries gets an early answer to one, and status 429 for further ones. */
   waitingMax: 10_000,
   /** Tools ask for every listed service, so a longer list gets status 500. */
   servicesMax: 10_000,
@@ -38,15 +39,23 @@ export interface Question {
   readonly compute: (app: string | undefined) => unknown;
 }
 
+/** The client of a blocking query. */
+export interface Waiter {
+  /** Names its caller. */
+  readonly share: string;
+  readonly gone: AbortSignal;
+}
+
 export interface Answer {
   readonly text: string;
   /** The length of `text` in UTF-8. */
   readonly bytes: number;
   readonly index: number;
+  /** The app that it is about, in the catalog's spelling. */
+  readonly app: string | undefined;
 }
 
 interface Kept extends Answer {
-  readonly app: string | undefined;
   readonly version: number;
   readonly restsUntilMs: number;
 }
@@ -59,7 +68,7 @@ export class Answers {
     maxSize: defaultConsulLimits.cacheBytesMax,
     sizeCalculation: ({ bytes }, key) => bytes + key.length + 200,
   });
-  #waiting = 0;
+  readonly #waiting = new Shares<AbortController>();
   #waits = 0;
 
   constructor(catalog: Catalog, monotonicMs: () => number) {
@@ -81,11 +90,11 @@ export class Answers {
   }
 
   /** Answers at once if the client's index is older. An index from the future, as another router may have given it, waits for the next change. */
-  async after(question: Question, index: number, waitMs: number, gone: AbortSignal): Promise<Answer> {
+  async after(question: Question, index: number, waitMs: number, waiter: Waiter): Promise<Answer> {
     let answer = this.#current(question);
     const first = answer.index;
     if (index < first) return answer;
-    await this.#waitFor(waitMs, gone, async (over) => {
+    await this.#waitFor(waitMs, waiter, async (over) => {
       while (answer.index === first && !over.aborted) {
         await this.#outdated(question, answer, over).catch(() => undefined); // The time is over, or the client is gone.
         answer = this.#current(question);
@@ -95,23 +104,32 @@ export class Answers {
   }
 
   /** For a blocking query whose answer never changes. */
-  async waitOut(waitMs: number, gone: AbortSignal): Promise<void> {
-    await this.#waitFor(waitMs, gone, async (over) => once(over, "abort"));
+  async waitOut(waitMs: number, waiter: Waiter): Promise<void> {
+    await this.#waitFor(waitMs, waiter, async (over) => once(over, "abort"));
   }
 
-  async #waitFor(waitMs: number, gone: AbortSignal, work: (over: AbortSignal) => Promise<unknown>): Promise<void> {
+  async #waitFor(
+    waitMs: number,
+    { share, gone }: Waiter,
+    work: (over: AbortSignal) => Promise<unknown>,
+  ): Promise<void> {
     if (gone.aborted) return;
-    if (this.#waiting >= defaultConsulLimits.waitingMax)
-      throw new ConsulError(429, `${this.#waiting} queries are waiting: ask another agent`);
+    if (this.#waiting.size >= defaultConsulLimits.waitingMax) {
+      const loser = this.#waiting.loserFor(share);
+      if (loser === undefined)
+        throw new ConsulError(429, `${this.#waiting.size} queries are waiting: ask another agent`);
+      this.#waiting.delete(loser);
+      loser.abort();
+    }
     const over = new AbortController();
     // Up to a sixteenth longer, so that clients that began together do not all return together.
     const timer = setTimeout(() => over.abort(), waitMs * (1 + (this.#waits++ % 64) / 64 / 16));
     gone.addEventListener("abort", () => over.abort(), { once: true });
-    this.#waiting++;
+    this.#waiting.hold(over, share);
     try {
       await work(over.signal);
     } finally {
-      this.#waiting--;
+      this.#waiting.delete(over);
       clearTimeout(timer);
     }
   }
@@ -132,7 +150,7 @@ export class Answers {
     const bare = JSON.stringify(question.compute(app));
     const withIndex = (index: number): Answer => {
       const text = bare.replaceAll('"ModifyIndex":0', `"ModifyIndex":${index}`);
-      return { index, text, bytes: Buffer.byteLength(text) };
+      return { index, app, text, bytes: Buffer.byteLength(text) };
     };
     const isSame = before !== undefined && withIndex(before.index).text === before.text;
     // A name that passes to an app of another spelling must not take on that app's older version.

@@ -1,10 +1,14 @@
 /** Consul's catalog and health routes, read-only. */
+import { assertOwnApp, type Lease } from "@patina/api";
+import { matchesApp } from "@patina/base";
 import { addIdentityRoutes, consulApp, ConsulError, json, jsonText, registered, route } from "@patina/consul-protocol";
 import type { Context, Hono } from "hono";
+import type { Waiter } from "./answers.js";
 import { registrationOf } from "./documents.js";
 import { addEmptyRoutes } from "./empty-routes.js";
 import { parseQuery } from "./query.js";
 import {
+  appBehind,
   byId,
   type CatalogApi,
   filtered,
@@ -16,19 +20,30 @@ import {
   type View,
 } from "./questions.js";
 
+const ADMITTED = "patina-admitted";
+
+export type Admitted = Pick<Lease, "caller" | "share">;
+
+const admittedOf = (c: Context): Admitted => c.get(ADMITTED) as Admitted;
+const waiterOf = (c: Context): Waiter => ({ share: admittedOf(c).share, gone: c.req.raw.signal });
+
 /** `admit` throws if the caller may not read. */
-export function catalogRoutes(api: CatalogApi, admit: (c: Context) => Promise<void> | void): Hono {
+export function catalogRoutes(api: CatalogApi, admit: (c: Context) => Promise<Admitted> | Admitted): Hono {
   const { catalog, answers, self } = api;
-  const app = consulApp(admit);
+  const app = consulApp(async (c) => c.set(ADMITTED, await admit(c)));
   const answer = async (c: Context, view: View, service?: string): Promise<Response> => {
     const query = parseQuery(new URL(c.req.url));
     const question = questionOf(api, view, query, c.req.param("name") ?? "", service);
     await api.untilLoaded();
-    const { text, index } = await answers.after(question, query.index, query.waitMs, c.req.raw.signal);
+    const { text, index, app: found } = await answers.after(question, query.index, query.waitMs, waiterOf(c));
+    // While the query waited, its name may have passed to an app of another spelling.
+    const { caller } = admittedOf(c);
+    if (caller.apps !== undefined && service !== undefined && !matchesApp(caller.apps, found))
+      assertOwnApp(caller, text === "[]" ? appBehind(catalog, service) : found);
     return jsonText(c, text, headersOf(query, index, catalog.ageMs(answers.appOf(question))));
   };
   addIdentityRoutes(app, self);
-  addEmptyRoutes(app, answers);
+  addEmptyRoutes(app, answers, waiterOf);
   route(app, "GET", "/v1/catalog/datacenters", (c) => json(c, api.regions()));
   route(app, "GET", "/v1/agent/services", (c) => {
     const query = parseQuery(new URL(c.req.url));

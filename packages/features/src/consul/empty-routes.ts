@@ -4,7 +4,7 @@
  */
 import { ConsulError, empty, json, jsonText } from "@patina/consul-protocol";
 import type { Context, Hono } from "hono";
-import type { Answers } from "./answers.js";
+import type { Answers, Waiter } from "./answers.js";
 import { parseQuery } from "./query.js";
 
 const INDEX = 1;
@@ -25,10 +25,10 @@ const LISTS = [
 ];
 const ITEMS = ["/v1/config/:kind/:name", "/v1/coordinate/node/:name{.+}"];
 
-export function addEmptyRoutes(app: Hono, answers: Answers): void {
+export function addEmptyRoutes(app: Hono, answers: Answers, waiterOf: (c: Context) => Waiter): void {
   const answer = async (c: Context, isList: boolean): Promise<Response> => {
     const { index, waitMs } = parseQuery(new URL(c.req.url));
-    if (index >= INDEX) await answers.waitOut(waitMs, c.req.raw.signal);
+    if (index >= INDEX) await answers.waitOut(waitMs, waiterOf(c));
     return isList ? jsonText(c, "[]", HEADERS) : empty(HEADERS, 404);
   };
   app.on("GET", LISTS, async (c) => answer(c, true));

@@ -1,5 +1,5 @@
 /** Serves Consul's catalog and health routes at a listener of their own. Manual: ops/guide/integrate/consul.md. */
-import { serve } from "@patina/api";
+import { leaseOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { addressSchema, type Feature } from "@patina/daemon";
@@ -40,7 +40,7 @@ export const consul: Feature<RegionalContext | GlobalContext, typeof sections> =
         });
       return await (
         await relay()
-      )(c.req.query("request"), c.req.raw.signal);
+      )(c.req.query("request"), leaseOf(c), c.req.raw.signal);
     });
     if (config.consul === undefined) return;
     const [api, { consulListener }] = await Promise.all([open(), import("./listener.js")]);

@@ -1,11 +1,11 @@
 /** The listener for Consul's clients, and who may use it. */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { apiRequestOf, httpProtocol, type Protocol, quickRequestOf } from "@patina/api";
+import { apiRequestOf, httpProtocol, type Lease, type Protocol, quickRequestOf } from "@patina/api";
 import type { ListenerAuth } from "@patina/daemon";
 import type { Context } from "hono";
 import { catalogRoutes } from "./catalog-routes.js";
 import { DirectAnswers } from "./direct-answers.js";
-import { type CatalogApi, OF_ONE_APP } from "./questions.js";
+import { appBehind, type CatalogApi, OF_ONE_APP } from "./questions.js";
 
 const TOKEN_HEADER = "x-consul-token";
 /** Clients ask these before they look up a service, so a token that is limited to some apps may too. */
@@ -14,7 +14,7 @@ const OF_NO_APP = /^\/v1\/(status\/\w+|agent\/self|catalog\/datacenters)$/;
 export function consulListener(api: CatalogApi, auth: ListenerAuth): Protocol {
   const prepared = new DirectAnswers(api);
   return httpProtocol(
-    catalogRoutes(api, async (c) => admit(auth, c)),
+    catalogRoutes(api, async (c) => admit(api, auth, c)),
     { direct: (url, request) => (isReader(auth, request) ? prepared.answer(url) : undefined) },
   );
 }
@@ -31,13 +31,13 @@ function isReader(auth: ListenerAuth, incoming: IncomingMessage): boolean {
 }
 
 /** Consul's clients have two more ways to send a token. */
-async function admit(auth: ListenerAuth, c: Context): Promise<void> {
+async function admit({ catalog }: CatalogApi, auth: ListenerAuth, c: Context): Promise<Lease> {
   const { incoming, outgoing } = c.env as { incoming: IncomingMessage; outgoing: ServerResponse };
   const request = apiRequestOf(incoming, auth.anonymous, outgoing);
   const token = c.req.header(TOKEN_HEADER) || c.req.query("token");
   const { path } = c.req;
   const ofOneApp = Object.keys(OF_ONE_APP).find((start) => path.startsWith(start));
-  const about = { app: ofOneApp && path.slice(ofOneApp.length), checksApps: OF_NO_APP.test(path) };
+  const about = { app: ofOneApp && appBehind(catalog, path.slice(ofOneApp.length)), checksApps: OF_NO_APP.test(path) };
   const asked = { right: "discover", route: "Consul's API", ...about } as const;
-  await auth.admit(token ? { ...request, authorization: `Bearer ${token}` } : request, asked);
+  return auth.admit(token ? { ...request, authorization: `Bearer ${token}` } : request, asked);
 }

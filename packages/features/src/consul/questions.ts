@@ -57,6 +57,12 @@ export function questionOf(api: CatalogApi, view: View, asked: Query, name: stri
   };
 }
 
+/** The app that a caller needs the right for: the one that the name finds, since names ignore case, or else the name itself. */
+export function appBehind(catalog: Catalog, name: string): string {
+  const found = catalog.appNamed(name);
+  return found === name || catalog.machines(found).length > 0 ? found : name;
+}
+
 /** The headers of an answer from the catalog. */
 export function headersOf({ consistency, isCached }: Query, index: number, ageMs: number): Record<string, string> {
   return {

@@ -1,7 +1,7 @@
 /** The limits in the guide equal those in the code. */
 import { readFileSync } from "node:fs";
 import { defaultAgentConfig } from "@patina/agent";
-import { defaultApiLimits, defaultBodyBudget, defaultServerLimits, JSON_DEPTH_MAX } from "@patina/api";
+import { defaultApiLimits, defaultBodyBudget, defaultServerLimits, JSON_DEPTH_MAX, LIST_ITEMS_MAX } from "@patina/api";
 import { APP_CHARS_MAX } from "@patina/base";
 import { DEFAULT_S3_LIMITS } from "@patina/checkpoint";
 import { agentConfigSchema } from "@patina/daemon";
@@ -11,7 +11,8 @@ import { defaultLiveQueriesConfig, defaultReaderPoolConfig } from "@patina/queri
 import { defaultStoreLimits, schemaLimits } from "@patina/store";
 import { defaultBorderConfig, defaultSummaryConfig } from "@patina/summary";
 import { logLimits } from "@patina/telemetry";
-import { defaultCatalogLimits, defaultViewConfig } from "@patina/view";
+import { defaultCatalogLimits, defaultViewConfig, defaultWatchConfig } from "@patina/view";
+import { defaultWatchLimits } from "@patina/view-io";
 import { expect, test } from "vitest";
 
 const count = (value: number): string => value.toLocaleString("en-US");
@@ -33,6 +34,8 @@ const LIMITS = {
   "further apps that wait for room": count(defaultSummaryConfig.overflowMax),
   "rows of one round of an audit, roughly": count(defaultBorderConfig.rowsPerRound),
   "rows that one transaction changes": count(defaultStoreLimits.transactionRowsMax),
+  "rows that one transaction lists or touches": count(defaultStoreLimits.touchesMax),
+  "items of a list in other requests": count(LIST_ITEMS_MAX),
   "bytes that one transaction changes": bytes(defaultStoreLimits.transactionBytesMax),
   "text of a write or a live query": bytes(defaultStoreLimits.sqlBytesMax),
   "a row": bytes(defaultStoreLimits.rowBytesMax),
@@ -84,6 +87,9 @@ const LIMITS = {
   "blocking queries of Consul's clients": count(defaultConsulLimits.waitingMax),
   "prepared answers for Consul's clients": bytes(defaultConsulLimits.cacheBytesMax),
   "requests of Consul's clients, kept as read": bytes(defaultConsulLimits.requestsBytesMax),
+  "apps with a watch at one agent; watches": `${count(defaultWatchLimits.appsMax)}; ${count(defaultWatchLimits.watchersMax)}`,
+  "changes that a watcher may miss": `${defaultWatchConfig.historyMax} or ${bytes(defaultWatchConfig.historyCharsMax)}`,
+  "kept changes of all watched apps": bytes(defaultWatchLimits.historiesCharsMax),
   "log lines that wait for their reader": bytes(logLimits.waitingBytesMax),
 };
 

@@ -104,6 +104,11 @@ export class Daemon {
     this.#parts.setupFaults.watch(fault, text, afterSeconds);
   }
 
+  /** Shows a watched fault now, instead of within a second. */
+  lookAtFault(fault: SetupFault): void {
+    this.#parts.setupFaults.lookAt(fault);
+  }
+
   /** Call it when this agent and one of the other tier have agreed on the time of a signature. */
   confirmTime(): void {
     this.#parts.time.confirm();

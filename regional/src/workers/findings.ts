@@ -1,6 +1,7 @@
 /** What can be wrong with workers and registrars, for `patina status`, the page and the alerts. */
 import type { Daemon } from "@patina/daemon";
 import { absenceOf, NO_WORKER, rowPrefix, WHOLE_REGION } from "@patina/endpoints";
+import { MEMBERS_TABLE_NAME } from "@patina/store";
 import { monotonicMs, systemNow } from "@patina/system";
 import type { LifeCycle } from "./life-cycle.js";
 import { reportIn, type Vouching } from "../machines/vouching.js";
@@ -9,6 +10,8 @@ import type { Workers } from "../machines/workers.js";
 import { type OwnName, RENAME, REPLACED } from "./own-name.js";
 import type { OwnReturn } from "./own-return.js";
 
+/** The region evicts a member after a day. An earlier eviction is an operator's. */
+const UNASKED_AFTER_MS = 23 * 3_600_000;
 const NAMED_MAX = 5;
 /** The registrar's log has all of them. */
 const PROBLEMS_NAMED_MAX = 2;
@@ -59,6 +62,7 @@ export function watchWorkers(daemon: Daemon, workers: Workers, vouching: Vouchin
       ? undefined
       : `workers that are gone still have rows, which get no traffic: ${named(names, ", ")}. Delete them with \`patina workers remove NAME\``;
   });
+  watchHidden(daemon, workers, vouching, lifeCycle);
   daemon.watchFault("unfinished-shutdown", () => {
     const sinceMs = Math.max(startedMs, store.orders.of(self).shutdown?.atMs ?? Infinity);
     return systemNow().wallMs - sinceMs < SHUTDOWN_MS_MAX
@@ -96,6 +100,31 @@ export function watchOwnHost(daemon: Daemon, vouching: Vouching, ownName: OwnNam
       ownReturn.failure &&
       `the region has dropped rows of this worker in its absence, and they cannot be written again yet: ${ownReturn.failure}`,
   );
+}
+
+/**
+ * `status` names a dead worker until the region evicts it. Nobody has confirmed that its host is gone, though: it may only be cut off. So
+ * this finding takes over at that very moment.
+ */
+function watchHidden(daemon: Daemon, workers: Workers, vouching: Vouching, lifeCycle: LifeCycle): void {
+  const { members } = daemon.store;
+  const hidden = new WithMachines(daemon, vouching);
+  const isGuessed = (worker: string): boolean =>
+    vouching.barOf(worker) !== "removed" &&
+    vouching.orderFor(worker) === undefined &&
+    workers.nodesOf(worker).every((node) => members.isNodeEvicted(node)) &&
+    workers.nodesOf(worker).some((node) => (members.deadBeforeEvictionMs(node) ?? 0) > UNASKED_AFTER_MS);
+  daemon.watchFault("hidden-machines", () => {
+    const names = lifeCycle.isInCharge ? hidden.among(() => [...workers.down.keys()].filter(isGuessed)) : [];
+    return names.length === 0
+      ? undefined
+      : `these workers have not answered for a day, and their machines get no traffic: ${named(names, ", ")}. Check their network. If a host is gone: patina workers remove NAME`;
+  });
+  daemon.onEvent((event) => {
+    if (event.kind !== "changed" || !event.rows.some(({ table }) => table === MEMBERS_TABLE_NAME)) return;
+    hidden.forget();
+    daemon.lookAtFault("hidden-machines");
+  });
 }
 
 /** Quotes a name, so that a command with it can be pasted. */
@@ -140,7 +169,11 @@ class WithMachines {
 
   constructor({ store }: Daemon, vouching: Vouching) {
     this.#store = store;
-    vouching.onChanged(() => (this.#last = undefined));
+    vouching.onChanged(() => this.forget());
+  }
+
+  forget(): void {
+    this.#last = undefined;
   }
 
   among(workers: () => readonly string[]): readonly string[] {

@@ -43,6 +43,7 @@ export const FINDINGS = {
   "waiting-machines": "problem",
   "dropped-rows": "problem",
   "unfinished-shutdown": "problem",
+  "hidden-machines": "problem",
   "abandoned-rows": "warning",
   "wrong-clock": "problem",
   "future-stamps": "problem",

@@ -38,6 +38,7 @@ export class SetupFaults {
   readonly #sharedAddress = new SharedAddress();
   readonly #texts: Map<SetupFault, FaultText>;
   #found: ReadonlyMap<SetupFault, string> = new Map();
+  #early: ReadonlyMap<SetupFault, string> | undefined;
 
   constructor(options: SetupFaultsOptions) {
     this.#options = options;
@@ -51,7 +52,7 @@ export class SetupFaults {
 
   /** The present faults, in words. */
   get found(): ReadonlyMap<SetupFault, string> {
-    return this.#found;
+    return this.#early ?? this.#found;
   }
 
   /** A fault that every restart causes for a moment counts only after so many seconds. They are counted in looks, which a stall delays. */
@@ -74,7 +75,13 @@ export class SetupFaults {
     }
     for (const [fault, text] of found) if (!this.#found.has(fault)) log.warn({ fault }, text);
     for (const fault of this.#found.keys()) if (!found.has(fault)) log.info({ fault }, "a fault of the setup is gone");
-    this.#found = found;
+    [this.#found, this.#early] = [found, undefined];
+  }
+
+  /** For a fault that must show at the moment of its cause. `look` logs it. */
+  lookAt(fault: SetupFault): void {
+    const text = this.#texts.get(fault)?.();
+    if (text !== undefined) this.#early = new Map([...this.found, [fault, text]]);
   }
 
   close(): void {

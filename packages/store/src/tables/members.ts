@@ -7,7 +7,7 @@
  * take such a row for an evicted stranger, and pass it on. The row `NODE/dropped` marks a node that ran at the checkpoint
  * from which this generation began, but not during the restore.
  */
-import { type DbId, type Hlc, must, type NodeId, type OriginId, originId, type RowWrite } from "@patina/base";
+import { type DbId, type Hlc, hlcToMs, must, type NodeId, type OriginId, originId, type RowWrite } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
 import { rowsTable } from "./layout.js";
 import { parseSchema, type TableSchema } from "./schema.js";
@@ -135,6 +135,13 @@ export class Members {
   /** Whether the node is evicted and has not enlisted again. */
   isNodeEvicted(node: NodeId): boolean {
     return this.#byNode.get(node)?.isEvicted === true;
+  }
+
+  /** How long the node had been dead when it was evicted; undefined unless it is both. */
+  deadBeforeEvictionMs(node: NodeId): number | undefined {
+    const [known, departure] = [this.#byNode.get(node), this.departure(node)];
+    if (known?.isEvicted !== true || departure?.how !== "dead") return undefined;
+    return hlcToMs(known.hlc) - hlcToMs(departure.hlc);
   }
 
   /** The write that enlists this node; undefined if it is enlisted. */

@@ -47,7 +47,7 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
     rules,
     onFailure,
   });
-  const streams = new ReleasedStreams({ feed, cluster, hasSynced: () => daemon.hasSynced });
+  const streams = new ReleasedStreams({ feed, cluster, rules, hasSynced: () => daemon.hasSynced });
   const app = new Hono();
 
   serve(app, API.listRegionApps, async () => appList(daemon, detail));
@@ -62,7 +62,7 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
     c.status(PLACEMENT_STATUS[placement.result]);
     return { ...placement, ...(waited.waited === true ? { hasWaited: true } : {}) };
   });
-  const direct = addEndpointsRoute(app, { view, rules, seed: daemon.nodeId });
+  const direct = addEndpointsRoute(app, { view, rules, ownRegion: cluster.name, seed: daemon.nodeId });
   serve(app, API.watchApp, async (c) => {
     if (c.req.query("everywhere") === "true") return streamWatch(c, watches, c.req.param("app"));
     const problem = appNameProblem(c.req.param("app"));

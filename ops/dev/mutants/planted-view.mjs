@@ -2,6 +2,8 @@
 const VIEW = "packages/view/src";
 const LINK = `${VIEW}/link/link.test.ts`;
 const VIEWS = `${VIEW}/view.test.ts`;
+const LARGE = `${VIEW}/large-apps.test.ts`;
+const SHARES = `${VIEW}/shares.test.ts`;
 const CATALOG = `${VIEW}/catalog/catalog.test.ts`;
 const FLEETS = "ops/sim/src/tiers/run/few-tier-seeds.test.ts";
 
@@ -23,8 +25,8 @@ export const PLANTED_VIEW = [
   {
     name: "view: a changed app waits for its turn at a new agent",
     file: `${VIEW}/link/link.ts`,
-    from: "this.mirror.hurry(recent);",
-    to: "this.mirror.hurry(recent.slice(0, 0));",
+    from: "this.mirror.hurry(answer.recent ?? []);",
+    to: "this.mirror.hurry([]);",
     test: LINK,
   },
   {
@@ -64,15 +66,15 @@ export const PLANTED_VIEW = [
   },
   {
     name: "view: an answer overtakes a change that was held back",
-    file: `${VIEW}/link/feed.ts`,
-    from: "if (wasWaiting) this.#push(app);",
-    to: "if (wasWaiting) this.#changed.add(app);",
+    file: `${VIEW}/feed/outbox.ts`,
+    from: "    this.#parts.topics.hurry(app);\n",
+    to: "",
     test: LINK,
   },
   {
     name: "view: a dropped app is still sent",
     file: `${VIEW}/link/mirror.ts`,
-    from: "    this.#send?.({ drop: app });\n",
+    from: "    this.#options.tellAll({ drop: app });\n",
     to: "",
     test: LINK,
   },
@@ -142,8 +144,43 @@ export const PLANTED_VIEW = [
   {
     name: "view: the age of an answer hides a silent agent",
     file: `${VIEW}/link/mirror.ts`,
-    from: "nowMs - (staleSinceMs ?? this.currentAtMs)",
-    to: "0 * (nowMs - (staleSinceMs ?? this.currentAtMs))",
+    from: "nowMs - this.currentAtOf(held)",
+    to: "0 * (nowMs - this.currentAtOf(held))",
     test: FLEETS,
+  },
+  {
+    name: "view: a large app fills the line",
+    file: `${VIEW}/feed/window.ts`,
+    from: "const WINDOW_MIN = 2 * PIECE_CHARS;",
+    to: "const WINDOW_MIN = 2000 * PIECE_CHARS;",
+    test: LARGE,
+  },
+  {
+    name: "view: a late app has the age of the others",
+    file: `${VIEW}/link/mirror.ts`,
+    from: "staleSinceMs ?? lateSinceMs ??",
+    to: "staleSinceMs ?? (lateSinceMs && undefined) ??",
+    test: LARGE,
+  },
+  {
+    name: "view: the earlier state of shared pieces is shown",
+    file: `${VIEW}/link/receiver.ts`,
+    from: 'reply.end === "state" ? state : undefined',
+    to: "state",
+    test: LARGE,
+  },
+  {
+    name: "view: a refusal is kept",
+    file: `${VIEW}/link/link.ts`,
+    from: "    this.mirror.retry(nowMs);\n",
+    to: "",
+    test: SHARES,
+  },
+  {
+    name: "view: unknown names fill a router",
+    file: `${VIEW}/router/held-apps.ts`,
+    from: "const NAMES_PART = 0.1;",
+    to: "const NAMES_PART = 1;",
+    test: SHARES,
   },
 ];

@@ -12,9 +12,9 @@ export const PLANTED_YEAR = [
   },
   {
     name: "year: the followers of an app hear of no change",
-    file: "packages/view/src/link/feed.ts",
-    from: "for (const reader of this.#followers.byApp.get(app) ?? []) reader.changed(app);",
-    to: 'for (const reader of this.#followers.byApp.get(app) ?? []) if (app !== "web") reader.changed(app);',
+    file: "packages/view/src/feed/feed.ts",
+    from: "this.#topics.changed(app);",
+    to: 'if (app !== "web") this.#topics.changed(app);',
     test: YEAR,
     complaint: /endpoints: \w+ of web at \S+: dead/,
   },

@@ -116,6 +116,19 @@ export function whyOut(region: RegionMachines, row: MachineRow, rules: EndpointR
   return addressOf(row, rules) === undefined ? `its ${rules.addressColumn} is empty or invalid` : undefined;
 }
 
+/** From the most useful row down: it passes, it is the last resort, it is started, it is not, and it has no address. */
+export function usefulnessOf(
+  { hosts, out }: Omit<RegionMachines, "region">,
+  row: MachineRow,
+  rules: EndpointRules,
+): number {
+  const isStarted = unmetIn(row, rules) === undefined;
+  if (addressOf(row, rules) === undefined) return isStarted ? 4 : 5;
+  if (!isStarted) return 3;
+  const { reason } = standingOf({ region: "", row, hosts }, out, rules);
+  return reason === undefined ? 0 : 2 - Number(isLastResort(reason));
+}
+
 interface PlacedMachine {
   readonly region: string;
   readonly row: MachineRow;

@@ -10,6 +10,7 @@ export {
   silentPrefixes,
   sourceOfCluster,
 } from "./cluster-leases.js";
+export { cutMachines } from "./cut.js";
 export {
   type Contact,
   defaultEndpointRules,
@@ -36,6 +37,7 @@ export {
   type MachineState,
   type PastMachines,
 } from "./history.js";
+export { metaOf, scalarsOf, tagsOf } from "./labels.js";
 export {
   homeOf,
   isOpenHere,

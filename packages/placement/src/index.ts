@@ -23,10 +23,13 @@ export {
   endpointsIn,
   type InstanceRow,
   type LastAnswer,
+  isWhole,
   mergeAnswers,
+  mergeRegions,
   type PlacedRegion,
   type Placement,
   type RegionAnswer,
+  withAtMost,
   withEndpoints,
 } from "./merge.js";
 export {

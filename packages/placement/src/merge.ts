@@ -6,6 +6,7 @@
 import type { Now } from "@patina/base";
 import {
   type Contact,
+  cutMachines,
   defaultEndpointRules,
   type Endpoint,
   type EndpointRules,
@@ -23,6 +24,8 @@ export type InstanceRow = Readonly<Record<string, unknown>>;
 type Circumstances = Pick<RegionMachines, "hosts" | "moves" | "out"> & {
   /** Further machines of the region. */
   readonly leftOut?: number;
+  /** The rows lack columns or long values. They are enough for endpoints. */
+  readonly shortened?: true;
 };
 
 export type RegionAnswer =
@@ -105,12 +108,30 @@ export interface Correction {
   readonly generation: number;
 }
 
+const SHORTENED = "its rows are too large to be told whole";
 const BEHIND = "its agents are still catching up";
 
 type Part = { readonly placed?: PlacedRegion; readonly missing?: Missing };
 
 /** Merges the answers in any order. Answers of regions that were not asked are ignored. */
 export function mergeAnswers(plan: Plan, answers: readonly RegionAnswer[], now: Now): Placement {
+  return withEndpoints(mergeRegions(plan, answers, now), plan.endpointRules);
+}
+
+/** Whether the region has told all its machines, and all of each. */
+export function isWhole({ leftOut, shortened }: PlacedRegion): boolean {
+  return leftOut === undefined && shortened === undefined;
+}
+
+/** The region with at most `max` machines, the most useful ones. */
+export function withAtMost(placed: PlacedRegion, max: number, rules: EndpointRules): PlacedRegion {
+  const instances = cutMachines(placed, max, rules);
+  const leftOut = (placed.leftOut ?? 0) + placed.instances.length - instances.length;
+  return instances === placed.instances ? placed : { ...placed, instances, leftOut };
+}
+
+/** Like `mergeAnswers`, without the list of endpoints. */
+export function mergeRegions(plan: Plan, answers: readonly RegionAnswer[], now: Now): Placement {
   const answered = firstByRegion(answers);
   const elapsedMs = Math.max(0, now.monotonicMs - plan.plannedMs);
   const parts = [
@@ -122,11 +143,10 @@ export function mergeAnswers(plan: Plan, answers: readonly RegionAnswer[], now: 
   const regions = [...placed.filter(isFromRegion), ...placed.filter((each) => !isFromRegion(each))];
   const missing = [...parts.flatMap((part) => part.missing ?? []), ...plan.missing];
   const waited = plan.wait === undefined ? {} : { hasWaited: answers.some(hasWaitedFor) };
-  const isWhole = regions.every(({ leftOut }) => leftOut === undefined);
-  const complete = plan.complete && missing.length === 0 && waited.hasWaited !== false && isWhole;
+  const complete = plan.complete && missing.length === 0 && waited.hasWaited !== false && regions.every(isWhole);
   const empty = complete ? "absent" : "unknown";
   const result = regions.length > 0 ? "found" : empty;
-  return withEndpoints({ app: plan.app, result, complete, regions, missing, ...waited }, plan.endpointRules);
+  return { app: plan.app, result, complete, regions, missing, ...waited };
 }
 
 /** The routes that their regions denied, in the plan's order. */
@@ -152,26 +172,20 @@ function partOf(plan: Plan, ask: Ask, answer: RegionAnswer | undefined, elapsedM
   const { region, machines, ageMs, isBehind = false } = answer;
   if (isBehind && plan.requireLive) return partFromIndex(plan, ask, BEHIND, elapsedMs);
   if (ageMs > plan.maxAgeMs) return { missing: { region, reason: `its answer is ${Math.round(ageMs)} ms old` } };
-  const instances = machines.slice(0, plan.instancesMax);
-  const said = saidBy(ageMs, isBehind);
-  const placed: PlacedRegion = {
-    region,
-    class: ask.class,
-    ageMs,
-    ...said,
-    instances,
-    ...circumstancesOf(answer),
-    ...contactOf(ask),
-  };
-  const leftOut = (answer.leftOut ?? 0) + machines.length - instances.length;
-  if (leftOut === 0) return { placed };
-  return {
-    placed: { ...placed, leftOut, note: `the first ${instances.length} of ${instances.length + leftOut} instances` },
-  };
+  const told = { region, class: ask.class, ageMs, ...saidBy(ageMs, isBehind), instances: machines };
+  const placed = withAtMost(
+    { ...told, ...circumstancesOf(answer), ...contactOf(ask) },
+    plan.instancesMax,
+    plan.endpointRules,
+  );
+  const { instances, leftOut, shortened } = placed;
+  if (leftOut === undefined) return { placed: shortened === true ? { note: SHORTENED, ...placed } : placed };
+  return { placed: { ...placed, note: `the first ${instances.length} of ${instances.length + leftOut} instances` } };
 }
 
-function circumstancesOf({ hosts, moves, out }: Circumstances): Omit<Circumstances, "leftOut"> {
-  return { ...(hosts && { hosts }), ...(moves && { moves }), ...(out && { out }) };
+function circumstancesOf({ hosts, moves, out, leftOut = 0, shortened }: Circumstances): Circumstances {
+  const cuts = { ...(leftOut > 0 && { leftOut }), ...(shortened && { shortened }) };
+  return { ...(hosts && { hosts }), ...(moves && { moves }), ...(out && { out }), ...cuts };
 }
 
 function contactOf({ contact }: Ask): Pick<PlacedRegion, "contact"> {
@@ -191,8 +205,7 @@ function partFromLast(
 ): Part | undefined {
   if (last === undefined || plan.requireLive || last.ageMs > plan.maxAgeMs) return undefined;
   const { region, class: cls, grade } = ask;
-  const { machines, ageMs, leftOut } = last;
-  const more = { ...(leftOut === undefined ? {} : { leftOut }), ...circumstancesOf(last) };
+  const { machines, ageMs } = last;
   const placed: PlacedRegion = {
     region,
     class: cls,
@@ -200,7 +213,7 @@ function partFromLast(
     ageMs,
     source: "kept",
     instances: machines,
-    ...more,
+    ...circumstancesOf(last),
     ...contactOf(ask),
     note: reason,
   };

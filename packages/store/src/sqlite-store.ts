@@ -301,6 +301,11 @@ export class SqliteStore {
     return this.#active.statement(sql).all(...params) as SqlValue[][];
   }
 
+  /** Like `read`, for a caller that may stop early. It must not use the store until it has. */
+  rows(sql: string, params: readonly SqlValue[]): Iterable<SqlValue[]> {
+    return this.#active.statement(sql).iterate(...params) as Iterable<SqlValue[]>;
+  }
+
   /**
    * Does a slice of housekeeping, short enough for the thread that gossips. False if there is nothing to do. Call it
    * regularly: the sizes of the log, the tombstones and the quarantine depend on it. Throws like `commit`.

@@ -1,8 +1,14 @@
 /** The answer of `/v1/apps/:app/endpoints`, without its age: what a proxy needs of a placement. */
 import { AppError, hash32 } from "@patina/base";
-import { type Endpoint, type EndpointRules, isRanked, type ListedMachine, listMachines } from "@patina/endpoints";
+import {
+  type Endpoint,
+  type EndpointRules,
+  isRanked,
+  type ListedMachine,
+  listMachines,
+  tagsOf,
+} from "@patina/endpoints";
 import { type Location, type Missing, type Near, nearestFirst, type Placement } from "@patina/placement";
-import { tagsOf } from "@patina/view";
 import { resolveOptions } from "./resolve-options.js";
 
 export interface EndpointsQuery {
@@ -94,7 +100,18 @@ export function endpointList(
   const endpoints = (query.nearest !== undefined && live.length > 0 ? live : ranked)
     .slice(0, query.nearest)
     .map(({ endpoint, tags }) => (tags.length === 0 ? endpoint : { ...endpoint, tags }));
-  return { app, result, complete, endpoints, ...missing };
+  const cut = endpoints.length === 0 ? regions.filter((it) => isWanted(it.region) && mayLackPassing(it, used)) : [];
+  if (cut.length === 0) return { app, result, complete, endpoints, ...missing };
+  const reasons = cut.map(({ region }) => ({ region, reason: "it has more passing machines than it can tell" }));
+  return { app, result: "unknown", complete: false, missing: [...placement.missing, ...reasons] };
+}
+
+/** A region leaves out passing machines only when it has nothing else to leave out. */
+function mayLackPassing(
+  { region, instances, leftOut }: Placement["regions"][number],
+  used: readonly ListedMachine[],
+): boolean {
+  return leftOut !== undefined && used.filter((it) => it.region === region).length >= instances.length;
 }
 
 /** A live region is judged by itself, so its machines are the last resort if all its workers are down. A lost one is compared with the others. */

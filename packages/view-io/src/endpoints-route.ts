@@ -22,6 +22,8 @@ import { settled } from "./settled.js";
 
 export interface EndpointsParts extends Omit<ListParts, "places"> {
   readonly view: View;
+  /** At a worker. */
+  readonly ownRegion?: string;
   readonly onAnswered?: (result: EndpointList["result"]) => void;
 }
 
@@ -53,7 +55,7 @@ export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute
   serve(app, API.getEndpoints, async (c) => {
     const { pathname, search, searchParams } = new URL(c.req.url);
     const query = endpointsQuery(searchParams);
-    const seen = await settled(view, c.req.param("app"));
+    const seen = await seenFor(parts, c.req.param("app"), query);
     const { list, regions } = listWithin(seen, query, { ...parts, places: view.regions });
     const prepared = prepare(seen, list, { ...query, regions });
     // Any number of unknown names would otherwise displace the texts of apps.
@@ -79,6 +81,12 @@ export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute
     onAnswered?.(prepared.result);
     return answer;
   };
+}
+
+/** A question about the own region follows nothing far, unless only the other regions can tell whether the app exists. */
+async function seenFor({ view, ownRegion }: EndpointsParts, app: string, { regions }: EndpointsQuery): Promise<Seen> {
+  const own = regions?.every((region) => region === ownRegion) === true ? await settled(view, app, "own") : undefined;
+  return own?.placement.result === "found" ? own : settled(view, app, "endpoints");
 }
 
 /** Leaves out regions that are older than `max_age`, if another has a passing machine. `regions` are those whose age counts. */

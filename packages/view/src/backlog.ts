@@ -6,17 +6,13 @@ import type { Cancel, Clock } from "./clock.js";
 
 export interface BacklogOptions {
   readonly clock: Clock;
-  readonly work: (app: string) => void;
+  /** `sinceMs` is when the app was added. */
+  readonly work: (app: string, sinceMs: number) => void;
   /** Whether it rests between rounds. A lone change is still handled at once. */
   readonly rests?: boolean;
-  /** True while the reader takes nothing. */
-  readonly isBlocked?: () => boolean;
-  /** Called when nothing is left. */
-  readonly onEmpty?: () => void;
 }
 
 const SLICE_MS = 5;
-const BLOCKED_RETRY_MS = 10;
 /**
  * After a round it rests this many times as long as it has worked, within these bounds. A deploy thus sends few states. A change passes
  * up to three backlogs, and on a starved host each of them rests for the longest time.
@@ -60,6 +56,13 @@ export class Backlog {
     return this.#sinceMs.delete(app);
   }
 
+  /** The same, but returns since when it has waited. */
+  take(app: string): number | undefined {
+    const sinceMs = this.#sinceMs.get(app);
+    this.#sinceMs.delete(app);
+    return sinceMs;
+  }
+
   clear(): void {
     this.#sinceMs.clear();
     this.#cancel?.();
@@ -71,13 +74,12 @@ export class Backlog {
   }
 
   #run(): void {
-    const { clock, work, rests = false, isBlocked, onEmpty } = this.#options;
-    if (isBlocked?.() === true) return this.#runAfter(BLOCKED_RETRY_MS);
+    const { clock, work, rests = false } = this.#options;
     if (this.#leftInRound <= 0) [this.#leftInRound, this.#workedMs] = [this.#sinceMs.size, 0];
     const beganMs = clock.monotonicMs();
-    for (const app of this.#sinceMs.keys()) {
+    for (const [app, sinceMs] of this.#sinceMs) {
       this.#sinceMs.delete(app);
-      work(app);
+      work(app, sinceMs);
       if (--this.#leftInRound <= 0 || clock.monotonicMs() - beganMs >= SLICE_MS) break;
     }
     const nowMs = clock.monotonicMs();
@@ -88,6 +90,5 @@ export class Backlog {
     this.#restsUntilMs = nowMs + restMs;
     this.#cancel = undefined;
     if (this.#sinceMs.size > 0) this.#runAfter(restMs);
-    else onEmpty?.();
   }
 }

@@ -1,10 +1,11 @@
 /** Follows apps in memory: the links to regions and routers, and the one view that every interface formats. No I/O of any kind. */
 export { Backlog } from "./backlog.js";
 export { Catalog, defaultCatalogLimits } from "./catalog/catalog.js";
-export { metaOf, scalarsOf, tagsOf } from "./catalog/labels.js";
 export type { Cancel, Clock } from "./clock.js";
 export { defaultLinkConfig, defaultViewConfig, type LinkConfig, routerLinkConfig, type ViewConfig } from "./config.js";
-export { Feed, type FeedOutput, type FeedReader, type FeedSource } from "./link/feed.js";
+export { Feed } from "./feed/feed.js";
+export type { FeedReader } from "./feed/feed-reader.js";
+export type { FeedOutput, FeedSource } from "./feed/source.js";
 export { Link } from "./link/link.js";
 export type {
   AgentStatus,
@@ -17,8 +18,12 @@ export type {
   LinkReply,
   LinkRequest,
   Question,
+  PartPatch,
   RegionPart,
-} from "./link/messages.js";
+  WireReply,
+} from "./wire/messages.js";
+export { columnsOf } from "./wire/parts.js";
+export { applyPatch, patchOf } from "./wire/patch.js";
 export { connectLocally } from "./link/local-channel.js";
 export { aged } from "./sources/ages.js";
 export { type RegionLink, sizeOfRegionPart } from "./sources/region-answers.js";
@@ -26,6 +31,7 @@ export { RegionLinks } from "./router/region-links.js";
 export type { Recalled, Resolved } from "./router/resolver.js";
 export { type Router, type RouterOptions, startRouter } from "./router/router.js";
 export { ALL_OTHERS, type OwnRegion, placedHere, WorkerSource } from "./worker/worker-source.js";
-export { Seen, View } from "./view.js";
+export { type Need, Seen } from "./seen.js";
+export { View } from "./view.js";
 export { AppWatch, defaultWatchConfig, type WatchLine } from "./watch/app-watch.js";
 export { RestingApps } from "./watch/resting-apps.js";

@@ -1,9 +1,11 @@
 /** When a region counts as lost, and where its machines stand then. The worker is in `fra`, which is nearer to `iad` than to `syd`. */
 import { must } from "@patina/base";
+import { withEndpoints } from "@patina/placement";
 import { beforeEach, expect, test } from "vitest";
 import type { Router } from "./router/router.js";
 import { type RegionAgent, SmallFleet } from "./testing/small-fleet.js";
-import type { Seen, View } from "./view.js";
+import type { Seen } from "./seen.js";
+import type { View } from "./view.js";
 
 const LONGITUDES = { fra: 0, iad: 40, syd: 140 };
 const LIVE = ["i passing", "s passing"];
@@ -30,7 +32,8 @@ beforeEach(async () => {
   await fleet.clock.run(1000);
 });
 
-const listOf = ({ placement }: Pick<Seen, "placement">) => placement.endpoints?.map((it) => `${it.id} ${it.health}`);
+const listOf = ({ placement }: Pick<Seen, "placement">) =>
+  withEndpoints(placement).endpoints?.map((it) => `${it.id} ${it.health}`);
 
 async function after(seconds: number, app = "web"): Promise<string[] | undefined> {
   await fleet.clock.run(seconds * 1000);

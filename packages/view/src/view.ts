@@ -3,83 +3,13 @@
  * an app that nobody asks for is dropped. Every interface formats a `Seen`, and may keep its bytes while that is current.
  */
 import { AppError, appNameProblem } from "@patina/base";
-import { appNamed, type Location, type Placement, type Spellings } from "@patina/placement";
+import type { EndpointRules } from "@patina/endpoints";
+import { appNamed, type Location } from "@patina/placement";
 import type { Cancel, Clock } from "./clock.js";
 import type { ViewConfig } from "./config.js";
-
-/** An app at one moment. */
-export interface Composed {
-  /** The nearest region first. Its ages are those of that moment; a region that sends its changes has the age 0. */
-  readonly placement: Placement;
-  /** A region or a router has not told its first word yet, and may still do so. */
-  readonly isPending: boolean;
-  /** This agent's map is not whole. */
-  readonly isBlind: boolean;
-  /** Only for a name in lower case. */
-  readonly names: Spellings | undefined;
-  /** When it changes by time alone. */
-  readonly expiresAtMs: number;
-  /** How old its oldest part may be by now, of all regions or of these. */
-  readonly ageMs: (nowMs: number, regions?: readonly string[]) => number;
-}
-
-/** A router's regions, or a worker's own region and its routers. */
-export interface ViewSource {
-  /** Follows whatever the app needs. */
-  compose(app: string): Composed;
-  drop(app: string): void;
-  /** Whether some region is known to have the app. It has to be cheap. */
-  isKnown(app: string): boolean;
-  /** Whether the app's machines could not be fetched again, since their sender is silent. */
-  isLastKnown(app: string): boolean;
-  /** Of all followed apps. */
-  readonly machines: number;
-  /** The same object until a region comes or goes. */
-  readonly regions: ReadonlyMap<string, Location | undefined>;
-  /** The listener is called with an app that may have changed, or with undefined for all unknown names. */
-  onChanged(listener: (app: string | undefined) => void): void;
-}
-
-interface Entry {
-  readonly app: string;
-  seen: Seen | undefined;
-  askedMs: number;
-  /** An entry with listeners is never dropped. */
-  listeners: Set<() => void> | undefined;
-  isKnown: boolean;
-  /** It has had an answer. From then on, an app with endpoints no longer waits for a further region. */
-  hasSettled: boolean;
-}
-
-export class Seen implements Composed {
-  readonly placement: Placement;
-  /** Callers should wait for `View.settled`. */
-  readonly isPending: boolean;
-  readonly isBlind: boolean;
-  readonly names: Spellings | undefined;
-  readonly expiresAtMs: number;
-  readonly ageMs: Composed["ageMs"];
-  readonly madeMs: number;
-  readonly #entry: Entry;
-
-  constructor(entry: Entry, composed: Composed, nowMs: number) {
-    const { placement } = composed;
-    this.#entry = entry;
-    this.placement = placement;
-    this.isPending = composed.isPending && !(entry.hasSettled && (placement.endpoints?.length ?? 0) > 0);
-    this.isBlind = composed.isBlind;
-    this.names = composed.names;
-    this.expiresAtMs = composed.expiresAtMs;
-    this.ageMs = composed.ageMs;
-    this.madeMs = nowMs;
-  }
-
-  /** Whether nothing has changed since. The call counts as a question, so the app stays followed. */
-  isCurrent(nowMs: number): boolean {
-    this.#entry.askedMs = nowMs;
-    return this.#entry.seen === this && nowMs < this.expiresAtMs;
-  }
-}
+import { Entry } from "./entry.js";
+import type { Need, Seen, ViewSource } from "./seen.js";
+import { columnsOf, hasColumns } from "./wire/parts.js";
 
 export interface ViewOptions {
   readonly clock: Clock;
@@ -87,6 +17,8 @@ export interface ViewOptions {
   readonly source: ViewSource;
 }
 
+/** The highest first. */
+const NEEDS: readonly Need[] = ["rows", "endpoints", "own"];
 const SWEEP_EVERY_MS = 1000;
 /** Only so many sweeps look at every app. */
 const IDLE_EVERY_SWEEPS = 10;
@@ -95,12 +27,18 @@ const DROPPED_SHARE = 1 / 8;
 
 export class View {
   readonly #options: ViewOptions;
-  readonly #entries = new Map<string, Entry>();
+  readonly #entries: Readonly<Record<Need, Map<string, Entry>>> = {
+    own: new Map(),
+    endpoints: new Map(),
+    rows: new Map(),
+  };
+  readonly #refresh = (entry: Entry): void => void this.#compose(entry);
   /** Entries of unknown names, without listeners. */
   readonly #unknown = new Set<Entry>();
   /** Entries whose listeners have to be told when their time has come. */
   readonly #expiring = new Set<Entry>();
   #cancelSweep: Cancel | undefined;
+  #size = 0;
   #sweeps = 0;
   #waiting = 0;
 
@@ -111,7 +49,7 @@ export class View {
 
   /** Followed apps and names. */
   get size(): number {
-    return this.#entries.size;
+    return this.#size;
   }
 
   /** The known regions, with their locations. */
@@ -119,54 +57,64 @@ export class View {
     return this.#options.source.regions;
   }
 
+  /** The cheapest need that has all that these rules read. */
+  needFor(rules: EndpointRules): Need {
+    return hasColumns(this.#options.source.columns, columnsOf(rules)) ? "endpoints" : "rows";
+  }
+
+  /** Whether some region is known to have the app. It follows nothing. */
+  isKnown(app: string): boolean {
+    return this.#options.source.isKnown(app);
+  }
+
   /** Takes an app that the source follows already. Throws like `peek`. */
-  adopt(app: string): void {
-    this.#entryOf(app);
+  adopt(app: string, need: Need): void {
+    this.#entryOf(app, need);
   }
 
   /** The app as it is known now. Throws `bad-request` for a name that no app can have, and `too-many`. */
-  peek(app: string): Seen {
-    const entry = this.#entryOf(app);
-    const nowMs = this.#options.clock.monotonicMs();
-    entry.askedMs = nowMs;
-    if (entry.seen !== undefined && nowMs < entry.seen.expiresAtMs) return entry.seen;
-    const seen = (entry.seen = new Seen(entry, this.#options.source.compose(app), nowMs));
-    entry.hasSettled ||= !seen.isPending;
-    this.#classify(entry, seen.placement.regions.length > 0 || this.#options.source.isKnown(app));
-    return seen;
+  peek(app: string, need: Need = "rows"): Seen {
+    const entry = this.#entryOf(app, need);
+    const nowMs = (entry.askedMs = this.#options.clock.monotonicMs());
+    const seen = entry.seen !== undefined && nowMs < entry.seen.expiresAtMs ? entry.seen : this.#compose(entry);
+    // Only the other region can tell whether a machine that moves still counts here.
+    const isMoving = need === "own" && Object.keys(seen.placement.regions[0]?.moves ?? {}).length > 0;
+    return isMoving ? this.peek(app, "endpoints") : seen;
   }
 
   /** The app for a caller that ignores case. Undefined until `settled` is done with the name in lower case. */
-  appNamed(name: string): string | undefined {
+  appNamed(name: string, need: Need = "endpoints"): string | undefined {
     const lower = name.toLowerCase();
-    const { placement, names, isPending } = this.peek(lower);
+    const { placement, names, isPending } = this.peek(lower, need);
     const hasLower = placement.regions.length > 0;
     // Without routers no spellings arrive, but an app that is followed under exactly this name is known.
-    const isFollowed = (): boolean => this.#entries.has(name) && this.peek(name).placement.regions.length > 0;
+    const isFollowed = (): boolean =>
+      this.#needOf(name) !== undefined && this.peek(name, need).placement.regions.length > 0;
     if (name !== lower && placement.result === "unknown" && isFollowed()) return name;
     const isSure = !isPending || (hasLower && name === lower) || names?.others?.includes(name) === true;
     return isSure ? appNamed(name, hasLower, names) : undefined;
   }
 
   /** Calls `done` with the first state that is worth an answer, at once if there is one. Throws like `peek`. */
-  settled(app: string, done: (seen: Seen) => void): void {
-    const first = this.peek(app);
+  settled(app: string, done: (seen: Seen) => void, need: Need = "rows"): void {
+    const first = this.peek(app, need);
     if (!first.isPending) return done(first);
     const leave = this.admitWaiting();
     const { clock } = this.#options;
+    const waitsFor = need === "own" ? "endpoints" : need;
     let cancel: Cancel | undefined;
     const lookAfter = (ms: number): void => {
       cancel?.();
       cancel = clock.after(ms, look);
     };
     const look = (): void => {
-      const seen = this.peek(app);
+      const seen = this.peek(app, waitsFor);
       if (seen.isPending) return lookAfter(Math.max(1, seen.expiresAtMs - clock.monotonicMs()));
       leave();
       stop();
       done(seen);
     };
-    const stop = this.watch(app, () => lookAfter(0));
+    const stop = this.watch(app, () => lookAfter(0), waitsFor);
     lookAfter(Math.max(1, first.expiresAtMs - clock.monotonicMs()));
   }
 
@@ -183,8 +131,8 @@ export class View {
    * Keeps the app followed until the result is called. The listener learns that the last `Seen` is outdated. It must not ask at once,
    * since the change may be half applied. Throws like `peek`.
    */
-  watch(app: string, listener: () => void): () => void {
-    const entry = this.#entryOf(app);
+  watch(app: string, listener: () => void, need: Exclude<Need, "own"> = "rows"): () => void {
+    const entry = this.#entryOf(app, need);
     const own = (): void => listener();
     (entry.listeners ??= new Set()).add(own);
     this.#classify(entry, entry.isKnown);
@@ -200,23 +148,45 @@ export class View {
     this.#cancelSweep?.();
   }
 
-  #entryOf(app: string): Entry {
-    const known = this.#entries.get(app);
+  #needOf(app: string): Need | undefined {
+    return NEEDS.find((need) => this.#entries[need].has(app));
+  }
+
+  *#all(): Iterable<Entry> {
+    for (const need of NEEDS) yield* this.#entries[need].values();
+  }
+
+  #entryOf(app: string, need: Need): Entry {
+    const known = this.#entries[need].get(app);
     if (known !== undefined) return known;
-    const { clock, config, source } = this.#options;
-    const problem = appNameProblem(app);
-    if (problem !== undefined) throw new AppError("bad-request", `no app has this name: ${problem}`);
-    if (this.#unknown.size >= config.unknownNamesMax) this.#dropOldest(this.#unknown);
-    if (this.#entries.size >= config.appsMax)
-      this.#dropOldest(this.#unknown.size > 0 ? this.#unknown : this.#entries.values());
-    if (this.#entries.size >= config.appsMax)
-      throw new AppError("too-many", `${config.appsMax} apps are watched here`, { hint: "Ask another agent." });
-    const askedMs = clock.monotonicMs();
-    const entry: Entry = { app, seen: undefined, askedMs, listeners: undefined, isKnown: false, hasSettled: false };
-    this.#entries.set(app, entry);
+    const { clock, source } = this.#options;
+    if (this.#needOf(app) === undefined) this.#makeRoomFor(app);
+    const entry = new Entry(app, need, clock.monotonicMs(), this.#refresh);
+    this.#entries[need].set(app, entry);
+    source.want(app, this.#needOf(app));
     this.#classify(entry, source.isKnown(app));
     this.#cancelSweep ??= clock.after(SWEEP_EVERY_MS, () => this.#sweep());
     return entry;
+  }
+
+  #makeRoomFor(app: string): void {
+    const { config } = this.#options;
+    const problem = appNameProblem(app);
+    if (problem !== undefined) throw new AppError("bad-request", `no app has this name: ${problem}`);
+    if (this.#unknown.size >= config.unknownNamesMax) this.#dropOldest(this.#unknown);
+    if (this.#size >= config.appsMax && this.#unknown.size > 0) this.#dropOldest(this.#unknown);
+    // An app leaves room only once it has lost the entries of all its needs.
+    for (let left = NEEDS.length; left > 0 && this.#size >= config.appsMax; left--) this.#dropOldest(this.#all());
+    if (this.#size >= config.appsMax)
+      throw new AppError("too-many", `${config.appsMax} apps are watched here`, { hint: "Ask another agent." });
+    this.#size++;
+  }
+
+  #compose(entry: Entry): Seen {
+    const { clock, source } = this.#options;
+    const seen = entry.compose(source, clock.monotonicMs());
+    this.#classify(entry, seen.placement.regions.length > 0 || source.isKnown(entry.app));
+    return seen;
   }
 
   #classify(entry: Entry, isKnown: boolean): void {
@@ -228,34 +198,28 @@ export class View {
   }
 
   #onChanged(app: string): void {
-    const entry = this.#entries.get(app);
-    if (entry === undefined) return;
-    if (!entry.isKnown && this.#options.source.isKnown(app)) this.#classify(entry, true);
-    this.#outdate(entry);
+    for (const need of NEEDS) {
+      const entry = this.#entries[need].get(app);
+      if (entry?.isKnown === false && this.#options.source.isKnown(app)) this.#classify(entry, true);
+      entry?.outdate();
+    }
   }
 
   #outdateUnknown(): void {
-    for (const entry of this.#entries.values())
-      if (!entry.isKnown || entry.seen?.isBlind === true || entry.seen?.placement.regions.length === 0)
-        this.#outdate(entry);
-  }
-
-  #outdate(entry: Entry): void {
-    if (entry.seen === undefined) return;
-    entry.seen = undefined;
-    for (const listener of entry.listeners ?? []) listener();
+    for (const entry of this.#all())
+      if (!entry.isKnown || entry.seen?.isBlind === true || entry.seen?.placement.regions.length === 0) entry.outdate();
   }
 
   #sweep(): void {
     const { clock, config, source } = this.#options;
     const nowMs = clock.monotonicMs();
-    for (const entry of this.#expiring) if (nowMs >= (entry.seen?.expiresAtMs ?? Infinity)) this.#outdate(entry);
-    if (source.machines > config.machinesMax) this.#dropOldest(this.#entries.values());
-    for (const entry of ++this.#sweeps % IDLE_EVERY_SWEEPS === 0 ? this.#entries.values() : []) {
+    for (const entry of this.#expiring) if (nowMs >= (entry.seen?.expiresAtMs ?? Infinity)) entry.outdate();
+    if (source.machines > config.machinesMax) this.#dropOldest(this.#all());
+    for (const entry of ++this.#sweeps % IDLE_EVERY_SWEEPS === 0 ? this.#all() : []) {
       const isIdle = nowMs - entry.askedMs > (entry.isKnown ? config.idleMs : config.unknownIdleMs);
       if (isIdle && entry.listeners === undefined && !source.isLastKnown(entry.app)) this.#drop(entry);
     }
-    this.#cancelSweep = this.#entries.size === 0 ? undefined : clock.after(SWEEP_EVERY_MS, () => this.#sweep());
+    this.#cancelSweep = this.#size === 0 ? undefined : clock.after(SWEEP_EVERY_MS, () => this.#sweep());
   }
 
   #dropOldest(entries: Iterable<Entry>): void {
@@ -264,9 +228,12 @@ export class View {
   }
 
   #drop(entry: Entry): void {
-    entry.seen = undefined;
-    this.#entries.delete(entry.app);
+    const { app, need } = entry;
+    entry.end();
+    this.#entries[need].delete(app);
     this.#unknown.delete(entry);
-    this.#options.source.drop(entry.app);
+    const left = this.#needOf(app);
+    if (left === undefined) this.#size--;
+    this.#options.source.want(app, left);
   }
 }

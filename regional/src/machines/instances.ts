@@ -2,7 +2,7 @@
  * Lists an app's machines in pages. Started ones come first, so that a thousand destroyed machines never hide the one that serves. A page
  * says how many machines it left out.
  */
-import { AppError, type SqlValue, valueToJson } from "@patina/base";
+import { AppError, sizeOfValue, type SqlValue, valueToJson } from "@patina/base";
 import { decodeKey, encodeKey, quoteName, type SqliteStore } from "@patina/store";
 
 export type Instance = Readonly<Record<string, unknown>>;
@@ -16,17 +16,22 @@ export interface InstancePage {
 }
 
 /** By this column, and this value, a machine counts as started. A table without the column has one group. */
-const STATE = "state";
+export const STATE = "state";
 const STARTED = "started";
 /** With a bare parameter as its limit, SQLite compiles a statement again for every run. */
 const LIMIT = "LIMIT ? + 0";
+/** A page ends with the row that exceeds this. */
+const PAGE_BYTES_MAX = 8 << 20;
+/** Up to this length, a text is not searched for characters that JSON makes longer. */
+const PLAIN_CHARS = 64;
 
 /** Rows of one table that are listed together, in the order of their keys. */
-interface Group {
+export interface Group {
   readonly table: string;
   readonly columns: readonly string[];
   readonly key: readonly string[];
   readonly where: string;
+  readonly isStarted: boolean;
 }
 
 /** Where a page begins: in this group, after the row with this key; an empty key stands for the group's first row. */
@@ -39,26 +44,48 @@ export function listInstances(store: SqliteStore, app: string, limit: number, af
   const groups = groupsOf(store);
   let place: Place = after === undefined ? { group: 0, key: [] } : placeIn(after, groups.length);
   const machines: Instance[] = [];
+  const room = { rows: limit, bytes: PAGE_BYTES_MAX };
+  const isFull = (): boolean => room.rows <= 0 || room.bytes <= 0;
   for (const [index, group] of groups.entries()) {
-    if (index < place.group || machines.length >= limit) continue;
-    const { rows, lastKey } = read(store, group, app, { from: place.key, limit: limit - machines.length });
+    if (index < place.group || isFull()) continue;
+    const { rows, bytes, lastKey } = read(store, group, app, { from: place.key, ...room });
     machines.push(...rows);
+    [room.rows, room.bytes] = [room.rows - rows.length, room.bytes - bytes];
     place = lastKey === undefined ? { group: index + 1, key: [] } : { group: index, key: lastKey };
   }
-  const leftOut = machines.length < limit ? 0 : countFrom(store, groups, app, place);
+  const leftOut = isFull() ? countFrom(store, groups, app, place) : 0;
   return { machines, leftOut, next: leftOut === 0 ? undefined : tokenOf(place) };
 }
 
+export function isStarted(row: Instance): boolean {
+  return !(STATE in row) || row[STATE] === STARTED;
+}
+
+/** About the bytes of a row in memory or as JSON, whichever is more. There a blob is a list of numbers. */
+export function bytesOf(values: readonly SqlValue[]): number {
+  return values.reduce<number>((sum, value) => {
+    if (typeof value === "string" && value.length > PLAIN_CHARS) return sum + 16 + JSON.stringify(value).length;
+    return sum + 16 + sizeOfValue(value) * (value instanceof Uint8Array ? 8 : 1);
+  }, 0);
+}
+
+/** Selects the app's rows of a table, with the app as its parameter. */
+export function appCondition(store: Pick<SqliteStore, "apps">, table: string): string {
+  return `FROM ${quoteName(table)} WHERE ${quoteName(store.apps.column(table) ?? "app")} = ?`;
+}
+
 /** The started machines of all tables, then the others. */
-function groupsOf(store: SqliteStore): Group[] {
+export function groupsOf(store: Pick<SqliteStore, "apps" | "columns">): Group[] {
   const tables = store.apps
     .machineTables()
     .map((table) => ({ table, columns: store.columns(table), key: store.apps.key(table) }));
   const withState = tables.filter(({ columns }) => columns.includes(STATE));
   return [
-    ...withState.map((table) => ({ ...table, where: `${STATE} IS '${STARTED}'` })),
-    ...tables.filter((table) => !withState.includes(table)).map((table) => ({ ...table, where: "TRUE" })),
-    ...withState.map((table) => ({ ...table, where: `${STATE} IS NOT '${STARTED}'` })),
+    ...withState.map((table) => ({ ...table, where: `${STATE} IS '${STARTED}'`, isStarted: true })),
+    ...tables
+      .filter((table) => !withState.includes(table))
+      .map((table) => ({ ...table, where: "TRUE", isStarted: true })),
+    ...withState.map((table) => ({ ...table, where: `${STATE} IS NOT '${STARTED}'`, isStarted: false })),
   ];
 }
 
@@ -67,18 +94,32 @@ function read(
   store: SqliteStore,
   group: Group,
   app: string,
-  { from, limit }: { readonly from: readonly SqlValue[]; readonly limit: number },
-): { readonly rows: Instance[]; readonly lastKey: readonly SqlValue[] | undefined } {
+  { from, ...room }: { readonly from: readonly SqlValue[]; readonly rows: number; readonly bytes: number },
+): { readonly rows: Instance[]; readonly bytes: number; readonly lastKey: readonly SqlValue[] | undefined } {
   const { sql, params } = condition(store, group, app, from);
-  const { key, columns } = group;
-  const toObject = (row: readonly SqlValue[]): Instance =>
-    Object.fromEntries(columns.map((name, i) => [name, valueToJson(row[i] ?? null)]));
-  const some = store.read(`SELECT * ${sql} ${LIMIT}`, [...params, BigInt(limit + 1)]);
-  if (some.length <= limit) return { rows: some.map(toObject), lastKey: undefined };
-  const order = key.map(quoteName).join(", ");
-  const found = store.read(`SELECT * ${sql} ORDER BY ${order} ${LIMIT}`, [...params, BigInt(limit)]);
-  const last = found.at(-1) ?? [];
-  return { rows: found.map(toObject), lastKey: key.map((name) => last[columns.indexOf(name)] ?? null) };
+  const { table, key, columns } = group;
+  const take = (found: Iterable<readonly SqlValue[]>) => {
+    const page = { rows: [] as Instance[], bytes: 0, lastKey: undefined as readonly SqlValue[] | undefined };
+    for (const row of found) {
+      if (page.rows.length >= room.rows || page.bytes >= room.bytes) return page;
+      page.rows.push(Object.fromEntries(columns.map((name, i) => [name, valueToJson(row[i] ?? null)])));
+      [page.bytes, page.lastKey] = [page.bytes + bytesOf(row), key.map((name) => row[columns.indexOf(name)] ?? null)];
+    }
+    return { ...page, lastKey: undefined };
+  };
+  const some = take(store.rows(`SELECT * ${sql}`, params));
+  if (some.lastKey === undefined) return some;
+  // Only the keys are sorted, since the rows may be large.
+  const names = key.map(quoteName);
+  const keys = store.read(`SELECT ${names.join()} ${sql} ORDER BY ${names.join()} ${LIMIT}`, [
+    ...params,
+    BigInt(room.rows + 1),
+  ]);
+  const byKey = `SELECT * FROM ${quoteName(table)} WHERE (${names.join()}) = (${names.map(() => "?").join()})`;
+  function* inOrder(): Iterable<readonly SqlValue[]> {
+    for (const values of keys) yield* store.read(byKey, values);
+  }
+  return take(inOrder());
 }
 
 function countFrom(store: SqliteStore, groups: readonly Group[], app: string, place: Place): number {
@@ -97,8 +138,7 @@ function condition(
 ): { readonly sql: string; readonly params: SqlValue[] } {
   const after =
     from.length === 0 ? "" : ` AND (${key.map(quoteName).join(", ")}) > (${from.map(() => "?").join(", ")})`;
-  const column = quoteName(store.apps.column(table) ?? "app");
-  return { sql: `FROM ${quoteName(table)} WHERE ${column} = ? AND ${where}${after}`, params: [app, ...from] };
+  return { sql: `${appCondition(store, table)} AND ${where}${after}`, params: [app, ...from] };
 }
 
 function tokenOf({ group, key }: Place): string {

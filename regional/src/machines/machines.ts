@@ -12,7 +12,7 @@ export interface Machines extends InstancePage, Vouched {
   readonly moves?: Moves;
 }
 
-/** Reads the app's machines from every table with an app column, started ones first. */
+/** Reads the app's machines from every table of machines, started ones first. */
 export function machinesOf(
   store: SqliteStore,
   vouching: Pick<Vouching, "about">,
@@ -41,7 +41,7 @@ export function appsOn(store: SqliteStore, workers: readonly string[]): string[]
   return [...new Set(apps)];
 }
 
-function workerColumns(store: SqliteStore): string[] {
+export function workerColumns(store: SqliteStore): string[] {
   return [...new Set(store.apps.machineTables().flatMap((table) => workerColumn(store, table) ?? []))];
 }
 

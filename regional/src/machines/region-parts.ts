@@ -1,12 +1,14 @@
 /** An app's state in this region, as links and the worker's own view get it, and the news of its changes. */
-import { appNameProblem, asAppError } from "@patina/base";
+import { appNameProblem, asAppError, type ChangedRow } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
+import { cutMachines, type EndpointRules } from "@patina/endpoints";
 import { SCHEMAS_TABLE_NAME } from "@patina/store";
 import { everySeconds, type Stop } from "@patina/system";
 import { type AppReply, defaultViewConfig, type RegionPart } from "@patina/view";
-import { AgingNotes } from "../moves/notes.js";
+import { AgingNotes, movesOf } from "../moves/notes.js";
 import type { Detail } from "./detail.js";
-import { appsOn, machinesOf } from "./machines.js";
+import { appsOn, workerColumns } from "./machines.js";
+import { RowCache } from "./row-cache.js";
 import { ageMsOf } from "./staleness.js";
 import type { Vouching } from "./vouching.js";
 
@@ -14,15 +16,21 @@ export interface RegionPartsInputs {
   readonly daemon: Pick<Daemon, "hasSynced" | "onEvent" | "store">;
   readonly detail: Pick<Detail, "app">;
   readonly vouching: Pick<Vouching, "about" | "onChanged">;
+  /** They decide which machines stay in a list that is too long. */
+  readonly rules: EndpointRules;
 }
 
-/** Beyond so many machines, destroyed ones are left out. */
-const USUAL_MAX = 1000;
+/** Apps that one finding names. */
+const NAMED_MAX = 5;
 
 export class RegionParts {
   readonly #inputs: RegionPartsInputs;
   readonly #listeners = new Set<(app: string | undefined) => void>();
   readonly #aging = new AgingNotes();
+  readonly #rows: RowCache;
+  /** What the apps beyond the limits lacked when they were last read. */
+  readonly #oversized = new Map<string, string>();
+  readonly #unchecked = new Set<string>();
   /** No app was read yet. Changed rows are still told, for a router that turns to this agent later. */
   #isUnread = true;
   #hadSynced = false;
@@ -31,18 +39,24 @@ export class RegionParts {
   constructor(inputs: RegionPartsInputs) {
     const { daemon, vouching } = inputs;
     this.#inputs = inputs;
+    this.#rows = new RowCache(daemon.store);
     vouching.onChanged((changed) => {
       if (this.#isUnread) return;
       if (changed === undefined) this.#tell(undefined);
       else for (const app of appsOn(daemon.store, changed)) this.#tell(app);
     });
     daemon.onEvent((event) => {
+      if (event.kind === "changed") this.#onRows(event.rows);
       if (!this.#isUnread) this.#noteSynced();
-      if (event.kind !== "changed") return;
-      if (event.rows.some(({ table }) => table === SCHEMAS_TABLE_NAME)) return this.#tell(undefined);
-      const apps = new Set(event.rows.flatMap(({ app, appBefore }) => [app ?? [], appBefore ?? []].flat()));
-      for (const app of apps) this.#tell(app);
     });
+  }
+
+  /** Which apps are incomplete, for `status`. */
+  get fault(): string | undefined {
+    const named = [...this.#oversized].slice(0, NAMED_MAX).map(([app, lack]) => `${app} (${lack})`);
+    if (named.length === 0) return undefined;
+    const more = this.#oversized.size > named.length ? ` and ${this.#oversized.size - named.length} more` : "";
+    return `these apps are too large, so their answers are incomplete: ${named.join(", ")}${more}. Split them, or keep large values elsewhere`;
   }
 
   /** The listener is called with an app that may have changed, or with undefined for all. */
@@ -72,38 +86,60 @@ export class RegionParts {
     this.#stopLooking?.();
   }
 
+  #onRows(rows: readonly ChangedRow[]): void {
+    const apps = new Set<string>();
+    for (const row of rows) {
+      for (const app of new Set([row.app, row.appBefore])) {
+        if (app === undefined) continue;
+        apps.add(app);
+        this.#rows.note(app, row);
+      }
+    }
+    const isOfSchema = rows.some(({ table }) => table === SCHEMAS_TABLE_NAME);
+    if (isOfSchema) this.#rows.clear();
+    for (const app of isOfSchema ? [undefined] : apps) this.#tell(app);
+    for (const app of this.#oversized.size === 0 ? [] : apps) if (this.#oversized.has(app)) this.#unchecked.add(app);
+  }
+
   #read(app: string): AppReply<RegionPart> {
-    const { daemon, detail, vouching } = this.#inputs;
+    const { daemon, detail, vouching, rules } = this.#inputs;
     const { store } = daemon;
     const { name, generation } = store.cluster;
     const hasSynced = this.hasSynced();
     this.#aging.watch(store, app);
     const placement = appNameProblem(app) === undefined ? detail.app(app) : undefined;
-    if (placement === undefined && !hasSynced)
-      return { app, failure: `this agent has not caught up with region ${name} yet` };
-    if (placement === undefined) return { app, part: { generation, class: null, machines: [] } };
-    const {
-      machines: all,
-      leftOut: beyond,
-      hosts,
-      moves,
-      out,
-    } = machinesOf(store, vouching, app, { limit: defaultViewConfig.appMachinesMax });
-    const machines =
-      all.length <= USUAL_MAX ? all : all.filter(({ state }, at) => at < USUAL_MAX || state !== "destroyed");
-    const [leftOut, ageMs] = [beyond + all.length - machines.length, ageMsOf(daemon)];
+    if (placement === undefined) {
+      this.#oversized.delete(app);
+      this.#rows.forget(app);
+      if (!hasSynced) return { app, failure: `this agent has not caught up with region ${name} yet` };
+      return { app, part: { generation, class: null, machines: [] } };
+    }
+    const { machines: all, leftOut: unread, isShortened } = this.#rows.listed(app);
+    const vouched = vouching.about(all, workerColumns(store));
+    const machines = cutMachines({ instances: all, ...vouched }, defaultViewConfig.appMachinesMax, rules);
+    const [leftOut, ageMs, moves] = [unread + all.length - machines.length, ageMsOf(daemon), movesOf(store, app)];
+    if (leftOut > 0) this.#oversized.set(app, `${leftOut} machines are left out`);
+    else if (isShortened) this.#oversized.set(app, "its rows lack their long values");
+    else this.#oversized.delete(app);
     const more = {
-      ...(moves && { moves }),
-      ...(out && { out }),
-      ...(leftOut === 0 ? {} : { left_out: leftOut }),
-      ...(ageMs === 0 ? {} : { age_ms: ageMs }),
+      ...(Object.keys(moves).length > 0 && { moves }),
+      ...(leftOut > 0 && { left_out: leftOut }),
+      ...(isShortened && { shortened: true as const }),
+      ...(ageMs > 0 && { age_ms: ageMs }),
     };
-    return { app, part: { generation, class: placement.class, machines, hosts, ...more } };
+    return { app, part: { generation, class: placement.class, machines, ...vouched, ...more } };
   }
 
   #look(): void {
     this.#noteSynced();
     for (const app of this.#aging.takeDue()) this.#tell(app);
+    for (const app of this.#rows.takeDue()) {
+      this.#tell(app);
+      this.#unchecked.add(app);
+    }
+    // The finding has to end although nobody reads the app any more.
+    for (const app of this.#unchecked) this.replyOf(app);
+    this.#unchecked.clear();
   }
 
   #noteSynced(): void {

@@ -1,5 +1,6 @@
 /** What routers of earlier releases receive, also from an agent that has not caught up. */
 import type { AgentEvent } from "@patina/agent";
+import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { systemClock } from "@patina/view-io";
 import { Feed } from "@patina/view";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -29,15 +30,16 @@ beforeEach(() => {
     daemon,
     detail,
     vouching: { about: () => ({ hosts: { worker: {} } }), onChanged: () => undefined },
+    rules,
   });
   const source = {
-    replyOf: (app: string) => JSON.stringify(parts.replyOf(app)),
+    replyOf: (app: string) => parts.replyOf(app),
     status: () => ({ generation: 1, lag_ms: 0 }),
     apps: async () => detail.named(),
   };
   const feed = new Feed({ clock: systemClock, appsMax: 10, source });
   parts.onChanged((app) => (app === undefined ? feed.changedAll() : feed.changed(app)));
-  streams = new ReleasedStreams({ feed, cluster: store.cluster, hasSynced: () => daemon.hasSynced });
+  streams = new ReleasedStreams({ feed, rules, cluster: store.cluster, hasSynced: () => daemon.hasSynced });
 });
 
 afterEach(() => {

@@ -3,6 +3,7 @@
  * feed that links use, in another format.
  */
 import { AppError } from "@patina/base";
+import { cutMachines, type EndpointRules } from "@patina/endpoints";
 import type { Feed, LinkReply, LinkRequest, RegionPart } from "@patina/view";
 
 /** Open streams. Further ones are refused with `too-many`. */
@@ -12,7 +13,7 @@ const CATALOGS_MAX = 64;
 const WATCH_KEEPALIVE_MS = 5000;
 const CATALOG_KEEPALIVE_MS = 2000;
 /** Lines that wait for a slow reader. Beyond this the feed keeps only the names of changed apps. */
-const WAITING_MAX = 64;
+const WAITING_MAX = { lines: 64, chars: 1 << 20 };
 
 type Lines = AsyncGenerator<string, void, void>;
 
@@ -20,6 +21,7 @@ export interface StreamsInputs {
   readonly feed: Feed;
   readonly cluster: { readonly name: string; readonly generation: number };
   readonly hasSynced: () => boolean;
+  readonly rules: EndpointRules;
 }
 
 export class ReleasedStreams {
@@ -53,7 +55,10 @@ export class ReleasedStreams {
       for await (const reply of this.#replies({ follow: app }, WATCH_KEEPALIVE_MS, signal)) {
         const part = reply !== undefined && "app" in reply ? reply.part : undefined;
         if (reply !== undefined && part === undefined) return;
-        const line = part === undefined ? said : lineOf({ region: this.#inputs.cluster.name, ...firstOf(part, limit) });
+        const line =
+          part === undefined
+            ? said
+            : lineOf({ region: this.#inputs.cluster.name, ...firstOf(part, limit, this.#inputs.rules) });
         yield line === said ? lineOf({}) : line;
         said = line;
       }
@@ -90,7 +95,10 @@ export class ReleasedStreams {
       state.waiting.push(line);
       state.wake();
     };
-    const reader = this.#inputs.feed.open({ send, isFull: () => state.waiting.length >= WAITING_MAX, end });
+    const isFull = (): boolean =>
+      state.waiting.length >= WAITING_MAX.lines ||
+      state.waiting.reduce((sum, { length }) => sum + length, 0) >= WAITING_MAX.chars;
+    const reader = this.#inputs.feed.open({ send, isFull, end });
     signal.addEventListener("abort", end, { once: true });
     reader.handle(request);
     try {
@@ -108,9 +116,9 @@ export class ReleasedStreams {
   }
 }
 
-function firstOf(part: RegionPart, limit: number): RegionPart {
+function firstOf(part: RegionPart, limit: number, rules: EndpointRules): RegionPart {
   if (part.class === null) return part;
-  const machines = part.machines.slice(0, limit);
+  const machines = cutMachines({ ...part, instances: part.machines }, limit, rules);
   const leftOut = (part.left_out ?? 0) + part.machines.length - machines.length;
   return { age_ms: 0, ...part, machines, ...(leftOut === 0 ? {} : { left_out: leftOut }) };
 }

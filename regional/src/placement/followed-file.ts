@@ -7,13 +7,31 @@ import { join } from "node:path";
 import type { Daemon } from "@patina/daemon";
 import { Database } from "@patina/sqlite";
 import { systemNow } from "@patina/system";
-import type { FleetPart, KnownPlace, View, WorkerSource } from "@patina/view";
+import {
+  applyPatch,
+  type FleetPart,
+  type KnownPlace,
+  type PartPatch,
+  patchOf,
+  type View,
+  type WorkerSource,
+} from "@patina/view";
 
-/** Times are Unix ms. `stale_since` is null while a router keeps the app current, which it did until `current_at`. */
+/**
+ * Times are Unix ms. `stale_since` is null while a router keeps the app current, which it did until `current_at`. A large app's changes are
+ * appended to `patches`, and its times are those of the last one. Agents of 0.2.0 read only `apps`, so there such an app is stale.
+ */
 const SCHEMA = `
   PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA cache_size = -1024;
   CREATE TABLE IF NOT EXISTS apps (app TEXT PRIMARY KEY, part TEXT NOT NULL, arrived REAL NOT NULL, stale_since REAL);
+  CREATE TABLE IF NOT EXISTS patches (app TEXT NOT NULL, base REAL NOT NULL, patch TEXT NOT NULL, arrived REAL NOT NULL, stale_since REAL);
+  CREATE INDEX IF NOT EXISTS patches_by_app ON patches (app);
   CREATE TABLE IF NOT EXISTS link (one INTEGER PRIMARY KEY, current_at REAL NOT NULL, regions TEXT NOT NULL);`;
+
+/** A shorter state fits into one page, and is written whole. */
+const PATCHED_CHARS_MIN = 4096;
+/** An app is written whole again once its patches are as long as it is. Each counts as at least this long, which limits the time of a start. */
+const PATCH_CHARS_MIN = 2048;
 
 /** A crash loses the changes of this time. */
 const SAVE_AFTER_MS = 500;
@@ -30,12 +48,21 @@ export interface FollowedFileOptions {
   readonly keepMs: number;
 }
 
+interface Patched {
+  part: FleetPart;
+  /** `arrived` of its row in `apps`. A patch with another one is left from before an agent of 0.2.0 replaced that row. */
+  readonly base: number;
+  charsLeft: number;
+}
+
+type Times = readonly [arrivedMs: number, staleSinceMs: number | null];
+
 export class FollowedFile {
   readonly #options: FollowedFileOptions;
   readonly #path: string;
   readonly #unsaved = new Set<string>();
-  /** Apps in the file. */
-  readonly #saved = new Set<string>();
+  /** Apps in the file, with their state there if that takes patches. */
+  readonly #saved = new Map<string, Patched | undefined>();
   #db: Database | undefined;
   #savedContactMs = -Infinity;
   #timer: NodeJS.Timeout | undefined;
@@ -70,21 +97,30 @@ export class FollowedFile {
     const { wallMs, monotonicMs } = systemNow();
     // A clock that was set back must not make an app younger than it is now.
     const local = (ms: number): number => monotonicMs - Math.max(0, wallMs - ms);
-    db.exec("UPDATE apps SET stale_since = (SELECT current_at FROM link) WHERE stale_since IS NULL");
-    db.prepare("DELETE FROM apps WHERE coalesce(stale_since, 0) < ?").run(wallMs - keepMs);
+    for (const table of ["apps", "patches"])
+      db.exec(`UPDATE ${table} SET stale_since = (SELECT current_at FROM link) WHERE stale_since IS NULL`);
+    db.exec("DELETE FROM patches WHERE base IS NOT (SELECT arrived FROM apps WHERE app = patches.app)");
+    const latest = "coalesce((SELECT max(stale_since) FROM patches WHERE app = apps.app), stale_since, 0)";
+    db.prepare(`DELETE FROM apps WHERE ${latest} < ?`).run(wallMs - keepMs);
     const regions = db.prepare<[], string>("SELECT regions FROM link").pluck().get();
     source.setRegions(JSON.parse(regions ?? "[]") as KnownPlace[]);
-    const rows = db
-      .prepare<[], [string, string, number, number]>("SELECT app, part, arrived, stale_since FROM apps")
+    type Row = [app: string, text: string, arrivedMs: number, staleSinceMs: number];
+    const rows = db.prepare<[], Row>("SELECT app, part, arrived, stale_since FROM apps").raw();
+    const patches = db
+      .prepare<[string], Row>("SELECT app, patch, arrived, stale_since FROM patches WHERE app = ? ORDER BY rowid")
       .raw();
-    for (const [app, part, arrivedMs, staleSinceMs] of rows.iterate()) {
-      source.link.follow(app, {
-        part: JSON.parse(part) as FleetPart,
-        atMs: local(arrivedMs),
-        staleSinceMs: local(staleSinceMs),
-      });
-      view.adopt(app);
-      this.#saved.add(app);
+    for (const first of rows.iterate()) {
+      const [app, text] = first;
+      const later = text.length < PATCHED_CHARS_MIN ? [] : patches.all(app);
+      const part = later.reduce(
+        (it, [, patch]) => applyPatch(it, JSON.parse(patch) as PartPatch),
+        JSON.parse(text) as FleetPart,
+      );
+      const [, , arrivedMs, staleSinceMs] = later.at(-1) ?? first;
+      const need = part.short === true ? "endpoints" : "rows";
+      source.link.follow(app, need === "rows", { part, atMs: local(arrivedMs), staleSinceMs: local(staleSinceMs) });
+      view.adopt(app, need);
+      this.#saved.set(app, undefined);
     }
   }
 
@@ -120,10 +156,7 @@ export class FollowedFile {
     const db = this.#db ?? this.#open().exec(SCHEMA);
     const { wallMs, monotonicMs } = systemNow();
     const wall = (ms: number): number => Math.max(0, wallMs - monotonicMs + ms);
-    const [put, remove] = [
-      db.prepare("REPLACE INTO apps VALUES (?, ?, ?, ?)"),
-      db.prepare("DELETE FROM apps WHERE app = ?"),
-    ];
+    const file = statementsOf(db);
     const places = [...source.regions].map(([region, location]) => ({ region, location }));
     db.transaction(() => {
       let left = appsMax;
@@ -132,22 +165,37 @@ export class FollowedFile {
         const [held, part] = [mirror.get(app), this.#partOf(app)];
         this.#unsaved.delete(app);
         if (held === undefined || part === undefined) {
-          remove.run(app);
+          file.remove(app);
           this.#saved.delete(app);
           continue;
         }
-        put.run(
-          app,
-          JSON.stringify(part),
-          wall(held.atMs),
-          held.staleSinceMs === undefined ? null : wall(held.staleSinceMs),
-        );
-        this.#saved.add(app);
+        const times: Times = [wall(held.atMs), held.staleSinceMs === undefined ? null : wall(held.staleSinceMs)];
+        if (!this.#patch(file, app, part, times)) this.#replace(file, app, part, times, wall(mirror.currentAtOf(held)));
       }
       // The contact vouches only for apps whose changes are in the file.
-      if (this.#unsaved.size === 0) this.#savedContactMs = mirror.currentAtMs;
+      if (this.#unsaved.size === 0)
+        this.#savedContactMs = Math.min(mirror.currentAtMs, ...mirror.lateApps().map(([, atMs]) => atMs));
       db.prepare("REPLACE INTO link VALUES (1, ?, ?)").run(wall(this.#savedContactMs), JSON.stringify(places));
     })();
+  }
+
+  /** False if the app has to be written whole. */
+  #patch(file: Statements, app: string, part: FleetPart, times: Times): boolean {
+    const saved = this.#saved.get(app);
+    if (saved === undefined) return false;
+    const text = JSON.stringify(patchOf(saved.part, part) ?? {});
+    [saved.part, saved.charsLeft] = [part, saved.charsLeft - Math.max(PATCH_CHARS_MIN, text.length)];
+    if (saved.charsLeft >= 0) file.append.run(app, saved.base, text, ...times);
+    return saved.charsLeft >= 0;
+  }
+
+  #replace(file: Statements, app: string, part: FleetPart, times: Times, currentAtMs: number): void {
+    const [text, [base]] = [JSON.stringify(part), times];
+    if (this.#saved.has(app)) file.remove(app);
+    const isPatched = text.length >= PATCHED_CHARS_MIN;
+    file.put.run(app, text, base, isPatched ? currentAtMs : times[1]);
+    if (isPatched) file.append.run(app, base, "{}", ...times);
+    this.#saved.set(app, isPatched ? { part, base, charsLeft: text.length } : undefined);
   }
 
   /** After an error the next save begins a new file. */
@@ -163,9 +211,20 @@ export class FollowedFile {
       this.#db?.close();
       this.#db = undefined;
       for (const suffix of ["", "-wal", "-shm"]) rmSync(this.#path + suffix, { force: true, recursive: true });
-      for (const app of this.#saved) this.#unsaved.add(app);
+      for (const app of this.#saved.keys()) this.#unsaved.add(app);
       this.#saved.clear();
       return false;
     }
   }
+}
+
+type Statements = ReturnType<typeof statementsOf>;
+
+function statementsOf(db: Database) {
+  const deletions = ["apps", "patches"].map((table) => db.prepare(`DELETE FROM ${table} WHERE app = ?`));
+  return {
+    put: db.prepare("REPLACE INTO apps VALUES (?, ?, ?, ?)"),
+    append: db.prepare("INSERT INTO patches VALUES (?, ?, ?, ?, ?)"),
+    remove: (app: string): void => deletions.forEach((it) => it.run(app)),
+  };
 }

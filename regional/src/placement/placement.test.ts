@@ -33,6 +33,7 @@ const parts = new RegionParts({
   daemon,
   detail: new Detail(store),
   vouching: { about: () => ({ hosts: { worker: {} } }), onChanged: () => undefined },
+  rules,
 });
 afterAll(() => parts.close());
 

@@ -7,9 +7,17 @@ import { appNameProblem, asAppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { type EndpointRules, listMachines } from "@patina/endpoints";
 import { requestAny, resolveOptions, settled } from "@patina/view-io";
-import { nearestFirst, type PlacedRegion, type Placement, type ResolveOptions, withEndpoints } from "@patina/placement";
+import {
+  isWhole,
+  nearestFirst,
+  type PlacedRegion,
+  type Placement,
+  type ResolveOptions,
+  withAtMost,
+  withEndpoints,
+} from "@patina/placement";
 import { monotonicMs } from "@patina/system";
-import { aged, ALL_OTHERS, placedHere, type Seen, type View, type WorkerSource } from "@patina/view";
+import { aged, ALL_OTHERS, placedHere, type Need, type Seen, type View, type WorkerSource } from "@patina/view";
 import type { RegionParts } from "../machines/region-parts.js";
 
 export interface PlacementRequest {
@@ -70,8 +78,8 @@ export class PlacementFinder {
     const { rules, view } = this.#options;
     if (endpoints.some(({ health }) => health === "passing")) return true;
     if (regions[0]?.class !== "serving" || listMachines(regions, rules).length > 0) return false;
-    const seen = this.#follow(app) && (await settled(view, app));
-    return (seen?.placement.endpoints?.length ?? 0) === 0;
+    const seen = this.#follow(app, "endpoints") && (await settled(view, app, "endpoints"));
+    return (seen?.endpoints()?.length ?? 0) === 0;
   }
 
   /**
@@ -95,9 +103,9 @@ export class PlacementFinder {
   }
 
   /** A followed app stays known while the routers are down. A full view only costs that. */
-  #follow(app: string): Seen | undefined {
+  #follow(app: string, need: Need = "rows"): Seen | undefined {
     try {
-      return appNameProblem(app) === undefined ? this.#options.view.peek(app) : undefined;
+      return appNameProblem(app) === undefined ? this.#options.view.peek(app, need) : undefined;
     } catch (thrown) {
       if (asAppError(thrown).code !== "too-many") throw thrown;
       return undefined;
@@ -146,13 +154,8 @@ export class PlacementFinder {
   }
 
   #placement(app: string, all: readonly PlacedRegion[], known: Pick<Placement, "complete" | "missing">): Placement {
-    const regions = all.map((it) => {
-      const beyond = it.instances.length - INSTANCES_MAX;
-      return beyond <= 0
-        ? it
-        : { ...it, instances: it.instances.slice(0, INSTANCES_MAX), leftOut: (it.leftOut ?? 0) + beyond };
-    });
-    const complete = known.complete && regions.every(({ leftOut }) => leftOut === undefined);
+    const regions = all.map((it) => withAtMost(it, INSTANCES_MAX, this.#options.rules));
+    const complete = known.complete && regions.every(isWhole);
     const result = regions.length > 0 ? "found" : complete ? "absent" : "unknown";
     return withEndpoints({ app, result, complete, regions, missing: known.missing }, this.#options.rules);
   }

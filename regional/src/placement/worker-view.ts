@@ -5,6 +5,7 @@ import type { CatalogParts } from "@patina/features";
 import { connectToRouters, systemClock as clock, Watches } from "@patina/view-io";
 import { watchView } from "@patina/telemetry";
 import {
+  columnsOf,
   connectLocally,
   defaultLinkConfig,
   defaultViewConfig as viewConfig,
@@ -73,6 +74,7 @@ export function openWorkerView(options: WorkerViewOptions): WorkerView {
   });
   source.link.onStanding(() => (source.link.failure === undefined ? undefined : routers.noteFailure()));
   daemon.watchFault("unreachable-routers", () => linkFault(source.link), FAILING_SECONDS);
+  daemon.watchFault("oversized-apps", () => parts.fault);
   const view: View = new View({ clock, config: viewConfig, source });
   const watches: Watches = new Watches({ view, rules, isOff: () => false });
   const file = new FollowedFile({ dir: daemon.config.node_dir, log: daemon.log, source, view, keepMs });
@@ -95,7 +97,7 @@ function feedOf({ daemon, detail, workers }: WorkerViewOptions, parts: RegionPar
     clock,
     appsMax: viewConfig.appsMax,
     source: {
-      replyOf: (app) => JSON.stringify(parts.replyOf(app)),
+      replyOf: (app) => parts.replyOf(app),
       status: () => ({
         generation,
         lag_ms: 0,
@@ -138,7 +140,14 @@ function ownCatalog({ daemon, rules }: WorkerViewOptions, feed: Feed): CatalogPa
     mayHave: () => true,
     onRegion: (listener) => {
       const connect = connectLocally<RegionPart>(feed, clock);
-      const link: RegionLink = new Link({ clock, config, connect, agents: () => [name], sizeOf: sizeOfRegionPart });
+      const link: RegionLink = new Link({
+        clock,
+        config,
+        connect,
+        columns: columnsOf(rules),
+        agents: () => [name],
+        sizeOf: sizeOfRegionPart,
+      });
       daemon.onStop(() => link.close());
       listener(name, link);
     },

@@ -13,14 +13,15 @@ export interface RegionStore {
   readonly close: () => void;
 }
 
-export function openRegionStore(): RegionStore {
+/** `formOf` makes its schema from the present one. */
+export function openRegionStore(formOf = asFirstReleased): RegionStore {
   const dir = mkdtempSync(join(tmpdir(), "patina-region-"));
   const store = new SqliteStore({
     path: join(dir, "state.db"),
     cluster: { name: "iad", generation: 1 },
     node: newNodeId(),
     newDbId,
-    schemaSql: asFirstReleased(SCHEMA_FILES.map((file) => readFileSync(file, "utf8")).join("\n")),
+    schemaSql: formOf(SCHEMA_FILES.map((file) => readFileSync(file, "utf8")).join("\n")),
   });
   return {
     store,

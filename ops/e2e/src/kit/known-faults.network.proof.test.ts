@@ -4,7 +4,6 @@
  */
 import { Fleet, needsRealNetwork, Observer, type Report, succeeds, until } from "@patina/testkit";
 import { beforeAll, describe, expect, test } from "vitest";
-import { untilConsistent } from "../testing/fleets.js";
 
 const KNOWN_FAULT = { fails: true };
 const SHOWS_WITHIN_MS = 30_000;
@@ -18,32 +17,6 @@ async function reportOf(observer: Observer, shows: (report: Report) => boolean):
   await succeeds(until("the fault shows", () => shows(observer.report()), SHOWS_WITHIN_MS));
   return observer.stop();
 }
-
-describe("one question about a large app, 250 ms away", needsRealNetwork(), () => {
-  let report: Report;
-  beforeAll(async () => {
-    // A router's catalog would fetch the app before anybody asks.
-    const settings = { consul: undefined, prometheus: undefined };
-    report = await playOn({ global: 1, syd: 3, fra: 1 }, async (fleet) => {
-      await fleet.host("global-1").restart(settings);
-      await fleet.machines.spread("large", 6000, fleet.hosts("syd"));
-      await untilConsistent(fleet);
-      await fleet.delay(fleet.hosts("syd"), 250);
-      const asked = fleet.host("fra-1");
-      const observer = await Observer.start(fleet, {
-        apps: [],
-        interfaces: ["endpoints"],
-        at: (host) => host === asked,
-        bystander: fleet.host("syd-1"),
-      });
-      await asked.fetch("/v1/apps/large/endpoints");
-      return reportOf(observer, ({ bystanderLateSeconds }) => bystanderLateSeconds > 10);
-    });
-    console.log(`the bystander was ${report.bystanderLateSeconds.toFixed(1)} s late`);
-  });
-
-  test("delays no other app of that region", KNOWN_FAULT, () => expect(report.bystanderLateSeconds).toBe(0));
-});
 
 describe("a tunnel with a wrong MTU between two zones", needsRealNetwork(), () => {
   let report: Report;

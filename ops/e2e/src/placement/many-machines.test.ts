@@ -45,13 +45,14 @@ test(
   async () => {
     const states = ["destroyed", "stopped", "created"];
     await add("shop", MACHINES, (n) => (n === 4321 ? "started" : must(states[n % 3], "a state")));
+    const living = MACHINES - Math.ceil(MACHINES / 3); // Destroyed machines are history, and do not count as left out.
     let found: Placement | undefined;
     await until(
       "the router has all of them",
       async () => {
         found = await fleet.client("global-1").request<Placement>("/v1/apps/shop/placement", { accept: [404, 503] });
         const [region] = found.regions;
-        return (region?.instances.length ?? 0) + (region?.leftOut ?? 0) === MACHINES;
+        return (region?.instances.length ?? 0) + (region?.leftOut ?? 0) === living;
       },
       30_000,
     );
@@ -92,4 +93,15 @@ test("200 DNS queries reach each of 40 started machines", { timeout: 60_000 }, a
   expect(first.size).toBe(40);
   const metrics = await fleet.host("global-1").client.text("/metrics");
   expect(Number(/^patina_dns_left_out_total (\d+)$/m.exec(metrics)?.[1])).toBeGreaterThanOrEqual(200 * 24);
+});
+
+test("a placement keeps the machines that pass, when most are drained", { timeout: 60_000 }, async () => {
+  await fleet.machines.spread("wide", 1100, [fleet.host("iad-1")]);
+  await fleet.machines.spread("wide", 100, [fleet.host("iad-2")]);
+  await fleet.client("iad-1").request("/v1/workers/iad-1/drain", { method: "POST" });
+  for (const { client } of fleet.hosts()) {
+    const placement = async () =>
+      client.request<{ endpoints?: unknown[] }>("/v1/apps/wide/placement", { accept: [404, 503] });
+    await until("the 100 that pass are listed", async () => (await placement()).endpoints?.length === 100);
+  }
 });

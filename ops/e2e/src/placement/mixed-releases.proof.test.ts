@@ -1,4 +1,4 @@
-/** Routers and workers of the release b5eda3d resolve apps beside those of this checkout, in both directions, also after moves between them. */
+/** Routers and workers of earlier releases resolve apps beside those of this checkout, in both directions, also after moves between them. */
 import { must } from "@patina/base";
 import { lastingOpenMoves, moveMachine } from "@patina/fleet";
 import { buildRelease, DEFAULT_APP, type Host, hasRelease, Observer } from "@patina/testkit";
@@ -75,6 +75,33 @@ test.skipIf(!hasRelease("b5eda3d"))(
     }
     const { apps } = await fleet.client("global-1").request<{ apps: unknown[] }>("/v1/apps");
     expect(apps).toHaveLength(3);
+  },
+  600_000,
+);
+
+test.skipIf(!hasRelease("84c443d"))(
+  "a large app and its changes cross links with 84c443d at either end",
+  async () => {
+    const release = buildRelease("84c443d");
+    const fleet = await startQuietFleet({ global: 0, iad: 0, fra: 0 });
+    onTestFinished(async () => fleet.stop());
+    const router = await fleet.add("global", { release });
+    await fleet.add("iad");
+    await fleet.add("fra", { release });
+    await fleet.machines.spread(DEFAULT_APP, 1200, fleet.workers);
+
+    async function expectAllRight(): Promise<void> {
+      await untilConsistent(fleet);
+      const observer = await Observer.start(fleet, { interfaces: ["endpoints", "everywhere", "watch", "consul"] });
+      await fleet.machines.stop(fleet.machines.running().slice(0, 30));
+      await fleet.machines.spread(DEFAULT_APP, 30, fleet.workers);
+      await observer.untilRight();
+      expect(await observer.stop()).toMatchObject({ falseAges: 0, falseAbsences: 0 });
+    }
+
+    await expectAllRight();
+    await router.upgrade();
+    await expectAllRight();
   },
   600_000,
 );

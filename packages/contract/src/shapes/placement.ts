@@ -61,6 +61,12 @@ const placedRegion = named("PlacedRegion", () =>
       .positive()
       .optional()
       .describe("Further machines of the region. `/instances` at one of its agents lists them in pages."),
+    shortened: z
+      .literal(true)
+      .optional()
+      .describe(
+        "The rows lack long values or some columns, since the app is too large. `/instances` at one of its agents has them.",
+      ),
     ...circumstances(),
     contact: z
       .enum(["lost", "returning"])

@@ -21,6 +21,7 @@ export const FINDINGS = {
   "schema-without-apps": "problem",
   "unfinished-moves": "problem",
   "partial-catalog": "problem",
+  "oversized-apps": "problem",
   "overdue-changes": "problem",
   "quarantined-changes": "problem",
   "quarantined-rows": "problem",

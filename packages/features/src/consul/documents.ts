@@ -1,8 +1,7 @@
 /** Machines in Consul's shapes: an app is a service, a worker a node, a region a datacenter. Clients crash on a missing field, so all are there. */
 import { hash32 } from "@patina/base";
-import { metaOf, tagsOf } from "@patina/view";
 import { checkOf, INDEXES, nodeId, registered, type Service, tagged } from "@patina/consul-protocol";
-import { formatAddress, type ListedMachine, REASON_TEXTS } from "@patina/endpoints";
+import { formatAddress, type ListedMachine, metaOf, REASON_TEXTS, tagsOf } from "@patina/endpoints";
 
 export interface Instance extends ListedMachine {
   readonly app: string;

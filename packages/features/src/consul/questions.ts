@@ -1,5 +1,6 @@
 /** What each of Consul's reads selects from the catalog. A request without `dc` means every region that this agent follows. */
-import { type Catalog, tagsOf } from "@patina/view";
+import { tagsOf } from "@patina/endpoints";
+import type { Catalog } from "@patina/view";
 import { ConsulError, type Self } from "@patina/consul-protocol";
 import { type Answers, defaultConsulLimits, type Question } from "./answers.js";
 import { entryOf, flatOf, type Instance, nodeName, nodeOf, serviceOf, stateCheck, workerCheck } from "./documents.js";

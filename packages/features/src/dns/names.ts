@@ -10,7 +10,7 @@
  */
 import { appNameProblem } from "@patina/base";
 import { type Endpoint, type EndpointRules, endpointsToUse, listMachines } from "@patina/endpoints";
-import type { Seen, View } from "@patina/view";
+import type { Need, Seen, View } from "@patina/view";
 import type { Places } from "./records.js";
 
 export type Meaning =
@@ -19,7 +19,7 @@ export type Meaning =
   | { readonly kind: "absent" }
   | { readonly kind: "unknown" }
   /** Ask again once the view has settled this app. */
-  | { readonly kind: "pending"; readonly app: string };
+  | { readonly kind: "pending"; readonly app: string; readonly need: Need };
 
 export interface NameOptions {
   readonly view: View;
@@ -59,6 +59,8 @@ export class Reading {
     if (whole.kind === "pending" || whole.kind === "exists") return whole;
     // A resolver may ask for a region's name on its way to an app, so that name must not fail while the routers are away.
     if (scope !== undefined && labels.length === 1) return EMPTY;
+    // The own region can deny an app by itself, but the whole name may be that of an app elsewhere.
+    if (inScope === ABSENT && this.grounds.some(({ isBlind }) => isBlind)) return UNKNOWN;
     return inScope ?? whole;
   }
 
@@ -69,19 +71,21 @@ export class Reading {
   }
 
   #find(labels: readonly string[], scope: Scope): Meaning {
-    const { view } = this.#options;
+    const { view, rules, ownRegion } = this.#options;
     const name = labels.join(".");
     const lower = name.toLowerCase();
     if (appNameProblem(lower) !== undefined) return ABSENT;
-    const inLowerCase = view.peek(lower);
-    const app = view.appNamed(name);
-    if (app === undefined) return { kind: "pending", app: lower };
-    const seen = app === lower ? inLowerCase : view.peek(app);
+    const usual = view.needFor(rules);
+    const need = usual === "endpoints" && typeof scope !== "string" && scope.region === ownRegion ? "own" : usual;
+    const inLowerCase = view.peek(lower, need);
+    const app = view.appNamed(name, need);
+    if (app === undefined) return { kind: "pending", app: lower, need };
+    const seen = app === lower ? inLowerCase : view.peek(app, need);
     this.grounds.push(...new Set([inLowerCase, seen]));
     const spellings = (inLowerCase.names?.others?.length ?? 0) + Math.min(1, inLowerCase.placement.regions.length);
     this.dependsOnCase ||= inLowerCase.isPending || spellings > 1 || (spellings === 0 && app !== lower);
-    const places = placesOf(seen, scope, this.#options.rules);
-    if (seen.isPending && !this.#isOwn(places, scope)) return { kind: "pending", app };
+    const places = placesOf(seen, scope, rules);
+    if (seen.isPending && !this.#isOwn(places, scope)) return { kind: "pending", app, need };
     if (places.length > 0) return { kind: "exists", places };
     const meaning = this.#withoutEndpoints(seen, scope);
     return meaning === ABSENT && inLowerCase.names?.isAbove === true ? EMPTY : meaning;

@@ -115,7 +115,7 @@ export class Responder {
       return answers.length > 0 ? { code: CODE.NOERROR, answers } : this.#zone.negative(query, CODE.NOERROR);
     }
     const { meaning, grounds, dependsOnCase } = new Reading(labels, { view, rules: config.rules, ownRegion });
-    if (meaning.kind === "pending") return (again) => view.settled(meaning.app, again);
+    if (meaning.kind === "pending") return (again) => view.settled(meaning.app, again, meaning.need);
     if (meaning.kind === "unknown") return { code: CODE.SERVFAIL };
     if (meaning.kind === "absent") return this.#zone.negative(query, CODE.NXDOMAIN);
     const app = grounds.findLast(({ placement }) => placement.regions.length > 0)?.placement.app ?? "";

@@ -1,7 +1,7 @@
 /** The answer to Prometheus' `http_sd`. Prometheus keeps its last list after an error, so an error is safer than a short list. */
 import { AppError } from "@patina/base";
-import { type Catalog, defaultCatalogLimits, metaOf, scalarsOf, tagsOf } from "@patina/view";
-import { formatAddress, isRanked, type ListedMachine } from "@patina/endpoints";
+import { type Catalog, defaultCatalogLimits } from "@patina/view";
+import { formatAddress, isRanked, type ListedMachine, metaOf, scalarsOf, tagsOf } from "@patina/endpoints";
 
 export interface TargetQuery {
   /** All, if empty. */

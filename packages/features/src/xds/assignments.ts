@@ -1,7 +1,7 @@
 /** Follows the apps that clients subscribe to. Each update is encoded once for all clients of a region. */
 import { AppError, asAppError, Shares } from "@patina/base";
 import type { EndpointRules } from "@patina/endpoints";
-import { type Cancel, type Clock, RestingApps, type View } from "@patina/view";
+import { type Cancel, type Clock, RestingApps, type Seen, type View } from "@patina/view";
 import { HostNames } from "../host-names.js";
 import { localitiesOf, Returns } from "./localities.js";
 import { encodeAssignment } from "./messages.js";
@@ -42,6 +42,8 @@ interface Followed {
   readonly returns: Returns;
   /** The last known list, which outlasts the result `unknown`. */
   bytes: Uint8Array | undefined;
+  /** The state that `bytes` were made of. The view keeps it while only other columns change. */
+  seen: Seen | undefined;
   hostNames: ReadonlySet<string>;
   names: "known" | "awaited" | "overdue";
   /** `WARMING_MS` have passed. */
@@ -118,7 +120,7 @@ export class Assignments {
         hint: "The list comes when there is room. Or ask another agent.",
       });
     }
-    const unwatch = view.watch(app, () => this.#outdate(followed));
+    const unwatch = view.watch(app, () => this.#lookAgain(followed), "endpoints");
     const cancel = clock.after(WARMING_MS, () => {
       followed.isWarm = true;
       this.#outdate(followed);
@@ -130,6 +132,7 @@ export class Assignments {
       listeners: new Set(),
       ends: [unwatch, cancel],
       names: "known",
+      seen: undefined,
       cancelRetry: undefined,
       returns: new Returns(),
       ...state,
@@ -139,6 +142,11 @@ export class Assignments {
   }
 
   #outdate(followed: Followed): void {
+    followed.seen = undefined;
+    this.#lookAgain(followed);
+  }
+
+  #lookAgain(followed: Followed): void {
     const { app } = followed;
     this.#outdated.set(app, (this.#outdated.get(app) ?? new Set<Followed>()).add(followed));
     this.#changed.add(app);
@@ -170,8 +178,9 @@ export class Assignments {
   #update(followed: Followed): void {
     const { view, rules } = this.#parts;
     const { app, near } = followed;
-    const { placement, isPending } = view.peek(app);
-    if (isPending) return;
+    const seen = view.peek(app, "endpoints");
+    const { placement, isPending } = seen;
+    if (isPending || seen === followed.seen) return;
     const hostNames = new Set<string>();
     const addressesOf = (name: string): readonly string[] => {
       hostNames.add(name);
@@ -184,6 +193,7 @@ export class Assignments {
     if (followed.bytes === undefined || Buffer.compare(bytes, followed.bytes) !== 0) followed.bytes = bytes;
     followed.isTrusted ||=
       followed.isWarm || (placement.complete && placement.regions.every(({ grade }) => grade === "live"));
+    followed.seen = seen;
     for (const listener of followed.listeners) listener();
   }
 

@@ -32,7 +32,7 @@ async function serve(apps: readonly string[], parts: Partial<AssignmentParts> = 
   onTestFinished(region.close);
   for (const [at, app] of apps.entries()) region.place(app, [{ id: at, address: `10.0.0.${at}:80` }]);
   const { view } = region.router;
-  const found = (): unknown[] => apps.map((app) => view.peek(app).placement.endpoints?.length);
+  const found = (): unknown[] => apps.map((app) => view.peek(app, "endpoints").endpoints()?.length);
   await expect.poll(found, { timeout: 20_000 }).toEqual(apps.map(() => 1));
   const assignments = new Assignments({ view, rules, clock, onFault: () => undefined, ...parts });
   onTestFinished(() => assignments.close());

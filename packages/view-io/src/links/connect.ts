@@ -1,7 +1,8 @@
 /** Opens the connections of links: a WebSocket, or polling if the agent has none to offer. */
+import type { Socket } from "node:net";
 import { socketOptions } from "@patina/api";
 import { messageOf } from "@patina/base";
-import type { Channel, ChannelEvents, Connect, FleetPart, LinkReply, LinkRequest, RegionPart } from "@patina/view";
+import type { Channel, ChannelEvents, Connect, FleetPart, WireReply, LinkRequest, RegionPart } from "@patina/view";
 import { WebSocket } from "ws";
 import { Frames } from "./frames.js";
 import { LINK_PATH } from "./link-socket.js";
@@ -10,7 +11,7 @@ import { polledRegion, polledRouter } from "./released-routes.js";
 
 /** An agent of an earlier release has no such route, and a full one takes no further socket. */
 const POLLED_STATUSES: ReadonlySet<number> = new Set([404, 429]);
-/** One app in all its regions. */
+/** An agent of 0.2.0 sends one app in all its regions as one message. */
 const MESSAGE_BYTES_MAX = 256 << 20;
 
 export const connectToRegions: Connect<RegionPart> = (api, events) => new SocketChannel(api, events, polledRegion);
@@ -54,7 +55,11 @@ class SocketChannel<Part> implements Channel {
     socket.on("error", (error) => this.#fail(`it does not answer: ${error.message}`));
     socket.on("close", () => this.#fail("it closed the connection"));
     socket.on("message", (data: Buffer) => this.#onMessage(data.toString()));
+    let connection: Socket | undefined;
+    socket.on("upgrade", (response) => (connection = response.socket));
     socket.on("open", () => {
+      // An agent of 0.2.0 sends a large app as one message, which may take many seconds.
+      connection?.on("data", () => (this.#isClosed ? undefined : this.#events.onBytes()));
       const frames = new Frames((text) => socket.send(text));
       this.#use((request) => frames.add(JSON.stringify(request)));
     });
@@ -75,9 +80,9 @@ class SocketChannel<Part> implements Channel {
   }
 
   #onMessage(text: string): void {
-    let replies: LinkReply<Part>[];
+    let replies: WireReply<Part>[];
     try {
-      replies = JSON.parse(`[${text.replaceAll("\n", ",")}]`) as LinkReply<Part>[];
+      replies = JSON.parse(`[${text.replaceAll("\n", ",")}]`) as WireReply<Part>[];
     } catch {
       return this.#fail("it sent text that is not JSON");
     }

@@ -47,13 +47,14 @@ export class PollingChannel<Part> implements Channel {
   }
 
   send(request: LinkRequest): void {
+    // It sends whole rows, and no marks. So it has no use for the other requests.
     if ("ask" in request) this.#guard(this.#answer(request));
     else if ("follow" in request) {
       this.#followed.set(request.follow, { readMs: monotonicMs(), text: undefined });
       this.#guard(this.#polling(async () => this.#poll(request.follow)));
     } else if ("drop" in request) this.#followed.delete(request.drop);
     else if ("all" in request) this.#followAll(request.all);
-    else this.#without = request.without;
+    else if ("without" in request) this.#without = request.without;
   }
 
   close(): void {

@@ -2,7 +2,15 @@
 import { type Port, serveApi } from "@patina/api";
 import { defaultRouterConfig, Fib, type InstanceRow, NOTHING_OFF } from "@patina/placement";
 import { systemNow } from "@patina/system";
-import { defaultLinkConfig, defaultViewConfig, Feed, type Router, startRouter } from "@patina/view";
+import {
+  type AppReply,
+  defaultLinkConfig,
+  defaultViewConfig,
+  Feed,
+  type RegionPart,
+  type Router,
+  startRouter,
+} from "@patina/view";
 import { Hono } from "hono";
 import { connectToRegions } from "../links/connect.js";
 import { LINK_PATH, linkSocket } from "../links/link-socket.js";
@@ -18,11 +26,10 @@ export interface ServedRegion {
 
 export async function serveRegion(): Promise<ServedRegion> {
   const [fib, byApp] = [new Fib(), new Map<string, readonly InstanceRow[]>()];
-  const replyOf = (app: string): string =>
-    JSON.stringify({
-      app,
-      part: { generation: 1, class: byApp.has(app) ? "serving" : null, machines: byApp.get(app) ?? [] },
-    });
+  const replyOf = (app: string): AppReply<RegionPart> => ({
+    app,
+    part: { generation: 1, class: byApp.has(app) ? "serving" : null, machines: byApp.get(app) ?? [] },
+  });
   const feed = new Feed({
     clock,
     appsMax: Infinity,

@@ -1,5 +1,6 @@
 /** A router's link to a region whose agents freeze, fail, lag and are replaced. */
 import { must } from "@patina/base";
+import { withEndpoints } from "@patina/placement";
 import { beforeEach, expect, test } from "vitest";
 import { defaultLinkConfig } from "../config.js";
 import type { Router } from "../router/router.js";
@@ -82,7 +83,11 @@ test("the last of five agents is found while the others are frozen", async () =>
 test("a silent region keeps its machines with their age for ten minutes, and is live again when it answers", async () => {
   fleet.set("frozen", ...ALL);
   await fleet.clock.run(60_000);
-  expect(web().placement).toMatchObject({ complete: false, regions: [{ source: "kept" }], endpoints: [{ id: "a" }] });
+  expect(withEndpoints(web().placement)).toMatchObject({
+    complete: false,
+    regions: [{ source: "kept" }],
+    endpoints: [{ id: "a" }],
+  });
   expect(web().ageMs(fleet.clock.monotonicMs())).toBeGreaterThan(59_000);
   await fleet.clock.run(541_000);
   expect([web().placement.regions[0]?.source, idsOf(web())]).toEqual(["index", undefined]);

@@ -9,17 +9,20 @@
 import type { Contact } from "@patina/endpoints";
 import type { Cancel, Clock } from "../clock.js";
 import type { LinkConfig } from "../config.js";
+import type { Columns } from "../wire/parts.js";
 import { ContactWatch } from "./contact.js";
 import { Latency } from "./latency.js";
-import type { Answer, AppReply, Connect, KnownPlace, LinkReply } from "./messages.js";
-import { type Held, Mirror, type MirrorOptions } from "./mirror.js";
+import type { Answer, Connect, KnownPlace, LinkReply, LinkRequest } from "../wire/messages.js";
+import { type Held, type Kept, Mirror, type MirrorOptions } from "./mirror.js";
 import { Peer, type PeerEvents } from "./peer.js";
-import { type Caller, Round, type Told } from "./round.js";
+import { type Caller, Round, type Told, toldBy } from "./round.js";
 
-export interface LinkOptions<Part> extends Omit<MirrorOptions<Part>, "resumingMax"> {
+export interface LinkOptions<Part> extends Omit<MirrorOptions<Part>, "resumingMax" | "tellAll"> {
   readonly clock: Clock;
   readonly config: LinkConfig;
   readonly connect: Connect<Part>;
+  /** Of short records. */
+  readonly columns: Columns;
   /** The cluster's agents, the preferred one first. */
   readonly agents: () => readonly string[];
   /** An agent of an earlier generation has been replaced, and is not believed. */
@@ -36,6 +39,7 @@ export interface LinkOptions<Part> extends Omit<MirrorOptions<Part>, "resumingMa
 /** The part of a question's deadline that an agent may spend waiting for a write. */
 const WAIT_SHARE = 0.8;
 const SILENT = "it does not answer";
+const OUTDONE = "another agent answers better";
 
 export class Link<Part> {
   readonly mirror: Mirror<Part>;
@@ -47,9 +51,17 @@ export class Link<Part> {
   readonly #listeners = new Set<() => void>();
   readonly #events: PeerEvents<Part> = {
     onReply: (peer, reply) => this.#onReply(peer, reply),
+    onLife: (peer) => (peer.heardMs = this.#options.clock.monotonicMs()),
     onClosed: (peer, reason) => this.#fail(peer, reason),
   };
+  readonly #connect: Connect<Part> = (api, events) => {
+    const channel = this.#options.connect(api, events);
+    channel.send({ columns: [...this.#options.columns] });
+    return channel;
+  };
   #primary: Peer<Part> | undefined;
+  /** The primary before this one, which fell silent. It may only have paused, and stays until its successor has sent every app. */
+  #former: Peer<Part> | undefined;
   #callers: Caller<Part>[] = [];
   #asked = 0;
   #cancelPing: Cancel | undefined;
@@ -64,7 +76,8 @@ export class Link<Part> {
   constructor(options: LinkOptions<Part>) {
     this.#options = options;
     this.#contact = options.judgesContact === true ? new ContactWatch(options.config) : undefined;
-    this.mirror = new Mirror({ ...options, resumingMax: options.config.resumingMax });
+    const tellAll = (request: LinkRequest): void => [this.#primary, this.#former].forEach((it) => it?.send(request));
+    this.mirror = new Mirror({ ...options, tellAll, resumingMax: options.config.resumingMax });
   }
 
   /** Why no agent answers; undefined while one does, and before the first question. */
@@ -102,8 +115,10 @@ export class Link<Part> {
     return this.#inOrder().map(({ api }) => api);
   }
 
-  follow(app: string, kept?: Parameters<Mirror<Part>["follow"]>[2]): void {
-    this.mirror.follow(app, this.#options.clock.monotonicMs(), kept);
+  /** It costs nothing if the app is followed in this form. */
+  follow(app: string, wantsRows: boolean, kept?: Kept<Part>): void {
+    if (this.mirror.follows(app, wantsRows)) return;
+    this.mirror.follow(app, wantsRows, this.#options.clock.monotonicMs(), kept);
     this.wake();
     // The agents may be back, and a refusal takes no time.
     if (kept === undefined && this.#failure !== undefined && !this.#isSilent)
@@ -178,6 +193,8 @@ export class Link<Part> {
       const isDead = peer.owesMs(nowMs) > config.closeAfterMs && nowMs - peer.heardMs > config.closeAfterMs;
       if (isDead) this.#fail(peer, SILENT);
     }
+    if (this.mirror.hasResumed) this.#setFormer(undefined);
+    this.mirror.retry(nowMs);
     this.#isIdle = !this.mirror.isInUse && this.#rounds.size === 0 && this.#callers.length === 0;
     const pauseMs = this.#isIdle ? config.idlePingEveryMs : config.pingEveryMs;
     if (pauseMs === undefined) return this.#rest();
@@ -201,7 +218,7 @@ export class Link<Part> {
   #rest(): void {
     for (const peer of this.#peers.values()) peer.close();
     this.#setPrimary(undefined);
-    this.#failure = undefined;
+    [this.#former, this.#failure] = [undefined, undefined];
   }
 
   #begin(round: Round<Part>): void {
@@ -235,7 +252,7 @@ export class Link<Part> {
   }
 
   #askNext(round: Round<Part>): void {
-    const { clock, config, connect, mayHedge } = this.#options;
+    const { clock, config, mayHedge } = this.#options;
     const nowMs = clock.monotonicMs();
     const untried = round.tried.size < config.attemptsMax ? this.#inOrder().filter((it) => !round.tried.has(it)) : [];
     const peer = untried.find((it) => it.mayBeAsked(nowMs, round.callers.length > 0, config));
@@ -248,7 +265,7 @@ export class Link<Part> {
     const isLate = peer.owesMs(nowMs) > hedgeMs && nowMs - peer.heardMs > hedgeMs;
     round.tried.add(peer);
     round.open.add(peer);
-    peer.open(connect, this.#events);
+    peer.open(this.#connect, this.#events);
     peer.ask(round.question, nowMs);
     round.cancelHedge?.();
     // Without hedging, the link's own questions still find out that an agent is silent.
@@ -264,8 +281,9 @@ export class Link<Part> {
   }
 
   #onReply(peer: Peer<Part>, reply: LinkReply<Part>): void {
-    const nowMs = (peer.heardMs = this.#options.clock.monotonicMs());
+    const nowMs = peer.heardMs;
     if ("answered" in reply) return this.#onAnswer(peer, reply, nowMs);
+    if (peer === this.#former && "app" in reply) return this.mirror.takeMeanwhile(reply, nowMs);
     if (peer !== this.#primary) return;
     if ("app" in reply) {
       this.#options.onUpdate?.();
@@ -315,20 +333,30 @@ export class Link<Part> {
     return silentMs <= patienceMs;
   }
 
-  #trust(peer: Peer<Part>, { lag_ms: lagMs, recent = [] }: Answer<Part>, sentMs: number): void {
-    if (peer !== this.#primary) {
-      const former = this.#primary;
-      this.#setPrimary(peer);
-      // Closing ends its followed apps.
-      if (former !== undefined)
-        this.#fail(former, former.isBehind ? "it has not caught up" : "another agent answers better");
-      if (this.mirror.isResuming) this.#pingAfter(0);
-    }
-    this.mirror.hurry(recent);
-    this.mirror.currentAtMs = Math.max(this.mirror.currentAtMs, sentMs - lagMs);
+  #trust(peer: Peer<Part>, answer: Answer<Part>, sentMs: number): void {
+    if (peer !== this.#primary) this.#turnTo(peer);
+    this.mirror.hurry(answer.recent ?? []);
+    this.mirror.confirm(sentMs, answer);
     const hadFailed = this.#failure !== undefined;
     this.#failure = undefined;
     if (this.#judgeContact() || hadFailed) this.#tell();
+  }
+
+  #turnTo(peer: Peer<Part>): void {
+    const left = this.#primary;
+    if (peer === this.#former) this.#former = undefined;
+    this.#setPrimary(peer);
+    // The end of an earlier loading would pass for that of the next one, if the link came back to this agent.
+    if (left?.isBehind === false && left.unreached === 0 && !left.isLoading) this.#setFormer(left);
+    else if (left !== undefined) this.#fail(left, left.isBehind ? "it has not caught up" : OUTDONE);
+    if (this.mirror.isResuming) this.#pingAfter(0);
+  }
+
+  /** Closing an agent ends its followed apps. */
+  #setFormer(peer: Peer<Part> | undefined): void {
+    if (this.#former !== undefined) this.#fail(this.#former, OUTDONE);
+    this.#former = peer;
+    if (peer !== undefined) peer.failedMs = this.#options.clock.monotonicMs();
   }
 
   /** Returns whether the verdict has changed. An agent that lacks its region's rows, or most of its members, does not speak for it. */
@@ -348,6 +376,7 @@ export class Link<Part> {
 
   #fail(peer: Peer<Part>, reason: string): void {
     peer.fail(reason, this.#options.clock.monotonicMs());
+    if (peer === this.#former) this.#former = undefined;
     if (peer === this.#primary) {
       this.#setPrimary(undefined);
       this.#pingAfter(0);
@@ -356,14 +385,7 @@ export class Link<Part> {
   }
 
   #deliver(round: Round<Part>, peer: Peer<Part>, answer: Answer<Part>): void {
-    const sent = new Map(answer.apps?.map((reply) => [reply.app, reply]));
-    const replyOf = (app: string): AppReply<Part> | undefined => {
-      const held = peer === this.#primary ? this.mirror.get(app) : undefined;
-      if (sent.has(app) || held === undefined) return sent.get(app);
-      return held.failure === undefined && held.part ? { app, part: held.part } : { app, failure: held.failure ?? "" };
-    };
-    const { api } = peer;
-    this.#end(round, (app) => ({ api, reply: app === undefined ? app : replyOf(app), waited: answer.waited }));
+    this.#end(round, toldBy(peer.api, answer, peer === this.#primary ? this.mirror : undefined));
   }
 
   #giveUp(round: Round<Part>): void {

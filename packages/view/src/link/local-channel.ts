@@ -1,7 +1,7 @@
 /** Connects a link to a feed of the same process. */
 import type { Clock } from "../clock.js";
-import type { Feed } from "./feed.js";
-import type { Connect, LinkReply } from "./messages.js";
+import type { Feed } from "../feed/feed.js";
+import type { Connect, WireReply } from "../wire/messages.js";
 
 export function connectLocally<Part>(feed: Feed, clock: Clock): Connect<Part> {
   return (_api, events) => {
@@ -15,7 +15,7 @@ export function connectLocally<Part>(feed: Feed, clock: Clock): Connect<Part> {
       });
     };
     const reader = feed.open({
-      send: (line) => later(() => events.onReply(JSON.parse(line) as LinkReply<Part>)),
+      send: (line) => later(() => events.onReply(JSON.parse(line) as WireReply<Part>)),
       isFull: () => false,
       end: () => later(() => events.onClosed("its agent ended the connection")),
     });

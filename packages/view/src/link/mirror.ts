@@ -2,7 +2,7 @@
  * The followed apps of one link, as its agent has sent them. When the link moves to another agent, they stay with their age until that
  * agent has sent them again.
  */
-import type { AppReply, LinkRequest } from "./messages.js";
+import type { AgentStatus, AppReply, LinkRequest } from "../wire/messages.js";
 
 export interface Held<Part> {
   /** Undefined until the first word. */
@@ -13,9 +13,16 @@ export interface Held<Part> {
   staleSinceMs: number | undefined;
   /** When it was asked for, or when its last part arrived. */
   atMs: number;
+  /** Replaces the link's `currentAtMs` while the agent calls this app late. */
+  lateSinceMs: number | undefined;
   /** False for an app that is only here because all are followed. */
   isFollowed: boolean;
+  /** Since when whole rows are wanted; undefined while short records do. */
+  rowsSinceMs: number | undefined;
 }
+
+/** A part from an earlier process. */
+export type Kept<Part> = Pick<Held<Part>, "part" | "staleSinceMs" | "atMs">;
 
 export interface Before<Part> {
   readonly part: Part;
@@ -27,11 +34,19 @@ export interface Before<Part> {
 
 export interface MirrorOptions<Part> {
   readonly resumingMax: number;
+  /** Sends to every agent that follows apps for this link, also to one that it is leaving. */
+  readonly tellAll: (request: LinkRequest) => void;
   /** Its machines. A part that is undefined here is not worth keeping for `all`. */
   readonly sizeOf: (part: Part) => number | undefined;
   /** Combines a new part with the one before. By default it replaces that. */
   readonly merge?: (next: Part, before: Before<Part>) => Part;
 }
+
+/** A failed app is requested again after a pause that doubles. */
+const RETRY_MIN_MS = 1000;
+const RETRY_MAX_MS = 16_000;
+/** So few apps that have not arrived from a new agent are probably large. They are late by themselves, and do not age the others. */
+const STRAGGLERS_MAX = 16;
 
 export class Mirror<Part> {
   readonly #options: MirrorOptions<Part>;
@@ -41,6 +56,9 @@ export class Mirror<Part> {
   /** Followed apps that the present agent has not been told of, and those that it has not sent yet. */
   #unsent: string[] = [];
   readonly #resuming = new Set<string>();
+  readonly #failed = new Map<string, { readonly atMs: number; readonly pauseMs: number }>();
+  /** Apps with `lateSinceMs`. */
+  #late: readonly string[] = [];
   /** When the apps that the present agent has not sent yet were last known to be current. */
   #leftAtMs: number | undefined;
   #isAll = false;
@@ -63,9 +81,42 @@ export class Mirror<Part> {
     return this.#unsent.length > 0;
   }
 
-  /** Like `currentAtMs`, but also true for the apps that have not arrived again since the link changed its agent. */
+  /** The present agent has sent every followed app. */
+  get hasResumed(): boolean {
+    return this.#leftAtMs === undefined;
+  }
+
+  /** Like `currentAtMs`, but also true for the apps that have not arrived again since the link changed its agent. `lateApps` are exempt. */
   get allCurrentAtMs(): number {
-    return this.#leftAtMs ?? this.currentAtMs;
+    return this.#hasFewStragglers ? this.currentAtMs : (this.#leftAtMs ?? this.currentAtMs);
+  }
+
+  get #hasFewStragglers(): boolean {
+    return this.#send !== undefined && this.#unsent.length === 0 && this.#resuming.size <= STRAGGLERS_MAX;
+  }
+
+  /** Apps that are older than the others, with the time at which they were current. */
+  lateApps(): (readonly [string, number])[] {
+    return [...new Set([...this.#late, ...(this.#hasFewStragglers ? this.#resuming : [])])].flatMap((app) => {
+      const held = this.#held.get(app);
+      return held?.part === undefined ? [] : [[app, this.currentAtOf(held)] as const];
+    });
+  }
+
+  currentAtOf({ staleSinceMs, lateSinceMs }: Readonly<Held<Part>>): number {
+    return staleSinceMs ?? lateSinceMs ?? this.currentAtMs;
+  }
+
+  /** The present agent has answered a question of this time. */
+  confirm(sentMs: number, { lag_ms: lagMs, late = [] }: AgentStatus): void {
+    this.currentAtMs = Math.max(this.currentAtMs, sentMs - lagMs);
+    if (this.#late.length + late.length === 0) return;
+    const lags = new Map(late);
+    for (const app of [...this.#late, ...lags.keys()]) {
+      const [held, ms] = [this.#held.get(app), lags.get(app)];
+      if (held !== undefined) held.lateSinceMs = ms === undefined ? undefined : sentMs - ms;
+    }
+    this.#late = [...lags.keys()];
   }
 
   get(app: string): Readonly<Held<Part>> | undefined {
@@ -77,8 +128,8 @@ export class Mirror<Part> {
   }
 
   /** An upper bound. */
-  ageMs({ staleSinceMs }: Readonly<Held<Part>>, nowMs: number): number {
-    return Math.max(1, Math.ceil(nowMs - (staleSinceMs ?? this.currentAtMs)));
+  ageMs(held: Readonly<Held<Part>>, nowMs: number): number {
+    return Math.max(1, Math.ceil(nowMs - this.currentAtOf(held)));
   }
 
   onChanged(listener: (app: string) => void): void {
@@ -89,20 +140,25 @@ export class Mirror<Part> {
     for (const listener of this.#listeners) listener(app);
   }
 
-  /** `kept` is a part from an earlier process. */
-  follow(app: string, nowMs: number, kept?: Pick<Held<Part>, "part" | "staleSinceMs" | "atMs">): void {
+  follows(app: string, wantsRows: boolean): boolean {
+    const held = this.#held.get(app);
+    return held?.isFollowed === true && (held.rowsSinceMs !== undefined) === wantsRows;
+  }
+
+  /** Also changes between rows and short records. The present part stays until the other form has arrived. */
+  follow(app: string, wantsRows: boolean, nowMs: number, kept?: Kept<Part>): void {
     const held = this.#held.get(app) ?? this.#add(app, nowMs);
-    if (held.isFollowed) return;
-    held.isFollowed = true;
+    [held.isFollowed, held.rowsSinceMs] = [true, wantsRows ? nowMs : undefined];
     if (kept !== undefined) this.#put(Object.assign(held, { ...kept, part: undefined }), kept.part);
-    this.#send?.({ follow: app });
+    this.#sendFollow(app);
   }
 
   drop(app: string): void {
     const held = this.#held.get(app);
     if (held?.isFollowed !== true) return;
     held.isFollowed = false;
-    this.#send?.({ drop: app });
+    this.#failed.delete(app);
+    this.#options.tellAll({ drop: app });
     this.#forgetUnlessWanted(app, held);
     if (this.#resuming.delete(app)) this.#resume();
   }
@@ -110,7 +166,8 @@ export class Mirror<Part> {
   followAll(isAll: boolean): void {
     if (isAll === this.#isAll) return;
     [this.#isAll, this.isWhole] = [isAll, false];
-    this.#send?.({ all: isAll });
+    if (isAll) this.#send?.({ all: true });
+    else this.#options.tellAll({ all: false });
     for (const [app, held] of this.#held) this.#forgetUnlessWanted(app, held);
   }
 
@@ -131,12 +188,21 @@ export class Mirror<Part> {
     }
   }
 
+  /** Requests the apps again whose failure is old enough. A full agent sends nothing by itself once it has room. */
+  retry(nowMs: number): void {
+    for (const [app, { atMs, pauseMs }] of this.#failed) {
+      if (nowMs < atMs + pauseMs) continue;
+      this.#failed.set(app, { atMs: nowMs, pauseMs: Math.min(RETRY_MAX_MS, 2 * pauseMs) });
+      this.#sendFollow(app);
+    }
+  }
+
   detach(): void {
     this.#leftAtMs ??= this.currentAtMs;
     this.#send = undefined;
     this.#unsent = [];
     this.#resuming.clear();
-    for (const held of this.#held.values()) if (held.part !== undefined) held.staleSinceMs ??= this.currentAtMs;
+    for (const held of this.#held.values()) if (held.part !== undefined) held.staleSinceMs = this.currentAtOf(held);
   }
 
   take({ app, part, failure }: AppReply<Part>, nowMs: number): void {
@@ -145,15 +211,30 @@ export class Mirror<Part> {
     if (held === undefined) return; // It was dropped meanwhile.
     if (part === undefined) {
       held.failure = failure ?? "its agent sent no state";
-      if (held.part !== undefined) held.staleSinceMs ??= this.currentAtMs;
+      if (held.part !== undefined) held.staleSinceMs = this.currentAtOf(held);
+      if (held.isFollowed && !this.#failed.has(app)) this.#failed.set(app, { atMs: nowMs, pauseMs: RETRY_MIN_MS });
     } else {
-      const ages = { ageMs: this.ageMs(held, nowMs), heldMs: nowMs - held.atMs };
-      const before = held.part && { part: held.part, ...ages, isOfSameAgent: held.staleSinceMs === undefined };
-      this.#put(held, (before && this.#options.merge?.(part, before)) ?? part);
-      [held.failure, held.staleSinceMs, held.atMs] = [undefined, undefined, nowMs];
+      this.#replace(held, part, nowMs);
+      [held.failure, held.staleSinceMs] = [undefined, undefined];
+      this.#failed.delete(app);
     }
     this.#forgetUnlessWanted(app, held);
     this.tell(app);
+  }
+
+  /** From the agent that the link is leaving. It counts until the present one has sent the app, and proves no age. */
+  takeMeanwhile({ app, part }: AppReply<Part>, nowMs: number): void {
+    const held = this.#held.get(app);
+    if (part === undefined || held?.isFollowed !== true || held.staleSinceMs === undefined) return;
+    this.#replace(held, part, nowMs);
+    this.tell(app);
+  }
+
+  #replace(held: Held<Part>, part: Part, nowMs: number): void {
+    const ages = { ageMs: this.ageMs(held, nowMs), heldMs: nowMs - held.atMs };
+    const before = held.part && { part: held.part, ...ages, isOfSameAgent: held.staleSinceMs === undefined };
+    this.#put(held, (before && this.#options.merge?.(part, before)) ?? part);
+    held.atMs = nowMs;
   }
 
   /** The agent has sent all its apps, so the others are gone. */
@@ -169,7 +250,15 @@ export class Mirror<Part> {
   }
 
   #add(app: string, nowMs: number): Held<Part> {
-    const held = { part: undefined, failure: undefined, staleSinceMs: undefined, atMs: nowMs, isFollowed: false };
+    const held: Held<Part> = {
+      part: undefined,
+      failure: undefined,
+      staleSinceMs: undefined,
+      lateSinceMs: undefined,
+      atMs: nowMs,
+      isFollowed: false,
+      rowsSinceMs: undefined,
+    };
     this.#held.set(app, held);
     return held;
   }
@@ -200,6 +289,10 @@ export class Mirror<Part> {
 
   #request(app: string): void {
     this.#resuming.add(app);
-    this.#send?.({ follow: app });
+    this.#sendFollow(app);
+  }
+
+  #sendFollow(app: string): void {
+    this.#send?.(this.#held.get(app)?.rowsSinceMs === undefined ? { follow: app } : { follow: app, rows: true });
   }
 }

@@ -1,9 +1,13 @@
 /** One agent at the other end of a link: its connection, the questions that it owes, and its last failure. */
+import { messageOf } from "@patina/base";
 import type { LinkConfig } from "../config.js";
-import type { AgentStatus, Channel, Connect, LinkReply, LinkRequest, Question } from "./messages.js";
+import type { AgentStatus, Channel, Connect, LinkReply, LinkRequest, Question, WireReply } from "../wire/messages.js";
+import { Receiver } from "./receiver.js";
 
 export interface PeerEvents<Part> {
   onReply(peer: Peer<Part>, reply: LinkReply<Part>): void;
+  /** Any byte shows that the agent and the way to it work. */
+  onLife(peer: Peer<Part>): void;
   onClosed(peer: Peer<Part>, reason: string): void;
 }
 
@@ -21,6 +25,8 @@ export class Peer<Part> {
   failedMs = -Infinity;
   failure = "not asked yet";
   isBehind = false;
+  /** It was asked for all apps, and has not sent them all. */
+  isLoading = false;
   /** As its last answer said, and since when that has been more than 0. */
   unreached = 0;
   cutOffSinceMs = Infinity;
@@ -45,13 +51,31 @@ export class Peer<Part> {
   }
 
   open(connect: Connect<Part>, events: PeerEvents<Part>): void {
-    this.#channel ??= connect(this.api, {
-      onReply: (reply) => events.onReply(this, reply),
+    if (this.#channel !== undefined) return;
+    const receiver = new Receiver<Part>();
+    this.#channel = connect(this.api, {
+      onReply: (reply) => this.#onReply(reply, receiver, events),
+      onBytes: () => events.onLife(this),
       onClosed: (reason) => events.onClosed(this, reason),
     });
   }
 
+  #onReply(sent: WireReply<Part>, receiver: Receiver<Part>, events: PeerEvents<Part>): void {
+    events.onLife(this);
+    if ("mark" in sent) return this.send({ got: sent.mark });
+    let reply: LinkReply<Part> | undefined;
+    try {
+      reply = receiver.take(sent);
+    } catch (thrown) {
+      return events.onClosed(this, `it sent a reply that makes no sense: ${messageOf(thrown)}`);
+    }
+    if (reply === undefined) return;
+    if ("whole" in reply) this.isLoading = false;
+    events.onReply(this, reply);
+  }
+
   send(request: LinkRequest): void {
+    if ("all" in request) this.isLoading = request.all;
     this.#channel?.send(request);
   }
 
@@ -87,7 +111,7 @@ export class Peer<Part> {
   close(): void {
     this.#channel?.close();
     this.#channel = undefined;
-    this.#hasAnswered = false;
+    [this.#hasAnswered, this.isLoading] = [false, false];
     this.#sentMs.clear();
   }
 }

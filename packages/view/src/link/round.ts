@@ -1,10 +1,17 @@
 /** One question of a link on its way through the agents. All callers of one moment share it. */
 import type { Cancel } from "../clock.js";
-import type { Answer, AppReply, Question } from "./messages.js";
+import type { Answer, AppReply, Question } from "../wire/messages.js";
+import type { Mirror } from "./mirror.js";
 import type { Peer } from "./peer.js";
 
 export type Told<Part> =
-  | { readonly api: string; readonly reply: AppReply<Part> | undefined; readonly waited: boolean | undefined }
+  /** `isOwed`: the agent works, but the app's latest state is still on its way. */
+  | {
+      readonly api: string;
+      readonly reply: AppReply<Part> | undefined;
+      readonly waited: boolean | undefined;
+      readonly isOwed: boolean;
+    }
   | { readonly api?: undefined; readonly failure: string };
 
 export interface Caller<Part> {
@@ -42,4 +49,20 @@ export class Round<Part> {
     this.cancelHedge?.();
     this.cancelDeadline?.();
   }
+}
+
+/** What an answer tells each caller. `mirror` has the apps that its agent has sent before it, if that is the link's primary. */
+export function toldBy<Part>(api: string, answer: Answer<Part>, mirror: Mirror<Part> | undefined) {
+  const { apps = [], owed = [], waited } = answer;
+  const sent = new Map(apps.map((reply) => [reply.app, reply]));
+  const replyOf = (app: string): AppReply<Part> | undefined => {
+    const held = mirror?.get(app);
+    if (sent.has(app) || held === undefined) return sent.get(app);
+    return held.failure === undefined && held.part ? { app, part: held.part } : { app, failure: held.failure ?? "" };
+  };
+  return (app: string | undefined): Told<Part> => {
+    if (app === undefined) return { api, reply: undefined, waited, isOwed: false };
+    const reply = owed.includes(app) ? undefined : replyOf(app);
+    return { api, reply, waited, isOwed: reply === undefined };
+  };
 }

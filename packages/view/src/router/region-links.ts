@@ -11,7 +11,8 @@ import {
 import type { Cancel, Clock } from "../clock.js";
 import type { LinkConfig } from "../config.js";
 import { Link } from "../link/link.js";
-import type { Connect, RegionPart } from "../link/messages.js";
+import type { Connect, RegionPart } from "../wire/messages.js";
+import { type Columns, columnsOf } from "../wire/parts.js";
 import { type RegionLink, sizeOfRegionPart } from "../sources/region-answers.js";
 
 export interface RegionLinksOptions {
@@ -44,9 +45,12 @@ export class RegionLinks {
   #cancelLook: Cancel | undefined;
   /** Grows whenever a plan may come out differently, although the app's routes are the same. */
   edition = 0;
+  /** Of the short records that regions send. */
+  readonly columns: Columns;
 
   constructor(options: RegionLinksOptions) {
     this.#options = options;
+    this.columns = columnsOf(options.config.endpointRules);
   }
 
   /** The map, with the links' round trips and verdicts. */
@@ -138,6 +142,7 @@ export class RegionLinks {
       config,
       connect,
       onUpdate,
+      columns: this.columns,
       judgesContact: true,
       sizeOf: sizeOfRegionPart,
       agents: () => map().regions.get(region)?.apis ?? [],

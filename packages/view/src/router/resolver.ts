@@ -15,8 +15,9 @@ import {
   type RouterConfig,
 } from "@patina/placement";
 import type { Clock } from "../clock.js";
-import type { Seen, View } from "../view.js";
-import { answerOf, unreachable, whyReplaced } from "../sources/region-answers.js";
+import type { Seen } from "../seen.js";
+import type { View } from "../view.js";
+import { answerOf, partFor, unreachable, whyReplaced } from "../sources/region-answers.js";
 import type { RegionLinks } from "./region-links.js";
 import type { RouterSource } from "./router-source.js";
 
@@ -40,6 +41,10 @@ export interface ResolverOptions {
   readonly view: View;
   readonly onAsked?: (outcome: string, tookMs: number) => void;
 }
+
+/** A large state does not fit into an answer. The question is repeated until that state has arrived, for at most this long. */
+const OWED_WAIT_MS = 1500;
+const OWED_AGAIN_MS = 50;
 
 export class Resolver {
   readonly #options: ResolverOptions;
@@ -99,8 +104,8 @@ export class Resolver {
   #recall({ app, keptMaxMs }: Plan, { region, generation }: Ask): RegionAnswer | undefined {
     const link = this.#options.links.to(region);
     const [held, nowMs] = [link.mirror.get(app), this.#options.clock.monotonicMs()];
-    if (held?.part === undefined || held.part.generation < generation || link.whyStale(held, nowMs) !== undefined)
-      return undefined;
+    if (held?.part === undefined || held.part.short === true) return undefined;
+    if (held.part.generation < generation || link.whyStale(held, nowMs) !== undefined) return undefined;
     const ageMs = link.mirror.ageMs(held, nowMs);
     return ageMs <= keptMaxMs ? answerOf(region, held.part, ageMs) : undefined;
   }
@@ -125,21 +130,23 @@ export class Resolver {
     }
   }
 
-  #ask(plan: Plan, ask: Ask, take: (answer: RegionAnswer) => void): void {
+  #ask(plan: Plan, ask: Ask, take: (answer: RegionAnswer) => void, beganMs = this.#options.clock.monotonicMs()): void {
     const { clock, links, onAsked } = this.#options;
-    const beganMs = clock.monotonicMs();
     const wait = plan.wait && `${plan.wait.origin}:${plan.wait.version}`;
     links.to(ask.region).ask(
       plan.app,
       (told) => {
-        const { part, failure = "its agent sent no state" } =
+        const isOwed = told.api !== undefined && told.isOwed;
+        if (isOwed && clock.monotonicMs() - beganMs < OWED_WAIT_MS && links.find(ask.region) !== undefined)
+          return void clock.after(OWED_AGAIN_MS, () => this.#ask(plan, ask, take, beganMs));
+        const { part, failure = isOwed ? "its machines are still on their way" : "its agent sent no state" } =
           told.api === undefined ? { part: undefined, ...told } : (told.reply ?? {});
         const waited = told.api === undefined ? undefined : told.waited;
         const replaced = whyReplaced(ask, part);
         const answer =
           part === undefined || replaced !== undefined
             ? this.#unreachable(plan, ask, replaced ?? failure)
-            : answerOf(ask.region, part, 0, waited);
+            : answerOf(ask.region, partFor("rows", part), 0, waited);
         onAsked?.(part === undefined ? "failed" : answer.outcome, clock.monotonicMs() - beganMs);
         take(answer);
       },
@@ -151,6 +158,11 @@ export class Resolver {
     const { clock, config, links } = this.#options;
     const link = links.find(ask.region);
     if (link === undefined) return { region: ask.region, outcome: "unreachable", reason };
-    return unreachable(ask, reason, link, { app, nowMs: clock.monotonicMs(), keepMs: config.silentKeepMs });
+    return unreachable(ask, reason, link, {
+      app,
+      need: "rows",
+      nowMs: clock.monotonicMs(),
+      keepMs: config.silentKeepMs,
+    });
   }
 }

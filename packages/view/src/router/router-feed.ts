@@ -1,53 +1,53 @@
 /** Sends a router's view to the workers that follow apps through it. */
-import { asAppError } from "@patina/base";
 import type { Clock } from "../clock.js";
-import { Feed, type FeedSource } from "../link/feed.js";
-import type { AppReply, FleetPart, KnownPlace } from "../link/messages.js";
-import type { Seen, View } from "../view.js";
+import type { ViewConfig } from "../config.js";
+import { Feed } from "../feed/feed.js";
+import type { FeedSource, Wish } from "../feed/source.js";
 import { aged } from "../sources/ages.js";
+import type { View } from "../view.js";
+import type { AppReply, FleetPart, KnownPlace } from "../wire/messages.js";
+import { hasColumns } from "../wire/parts.js";
+import { HeldApps } from "./held-apps.js";
 import type { RegionLinks } from "./region-links.js";
 
 export interface RouterFeedOptions {
   readonly clock: Clock;
   readonly view: View;
   readonly links: RegionLinks;
-  readonly appsMax: number;
+  readonly config: ViewConfig;
 }
 
 export class RouterFeed implements FeedSource {
   readonly feed: Feed;
   readonly #options: RouterFeedOptions;
-  readonly #held = new Map<string, { readers: number; readonly stop: () => void }>();
-  /** By the region that is left out. All workers of a region share one text. */
-  readonly #lines = new WeakMap<Seen, Map<string | undefined, string>>();
+  readonly #held: HeldApps;
+  readonly #needs = new WeakMap<Wish, "endpoints" | "rows">();
   #places: { readonly of: View["regions"]; readonly list: readonly KnownPlace[] } | undefined;
 
   constructor(options: RouterFeedOptions) {
+    const { clock, view, links, config } = options;
     this.#options = options;
-    this.feed = new Feed({ clock: options.clock, source: this, appsMax: options.appsMax, skipsRepeats: true });
+    this.feed = new Feed({ clock, source: this, appsMax: config.appsMax });
+    this.#held = new HeldApps({
+      view,
+      config,
+      isUnknown: (app) => !view.isKnown(app) && links.view.complete,
+      onChanged: (app) => this.feed.changed(app),
+    });
   }
 
-  hold(app: string): () => void {
-    const held = this.#held.get(app) ?? {
-      readers: 0,
-      stop: this.#options.view.watch(app, () => this.feed.changed(app)),
-    };
-    this.#held.set(app, held);
-    held.readers++;
-    return () => {
-      if (--held.readers > 0) return;
-      held.stop();
-      this.#held.delete(app);
-    };
+  hold(app: string, wish: Wish, reader: object): () => void {
+    return this.#held.hold(app, this.#needOf(wish), reader);
   }
 
-  replyOf(app: string, without: string | undefined): string | undefined {
-    try {
-      const seen = this.#options.view.peek(app);
-      return seen.isPending ? undefined : (this.#lines.get(seen)?.get(without) ?? this.#lineOf(seen, without));
-    } catch (thrown) {
-      return JSON.stringify({ app, failure: asAppError(thrown).message });
-    }
+  replyOf(app: string, wish: Wish): AppReply<FleetPart> | undefined {
+    const { placement, isPending, isBlind, names, madeMs } = this.#options.view.peek(app, this.#needOf(wish));
+    if (isPending) return undefined;
+    const isOther = ({ region }: { readonly region: string }): boolean => region !== wish.without;
+    const sinceMs = this.#options.clock.monotonicMs() - madeMs;
+    const regions = placement.regions.filter(isOther).map((region) => aged(region, sinceMs));
+    const more = { ...(isBlind ? { blind: true as const } : {}), ...(names === undefined ? {} : { names }) };
+    return { app, part: { regions, missing: placement.missing.filter(isOther), ...more } };
   }
 
   /** A followed app is as old as the slowest link that still counts as working. */
@@ -62,7 +62,10 @@ export class RouterFeed implements FeedSource {
       ...(links.view.complete ? {} : { behind: true as const }),
       ...(unreached === 0 ? {} : { unreached }),
     };
-    return { generation: 0, lag_ms: Math.max(0, ...ages), ...flaws };
+    const late = new Map<string, number>();
+    for (const [app, atMs] of working.flatMap(({ mirror }) => mirror.lateApps()))
+      if (Number.isFinite(atMs)) late.set(app, Math.max(late.get(app) ?? 0, nowMs - atMs));
+    return { generation: 0, lag_ms: Math.max(0, ...ages), late: [...late], ...flaws };
   }
 
   regions(): readonly KnownPlace[] {
@@ -73,20 +76,13 @@ export class RouterFeed implements FeedSource {
     return list;
   }
 
-  #lineOf(seen: Seen, without: string | undefined): string {
-    const { placement, isBlind, names, madeMs } = seen;
-    const isOther = ({ region }: { readonly region: string }): boolean => region !== without;
-    const sinceMs = this.#options.clock.monotonicMs() - madeMs;
-    const regions = placement.regions.filter(isOther).map((region) => aged(region, sinceMs));
-    const more = { ...(isBlind ? { blind: true as const } : {}), ...(names === undefined ? {} : { names }) };
-    const reply: AppReply<FleetPart> = {
-      app: placement.app,
-      part: { regions, missing: placement.missing.filter(isOther), ...more },
-    };
-    const line = JSON.stringify(reply);
-    // A text with an age is right only now.
-    if (regions.every(({ ageMs }) => ageMs === 0))
-      this.#lines.set(seen, (this.#lines.get(seen) ?? new Map<string | undefined, string>()).set(without, line));
-    return line;
+  /** A worker with other rules may read columns that this router's short records lack. */
+  #needOf(wish: Wish): "endpoints" | "rows" {
+    const known = this.#needs.get(wish);
+    if (known !== undefined) return known;
+    const need =
+      wish.columns !== undefined && hasColumns(this.#options.links.columns, wish.columns) ? "endpoints" : "rows";
+    this.#needs.set(wish, need);
+    return need;
   }
 }

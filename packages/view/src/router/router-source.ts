@@ -3,7 +3,7 @@ import {
   type Ask,
   type Correction,
   correctionsOf,
-  mergeAnswers,
+  mergeRegions,
   type Plan,
   planResolve,
   type RegionAnswer,
@@ -14,9 +14,16 @@ import {
 } from "@patina/placement";
 import type { Clock } from "../clock.js";
 import type { ViewConfig } from "../config.js";
-import type { Composed, ViewSource } from "../view.js";
+import type { Composed, Need, ViewSource } from "../seen.js";
 import { ageAt, liveAgeOf } from "../sources/ages.js";
-import { answerOf, keptUntilMs, unreachable, whyReplaced } from "../sources/region-answers.js";
+import {
+  answerOf,
+  keptUntilMs,
+  partFor,
+  rowsAwaitedUntilMs,
+  unreachable,
+  whyReplaced,
+} from "../sources/region-answers.js";
 import type { RegionLinks } from "./region-links.js";
 
 export interface RouterSourceOptions {
@@ -31,18 +38,22 @@ export interface RouterSourceOptions {
 
 /** What the regions of one app have said so far. */
 interface Heard {
+  readonly need: Need;
   readonly answers: RegionAnswer[];
   readonly awaited: Set<string>;
   readonly liveAges: ((nowMs: number) => number)[];
   expiresAtMs: number;
 }
 
+/** A region that has no address yet, or no turn, may get one without any change of the app. */
+const UNASKED_AGAIN_MS = 1000;
 const AWAITED = "its first answer is on its way";
 
 export class RouterSource implements ViewSource {
   readonly #options: RouterSourceOptions;
   /** By app, the regions in which it is followed. */
   readonly #followedIn = new Map<string, readonly string[]>();
+  readonly #wantRows = new Set<string>();
   readonly #listeners = new Set<(app: string | undefined) => void>();
 
   constructor(options: RouterSourceOptions) {
@@ -55,6 +66,14 @@ export class RouterSource implements ViewSource {
 
   get regions(): ViewSource["regions"] {
     return this.#options.links.locations;
+  }
+
+  get rules(): ViewSource["rules"] {
+    return this.#options.config.endpointRules;
+  }
+
+  get columns(): ViewSource["columns"] {
+    return this.#options.links.columns;
   }
 
   onChanged(listener: (app: string | undefined) => void): void {
@@ -95,15 +114,18 @@ export class RouterSource implements ViewSource {
     });
   }
 
-  drop(app: string): void {
-    this.#followIn(app, []);
-    this.#followedIn.delete(app);
+  want(app: string, need: Need | undefined): void {
+    if (need === "rows") this.#wantRows.add(app);
+    else this.#wantRows.delete(app);
+    this.#followIn(app, need === undefined ? [] : (this.#followedIn.get(app) ?? []));
+    if (need === undefined) this.#followedIn.delete(app);
   }
 
-  compose(app: string): Composed {
+  compose(app: string, need: Need): Composed {
     const { clock, links, viewConfig, onCorrection } = this.#options;
     const whole = this.plan(app, {}, { instancesMax: viewConfig.appMachinesMax });
-    const heard: Heard = { answers: [], awaited: new Set(), liveAges: [], expiresAtMs: Infinity };
+    const expiresAtMs = whole.unasked.length === 0 ? Infinity : whole.plannedMs + UNASKED_AGAIN_MS;
+    const heard: Heard = { need, answers: [], awaited: new Set(), liveAges: [], expiresAtMs };
     for (const ask of whole.asks) this.#hear(app, ask, heard);
     const isFound = heard.answers.some((it) => it.outcome === "here" || (it.outcome === "unreachable" && it.last));
     const fallback = isFound || heard.awaited.size > 0 ? [] : whole.fallback;
@@ -118,7 +140,7 @@ export class RouterSource implements ViewSource {
     const missing = [...plan.missing, ...[...heard.awaited].map((region) => ({ region, reason: AWAITED }))];
     const told = { ...plan, asks: plan.asks.filter(isTold), fallback: plan.fallback.filter(isTold), missing };
     const now = clock.now();
-    const placement = mergeAnswers(told, heard.answers, now);
+    const placement = mergeRegions(told, heard.answers, now);
     for (const correction of correctionsOf(told, heard.answers)) onCorrection(correction);
     return {
       placement,
@@ -134,21 +156,24 @@ export class RouterSource implements ViewSource {
     const { clock, config, links, viewConfig } = this.#options;
     const link = links.to(ask.region);
     const { mirror } = link;
-    if (mirror.get(app)?.isFollowed !== true) link.follow(app);
+    link.follow(app, this.#wantRows.has(app));
     const [held, nowMs] = [mirror.get(app), clock.monotonicMs()];
     if (held === undefined) return;
     const expire = (atMs: number): void => void (heard.expiresAtMs = Math.min(heard.expiresAtMs, atMs));
-    if (link.isAwaited(held) && nowMs < held.atMs + viewConfig.firstWordMs) {
-      heard.awaited.add(ask.region);
-      return expire(held.atMs + viewConfig.firstWordMs);
-    }
     const reason = link.whyStale(held, nowMs) ?? whyReplaced(ask, held.part);
+    const rowsUntilMs =
+      heard.need === "rows" && reason === undefined ? rowsAwaitedUntilMs(held, viewConfig.firstWordMs) : -Infinity;
+    const untilMs = link.isAwaited(held) ? held.atMs + viewConfig.firstWordMs : rowsUntilMs;
+    if (nowMs < untilMs) {
+      heard.awaited.add(ask.region);
+      return expire(untilMs);
+    }
     if (reason === undefined && held.part !== undefined) {
-      heard.answers.push(answerOf(ask.region, held.part, 0));
+      heard.answers.push(answerOf(ask.region, partFor(heard.need, held.part), 0));
       heard.liveAges.push(liveAgeOf(mirror, held));
       return;
     }
-    const keeping = { app, nowMs, keepMs: config.silentKeepMs };
+    const keeping = { app, need: heard.need, nowMs, keepMs: config.silentKeepMs };
     const answer = unreachable(ask, reason ?? "no answer", link, keeping);
     heard.answers.push(answer);
     if (answer.outcome === "unreachable" && answer.last) expire(keptUntilMs(ask, link, keeping) + 1);
@@ -158,8 +183,7 @@ export class RouterSource implements ViewSource {
     const { links } = this.#options;
     for (const region of this.#followedIn.get(app) ?? [])
       if (!regions.includes(region)) links.find(region)?.mirror.drop(app);
-    for (const link of regions.flatMap((region) => links.find(region) ?? []))
-      if (link.mirror.get(app)?.isFollowed !== true) link.follow(app);
+    for (const region of regions) links.find(region)?.follow(app, this.#wantRows.has(app));
     this.#followedIn.set(app, regions);
   }
 }

@@ -1,7 +1,7 @@
 /** Assembles the parts with which a router answers: for the agent, and for the simulator. */
 import type { Correction } from "@patina/placement";
 import type { ViewConfig } from "../config.js";
-import type { Feed } from "../link/feed.js";
+import type { Feed } from "../feed/feed.js";
 import { View } from "../view.js";
 import { RegionLinks, type RegionLinksOptions } from "./region-links.js";
 import { Resolver, type ResolverOptions } from "./resolver.js";
@@ -30,7 +30,7 @@ export function startRouter(options: RouterOptions): Router {
   const source = new RouterSource({ ...options, links });
   const view = new View({ clock, config: viewConfig, source });
   const resolver = new Resolver({ ...options, links, source, view });
-  const { feed } = new RouterFeed({ clock, view, links, appsMax: viewConfig.appsMax });
+  const { feed } = new RouterFeed({ clock, view, links, config: viewConfig });
   links.look();
   const close = (): void => {
     feed.close();

@@ -1,7 +1,7 @@
 /** The ages in a `Composed`, which grow while its placement stays the same. */
 import type { PlacedRegion } from "@patina/placement";
 import type { Held, Mirror } from "../link/mirror.js";
-import type { Composed } from "../view.js";
+import type { Composed } from "../seen.js";
 
 /** A function of its own, since a closure in the caller would keep all the caller's variables for as long as the app is followed. */
 export function liveAgeOf<Part>(mirror: Mirror<Part>, held: Readonly<Held<Part>>): (nowMs: number) => number {

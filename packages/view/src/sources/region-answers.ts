@@ -1,13 +1,30 @@
 /** Turns what a region has sent into the answer that a placement is merged from. */
 import type { Ask, RegionAnswer } from "@patina/placement";
 import type { Link } from "../link/link.js";
-import type { RegionPart } from "../link/messages.js";
+import type { Held } from "../link/mirror.js";
+import type { Need } from "../seen.js";
+import type { AnyPart, RegionPart } from "../wire/messages.js";
 
 export type RegionLink = Link<RegionPart>;
 
 /** The machines of a part, for the limits of memory. Undefined if the region does not have the app. */
 export function sizeOfRegionPart({ class: cls, machines }: RegionPart): number | undefined {
   return cls === null ? undefined : machines.length;
+}
+
+/** The part as a caller with this need gets it. Only rows can be too short. */
+export function partFor(need: Need, part: RegionPart): RegionPart {
+  if (need === "rows") return part.short === true ? { ...part, shortened: true } : part;
+  const { shortened, ...enough } = part;
+  return shortened === undefined ? part : enough;
+}
+
+/** Until when a caller of rows waits for them, although short records are here. */
+export function rowsAwaitedUntilMs(
+  { part, rowsSinceMs = -Infinity }: Readonly<Held<AnyPart>>,
+  withinMs: number,
+): number {
+  return part?.short === true ? rowsSinceMs + withinMs : -Infinity;
 }
 
 export function answerOf(region: string, part: RegionPart, ageMs: number, waited?: boolean): RegionAnswer {
@@ -27,6 +44,7 @@ export function whyReplaced({ generation }: Ask, part: RegionPart | undefined): 
 
 export interface Keeping {
   readonly app: string;
+  readonly need: Need;
   readonly nowMs: number;
   /** The age at which a silent region loses its machines. */
   readonly keepMs: number;
@@ -38,7 +56,7 @@ export function unreachable(ask: Ask, reason: string, link: RegionLink, keeping:
   const held = link.mirror.get(keeping.app);
   if (held?.part === undefined || keeping.nowMs > keptUntilMs(ask, link, keeping)) return answer;
   const ageMs = link.mirror.ageMs(held, keeping.nowMs) + (held.part.age_ms ?? 0);
-  return { ...answer, last: { ...machinesIn(held.part), ageMs } };
+  return { ...answer, last: { ...machinesIn(partFor(keeping.need, held.part)), ageMs } };
 }
 
 /** The last moment of an app's last known machines. Those of a replaced generation last only for the handover. */
@@ -49,10 +67,11 @@ export function keptUntilMs({ generation }: Ask, link: RegionLink, { app, nowMs,
   return held.part.generation < generation ? Math.min(untilMs, link.handoverEndMs(generation)) : untilMs;
 }
 
-export function machinesIn({ machines, hosts, moves, out, left_out: leftOut }: RegionPart) {
+export function machinesIn({ machines, hosts, moves, out, left_out: leftOut, shortened }: RegionPart) {
   return {
     machines,
     ...(leftOut === undefined ? {} : { leftOut }),
+    ...(shortened === undefined ? {} : { shortened }),
     ...(hosts === undefined ? {} : { hosts }),
     ...(moves === undefined ? {} : { moves }),
     ...(out === undefined ? {} : { out }),

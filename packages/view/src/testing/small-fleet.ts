@@ -4,18 +4,21 @@ import { defaultEndpointRules } from "@patina/endpoints";
 import {
   defaultRouterConfig,
   Fib,
+  type InstanceRow,
   NOTHING_OFF,
   type Placement,
   type RegionState,
   type ResolveOptions,
+  withEndpoints,
 } from "@patina/placement";
 import type { Clock } from "../clock.js";
 import { defaultLinkConfig, defaultViewConfig, type LinkConfig, routerLinkConfig, type ViewConfig } from "../config.js";
-import { Feed } from "../link/feed.js";
-import type { AppReply, Connect, LinkReply, RegionPart } from "../link/messages.js";
+import { Feed } from "../feed/feed.js";
+import type { AppReply, Connect, WireReply, RegionPart } from "../wire/messages.js";
 import { type Router, startRouter } from "../router/router.js";
 import { WorkerSource } from "../worker/worker-source.js";
-import { type Seen, View } from "../view.js";
+import type { Need, Seen } from "../seen.js";
+import { View } from "../view.js";
 
 export class VirtualClock implements Clock {
   #nowMs = 1_000_000;
@@ -54,6 +57,8 @@ export interface Served {
   state: "running" | "frozen" | "down";
   /** The lines that it has sent. */
   readonly sent: string[];
+  /** The way from it, if that is far and slow. */
+  line?: { readonly delayMs: number; readonly charsPerMs: number };
 }
 
 export interface RegionAgent extends Served {
@@ -70,8 +75,8 @@ export class SmallFleet {
   readonly regions = new Map<string, RegionState>();
   readonly served = new Map<string, Served>();
   readonly routers: Router[] = [];
-  /** By region and app, the ids of the machines. */
-  readonly #machines = new Map<string, readonly string[]>();
+  /** By region and app. */
+  readonly #machines = new Map<string, readonly InstanceRow[]>();
   readonly #ownListeners = new Set<(region: string, app: string) => void>();
   isMapWhole = true;
   workersCutOffSinceMs: number | undefined;
@@ -93,7 +98,7 @@ export class SmallFleet {
     });
     return apis.map((api) => {
       const source = {
-        replyOf: (app: string) => JSON.stringify(this.#replyOf(region, app, agent)),
+        replyOf: (app: string) => this.#replyOf(region, app, agent),
         status: () => ({
           generation: agent.generation,
           lag_ms: 0,
@@ -115,15 +120,24 @@ export class SmallFleet {
 
   /** Sets an app's machines in a region, and its route. */
   place(region: string, app: string, ...ids: readonly string[]): void {
-    if (ids.length === 0) this.#machines.delete(`${region}/${app}`);
-    else this.#machines.set(`${region}/${app}`, ids);
+    this.put(
+      region,
+      app,
+      ids.map((id) => ({ id, address: "10.0.0.1:80" })),
+    );
+  }
+
+  /** The same with whole rows. */
+  put(region: string, app: string, rows: readonly InstanceRow[]): void {
+    if (rows.length === 0) this.#machines.delete(`${region}/${app}`);
+    else this.#machines.set(`${region}/${app}`, rows);
     for (const api of this.regions.get(region)?.apis ?? []) this.served.get(api)?.feed.changed(app);
     for (const listener of this.#ownListeners) listener(region, app);
     const others = this.fib.lookup(app).filter((route) => route.region !== region);
-    if (others.length + Math.sign(ids.length) === this.fib.lookup(app).length) return;
+    if (others.length + Math.sign(rows.length) === this.fib.lookup(app).length) return;
     this.fib.set(
       app,
-      ids.length === 0 ? others : [...others, { region, class: "serving", generation: 1, highWater: 1n }],
+      rows.length === 0 ? others : [...others, { region, class: "serving", generation: 1, highWater: 1n }],
     );
     for (const { source } of this.routers) source.onRoutes(app);
   }
@@ -170,8 +184,8 @@ export class SmallFleet {
   }
 
   /** Lets time pass until the answer has come. */
-  async seen(view: View, app: string): Promise<Seen> {
-    return this.#await((done) => view.settled(app, done));
+  async seen(view: View, app: string, need?: Need): Promise<Seen> {
+    return this.#await((done) => view.settled(app, done, need));
   }
 
   async resolve({ resolver }: Router, app: string, options: ResolveOptions = {}): Promise<Placement> {
@@ -190,7 +204,7 @@ export class SmallFleet {
     app: string,
     { generation, isBehind }: Pick<RegionAgent, "generation" | "isBehind">,
   ): AppReply<RegionPart> {
-    const machines = this.#machines.get(`${region}/${app}`)?.map((id) => ({ id, address: "10.0.0.1:80" }));
+    const machines = this.#machines.get(`${region}/${app}`);
     if (machines === undefined)
       return isBehind ? { app, failure: "behind" } : { app, part: { generation, class: null, machines: [] } };
     return { app, part: { generation, class: "serving", machines, ...(isBehind ? { age_ms: 5000 } : {}) } };
@@ -220,11 +234,18 @@ export class SmallFleet {
           if (queue.push(arrive) === 1) this.clock.after(ONE_WAY_MS, pass);
         };
       const [out, back] = [carry([]), carry([])];
-      const send = (line: string): void =>
+      const arrive = (line: string): void =>
         back(() => {
           served.sent.push(line);
-          events.onReply(JSON.parse(line) as LinkReply<Part>);
+          events.onReply(JSON.parse(line) as WireReply<Part>);
         });
+      let busyUntilMs = 0;
+      const send = (line: string): void => {
+        if (served.line === undefined) return arrive(line);
+        const nowMs = this.clock.monotonicMs();
+        busyUntilMs = Math.max(busyUntilMs, nowMs) + line.length / served.line.charsPerMs;
+        this.clock.after(Math.ceil(busyUntilMs + served.line.delayMs) - nowMs, () => arrive(line));
+      };
       const reader = served.feed.open({ send, isFull: () => false, end: () => back(() => end("ended")) });
       return { send: (request) => out(() => reader.handle(request)), close };
     };
@@ -232,5 +253,22 @@ export class SmallFleet {
 }
 
 export function idsOf({ placement }: Pick<Seen, "placement">): string[] | undefined {
-  return placement.endpoints?.map(({ id }) => id);
+  return withEndpoints(placement).endpoints?.map(({ id }) => id);
+}
+
+/** Started machines with the columns of the default schema that matter here. */
+export function machinesOf(count: number, more: InstanceRow = {}): InstanceRow[] {
+  return Array.from({ length: count }, (_, n) => {
+    const address = `10.0.${n >> 8}.${n & 255}:80`;
+    return {
+      id: `machine-${n}`,
+      worker: `w-${n % 50}`,
+      state: "started",
+      address,
+      tags: "",
+      updated_ms: 1,
+      meta: "{}",
+      ...more,
+    };
+  });
 }

@@ -3,7 +3,7 @@
  * router cannot tell about.
  */
 import type { PlacedRegion } from "@patina/placement";
-import type { FleetPart } from "../link/messages.js";
+import type { FleetPart } from "../wire/messages.js";
 import type { Before } from "../link/mirror.js";
 
 export interface KeptRegion extends PlacedRegion {
@@ -25,9 +25,10 @@ export function carryOver(next: FleetPart, before: Before<FleetPart>, keepMs: nu
     const isLost = next.regions.some(({ region, contact }) => region === last.region && contact === "lost");
     const verdict = isLost ? { contact: "lost" as const } : {};
     const note = reason ?? "the router's map is not whole";
+    const form = before.part.short === true && next.short !== true ? { shortened: true as const } : {};
     return ageMs > keepMs
       ? []
-      : [{ ...last, ...verdict, grade: "stale", source: "kept", ageMs, ageMaxMs: keepMs, note }];
+      : [{ ...last, ...form, ...verdict, grade: "stale", source: "kept", ageMs, ageMaxMs: keepMs, note }];
   });
   if (carried.length === 0) return next;
   const isCarried = (region: string): boolean => carried.some((it) => it.region === region);

@@ -4,23 +4,24 @@
  */
 import { type EndpointRules, withTrustedCopies } from "@patina/endpoints";
 import {
+  isWhole,
   joinSpellings,
   type Location,
   type Missing,
   nearestFirst,
   type PlacedRegion,
   type Spellings,
-  withEndpoints,
 } from "@patina/placement";
 import type { Clock } from "../clock.js";
 import type { LinkConfig, ViewConfig } from "../config.js";
 import { Link } from "../link/link.js";
-import type { AppReply, Connect, FleetPart, KnownPlace, RegionPart } from "../link/messages.js";
+import type { AppReply, Connect, FleetPart, KnownPlace, RegionPart } from "../wire/messages.js";
 import type { Held } from "../link/mirror.js";
-import type { Composed, ViewSource } from "../view.js";
+import type { Composed, Need, ViewSource } from "../seen.js";
+import { type Columns, columnsOf } from "../wire/parts.js";
 import { ageAt, aged, liveAgeOf } from "../sources/ages.js";
 import { carryOver, type KeptRegion } from "./carry-over.js";
-import { machinesIn } from "../sources/region-answers.js";
+import { machinesIn, partFor, rowsAwaitedUntilMs } from "../sources/region-answers.js";
 
 export interface OwnRegion {
   readonly name: string;
@@ -55,6 +56,9 @@ interface Far {
   readonly liveAge?: (nowMs: number) => number;
 }
 
+/** For a question about the own region alone, which lacks nothing without the others. */
+const UNASKED: Far = { regions: [], missing: [], isWhole: true, expiresAtMs: Infinity };
+
 /** Stands for the regions that a worker cannot name. */
 export const ALL_OTHERS = "(all others)";
 
@@ -63,15 +67,22 @@ export class WorkerSource implements ViewSource {
   readonly #options: WorkerSourceOptions;
   readonly #listeners = new Set<(app: string | undefined) => void>();
   readonly #dropListeners = new Set<(app: string) => void>();
+  /** Apps that only the own region is asked for. The link has the others. */
+  readonly #ownOnly = new Set<string>();
+  readonly rules: EndpointRules;
+  readonly columns: Columns;
   regions: ReadonlyMap<string, Location | undefined>;
 
   constructor(options: WorkerSourceOptions) {
     const { clock, linkConfig: config, connect, routers, own } = options;
     this.#options = options;
+    this.rules = options.rules;
+    this.columns = columnsOf(options.rules);
     this.regions = new Map([[own.name, undefined]]);
     this.link = new Link({
       clock,
       config,
+      columns: this.columns,
       agents: routers,
       onUpdate: options.onUpdate,
       connect: (api, events) => {
@@ -127,17 +138,19 @@ export class WorkerSource implements ViewSource {
     return ageMs > linkConfig.failAfterMs && ageMs <= keepMs;
   }
 
-  drop(app: string): void {
+  want(app: string, need: Need | undefined): void {
+    if (need === "own") this.#ownOnly.add(app);
+    else this.#ownOnly.delete(app);
+    if (need === "endpoints" || need === "rows") return this.link.follow(app, need === "rows");
     this.link.mirror.drop(app);
     for (const listener of this.#dropListeners) listener(app);
   }
 
-  compose(app: string): Composed {
-    const { clock, own, rules } = this.#options;
-    if (this.link.mirror.get(app) === undefined) this.link.follow(app);
-    const [held, nowMs] = [this.link.mirror.get(app), clock.monotonicMs()];
-    const far = this.#far(held, nowMs);
-    const { here, failure } = this.#own(app, nowMs);
+  compose(app: string, need: Need): Composed {
+    const { clock, own } = this.#options;
+    const [held, nowMs] = [need === "own" ? undefined : this.link.mirror.get(app), clock.monotonicMs()];
+    const far = need === "own" ? UNASKED : this.#far(held, need, nowMs);
+    const { here, failure } = this.#own(app, need, nowMs);
     // Without a router, this worker is more likely to be cut off than its region is to be lost.
     const lostAtMs = far.liveAge === undefined ? Infinity : this.ownRegionLostAtMs;
     const verdict = nowMs >= lostAtMs ? { contact: "lost" as const } : {};
@@ -146,12 +159,9 @@ export class WorkerSource implements ViewSource {
     );
     const regions = far.liveAge === undefined ? told.map(withTrustedCopies) : told;
     const missing = [...(failure === undefined ? [] : [{ region: own.name, reason: failure }]), ...far.missing];
-    const complete = far.isWhole === true && missing.length === 0 && regions.every((it) => it.leftOut === undefined);
+    const complete = far.isWhole === true && missing.length === 0 && regions.every(isWhole);
     const empty = complete ? "absent" : "unknown";
-    const placement = withEndpoints(
-      { app, result: regions.length > 0 ? "found" : empty, complete, regions, missing },
-      rules,
-    );
+    const placement = { app, result: regions.length > 0 ? "found" : empty, complete, regions, missing } as const;
     // The own region's machines are current whatever the routers do.
     const dependsOnRouter = far.regions.length > 0 || regions.length === 0;
     return {
@@ -165,17 +175,21 @@ export class WorkerSource implements ViewSource {
   }
 
   /** With a failure, the region may have machines beyond those of `here`. */
-  #own(app: string, nowMs: number): { readonly here?: PlacedRegion | undefined; readonly failure?: string } {
+  #own(
+    app: string,
+    need: Need,
+    nowMs: number,
+  ): { readonly here?: PlacedRegion | undefined; readonly failure?: string } {
     const { own } = this.#options;
     const { part, failure = "" } = own.replyOf(app);
     if (part === undefined) return { failure };
-    const [here, sinceMs] = [placedHere(own.name, part), own.cutOffSinceMs?.()];
+    const [here, sinceMs] = [placedHere(own.name, partFor(need, part)), own.cutOffSinceMs?.()];
     if (sinceMs === undefined) return { here };
     const ageMs = Math.max(1, here?.ageMs ?? 0, Math.ceil(nowMs - sinceMs));
     return { here: here && { ...here, grade: "stale", ageMs, note: CUT_OFF }, failure: CUT_OFF };
   }
 
-  #far(held: Readonly<Held<FleetPart>> | undefined, nowMs: number): Far {
+  #far(held: Readonly<Held<FleetPart>> | undefined, need: Need, nowMs: number): Far {
     const { keepMs, routers, viewConfig } = this.#options;
     const { mirror } = this.link;
     const without = (reason: string): Far => ({
@@ -185,9 +199,11 @@ export class WorkerSource implements ViewSource {
     });
     if (held === undefined || routers().length === 0) return without("no global agent is configured");
     const reason = this.link.whyStale(held, nowMs);
-    if (held.part === undefined) {
-      const untilMs = held.atMs + 2 * viewConfig.firstWordMs;
-      const isPending = this.link.isAwaited(held) && nowMs < untilMs;
+    const rowsUntilMs =
+      need === "rows" && reason === undefined ? rowsAwaitedUntilMs(held, 2 * viewConfig.firstWordMs) : -Infinity;
+    if (held.part === undefined || nowMs < rowsUntilMs) {
+      const untilMs = this.link.isAwaited(held) ? held.atMs + 2 * viewConfig.firstWordMs : rowsUntilMs;
+      const isPending = nowMs < untilMs;
       return {
         ...without(reason ?? "no router has answered yet"),
         isPending,
@@ -197,20 +213,23 @@ export class WorkerSource implements ViewSource {
     const silentMs = reason === undefined ? 0 : mirror.ageMs(held, nowMs);
     if (reason !== undefined && silentMs > keepMs) return without(reason);
     let expiresAtMs = reason === undefined ? Infinity : nowMs + keepMs - silentMs + 1;
-    const regions = held.part.regions.flatMap(({ ageMaxMs = Infinity, ...told }: KeptRegion): PlacedRegion[] => {
-      const region = aged(told, nowMs - held.atMs);
-      if (region.ageMs > ageMaxMs) return [];
-      expiresAtMs = Math.min(expiresAtMs, nowMs + ageMaxMs - region.ageMs + 1);
-      if (reason === undefined || region.source === "index") return [region];
-      return [{ ...region, grade: "stale", source: "kept", ageMs: Math.max(silentMs, region.ageMs), note: reason }];
-    });
+    const regions = held.part.regions.flatMap(
+      ({ ageMaxMs = Infinity, shortened, ...told }: KeptRegion): PlacedRegion[] => {
+        const lacksColumns = need === "rows" && (shortened ?? held.part?.short) === true && told.source !== "index";
+        const region = aged<PlacedRegion>(lacksColumns ? { ...told, shortened: true } : told, nowMs - held.atMs);
+        if (region.ageMs > ageMaxMs) return [];
+        expiresAtMs = Math.min(expiresAtMs, nowMs + ageMaxMs - region.ageMs + 1);
+        if (reason === undefined || region.source === "index") return [region];
+        return [{ ...region, grade: "stale", source: "kept", ageMs: Math.max(silentMs, region.ageMs), note: reason }];
+      },
+    );
     if (reason !== undefined) return { ...without(reason), regions, expiresAtMs };
     const { missing, blind } = held.part;
     return { regions, missing, isWhole: blind !== true, expiresAtMs, liveAge: liveAgeOf(mirror, held) };
   }
 
   #tellAll(): void {
-    for (const app of this.link.mirror.apps()) this.#tell(app);
+    for (const app of [...this.link.mirror.apps(), ...this.#ownOnly]) this.#tell(app);
   }
 
   #tell(app: string): void {

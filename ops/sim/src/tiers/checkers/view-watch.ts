@@ -63,8 +63,9 @@ export class ViewWatch {
     const { regions, findings } = this.#world;
     for (const asked of this.all()) {
       for (const app of apps) {
-        this.ask(asked, app, ({ placement }) => {
-          const listed = (placement.endpoints ?? [])
+        this.ask(asked, app, (seen) => {
+          const { placement } = seen;
+          const listed = (seen.endpoints() ?? [])
             .map(({ region, id }) => `${region}/${id}`)
             .sort()
             .join();
@@ -85,7 +86,7 @@ export class ViewWatch {
 
   #judge(name: string, seen: Seen, before: readonly string[]): void {
     const { truth, findings, nowMs } = this.#world;
-    const { app, result, regions, endpoints = [] } = seen.placement;
+    const [{ app, result, regions }, endpoints = []] = [seen.placement, seen.endpoints()];
     this.#world.note(`${name} ${app} ${result} ${endpoints.length}`);
     const settled = truth.settledIn(app).filter((region) => before.includes(region));
     if (result === "absent" && settled.length > 0)

@@ -1,5 +1,5 @@
 /** A link's connection in the virtual network. Like TCP it keeps the order, repeats what is lost, and waits through a cut. */
-import type { Channel, ChannelEvents, Feed, LinkReply, LinkRequest } from "@patina/view";
+import type { Channel, ChannelEvents, Feed, WireReply, LinkRequest } from "@patina/view";
 import type { Site } from "../world/fleet-network.js";
 import type { TierWorld } from "../world/tier-world.js";
 
@@ -35,7 +35,7 @@ export function connect<Part>(
       close();
       events.onClosed(reason);
     });
-  const send = (line: string): void => back.write(() => events.onReply(JSON.parse(line) as LinkReply<Part>));
+  const send = (line: string): void => back.write(() => events.onReply(JSON.parse(line) as WireReply<Part>));
   const serve = (request: LinkRequest): void => {
     const running = feed();
     if (running === undefined || running !== (served?.feed ?? running)) return end("it refuses the connection");

@@ -89,7 +89,7 @@ export class RegionAgent implements RegionView {
     const feed = new Feed({
       clock,
       appsMax: Infinity,
-      source: { replyOf: (app) => JSON.stringify(this.replyOf(app)), status },
+      source: { replyOf: (app) => this.replyOf(app), status },
     });
     this.feed = feed;
     this.onChanged((app) => (app === undefined ? feed.changedAll() : feed.changed(app)));

@@ -56,7 +56,7 @@ class Rows {
   readonly feed = new Feed({
     clock,
     appsMax: defaultViewConfig.appsMax,
-    source: { replyOf: (app) => JSON.stringify(this.replyOf(app)), status: () => ({ generation: 1, lag_ms: 0 }) },
+    source: { replyOf: (app) => this.replyOf(app), status: () => ({ generation: 1, lag_ms: 0 }) },
   });
   onChanged: (app: string) => void = () => undefined;
 

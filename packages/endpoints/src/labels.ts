@@ -1,5 +1,5 @@
 /** Reads the columns `tags` and `meta` of a machine. Any program may write them, so an odd value must not fail a whole list. */
-import type { MachineRow } from "@patina/endpoints";
+import type { MachineRow } from "./endpoint-list.js";
 
 /** A JSON array, or words with commas between them. */
 export function tagsOf({ tags }: MachineRow): string[] {

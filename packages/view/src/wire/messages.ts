@@ -1,21 +1,25 @@
 /**
  * The messages of a link: from a router to an agent of a region, and from a worker to a router. Each is one line of JSON.
- * `ops/decisions/0046-one-link-and-one-view.md` describes their order.
+ * `ops/decisions/0046-one-link-and-one-view.md` describes their order, and decision 61 the messages that agents of 0.2.0 lack.
  */
 import type { DownWorkers, Moves, Out } from "@patina/endpoints";
 import type { InstanceRow, Location, Missing, PlacedRegion, PlacementClass, Spellings } from "@patina/placement";
 
 export type LinkRequest =
-  /** Send this app now, and after every change. */
-  | { readonly follow: string }
+  /** The first request of a reader that takes patches, pieces and short records with these columns. Others get whole states. */
+  | { readonly columns: readonly string[] }
+  /** Send this app now, and after every change: as short records, or with `rows` as whole rows. */
+  | { readonly follow: string; readonly rows?: boolean | undefined }
   | { readonly drop: string }
-  /** Follow every app, or stop that. */
+  /** Follow the whole rows of every app, or stop that. */
   | { readonly all: boolean }
   /** From a worker: leave out this region, which it knows itself. */
   | { readonly without: string }
+  /** The reply to a `mark`. */
+  | { readonly got: number }
   | Question;
 
-/** Its answer proves that every earlier change of `apps` has been sent. */
+/** Its answer proves that every earlier change of `apps` has been sent, unless it says that they are `owed`. */
 export interface Question {
   readonly ask: number;
   readonly apps?: readonly string[] | undefined;
@@ -26,6 +30,19 @@ export interface Question {
   readonly recent?: boolean | undefined;
 }
 
+/** What a connection carries. */
+export type WireReply<Part> =
+  | LinkReply<Part>
+  /** What has changed since the app's last state on this connection. */
+  | { readonly app: string; readonly patch: PartPatch }
+  /** Some text of this app's long reply. The last piece has `end`: `base` for an earlier state, which only serves the next patch. */
+  | { readonly piece: string; readonly text: string; readonly end?: "state" | "base" }
+  /** No further patch or piece of this app follows. */
+  | { readonly forget: string }
+  /** Asks for `got`, from which the feed learns how much is under way. */
+  | { readonly mark: number };
+
+/** What a reader has once it has joined the pieces and applied the patches. */
 export type LinkReply<Part> =
   | AppReply<Part>
   /** After `all`: every app has been sent once. */
@@ -37,6 +54,8 @@ export interface AppReply<Part> {
   readonly app: string;
   readonly part?: Part;
   readonly failure?: string;
+  /** Patches of this state may follow. */
+  readonly base?: true;
 }
 
 export interface AgentStatus {
@@ -45,8 +64,10 @@ export interface AgentStatus {
   readonly behind?: true;
   /** From a router, the regions that it cannot reach. From a worker, 1 if it hears less than half of its region. */
   readonly unreached?: number;
-  /** How old the oldest change is that it has not sent yet. */
+  /** How old the oldest change is that it has not sent yet, apart from those of `late` apps. */
   readonly lag_ms: number;
+  /** Apps whose changes take longer, each with a lag of its own. So a large app does not age the others. */
+  readonly late?: readonly (readonly [app: string, lagMs: number])[];
   /** From a router, whenever they have changed. */
   readonly regions?: readonly KnownPlace[];
 }
@@ -55,6 +76,8 @@ export interface Answer<Part> extends AgentStatus {
   readonly answered: number;
   /** The apps of the question that this connection does not follow. */
   readonly apps?: readonly AppReply<Part>[];
+  /** The apps of the question that are too large for an answer, or whose latest state is still on its way. */
+  readonly owed?: readonly string[];
   /** The apps that have changed in the last seconds, if the question asked for them. */
   readonly recent?: readonly string[];
   /** Whether the awaited write belongs to this region. */
@@ -77,6 +100,10 @@ export interface RegionPart {
   readonly moves?: Moves;
   readonly out?: Out;
   readonly left_out?: number;
+  /** The app is beyond the region's limits, so its rows lack their long values. */
+  readonly shortened?: true;
+  /** The rows have only the columns that the reader has named. */
+  readonly short?: true;
   /** More than 0 while the agent has not caught up with its region. */
   readonly age_ms?: number;
 }
@@ -88,6 +115,27 @@ export interface FleetPart {
   /** The router's map is not whole, so the app may be in further regions. */
   readonly blind?: true;
   readonly names?: Spellings;
+  /** As in a `RegionPart`. */
+  readonly short?: true;
+}
+
+export type AnyPart = RegionPart | FleetPart;
+
+/** Fields of an object that were set or dropped, and those that changed within. Keys are values here, since users choose some. */
+export interface FieldsPatch {
+  readonly set?: readonly (readonly [string, unknown])[];
+  readonly drop?: readonly string[];
+  readonly within?: readonly (readonly [string, FieldsPatch])[];
+}
+
+/** The change of a region's machines. `rows` lists all of them: new rows, and runs of the former list. */
+export interface RegionPatch extends FieldsPatch {
+  readonly rows?: readonly (InstanceRow | readonly [from: number, count: number])[];
+}
+
+/** `regions` lists all regions of a `FleetPart`. One that is new starts from nothing. */
+export interface PartPatch extends RegionPatch {
+  readonly regions?: readonly (readonly [region: string, patch?: RegionPatch])[];
 }
 
 /** One connection. It takes requests before it has opened. */
@@ -99,7 +147,9 @@ export interface Channel {
 
 /** No event comes before `connect` has returned. */
 export interface ChannelEvents<Part> {
-  onReply(reply: LinkReply<Part>): void;
+  onReply(reply: WireReply<Part>): void;
+  /** Some bytes of a reply have arrived. */
+  onBytes(): void;
   onClosed(reason: string): void;
 }
 

@@ -1,0 +1,173 @@
+/** One connection of a feed: takes its requests, and answers its questions. */
+import { asAppError, messageOf } from "@patina/base";
+import type { Answer, KnownPlace, LinkRequest, Question } from "../wire/messages.js";
+import { type Columns, machineCount } from "../wire/parts.js";
+import { Outbox, type OutboxParts } from "./outbox.js";
+import type { RecentChanges } from "./recent-changes.js";
+import type { Wish } from "./source.js";
+import { formOf } from "./topic.js";
+import { Window } from "./window.js";
+
+export interface ReaderParts extends Omit<OutboxParts, "wishOf" | "end"> {
+  readonly recent: RecentChanges;
+  readonly onClosed: (reader: FeedReader) => void;
+}
+
+/** Apps with a lag of their own in one answer. The lag of further ones counts for all apps. */
+const LATE_MAX = 32;
+/** An answer is one line, which nothing can pass. Apps beyond these limits are owed, and come as followed apps. */
+const INLINE_MAX = { machines: 1000, appChars: 64 << 10, chars: 1 << 20 };
+/** A reader of 0.2.0 has no other way to them, and gets a failure. */
+const RELEASED_INLINE_MAX = { machines: Infinity, appChars: Infinity, chars: 24 << 20 };
+
+export class FeedReader {
+  readonly #parts: ReaderParts;
+  readonly #outbox: Outbox;
+  /** Counts the requests for all apps, since a list may arrive after its request was taken back. */
+  #loads = 0;
+  #without: string | undefined;
+  #columns: Columns | undefined;
+  /** For short records and for rows. They are fixed by the first app. */
+  #wishes: readonly [Wish, Wish] | undefined;
+  #regions: readonly KnownPlace[] | undefined;
+  #isClosed = false;
+
+  constructor(parts: ReaderParts) {
+    this.#parts = parts;
+    this.#outbox = new Outbox({ ...parts, wishOf: (wantsRows) => this.#wishOf(wantsRows), end: () => this.#end() });
+  }
+
+  handle(request: LinkRequest): void {
+    if (this.#isClosed) return;
+    if ("ask" in request) this.#ask(request);
+    else if ("follow" in request) this.#outbox.follow(request.follow, request.rows === true);
+    else if ("drop" in request) this.#outbox.drop(request.drop);
+    else if ("all" in request) this.#followAll(request.all);
+    else if ("got" in request) this.#confirm(request.got);
+    else if ("columns" in request) this.#greet(request.columns);
+    else [this.#without, this.#wishes] = [request.without, undefined];
+  }
+
+  /** A reader of all apps may have some that this agent no longer lists. Only a new start tells it which. */
+  changedAll(): void {
+    if (this.#parts.topics.listers.has(this.#outbox)) this.#end();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#loads++;
+    this.#outbox.close();
+    this.#parts.onClosed(this);
+  }
+
+  #end(): void {
+    this.close();
+    this.#parts.output.end();
+  }
+
+  #greet(columns: readonly string[]): void {
+    if (this.#outbox.window !== undefined) return;
+    [this.#columns, this.#wishes] = [new Set(columns), undefined];
+    this.#outbox.window = new Window(this.#parts.options.clock);
+  }
+
+  #confirm(mark: number): void {
+    this.#outbox.window?.confirm(mark);
+    this.#outbox.wake();
+  }
+
+  #wishOf(wantsRows: boolean): Wish {
+    const [without, isReleased] = [this.#without, this.#columns === undefined];
+    const wish = (columns: Columns | undefined): Wish => {
+      return { key: JSON.stringify([without, isReleased, columns && [...columns]]), without, columns, isReleased };
+    };
+    this.#wishes ??= [wish(this.#columns), wish(undefined)];
+    return this.#wishes[wantsRows ? 1 : 0];
+  }
+
+  #followAll(isAll: boolean): void {
+    const load = ++this.#loads;
+    this.#outbox.list(isAll);
+    if (!isAll) return;
+    this.#parts.options.source.apps?.()?.then(
+      (apps) => (load === this.#loads ? this.#outbox.load(apps) : undefined),
+      () => (load === this.#loads ? this.#end() : undefined),
+    );
+  }
+
+  #ask(question: Question): void {
+    const { wait, wait_ms: withinMs = 0 } = question;
+    const waiting = wait === undefined ? undefined : this.#parts.options.source.wait?.(wait, withinMs);
+    if (waiting === undefined) return this.#answer(question, {});
+    waiting.then(
+      (waited) => this.#answer(question, { waited }),
+      (thrown: unknown) => this.#answer({ ask: question.ask }, { failure: asAppError(thrown).message }),
+    );
+  }
+
+  #answer({ ask, apps = [], recent }: Question, more: Pick<Answer<never>, "waited" | "failure">): void {
+    // A reader that asks and does not read would fill this agent's memory. It gets no answer, and turns to another agent.
+    if (this.#isClosed || this.#parts.output.isFull()) return;
+    const { source } = this.#parts.options;
+    const { replies, owed } = this.#repliesTo(apps);
+    const { lag_ms: lagMs, late, ...status } = source.status();
+    const regions = source.regions?.();
+    const head = JSON.stringify({
+      answered: ask,
+      ...status,
+      ...this.#lags(lagMs, late),
+      ...(regions !== this.#regions && { regions }),
+      ...(recent === true && { recent: this.#parts.recent.apps() }),
+      ...(owed.length > 0 && { owed }),
+      ...more,
+    });
+    this.#regions = regions;
+    this.#outbox.send(replies.length === 0 ? head : `${head.slice(0, -1)},"apps":[${replies.join()}]}`);
+  }
+
+  #repliesTo(apps: readonly string[]): { readonly replies: string[]; readonly owed: string[] } {
+    const wish = this.#wishOf(true);
+    const most = wish.isReleased ? RELEASED_INLINE_MAX : INLINE_MAX;
+    const [replies, owed]: [string[], string[]] = [[], []];
+    let chars = 0;
+    for (const app of apps) {
+      const state = this.#outbox.flush(app);
+      if (state === "sent") continue;
+      const text = state === "unfollowed" && chars < most.chars ? this.#inline(app, wish, most.machines) : undefined;
+      chars += text?.length ?? 0;
+      if (text !== undefined && text.length <= most.appChars) replies.push(text);
+      else if (wish.isReleased)
+        replies.push(JSON.stringify({ app, failure: "its state is not ready for this answer" }));
+      else owed.push(app);
+    }
+    return { replies, owed };
+  }
+
+  #inline(app: string, wish: Wish, machinesMax: number): string | undefined {
+    try {
+      const reply = this.#parts.options.source.replyOf(app, wish);
+      if (reply?.part === undefined) return reply && JSON.stringify(reply);
+      return machineCount(reply.part) > machinesMax
+        ? undefined
+        : JSON.stringify({ app, part: formOf(reply.part, wish) });
+    } catch (thrown) {
+      return JSON.stringify({ app, failure: messageOf(thrown) });
+    }
+  }
+
+  /** Adds the time that changes have waited here to the lags of the source. */
+  #lags(sourceMs: number, ofSource: Answer<never>["late"] = []): Pick<Answer<never>, "lag_ms" | "late"> {
+    const { options, topics } = this.#parts;
+    const nowMs = options.clock.monotonicMs();
+    const usualMs = Math.max(topics.lagMs, this.#outbox.lagMs(nowMs));
+    const before = new Map(ofSource.filter(([app]) => this.#outbox.wants(app)));
+    const here = new Map([...before.keys()].map((app) => [app, usualMs]));
+    for (const [app, sinceMs] of this.#outbox.lateApps())
+      here.set(app, Math.max(here.get(app) ?? usualMs, nowMs - sinceMs));
+    const all = [...here]
+      .map(([app, ms]) => [app, Math.ceil(ms + Math.max(sourceMs, before.get(app) ?? 0))] as const)
+      .sort((a, b) => b[1] - a[1]);
+    const late = all.slice(0, this.#columns === undefined ? 0 : LATE_MAX);
+    return { lag_ms: all[late.length]?.[1] ?? Math.ceil(sourceMs + usualMs), ...(late.length > 0 && { late }) };
+  }
+}

@@ -1,0 +1,43 @@
+/** The serving end of links: sends each reader the apps that it follows, then what changes in them, and nothing else. */
+import { FeedReader } from "./feed-reader.js";
+import { RecentChanges } from "./recent-changes.js";
+import type { FeedOptions, FeedOutput } from "./source.js";
+import { Topics } from "./topics.js";
+import { Turns } from "./turns.js";
+
+export class Feed {
+  readonly #options: FeedOptions;
+  readonly #readers = new Set<FeedReader>();
+  readonly #topics: Topics;
+  readonly #turns: Turns;
+  readonly #recent: RecentChanges;
+
+  constructor(options: FeedOptions) {
+    this.#options = options;
+    this.#topics = new Topics(options);
+    this.#turns = new Turns(options.clock);
+    this.#recent = new RecentChanges(options.clock);
+  }
+
+  open(output: FeedOutput): FeedReader {
+    const shared = { options: this.#options, topics: this.#topics, turns: this.#turns, recent: this.#recent };
+    const reader = new FeedReader({ ...shared, output, onClosed: (it) => this.#readers.delete(it) });
+    this.#readers.add(reader);
+    return reader;
+  }
+
+  changed(app: string): void {
+    this.#recent.note(app);
+    this.#topics.changed(app);
+  }
+
+  changedAll(): void {
+    for (const reader of this.#readers) reader.changedAll();
+    this.#topics.changedAll();
+  }
+
+  close(): void {
+    for (const reader of this.#readers) reader.close();
+    this.#topics.close();
+  }
+}

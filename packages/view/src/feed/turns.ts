@@ -1,0 +1,53 @@
+/** Lets the readers of a feed take turns, in slices of time. Changes go before the loading of apps, so a crowd that reconnects delays none. */
+import type { Clock } from "../clock.js";
+
+export interface TurnTaker {
+  /** Does a little of its work, and asks for another turn if more is left. In an urgent turn it loads nothing. */
+  takeTurn(isUrgent: boolean): void;
+}
+
+const SLICE_MS = 5;
+/** Loading gets one of so many turns, however many changes there are. */
+const LOADING_EVERY_TURNS = 8;
+
+export class Turns {
+  readonly #clock: Clock;
+  readonly #urgent = new Set<TurnTaker>();
+  readonly #loading = new Set<TurnTaker>();
+  #isDue = false;
+  #turns = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  ask(taker: TurnTaker, isUrgent: boolean): void {
+    (isUrgent ? this.#urgent : this.#loading).add(taker);
+    if (!this.#isDue) this.#clock.after(0, () => this.#run());
+    this.#isDue = true;
+  }
+
+  leave(taker: TurnTaker): void {
+    for (const queue of [this.#urgent, this.#loading]) queue.delete(taker);
+  }
+
+  #run(): void {
+    const endMs = this.#clock.monotonicMs() + SLICE_MS;
+    try {
+      while (this.#takeOne() && this.#clock.monotonicMs() < endMs);
+    } finally {
+      this.#isDue = this.#urgent.size + this.#loading.size > 0;
+      if (this.#isDue) this.#clock.after(0, () => this.#run());
+    }
+  }
+
+  #takeOne(): boolean {
+    const isLoadingDue = ++this.#turns % LOADING_EVERY_TURNS === 0 && this.#loading.size > 0;
+    const queue = this.#urgent.size > 0 && !isLoadingDue ? this.#urgent : this.#loading;
+    const [taker] = queue;
+    if (taker === undefined) return false;
+    queue.delete(taker);
+    taker.takeTurn(queue === this.#urgent);
+    return true;
+  }
+}

@@ -1,0 +1,58 @@
+/**
+ * Limits what is under way to one reader. The kernel would take megabytes, and a small change would then wait for seconds behind them on
+ * a slow line. So the reader confirms marks, and the window grows only while they return promptly.
+ */
+import type { Clock } from "../clock.js";
+import { PIECE_CHARS } from "./topic.js";
+
+const WINDOW_MIN = 2 * PIECE_CHARS;
+const WINDOW_MAX = 4 << 20;
+/** A mark that takes this much longer than the quickest has waited in a queue. */
+const QUEUE_MS = 150;
+/** After such a pause TCP starts slowly again, and so does the window. */
+const IDLE_MS = 500;
+
+export class Window {
+  readonly #clock: Clock;
+  /** By the number of characters sent before it, when each open mark was sent. The oldest first. */
+  readonly #marks = new Map<number, number>();
+  #size = WINDOW_MIN;
+  #sent = 0;
+  /** The first line is marked, to learn the round trip of an empty line. */
+  #marked = -Infinity;
+  #got = 0;
+  #gotMs = -Infinity;
+  #quickestMs = Infinity;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Characters that may still be sent. Negative beyond the window. */
+  get room(): number {
+    return this.#size - (this.#sent - this.#got);
+  }
+
+  /** Returns the mark that has to follow these characters, if one is due. */
+  count(chars: number): number | undefined {
+    this.#sent += chars;
+    if (this.#sent - this.#marked < PIECE_CHARS) return undefined;
+    const nowMs = this.#clock.monotonicMs();
+    if (this.#marks.size === 0 && nowMs - this.#gotMs > IDLE_MS) this.#size = WINDOW_MIN;
+    this.#marks.set((this.#marked = this.#sent), nowMs);
+    return this.#sent;
+  }
+
+  /** Marks return in their order. Any other number is ignored. */
+  confirm(mark: number): void {
+    const [oldest] = this.#marks;
+    if (oldest?.[0] !== mark) return;
+    this.#marks.delete(mark);
+    this.#gotMs = this.#clock.monotonicMs();
+    const [tookMs, chars, wasFull] = [this.#gotMs - oldest[1], mark - this.#got, this.room < this.#size / 2];
+    this.#got = mark;
+    this.#quickestMs = Math.min(this.#quickestMs, tookMs);
+    if (tookMs > this.#quickestMs + QUEUE_MS) this.#size = Math.max(WINDOW_MIN, this.#size - chars / 2);
+    else if (wasFull) this.#size = Math.min(WINDOW_MAX, this.#size + chars);
+  }
+}

@@ -1,0 +1,48 @@
+/** Turns what one connection carries into whole states. A state shows only once all of it has arrived, so no reader sees half of one. */
+import { assert, must } from "@patina/base";
+import type { AppReply, LinkReply, WireReply } from "../wire/messages.js";
+import { applyPatch } from "../wire/patch.js";
+
+/** Of all texts that are under way. An agent sends far less, since each region limits its apps. */
+const PIECES_CHARS_MAX = 384 << 20;
+
+export class Receiver<Part> {
+  /** The states that the agent's next patches refer to. */
+  readonly #bases = new Map<string, Part>();
+  readonly #pieces = new Map<string, string>();
+  #chars = 0;
+
+  /** Undefined unless it completes something. Throws if the reply does not follow from the earlier ones. */
+  take(reply: Exclude<WireReply<Part>, { readonly mark: number }>): LinkReply<Part> | undefined {
+    if ("forget" in reply) {
+      this.#bases.delete(reply.forget);
+      return void this.#takeText(reply.forget);
+    }
+    if (!("piece" in reply)) return "app" in reply ? this.#stateOf(reply) : reply;
+    this.#chars += reply.text.length;
+    assert(this.#chars <= PIECES_CHARS_MAX, "the texts under way are within their limit");
+    this.#pieces.set(reply.piece, (this.#pieces.get(reply.piece) ?? "") + reply.text);
+    if (reply.end === undefined) return undefined;
+    const state = this.#stateOf(JSON.parse(this.#takeText(reply.piece)) as AppReply<Part>);
+    return reply.end === "state" ? state : undefined;
+  }
+
+  #takeText(app: string): string {
+    const text = this.#pieces.get(app) ?? "";
+    this.#pieces.delete(app);
+    this.#chars -= text.length;
+    return text;
+  }
+
+  #stateOf(reply: Extract<WireReply<Part>, { readonly app: string }>): AppReply<Part> {
+    const { app } = reply;
+    if ("patch" in reply) {
+      const part = applyPatch(must(this.#bases.get(app), "the state that a patch refers to"), reply.patch);
+      this.#bases.set(app, part);
+      return { app, part };
+    }
+    if (reply.base === true && reply.part !== undefined) this.#bases.set(app, reply.part);
+    else this.#bases.delete(app);
+    return reply;
+  }
+}

@@ -1,0 +1,98 @@
+/**
+ * The apps that a router follows for its workers. Workers share the router's room: while plenty is left any may take it, and the rest is
+ * kept for those that have little. So neither unknown names nor one worker's apps make the router refuse another worker's app.
+ */
+import { AppError } from "@patina/base";
+import type { ViewConfig } from "../config.js";
+import type { View } from "../view.js";
+
+export interface HeldAppsOptions {
+  readonly view: View;
+  readonly config: ViewConfig;
+  /** Whether the map is whole, and has no such app. */
+  readonly isUnknown: (app: string) => boolean;
+  readonly onChanged: (app: string) => void;
+}
+
+interface Held {
+  readers: number;
+  readonly stop: () => void;
+}
+
+interface Share {
+  /** The reader's apps, and the unknown names among them. */
+  apps: number;
+  readonly names: Set<string>;
+}
+
+/** Parts of `appsMax`: for unknown names, and from where on only readers within their share get a further app. */
+const NAMES_PART = 0.1;
+const OPEN_PART = 0.9;
+/** What a reader gets although others have taken those parts. */
+const SHARE = { names: 10, apps: 100 };
+
+export class HeldApps {
+  readonly #options: HeldAppsOptions;
+  readonly #held = { endpoints: new Map<string, Held>(), rows: new Map<string, Held>() };
+  readonly #names = new Set<string>();
+  readonly #shares = new WeakMap<object, Share>();
+
+  constructor(options: HeldAppsOptions) {
+    this.#options = options;
+  }
+
+  /** Keeps the app followed until the result is called. Throws `too-many`. */
+  hold(app: string, need: "endpoints" | "rows", reader: object): () => void {
+    const share = this.#shares.get(reader) ?? { apps: 0, names: new Set() };
+    this.#shares.set(reader, share);
+    const isFirst = !this.#has(app);
+    const isName = isFirst && this.#options.isUnknown(app);
+    if (isFirst) this.#admit(share, isName);
+    const held = this.#held[need].get(app) ?? { readers: 0, stop: this.#watch(app, need) };
+    this.#held[need].set(app, held);
+    held.readers++;
+    share.apps++;
+    if (isName) this.#names.add(app);
+    if (this.#names.has(app)) share.names.add(app);
+    return () => {
+      share.apps--;
+      share.names.delete(app);
+      this.#release(app, need, held);
+    };
+  }
+
+  #has(app: string): boolean {
+    return this.#held.endpoints.has(app) || this.#held.rows.has(app);
+  }
+
+  #admit(share: Share, isName: boolean): void {
+    const { appsMax } = this.#options.config;
+    const refuse = (what: string): never => {
+      throw new AppError("too-many", `this router follows too many ${what}, and this worker has its share of them`);
+    };
+    if (this.#held.endpoints.size + this.#held.rows.size >= appsMax * OPEN_PART && share.apps >= SHARE.apps)
+      refuse("apps");
+    if (!isName || this.#names.size < appsMax * NAMES_PART) return;
+    let names = 0;
+    for (const name of share.names) {
+      if (!this.#names.has(name)) share.names.delete(name);
+      else if (++names >= SHARE.names) refuse("unknown names");
+    }
+  }
+
+  #watch(app: string, need: "endpoints" | "rows"): () => void {
+    const { view, onChanged } = this.#options;
+    const listener = (): void => {
+      if (this.#names.has(app) && view.isKnown(app)) this.#names.delete(app);
+      onChanged(app);
+    };
+    return view.watch(app, listener, need);
+  }
+
+  #release(app: string, need: "endpoints" | "rows", held: Held): void {
+    if (--held.readers > 0) return;
+    held.stop();
+    this.#held[need].delete(app);
+    if (!this.#has(app)) this.#names.delete(app);
+  }
+}

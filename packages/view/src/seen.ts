@@ -1,0 +1,97 @@
+/** An app as the view has it at one moment, and what a view needs of its source to make that. */
+import type { Endpoint, EndpointRules } from "@patina/endpoints";
+import { type Location, type Placement, type Spellings, withEndpoints } from "@patina/placement";
+import type { Columns } from "./wire/parts.js";
+import { patchOf } from "./wire/patch.js";
+
+/**
+ * What a caller reads, from the cheapest up. `own`: the endpoints in a worker's own region, which need no router. `endpoints`: those of
+ * all regions, for which short records are enough. `rows`: every column.
+ */
+export type Need = "own" | "endpoints" | "rows";
+
+export interface Composed {
+  /** The nearest region first. Its ages are those of that moment; a region that sends its changes has the age 0. */
+  readonly placement: Omit<Placement, "endpoints">;
+  /** A region or a router has not told its first word yet, and may still do so. */
+  readonly isPending: boolean;
+  /** This agent's map is not whole. */
+  readonly isBlind: boolean;
+  /** Only for a name in lower case. */
+  readonly names: Spellings | undefined;
+  /** When it changes by time alone. */
+  readonly expiresAtMs: number;
+  /** How old its oldest part may be by now, of all regions or of these. */
+  readonly ageMs: (nowMs: number, regions?: readonly string[]) => number;
+}
+
+/** A router's regions, or a worker's own region and its routers. */
+export interface ViewSource {
+  /** Follows the app for its callers' highest need, or stops that. It comes before `compose`. */
+  want(app: string, need: Need | undefined): void;
+  compose(app: string, need: Need): Composed;
+  /** Whether some region is known to have the app. It has to be cheap. */
+  isKnown(app: string): boolean;
+  /** Whether the app's machines could not be fetched again, since their sender is silent. */
+  isLastKnown(app: string): boolean;
+  /** Of all followed apps. */
+  readonly machines: number;
+  /** The same object until a region comes or goes. */
+  readonly regions: ReadonlyMap<string, Location | undefined>;
+  readonly rules: EndpointRules;
+  /** Those that the need `endpoints` gets. */
+  readonly columns: Columns;
+  /** The listener is called with an app that may have changed, or with undefined for all unknown names. */
+  onChanged(listener: (app: string | undefined) => void): void;
+}
+
+/** The view's record of one app and need. */
+export interface Keeper {
+  /** Counts as a question. */
+  isPresent(seen: Seen, nowMs: number): boolean;
+}
+
+export class Seen implements Composed {
+  placement: Composed["placement"];
+  /** Callers should wait for `View.settled`. */
+  readonly isPending: boolean;
+  readonly isBlind: boolean;
+  readonly names: Spellings | undefined;
+  readonly expiresAtMs: number;
+  ageMs: Composed["ageMs"];
+  readonly madeMs: number;
+  readonly #keeper: Keeper;
+  readonly #rules: EndpointRules;
+
+  constructor(composed: Composed, keeper: Keeper, rules: EndpointRules, madeMs: number) {
+    this.#keeper = keeper;
+    this.#rules = rules;
+    this.placement = composed.placement;
+    this.isPending = composed.isPending;
+    this.isBlind = composed.isBlind;
+    this.names = composed.names;
+    this.expiresAtMs = composed.expiresAtMs;
+    this.ageMs = composed.ageMs;
+    this.madeMs = madeMs;
+  }
+
+  /** As in a placement. It judges every machine, so it is not made for each change. */
+  endpoints(): readonly Endpoint[] | undefined {
+    return withEndpoints(this.placement, this.#rules).endpoints;
+  }
+
+  /** Whether nothing has changed since. The call counts as a question, so the app stays followed. */
+  isCurrent(nowMs: number): boolean {
+    return this.#keeper.isPresent(this, nowMs);
+  }
+
+  /** Takes a later state if only other columns differ, so that the texts that were made of this one stay. */
+  renew(later: Composed, columns: Columns): boolean {
+    const factsOf = ({ placement: { complete, result }, isPending, isBlind, names, expiresAtMs }: Composed): string =>
+      JSON.stringify([complete, result, isPending, isBlind, names, String(expiresAtMs)]);
+    if (factsOf(this) !== factsOf(later) || patchOf(this.placement, later.placement, columns) !== undefined)
+      return false;
+    [this.placement, this.ageMs] = [later.placement, later.ageMs];
+    return true;
+  }
+}

@@ -1,0 +1,59 @@
+/** What a feed has to know of a part, whether a region or a router tells it, and its form with short records. */
+import type { EndpointRules, MachineRow, Moves, RegionMachines } from "@patina/endpoints";
+import type { AnyPart } from "./messages.js";
+
+/** The columns of short records, in lower case. */
+export type Columns = ReadonlySet<string>;
+
+/** A table need not have them all. `state` orders the machines, and `weight` is for their share of the traffic. */
+const USUAL_COLUMNS = ["id", "state", "tags", "weight", "worker"];
+
+/** All that a list of endpoints with these rules reads of a row. */
+export function columnsOf({ addressColumn, only }: EndpointRules): Columns {
+  return new Set([...USUAL_COLUMNS, addressColumn, ...Object.keys(only)].map((name) => name.toLowerCase()).sort());
+}
+
+export function hasColumns(columns: Columns, wanted: Columns): boolean {
+  return [...wanted].every((name) => columns.has(name));
+}
+
+export function machineCount(part: AnyPart): number {
+  return "regions" in part ? part.regions.reduce((sum, it) => sum + it.instances.length, 0) : part.machines.length;
+}
+
+/** Whether the part states an age, and so is only right at the moment at which it was read. */
+export function hasAge(part: AnyPart): boolean {
+  return "regions" in part ? part.regions.some(({ ageMs }) => ageMs > 0) : part.age_ms !== undefined;
+}
+
+/** The columns that name workers always stay. `hosts` has them. */
+export function shortRecord(row: MachineRow, columns: Columns, hosts: RegionMachines["hosts"] = {}): MachineRow {
+  const record: Record<string, unknown> = {};
+  for (const name in row) if (columns.has(name.toLowerCase()) || Object.hasOwn(hosts, name)) record[name] = row[name];
+  return record;
+}
+
+/** The note of a move may have a copy of the machine's row. */
+export function withShortNotes<T extends Pick<RegionMachines, "hosts" | "moves">>(region: T, columns: Columns): T {
+  if (region.moves === undefined) return region;
+  const notes = Object.entries(region.moves).map(([id, note]): [string, Moves[string]] => [
+    id,
+    note.row === undefined ? note : { ...note, row: shortRecord(note.row, columns, region.hosts) },
+  ]);
+  return { ...region, moves: Object.fromEntries(notes) };
+}
+
+export function shortPart(part: AnyPart, columns: Columns): AnyPart {
+  const records = (rows: readonly MachineRow[], { hosts }: Pick<RegionMachines, "hosts">): MachineRow[] =>
+    rows.map((row) => shortRecord(row, columns, hosts));
+  if (!("regions" in part))
+    return { ...withShortNotes(part, columns), machines: records(part.machines, part), short: true };
+  const regions = part.regions.map((it) => ({ ...withShortNotes(it, columns), instances: records(it.instances, it) }));
+  return { ...part, regions, short: true };
+}
+
+/** Readers of 0.2.0 do not know `shortened`. A machine that is left out is the only way to tell them that an app is incomplete. */
+export function releasedPart(part: AnyPart): AnyPart {
+  if (!("regions" in part)) return part.shortened === true ? { left_out: 1, ...part } : part;
+  return { ...part, regions: part.regions.map((it) => (it.shortened === true ? { leftOut: 1, ...it } : it)) };
+}

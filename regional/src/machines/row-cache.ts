@@ -1,0 +1,125 @@
+/** Keeps the rows of large apps that somebody reads, so that a change costs its own rows. It also shares out the region's room for large rows. */
+import type { ChangedRow } from "@patina/base";
+import type { SqliteStore } from "@patina/store";
+import { monotonicMs } from "@patina/system";
+import { AppRows, idOf, type Listed } from "./app-rows.js";
+
+/** A smaller app is read again for each change. */
+const KEPT_ROWS_MIN = 33;
+/** The apps that were read longest ago go, and are read anew when they change. */
+const KEPT_BYTES_MAX = 96 << 20;
+const IDLE_MS = 900_000;
+/** Bytes that all apps together may have beyond their free ones. The reserve is for apps that need little of it. */
+const ROOM_BYTES = { all: 48 << 20, reserve: 16 << 20, little: 1 << 20 };
+/** An app beyond the limits is tried whole again at most this often, and only if it has changed. */
+const TRY_WHOLE_EVERY_MS = 30_000;
+
+interface Cached {
+  readonly rows: AppRows;
+  readonly readMs: number;
+  usedMs: number;
+  hasChanged: boolean;
+  readonly changed: Map<string, Pick<ChangedRow, "table" | "key">>;
+}
+
+export class RowCache {
+  readonly #store: SqliteStore;
+  /** The one that was used longest ago comes first. */
+  readonly #cached = new Map<string, Cached>();
+  /** By app. It outlasts the rows here, since routers still have them. */
+  readonly #excess = new Map<string, number>();
+  #excessBytes = 0;
+
+  constructor(store: SqliteStore) {
+    this.#store = store;
+  }
+
+  listed(app: string): Listed & { readonly isShortened: boolean } {
+    const nowMs = monotonicMs();
+    const cached = this.#updated(app) ?? this.#read(app, nowMs);
+    const { rows } = cached;
+    cached.usedMs = nowMs;
+    this.#charge(app, rows.excess);
+    this.#cached.delete(app);
+    if (rows.size >= KEPT_ROWS_MIN || rows.isShortened) this.#cached.set(app, cached);
+    if (cached.readMs === nowMs && this.#cached.has(app)) this.#shrink();
+    return { ...rows.listed, isShortened: rows.isShortened };
+  }
+
+  /** Call it for every changed row of an app, before anybody can read that. */
+  note(app: string, { table, key }: ChangedRow): void {
+    const cached = this.#cached.get(app);
+    // Reading row by row takes about twice as long as reading them all.
+    if (cached === undefined || cached.changed.size > KEPT_ROWS_MIN + cached.rows.size / 2) return this.forget(app);
+    cached.hasChanged = true;
+    cached.changed.set(idOf(table, key), { table, key });
+  }
+
+  forget(app: string): void {
+    this.#cached.delete(app);
+    this.#charge(app, 0);
+  }
+
+  clear(): void {
+    this.#cached.clear();
+  }
+
+  /** Call it every second. Returns the apps that may fit now, and have to be read again. */
+  takeDue(): string[] {
+    const nowMs = monotonicMs();
+    const due: string[] = [];
+    for (const [app, { rows, readMs, usedMs, hasChanged }] of this.#cached) {
+      const mayFit =
+        rows.isShortened && nowMs - readMs > TRY_WHOLE_EVERY_MS && (hasChanged || this.#hasRoomAgain(rows));
+      if (mayFit) due.push(app);
+      if (mayFit || (nowMs - usedMs > IDLE_MS && !rows.isShortened)) this.#cached.delete(app);
+    }
+    return due;
+  }
+
+  /** Whether it was only the other apps that left no room for it. */
+  #hasRoomAgain({ lackedRoom }: AppRows): boolean {
+    return (
+      lackedRoom !== undefined &&
+      ROOM_BYTES.all - ROOM_BYTES.reserve - this.#excessBytes > lackedRoom + ROOM_BYTES.little
+    );
+  }
+
+  #read(app: string, readMs: number): Cached {
+    const rows = new AppRows(this.#store, app, this.#roomFor(app));
+    return { rows, readMs, usedMs: readMs, hasChanged: false, changed: new Map() };
+  }
+
+  #updated(app: string): Cached | undefined {
+    const cached = this.#cached.get(app);
+    if (cached === undefined) return undefined;
+    const room = this.#roomFor(app);
+    for (const [id, { table, key }] of cached.changed) {
+      if (!cached.rows.update(table, key, room)) return undefined;
+      cached.changed.delete(id);
+    }
+    return cached;
+  }
+
+  #roomFor(app: string): number {
+    const own = this.#excess.get(app) ?? 0;
+    const left = ROOM_BYTES.all - this.#excessBytes + own;
+    return Math.max(0, own, left - ROOM_BYTES.reserve, Math.min(left, ROOM_BYTES.little));
+  }
+
+  #charge(app: string, excess: number): void {
+    this.#excessBytes += excess - (this.#excess.get(app) ?? 0);
+    if (excess === 0) this.#excess.delete(app);
+    else this.#excess.set(app, excess);
+  }
+
+  #shrink(): void {
+    let bytes = 0;
+    for (const { rows } of this.#cached.values()) bytes += rows.bytes;
+    for (const [app, { rows }] of this.#cached) {
+      if (bytes <= KEPT_BYTES_MAX) return;
+      this.#cached.delete(app);
+      bytes -= rows.bytes;
+    }
+  }
+}

@@ -16,6 +16,7 @@ import { drainSuite } from "./suites/drain.js";
 import { growthSuite } from "./suites/growth.js";
 import { gossipSuite } from "./suites/gossip/suite.js";
 import { liveSuite } from "./suites/live/suite.js";
+import { deploySuite } from "./suites/resolve/deploy.js";
 import { viewMemorySuite } from "./suites/resolve/memory.js";
 import { resolveSuite } from "./suites/resolve/suite.js";
 import { restoreSuite } from "./suites/restore.js";
@@ -37,6 +38,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["router", acrossTiers],
   ["large-map", largeMapSuite],
   ["resolve", resolveSuite],
+  ["deploy", deploySuite],
   ["view-memory", viewMemorySuite],
   ["checkpoint", checkpointSuite],
   ["security", securitySuite],
@@ -57,6 +59,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
 /** These take minutes, so they run only when named. */
 const ONLY_WHEN_NAMED = [
   "resolve",
+  "deploy",
   "view-memory",
   "large-map",
   "store-large",

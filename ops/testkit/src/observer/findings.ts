@@ -1,5 +1,5 @@
 /** Keeps what was wrong with the answers to each question, and adds it up. */
-import { BYSTANDER_APP } from "./bystander.js";
+import { isBystander } from "./bystander.js";
 import type { Interface } from "./interfaces.js";
 import type { Gap } from "./probe.js";
 
@@ -128,7 +128,7 @@ export class Findings {
       falseAbsences: findings.reduce((sum, { falseAbsences }) => sum + falseAbsences, 0),
       bystanderLateSeconds: Math.max(
         0,
-        ...findings.map(({ app, lateSeconds }) => (app === BYSTANDER_APP ? lateSeconds : 0)),
+        ...findings.map(({ app, lateSeconds }) => (isBystander(app) ? lateSeconds : 0)),
       ),
       findings,
     };

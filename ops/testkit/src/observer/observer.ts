@@ -6,7 +6,7 @@ import { DEFAULT_APP, type Fleet } from "../fleet/fleet.js";
 import type { Host } from "../fleet/host.js";
 import type { Life } from "../fleet/machines.js";
 import { until } from "../until.js";
-import { BYSTANDER_APP, changeBystander } from "./bystander.js";
+import { changeBystander, isBystander, newBystanderApp } from "./bystander.js";
 import { Findings, isRight, type Report, type Subject, type Verdict } from "./findings.js";
 import { type Interface, INTERFACES, PROBES } from "./interfaces.js";
 import { judge, type Truth } from "./judge.js";
@@ -78,8 +78,9 @@ export class Observer {
     const tokens = await Promise.all(
       clusters.map(async (cluster) => [cluster, await fleet.token(cluster, "read")] as const),
     );
-    const apps = chosen.bystander === undefined ? chosen.apps : [...chosen.apps, BYSTANDER_APP];
-    const [steady] = chosen.bystander ? await fleet.machines.spread(BYSTANDER_APP, 2, [chosen.bystander]) : [];
+    const app = newBystanderApp(fleet.machines);
+    const apps = chosen.bystander === undefined ? chosen.apps : [...chosen.apps, app];
+    const [steady] = chosen.bystander ? await fleet.machines.spread(app, 2, [chosen.bystander]) : [];
     const observer = new Observer(fleet, { ...chosen, apps }, new Map(tokens));
     try {
       await observer.untilRight();
@@ -166,7 +167,7 @@ export class Observer {
       if (!this.#fleet.hosts().includes(host)) break;
       const toMs = performance.now();
       // Once the bystander changes all the time, some of its answers always lag.
-      const isChanging = app === BYSTANDER_APP && this.#stopBystander !== undefined;
+      const isChanging = isBystander(app) && this.#stopBystander !== undefined;
       this.#latest.set(question, { askedMs, verdict: isChanging ? withLag : exact });
       this.#findings.add(subject, withLag, { fromMs, toMs });
       this.#options.onAnswer(subject, withLag, askedMs);

@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { AppError, asAppError, messageOf, printableLines } from "@patina/base";
-import { lowerHelperThreadPriority, readSqlFiles } from "@patina/system";
+import { limitHeapGrowth, lowerHelperThreadPriority, readSqlFiles } from "@patina/system";
 
 export interface Stoppable {
   stop(): Promise<void>;
@@ -60,6 +60,7 @@ export async function runProgram({ argv, start }: ProgramInput): Promise<void> {
     const { configPath, exitWithParent } = readArguments(argv);
     if (exitWithParent) process.stdin.on("end", stop).resume();
     running = await start(configPath, onFatal);
+    limitHeapGrowth(); // Not earlier, since V8 discards its compiled modules of Node when a flag changes.
   } catch (thrown) {
     return exitWith(asAppError(thrown));
   }

@@ -17,5 +17,6 @@ export { becomeExpendable } from "./threads/expendable.js";
 export { answerOnce, OneShotProcess } from "./threads/one-shot-process.js";
 export { answer } from "./threads/rpc-server.js";
 export { RpcWorker } from "./threads/rpc-worker.js";
+export { limitHeapGrowth } from "./heap-growth.js";
 export { lowerHelperThreadPriority, lowerThreadPriority } from "./threads/thread-priority.js";
 export { whyUnreachable } from "./reachable.js";

@@ -40,9 +40,9 @@ interface Prepared {
 }
 
 /** Prepared texts. Those that were used longest ago are dropped, and prepared again. */
-const PREPARED_BYTES_MAX = 64 << 20;
+const PREPARED_BYTES_MAX = 32 << 20;
 /** An entry also keeps its key, and an outdated one its machines. */
-const ENTRY_BYTES = 200;
+const ENTRY_BYTES = 300;
 const AGE_HEADER = "Patina-Age-Ms";
 
 /** Returns the direct route. */

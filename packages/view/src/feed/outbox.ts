@@ -22,7 +22,6 @@ interface Following {
   reason: Reason;
   /** Undefined until its first turn, since a request has to be cheap. */
   topic: Topic<TopicReader> | undefined;
-  release: (() => void) | undefined;
   has: Edition | undefined;
   /** The reader waits for a reply, even if nothing has changed. */
   mustTell: boolean;
@@ -238,7 +237,6 @@ export class Outbox implements TopicReader, TurnTaker {
     const following: Following = {
       reason: "listed",
       topic: undefined,
-      release: undefined,
       has: undefined,
       mustTell: true,
     };
@@ -262,9 +260,10 @@ export class Outbox implements TopicReader, TurnTaker {
     following.has = undefined;
   }
 
-  #leaveTopic({ topic, release }: Following): void {
-    if (topic !== undefined) this.#parts.topics.leave(topic, this);
-    release?.();
+  #leaveTopic({ topic }: Following): void {
+    if (topic === undefined) return;
+    this.#parts.topics.leave(topic, this);
+    this.#parts.options.source.release?.(topic.app, topic.wish, this);
   }
 
   #refuse(app: string, failure: string): void {
@@ -278,13 +277,13 @@ export class Outbox implements TopicReader, TurnTaker {
     const wish = wishOf(reason !== "records" || this.#isListing);
     if (former?.wish.key === wish.key) return former;
     try {
-      const release = options.source.hold?.(app, wish, this);
+      options.source.hold?.(app, wish, this);
       this.#forget(app, following);
       this.#leaveTopic(following);
       const topic = topics.join(app, wish, this);
       if (reason !== "listed") topic.followers++;
       if (reason !== "listed" && former !== undefined) former.followers--;
-      return Object.assign(following, { topic, release, mustTell: true }).topic;
+      return Object.assign(following, { topic, mustTell: true }).topic;
     } catch (thrown) {
       this.drop(app);
       this.#refuse(app, asAppError(thrown).message);

@@ -21,8 +21,9 @@ export interface FeedSource {
   status(): Omit<AgentStatus, "regions">;
   /** At a router: the same object until the regions change. */
   regions?(): readonly KnownPlace[];
-  /** At a router: keeps the app followed for one reader until the result is called. Throws `too-many`. */
-  hold?(app: string, wish: Wish, reader: object): () => void;
+  /** At a router: keeps the app followed for one reader until `release`. Throws `too-many`. */
+  hold?(app: string, wish: Wish, reader: object): void;
+  release?(app: string, wish: Wish, reader: object): void;
   /** In a region: every app that may have machines. Undefined until the agent has caught up, when it calls `changedAll`. */
   apps?(): Promise<Iterable<string>> | undefined;
   /** In a region: whether the write is of this region, once it has arrived. */

@@ -2,7 +2,7 @@
  * The apps that a router follows for its workers. Workers share the router's room: while plenty is left any may take it, and the rest is
  * kept for those that have little. So neither unknown names nor one worker's apps make the router refuse another worker's app.
  */
-import { AppError } from "@patina/base";
+import { AppError, must } from "@patina/base";
 import type { ViewConfig } from "../config.js";
 import type { View } from "../view.js";
 
@@ -41,8 +41,8 @@ export class HeldApps {
     this.#options = options;
   }
 
-  /** Keeps the app followed until the result is called. Throws `too-many`. */
-  hold(app: string, need: "endpoints" | "rows", reader: object): () => void {
+  /** Keeps the app followed until `release`. Throws `too-many`. */
+  hold(app: string, need: "endpoints" | "rows", reader: object): void {
     const share = this.#shares.get(reader) ?? { apps: 0, names: new Set() };
     this.#shares.set(reader, share);
     const isFirst = !this.#has(app);
@@ -54,11 +54,19 @@ export class HeldApps {
     share.apps++;
     if (isName) this.#names.add(app);
     if (this.#names.has(app)) share.names.add(app);
-    return () => {
-      share.apps--;
-      share.names.delete(app);
-      this.#release(app, need, held);
-    };
+  }
+
+  release(app: string, need: "endpoints" | "rows", reader: object): void {
+    const [share, held] = [
+      must(this.#shares.get(reader), "a reader's share"),
+      must(this.#held[need].get(app), "a held app"),
+    ];
+    share.apps--;
+    share.names.delete(app);
+    if (--held.readers > 0) return;
+    held.stop();
+    this.#held[need].delete(app);
+    if (!this.#has(app)) this.#names.delete(app);
   }
 
   #has(app: string): boolean {
@@ -87,12 +95,5 @@ export class HeldApps {
       onChanged(app);
     };
     return view.watch(app, listener, need);
-  }
-
-  #release(app: string, need: "endpoints" | "rows", held: Held): void {
-    if (--held.readers > 0) return;
-    held.stop();
-    this.#held[need].delete(app);
-    if (!this.#has(app)) this.#names.delete(app);
   }
 }

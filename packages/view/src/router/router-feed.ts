@@ -17,11 +17,17 @@ export interface RouterFeedOptions {
   readonly config: ViewConfig;
 }
 
+type Status = ReturnType<FeedSource["status"]>;
+
+/** Thousands of workers ask each second. They share one status, whose lags are those at the end of this time. */
+const STATUS_KEEP_MS = 10;
+
 export class RouterFeed implements FeedSource {
   readonly feed: Feed;
   readonly #options: RouterFeedOptions;
   readonly #held: HeldApps;
   readonly #needs = new WeakMap<Wish, "endpoints" | "rows">();
+  #status: { readonly untilMs: number; readonly status: Status } | undefined;
   #places: { readonly of: View["regions"]; readonly list: readonly KnownPlace[] } | undefined;
 
   constructor(options: RouterFeedOptions) {
@@ -36,8 +42,12 @@ export class RouterFeed implements FeedSource {
     });
   }
 
-  hold(app: string, wish: Wish, reader: object): () => void {
-    return this.#held.hold(app, this.#needOf(wish), reader);
+  hold(app: string, wish: Wish, reader: object): void {
+    this.#held.hold(app, this.#needOf(wish), reader);
+  }
+
+  release(app: string, wish: Wish, reader: object): void {
+    this.#held.release(app, this.#needOf(wish), reader);
   }
 
   replyOf(app: string, wish: Wish): AppReply<FleetPart> | undefined {
@@ -50,13 +60,21 @@ export class RouterFeed implements FeedSource {
     return { app, part: { regions, missing: placement.missing.filter(isOther), ...more } };
   }
 
+  status(): Status {
+    const nowMs = this.#options.clock.monotonicMs();
+    if (this.#status === undefined || nowMs > this.#status.untilMs) {
+      const untilMs = nowMs + STATUS_KEEP_MS;
+      this.#status = { untilMs, status: this.#statusAt(untilMs) };
+    }
+    return this.#status.status;
+  }
+
   /** A followed app is as old as the slowest link that still counts as working. */
-  status(): ReturnType<FeedSource["status"]> {
-    const { clock, links } = this.#options;
+  #statusAt(nowMs: number): Status {
+    const { links } = this.#options;
     const all = [...links.all().values()];
     const working = all.filter(({ failure, mirror }) => failure === undefined && mirror.isInUse);
     const unreached = all.filter(({ failure }) => failure !== undefined).length;
-    const nowMs = clock.monotonicMs();
     const ages = working.map(({ mirror }) => nowMs - mirror.allCurrentAtMs).filter(Number.isFinite);
     const flaws = {
       ...(links.view.complete ? {} : { behind: true as const }),

@@ -1,5 +1,5 @@
 /** The routes of a regional agent, in addition to those of every agent. */
-import { bodyOf, type ExtraHandlers, problemResponse, serve } from "@patina/api";
+import { bodyOf, type ExtraHandlers, leaseOf, problemResponse, serve } from "@patina/api";
 import { AppError, appNameProblem } from "@patina/base";
 import { API, INSTANCES_PAGE, NDJSON } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
@@ -67,10 +67,10 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
     if (c.req.query("everywhere") === "true") return streamWatch(c, watches, c.req.param("app"));
     const problem = appNameProblem(c.req.param("app"));
     if (problem !== undefined) throw new AppError("bad-request", `no app has this name: ${problem}`);
-    return streamLines(c, (gone) => streams.watch(c.req.param("app"), limitOf(c), gone));
+    return streamLines(c, (gone) => streams.watch(c.req.param("app"), limitOf(c), gone, leaseOf(c).share));
   });
   addInstancesRoute(app, parts);
-  serve(app, API.followCatalog, (c) => streamLines(c, (gone) => streams.catalog(gone)));
+  serve(app, API.followCatalog, (c) => streamLines(c, (gone) => streams.catalog(gone, leaseOf(c).share)));
   addWorkerRoutes(app, parts);
   addMoveRoutes(app, daemon);
   const sockets = new Map([

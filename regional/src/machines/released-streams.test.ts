@@ -91,3 +91,12 @@ test("the catalog has the generation, every app without its destroyed machines, 
   put("m1", "destroyed");
   expect(await next(lines)).toEqual({ app: "web" });
 });
+
+test("a caller that has all streams gives one up for another caller", async () => {
+  daemon.hasSynced = true;
+  const [oldest, ...others] = Array.from({ length: 64 }, () => streams.catalog(over.signal, "greedy"));
+  for (const lines of [oldest, ...others]) await lines?.next();
+  expect(() => streams.catalog(over.signal, "greedy")).toThrow("this caller has its share");
+  expect(await next(streams.catalog(over.signal, "modest"))).toEqual({ generation: 1 });
+  expect(await oldest?.next()).toMatchObject({ done: true });
+});

@@ -2,11 +2,11 @@
  * The streams that routers of earlier releases follow, and programs may: `/v1/apps/:app/watch` and `/v1/catalog`. Each is a reader of the
  * feed that links use, in another format.
  */
-import { AppError } from "@patina/base";
+import { AppError, Shares } from "@patina/base";
 import { cutMachines, type EndpointRules } from "@patina/endpoints";
-import type { Feed, LinkReply, LinkRequest, RegionPart } from "@patina/view";
+import type { AppReply, Feed, LinkReply, LinkRequest, RegionPart } from "@patina/view";
 
-/** Open streams. Further ones are refused with `too-many`. */
+/** Open streams. The caller with the most then loses its oldest, or gets `too-many`. */
 const WATCHES_MAX = 4096;
 const CATALOGS_MAX = 64;
 /** How often a line without fields keeps a quiet stream open. */
@@ -26,66 +26,58 @@ export interface StreamsInputs {
 
 export class ReleasedStreams {
   readonly #inputs: StreamsInputs;
-  #watches = 0;
-  #catalogs = 0;
+  readonly #watches = new Shares<AbortController>();
+  readonly #catalogs = new Shares<AbortController>();
+  /** The watchers of one app get each change one after another, and share its text. */
+  #last: { readonly sent: string; readonly limit: number; readonly line: string | undefined } | undefined;
 
   constructor(inputs: StreamsInputs) {
     this.#inputs = inputs;
   }
 
-  /** The app's state with every change. It ends when this agent cannot tell. Throws `too-many`. */
-  watch(app: string, limit: number, signal: AbortSignal): Lines {
-    if (this.#watches >= WATCHES_MAX)
-      throw new AppError("too-many", `${WATCHES_MAX} apps are watched`, { hint: "Watch at another agent." });
-    return this.#watch(app, limit, signal);
+  /** The app's state with every change. It ends when this agent cannot tell. `share` names the caller. Throws `too-many`. */
+  watch(app: string, limit: number, gone: AbortSignal, share = ""): Lines {
+    makeRoom(this.#watches, share, WATCHES_MAX);
+    return counted(this.#watches, share, gone, (signal) => this.#watch(app, limit, signal));
   }
 
   /** Every app, `synced`, and then each app that changes. Throws `not-ready` and `too-many`. */
-  catalog(signal: AbortSignal): Lines {
+  catalog(gone: AbortSignal, share = ""): Lines {
     if (!this.#inputs.hasSynced()) throw new AppError("not-ready", "this agent has not caught up with its region yet");
-    if (this.#catalogs >= CATALOGS_MAX)
-      throw new AppError("too-many", `${CATALOGS_MAX} readers follow this agent`, { hint: "Ask another agent." });
-    return this.#catalog(signal);
+    makeRoom(this.#catalogs, share, CATALOGS_MAX);
+    return counted(this.#catalogs, share, gone, (signal) => this.#catalog(signal));
   }
 
   async *#watch(app: string, limit: number, signal: AbortSignal): Lines {
-    this.#watches++;
-    try {
-      let said = "";
-      for await (const reply of this.#replies({ follow: app }, WATCH_KEEPALIVE_MS, signal)) {
-        const part = reply !== undefined && "app" in reply ? reply.part : undefined;
-        if (reply !== undefined && part === undefined) return;
-        const line =
-          part === undefined
-            ? said
-            : lineOf({ region: this.#inputs.cluster.name, ...firstOf(part, limit, this.#inputs.rules) });
-        yield line === said ? lineOf({}) : line;
-        said = line;
-      }
-    } finally {
-      this.#watches--;
+    let said = "";
+    for await (const sent of this.#replies({ follow: app }, WATCH_KEEPALIVE_MS, signal)) {
+      const line = sent === undefined ? said : this.#watchLineOf(sent, limit);
+      if (line === undefined) return;
+      yield line === said ? lineOf({}) : line;
+      said = line;
     }
   }
 
+  /** Undefined if this agent cannot tell. */
+  #watchLineOf(sent: string, limit: number): string | undefined {
+    if (this.#last?.limit === limit && this.#last.sent === sent) return this.#last.line;
+    const { cluster, rules } = this.#inputs;
+    const { part } = JSON.parse(sent) as AppReply<RegionPart>;
+    this.#last = { sent, limit, line: part && lineOf({ region: cluster.name, ...firstOf(part, limit, rules) }) };
+    return this.#last.line;
+  }
+
   async *#catalog(signal: AbortSignal): Lines {
-    this.#catalogs++;
-    try {
-      yield lineOf({ generation: this.#inputs.cluster.generation });
-      for await (const reply of this.#replies({ all: true }, CATALOG_KEEPALIVE_MS, signal)) {
-        if (reply === undefined || !("app" in reply)) yield lineOf(reply === undefined ? {} : { synced: true });
-        else if (reply.part !== undefined) yield lineOf(catalogLineOf(reply.app, reply.part));
-      }
-    } finally {
-      this.#catalogs--;
+    yield lineOf({ generation: this.#inputs.cluster.generation });
+    for await (const sent of this.#replies({ all: true }, CATALOG_KEEPALIVE_MS, signal)) {
+      const reply = sent === undefined ? undefined : (JSON.parse(sent) as LinkReply<RegionPart>);
+      if (reply === undefined || !("app" in reply)) yield lineOf(reply === undefined ? {} : { synced: true });
+      else if (reply.part !== undefined) yield lineOf(catalogLineOf(reply.app, reply.part));
     }
   }
 
   /** Yields undefined after a quiet time. */
-  async *#replies(
-    request: LinkRequest,
-    quietMs: number,
-    signal: AbortSignal,
-  ): AsyncGenerator<LinkReply<RegionPart> | undefined> {
+  async *#replies(request: LinkRequest, quietMs: number, signal: AbortSignal): AsyncGenerator<string | undefined> {
     const state = { waiting: [] as string[], isOver: false, wake: (): void => undefined };
     const end = (): void => {
       state.isOver = true;
@@ -108,11 +100,37 @@ export class ReleasedStreams {
           await new Promise<void>((wake) => (timer = setTimeout((state.wake = wake), quietMs)));
         clearTimeout(timer);
         const line = state.waiting.shift();
-        if (!state.isOver) yield line === undefined ? undefined : (JSON.parse(line) as LinkReply<RegionPart>);
+        if (!state.isOver) yield line;
       }
     } finally {
       reader.close();
     }
+  }
+}
+
+function makeRoom(open: Shares<AbortController>, share: string, max: number): void {
+  if (open.size < max) return;
+  const loser = open.loserFor(share);
+  if (loser === undefined)
+    throw new AppError("too-many", `${max} such streams are open, and this caller has its share`, {
+      hint: "Ask another agent.",
+    });
+  open.delete(loser);
+  loser.abort();
+}
+
+async function* counted(
+  open: Shares<AbortController>,
+  share: string,
+  gone: AbortSignal,
+  linesUntil: (signal: AbortSignal) => Lines,
+): Lines {
+  const over = new AbortController();
+  open.hold(over, share);
+  try {
+    yield* linesUntil(AbortSignal.any([gone, over.signal]));
+  } finally {
+    open.delete(over);
   }
 }
 

@@ -26,12 +26,19 @@ export function cutMachines(
     turns.set(tag, turn + 1);
     return turn;
   };
+  const tagged = instances.map((row) => tagsOf(row).map((tag) => tag.toLowerCase()));
+  const counts = new Map<string, number>();
+  for (const tags of tagged) for (const tag of tags) counts.set(tag, (counts.get(tag) ?? 0) + 1);
   const judged = instances.map((row, at) => {
-    const [rank, tags] = [usefulnessOf(region, row, rules), tagsOf(row)];
-    const ofTags = (tags.length === 0 ? [""] : tags).map((tag) => takeTurn(`${rank} ${tag.toLowerCase()}`));
-    return { at, rank, turn: ofTags.reduce((least, turn) => Math.min(least, turn)) };
+    const [rank, tags = []] = [usefulnessOf(region, row, rules), tagged[at]];
+    const ofTags = (tags.length === 0 ? [""] : tags).map((tag) => takeTurn(`${rank} ${tag}`));
+    // If each machine also has a tag of its own, all have the first turn.
+    const rarity = tags.reduce((sum, tag) => sum + 1 / (counts.get(tag) ?? 1), 0);
+    return { at, rank, turn: ofTags.reduce((least, turn) => Math.min(least, turn)), rarity };
   });
-  const best = judged.sort((a, b) => a.rank - b.rank || a.turn - b.turn || a.at - b.at).slice(0, max);
+  const best = judged
+    .sort((a, b) => a.rank - b.rank || a.turn - b.turn || b.rarity - a.rarity || a.at - b.at)
+    .slice(0, max);
   const staying = new Set(best.map(({ at }) => at));
   const rows = instances.filter((_, at) => staying.has(at));
   lastCuts.set(instances, { key, rows });

@@ -37,6 +37,15 @@ export interface ListParts {
   readonly seed: string;
 }
 
+interface Ranked {
+  readonly endpoint: NonNullable<EndpointList["endpoints"]>[number];
+  readonly isUsed: boolean;
+  readonly lowerTags: readonly string[];
+}
+
+/** A smaller app is ranked again for each question, and so are the further orders of a large one. */
+const KEPT_RANKING = { machinesMin: 200, ordersMax: 8 };
+const rankings = new WeakMap<Placement, Map<string, readonly Ranked[]>>();
 const PARAMETERS = ["near", "regions", "max_age", "tag", "nearest"];
 
 /** Throws `bad-request`. A misspelt filter is refused, since ignoring it would send traffic to the wrong machines. */
@@ -54,11 +63,8 @@ export function endpointsQuery(parameters: URLSearchParams): EndpointsQuery {
   return { near, regions, maxAgeMs, tags, nearest: nearest === undefined ? undefined : Number(nearest) };
 }
 
-export function endpointList(
-  placement: Placement,
-  query: EndpointsQuery,
-  { rules, places, seed }: ListParts,
-): EndpointList {
+export function endpointList(placement: Placement, query: EndpointsQuery, parts: ListParts): EndpointList {
+  const { places } = parts;
   const { app, result, complete } = placement;
   const isWanted = (region: string): boolean => query.regions?.includes(region) ?? true;
   const regions = nearestFirst(placement.regions, query.near, (region) => places.get(region));
@@ -68,8 +74,7 @@ export function endpointList(
     return { app, result: "unknown", complete: false, missing: strangers };
   }
   const missing = placement.missing.length === 0 ? {} : { missing: placement.missing };
-  const listed = query.regions === undefined ? listMachines(regions, rules) : listNamed(regions, query.regions, rules);
-  const used = listed.filter(isRanked);
+  const used = rankedIn(placement, regions, query, parts);
   const isUntold = ({ region }: Missing): boolean =>
     (isWanted(region) || region.startsWith("(")) &&
     !regions.some((it) => it.region === region && it.source !== "index");
@@ -77,41 +82,62 @@ export function endpointList(
     query.regions?.every((region) => regions.some((it) => it.region === region && it.source !== "index")) ?? false;
   if (result === "unknown" || (used.length === 0 && !isOwnWord && placement.missing.some(isUntold)))
     return { app, result: "unknown", complete: false, ...missing };
-  const place = new Map(regions.map(({ region }, at) => [region, at]));
-  const turn = (it: Endpoint): number => (query.nearest === undefined ? 0 : hash32(`${seed} ${it.id}`));
-  const ranked = used
-    .map(({ row, isStarted: _started, isUsed, reason, check: _check, ...endpoint }) => ({
-      endpoint,
-      isUsed,
-      isLast: reason === "region-lost",
-      tags: tagsOf(row),
-      turn: turn(endpoint),
-    }))
-    .filter(({ tags }) => query.tags.every((wanted) => tags.some((tag) => tag.toLowerCase() === wanted)))
-    .sort((a, b) => {
-      const byRegion =
-        (place.get(a.endpoint.region) ?? regions.length) - (place.get(b.endpoint.region) ?? regions.length);
-      return (
-        Number(a.isLast) - Number(b.isLast) || byRegion || a.turn - b.turn || (a.endpoint.id < b.endpoint.id ? -1 : 1)
-      );
-    });
+  const hasTags = ({ lowerTags }: Ranked): boolean => query.tags.every((wanted) => lowerTags.includes(wanted));
+  const ranked = query.tags.length === 0 ? used : used.filter(hasTags);
   // A caller that asks for the nearest machines uses all of them, so a lost region does not fill up a short list.
   const live = ranked.filter(({ isUsed }) => isUsed);
   const endpoints = (query.nearest !== undefined && live.length > 0 ? live : ranked)
     .slice(0, query.nearest)
-    .map(({ endpoint, tags }) => (tags.length === 0 ? endpoint : { ...endpoint, tags }));
+    .map(({ endpoint }) => endpoint);
   const cut = endpoints.length === 0 ? regions.filter((it) => isWanted(it.region) && mayLackPassing(it, used)) : [];
   if (cut.length === 0) return { app, result, complete, endpoints, ...missing };
   const reasons = cut.map(({ region }) => ({ region, reason: "it has more passing machines than it can tell" }));
   return { app, result: "unknown", complete: false, missing: [...placement.missing, ...reasons] };
 }
 
+/** The machines to list, in their order. Questions that differ only in their tags or their count share this work. */
+function rankedIn(
+  placement: Placement,
+  regions: Placement["regions"],
+  query: EndpointsQuery,
+  parts: ListParts,
+): readonly Ranked[] {
+  const key = JSON.stringify([
+    regions.map(({ region }) => region),
+    query.regions,
+    query.nearest !== undefined && parts.seed,
+  ]);
+  const kept = rankings.get(placement);
+  const ranked = kept?.get(key) ?? rank(regions, query, parts);
+  if (ranked.length >= KEPT_RANKING.machinesMin && (kept?.size ?? 0) < KEPT_RANKING.ordersMax)
+    rankings.set(placement, (kept ?? new Map<string, readonly Ranked[]>()).set(key, ranked));
+  return ranked;
+}
+
+function rank(regions: Placement["regions"], query: EndpointsQuery, { rules, seed }: ListParts): Ranked[] {
+  const listed = query.regions === undefined ? listMachines(regions, rules) : listNamed(regions, query.regions, rules);
+  const places = new Map(regions.map(({ region }, at) => [region, at]));
+  return listed
+    .filter(isRanked)
+    .map(({ row, isStarted: _started, isUsed, reason, check: _check, ...endpoint }) => {
+      const tags = tagsOf(row);
+      return {
+        endpoint: tags.length === 0 ? endpoint : { ...endpoint, tags },
+        isUsed,
+        lowerTags: tags.map((tag) => tag.toLowerCase()),
+        place: (places.get(endpoint.region) ?? regions.length) + (reason === "region-lost" ? regions.length + 1 : 0),
+        turn: query.nearest === undefined ? 0 : hash32(`${seed} ${endpoint.id}`),
+      };
+    })
+    .sort((a, b) => a.place - b.place || a.turn - b.turn || (a.endpoint.id < b.endpoint.id ? -1 : 1));
+}
+
 /** A region leaves out passing machines only when it has nothing else to leave out. */
 function mayLackPassing(
   { region, instances, leftOut }: Placement["regions"][number],
-  used: readonly ListedMachine[],
+  used: readonly Ranked[],
 ): boolean {
-  return leftOut !== undefined && used.filter((it) => it.region === region).length >= instances.length;
+  return leftOut !== undefined && used.filter((it) => it.endpoint.region === region).length >= instances.length;
 }
 
 /** A live region is judged by itself, so its machines are the last resort if all its workers are down. A lost one is compared with the others. */

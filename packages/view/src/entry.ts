@@ -6,6 +6,12 @@ import { machineCount } from "./wire/parts.js";
 /** Comparing two states of a smaller app takes longer than formatting it again. */
 const RENEWED_MACHINES_MIN = 32;
 
+/**
+ * Judging and formatting a large app takes so long that callers who poll it could take all of an agent's time. So they get one state for
+ * this long for each machine, with its true age. That is a quarter of a second at 10,000.
+ */
+const POLLED = { machinesMin: 1000, msEach: 0.025, msMax: 500 };
+
 export class Entry implements Keeper {
   readonly app: string;
   readonly need: Need;
@@ -17,6 +23,7 @@ export class Entry implements Keeper {
   seen: Seen | undefined;
   /** The state before that change, if it may turn out to be the same. */
   #outdated: Seen | undefined;
+  #polled: { readonly seen: Seen; readonly untilMs: number } | undefined;
   #regions: ViewSource["regions"] | undefined;
   /** It has had an answer. From then on, an app with endpoints no longer waits for a further region. */
   #hasSettled = false;
@@ -32,8 +39,24 @@ export class Entry implements Keeper {
 
   isPresent(seen: Seen, nowMs: number): boolean {
     this.askedMs = nowMs;
+    if (this.resting(nowMs) === seen) return true;
     if (this.#outdated === seen) this.#refresh(this);
     return this.seen === seen && nowMs < seen.expiresAtMs;
+  }
+
+  /** The state that callers who poll still get, whatever has changed since. */
+  resting(nowMs: number): Seen | undefined {
+    if (this.#polled !== undefined && nowMs >= this.#polled.untilMs) this.#polled = undefined;
+    return this.#polled?.seen;
+  }
+
+  notePolled(seen: Seen, nowMs: number): void {
+    const machines = machineCount(seen.placement);
+    if (machines < POLLED.machinesMin || seen.isPending || this.need === "rows" || seen !== this.seen) return;
+    this.#polled = {
+      seen,
+      untilMs: Math.min(seen.expiresAtMs, nowMs + Math.min(POLLED.msMax, machines * POLLED.msEach)),
+    };
   }
 
   compose(source: ViewSource, nowMs: number): Seen {
@@ -51,15 +74,16 @@ export class Entry implements Keeper {
     return this.seen;
   }
 
-  outdate(): void {
+  outdate(nowMs: number): void {
     const { seen } = this;
     if (seen === undefined) return;
+    if (seen === this.#polled?.seen) seen.beginAgeing(nowMs);
     this.seen = undefined;
     if (this.need !== "rows" && machineCount(seen.placement) >= RENEWED_MACHINES_MIN) this.#outdated = seen;
     for (const listener of this.listeners ?? []) listener();
   }
 
   end(): void {
-    [this.seen, this.#outdated] = [undefined, undefined];
+    [this.seen, this.#outdated, this.#polled] = [undefined, undefined, undefined];
   }
 }

@@ -1,8 +1,11 @@
 /** A large app costs its changes, takes turns with the others, and harms only itself. */
 import { must } from "@patina/base";
+import { defaultEndpointRules as rules } from "@patina/endpoints";
 import type { InstanceRow } from "@patina/placement";
 import { beforeEach, describe, expect, test } from "vitest";
+import { Catalog } from "./catalog/catalog.js";
 import type { Router } from "./router/router.js";
+import type { Seen } from "./seen.js";
 import { idsOf, machinesOf, type RegionAgent, SmallFleet } from "./testing/small-fleet.js";
 import type { View } from "./view.js";
 
@@ -122,6 +125,22 @@ describe("far away", () => {
     expect(worker.peek("large").ageMs(nowMs())).toBeLessThan(1500);
   });
 
+  test("a catalog has a small app and its changes, while large ones load and load again", async () => {
+    for (let n = 0; n < 6; n++) fleet.put("syd", `large-${n}`, machinesOf(5000, { meta: "x".repeat(500) }));
+    fleet.place("syd", "last", "first");
+    await fleet.clock.run(10_000);
+    const catalog = new Catalog({ clock: fleet.clock, rules, keepMs: Infinity, machinesMax: Infinity });
+    router.links.onRegion((region, link) => catalog.setRegion(region, link));
+    await fleet.clock.run(1500);
+    expect([catalog.regions("loading"), catalog.hasArrived("syd", "last")]).toEqual([["syd"], true]);
+    await fleet.clock.run(40_000);
+    expect(catalog.apps()).toHaveLength(9);
+    fleet.set("down", "syd-1");
+    fleet.place("syd", "last", "second");
+    await fleet.clock.run(2000);
+    expect([catalog.machines("last")[0]?.id, catalog.ageMs("large-5") > 1000]).toEqual(["second", true]);
+  });
+
   test("an agent that has only paused goes on sending, until its successor has sent the app", async () => {
     await bystanderUntil(hasRows("x"));
     fleet.set("frozen", "syd-1");
@@ -134,6 +153,21 @@ describe("far away", () => {
     await fleet.clock.run(20_000);
     expect((await costOf(() => fleet.place("syd", "small", "last")))[0]).toBe(0);
   });
+});
+
+test("callers that poll a large, changing app share one state for a moment, which has its true age", async () => {
+  let rows = machinesOf(10_000);
+  fleet.put("fra", "large", rows);
+  const states = new Set<Seen>();
+  for (let n = 1; n <= 100; n++) {
+    fleet.put("fra", "large", (rows = changed(rows, 0, { address: `10.9.9.${n}:80` })));
+    await fleet.clock.run(10);
+    const seen = worker.poll("large", "own");
+    const missed = n - Number(String(seen.placement.regions[0]?.instances[0]?.["address"]).split(/[.:]/)[3]);
+    expect([seen.isCurrent(nowMs()), seen.ageMs(nowMs())]).toEqual([true, missed * 10]);
+    states.add(seen);
+  }
+  expect(states.size).toBe(4);
 });
 
 test("a question waits for an app that is too large for an answer", async () => {

@@ -58,10 +58,12 @@ export class Seen implements Composed {
   readonly isBlind: boolean;
   readonly names: Spellings | undefined;
   readonly expiresAtMs: number;
-  ageMs: Composed["ageMs"];
   readonly madeMs: number;
   readonly #keeper: Keeper;
   readonly #rules: EndpointRules;
+  #ageMs: Composed["ageMs"];
+  /** Once the app has changed: the time up to which this state has every change. */
+  #currentAtMs: number | undefined;
 
   constructor(composed: Composed, keeper: Keeper, rules: EndpointRules, madeMs: number) {
     this.#keeper = keeper;
@@ -71,8 +73,18 @@ export class Seen implements Composed {
     this.isBlind = composed.isBlind;
     this.names = composed.names;
     this.expiresAtMs = composed.expiresAtMs;
-    this.ageMs = composed.ageMs;
+    this.#ageMs = composed.ageMs;
     this.madeMs = madeMs;
+  }
+
+  ageMs(nowMs: number, regions?: readonly string[]): number {
+    const ageMs = this.#ageMs(nowMs, regions);
+    return this.#currentAtMs === undefined ? ageMs : Math.max(ageMs, Math.ceil(nowMs - this.#currentAtMs));
+  }
+
+  /** The app has changed, and this state may still be given for a moment. */
+  beginAgeing(nowMs: number): void {
+    this.#currentAtMs ??= nowMs - this.#ageMs(nowMs, []);
   }
 
   /** As in a placement. It judges every machine, so it is not made for each change. */
@@ -80,7 +92,7 @@ export class Seen implements Composed {
     return withEndpoints(this.placement, this.#rules).endpoints;
   }
 
-  /** Whether nothing has changed since. The call counts as a question, so the app stays followed. */
+  /** Whether `View.poll` would give it now. The call counts as a question, so the app stays followed. */
   isCurrent(nowMs: number): boolean {
     return this.#keeper.isPresent(this, nowMs);
   }
@@ -91,7 +103,7 @@ export class Seen implements Composed {
       JSON.stringify([complete, result, isPending, isBlind, names, String(expiresAtMs)]);
     if (factsOf(this) !== factsOf(later) || patchOf(this.placement, later.placement, columns) !== undefined)
       return false;
-    [this.placement, this.ageMs] = [later.placement, later.ageMs];
+    [this.placement, this.#ageMs, this.#currentAtMs] = [later.placement, later.ageMs, undefined];
     return true;
   }
 }

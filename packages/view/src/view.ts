@@ -82,6 +82,16 @@ export class View {
     return isMoving ? this.peek(app, "endpoints") : seen;
   }
 
+  /** Like `peek`, for callers that ask again and again. A large app that changes all the time may be a moment older. */
+  poll(app: string, need: Need): Seen {
+    const [entry, nowMs] = [this.#entryOf(app, need), this.#options.clock.monotonicMs()];
+    const resting = entry.resting(nowMs);
+    if (resting !== undefined) return resting;
+    const seen = this.peek(app, need);
+    entry.notePolled(seen, nowMs);
+    return seen;
+  }
+
   /** The app for a caller that ignores case. Undefined until `settled` is done with the name in lower case. */
   appNamed(name: string, need: Need = "endpoints"): string | undefined {
     const lower = name.toLowerCase();
@@ -97,7 +107,7 @@ export class View {
 
   /** Calls `done` with the first state that is worth an answer, at once if there is one. Throws like `peek`. */
   settled(app: string, done: (seen: Seen) => void, need: Need = "rows"): void {
-    const first = this.peek(app, need);
+    const first = this.poll(app, need);
     if (!first.isPending) return done(first);
     const leave = this.admitWaiting();
     const { clock } = this.#options;
@@ -201,19 +211,21 @@ export class View {
     for (const need of NEEDS) {
       const entry = this.#entries[need].get(app);
       if (entry?.isKnown === false && this.#options.source.isKnown(app)) this.#classify(entry, true);
-      entry?.outdate();
+      entry?.outdate(this.#options.clock.monotonicMs());
     }
   }
 
   #outdateUnknown(): void {
+    const nowMs = this.#options.clock.monotonicMs();
     for (const entry of this.#all())
-      if (!entry.isKnown || entry.seen?.isBlind === true || entry.seen?.placement.regions.length === 0) entry.outdate();
+      if (!entry.isKnown || entry.seen?.isBlind === true || entry.seen?.placement.regions.length === 0)
+        entry.outdate(nowMs);
   }
 
   #sweep(): void {
     const { clock, config, source } = this.#options;
     const nowMs = clock.monotonicMs();
-    for (const entry of this.#expiring) if (nowMs >= (entry.seen?.expiresAtMs ?? Infinity)) entry.outdate();
+    for (const entry of this.#expiring) if (nowMs >= (entry.seen?.expiresAtMs ?? Infinity)) entry.outdate(nowMs);
     if (source.machines > config.machinesMax) this.#dropOldest(this.#all());
     for (const entry of ++this.#sweeps % IDLE_EVERY_SWEEPS === 0 ? this.#all() : []) {
       const isIdle = nowMs - entry.askedMs > (entry.isKnown ? config.idleMs : config.unknownIdleMs);

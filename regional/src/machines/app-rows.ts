@@ -5,7 +5,7 @@ import { appCondition, bytesOf, type Group, groupsOf, type Instance, isStarted, 
 
 /** Of one app. Beyond these, its rows are counted and left out. */
 const ROWS_MAX = 50_000;
-const APP_BYTES_MAX = 16 << 20;
+const APP_BYTES_MAX = 24 << 20;
 /** What every app may have. Its bytes beyond this come out of the room that all apps share. */
 const FREE_BYTES = { app: 16 << 10, row: 2 << 10 };
 /** A shortened row lacks longer values. A list needs the key and the tags, so those may be longer. */

@@ -112,14 +112,19 @@ test("an app of too many bytes keeps its endpoints, says what it lacks, and is w
   expect([partOf("huge").class, parts.fault]).toEqual([null, undefined]);
 });
 
-test("many heavy apps leave room for one that needs little", () => {
+test("in a full region the heaviest app gives way to one that needs less", () => {
   const meta = "x".repeat(900_000);
-  const shortened = ["a", "b", "c", "d"].map((app) => {
-    put(app, 12, () => ({ meta }), 4);
-    return partOf(app).shortened;
+  const shortened = [20, 18, 17, 16, 2].map((count) => {
+    put(`of-${count}`, count, () => ({ meta }), 4);
+    return partOf(`of-${count}`).shortened;
   });
-  put("modest", 1, () => ({ meta }));
-  expect([...shortened, partOf("modest").shortened]).toEqual([undefined, undefined, undefined, true, undefined]);
+  expect(shortened).toEqual([undefined, undefined, undefined, true, undefined]);
+  expect(["of-20", "of-18", "of-2"].map((app) => partOf(app).shortened)).toEqual([true, undefined, undefined]);
+});
+
+test("a rare tag keeps its machine although each has a tag of its own", () => {
+  put("big", 10_200, (n) => ({ tags: `${n >= 10_195 ? "primary" : "replica"},host-${n}` }));
+  expect(partOf("big").machines.filter(({ tags }) => String(tags).startsWith("primary"))).toHaveLength(5);
 });
 
 test("of 12,000 machines those stay that pass, and each tag has some", () => {

@@ -96,7 +96,7 @@ export class RegionParts {
       }
     }
     const isOfSchema = rows.some(({ table }) => table === SCHEMAS_TABLE_NAME);
-    if (isOfSchema) this.#rows.clear();
+    if (isOfSchema) this.#rows.takeSchemaChange();
     for (const app of isOfSchema ? [undefined] : apps) this.#tell(app);
     for (const app of this.#oversized.size === 0 ? [] : apps) if (this.#oversized.has(app)) this.#unchecked.add(app);
   }
@@ -132,6 +132,7 @@ export class RegionParts {
 
   #look(): void {
     this.#noteSynced();
+    if (this.#rows.takeSchemaChange()) this.#tell(undefined);
     for (const app of this.#aging.takeDue()) this.#tell(app);
     for (const app of this.#rows.takeDue()) {
       this.#tell(app);

@@ -6,13 +6,15 @@ import { AppRows, idOf, type Listed } from "./app-rows.js";
 
 /** A smaller app is read again for each change. */
 const KEPT_ROWS_MIN = 33;
-/** The apps that were read longest ago go, and are read anew when they change. */
-const KEPT_BYTES_MAX = 96 << 20;
+/** The apps that were read longest ago go, and are read anew when they change. Their readers mostly hold the same rows anyway. */
+const KEPT_BYTES_MAX = 512 << 20;
 const IDLE_MS = 900_000;
-/** Bytes that all apps together may have beyond their free ones. The reserve is for apps that need little of it. */
-const ROOM_BYTES = { all: 48 << 20, reserve: 16 << 20, little: 1 << 20 };
+/** Bytes that all apps together may have beyond their free ones. Then the app with the most gives way to one that needs half as much. */
+const ROOM_BYTES = 48 << 20;
 /** An app beyond the limits is tried whole again at most this often, and only if it has changed. */
 const TRY_WHOLE_EVERY_MS = 30_000;
+/** Or if its room has grown by this factor. */
+const MORE_ROOM_FACTOR = 1.1;
 
 interface Cached {
   readonly rows: AppRows;
@@ -29,17 +31,24 @@ export class RowCache {
   /** By app. It outlasts the rows here, since routers still have them. */
   readonly #excess = new Map<string, number>();
   #excessBytes = 0;
+  #schema: string;
+  #hasSchemaChanged = false;
+  /** Apps that have given way, and whose readers still have their whole rows. */
+  readonly #displaced: string[] = [];
 
   constructor(store: SqliteStore) {
     this.#store = store;
+    this.#schema = store.schemas.sql;
   }
 
   listed(app: string): Listed & { readonly isShortened: boolean } {
+    this.#followSchema();
     const nowMs = monotonicMs();
     const cached = this.#updated(app) ?? this.#read(app, nowMs);
     const { rows } = cached;
     cached.usedMs = nowMs;
     this.#charge(app, rows.excess);
+    while (this.#excessBytes > ROOM_BYTES) this.#displaceLargest();
     this.#cached.delete(app);
     if (rows.size >= KEPT_ROWS_MIN || rows.isShortened) this.#cached.set(app, cached);
     if (cached.readMs === nowMs && this.#cached.has(app)) this.#shrink();
@@ -60,17 +69,27 @@ export class RowCache {
     this.#charge(app, 0);
   }
 
-  clear(): void {
+  /** A schema may take effect some time after its row has arrived, and without an event. Returns whether it has since the last call. */
+  takeSchemaChange(): boolean {
+    this.#followSchema();
+    const hasChanged = this.#hasSchemaChanged;
+    this.#hasSchemaChanged = false;
+    return hasChanged;
+  }
+
+  #followSchema(): void {
+    if (this.#schema === this.#store.schemas.sql) return;
+    [this.#schema, this.#hasSchemaChanged] = [this.#store.schemas.sql, true];
     this.#cached.clear();
   }
 
-  /** Call it every second. Returns the apps that may fit now, and have to be read again. */
+  /** Call it every second. Returns the apps that may fit now, or no longer do. They have to be read again. */
   takeDue(): string[] {
     const nowMs = monotonicMs();
-    const due: string[] = [];
+    const due = this.#displaced.splice(0);
     for (const [app, { rows, readMs, usedMs, hasChanged }] of this.#cached) {
       const mayFit =
-        rows.isShortened && nowMs - readMs > TRY_WHOLE_EVERY_MS && (hasChanged || this.#hasRoomAgain(rows));
+        rows.isShortened && nowMs - readMs > TRY_WHOLE_EVERY_MS && (hasChanged || this.#hasRoomAgain(app, rows));
       if (mayFit) due.push(app);
       if (mayFit || (nowMs - usedMs > IDLE_MS && !rows.isShortened)) this.#cached.delete(app);
     }
@@ -78,11 +97,8 @@ export class RowCache {
   }
 
   /** Whether it was only the other apps that left no room for it. */
-  #hasRoomAgain({ lackedRoom }: AppRows): boolean {
-    return (
-      lackedRoom !== undefined &&
-      ROOM_BYTES.all - ROOM_BYTES.reserve - this.#excessBytes > lackedRoom + ROOM_BYTES.little
-    );
+  #hasRoomAgain(app: string, { lackedRoom }: AppRows): boolean {
+    return lackedRoom !== undefined && this.#roomFor(app) > lackedRoom * MORE_ROOM_FACTOR;
   }
 
   #read(app: string, readMs: number): Cached {
@@ -102,9 +118,20 @@ export class RowCache {
   }
 
   #roomFor(app: string): number {
-    const own = this.#excess.get(app) ?? 0;
-    const left = ROOM_BYTES.all - this.#excessBytes + own;
-    return Math.max(0, own, left - ROOM_BYTES.reserve, Math.min(left, ROOM_BYTES.little));
+    const left = ROOM_BYTES - this.#excessBytes + (this.#excess.get(app) ?? 0);
+    return left > ROOM_BYTES / 2 ? left : Math.max(left, this.#largest(app).excess / 2);
+  }
+
+  #largest(except?: string): { readonly app: string; readonly excess: number } {
+    let largest = { app: "", excess: 0 };
+    for (const [app, excess] of this.#excess) if (app !== except && excess > largest.excess) largest = { app, excess };
+    return largest;
+  }
+
+  #displaceLargest(): void {
+    const { app } = this.#largest();
+    this.forget(app);
+    this.#displaced.push(app);
   }
 
   #charge(app: string, excess: number): void {

@@ -22,25 +22,28 @@ async function untilListed(fleet: Fleet, asked: Host): Promise<void> {
   console.log(`listed after ${(tookMs / 1000).toFixed(1)} s`);
 }
 
-test(
-  "250 ms and 10 Mbit/s away, it arrives and is redeployed",
+test.each([
+  // A router's catalog fetches whole rows, and does so before anybody asks.
+  { form: "short records", settings: { consul: undefined, prometheus: undefined }, ofCatalog: [] },
+  { form: "rows", settings: {}, ofCatalog: ["consul", "prometheus"] },
+] as const)(
+  "250 ms and 10 Mbit/s away, it arrives as $form and is redeployed",
   { ...needsRealNetwork(), timeout: 600_000 },
-  async () => {
+  async ({ settings, ofCatalog }) => {
     await Fleet.with({ network: "real", hosts: { global: 1, syd: 2, iad: 1, fra: 1 }, machines: 0 }, async (fleet) => {
       const [router, asked, far] = [fleet.host("global-1"), fleet.host("fra-1"), fleet.hosts("syd")];
       await fleet.machines.spread("large", MACHINES, far);
       await untilConsistent(fleet, ARRIVES_WITHIN_MS);
       await fleet.delay(far, 250);
       for (const host of far) fleet.limit(host, 10_000_000);
-      // A router's catalog would fetch the app before anybody asks.
-      await router.restart({ consul: undefined, prometheus: undefined });
+      await router.restart(settings);
       const at = (host: Host): boolean => host === router || host === asked;
       const observe = async (name: string): Promise<Observer> =>
         Observer.start(fleet, {
           apps: [],
           bystander: fleet.host(name),
           at,
-          interfaces: ["endpoints", "everywhere", "watch", "dns"],
+          interfaces: ["endpoints", "everywhere", "watch", "dns", ...ofCatalog],
         });
       const observers = [await observe("syd-1"), await observe("iad-1")];
 

@@ -9,6 +9,7 @@ import { dirname } from "node:path";
 import { createServer as createTlsServer, type SecureContextOptions, type Server as TlsServer } from "node:tls";
 import { noteConnection, Places } from "../access/connection-places.js";
 import { defaultServerLimits } from "./server-limits.js";
+import { UnreadBytes } from "./unread-bytes.js";
 
 export type ListenAt = { readonly host: string; readonly port: number } | { readonly path: string };
 
@@ -66,8 +67,11 @@ export async function openPort(
   protocol: Protocol,
   { certificate, onError, isShared = false }: PortOptions = {},
 ): Promise<Port> {
-  const onConnection: Protocol["onConnection"] = (socket, startTls) =>
+  const unread = new UnreadBytes();
+  const onConnection: Protocol["onConnection"] = (socket, startTls) => {
+    unread.watch(socket);
     endingOnError(socket, () => protocol.onConnection(socket, startTls));
+  };
   const tls = certificate && protocol.tls && new OptionalTls(certificate, protocol.tls, onConnection);
   const { connectionsMax = defaultServerLimits.connectionsMax } = protocol;
   const places = isShared ? new Places<Socket>(connectionsMax) : undefined;

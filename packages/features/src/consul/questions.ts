@@ -77,14 +77,16 @@ export function headersOf({ consistency, isCached }: Query, index: number, ageMs
 }
 
 /** Clients keep their last list after status 500, so "unknown" never shows as "no machines". A dead region does not hide the others. */
-function checkKnown({ catalog, mayHave }: CatalogApi, { dc }: Query, app: string | undefined): void {
+function checkKnown({ catalog, mayHave }: CatalogApi, { dc, filter, key }: Query, app: string | undefined): void {
   const regions = catalog.regions();
   if (regions.length === 0 || (dc !== undefined && !regions.includes(dc)))
     throw new ConsulError(500, "No path to datacenter");
+  if (app !== undefined && filter !== undefined && key.includes("Meta") && catalog.isShortened(app, dc))
+    throw new ConsulError(500, `The rows of ${app} are too large, so their meta is not known: see patina status`);
   if (catalog.regions("known").length === regions.length) return;
   const isAsked = (region: string): boolean => (dc ?? region) === region && (app === undefined || mayHave(region, app));
   const [loading, down] = [
-    catalog.regions("loading").filter(isAsked),
+    catalog.regions("loading").filter((region) => isAsked(region) && !catalog.hasArrived(region, app)),
     catalog.regions("unknown", "lost").filter(isAsked),
   ];
   const isEmpty = (): boolean =>

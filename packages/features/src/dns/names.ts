@@ -77,10 +77,10 @@ export class Reading {
     if (appNameProblem(lower) !== undefined) return ABSENT;
     const usual = view.needFor(rules);
     const need = usual === "endpoints" && typeof scope !== "string" && scope.region === ownRegion ? "own" : usual;
-    const inLowerCase = view.peek(lower, need);
+    const inLowerCase = view.poll(lower, need);
     const app = view.appNamed(name, need);
     if (app === undefined) return { kind: "pending", app: lower, need };
-    const seen = app === lower ? inLowerCase : view.peek(app, need);
+    const seen = app === lower ? inLowerCase : view.poll(app, need);
     this.grounds.push(...new Set([inLowerCase, seen]));
     const spellings = (inLowerCase.names?.others?.length ?? 0) + Math.min(1, inLowerCase.placement.regions.length);
     this.dependsOnCase ||= inLowerCase.isPending || spellings > 1 || (spellings === 0 && app !== lower);

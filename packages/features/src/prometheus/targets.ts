@@ -38,7 +38,9 @@ export function* prometheusTargets(catalog: Catalog, query: TargetQuery): Genera
   // A region that has been lost for long must not keep new machines of the others from being scraped.
   const unknown = [...catalog.regions("loading", "unknown"), ...(machines.length === 0 ? catalog.regions("lost") : [])];
   const missing = unknown.filter(
-    (region) => isAsked(region) && (apps.length === 0 || apps.some((app) => mayHave(region, app))),
+    (region) =>
+      isAsked(region) &&
+      (apps.length === 0 || apps.some((app) => mayHave(region, app) && !catalog.hasArrived(region, app))),
   );
   if (missing.length > 0) {
     throw new AppError("not-ready", `the machines of ${missing.join(", ")} are not known`, {

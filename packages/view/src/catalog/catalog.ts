@@ -108,12 +108,27 @@ export class Catalog {
     return region === undefined ? (known.machines ??= list()) : list();
   }
 
-  /** The longest silence of a region that has this app, or any app. */
+  /** Whether the region has sent this app, although it may still be loading others. */
+  hasArrived(region: string, app: string | undefined): boolean {
+    return app !== undefined && this.#regions.get(region)?.sizes.has(app) === true;
+  }
+
+  /** Whether its rows lack their long values, in any region or in this one. */
+  isShortened(app: string, region?: string): boolean {
+    return [...this.#regions].some(
+      ([name, { link }]) => (region ?? name) === name && link.mirror.get(app)?.part?.shortened === true,
+    );
+  }
+
+  /** How long the regions with this app, or with any app, have not vouched for it. It is 0 while all is well. */
   ageMs(app?: string): number {
     let ageMs = 0;
     for (const { link, sizes } of this.#regions.values()) {
-      if (link.failure === undefined || !(app === undefined ? sizes.size > 0 : sizes.has(app))) continue;
-      ageMs = Math.max(ageMs, Math.ceil(this.#options.clock.monotonicMs() - link.mirror.currentAtMs));
+      if (!(app === undefined ? sizes.size > 0 : sizes.has(app))) continue;
+      const held = app === undefined ? undefined : link.mirror.get(app);
+      const sinceMs =
+        held?.staleSinceMs ?? held?.lateSinceMs ?? (link.failure === undefined ? Infinity : link.mirror.currentAtMs);
+      ageMs = Math.max(ageMs, Math.ceil(this.#options.clock.monotonicMs() - sinceMs));
     }
     return ageMs;
   }

@@ -89,8 +89,9 @@ export class FeedReader {
     const load = ++this.#loads;
     this.#outbox.list(isAll);
     if (!isAll) return;
+    // Apps that have just changed go first, since a reader that comes from another agent lacks only those.
     this.#parts.options.source.apps?.()?.then(
-      (apps) => (load === this.#loads ? this.#outbox.load(apps) : undefined),
+      (apps) => (load === this.#loads ? this.#outbox.load([...this.#parts.recent.apps(), ...apps]) : undefined),
       () => (load === this.#loads ? this.#end() : undefined),
     );
   }

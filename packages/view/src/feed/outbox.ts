@@ -43,7 +43,7 @@ const TURN_PIECES = 2;
 const URGENT_FIRSTS_MAX = 4;
 /** Lines may exceed the window by this much, so that they pass pieces. After as many characters of lines, a piece goes anyway. */
 const HEADROOM_CHARS = 64 << 10;
-/** The loading of all apps waits while so many long texts are in memory for it. */
+/** While so many long texts are in memory, the loading of all apps puts further large ones off. */
 const LOADING_TRANSFERS_MAX = 4;
 const FULL_RETRY_MS = 10;
 
@@ -59,6 +59,7 @@ export class Outbox implements TopicReader, TurnTaker {
   readonly #transfers = new Map<string, Transfer>();
   /** Apps that the request for all has yet to send; undefined before their list and after `whole`. */
   #loading: Set<string> | undefined;
+  readonly #putOff = new Set<string>();
   #named = 0;
   #charsSincePiece = 0;
   #isRetrying = false;
@@ -108,6 +109,7 @@ export class Outbox implements TopicReader, TurnTaker {
   list(isAll: boolean): void {
     const { listers } = this.#parts.topics;
     this.#loading = undefined;
+    this.#putOff.clear();
     if (isAll === this.#isListing) return;
     if (isAll) listers.add(this);
     else listers.delete(this);
@@ -178,9 +180,9 @@ export class Outbox implements TopicReader, TurnTaker {
     for (let apps = 0; apps < TURN_APPS && hasRoom(); apps++) {
       const [changed] = this.#late.size > 0 ? this.#late.keys() : this.#changed.keys();
       const [first] = !isUrgent || this.#hasUrgentFirsts ? this.#firsts : [];
-      const app = (isUrgent ? (changed ?? first) : first) ?? (isUrgent ? undefined : this.#nextToLoad());
-      if (app === undefined) break;
-      this.#push(app);
+      const app = isUrgent ? (changed ?? first) : first;
+      if (app !== undefined) this.#push(app);
+      else if (isUrgent || !this.#loadNext()) break;
     }
     this.wake();
   }
@@ -193,7 +195,8 @@ export class Outbox implements TopicReader, TurnTaker {
       if (following.reason !== "listed") this.#countNamed(following, -1);
       this.#leaveTopic(following);
     }
-    for (const queue of [this.#following, this.#changed, this.#late, this.#firsts, this.#transfers]) queue.clear();
+    for (const queue of [this.#following, this.#changed, this.#late, this.#firsts, this.#putOff, this.#transfers])
+      queue.clear();
     this.#loading = undefined;
   }
 
@@ -215,22 +218,29 @@ export class Outbox implements TopicReader, TurnTaker {
 
   /** Whether the next app, or `whole`, may go. That has to follow the first state of every app. */
   get #mayLoad(): boolean {
-    if (this.#loading === undefined || this.#room <= 0) return false;
-    if (this.#loading.size > 0) return this.#transfers.size < LOADING_TRANSFERS_MAX;
+    if (this.#loading === undefined || this.#room <= -HEADROOM_CHARS / 2) return false;
+    if (this.#loading.size > 0) return true;
+    if (this.#putOff.size > 0) return this.#transfers.size < LOADING_TRANSFERS_MAX;
     return [...this.#transfers.keys()].every((app) => this.#following.get(app)?.mustTell !== true);
   }
 
-  #nextToLoad(): string | undefined {
-    if (this.#loading === undefined || !this.#mayLoad) return undefined;
-    const [app] = this.#loading;
+  /** False if nothing could be done. */
+  #loadNext(): boolean {
+    if (this.#loading === undefined || !this.#mayLoad) return false;
+    const queue = this.#loading.size > 0 ? this.#loading : this.#putOff;
+    const [app] = queue;
     if (app === undefined) {
       this.#loading = undefined;
       this.send('{"whole":true}');
-      return undefined;
+      return false;
     }
-    this.#loading.delete(app);
-    (this.#following.get(app) ?? this.#add(app)).mustTell = true;
-    return app;
+    queue.delete(app);
+    const following = this.#following.get(app) ?? this.#add(app);
+    following.mustTell = true;
+    const isBusy = this.#transfers.size >= LOADING_TRANSFERS_MAX && !this.#transfers.has(app);
+    if (isBusy && this.#topicOf(app, following)?.isLarge() === true) this.#putOff.add(app);
+    else this.#push(app);
+    return true;
   }
 
   #add(app: string): Following {
@@ -298,6 +308,7 @@ export class Outbox implements TopicReader, TurnTaker {
     const following = this.#following.get(app) ?? (this.#isListing ? this.#add(app) : undefined);
     const topic = following && this.#topicOf(app, following);
     if (following === undefined || topic === undefined || this.#transfers.has(app)) return;
+    if (this.#parts.output.take !== undefined) return this.#handOver(app, following, topic);
     const sending = topic.next(following.has, following.mustTell);
     if (sending === undefined) return;
     const { text, isEarlier } = sending;
@@ -307,6 +318,13 @@ export class Outbox implements TopicReader, TurnTaker {
     }
     this.#transfers.set(app, { ...sending, text, sent: 0, sinceMs, changedMs: isEarlier ? sinceMs : undefined });
     this.#parts.turns.ask(this, false);
+  }
+
+  #handOver(app: string, following: Following, topic: Topic<TopicReader>): void {
+    const edition = topic.news(following.has, following.mustTell);
+    if (edition === undefined) return;
+    this.#parts.output.take?.(edition.reply);
+    this.#arrived(app, following, edition);
   }
 
   #arrived(app: string, following: Following, edition: Edition): void {

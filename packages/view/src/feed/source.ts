@@ -32,6 +32,8 @@ export interface FeedSource {
 
 export interface FeedOutput {
   send(line: string): void;
+  /** For a reader in this process: takes states instead of their texts, and so shares their rows. */
+  take?(reply: AppReply<AnyPart>): void;
   /** True while the reader has too much to read. */
   isFull(): boolean;
   /** The reader has to start over. */

@@ -69,14 +69,25 @@ export class Topic<Reader> {
     this.workedMs += clock.monotonicMs() - this.#readMs;
   }
 
-  /** What brings a reader from `has` to the present state. Undefined if the source has none yet, or the reader has it and `mustTell` is false. */
-  next(has: Edition | undefined, mustTell: boolean): Sending | undefined {
-    const { clock } = this.#options;
+  /** Whether its first state is likely to need pieces. */
+  isLarge(): boolean {
+    const part = this.news(undefined, true)?.reply.part;
+    return part !== undefined && machineCount(part) >= BASE_MACHINES_MIN.listed;
+  }
+
+  /** The present state. Undefined if the source has none yet, or if the reader has it and `mustTell` is false. */
+  news(has: Edition | undefined, mustTell: boolean): Edition | undefined {
     const last = this.#present?.reply;
     const isOutdated = last?.part === undefined || hasAge(last.part);
-    if (last === undefined || (isOutdated && clock.monotonicMs() > this.#readMs)) this.read();
-    const present = this.#present;
-    if (present === undefined || (present === has && !mustTell)) return undefined;
+    if (last === undefined || (isOutdated && this.#options.clock.monotonicMs() > this.#readMs)) this.read();
+    return this.#present === has && !mustTell ? undefined : this.#present;
+  }
+
+  /** What brings a reader from `has` to the `news`. */
+  next(has: Edition | undefined, mustTell: boolean): Sending | undefined {
+    const { clock } = this.#options;
+    const present = this.news(has, mustTell);
+    if (present === undefined) return undefined;
     const beganMs = clock.monotonicMs();
     try {
       if (has?.isBase === true && present.isBase) return this.#sending(this.#patchText(has, present), present);

@@ -16,11 +16,13 @@ export function connectLocally<Part>(feed: Feed, clock: Clock): Connect<Part> {
     };
     const reader = feed.open({
       send: (line) => later(() => events.onReply(JSON.parse(line) as WireReply<Part>)),
+      take: (reply) => later(() => events.onReply(reply as WireReply<Part>)),
       isFull: () => false,
       end: () => later(() => events.onClosed("its agent ended the connection")),
     });
     return {
-      send: (request) => later(() => reader.handle(request)),
+      // States are handed over whole, so it has no use for patches.
+      send: (request) => ("columns" in request ? undefined : later(() => reader.handle(request))),
       close: () => {
         isOpen = false;
         reader.close();

@@ -141,6 +141,18 @@ describe("far away", () => {
     expect([catalog.machines("last")[0]?.id, catalog.ageMs("large-5") > 1000]).toEqual(["second", true]);
   });
 
+  test("a catalog lists what arrives from a region that did not answer at first", async () => {
+    fleet.set("down", "syd-1", "syd-2", "syd-3");
+    await fleet.clock.run(6000);
+    const catalog = new Catalog({ clock: fleet.clock, rules, keepMs: Infinity, machinesMax: Infinity });
+    router.links.onRegion((region, link) => catalog.setRegion(region, link));
+    await fleet.clock.run(1000);
+    expect(catalog.apps()).toEqual([]);
+    fleet.set("running", "syd-1");
+    await fleet.clock.run(4000);
+    expect([catalog.regions("unknown"), catalog.apps()]).toEqual([["syd"], ["small"]]);
+  });
+
   test("an agent that has only paused goes on sending, until its successor has sent the app", async () => {
     await bystanderUntil(hasRows("x"));
     fleet.set("frozen", "syd-1");

@@ -90,6 +90,10 @@ test.each([
     false,
     true,
   ]);
+  const headers = { "x-consul-token": await fleet.token("global", "read") };
+  const statusOf = async (query: string): Promise<number> =>
+    (await fetch(`${withoutTls(router.consul)}/v1/health/service/large?${query}`, { headers })).status;
+  expect([await statusOf("passing"), await statusOf('filter=Service.Meta.env=="prod"')]).toEqual([200, 500]);
   await until("status names the app", async () =>
     (await fleet.patina("status")).stdout.includes("too large, so their answers are incomplete: large"),
   );

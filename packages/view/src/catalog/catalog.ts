@@ -34,12 +34,15 @@ interface Region {
   readonly sizes: Map<string, number>;
   readonly cutOff: Set<string>;
   standing: Standing;
+  /** It is `unknown`, but answers now. So the apps that have arrived are listed, while large ones are still on their way. */
+  isArriving: boolean;
   /** The verdict of its link that the lists were made with. */
   contact: RegionLink["contact"];
   /** Since when its machines are on their way. */
   askedMs: number | undefined;
   /** It was refused for its size, and is not asked before this time. */
   retryMs: number | undefined;
+  wasRefused: boolean;
 }
 
 interface App {
@@ -136,7 +139,7 @@ export class Catalog {
   /** What the answers lack, in words. */
   gaps(): string[] {
     return [...this.#regions].flatMap(([name, region]) => [
-      ...(isListed(region) ? [] : [`region ${name} (${this.#whyMissing(region)})`]),
+      ...(isListed(region) && !region.isArriving ? [] : [`region ${name} (${this.#whyMissing(region)})`]),
       ...[...region.cutOff].map((app) => `some machines of ${app} in ${name} (too many)`),
     ]);
   }
@@ -159,9 +162,11 @@ export class Catalog {
       sizes: new Map(),
       cutOff: new Set(),
       standing: "loading",
+      isArriving: false,
       contact: link.contact,
       askedMs: addedMs,
       retryMs: undefined,
+      wasRefused: false,
     };
     this.#regions.set(name, region);
     const isPresent = (): boolean => this.#regions.get(name) === region;
@@ -196,12 +201,15 @@ export class Catalog {
     else if (link.mirror.isWhole) this.#setStanding(name, region, "known");
     else if (standing === "loading" && (link.failure !== undefined || link.isBehind))
       this.#setStanding(name, region, "unknown");
+    // A region that was refused for its size would come and go with every try.
+    else if (standing === "unknown" && !region.wasRefused)
+      this.#setStanding(name, region, "unknown", link.failure === undefined && !link.isBehind);
     if (region.standing === "known") region.askedMs = undefined;
   }
 
-  #setStanding(name: string, region: Region, standing: Standing): void {
+  #setStanding(name: string, region: Region, standing: Standing, isArriving = false): void {
     const wasListed = isListed(region);
-    region.standing = standing;
+    [region.standing, region.isArriving] = [standing, isArriving];
     if (isListed(region) === wasListed) return;
     for (const app of [...(wasListed ? region.sizes.keys() : region.link.mirror.apps())]) this.#take(name, region, app);
   }
@@ -221,6 +229,7 @@ export class Catalog {
   #refuse(name: string, region: Region): void {
     const nowMs = this.#options.clock.monotonicMs();
     const { minMs, maxMs, timesLoad } = RETRY_TOO_MANY;
+    region.wasRefused = true;
     region.retryMs = nowMs + Math.min(maxMs, Math.max(minMs, timesLoad * (nowMs - (region.askedMs ?? nowMs))));
     this.#setStanding(name, region, nowMs - region.addedMs > this.#options.keepMs ? "lost" : "unknown");
     region.link.followAll(false);
@@ -240,8 +249,8 @@ export class Catalog {
   }
 }
 
-function isListed({ standing }: Region): boolean {
-  return standing === "known" || standing === "loading";
+function isListed({ standing, isArriving }: Region): boolean {
+  return standing === "known" || standing === "loading" || isArriving;
 }
 
 /** Undefined for an app without machines and moves. */

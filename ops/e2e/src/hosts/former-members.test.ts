@@ -24,7 +24,8 @@ test("members and status show them, evict takes their names, and their machines 
     expect(stdout).toContain(`iad waits for ${name}`);
     await outputOf(fleet.patina("members", "evict", name));
   }
-  expect((await fleet.patina("status")).status).toBe(EXIT.ok);
+  // The router has counted the region as lost meanwhile, and learns with its next question that it is not.
+  await until("status is green", async () => (await fleet.patina("status")).status === EXIT.ok);
 
   const observer = await Observer.start(fleet, { interfaces: ["placement", "everywhere"] });
   await host.restart();

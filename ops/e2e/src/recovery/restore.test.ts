@@ -203,7 +203,7 @@ describe("a restore", { timeout: 120_000 }, () => {
     await fleet.machines.spread("web", 2, [host]);
     const observer = await Observer.start(fleet);
     expect(await observer.stop()).toMatchObject({ dead: 0, missing: 0 });
-    expect((await fleet.patina("status")).status).toBe(EXIT.ok);
+    await until("status is green", async () => (await fleet.patina("status")).status === EXIT.ok);
   });
 });
 

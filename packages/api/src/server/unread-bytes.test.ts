@@ -25,7 +25,9 @@ test("those that stalled first go, and a client that has read its answer stays",
     unread.watch(socket.on("error", () => undefined));
     served.push(socket);
     const written = new Promise((resolve) => socket.write(ANSWER, resolve));
-    if (isReading) await Promise.all([client.resume(), written]);
+    if (!isReading) continue;
+    client.resume();
+    await written;
   }
   await expect
     .poll(() => served.map((it) => it.destroyed), { timeout: 30_000 })

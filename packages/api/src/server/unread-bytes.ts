@@ -3,7 +3,6 @@
  * have megabytes, and clients that stall at different moments hold different ones.
  */
 import type { Socket } from "node:net";
-import { monotonicMs } from "@patina/system";
 
 const defaultUnreadLimits = {
   /** Beyond so many bytes, clients that have read nothing for `patienceMs` are closed, those that stalled first before the others. */
@@ -28,6 +27,8 @@ export class UnreadBytes {
   readonly #sockets = new Set<Socket>();
   /** The oldest first. */
   readonly #backlogs = new Map<Socket, Backlog>();
+  /** Counted in looks, so that a pause of this process is no client's fault. */
+  #lookedMs = 0;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(limits = defaultUnreadLimits) {
@@ -44,8 +45,8 @@ export class UnreadBytes {
   }
 
   #look(): void {
-    const { bytesMax, patienceMs, hardBytesMax } = this.#limits;
-    const nowMs = monotonicMs();
+    const { bytesMax, patienceMs, hardBytesMax, lookEveryMs } = this.#limits;
+    const nowMs = (this.#lookedMs += lookEveryMs);
     let bytes = 0;
     for (const socket of this.#sockets) {
       const sent = socket.writableLength < BYTES_MIN ? undefined : socket.bytesWritten - socket.writableLength;

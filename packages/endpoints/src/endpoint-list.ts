@@ -123,7 +123,9 @@ export function usefulnessOf(
   rules: EndpointRules,
 ): number {
   const isStarted = unmetIn(row, rules) === undefined;
-  if (addressOf(row, rules) === undefined) return isStarted ? 4 : 5;
+  // Parsing the address of every row for each change would take most of the time.
+  const address = valueOf(row, rules.addressColumn);
+  if (typeof address !== "string" || address === "") return isStarted ? 4 : 5;
   if (!isStarted) return 3;
   const { reason } = standingOf({ region: "", row, hosts }, out, rules);
   return reason === undefined ? 0 : 2 - Number(isLastResort(reason));

@@ -22,6 +22,8 @@ export interface RegionPartsInputs {
 
 /** Apps that one finding names. */
 const NAMED_MAX = 5;
+/** Reading an app beyond the limits takes long. */
+const CHECK_EVERY_LOOKS = 15;
 
 export class RegionParts {
   readonly #inputs: RegionPartsInputs;
@@ -34,6 +36,7 @@ export class RegionParts {
   /** No app was read yet. Changed rows are still told, for a router that turns to this agent later. */
   #isUnread = true;
   #hadSynced = false;
+  #looks = 0;
   #stopLooking: Stop | undefined;
 
   constructor(inputs: RegionPartsInputs) {
@@ -138,6 +141,7 @@ export class RegionParts {
       this.#tell(app);
       this.#unchecked.add(app);
     }
+    if (++this.#looks % CHECK_EVERY_LOOKS !== 0) return;
     // The finding has to end although nobody reads the app any more.
     for (const app of this.#unchecked) this.replyOf(app);
     this.#unchecked.clear();

@@ -45,6 +45,7 @@ const URGENT_FIRSTS_MAX = 4;
 const HEADROOM_CHARS = 64 << 10;
 /** While so many long texts are in memory, the loading of all apps puts further large ones off. */
 const LOADING_TRANSFERS_MAX = 4;
+const KEPT_MACHINES_MIN = 200;
 const FULL_RETRY_MS = 10;
 
 export class Outbox implements TopicReader, TurnTaker {
@@ -329,7 +330,9 @@ export class Outbox implements TopicReader, TurnTaker {
 
   #arrived(app: string, following: Following, edition: Edition): void {
     [following.has, following.mustTell] = [edition, false];
-    if (following.reason === "listed" && !edition.isBase) this.#remove(app, following);
+    // A large app keeps its topic also for a reader without patches, since the topic knows how long the app has to rest.
+    const isSmall = !edition.isBase && (following.topic?.machines ?? 0) < KEPT_MACHINES_MIN;
+    if (following.reason === "listed" && isSmall) this.#remove(app, following);
   }
 
   #sendPiece(): void {

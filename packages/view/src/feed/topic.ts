@@ -57,6 +57,11 @@ export class Topic<Reader> {
     return this.#present !== undefined;
   }
 
+  get machines(): number {
+    const part = this.#present?.reply.part;
+    return part === undefined ? 0 : machineCount(part);
+  }
+
   /** Reads the app again. It begins an edition only if readers would see a difference. */
   read(): void {
     const { clock } = this.#options;
@@ -71,8 +76,8 @@ export class Topic<Reader> {
 
   /** Whether its first state is likely to need pieces. */
   isLarge(): boolean {
-    const part = this.news(undefined, true)?.reply.part;
-    return part !== undefined && machineCount(part) >= BASE_MACHINES_MIN.listed;
+    this.news(undefined, true);
+    return this.machines >= BASE_MACHINES_MIN.listed;
   }
 
   /** The present state. Undefined if the source has none yet, or if the reader has it and `mustTell` is false. */

@@ -15,7 +15,9 @@ const REST_FACTOR = 4;
 const READER_MS = 0.04;
 /** A shorter rest is covered by that of all apps. */
 const REST_MIN_MS = 20;
-const REST_MAX_MS = 400;
+/** On a starved host any work takes long, so only an app that is large enough to explain that rests for seconds. */
+const REST_MAX_MS = { usual: 400, large: 4000 };
+const LARGE_MACHINES = 5000;
 
 export class Topics {
   /** Readers of all apps. */
@@ -94,7 +96,8 @@ export class Topics {
       topic.workedMs = 0;
     }
     for (const reader of this.listers) reader.changed(app, sinceMs, isLate);
-    const restMs = Math.min(REST_MAX_MS, workMs * REST_FACTOR);
+    const size = topics.some(({ machines }) => machines >= LARGE_MACHINES) ? "large" : "usual";
+    const restMs = Math.min(REST_MAX_MS[size], workMs * REST_FACTOR);
     const wasResting = this.#resting.has(app);
     if (wasResting || restMs >= REST_MIN_MS) this.#resting.set(app, undefined);
     if (!wasResting && restMs >= REST_MIN_MS) this.#options.clock.after(restMs, () => this.#endRest(app));

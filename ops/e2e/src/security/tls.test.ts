@@ -254,7 +254,9 @@ describe("in a running fleet", { timeout: 120_000 }, () => {
     expect((await client.query("SELECT count(*) FROM machines WHERE id = 'lone'")).rows).toEqual([[1]]);
     expect(lone.log()).toContain("has expired: other members refuse new connections");
     for (const each of others) {
-      expect([await metric(each, REACHABLE), await metric(each, "patina_quarantined_changes")]).toEqual([1, 0]);
+      // They may only now have read that the former authority has gone, which ends the streams that it had signed for.
+      await until("the others reach only each other", async () => (await metric(each, REACHABLE)) === 1);
+      expect(await metric(each, "patina_quarantined_changes")).toBe(0);
     }
     await tls("issue", "--ca", authority, "--out", lone.tlsDir, "--renew");
     await whole();

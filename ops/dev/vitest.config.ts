@@ -43,6 +43,8 @@ const SHARED: ProjectConfig = {
   // These only end a test that hangs. Bulk writes take 45 s beside another test, so one minute failed on busy machines.
   testTimeout: 180_000,
   hookTimeout: 180_000,
+  // The default of one second fails a right outcome on a busy machine.
+  expect: { poll: { timeout: 20_000 } },
 };
 
 function project(test: ProjectConfig): TestProjectInlineConfiguration {

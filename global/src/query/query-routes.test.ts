@@ -45,7 +45,7 @@ test("a burst is limited, and a finished query makes room", async () => {
     const again = await query();
     expect(again.status).toBe(200);
     taken.push(again);
-  });
+  }, 20_000);
   await Promise.all(taken.map(async ({ body }) => body?.cancel()));
 });
 

@@ -71,7 +71,7 @@ test("a repeated question is answered in front of the framework, with the same t
     const before = framed;
     await get("web/endpoints");
     expect(framed).toBe(before);
-  });
+  }, 20_000);
   const [direct, fresh] = [await get("web/endpoints"), await get("web/endpoints?")];
   const etag = direct.headers.get("etag") ?? "";
   expect([{ ...((await direct.json()) as object), ageMs: 0 }, etag]).toEqual([
@@ -83,7 +83,7 @@ test("a repeated question is answered in front of the framework, with the same t
     expect([status, Number(headers.get("patina-age-ms")) > 0]).toEqual([304, true]);
   }
   region.place("web", [machine("c")]);
-  await vi.waitFor(async () => expect(await idsOf("")).toEqual(["c"]));
+  await vi.waitFor(async () => expect(await idsOf("")).toEqual(["c"]), 20_000);
   expect((await get("web/endpoints", { "if-none-match": etag })).status).toBe(200);
 });
 

@@ -46,7 +46,7 @@ test("an agent names its own worker once", async () => {
     workers,
   );
   ownName.tick();
-  await vi.waitFor(() => expect([...store.workers.all().values()]).toEqual([store.owners.self.worker]));
+  await vi.waitFor(() => expect([...store.workers.all().values()]).toEqual([store.owners.self.worker]), 20_000);
   const { head } = store.holdings().get(store.origin) ?? { head: 0 };
   for (let second = 0; second < 3; second++) ownName.tick();
   expect(store.holdings().get(store.origin)?.head).toBe(head);

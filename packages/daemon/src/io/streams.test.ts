@@ -36,7 +36,7 @@ beforeAll(async () => {
 test("an unusable address closes the stream like an address without a listener", async () => {
   const end = await End.open();
   for (const address of ["127.0.0.256:1", "[fe80::1%eth0]:7946", "host:70000", "a#b:1"]) end.dial({ address }, BOB);
-  await vi.waitFor(() => expect(end.told).toEqual(["closed", "closed", "closed", "closed"]));
+  await vi.waitFor(() => expect(end.told).toEqual(["closed", "closed", "closed", "closed"]), 20_000);
 });
 
 describe("between members of a cluster", () => {
@@ -172,7 +172,7 @@ describe("refuses, at either end, a certificate", () => {
     await told(stranger, "closed");
     member.dial(stranger, mine.self.node);
     await told(member, "closed");
-    await vi.waitFor(() => expect(member.told.filter((line) => line === `refused: ${why}`)).toHaveLength(2));
+    await vi.waitFor(() => expect(member.told.filter((line) => line === `refused: ${why}`)).toHaveLength(2), 20_000);
     nothingOpened(stranger, member);
   };
 
@@ -303,7 +303,7 @@ describe("replacing certificates at run time", () => {
     await told(b, "refused: expired");
     a.replace(await issuer.credentials(iad, { node: ALICE }));
     a.dial(b, BOB);
-    await vi.waitFor(() => expect(b.told.filter((line) => line === "in opened by 1")).toHaveLength(2));
+    await vi.waitFor(() => expect(b.told.filter((line) => line === "in opened by 1")).toHaveLength(2), 20_000);
     expect(b.told).not.toContain("closed");
   });
 
@@ -321,10 +321,10 @@ describe("replacing certificates at run time", () => {
     a.dial(b, BOB);
     a.dial(c, CAROL);
     c.dial(a, ALICE);
-    await vi.waitFor(() => expect(a.told.filter((line) => line.includes("opened"))).toHaveLength(3));
+    await vi.waitFor(() => expect(a.told.filter((line) => line.includes("opened"))).toHaveLength(3), 20_000);
     a.replace(await renewed(ALICE, next.certificate));
-    await vi.waitFor(() => expect(a.told.filter((line) => line === "closed")).toHaveLength(2)); // Both streams led to carol.
-    await vi.waitFor(() => expect(c.told.filter((line) => line === "closed")).toHaveLength(2));
+    await vi.waitFor(() => expect(a.told.filter((line) => line === "closed")).toHaveLength(2), 20_000); // Both streams led to carol.
+    await vi.waitFor(() => expect(c.told.filter((line) => line === "closed")).toHaveLength(2), 20_000);
     expect(b.told).not.toContain("closed");
   });
 
@@ -349,11 +349,12 @@ describe("replacing certificates at run time", () => {
       b.dial(a, ALICE);
       opened += 2;
       const isIn = (line: string): boolean => line.startsWith("in opened");
-      await vi.waitFor(() => expect([...a.told, ...b.told].filter(isIn)).toHaveLength(opened));
+      await vi.waitFor(() => expect([...a.told, ...b.told].filter(isIn)).toHaveLength(opened), 20_000);
     }
     // Streams opened with certificates of the old authority stay until the last step, which closes them.
-    await vi.waitFor(() =>
-      expect([...a.told, ...b.told].filter((line) => line === "closed").length).toBeGreaterThan(0),
+    await vi.waitFor(
+      () => expect([...a.told, ...b.told].filter((line) => line === "closed").length).toBeGreaterThan(0),
+      20_000,
     );
     b.replace(bob); // Now no member accepts the old authority.
     b.dial(a, ALICE);

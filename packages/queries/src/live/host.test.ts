@@ -332,7 +332,7 @@ describe("many clients", () => {
       if (found instanceof AppError) return expect(found.code).toBe("subscription-unknown");
       await (found as LiveStream).lines.return();
       throw new Error("it is still there");
-    });
+    }, 20_000);
     expect((await open()).id).not.toBe(client.id);
   });
 });

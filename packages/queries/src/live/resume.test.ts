@@ -105,7 +105,7 @@ test("after the query was dropped for lack of clients and opened again, it is to
     const resumed = await host.open(SQL, [], { from: first.last, skipRows: false }).catch(() => undefined);
     await resumed?.lines.return(); // Still open: leaves again, so that it can be dropped.
     expect(resumed).toBeUndefined();
-  });
+  }, 20_000);
   await follow("after-", 4);
   await expect(resume(first.last)).rejects.toMatchObject(unknown);
 });

@@ -29,14 +29,14 @@ test("deltas go on while long work runs, and no work runs twice at once", async 
     ],
   });
   const first = scheduler.tick();
-  await vi.waitFor(() => expect([deltas, bases]).toEqual([1, 1]));
+  await vi.waitFor(() => expect([deltas, bases]).toEqual([1, 1]), 20_000);
   await scheduler.tick();
   await scheduler.tick();
   expect([deltas, bases]).toEqual([3, 1]);
   finish();
   await first;
   const next = scheduler.tick();
-  await vi.waitFor(() => expect(bases).toBe(2));
+  await vi.waitFor(() => expect(bases).toBe(2), 20_000);
   finish();
   await next;
   await scheduler.close();

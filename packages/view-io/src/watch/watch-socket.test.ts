@@ -45,15 +45,18 @@ const unwatch = (app: string): string => JSON.stringify({ unwatch: app });
 test("watching an app again before the first watch has opened gives one stream, and leaves none behind", async () => {
   region.place("web", [{ id: 1 }]);
   send(watch("web"), unwatch("web"), watch("web"));
-  await vi.waitFor(() => expect([received.length, watches.watchers]).toEqual([1, 1]));
+  await vi.waitFor(() => expect([received.length, watches.watchers]).toEqual([1, 1]), 20_000);
   region.place("web", [{ id: 1 }, { id: 2 }]);
   send(watch("other"));
-  await vi.waitFor(() => expect(received).toContainEqual(expect.objectContaining({ app: "other" })));
-  await vi.waitFor(() => expect(received).toContainEqual(expect.objectContaining({ region: expect.anything() })));
+  await vi.waitFor(() => expect(received).toContainEqual(expect.objectContaining({ app: "other" })), 20_000);
+  await vi.waitFor(
+    () => expect(received).toContainEqual(expect.objectContaining({ region: expect.anything() })),
+    20_000,
+  );
   const ofWeb = received.filter((event) => (event as { app?: string }).app === "web");
   expect(ofWeb).toMatchObject([{ snapshot: {} }, { region: { instances: [{}, {}] } }]);
   socket.close();
-  await vi.waitFor(() => expect(watches.watchers).toBe(0));
+  await vi.waitFor(() => expect(watches.watchers).toBe(0), 20_000);
 });
 
 test("a client that sends invalid messages and does not read is disconnected", { timeout: 60_000 }, async () => {
@@ -72,13 +75,14 @@ test("a client that sends invalid messages and does not read is disconnected", {
 test("a refusal has a remedy", async () => {
   const hint = expect.any(String);
   send(...Array.from({ length: 501 }, (_, i) => watch(`app-${i}`)));
-  await vi.waitFor(() =>
-    expect(received).toContainEqual({ error: expect.objectContaining({ code: "too-many", hint }) }),
+  await vi.waitFor(
+    () => expect(received).toContainEqual({ error: expect.objectContaining({ code: "too-many", hint }) }),
+    20_000,
   );
   isOff = true;
   send(unwatch("app-0"), watch("off"));
   const error = expect.objectContaining({ code: "switched-off", hint });
-  await vi.waitFor(() => expect(received).toContainEqual({ app: "off", error }));
+  await vi.waitFor(() => expect(received).toContainEqual({ app: "off", error }), 20_000);
 });
 
 test(

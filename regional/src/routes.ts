@@ -13,7 +13,7 @@ import type { BorderDriver } from "./border/border-driver.js";
 import { addMoveRoutes } from "./moves/moves.js";
 import { addWorkerRoutes } from "./workers/routes.js";
 import { machinesOf } from "./machines/machines.js";
-import { ageMsOf } from "./machines/staleness.js";
+import { staleMsOf } from "./machines/staleness.js";
 import type { Detail } from "./machines/detail.js";
 import { explainApp } from "./border/explain.js";
 import { PlacementFinder } from "./placement/placement.js";
@@ -42,6 +42,7 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
   const finder = new PlacementFinder({
     region: cluster.name,
     parts: worker.parts,
+    staleMs: () => staleMsOf(daemon),
     view,
     source,
     rules,
@@ -80,14 +81,14 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
   return { routes: app, handlers: { direct, sockets } };
 }
 
-function addInstancesRoute(app: Hono, { daemon, detail, workers, worker: { waiting } }: RegionalParts): void {
+function addInstancesRoute(app: Hono, { daemon, detail, workers, worker: { waiting, parts } }: RegionalParts): void {
   const { name: region, generation } = daemon.store.cluster;
   serve(app, API.listInstances, async (c) => {
     const name = c.req.param("app");
     const limit = limitOf(c);
     const waited = await waitedOf(c, waiting);
     const placement = detail.app(name);
-    if (placement === undefined && !daemon.hasSynced) {
+    if (placement === undefined && (!daemon.hasSynced || staleMsOf(daemon) > 0)) {
       // This agent may not know the app yet, but another one of the region does.
       throw new AppError("not-ready", `this agent has not caught up with region ${region} yet`);
     }
@@ -102,7 +103,8 @@ function addInstancesRoute(app: Hono, { daemon, detail, workers, worker: { waiti
     const options = { limit, after: c.req.query("after") };
     const { leftOut, next = null, ...found } = machinesOf(daemon.store, workers.vouching, name, options);
     const more = leftOut === 0 ? {} : { left_out: leftOut, next };
-    return { region, generation, ...placement, age_ms: ageMsOf(daemon), ...waited, ...more, ...found };
+    const ageMs = Math.max(parts.ageMsOf(found.machines), staleMsOf(daemon));
+    return { region, generation, ...placement, age_ms: ageMs, ...waited, ...more, ...found };
   });
 }
 

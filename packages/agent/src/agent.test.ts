@@ -37,7 +37,7 @@ describe("a cluster", () => {
     expect(hosts[0]?.store.rows.size).toBe(120);
     net.frames.length = 0;
     net.run(10_000);
-    expect(new Set(net.frames.map(({ frame }) => frame.kind))).toEqual(new Set(["sum"]));
+    expect(new Set(net.frames.map(({ frame }) => frame.kind))).toEqual(new Set(["sum", "mark-want", "mark"]));
     expect(hosts.every(({ agent }) => agent.hasSynced && agent.parkedBytes === 0)).toBe(true);
   });
 

@@ -20,6 +20,8 @@ import { PeerStreams, type Self } from "./streams/peer-streams.js";
 import { NameConflicts } from "./streams/name-conflict.js";
 import { Namesakes } from "./streams/namesakes.js";
 import { SelfConflict } from "./streams/self-conflict.js";
+import { Marks } from "./freshness/marks.js";
+import type { Freshness } from "./freshness/verdict.js";
 import { Joining } from "./joining.js";
 import { isUp, PeerSelection } from "./peer-selection.js";
 import type { StorePort } from "./ports.js";
@@ -65,6 +67,7 @@ export class Agent {
   readonly #namesakes: Namesakes;
   readonly #reachability: Reachability;
   readonly #replica: Replica;
+  readonly #marks: Marks;
   #isStreamUpdateDue = false;
   #hasSynced: boolean;
   #slowdown = 1;
@@ -83,6 +86,14 @@ export class Agent {
     this.#delivery = new Delivery(node, this.#streams, config, rng.fork());
     this.#peers = new PeerSelection(node, store, this.#streams, this.#delivery, config);
     for (const member of remembered) this.#peers.noteFormer(member);
+    this.#marks = new Marks({
+      node,
+      store,
+      config,
+      streams: this.#streams,
+      delivery: this.#delivery,
+      peers: this.#peers,
+    });
     this.#rotatingSync = new RotatingSync(node, this.#streams, config, () => this.#replica.hasManyTombstones);
     const downAtLastStopMs = new Map(remembered.map(({ nodeId, goneForMs = 0 }) => [nodeId, goneForMs]));
     this.#joining = new Joining(store, isNewcomer, seeds);
@@ -119,6 +130,11 @@ export class Agent {
    */
   get hasSynced(): boolean {
     return this.#hasSynced && !this.isJoining && this.supersededBy === undefined;
+  }
+
+  /** How current the data is while the agent runs. */
+  get freshness(): Freshness {
+    return this.#marks.freshness;
   }
 
   /** Whether this is a newcomer that has not caught up with any member yet. */
@@ -165,7 +181,7 @@ export class Agent {
   handle(input: Input, now: Now): Effect[] {
     switch (input.kind) {
       case "start":
-        return [...this.#replicate(this.#replica.start(now)), ...this.#awaitPeers()];
+        return [...this.#replicate(this.#replica.start(now)), ...this.#marks.start(now), ...this.#awaitPeers()];
       case "member":
       case "forgotten":
       case "fitness":
@@ -220,7 +236,7 @@ export class Agent {
         this.#peers.onFitness(input.node, input.isFit);
         return [...this.#updateStreamsSoon(), { kind: "event", event: input }];
       case "slowdown":
-        this.#slowdown = input.factor;
+        this.#slowdown = this.#marks.slowdown = input.factor;
         return [];
       case "own-seed":
         this.#joining.noteOwnSeed(input.seed);
@@ -239,6 +255,8 @@ export class Agent {
         if (this.#streams.reachable().length === 0 && !this.#peers.isAnyUp && !this.#selfConflict.isContested)
           this.#hasSynced = true;
         return this.#awaitPeers();
+      case "marks":
+        return [...this.#streams.onRound(), ...this.#marks.onRound(now)];
       case "greeting":
         return this.#streams.onGreetingDue(timer.stream);
       case "update-streams":
@@ -351,8 +369,11 @@ export class Agent {
         this.#reachability.onAnswer(from, frame);
         return [];
       default: {
-        if (frame.kind === "holdings" || frame.kind === "recent") this.#joining.onHoldings(frame.holdings);
         const heard = this.#nameConflicts.isSignOfLife(stream, member) ? this.#peers.heard(from, now) : [];
+        if (frame.kind === "mark-want") return [...heard, ...this.#marks.answer(from, frame, now)];
+        if (frame.kind === "mark") return [...heard, ...this.#marks.onMark(from, frame, now)];
+        if (frame.kind === "holdings" || frame.kind === "recent") this.#joining.onHoldings(frame.holdings);
+        if (frame.kind === "piece" || frame.kind === "snapshot") this.#marks.noteCopied(now);
         return [...heard, ...this.#replicate(this.#replica.onFrame(from, frame, now)), ...this.#releaseWrites(now)];
       }
     }

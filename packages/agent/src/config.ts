@@ -87,7 +87,12 @@ export interface AgentConfig {
   readonly greetingTimeoutMs: number;
   /** A refused stream is closed after this time, unless the other end has read the reason and closed it. */
   readonly refusalTimeoutMs: number;
-  /** Dials without an answer yet. Further members wait for their turn. */
+  /** So often, a member asks so many others in turn for their latest version, and all whose answer is missing. */
+  readonly markEveryMs: number;
+  readonly marksPerRound: number;
+  /** A late member is stalled when nothing of it has arrived for this long. */
+  readonly stalledAfterMs: number;
+  /** Dials without an answer yet. Further members wait for their turn, but not for a dial that has hung for two rounds of marks. */
   readonly dialsAtOnceMax: number;
   /** Delay before redialing, doubled with each failure from the minimum to the maximum. */
   readonly redialMinMs: number;
@@ -121,6 +126,9 @@ export const defaultAgentConfig: AgentConfig = {
   supersededAfterMs: 15_000,
   greetingTimeoutMs: 30_000,
   refusalTimeoutMs: 5000,
+  markEveryMs: 1000,
+  marksPerRound: 8,
+  stalledAfterMs: 25_000,
   dialsAtOnceMax: 4,
   redialMinMs: 100,
   redialMaxMs: 5000,

@@ -14,3 +14,4 @@ export type {
   Ticketed,
 } from "./protocol.js";
 export { type NodeEffect, type NodeInput, SingleThread } from "./single-thread.js";
+export { FRESH, type Freshness } from "./freshness/verdict.js";

@@ -14,6 +14,7 @@ import type {
   WriteOutcome,
 } from "@patina/base";
 import type { Member, MemberState } from "@patina/membership";
+import type { Freshness } from "./freshness/verdict.js";
 
 /**
  * Identifies a stream between driver and agent. The agent names streams that it opens, the driver those that it
@@ -31,6 +32,7 @@ export type AgentTimer =
   | { readonly kind: "due" }
   | { readonly kind: "sync" }
   | { readonly kind: "alone" }
+  | { readonly kind: "marks" }
   | { readonly kind: "greeting"; readonly stream: StreamId }
   | { readonly kind: "redial"; readonly node: NodeId };
 
@@ -146,6 +148,8 @@ export type AgentEvent =
    * first compared.
    */
   | { readonly kind: "synced"; readonly peer: NodeId }
+  /** The copy has become stale or current, or the late members have changed. */
+  | { readonly kind: "freshness"; readonly freshness: Freshness; readonly before: Freshness }
   /** This member merges all rows of a peer. `removed` counts rows whose deletion that peer had forgotten. */
   | {
       readonly kind: "merge";

@@ -62,6 +62,10 @@ export class SingleThread {
     return this.#agent.hasSynced;
   }
 
+  get freshness(): Agent["freshness"] {
+    return this.#agent.freshness;
+  }
+
   get supersededBy(): Start | undefined {
     return this.#agent.supersededBy;
   }

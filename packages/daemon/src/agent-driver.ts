@@ -42,7 +42,7 @@ export class AgentDriver {
   #membership: MembershipThread | undefined;
   #streams: Streams | undefined;
   #isStopped = false;
-  #isRoundDue = false;
+  readonly #dueRounds = new Set<"sync" | "marks">();
   /** The database had not caught up with any member when this process began. */
   readonly beganEmpty: boolean;
 
@@ -104,6 +104,7 @@ export class AgentDriver {
     | "members"
     | "reachable"
     | "hasSynced"
+    | "freshness"
     | "isJoining"
     | "isUnconfirmed"
     | "defersWrites"
@@ -119,6 +120,11 @@ export class AgentDriver {
   get doubled(): AppError | undefined {
     const by = this.#agent.supersededBy;
     return by === undefined ? undefined : supersededError(this.#dataDir.identity.nodeId, by);
+  }
+
+  /** Whether the host at this address accepted the last connection, however that went on. */
+  accepts(address: string): boolean {
+    return this.#streams?.accepts(address) ?? false;
   }
 
   /** Calls an address at which a member may listen. */
@@ -306,14 +312,15 @@ export class AgentDriver {
 
   /** Rounds share the wake-up of all regular work. Agents have theirs at different times, so rounds still spread out. */
   #schedule(timer: AgentTimer, afterMs: number): void {
-    if (timer.kind === "sync" && Math.round(afterMs / 1000) === 1) this.#isRoundDue = true;
+    const isRound = timer.kind === "sync" || timer.kind === "marks";
+    if (isRound && Math.round(afterMs / 1000) === 1) this.#dueRounds.add(timer.kind);
     else this.#after(afterMs, () => this.#wake(timer));
   }
 
   #wakeForRound(): void {
-    if (!this.#isRoundDue) return;
-    this.#isRoundDue = false;
-    this.#wake({ kind: "sync" });
+    const due = [...this.#dueRounds];
+    this.#dueRounds.clear();
+    for (const kind of due) this.#wake({ kind });
   }
 
   /** A background thread flushes most of the log first, so that this thread waits only for the rest. */

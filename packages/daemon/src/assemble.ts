@@ -28,7 +28,6 @@ import { Maintenance } from "./maintenance/maintenance.js";
 import type { DaemonConfig } from "./config/config.js";
 import { withoutDroppedIndexes } from "./schema/dropped-indexes.js";
 import { Integrity } from "./maintenance/integrity.js";
-import { type Lag, watchLag } from "./readiness/lag.js";
 import { startAbove } from "./replaced-errors.js";
 import { SchemaWatch } from "./schema/schema-watch.js";
 import { FINDINGS } from "./setup-faults/findings.js";
@@ -80,7 +79,6 @@ export interface DaemonParts {
   readonly fleet: FleetPort;
   readonly derivedTables: readonly string[];
   readonly notifies: boolean;
-  readonly lag: Lag;
   readonly time: Timekeeper;
   readonly setupFaults: SetupFaults;
   readonly closing: Closing;
@@ -112,8 +110,6 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   metrics.watchDisk(dataDir.databasePath);
   const schemas = new SchemaWatch(store, log, config.schema?.paths);
   actOnEvents({ driver, log, liveQueries, schemas, dataDir, onFatal });
-  const lag = watchLag(store, driver, { boot: dataDir.identity.boot, hasSeeds: config.gossip.seeds.length > 0 });
-  closing.add(() => lag.close());
   const service = startCheckpoints({ ...options, ...atStart, objects, watch, store, driver, dataDir, log });
   closing.add(() => service?.close());
   if (service !== undefined) metrics.watchCheckpoints(() => service.status.look());
@@ -145,7 +141,6 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
     fleet: { role: tier.role, globalApis: tier.globalApis ?? (() => []), checkpoints: config.checkpoint?.store },
     derivedTables: tier.derivedTables ?? [],
     notifies: options.notifySocket !== undefined,
-    lag,
     time,
     setupFaults,
     closing,

@@ -18,7 +18,9 @@ import type { DaemonConfig } from "./config/config.js";
 import { refuseDerived } from "./schema/derived-tables.js";
 import { withoutDroppedIndexes } from "./schema/dropped-indexes.js";
 import { notifySystemd } from "./readiness/notify-systemd.js";
+import { whyUnready } from "./readiness/lag.js";
 import { readinessOf } from "./readiness/readiness.js";
+import { waysOf } from "./readiness/ways.js";
 import type { SetupFault } from "./setup-faults/findings.js";
 import type { FaultText } from "./setup-faults/setup-faults.js";
 import { digestReport, ownersPort } from "./store-ports.js";
@@ -75,6 +77,11 @@ export class Daemon {
   /** True once this agent has caught up with its peers, and while no newer process has taken its node id. */
   get hasSynced(): boolean {
     return this.#driver.agent.hasSynced;
+  }
+
+  /** How current the data is. The event `freshness` tells each change. */
+  get freshness(): AgentDriver["agent"]["freshness"] {
+    return this.#driver.agent.freshness;
   }
 
   members(): ReturnType<AgentDriver["members"]> {
@@ -217,7 +224,9 @@ export class Daemon {
   #agentPort(): AgentPort {
     const { store, metrics } = this;
     const driver = this.#driver;
-    const { readers, userWrites, derivedTables, lag, setupFaults } = this.#parts;
+    const { readers, userWrites, derivedTables, setupFaults } = this.#parts;
+    const start = { boot: this.#dataDir.identity.boot, hasSeeds: this.config.gossip.seeds.length > 0 };
+    const lag = { reasons: () => whyUnready(waysOf(driver), start) };
     return {
       cluster: store.cluster,
       nodeId: this.nodeId,

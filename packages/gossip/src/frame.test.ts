@@ -174,6 +174,18 @@ describe("frames", () => {
     [{ kind: "horizon", stamp: 2n, applied: new Map([[origin, 7]]) }, `85000000000000000201${origin}07`],
     [{ kind: "settled", heads: new Map([[origin, 7]]) }, `8701${origin}07`],
     [{ kind: "differs" }, "88"],
+    [{ kind: "mark-want", stamp: 5, nodes: [origin.slice(0, 32)] }, `890501${origin.slice(0, 32)}`],
+    [
+      {
+        kind: "mark",
+        stamp: 5,
+        isStale: true,
+        isStuck: false,
+        marks: [{ origin, head: 7, ageMs: 9, isLate: true }],
+        heads: new Map([[origin, 8]]),
+      },
+      `8a050101${origin}07090101${origin}08`,
+    ],
     [{ kind: "links", links: [{ origin, version: 3, chain: 4n }] }, `8601${origin}030000000000000004`],
   ];
 

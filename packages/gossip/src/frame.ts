@@ -35,6 +35,9 @@
  *   ◄── outlived        a later process runs with the receiver's node id: its frames are no longer read
  *   reach-want ──►      asks whether the receiver has streams to these nodes
  *   ◄── reach
+ *
+ *   mark-want ──►       asks for the receiver's latest version, to measure how current the sender's copy is (protocol 3)
+ *   ◄── mark
  */
 import type { Change, ClusterId, Heads, Hlc, Holdings, NodeId, OriginId, Ranges } from "@patina/base";
 import type { Interval } from "./groups.js";
@@ -82,6 +85,15 @@ export interface SnapshotPiece {
   readonly next: Uint8Array;
 }
 
+/** The sender holds an origin up to `head`, which was that origin's latest version `ageMs` ago or less. */
+export interface Mark {
+  readonly origin: OriginId;
+  readonly head: number;
+  readonly ageMs: number;
+  /** The sender has asked that member since, in vain. */
+  readonly isLate?: true;
+}
+
 export type Frame =
   | { readonly kind: "hello"; readonly protocol: ProtocolRange; readonly cluster: ClusterId; readonly node: NodeId }
   | { readonly kind: "changes"; readonly changes: readonly Change[] }
@@ -117,7 +129,18 @@ export type Frame =
   | { readonly kind: "differs" }
   | { readonly kind: "links"; readonly links: readonly OriginLink[] }
   | { readonly kind: "reach-want"; readonly nodes: readonly NodeId[] }
-  | { readonly kind: "reach"; readonly reached: readonly NodeId[]; readonly unreached: readonly NodeId[] };
+  | { readonly kind: "reach"; readonly reached: readonly NodeId[]; readonly unreached: readonly NodeId[] }
+  /** `stamp` means nothing to the receiver, which returns it. `nodes` are further members whose marks are wanted. */
+  | { readonly kind: "mark-want"; readonly stamp: number; readonly nodes: readonly NodeId[] }
+  /** The flags are those of the sender's copy. `heads` are some that have just advanced there. */
+  | {
+      readonly kind: "mark";
+      readonly stamp: number;
+      readonly isStale: boolean;
+      readonly isStuck: boolean;
+      readonly marks: readonly Mark[];
+      readonly heads: Heads;
+    };
 
 /** An optional frame of a newer release. */
 export interface UnknownFrame {

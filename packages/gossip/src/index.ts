@@ -3,13 +3,14 @@ export { AntiEntropy } from "./anti-entropy.js";
 export { Broadcast, type BroadcastStep, packChanges } from "./broadcast.js";
 export { RateLimit } from "./rate-limit.js";
 export { defaultGossipConfig, type GossipConfig, testGossipConfig } from "./config.js";
-export type { Frame, OriginLink, OriginRanges, Report, SnapshotPiece, Start, UnknownFrame } from "./frame.js";
+export type { Frame, OriginLink, Mark, OriginRanges, Report, SnapshotPiece, Start, UnknownFrame } from "./frame.js";
 export {
   decodeFrame,
   encodeFrame,
   frameKind,
   isSameCursor,
   LINKS_MAX,
+  MARKS_MAX,
   NO_CURSOR,
   NOT_COMPARABLE,
 } from "./frame-codec.js";
@@ -20,7 +21,14 @@ export { HeadGossip } from "./heads.js";
 export { Inbox, type SliceScope } from "./inbox.js";
 export { canHelp, needFrom } from "./need.js";
 export type { Arrival } from "./reorder-buffer.js";
-export { BRIEF_FROM, describeProtocol, haveCommonVersion, PROTOCOL, type ProtocolRange } from "./protocol-range.js";
+export {
+  BRIEF_FROM,
+  describeProtocol,
+  haveCommonVersion,
+  MARKS_FROM,
+  PROTOCOL,
+  type ProtocolRange,
+} from "./protocol-range.js";
 export { SeenCache } from "./seen-cache.js";
 export { Stability } from "./stability.js";
 export { type Relay, Topology } from "./topology.js";

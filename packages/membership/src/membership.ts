@@ -51,6 +51,8 @@ export interface MembershipOptions {
   readonly rng: Rng;
 }
 
+const UNHEARD_AFTER_PINGS = 3;
+
 export class Membership {
   readonly #cluster: ClusterId;
   readonly #config: MembershipConfig;
@@ -119,6 +121,12 @@ export class Membership {
     return new Map(all.flatMap(([nodeId, ms]) => (ms === undefined ? [] : [[nodeId, ms]])));
   }
 
+  /** Present members whose own datagrams do not arrive. Their streams, or the word of others, keep them alive. */
+  unheard(): NodeId[] {
+    const isUnheard = (node: NodeId): boolean => (this.#roster.get(node)?.unansweredPings ?? 0) >= UNHEARD_AFTER_PINGS;
+    return this.#roster.present().flatMap(({ nodeId }) => (isUnheard(nodeId) ? nodeId : []));
+  }
+
   self(): Member {
     return this.#roster.self;
   }
@@ -182,6 +190,8 @@ export class Membership {
     const { sender, messages } = datagram;
     if (sender.nodeId === this.#roster.self.nodeId) return; // We called ourselves: a seed address turned out to be our own.
     this.#memberStates.hearSender(sender, now);
+    const known = this.#roster.get(sender.nodeId);
+    if (known !== undefined) known.unansweredPings = 0;
     if (messages.some((each) => this.#isMeantForUs(each, sender)))
       this.#noteSignOfLife(sender.nodeId, sender.boot, now);
     for (const message of messages) this.#onMessage(message, sender, from, now);

@@ -127,6 +127,7 @@ export class Outbox {
     }
     const messages: Message[] = [{ kind: "ping", seq, target, rosterHash: this.#roster.hash }];
     const known = this.#roster.get(target);
+    if (known !== undefined) known.unansweredPings = (known.unansweredPings ?? 0) + 1;
     if (known !== undefined && known.member.state !== "alive") {
       messages.push(this.#roster.rumourOf(known, now, accuser));
     }

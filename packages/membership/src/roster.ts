@@ -19,6 +19,8 @@ export interface Known {
   goneSinceMs: number;
   /** When the node itself last proved to be alive. */
   heardMs: number;
+  /** Pings to it since its last datagram. */
+  unansweredPings?: number;
   readonly rtt: Rtt;
   readonly lastMs: Record<LimitedAction, number>;
 }

@@ -36,8 +36,10 @@ export type RegionAnswer =
       readonly machines: readonly InstanceRow[];
       /** 0 unless the answer is cached, or `isBehind`. */
       readonly ageMs: number;
-      /** The answering agent had not caught up with its region, and no other could be asked. */
+      /** The answering agent may lack changes of this app, and no better one could be asked. */
       readonly isBehind?: boolean;
+      /** Why the region may have further machines, on any worker. */
+      readonly lack?: string;
       /** The region holds the write given by `wait`. */
       readonly hasWaited?: boolean;
     })
@@ -170,7 +172,7 @@ function partOf(plan: Plan, ask: Ask, answer: RegionAnswer | undefined, elapsedM
   }
   if (answer.outcome === "not-here") return {};
   const { region, machines, ageMs, isBehind = false } = answer;
-  if (isBehind && plan.requireLive) return partFromIndex(plan, ask, BEHIND, elapsedMs);
+  if (isBehind && plan.requireLive) return partFromIndex(plan, ask, answer.lack ?? BEHIND, elapsedMs);
   if (ageMs > plan.maxAgeMs) return { missing: { region, reason: `its answer is ${Math.round(ageMs)} ms old` } };
   const told = { region, class: ask.class, ageMs, ...saidBy(ageMs, isBehind), instances: machines };
   const placed = withAtMost(
@@ -179,6 +181,8 @@ function partOf(plan: Plan, ask: Ask, answer: RegionAnswer | undefined, elapsedM
     plan.endpointRules,
   );
   const { instances, leftOut, shortened } = placed;
+  if (answer.lack !== undefined)
+    return { placed: { ...placed, note: answer.lack }, missing: { region, reason: answer.lack } };
   if (leftOut === undefined) return { placed: shortened === true ? { note: SHORTENED, ...placed } : placed };
   return { placed: { ...placed, note: `the first ${instances.length} of ${instances.length + leftOut} instances` } };
 }

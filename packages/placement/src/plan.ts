@@ -43,6 +43,8 @@ export interface RouterView {
   readonly rttMs?: (region: string) => number | undefined;
   /** Undefined for a region that this router counts as live. */
   readonly contactOf?: (region: string) => Contact | undefined;
+  /** True for a region whose entries in the index may be outdated, whatever its heartbeats say. */
+  readonly isDoubted?: (region: string) => boolean;
 }
 
 export interface Ask {
@@ -131,7 +133,7 @@ export function planResolve(
 }
 
 /**
- * Regions without a route that could still have the app: silent ones, those that published more apps than the map has of them,
+ * Regions without a route that could still have the app: silent and doubted ones, those that published more apps than the map has of them,
  * and all regions while the map is incomplete.
  */
 function doubtfulRegions(
@@ -146,7 +148,8 @@ function doubtfulRegions(
     .filter((region) => !routed.has(region))
     .map((region) => askOf(view, region, undefined, now, config))
     .filter(({ region, grade }) => {
-      return !view.complete || grade !== "fresh" || isPartial(view, region) || wait !== undefined;
+      const isDoubted = grade !== "fresh" || isPartial(view, region) || view.isDoubted?.(region) === true;
+      return !view.complete || isDoubted || wait !== undefined;
     });
 }
 

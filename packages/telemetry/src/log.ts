@@ -90,6 +90,8 @@ export function logEvent(log: Logger, event: AgentEvent): void {
       );
     case "restituted":
       return log.info({ origins: event.origins, from: event.from }, MESSAGES.restituted);
+    case "freshness":
+      return logFreshness(log, event);
     case "peer-lagging":
     case "refused":
       log.debug(event, event.kind);
@@ -110,4 +112,10 @@ function logContest(log: Logger, event: Extract<AgentEvent, { kind: "fenced" | "
       "an accepted write was overwritten: the row has a new owner. Stop this worker's workload for that row",
     );
   else log.debug(row, "ignored a late write of a row's previous owner");
+}
+
+function logFreshness(log: Logger, { freshness, before }: Extract<AgentEvent, { kind: "freshness" }>): void {
+  const [isStale, wasStale] = [freshness.staleSinceMs !== undefined, before.staleSinceMs !== undefined];
+  if (isStale && !wasStale) log.info({ late: freshness.late.size }, "this copy may lack changes, so its answers age");
+  if (wasStale && !isStale) log.info("this copy is current again");
 }

@@ -14,7 +14,14 @@ export interface MetricsSources {
   readonly version: string;
   readonly agent: Pick<
     Agent,
-    "members" | "reachable" | "hasSynced" | "isUnconfirmed" | "supersededBy" | "parkedBytes" | "stableRounds"
+    | "members"
+    | "reachable"
+    | "hasSynced"
+    | "freshness"
+    | "isUnconfirmed"
+    | "supersededBy"
+    | "parkedBytes"
+    | "stableRounds"
   >;
   readonly membership: () => { readonly localHealth: number; readonly sentBytes: number };
   readonly store: {
@@ -278,6 +285,10 @@ export class AgentMetrics {
       });
     };
     read("patina_peers_reachable", "Members with an open stream.", () => agent.reachable().length);
+    read("patina_stale", "1 while this copy as a whole may lack changes, so that its answers age.", () =>
+      agent.freshness.staleSinceMs === undefined ? 0 : 1,
+    );
+    read("patina_members_late", "Members whose latest writes may be missing here.", () => agent.freshness.late.size);
     read("patina_synced", "1 once caught up with a peer since the start.", () => (agent.hasSynced ? 1 : 0));
     read(
       "patina_unconfirmed",

@@ -1,4 +1,5 @@
 /** Metrics and log lines of an agent. */
+import { FRESH } from "@patina/agent";
 import { AppError, type Change, Ranges } from "@patina/base";
 import type { AgentEvent, Effect } from "@patina/agent";
 import { Registry } from "prom-client";
@@ -46,6 +47,7 @@ describe("metrics", () => {
     members: () => [member, { ...member, state: "dead" as const }, { ...member, state: "dead" as const }],
     reachable: () => ["p"],
     hasSynced: false,
+    freshness: FRESH,
     isUnconfirmed: false,
     supersededBy: undefined,
     parkedBytes: 77,

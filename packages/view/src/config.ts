@@ -38,7 +38,7 @@ export interface LinkConfig {
 /** With these times, a change shows within two seconds although the followed agent freezes. */
 export const defaultLinkConfig: LinkConfig = {
   pingEveryMs: 300,
-  idlePingEveryMs: 5000,
+  idlePingEveryMs: 2000,
   leaveAfterMs: 900,
   failAfterMs: 2000,
   closeAfterMs: 10_000,

@@ -1,4 +1,5 @@
 /** The border's driver with a real store and a global agent that refuses requests. */
+import { FRESH } from "@patina/daemon/testing";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createServer, type Server } from "node:http";
 import { tmpdir } from "node:os";
@@ -57,6 +58,7 @@ const processOf = (onEvent: Daemon["onEvent"]): Daemon => {
     apiUrl: "http://a",
     store,
     hasSynced: true,
+    freshness: FRESH,
     members: () => [],
     onEvent,
     watchFault: () => undefined,

@@ -260,7 +260,7 @@ type AgentEvent = Parameters<Parameters<Daemon["onEvent"]>[0]>[0];
 
 function mayChangeRole(event: AgentEvent): boolean {
   if (event.kind === "changed") return event.rows.some(({ table }) => ROLE_TABLES.has(table));
-  return event.kind === "member" || event.kind === "synced" || event.kind === "doubled" || event.kind === "merge";
+  return ["member", "synced", "doubled", "merge", "freshness"].includes(event.kind);
 }
 
 const NAMED_MAX = 5;

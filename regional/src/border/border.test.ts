@@ -1,4 +1,5 @@
 /** The border with a real store: the number of rows that it publishes for changes in the region. */
+import { FRESH } from "@patina/daemon/testing";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -44,7 +45,9 @@ afterEach(() => {
 });
 
 function start(wrap: (view: RegionView) => RegionView = (view) => view): void {
-  const view = wrap(new StoreView({ nodeId: "a", apiUrl: "http://a", store, hasSynced: true, members: () => [] }));
+  const view = wrap(
+    new StoreView({ nodeId: "a", apiUrl: "http://a", store, hasSynced: true, freshness: FRESH, members: () => [] }),
+  );
   border = new Border({ view, generation: 1, globals: 1, config: defaultBorderConfig });
   step({ kind: "start" });
 }

@@ -5,7 +5,7 @@ import type { RegionMember, RegionView } from "@patina/summary";
 import { Detail, type PlacementClass } from "../machines/detail.js";
 
 /** The parts of a daemon that the view reads. */
-export interface ViewInputs extends Pick<Daemon, "nodeId" | "apiUrl" | "store" | "hasSynced"> {
+export interface ViewInputs extends Pick<Daemon, "nodeId" | "apiUrl" | "store" | "hasSynced" | "freshness"> {
   members(): readonly (Pick<RegionMember, "nodeId" | "state"> & { readonly meta: { readonly api: string } })[];
 }
 
@@ -28,8 +28,9 @@ export class StoreView implements RegionView {
     return this.#daemon.apiUrl;
   }
 
+  /** An agent that gets no changes would freeze its region's part of the index, so it leaves publishing to the others. */
   get hasSynced(): boolean {
-    return this.#daemon.hasSynced;
+    return this.#daemon.hasSynced && !this.#daemon.freshness.isStuck;
   }
 
   get definition(): number | undefined {
@@ -44,8 +45,13 @@ export class StoreView implements RegionView {
     return this.#daemon.store.members.voters();
   }
 
+  /** Members that have left publishing to the others count as dead here. A stale agent cannot tell whose the fault is. */
   members(): readonly RegionMember[] {
-    return this.#daemon.members().map(({ nodeId, state, meta }) => ({ nodeId, state, api: meta.api }));
+    const { staleSinceMs, stalled, stuck } = this.#daemon.freshness;
+    const aside = new Set([...stuck, ...(staleSinceMs === undefined ? stalled : [])]);
+    return this.#daemon
+      .members()
+      .map(({ nodeId, state, meta }) => ({ nodeId, state: aside.has(nodeId) ? "dead" : state, api: meta.api }));
   }
 
   apps(): readonly string[] {
@@ -66,7 +72,8 @@ export class StoreView implements RegionView {
   }
 
   hasGaps(): boolean {
-    const { store } = this.#daemon;
+    const { store, freshness } = this.#daemon;
+    if (freshness.staleSinceMs !== undefined) return true;
     return !store.isComplete || [...store.holdings().values()].some(({ gaps }) => gaps.size > 0);
   }
 }

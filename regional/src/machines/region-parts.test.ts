@@ -1,4 +1,5 @@
 /** A region reads only what has changed, counts bytes while it reads, and judges machines before it leaves any out. */
+import { FRESH } from "@patina/daemon/testing";
 import type { AgentEvent } from "@patina/agent";
 import { must, type RowWrite, Rng, type SqlValue } from "@patina/base";
 import { defaultEndpointRules as rules, endpointsToUse, type MachineRow, type Out } from "@patina/endpoints";
@@ -21,6 +22,8 @@ function openParts(): RegionParts {
   const daemon = {
     store,
     hasSynced: true,
+    freshness: FRESH,
+    members: () => [],
     onEvent: (listener: (event: AgentEvent) => void) => void listeners.push(listener),
   };
   const vouching = { about: () => ({ hosts: { worker: {} }, out }), onChanged: () => undefined };

@@ -1,19 +1,20 @@
 /** An app's state in this region, as links and the worker's own view get it, and the news of its changes. */
 import { appNameProblem, asAppError, type ChangedRow } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
-import { cutMachines, type EndpointRules } from "@patina/endpoints";
+import { cutMachines, type EndpointRules, type MachineRow } from "@patina/endpoints";
 import { SCHEMAS_TABLE_NAME } from "@patina/store";
 import { everySeconds, type Stop } from "@patina/system";
 import { type AppReply, defaultViewConfig, type RegionPart } from "@patina/view";
 import { AgingNotes, movesOf } from "../moves/notes.js";
 import type { Detail } from "./detail.js";
+import { LateWorkers } from "./late-workers.js";
 import { appsOn, workerColumns } from "./machines.js";
 import { RowCache } from "./row-cache.js";
 import { ageMsOf } from "./staleness.js";
 import type { Vouching } from "./vouching.js";
 
 export interface RegionPartsInputs {
-  readonly daemon: Pick<Daemon, "hasSynced" | "onEvent" | "store">;
+  readonly daemon: Pick<Daemon, "freshness" | "hasSynced" | "members" | "onEvent" | "store">;
   readonly detail: Pick<Detail, "app">;
   readonly vouching: Pick<Vouching, "about" | "onChanged">;
   /** They decide which machines stay in a list that is too long. */
@@ -30,6 +31,7 @@ export class RegionParts {
   readonly #listeners = new Set<(app: string | undefined) => void>();
   readonly #aging = new AgingNotes();
   readonly #rows: RowCache;
+  readonly #late: LateWorkers;
   /** What the apps beyond the limits lacked when they were last read. */
   readonly #oversized = new Map<string, string>();
   readonly #unchecked = new Set<string>();
@@ -43,6 +45,7 @@ export class RegionParts {
     const { daemon, vouching } = inputs;
     this.#inputs = inputs;
     this.#rows = new RowCache(daemon.store);
+    this.#late = new LateWorkers(daemon);
     vouching.onChanged((changed) => {
       if (this.#isUnread) return;
       if (changed === undefined) this.#tell(undefined);
@@ -72,6 +75,7 @@ export class RegionParts {
     if (this.#isUnread) {
       this.#isUnread = false;
       this.#hadSynced = this.#inputs.daemon.hasSynced;
+      this.#late.look();
       this.#stopLooking = everySeconds(1, () => this.#look());
     }
     return this.#inputs.daemon.hasSynced;
@@ -83,6 +87,13 @@ export class RegionParts {
     } catch (thrown) {
       return { app, failure: asAppError(thrown).message };
     }
+  }
+
+  /** More than 0 while the agent has not caught up with its region, or with a worker of these machines. */
+  ageMsOf(machines: readonly MachineRow[]): number {
+    const { daemon } = this.#inputs;
+    this.hasSynced();
+    return Math.max(ageMsOf(daemon), this.#late.ageMsOf(machines, workerColumns(daemon.store)));
   }
 
   close(): void {
@@ -120,7 +131,7 @@ export class RegionParts {
     const { machines: all, leftOut: unread, isShortened } = this.#rows.listed(app);
     const vouched = vouching.about(all, workerColumns(store));
     const machines = cutMachines({ instances: all, ...vouched }, defaultViewConfig.appMachinesMax, rules);
-    const [leftOut, ageMs, moves] = [unread + all.length - machines.length, ageMsOf(daemon), movesOf(store, app)];
+    const [leftOut, ageMs, moves] = [unread + all.length - machines.length, this.ageMsOf(all), movesOf(store, app)];
     if (leftOut > 0) this.#oversized.set(app, `${leftOut} machines are left out`);
     else if (isShortened) this.#oversized.set(app, "its rows lack their long values");
     else this.#oversized.delete(app);
@@ -135,6 +146,8 @@ export class RegionParts {
 
   #look(): void {
     this.#noteSynced();
+    const late = this.#late.look();
+    for (const app of late.length === 0 ? [] : appsOn(this.#inputs.daemon.store, late)) this.#tell(app);
     if (this.#rows.takeSchemaChange()) this.#tell(undefined);
     for (const app of this.#aging.takeDue()) this.#tell(app);
     for (const app of this.#rows.takeDue()) {

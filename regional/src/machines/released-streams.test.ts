@@ -1,4 +1,5 @@
 /** What routers of earlier releases receive, also from an agent that has not caught up. */
+import { FRESH } from "@patina/daemon/testing";
 import type { AgentEvent } from "@patina/agent";
 import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { systemClock } from "@patina/view-io";
@@ -13,6 +14,8 @@ let region: RegionStore;
 let daemon: {
   store: RegionStore["store"];
   hasSynced: boolean;
+  freshness: typeof FRESH;
+  members: () => [];
   onEvent: (listener: (event: AgentEvent) => void) => void;
 };
 let onEvent: (event: AgentEvent) => void;
@@ -24,7 +27,13 @@ beforeEach(() => {
   region = openRegionStore();
   const { store } = region;
   over = new AbortController();
-  daemon = { store, hasSynced: false, onEvent: (listener) => void (onEvent = listener) };
+  daemon = {
+    store,
+    hasSynced: false,
+    freshness: FRESH,
+    members: () => [],
+    onEvent: (listener) => void (onEvent = listener),
+  };
   const detail = new Detail(store);
   parts = new RegionParts({
     daemon,

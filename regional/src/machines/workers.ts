@@ -22,9 +22,6 @@ export interface WorkersInputs extends Pick<Daemon, "nodeId" | "members" | "onEv
   readonly log: Pick<Daemon["log"], "info">;
 }
 
-/** A cut has usually lasted less than this when the members behind it are suspected. */
-const NOTICED_WITHIN_MS = 5000;
-
 /** In a larger region many members change at once, and one look serves all changes of this time. */
 const LOOK_AT_ONCE_MEMBERS_MAX = 64;
 const GATHER_MS = 50;
@@ -111,7 +108,7 @@ export class Workers {
     this.#listeners.add(listener);
   }
 
-  /** While this agent hears less than half of its region: the time from which it may lack changes. */
+  /** Since when this agent hears less than half of its region. */
   get cutOffSinceMs(): number | undefined {
     return this.#cutOffSinceMs;
   }
@@ -244,7 +241,7 @@ export class Workers {
 
   #noteCutOff(isCutOff: boolean, nowMs: number): void {
     if (isCutOff === (this.#cutOffSinceMs !== undefined)) return;
-    this.#cutOffSinceMs = isCutOff ? nowMs - NOTICED_WITHIN_MS : undefined;
+    this.#cutOffSinceMs = isCutOff ? nowMs : undefined;
     for (const listener of this.#cutListeners) listener();
   }
 }

@@ -1,4 +1,5 @@
 /** Placements from a regional agent when some routers do not answer. */
+import { FRESH } from "@patina/daemon/testing";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { must } from "@patina/base";
@@ -28,7 +29,7 @@ async function router(status: number, document: unknown): Promise<string> {
 const { store, write, close } = openRegionStore();
 afterAll(close);
 write({ table: "machines", values: { id: "m1", app: "here", state: "started", address: "10.0.0.1:80" } });
-const daemon = { store, hasSynced: true, onEvent: () => undefined };
+const daemon = { store, hasSynced: true, freshness: FRESH, members: () => [], onEvent: () => undefined };
 const parts = new RegionParts({
   daemon,
   detail: new Detail(store),
@@ -55,7 +56,15 @@ function finder(routers: readonly string[]): PlacementFinder {
   });
   const view = new View({ clock: systemClock, config: defaultViewConfig, source });
   onTestFinished(() => [view, source.link].forEach((it) => it.close()));
-  return new PlacementFinder({ region: "iad", parts, view, source, rules, onFailure: () => undefined });
+  return new PlacementFinder({
+    region: "iad",
+    parts,
+    view,
+    source,
+    rules,
+    staleMs: () => 0,
+    onFailure: () => undefined,
+  });
 }
 const query = new URLSearchParams();
 const found = { app: "there", result: "found", complete: true, regions: [], missing: [] };

@@ -35,6 +35,8 @@ const ROUTER_TIMEOUT_MS = 3000;
 export interface PlacementFinderOptions {
   readonly region: string;
   readonly parts: Pick<RegionParts, "replyOf">;
+  /** See `OwnRegion.staleMs`. */
+  readonly staleMs: () => number;
   readonly view: View;
   readonly source: Pick<WorkerSource, "link" | "ownRegionLostAtMs">;
   readonly rules: EndpointRules;
@@ -50,15 +52,17 @@ export class PlacementFinder {
   }
 
   async find({ app, isEverywhere, query }: PlacementRequest): Promise<Placement> {
-    const { region, parts, source } = this.#options;
+    const { region, parts, source, staleMs } = this.#options;
     const { link } = source;
     const { part } = isEverywhere ? { part: undefined } : parts.replyOf(app);
-    const here = part && placedHere(region, part);
+    const placed = part && placedHere(region, part, staleMs());
+    // A router may reach an agent of this region that has what this one lacks.
+    const here = placed !== undefined && placed.ageMs > 0 && !accepts(optionsOf(query), placed) ? undefined : placed;
     // It is not complete, because the other regions have not been asked.
     const own = here && this.#placement(app, [here], { complete: false, missing: [] });
     const isLost = link.failure === undefined && monotonicMs() >= source.ownRegionLostAtMs;
     if (!isLost && own !== undefined && (await this.#serves(own))) return own;
-    const options = resolveOptions((name) => query.get(name) ?? undefined);
+    const options = optionsOf(query);
     const recalled = this.#recall(this.#follow(app), options);
     if (recalled !== undefined) return recalled;
     const answer = link.isSilent ? { reason: link.failure ?? "" } : await this.#askRouters(app, query);
@@ -122,7 +126,9 @@ export class PlacementFinder {
     const ageMs = Math.max(1, seen.ageMs(monotonicMs()));
     if (ageMs > maxAgeMs) return undefined;
     const kept = seen.placement.regions.map((it): PlacedRegion =>
-      it.region === this.#options.region ? it : { ...it, grade: "fresh", source: "kept", ageMs },
+      it.region === this.#options.region || it.grade === "stale"
+        ? aged(it, monotonicMs() - seen.madeMs)
+        : { ...it, grade: "fresh", source: "kept", ageMs },
     );
     return this.#placement(seen.placement.app, this.#inOrder(kept, near), { complete: true, missing: [] });
   }
@@ -133,8 +139,9 @@ export class PlacementFinder {
   }
 
   /** The own region's rows, and the other regions as the view has them. */
-  #known(app: string, { maxAgeMs = Infinity, requireLive, regions }: ResolveOptions, reason: string): PlacedRegion[] {
-    const { region: own, parts } = this.#options;
+  #known(app: string, options: ResolveOptions, reason: string): PlacedRegion[] {
+    const { maxAgeMs = Infinity, requireLive, regions } = options;
+    const { region: own, parts, staleMs } = this.#options;
     const [seen, nowMs] = [this.#follow(app), monotonicMs()];
     const { part } = parts.replyOf(app);
     const far = (requireLive === true ? [] : (seen?.placement.regions ?? []))
@@ -144,8 +151,8 @@ export class PlacementFinder {
         return { ...it, grade: "stale", source: "kept", ageMs: seen.ageMs(nowMs), note: reason };
       })
       .filter(({ ageMs }) => ageMs <= maxAgeMs);
-    const here = part && regions?.includes(own) !== false ? placedHere(own, part) : undefined;
-    return here === undefined ? far : [here, ...far];
+    const here = part && regions?.includes(own) !== false ? placedHere(own, part, staleMs()) : undefined;
+    return here === undefined || !accepts(options, here) ? far : [here, ...far];
   }
 
   #inOrder(regions: readonly PlacedRegion[], near: ResolveOptions["near"]): readonly PlacedRegion[] {
@@ -181,4 +188,12 @@ export class PlacementFinder {
       return { reason: reasons.join("; ") || "no global agent is configured" };
     }
   }
+}
+
+function optionsOf(query: URLSearchParams): ResolveOptions {
+  return resolveOptions((name) => query.get(name) ?? undefined);
+}
+
+function accepts({ requireLive, maxAgeMs = Infinity }: ResolveOptions, { ageMs }: PlacedRegion): boolean {
+  return ageMs <= (requireLive === true ? 0 : maxAgeMs);
 }

@@ -22,6 +22,7 @@ import {
 import { appNames } from "../machines/app-list.js";
 import type { Detail } from "../machines/detail.js";
 import { RegionParts } from "../machines/region-parts.js";
+import { staleMsOf } from "../machines/staleness.js";
 import type { Vouching } from "../machines/vouching.js";
 import type { Workers } from "../machines/workers.js";
 import type { Routers } from "../routers/routers.js";
@@ -103,6 +104,8 @@ function feedOf({ daemon, detail, workers }: WorkerViewOptions, parts: RegionPar
         lag_ms: 0,
         ...(daemon.hasSynced ? {} : { behind: true }),
         ...(workers.cutOffSinceMs === undefined ? {} : { unreached: 1 }),
+        ...(daemon.freshness.staleSinceMs === undefined ? {} : { stale_ms: staleMsOf(daemon) }),
+        ...(daemon.freshness.late.size + daemon.freshness.stuck.length === 0 ? {} : { uneven: true }),
       }),
       apps: () => (parts.hasSynced() ? appNames(daemon, detail) : undefined),
       wait: async (token, withinMs) => waiting.until(parseToken(token), withinMs),
@@ -120,9 +123,14 @@ function ownRegion({ daemon, detail, workers }: WorkerViewOptions, parts: Region
     name: daemon.store.cluster.name,
     replyOf: (app) => parts.replyOf(app),
     spellingsOf: (lower) => names.spellingsOf(lower),
+    staleMs: () => staleMsOf(daemon),
     cutOffSinceMs: () => workers.cutOffSinceMs,
     onChanged: (listener) => {
       workers.onCutOff(() => listener(undefined));
+      daemon.onEvent((event) => {
+        if (event.kind === "freshness" && event.freshness.staleSinceMs !== event.before.staleSinceMs)
+          listener(undefined);
+      });
       listeners.add(listener);
       parts.onChanged(listener);
     },

@@ -3,7 +3,7 @@
  * and the store is a model. Streams have delays, and stall now and then, as TCP does after a lost packet. Some members are dead
  * but not yet detected: streams to them open and swallow everything.
  */
-import { Agent, type AgentConfig, defaultAgentConfig, type Effect, type Input } from "@patina/agent";
+import { Agent, type AgentConfig, defaultAgentConfig, type Effect, type Freshness, type Input } from "@patina/agent";
 import { cluster, idOf, ModelStore } from "@patina/agent/testing";
 import { type NodeId, type Now, Rng, type Write } from "@patina/base";
 import { decodeFrame } from "@patina/gossip";
@@ -46,6 +46,7 @@ interface Node {
 
 const EPOCH_MS = 1_790_000_000_000;
 const SETTLE_MS = 1500;
+const FIRST_TURN_MS = 14_000;
 const WRITE_EVERY_MS = 25;
 const DRAIN_MS = 1500;
 const WIRE_MS = [0.2, 0.8] as const;
@@ -58,6 +59,13 @@ export class LargeCluster {
   readonly #queue = new EventQueue<Event>();
   readonly #nodes: Node[];
   readonly #written = new Map<string, { readonly atMs: number; readonly seen: Map<number, number> }>();
+  /** By stream, what waits for `heal`. Nothing overtakes a frame that is held. */
+  readonly #held = new Map<
+    string,
+    { readonly index: number; readonly stream: string; readonly frames: Uint8Array[] }
+  >();
+  /** Whether the network drops a frame of this size, however often TCP sends it. */
+  holds: ((from: number, to: number, bytes: number) => boolean) | undefined;
   #copies = 0;
   #nowMs = 0;
 
@@ -99,22 +107,56 @@ export class LargeCluster {
     return this.#nodes.filter(({ store }) => store.stable.some(({ heads }) => heads.size > 0)).length;
   }
 
+  get nowMs(): number {
+    return this.#nowMs;
+  }
+
+  /** Connects all members, and lets each ask every other that it has a stream to. */
+  begin(): void {
+    const voters = this.#nodes.map((_, index) => idOf(index));
+    for (const { store } of this.#nodes) store.members = { ...store.members, voters: () => voters };
+    this.#meet();
+    this.#runUntil(FIRST_TURN_MS);
+  }
+
+  runFor(ms: number): void {
+    this.#runUntil(this.#nowMs + ms);
+  }
+
+  /** Returns whether a member has the change. */
+  writeAt(index: number, bytes: number): (index: number) => boolean {
+    const seen = this.#write(this.#written.size, index, bytes);
+    return (at) => seen.has(at);
+  }
+
+  freshnessAt(index: number): Freshness {
+    return (this.#nodes[index] as Node).agent.freshness;
+  }
+
+  /** Tells each member what its membership would. */
+  declare(state: "alive" | "dead", concerns: (index: number, other: number) => boolean): void {
+    for (const index of this.#nodes.keys())
+      for (const other of this.#nodes.keys()) if (concerns(index, other)) this.#introduce(index, other, state, true);
+  }
+
+  heal(): void {
+    const held = [...this.#held.values()];
+    this.holds = undefined;
+    this.#held.clear();
+    for (const { index, stream, frames } of held) for (const bytes of frames) this.#send(index, stream, bytes);
+  }
+
   #meet(): void {
     for (const [index, { agent }] of this.#nodes.entries()) {
       this.#perform(index, agent.handle({ kind: "start" }, this.#now));
-      for (let other = 0; other < this.#nodes.length; other++) {
-        if (other === index) continue;
-        const member = {
-          nodeId: idOf(other),
-          boot: 1,
-          incarnation: 0,
-          state: "alive",
-          address: String(other),
-        } as const;
-        const input = { kind: "member", member: { ...member, meta: { api: "" } }, previous: undefined } as const;
-        this.#perform(index, agent.handle(input, this.#now));
-      }
+      for (const other of this.#nodes.keys()) if (other !== index) this.#introduce(index, other, "alive");
     }
+  }
+
+  #introduce(index: number, other: number, state: "alive" | "dead", isKnown = false): void {
+    const member = { nodeId: idOf(other), boot: 1, incarnation: 0, state, address: String(other), meta: { api: "" } };
+    const previous = isKnown ? ({ alive: "dead", dead: "alive" } as const)[state] : undefined;
+    this.#perform(index, (this.#nodes[index] as Node).agent.handle({ kind: "member", member, previous }, this.#now));
   }
 
   #runUntil(endMs: number): void {
@@ -130,17 +172,20 @@ export class LargeCluster {
     this.#nowMs = endMs;
   }
 
-  #write(serial: number): void {
+  /** Returns when each member got the change. */
+  #write(serial: number, writer?: number, bytes = 280): ReadonlyMap<number, number> {
     const living = this.#nodes.flatMap(({ isDead }, index) => (isDead ? [] : [index]));
-    const index = this.#rng.pick(living) ?? 0;
-    const values = { id: `k${serial}`, value: "x".repeat(280) };
+    const index = writer ?? this.#rng.pick(living) ?? 0;
+    const values = { id: `k${serial}`, value: "x".repeat(bytes) };
     const write: Write = { kind: "rows", rows: [{ table: "t", values }] };
     const node = this.#nodes[index] as Node;
     const effects = node.agent.handle({ kind: "write", writes: [{ ticket: serial, write }] }, this.#now);
     const outcome = effects.find((effect) => effect.kind === "outcome")?.outcome;
     if (outcome?.ok !== true || outcome.change === undefined) throw new Error("a write that was not taken");
-    this.#written.set(idOfChange(outcome.change), { atMs: this.#nowMs, seen: new Map([[index, this.#nowMs]]) });
+    const seen = new Map([[index, this.#nowMs]]);
+    this.#written.set(idOfChange(outcome.change), { atMs: this.#nowMs, seen });
     this.#perform(index, effects);
+    return seen;
   }
 
   #step(index: number, input: Input): void {
@@ -186,7 +231,7 @@ export class LargeCluster {
   #send(index: number, stream: string, bytes: Uint8Array): void {
     const node = this.#nodes[index] as Node;
     const end = node.ends.get(stream);
-    if (end === undefined) return;
+    if (end === undefined || this.#hold(index, stream, end.to, bytes)) return;
     const isStalled = this.#nowMs >= SETTLE_MS && this.#rng.chance(this.#options.stallProbability);
     const delayMs = this.#rng.between(...WIRE_MS) + this.#rng.between(...LOOP_MS);
     const stallMs = isStalled ? this.#rng.between(...STALL_MS) : 0;
@@ -195,6 +240,13 @@ export class LargeCluster {
     this.#countCopies(bytes, end.to);
     this.#at(atMs - this.#nowMs, end.to, { kind: "stream-frame", stream: end.stream, bytes });
     this.#at(0.1, index, { kind: "stream-flushed", stream, bytes: bytes.length });
+  }
+
+  #hold(index: number, stream: string, to: number, bytes: Uint8Array): boolean {
+    if (this.holds === undefined) return false;
+    const key = `${index} ${stream}`;
+    if (!this.#held.has(key) && this.holds(index, to, bytes.length)) this.#held.set(key, { index, stream, frames: [] });
+    return this.#held.get(key)?.frames.push(bytes) !== undefined;
   }
 
   #countCopies(bytes: Uint8Array, to: number): void {

@@ -33,7 +33,9 @@ export type ReplicaTimer = Extract<
   { kind: "flush" | "heads" | "pull" | "apply" | "gathered" | "due" | "sync" }
 >;
 
-type ReplicaFrame = Exclude<Frame, { kind: "hello" | "start" | "outlived" | "reach-want" | "reach" }> | UnknownFrame;
+type ReplicaFrame =
+  | Exclude<Frame, { kind: "hello" | "start" | "outlived" | "reach-want" | "reach" | "mark-want" | "mark" }>
+  | UnknownFrame;
 
 /** What is known about the other members at the start. */
 interface KnownPeers {

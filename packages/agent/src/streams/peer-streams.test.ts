@@ -176,12 +176,12 @@ describe("an accepted stream", () => {
   test.each<[string, string, Hello]>([
     [
       "other-release",
-      "it speaks protocols 98 to 99, and this member protocols 1 to 2",
+      "it speaks protocols 98 to 99, and this member protocols 1 to 3",
       hello(PEER, { protocol: { oldest: 98, newest: 99 } }),
     ],
     [
       "other-release",
-      "it speaks protocol 0, and this member protocols 1 to 2",
+      "it speaks protocol 0, and this member protocols 1 to 3",
       hello(PEER, { protocol: { oldest: 0, newest: 0 } }),
     ],
     [

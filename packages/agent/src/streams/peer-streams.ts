@@ -12,6 +12,7 @@ import {
   encodeFrame,
   type Frame,
   haveCommonVersion,
+  MARKS_FROM,
   PROTOCOL,
   type Start,
 } from "@patina/gossip";
@@ -31,13 +32,21 @@ interface Stream {
   isNamesake: boolean;
   /** Its frames are no longer read. */
   isRefused: boolean;
-  /** The other end reads frames that leave out origins. */
-  readsBrief?: boolean;
+  /** The newest protocol that the other end has greeted with. */
+  protocol?: number;
+  /** Of a dial: where it went, and the rounds that it has been unanswered. */
+  address?: string;
+  rounds?: number;
   readonly lanes: Lanes;
 }
 
 /** A refusal, by either end, delays the next dial as much as this many failed ones. */
 const FAILURES_OF_REFUSED = 16;
+
+/** A dial gives up its place after so many rounds of marks, so that hung members do not delay the calls to others. */
+const PLACE_ROUNDS = 2;
+/** Beyond this, the address that refused longest ago is forgotten. */
+const REFUSING_MAX = 1024;
 
 /** This process, as its greeting introduces it. */
 export interface Self extends Start {
@@ -63,6 +72,7 @@ export class PeerStreams {
   readonly #redialing = new Set<NodeId>();
   /** Members whose dial waits for a free place, in the order of their arrival. */
   readonly #waiting = new Set<NodeId>();
+  readonly #refusing = new Set<string>();
   /** The result of `reachable`, until a stream becomes ready or ends. */
   #reachable: readonly NodeId[] | undefined;
   #opened = 0;
@@ -114,6 +124,12 @@ export class PeerStreams {
     return this.#dial(this.#wanted.keys());
   }
 
+  /** Call it with each round of marks. */
+  onRound(): Effect[] {
+    for (const stream of this.#unanswered()) stream.rounds = (stream.rounds ?? 0) + 1;
+    return this.#dial([]);
+  }
+
   /** Dials an address once, whichever node answers there. */
   dialOnce(address: string): Effect[] {
     return this.#open(undefined, address);
@@ -156,7 +172,8 @@ export class PeerStreams {
     stream.node = hello.node;
     stream.isReady = true;
     this.#reachable = undefined;
-    stream.readsBrief = hello.protocol.newest >= BRIEF_FROM;
+    stream.protocol = hello.protocol.newest;
+    this.#refusing.delete(stream.address ?? this.#wanted.get(hello.node) ?? "");
     if (stream.direction === "out") this.#failures.delete(hello.node);
     return { effects: stream.direction === "in" ? this.#greet(stream) : this.#dial([]), node: hello.node };
   }
@@ -204,6 +221,7 @@ export class PeerStreams {
     const stream = this.#streams.get(id);
     this.#streams.delete(id);
     this.#reachable = undefined;
+    if (isRefused && stream?.address !== undefined) this.#noteRefusing(stream.address);
     const node = stream?.node;
     if (node === undefined || stream?.direction !== "out") return { effects: [], node };
     if (this.#dialed.get(node) === id) this.#dialed.delete(node);
@@ -237,7 +255,16 @@ export class PeerStreams {
   }
 
   readsBrief(node: NodeId): boolean {
-    return this.#streamTo(node)?.readsBrief === true;
+    return (this.#streamTo(node)?.protocol ?? 0) >= BRIEF_FROM;
+  }
+
+  answersMarks(node: NodeId): boolean {
+    return (this.#streamTo(node)?.protocol ?? 0) >= MARKS_FROM;
+  }
+
+  /** Whether the host at this address has said that no agent listens, and none has greeted from there since. */
+  hasRefused(address: string): boolean {
+    return this.#refusing.has(address);
   }
 
   isReachable(node: NodeId): boolean {
@@ -289,7 +316,7 @@ export class PeerStreams {
   #dial(nodes: Iterable<NodeId>): Effect[] {
     for (const node of nodes) if (this.#wanted.has(node) && !this.#dialed.has(node)) this.#waiting.add(node);
     if (this.#waiting.size === 0) return [];
-    const unanswered = [...this.#dialed.values()].filter((id) => this.#streams.get(id)?.isReady === false);
+    const unanswered = this.#unanswered().filter(({ rounds = 0 }) => rounds < PLACE_ROUNDS);
     const free = Math.max(0, this.#config.dialsAtOnceMax - unanswered.length);
     if (free === 0) return [];
     // Members that have dialed us can wait longest. Among the others, those that did not answer before come last.
@@ -304,15 +331,26 @@ export class PeerStreams {
     });
   }
 
+  #unanswered(): Stream[] {
+    return [...this.#dialed.values()].flatMap((id) => this.#streams.get(id) ?? []).filter(({ isReady }) => !isReady);
+  }
+
+  #noteRefusing(address: string): void {
+    const [oldest = ""] = this.#refusing.add(address);
+    if (this.#refusing.size > REFUSING_MAX) this.#refusing.delete(oldest);
+  }
+
   #open(node: NodeId | undefined, address: string): Effect[] {
     const id = `out-${++this.#opened}`;
-    this.#add(id, "out", node, undefined);
+    this.#add(id, "out", node, undefined).address = address;
     return [{ kind: "open-stream", stream: id, node, address }, this.#awaitGreeting(id)];
   }
 
-  #add(id: StreamId, direction: "in" | "out", node: NodeId | undefined, proven: NodeId | undefined): void {
+  #add(id: StreamId, direction: "in" | "out", node: NodeId | undefined, proven: NodeId | undefined): Stream {
     const lanes = new Lanes(this.#config);
-    this.#streams.set(id, { id, direction, node, proven, isReady: false, isNamesake: false, isRefused: false, lanes });
+    const stream = { id, direction, node, proven, isReady: false, isNamesake: false, isRefused: false, lanes };
+    this.#streams.set(id, stream);
+    return stream;
   }
 
   #postpone({ node, direction }: Stream): void {

@@ -134,7 +134,7 @@ export const instancesFields = () => ({
   region: z.string(),
   generation: z.int(),
   class: placementClass(),
-  age_ms: z.number().describe("More than 0 while this agent has not caught up."),
+  age_ms: z.number().describe("More than 0 while this agent may lack changes of the app: it has all that are older."),
   machines: z.array(row()).describe("Started machines come first."),
   left_out: z.int().optional(),
   ...circumstances(),

@@ -70,6 +70,8 @@ export class Streams {
   readonly #silences = new Map<WebSocket, Silence>();
   /** The other ends' certificates. */
   readonly #certificates = new Map<WebSocket, X509Certificate>();
+  /** Addresses whose last connection was accepted. Beyond `CONNECTIONS_MAX`, the oldest is forgotten. */
+  readonly #accepting = new Set<string>();
   readonly #stopPinging: Stop;
   #accepted = 0;
   /** A member with a valid certificate has said that this node is revoked. */
@@ -128,11 +130,11 @@ export class Streams {
     const options: ClientOptions = { ...FRAMES, handshakeTimeout: HANDSHAKE_TIMEOUT_MS };
     const memberTls = this.#memberTls;
     if (memberTls === undefined) {
-      const createConnection = () => limitConnecting(connect(parseAddress(address)));
+      const createConnection = () => this.#watch(address, connect(parseAddress(address)));
       return this.#adopt(stream, new WebSocket(`ws://${address}/`, { ...options, createConnection }), () => undefined);
     }
     let secured: TLSSocket | undefined;
-    const createConnection = () => (secured = limitConnecting(memberTls.dial({ ...parseAddress(address), node })));
+    const createConnection = () => (secured = this.#watch(address, memberTls.dial({ ...parseAddress(address), node })));
     const socket = new WebSocket(`wss://${address}/`, { ...options, createConnection, generateMask: noMask });
     socket.on("error", (thrown) => {
       const refused = dialRefusalOf(thrown, secured);
@@ -144,6 +146,21 @@ export class Streams {
     });
     this.#adopt(stream, socket, () => node ?? memberAt(memberTls, secured));
     socket.on("open", () => this.#noteCertificate(socket, secured));
+  }
+
+  /** Whether the host accepted the last connection to it. That takes only small packets, and no work of its agent. */
+  accepts(address: string): boolean {
+    return this.#accepting.has(address);
+  }
+
+  #watch<T extends Socket>(address: string, socket: T): T {
+    const onFailed = (): boolean => this.#accepting.delete(address);
+    socket.once("close", onFailed).once("connect", () => {
+      socket.off("close", onFailed);
+      const [oldest = ""] = this.#accepting.add(address);
+      if (this.#accepting.size > CONNECTIONS_MAX) this.#accepting.delete(oldest);
+    });
+    return limitConnecting(socket);
   }
 
   send(stream: string, bytes: Uint8Array): void {

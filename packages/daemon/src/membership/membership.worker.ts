@@ -86,6 +86,7 @@ function tellStatus(): void {
     self: membership.self(),
     localHealth: membership.localHealth,
     silentSeeds: list,
+    unheard: membership.unheard(),
   };
   const text = JSON.stringify(status);
   if (text === toldStatus) return;

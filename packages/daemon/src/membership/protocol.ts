@@ -59,4 +59,6 @@ export interface MembershipStatus {
   readonly receivedBytes: number;
   /** Seeds that have not answered since the start. */
   readonly silentSeeds: readonly string[];
+  /** Present members whose datagrams do not arrive. */
+  readonly unheard: readonly NodeId[];
 }

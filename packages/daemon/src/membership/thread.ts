@@ -26,6 +26,7 @@ export class MembershipThread {
       self: { ...data.self, incarnation: 0, state: "alive" },
       localHealth: 0,
       silentSeeds: [],
+      unheard: [],
     };
     blackBox.beat(1000);
     this.#stopBeating = everySeconds(1, () => blackBox.beat(1000));

@@ -1,64 +1,56 @@
-/** Reasons why a copy may be stale. */
-import { type Holdings, Ranges } from "@patina/base";
-import { afterEach, beforeEach, expect, test } from "vitest";
-import { Lag } from "./lag.js";
+/** What an agent says when changes do not arrive. */
+import { FRESH } from "@patina/agent";
+import type { Member } from "@patina/membership";
+import { expect, test } from "vitest";
+import { datagramFault, stalledFault, type Ways, whyCutOff, whyUnbelieved } from "./lag.js";
 
-let nowMs: number;
-let holdings: Holdings;
-const held = {
-  get missingCount(): number {
-    return [...holdings.values()].reduce((sum, { gaps }) => sum + gaps.size, 0);
-  },
+const member = (nodeId: string, state: Member["state"] = "alive"): Member => {
+  return { nodeId, boot: 1, incarnation: 0, state, address: `${nodeId}.internal:1`, meta: { api: "" } };
 };
-let peers: { up: number; reachable: number };
-let lag: Lag;
+const WELL: Ways = {
+  self: "b",
+  freshness: FRESH,
+  members: [member("a"), member("c"), member("d", "dead")],
+  reachable: ["a", "c"],
+  unheard: [],
+  accepts: () => false,
+  workerOf: (node) => `worker-${node}`,
+  now: { monotonicMs: 40_000, wallMs: 0 },
+};
+const stalled = ["a", "c", "d"];
+const STUCK: Ways = {
+  ...WELL,
+  reachable: [],
+  freshness: { ...FRESH, staleSinceMs: 0, late: new Map(stalled.map((it) => [it, 0])), stalled, isStuck: true },
+};
 
-beforeEach(() => {
-  [nowMs, holdings, peers] = [0, new Map(), { up: 2, reachable: 1 }];
-  lag = lagOf({ boot: 0, hasSeeds: true });
-});
-afterEach(() => lag.close());
-
-function lagOf(start: { boot: number; hasSeeds: boolean }): Lag {
-  const now = () => ({ monotonicMs: nowMs, wallMs: nowMs });
-  return new Lag({ ...start, store: { held }, peers: () => peers, now });
-}
-
-function after(ms: number): readonly string[] {
-  lag.look();
-  nowMs += ms;
-  lag.look();
-  return lag.reasons();
-}
-
-test("a current copy with a stream to a peer has none", () => {
-  expect(after(3_600_000)).toEqual([]);
+test("a current copy has nothing to say", () => {
+  expect([stalledFault(WELL), datagramFault(WELL), whyCutOff(WELL)]).toEqual([undefined, undefined, []]);
 });
 
-test("missing versions are reported with their number after a while", () => {
-  holdings = new Map([["a".repeat(48), { head: 9, gaps: Ranges.of(3, 5) }]]);
-  expect([after(10_000), after(5000)]).toEqual([[], [expect.stringContaining("3 versions are missing")]]);
+test("the finding names each stalled member with what arrives from it", () => {
+  const text = stalledFault({ ...STUCK, accepts: (address) => address === "a.internal:1" });
+  expect(text).toContain("this agent's answers may be up to 40 s old");
+  expect(text).toContain("From worker-a (a.internal:1), small packets arrive");
+  expect(text).toContain("From worker-c (c.internal:1), datagrams arrive");
+  expect(text).toContain("From worker-d (d.internal:1), nothing arrives");
 });
 
-test("live members without any stream are reported; a member that is alone has no reason", () => {
-  peers = { up: 2, reachable: 0 };
-  expect([after(59_000), after(1000)]).toEqual([
-    [],
-    [expect.stringContaining("2 members are up, and none is connected")],
-  ]);
-  peers = { up: 2, reachable: 1 };
-  expect(after(1)).toEqual([]);
-  peers = { up: 0, reachable: 0 };
-  expect(after(3_600_000)).toEqual([]);
+test("a member whose changes arrive without its datagrams is named", () => {
+  expect(datagramFault({ ...WELL, unheard: ["c"] })).toContain("no datagram arrives from worker-c (c.internal:1)");
+});
+
+test("an agent without any stream is not ready, unless it is the first of the live ones", () => {
+  expect(whyCutOff(STUCK)).toEqual(["cut off for 40 s: 2 members are up, and none is connected"]);
+  expect([whyCutOff({ ...STUCK, self: "0" }), whyCutOff({ ...STUCK, reachable: ["a"] })]).toEqual([[], []]);
 });
 
 test("a start number ahead of the clock is reported until the clock catches up", () => {
-  peers = { up: 0, reachable: 0 };
-  const alone = lagOf({ boot: 3_600_000, hasSeeds: false });
-  const unheard = lagOf({ boot: 3_600_000, hasSeeds: true });
-  unheard.look();
-  expect([alone.reasons(), unheard.reasons()]).toEqual([[], [expect.stringContaining("3600 s ahead of the clock")]]);
-  nowMs = 3_540_000;
-  expect(unheard.reasons()).toEqual([]);
-  for (const each of [alone, unheard]) each.close();
+  const [alone, start] = [
+    { ...WELL, members: [] },
+    { boot: 3_600_000, hasSeeds: true },
+  ];
+  expect(whyUnbelieved(alone, start)).toEqual([expect.stringContaining("3600 s ahead of the clock")]);
+  expect([whyUnbelieved(WELL, start), whyUnbelieved(alone, { ...start, hasSeeds: false })]).toEqual([[], []]);
+  expect(whyUnbelieved({ ...alone, now: { monotonicMs: 0, wallMs: 3_540_000 } }, start)).toEqual([]);
 });

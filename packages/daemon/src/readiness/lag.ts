@@ -1,91 +1,101 @@
+/** Says in words why changes do not arrive at this agent: as a finding, and in the two cases that make it unready. */
+import type { Freshness } from "@patina/agent";
+import type { NodeId, Now } from "@patina/base";
+import { defaultMembershipConfig, type Member } from "@patina/membership";
+
+/** What an agent knows about the ways to its members. */
+export interface Ways {
+  readonly self: NodeId;
+  readonly freshness: Freshness;
+  readonly members: readonly Member[];
+  /** Members with an open stream. */
+  readonly reachable: readonly NodeId[];
+  /** Members whose own datagrams do not arrive. */
+  readonly unheard: readonly NodeId[];
+  /** Whether the host at this address accepts connections. */
+  readonly accepts: (address: string) => boolean;
+  readonly workerOf: (node: NodeId) => string | undefined;
+  readonly now: Now;
+}
+
+/** Members that a finding names for each cause. */
+const NAMED_MAX = 5;
+
+const CAUSES = {
+  small:
+    "small packets arrive, but no changes: check the path's MTU, this host's disk, and their certificates and clocks",
+  datagrams: "datagrams arrive, but no connection opens: check that the gossip port is open for TCP",
+  nothing: "nothing arrives: check their hosts and the network, or remove them if they are gone for good",
+} as const;
+
+/** Names the members whose changes have stopped arriving, with what does arrive from them. */
+export function stalledFault(ways: Ways): string | undefined {
+  const { freshness, members, reachable, unheard, accepts, now } = ways;
+  if (freshness.stalled.length === 0) return undefined;
+  const causeOf = (node: NodeId): keyof typeof CAUSES => {
+    const member = members.find(({ nodeId }) => nodeId === node);
+    if (member === undefined || member.state === "dead") return "nothing";
+    if (reachable.includes(node) || accepts(member.address)) return "small";
+    return unheard.includes(node) ? "nothing" : "datagrams";
+  };
+  const parts = Object.entries(CAUSES).flatMap(([cause, text]) => {
+    const nodes = freshness.stalled.filter((node) => causeOf(node) === cause);
+    return nodes.length === 0 ? [] : `From ${namesOf(nodes, ways)}, ${text}`;
+  });
+  const sinceMs = Math.min(...freshness.stalled.map((node) => freshness.late.get(node) ?? now.monotonicMs));
+  const what = freshness.staleSinceMs === undefined ? "the rows that they write" : "this agent's answers";
+  return `replication from some members has made no progress, so ${what} may be up to ${secondsSince(sinceMs, now)} s old. ${parts.join(". ")}`;
+}
+
+/** Streams keep these members alive for now, but the next broken stream would have them declared dead. */
+export function datagramFault(ways: Ways): string | undefined {
+  const nodes = ways.unheard.filter((node) => ways.reachable.includes(node) && !ways.freshness.late.has(node));
+  if (nodes.length === 0) return undefined;
+  return `no datagram arrives from ${namesOf(nodes, ways)}, although changes do: check that the gossip port is open for UDP in both directions`;
+}
+
 /**
- * Detects why this copy may be stale: versions are missing for longer than anti-entropy needs, no stream to any live member
- * exists, or other members reject this agent's start number as too far ahead of the clock.
+ * An agent without a stream to any live member is not ready, so that a load balancer prefers the others. The fault may affect all of
+ * them, so the first by node id stays ready.
  */
-import type { HeldVersions, Now } from "@patina/base";
-import { defaultMembershipConfig } from "@patina/membership";
-import { everySeconds, type Stop, systemNow } from "@patina/system";
-import { type AgentDriver } from "../agent-driver.js";
+export function whyCutOff({ self, freshness, members, reachable, now }: Ways): string[] {
+  if (!freshness.isStuck || reachable.length > 0) return [];
+  const up = members.filter(({ state }) => state === "alive");
+  if (up.every(({ nodeId }) => nodeId > self)) return [];
+  const seconds = secondsSince(freshness.staleSinceMs ?? now.monotonicMs, now);
+  return [`cut off for ${seconds} s: ${up.length} members are up, and none is connected`];
+}
 
-/** A dozen rounds of anti-entropy. */
-const BEHIND_MAX_MS = 15_000;
-
-/** Streams are redialed within seconds. Without any stream, changes of other members do not arrive. */
-const CUT_OFF_MAX_MS = 60_000;
-
-export interface LagOptions {
-  readonly store: { readonly held: Pick<HeldVersions, "missingCount"> };
-  /** Live members, and those of them with an open stream. */
-  readonly peers: () => { readonly up: number; readonly reachable: number };
+export interface Start {
   /** The number of this start: the time in milliseconds, or one more than the last number if the clock was ahead before. */
   readonly boot: number;
   /** Seeds are configured, so other members should exist. */
   readonly hasSeeds: boolean;
-  readonly now: () => Now;
 }
 
-export class Lag {
-  readonly #options: LagOptions;
-  readonly #stopLooking: Stop;
-  #behindSinceMs: number | undefined;
-  #cutOffSinceMs: number | undefined;
-  #gaps = 0;
-  #up = 0;
-
-  constructor(options: LagOptions) {
-    this.#options = options;
-    this.#stopLooking = everySeconds(1, () => this.look());
-  }
-
-  /** Empty while the copy is current. */
-  reasons(): readonly string[] {
-    const { monotonicMs: nowMs } = this.#options.now();
-    const [behindMs, cutOffMs] = [nowMs - (this.#behindSinceMs ?? nowMs), nowMs - (this.#cutOffSinceMs ?? nowMs)];
-    const behind = `behind for ${Math.round(behindMs / 1000)} s: ${this.#gaps} versions are missing`;
-    const cutOff = `cut off for ${Math.round(cutOffMs / 1000)} s: ${this.#up} members are up, and none is connected`;
-    return [
-      ...(behindMs < BEHIND_MAX_MS ? [] : [behind]),
-      ...(cutOffMs < CUT_OFF_MAX_MS ? [] : [cutOff]),
-      ...this.#unbelieved(),
-    ];
-  }
-
-  /** Members ignore datagrams of a start that is numbered ahead of their clocks, so this agent hears from no one. */
-  #unbelieved(): string[] {
-    const { boot, hasSeeds, now } = this.#options;
-    const aheadMs = boot - now().wallMs;
-    if (!hasSeeds || this.#up > 0 || aheadMs <= defaultMembershipConfig.bootAheadMs) return [];
-    const ahead = `refused by others: its start number is ${Math.round(aheadMs / 1000)} s ahead of the clock`;
-    return [
-      `${ahead}. Correct the clock. If it was wrong at the start, the agent restarts once a member has confirmed the time`,
-    ];
-  }
-
-  close(): void {
-    this.#stopLooking();
-  }
-
-  /** Runs every second. */
-  look(): void {
-    const { store, peers, now } = this.#options;
-    const { monotonicMs } = now();
-    this.#gaps = store.held.missingCount;
-    this.#behindSinceMs = this.#gaps === 0 ? undefined : (this.#behindSinceMs ?? monotonicMs);
-    const { up, reachable } = peers();
-    this.#up = up;
-    this.#cutOffSinceMs = up === 0 || reachable > 0 ? undefined : (this.#cutOffSinceMs ?? monotonicMs);
-  }
+/** Members ignore datagrams of a start that is numbered ahead of their clocks, so this agent hears from no one. */
+export function whyUnbelieved({ members, now }: Pick<Ways, "members" | "now">, { boot, hasSeeds }: Start): string[] {
+  const aheadMs = boot - now.wallMs;
+  if (!hasSeeds || aheadMs <= defaultMembershipConfig.bootAheadMs) return [];
+  if (members.some(({ state }) => state === "alive")) return [];
+  const ahead = `refused by others: its start number is ${Math.round(aheadMs / 1000)} s ahead of the clock`;
+  return [
+    `${ahead}. Correct the clock. If it was wrong at the start, the agent restarts once a member has confirmed the time`,
+  ];
 }
 
-/** Watches a running agent. */
-export function watchLag(
-  store: LagOptions["store"],
-  driver: Pick<AgentDriver, "members" | "agent">,
-  start: Pick<LagOptions, "boot" | "hasSeeds">,
-): Lag {
-  const peers = (): ReturnType<LagOptions["peers"]> => {
-    const up = driver.members().filter(({ state }) => state === "alive").length;
-    return { up, reachable: driver.agent.reachable().length };
-  };
-  return new Lag({ ...start, store, peers, now: systemNow });
+export function whyUnready(ways: Ways, start: Start): string[] {
+  return [...whyCutOff(ways), ...whyUnbelieved(ways, start)];
+}
+
+function secondsSince(atMs: number, { monotonicMs }: Now): number {
+  return Math.round((monotonicMs - atMs) / 1000);
+}
+
+function namesOf(nodes: readonly NodeId[], { members, workerOf }: Ways): string {
+  const names = nodes.slice(0, NAMED_MAX).map((node) => {
+    const address = members.find(({ nodeId }) => nodeId === node)?.address;
+    return `${workerOf(node) ?? node}${address === undefined ? "" : ` (${address})`}`;
+  });
+  return names.join(", ") + (nodes.length > NAMED_MAX ? ` and ${nodes.length - NAMED_MAX} more` : "");
 }

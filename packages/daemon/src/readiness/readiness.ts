@@ -3,7 +3,6 @@ import type { Readiness } from "@patina/api";
 import type { AppError } from "@patina/base";
 import type { SqliteStore } from "@patina/store";
 import type { AgentDriver } from "../agent-driver.js";
-import type { Lag } from "./lag.js";
 import { FINDINGS } from "../setup-faults/findings.js";
 import type { SetupFaults } from "../setup-faults/setup-faults.js";
 
@@ -13,7 +12,7 @@ const JOINING =
 export function readinessOf(
   driver: Pick<AgentDriver, "agent" | "doubled">,
   store: { readonly schemas: Pick<SqliteStore["schemas"], "unadopted"> },
-  lag: Pick<Lag, "reasons">,
+  lag: { readonly reasons: () => readonly string[] },
   setup: Pick<SetupFaults, "found">,
   revoked?: AppError,
 ): Readiness {

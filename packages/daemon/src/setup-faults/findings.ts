@@ -22,6 +22,8 @@ export const FINDINGS = {
   "unfinished-moves": "problem",
   "partial-catalog": "problem",
   "oversized-apps": "problem",
+  "stalled-replication": "problem",
+  "blocked-datagrams": "problem",
   "overdue-changes": "problem",
   "quarantined-changes": "problem",
   "quarantined-rows": "problem",

@@ -9,6 +9,8 @@ import { everySeconds, type Stop, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import type { AgentDriver } from "../agent-driver.js";
 import type { DaemonConfig } from "../config/config.js";
+import { datagramFault, stalledFault } from "../readiness/lag.js";
+import { waysOf } from "../readiness/ways.js";
 import type { SetupFault } from "./findings.js";
 import { SharedAddress } from "./shared-address.js";
 
@@ -29,6 +31,8 @@ export interface SetupFaultsOptions {
 const SEEDS_SILENT_AFTER_MS = 30_000;
 /** An agent that catches up after its start is busy for a moment. */
 const OVERLOADED_AFTER_SECONDS = 30;
+/** A member that has just died is declared dead sooner. */
+const NO_DATAGRAMS_AFTER_SECONDS = 20;
 
 export class SetupFaults {
   readonly #options: SetupFaultsOptions;
@@ -110,7 +114,7 @@ export function watchSetup(
     gossip,
     api,
   }: { gossip: Pick<DaemonConfig["gossip"], "address" | "advertise">; api: { advertise?: string | undefined } },
-  driver: Pick<AgentDriver, "agent" | "members" | "membership" | "slowdown" | "store">,
+  driver: Pick<AgentDriver, "accepts" | "agent" | "members" | "membership" | "slowdown" | "store">,
   checkpoints:
     | Pick<CheckpointService, "separateStore" | "ownership" | "status" | "generations" | "clock" | "shutOut">
     | undefined,
@@ -129,12 +133,14 @@ export function watchSetup(
       "unreadable-store": () => checkpoints?.generations.fault,
       "failing-checkpoints": () => checkpoints?.status.fault,
       "unusable-api": () => apiFault(api.advertise),
+      "stalled-replication": () => stalledFault(waysOf(driver)),
       "overdue-changes": () => overdueFault(driver.agent.overdue(systemNow())),
       "quarantined-changes": () => quarantineFault(driver.store.quarantinedCount()),
     },
     log,
   });
   faults.watch("overloaded-host", () => overloadFault(driver.slowdown), OVERLOADED_AFTER_SECONDS);
+  faults.watch("blocked-datagrams", () => datagramFault(waysOf(driver)), NO_DATAGRAMS_AFTER_SECONDS);
   return faults;
 }
 

@@ -131,7 +131,9 @@ export class Catalog {
       const held = app === undefined ? undefined : link.mirror.get(app);
       const sinceMs =
         held?.staleSinceMs ?? held?.lateSinceMs ?? (link.failure === undefined ? Infinity : link.mirror.currentAtMs);
-      ageMs = Math.max(ageMs, Math.ceil(this.#options.clock.monotonicMs() - sinceMs));
+      const nowMs = this.#options.clock.monotonicMs();
+      const behindMs = held?.part?.age_ms === undefined ? 0 : held.part.age_ms + nowMs - held.atMs;
+      ageMs = Math.ceil(Math.max(ageMs, nowMs - sinceMs, behindMs, link.staleness.msAt(nowMs)));
     }
     return ageMs;
   }

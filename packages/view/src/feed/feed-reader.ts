@@ -112,11 +112,14 @@ export class FeedReader {
     const { source } = this.#parts.options;
     const { replies, owed } = this.#repliesTo(apps);
     const { lag_ms: lagMs, late, ...status } = source.status();
+    // A reader of 0.2.0 knows only one lag.
+    const others =
+      this.#columns === undefined ? [status.stale_ms ?? 0, ...(status.slow ?? []).map(([, ms]) => ms)] : [];
     const regions = source.regions?.();
     const head = JSON.stringify({
       answered: ask,
       ...status,
-      ...this.#lags(lagMs, late),
+      ...this.#lags(lagMs + Math.max(0, ...others), late),
       ...(regions !== this.#regions && { regions }),
       ...(recent === true && { recent: this.#parts.recent.apps() }),
       ...(owed.length > 0 && { owed }),

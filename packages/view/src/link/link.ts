@@ -15,6 +15,7 @@ import { Latency } from "./latency.js";
 import type { Answer, Connect, KnownPlace, LinkReply, LinkRequest } from "../wire/messages.js";
 import { type Held, type Kept, Mirror, type MirrorOptions } from "./mirror.js";
 import { Peer, type PeerEvents } from "./peer.js";
+import { Staleness } from "./staleness.js";
 import { type Caller, Round, type Told, toldBy } from "./round.js";
 
 export interface LinkOptions<Part> extends Omit<MirrorOptions<Part>, "resumingMax" | "tellAll"> {
@@ -47,6 +48,7 @@ export class Link<Part> {
   readonly #peers = new Map<string, Peer<Part>>();
   readonly #rounds = new Map<number, Round<Part>>();
   readonly #latency = new Latency();
+  readonly staleness = new Staleness();
   readonly #contact: ContactWatch | undefined;
   readonly #listeners = new Set<() => void>();
   readonly #events: PeerEvents<Part> = {
@@ -100,12 +102,17 @@ export class Link<Part> {
     return this.#primary?.isBehind === true;
   }
 
+  /** Its region's entries in the index may be outdated, although its heartbeats are not. */
+  get isDoubted(): boolean {
+    return this.isSilent || this.staleness.sinceMs !== undefined || this.#primary?.isUneven === true;
+  }
+
   /** Undefined before the first answer. */
   get rttMs(): number | undefined {
     return this.#latency.shortestMs;
   }
 
-  /** Calls the listener when the link fails or recovers, when its `contact` changes, and when all apps have arrived. */
+  /** Calls the listener when the link fails or recovers, when its `contact` or `staleness` changes, and when all apps have arrived. */
   onStanding(listener: () => void): void {
     this.#listeners.add(listener);
   }
@@ -203,12 +210,12 @@ export class Link<Part> {
     this.#compare(nowMs);
   }
 
-  /** A primary that is cut off still answers in time, so no other question would find a better agent. */
+  /** A primary that is cut off or stale still answers in time, so no other question would find a better agent. */
   #compare(nowMs: number): void {
-    const [primary, { agents, config }] = [this.#primary, this.#options];
+    const [primary, { config }] = [this.#primary, this.#options];
     if (primary === undefined) return;
-    const isDue = nowMs - Math.max(primary.cutOffSinceMs, this.#comparedMs) >= config.compareEveryMs;
-    if (!isDue || agents().length < 2) return;
+    const isDue = nowMs - Math.max(primary.flawedSinceMs, this.#comparedMs) >= config.compareEveryMs;
+    if (!isDue || this.#candidates().length < 2) return;
     this.#comparedMs = nowMs;
     const round = new Round<Part>(++this.#asked, []);
     round.tried.add(primary);
@@ -231,9 +238,12 @@ export class Link<Part> {
     this.#askNext(round);
   }
 
-  /** An agent that its cluster no longer names may be cut off from it. */
+  /**
+   * An agent that its cluster no longer names may be cut off from it. One that says so stays until a better one answers: the halves
+   * of a region name their own agents in turn, and the lists would swing between them.
+   */
   #leaveUnlisted(): void {
-    const listed = this.#options.agents();
+    const listed = this.#candidates();
     for (const [api, peer] of this.#peers) {
       if (listed.includes(api)) continue;
       this.#peers.delete(api);
@@ -241,8 +251,13 @@ export class Link<Part> {
     }
   }
 
+  #candidates(): readonly string[] {
+    const [listed, primary] = [this.#options.agents(), this.#primary];
+    return primary?.isStale === true && !listed.includes(primary.api) ? [primary.api, ...listed] : listed;
+  }
+
   #inOrder(): Peer<Part>[] {
-    const peers = this.#options.agents().map((api) => {
+    const peers = this.#candidates().map((api) => {
       const peer = this.#peers.get(api) ?? new Peer<Part>(api);
       this.#peers.set(api, peer);
       return peer;
@@ -320,7 +335,7 @@ export class Link<Part> {
     const [primary, { leaveAfterMs, compareEveryMs }] = [this.#primary, this.#options.config];
     if (peer.isBehind) return false;
     if (primary === undefined || primary.isBehind || !this.#isHeard(nowMs, leaveAfterMs)) return true;
-    return peer.unreached < primary.unreached && nowMs - primary.cutOffSinceMs >= compareEveryMs;
+    return peer.flaws < primary.flaws && nowMs - primary.flawedSinceMs >= compareEveryMs;
   }
 
   /** Whether there is a primary that owes nothing, or has spoken within this time and a round trip. */
@@ -337,9 +352,9 @@ export class Link<Part> {
     if (peer !== this.#primary) this.#turnTo(peer);
     this.mirror.hurry(answer.recent ?? []);
     this.mirror.confirm(sentMs, answer);
-    const hadFailed = this.#failure !== undefined;
+    const isNews = this.staleness.take(sentMs, answer) || this.#failure !== undefined;
     this.#failure = undefined;
-    if (this.#judgeContact() || hadFailed) this.#tell();
+    if (this.#judgeContact() || isNews) this.#tell();
   }
 
   #turnTo(peer: Peer<Part>): void {
@@ -347,7 +362,7 @@ export class Link<Part> {
     if (peer === this.#former) this.#former = undefined;
     this.#setPrimary(peer);
     // The end of an earlier loading would pass for that of the next one, if the link came back to this agent.
-    if (left?.isBehind === false && left.unreached === 0 && !left.isLoading) this.#setFormer(left);
+    if (left?.isBehind === false && left.flaws === 0 && !left.isLoading) this.#setFormer(left);
     else if (left !== undefined) this.#fail(left, left.isBehind ? "it has not caught up" : OUTDONE);
     if (this.mirror.isResuming) this.#pingAfter(0);
   }

@@ -61,6 +61,8 @@ export class Mirror<Part> {
   #late: readonly string[] = [];
   /** When the apps that the present agent has not sent yet were last known to be current. */
   #leftAtMs: number | undefined;
+  /** At a worker: how much older than `currentAtMs` some regions are. */
+  #slowerMs: ReadonlyMap<string, number> | undefined;
   #isAll = false;
   /** The present agent has sent every change up to this time. */
   currentAtMs = -Infinity;
@@ -108,8 +110,10 @@ export class Mirror<Part> {
   }
 
   /** The present agent has answered a question of this time. */
-  confirm(sentMs: number, { lag_ms: lagMs, late = [] }: AgentStatus): void {
+  confirm(sentMs: number, { lag_ms: lagMs, late = [], slow }: AgentStatus): void {
     this.currentAtMs = Math.max(this.currentAtMs, sentMs - lagMs);
+    const aheadMs = this.currentAtMs - (sentMs - lagMs);
+    this.#slowerMs = slow && new Map(slow.map(([region, ms]) => [region, Math.ceil(ms + aheadMs)]));
     if (this.#late.length + late.length === 0) return;
     const lags = new Map(late);
     for (const app of [...this.#late, ...lags.keys()]) {
@@ -130,6 +134,11 @@ export class Mirror<Part> {
   /** An upper bound. */
   ageMs(held: Readonly<Held<Part>>, nowMs: number): number {
     return Math.max(1, Math.ceil(nowMs - this.currentAtOf(held)));
+  }
+
+  /** What to add to `ageMs` for this region. */
+  slowerMs(region: string): number {
+    return this.#slowerMs?.get(region) ?? 0;
   }
 
   onChanged(listener: (app: string) => void): void {

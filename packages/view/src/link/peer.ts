@@ -27,9 +27,12 @@ export class Peer<Part> {
   isBehind = false;
   /** It was asked for all apps, and has not sent them all. */
   isLoading = false;
-  /** As its last answer said, and since when that has been more than 0. */
+  /** As its last answer said. */
   unreached = 0;
-  cutOffSinceMs = Infinity;
+  isStale = false;
+  isUneven = false;
+  /** Since when it has had `flaws`. */
+  flawedSinceMs = Infinity;
 
   constructor(api: string) {
     this.api = api;
@@ -37,6 +40,11 @@ export class Peer<Part> {
 
   get isOpen(): boolean {
     return this.#channel !== undefined;
+  }
+
+  /** Of two agents that answer, a link prefers the one with fewer. */
+  get flaws(): number {
+    return this.unreached + Number(this.isStale);
   }
 
   /** How long its oldest open question has waited. */
@@ -94,12 +102,12 @@ export class Peer<Part> {
     return { sentMs, isTypical };
   }
 
-  noteStatus({ behind, unreached = 0 }: AgentStatus, nowMs: number): void {
-    this.isBehind = behind === true;
+  noteStatus({ behind, unreached = 0, stale_ms: staleMs, uneven }: AgentStatus, nowMs: number): void {
+    [this.isBehind, this.isStale, this.isUneven] = [behind === true, staleMs !== undefined, uneven === true];
     this.unreached = unreached;
-    this.cutOffSinceMs = unreached === 0 ? Infinity : Math.min(this.cutOffSinceMs, nowMs);
-    // An agent that is cut off goes to the end of the order, so that the next comparison is with another one.
-    if (!this.isBehind) [this.#failures, this.failedMs] = [0, unreached === 0 ? -Infinity : nowMs];
+    this.flawedSinceMs = this.flaws === 0 ? Infinity : Math.min(this.flawedSinceMs, nowMs);
+    // An agent with flaws goes to the end of the order, so that the next comparison is with another one.
+    if (!this.isBehind) [this.#failures, this.failedMs] = [0, this.flaws === 0 ? -Infinity : nowMs];
   }
 
   fail(reason: string, nowMs: number): void {

@@ -11,6 +11,9 @@ export type Told<Part> =
       readonly reply: AppReply<Part> | undefined;
       readonly waited: boolean | undefined;
       readonly isOwed: boolean;
+      /** How stale that agent's copy is, and when the reply arrived if that was before the answer. */
+      readonly staleMs: number;
+      readonly arrivedMs?: number | undefined;
     }
   | { readonly api?: undefined; readonly failure: string };
 
@@ -53,7 +56,7 @@ export class Round<Part> {
 
 /** What an answer tells each caller. `mirror` has the apps that its agent has sent before it, if that is the link's primary. */
 export function toldBy<Part>(api: string, answer: Answer<Part>, mirror: Mirror<Part> | undefined) {
-  const { apps = [], owed = [], waited } = answer;
+  const { apps = [], owed = [], waited, stale_ms: staleMs = 0 } = answer;
   const sent = new Map(apps.map((reply) => [reply.app, reply]));
   const replyOf = (app: string): AppReply<Part> | undefined => {
     const held = mirror?.get(app);
@@ -61,8 +64,9 @@ export function toldBy<Part>(api: string, answer: Answer<Part>, mirror: Mirror<P
     return held.failure === undefined && held.part ? { app, part: held.part } : { app, failure: held.failure ?? "" };
   };
   return (app: string | undefined): Told<Part> => {
-    if (app === undefined) return { api, reply: undefined, waited, isOwed: false };
+    if (app === undefined) return { api, reply: undefined, waited, isOwed: false, staleMs };
     const reply = owed.includes(app) ? undefined : replyOf(app);
-    return { api, reply, waited, isOwed: reply === undefined };
+    const arrivedMs = sent.has(app) ? undefined : mirror?.get(app)?.atMs;
+    return { api, reply, waited, isOwed: reply === undefined, staleMs, arrivedMs };
   };
 }

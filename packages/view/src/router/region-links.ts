@@ -59,6 +59,7 @@ export class RegionLinks {
       ...this.#options.map(),
       rttMs: (region) => this.#linked.get(region)?.link.rttMs,
       contactOf: (region) => this.#linked.get(region)?.link.contact,
+      isDoubted: (region) => this.#linked.get(region)?.link.isDoubted === true,
     };
   }
 
@@ -114,7 +115,7 @@ export class RegionLinks {
       const rank = JSON.stringify([state?.generation, grade, rttRank(linked.link.rttMs)]);
       if (rank !== linked.rank) this.#outdate(linked.link);
       Object.assign(linked, { whereabouts, rank });
-      doubts.push(region, state !== undefined, grade === "fresh" && !isPartial(view, region));
+      doubts.push(region, state !== undefined, grade === "fresh" && !isPartial(view, region) && !linked.link.isDoubted);
     }
     this.#noteDoubts(doubts.join());
     const places = placesOf(view.regions);

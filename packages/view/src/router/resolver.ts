@@ -17,7 +17,7 @@ import {
 import type { Clock } from "../clock.js";
 import type { Seen } from "../seen.js";
 import type { View } from "../view.js";
-import { answerOf, partFor, unreachable, whyReplaced } from "../sources/region-answers.js";
+import { agesOf, answerOf, partFor, unreachable, whyReplaced } from "../sources/region-answers.js";
 import type { RegionLinks } from "./region-links.js";
 import type { RouterSource } from "./router-source.js";
 
@@ -107,7 +107,7 @@ export class Resolver {
     if (held?.part === undefined || held.part.short === true) return undefined;
     if (held.part.generation < generation || link.whyStale(held, nowMs) !== undefined) return undefined;
     const ageMs = link.mirror.ageMs(held, nowMs);
-    return ageMs <= keptMaxMs ? answerOf(region, held.part, ageMs) : undefined;
+    return ageMs <= keptMaxMs ? answerOf(region, held.part, agesOf(link, held, nowMs, ageMs)) : undefined;
   }
 
   #askAll(plan: Plan, asks: readonly Ask[], done: (answers: readonly RegionAnswer[]) => void): void {
@@ -141,13 +141,14 @@ export class Resolver {
           return void clock.after(OWED_AGAIN_MS, () => this.#ask(plan, ask, take, beganMs));
         const { part, failure = isOwed ? "its machines are still on their way" : "its agent sent no state" } =
           told.api === undefined ? { part: undefined, ...told } : (told.reply ?? {});
-        const waited = told.api === undefined ? undefined : told.waited;
+        const nowMs = clock.monotonicMs();
+        const { waited, staleMs = 0, arrivedMs = nowMs } = told.api === undefined ? {} : told;
         const replaced = whyReplaced(ask, part);
         const answer =
           part === undefined || replaced !== undefined
             ? this.#unreachable(plan, ask, replaced ?? failure)
-            : answerOf(ask.region, partFor("rows", part), 0, waited);
-        onAsked?.(part === undefined ? "failed" : answer.outcome, clock.monotonicMs() - beganMs);
+            : answerOf(ask.region, partFor("rows", part), { linkMs: 0, heldMs: nowMs - arrivedMs, staleMs }, waited);
+        onAsked?.(part === undefined ? "failed" : answer.outcome, nowMs - beganMs);
         take(answer);
       },
       wait,

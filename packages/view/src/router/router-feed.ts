@@ -21,6 +21,8 @@ type Status = ReturnType<FeedSource["status"]>;
 
 /** Thousands of workers ask each second. They share one status, whose lags are those at the end of this time. */
 const STATUS_KEEP_MS = 10;
+/** A healthy link to a near region stays below this. Naming every region would make each status several times as long. */
+const SHARED_LAG_MAX_MS = 400;
 
 export class RouterFeed implements FeedSource {
   readonly feed: Feed;
@@ -69,21 +71,26 @@ export class RouterFeed implements FeedSource {
     return this.#status.status;
   }
 
-  /** A followed app is as old as the slowest link that still counts as working. */
+  /** Links that still count as working share one lag, apart from slow ones. A stale region has its age in each app's state. */
   #statusAt(nowMs: number): Status {
     const { links } = this.#options;
-    const all = [...links.all().values()];
-    const working = all.filter(({ failure, mirror }) => failure === undefined && mirror.isInUse);
-    const unreached = all.filter(({ failure }) => failure !== undefined).length;
-    const ages = working.map(({ mirror }) => nowMs - mirror.allCurrentAtMs).filter(Number.isFinite);
+    const all = [...links.all()];
+    const working = all.filter(([, { failure, mirror }]) => failure === undefined && mirror.isInUse);
+    const unreached = all.filter(([, it]) => it.failure !== undefined || it.staleness.sinceMs !== undefined).length;
+    const lags = working
+      .map(([region, { mirror }]) => [region, nowMs - mirror.allCurrentAtMs] as const)
+      .filter(([, ms]) => Number.isFinite(ms));
+    const lagMs = Math.max(0, ...lags.flatMap(([, ms]) => (ms <= SHARED_LAG_MAX_MS ? ms : [])));
+    const slow = lags.flatMap(([region, ms]) => (ms > lagMs ? [[region, Math.ceil(ms - lagMs)] as const] : []));
     const flaws = {
       ...(links.view.complete ? {} : { behind: true as const }),
       ...(unreached === 0 ? {} : { unreached }),
+      ...(slow.length === 0 ? {} : { slow }),
     };
     const late = new Map<string, number>();
-    for (const [app, atMs] of working.flatMap(({ mirror }) => mirror.lateApps()))
+    for (const [app, atMs] of working.flatMap(([, { mirror }]) => mirror.lateApps()))
       if (Number.isFinite(atMs)) late.set(app, Math.max(late.get(app) ?? 0, nowMs - atMs));
-    return { generation: 0, lag_ms: Math.max(0, ...ages), late: [...late], ...flaws };
+    return { generation: 0, lag_ms: lagMs, late: [...late], ...flaws };
   }
 
   regions(): readonly KnownPlace[] {

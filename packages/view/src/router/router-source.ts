@@ -15,8 +15,9 @@ import {
 import type { Clock } from "../clock.js";
 import type { ViewConfig } from "../config.js";
 import type { Composed, Need, ViewSource } from "../seen.js";
-import { ageAt, liveAgeOf } from "../sources/ages.js";
+import { ageAt, regionAgeOf } from "../sources/ages.js";
 import {
+  agesOf,
   answerOf,
   keptUntilMs,
   partFor,
@@ -41,7 +42,7 @@ interface Heard {
   readonly need: Need;
   readonly answers: RegionAnswer[];
   readonly awaited: Set<string>;
-  readonly liveAges: ((nowMs: number) => number)[];
+  readonly liveAges: Composed["ageMs"][];
   expiresAtMs: number;
 }
 
@@ -169,8 +170,8 @@ export class RouterSource implements ViewSource {
       return expire(untilMs);
     }
     if (reason === undefined && held.part !== undefined) {
-      heard.answers.push(answerOf(ask.region, partFor(heard.need, held.part), 0));
-      heard.liveAges.push(liveAgeOf(mirror, held));
+      heard.answers.push(answerOf(ask.region, partFor(heard.need, held.part), agesOf(link, held, nowMs)));
+      heard.liveAges.push(regionAgeOf(mirror, held, ask.region));
       return;
     }
     const keeping = { app, need: heard.need, nowMs, keepMs: config.silentKeepMs };

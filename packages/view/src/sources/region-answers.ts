@@ -27,11 +27,34 @@ export function rowsAwaitedUntilMs(
   return part?.short === true ? rowsSinceMs + withinMs : -Infinity;
 }
 
-export function answerOf(region: string, part: RegionPart, ageMs: number, waited?: boolean): RegionAnswer {
-  const { class: cls, generation, age_ms: behindMs = 0 } = part;
+/** How old a part is on its way from the region's writers. */
+export interface Ages {
+  /** Of the link. It is 0 for an answer that the region gives now, and while the link's own age is counted elsewhere. */
+  readonly linkMs: number;
+  /** Since the part arrived, which is how much the age in it has grown. */
+  readonly heldMs: number;
+  /** Of the answering agent's copy as a whole. */
+  readonly staleMs: number;
+}
+
+const STALE = "its agent may lack changes of its region";
+
+export function agesOf(link: RegionLink, held: Readonly<Held<RegionPart>>, nowMs: number, linkMs = 0): Ages {
+  return { linkMs, heldMs: nowMs - held.atMs, staleMs: link.staleness.msAt(nowMs) };
+}
+
+function behindMsOf({ age_ms: ageMs = 0 }: RegionPart, { heldMs, staleMs }: Ages): number {
+  return Math.max(staleMs, ageMs === 0 ? 0 : Math.ceil(ageMs + heldMs));
+}
+
+export function answerOf(region: string, part: RegionPart, ages: Ages, waited?: boolean): RegionAnswer {
+  const { class: cls, generation } = part;
   const hasWaited = waited === undefined ? {} : { hasWaited: waited };
+  const isStale = ages.staleMs > 0;
+  if (cls === null && isStale) return { region, outcome: "unreachable", reason: STALE };
   if (cls === null) return { region, outcome: "not-here", generation, ...hasWaited };
-  const age = { ageMs: ageMs + behindMs, isBehind: behindMs > 0 };
+  const behindMs = behindMsOf(part, ages);
+  const age = { ageMs: ages.linkMs + behindMs, isBehind: behindMs > 0, ...(isStale && { lack: STALE }) };
   return { region, outcome: "here", generation, ...machinesIn(part), ...age, ...hasWaited };
 }
 
@@ -55,7 +78,10 @@ export function unreachable(ask: Ask, reason: string, link: RegionLink, keeping:
   const answer = { region: ask.region, outcome: "unreachable", reason } as const;
   const held = link.mirror.get(keeping.app);
   if (held?.part === undefined || keeping.nowMs > keptUntilMs(ask, link, keeping)) return answer;
-  const ageMs = link.mirror.ageMs(held, keeping.nowMs) + (held.part.age_ms ?? 0);
+  const ageMs = Math.max(
+    link.mirror.ageMs(held, keeping.nowMs),
+    behindMsOf(held.part, agesOf(link, held, keeping.nowMs)),
+  );
   return { ...answer, last: { ...machinesIn(partFor(keeping.need, held.part)), ageMs } };
 }
 

@@ -65,6 +65,8 @@ export interface RegionAgent extends Served {
   generation: number;
   isBehind: boolean;
   isCutOff?: boolean;
+  staleSinceMs?: number | undefined;
+  isUneven?: boolean;
 }
 
 const ONE_WAY_MS = 5;
@@ -104,6 +106,8 @@ export class SmallFleet {
           lag_ms: 0,
           ...(agent.isBehind ? { behind: true as const } : {}),
           ...(agent.isCutOff === true ? { unreached: 1 } : {}),
+          ...(agent.staleSinceMs === undefined ? {} : { stale_ms: clock.monotonicMs() - agent.staleSinceMs }),
+          ...(agent.isUneven === true ? { uneven: true as const } : {}),
         }),
         apps: async () =>
           [...this.#machines.keys()].flatMap((key) =>
@@ -170,6 +174,7 @@ export class SmallFleet {
         name: region,
         replyOf: (app) => this.#replyOf(region, app, { generation: 1, isBehind: false }),
         spellingsOf: () => undefined,
+        staleMs: () => this.clock.monotonicMs() - (this.workersCutOffSinceMs ?? this.clock.monotonicMs()),
         cutOffSinceMs: () => this.workersCutOffSinceMs,
         onChanged: (listener) => void this.#ownListeners.add((at, app) => (at === region ? listener(app) : undefined)),
       },

@@ -62,12 +62,18 @@ export interface AgentStatus {
   readonly generation: number;
   /** The agent has not caught up with its cluster. */
   readonly behind?: true;
-  /** From a router, the regions that it cannot reach. From a worker, 1 if it hears less than half of its region. */
+  /** From a router, the regions that it cannot reach, or only at a stale agent. From a worker, 1 if it hears less than half of its region. */
   readonly unreached?: number;
+  /** From a worker whose copy as a whole may lack changes: it has all that are older than this. */
+  readonly stale_ms?: number;
+  /** From a worker: some running member is late there, and that may be the one that publishes the region's apps. */
+  readonly uneven?: true;
   /** How old the oldest change is that it has not sent yet, apart from those of `late` apps. */
   readonly lag_ms: number;
   /** Apps whose changes take longer, each with a lag of its own. So a large app does not age the others. */
   readonly late?: readonly (readonly [app: string, lagMs: number])[];
+  /** From a router: regions whose changes take longer than `lag_ms` says, and by how much. So a slow region does not age the others. */
+  readonly slow?: readonly (readonly [region: string, byMs: number])[];
   /** From a router, whenever they have changed. */
   readonly regions?: readonly KnownPlace[];
 }
@@ -104,7 +110,7 @@ export interface RegionPart {
   readonly shortened?: true;
   /** The rows have only the columns that the reader has named. */
   readonly short?: true;
-  /** More than 0 while the agent has not caught up with its region. */
+  /** More than 0 while the agent has not caught up with its region, or with a worker that has a machine of the app. */
   readonly age_ms?: number;
 }
 

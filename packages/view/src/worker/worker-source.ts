@@ -19,7 +19,7 @@ import type { AppReply, Connect, FleetPart, KnownPlace, RegionPart } from "../wi
 import type { Held } from "../link/mirror.js";
 import type { Composed, Need, ViewSource } from "../seen.js";
 import { type Columns, columnsOf } from "../wire/parts.js";
-import { ageAt, aged, liveAgeOf } from "../sources/ages.js";
+import { ageAt, aged, fleetAgeOf } from "../sources/ages.js";
 import { carryOver, type KeptRegion } from "./carry-over.js";
 import { machinesIn, partFor, rowsAwaitedUntilMs } from "../sources/region-answers.js";
 
@@ -27,7 +27,9 @@ export interface OwnRegion {
   readonly name: string;
   replyOf(app: string): AppReply<RegionPart>;
   spellingsOf(lower: string): Spellings | undefined;
-  /** While this agent hears less than half of its region: the time from which it may lack changes. */
+  /** More than 0 while this agent's copy as a whole may lack changes: it has all that are older than this. */
+  staleMs?(): number;
+  /** Since when this agent hears less than half of its region. */
   cutOffSinceMs?(): number | undefined;
   /** The listener is called with an app or name that may have changed, or with undefined for all. */
   onChanged(listener: (app: string | undefined) => void): void;
@@ -53,7 +55,7 @@ interface Far {
   readonly isPending?: boolean;
   readonly isWhole?: boolean;
   readonly expiresAtMs: number;
-  readonly liveAge?: (nowMs: number) => number;
+  readonly liveAge?: Composed["ageMs"];
 }
 
 /** For a question about the own region alone, which lacks nothing without the others. */
@@ -150,7 +152,7 @@ export class WorkerSource implements ViewSource {
     const { clock, own } = this.#options;
     const [held, nowMs] = [need === "own" ? undefined : this.link.mirror.get(app), clock.monotonicMs()];
     const far = need === "own" ? UNASKED : this.#far(held, need, nowMs);
-    const { here, failure } = this.#own(app, need, nowMs);
+    const { here, failure } = this.#own(app, need);
     // Without a router, this worker is more likely to be cut off than its region is to be lost.
     const lostAtMs = far.liveAge === undefined ? Infinity : this.ownRegionLostAtMs;
     const verdict = nowMs >= lostAtMs ? { contact: "lost" as const } : {};
@@ -175,18 +177,12 @@ export class WorkerSource implements ViewSource {
   }
 
   /** With a failure, the region may have machines beyond those of `here`. */
-  #own(
-    app: string,
-    need: Need,
-    nowMs: number,
-  ): { readonly here?: PlacedRegion | undefined; readonly failure?: string } {
+  #own(app: string, need: Need): { readonly here?: PlacedRegion | undefined; readonly failure?: string } {
     const { own } = this.#options;
     const { part, failure = "" } = own.replyOf(app);
     if (part === undefined) return { failure };
-    const [here, sinceMs] = [placedHere(own.name, partFor(need, part)), own.cutOffSinceMs?.()];
-    if (sinceMs === undefined) return { here };
-    const ageMs = Math.max(1, here?.ageMs ?? 0, Math.ceil(nowMs - sinceMs));
-    return { here: here && { ...here, grade: "stale", ageMs, note: CUT_OFF }, failure: CUT_OFF };
+    const staleMs = own.staleMs?.() ?? 0;
+    return { here: placedHere(own.name, partFor(need, part), staleMs), ...(staleMs > 0 && { failure: STALE_HERE }) };
   }
 
   #far(held: Readonly<Held<FleetPart>> | undefined, need: Need, nowMs: number): Far {
@@ -220,12 +216,13 @@ export class WorkerSource implements ViewSource {
         if (region.ageMs > ageMaxMs) return [];
         expiresAtMs = Math.min(expiresAtMs, nowMs + ageMaxMs - region.ageMs + 1);
         if (reason === undefined || region.source === "index") return [region];
-        return [{ ...region, grade: "stale", source: "kept", ageMs: Math.max(silentMs, region.ageMs), note: reason }];
+        const ageMs = Math.max(silentMs + mirror.slowerMs(region.region), region.ageMs);
+        return [{ ...region, grade: "stale", source: "kept", ageMs, note: reason }];
       },
     );
     if (reason !== undefined) return { ...without(reason), regions, expiresAtMs };
     const { missing, blind } = held.part;
-    return { regions, missing, isWhole: blind !== true, expiresAtMs, liveAge: liveAgeOf(mirror, held) };
+    return { regions, missing, isWhole: blind !== true, expiresAtMs, liveAge: fleetAgeOf(mirror, held) };
   }
 
   #tellAll(): void {
@@ -238,13 +235,13 @@ export class WorkerSource implements ViewSource {
 }
 
 /** Undefined if the region does not have the app. */
-export function placedHere(region: string, part: RegionPart): PlacedRegion | undefined {
+export function placedHere(region: string, part: RegionPart, staleMs: number): PlacedRegion | undefined {
   if (part.class === null) return undefined;
   const { machines: instances, ...more } = machinesIn(part);
-  const ageMs = part.age_ms ?? 0;
-  const age = ageMs === 0 ? ({ grade: "live", ageMs } as const) : ({ grade: "stale", ageMs, note: BEHIND } as const);
+  const [ageMs, note] = [Math.max(part.age_ms ?? 0, staleMs), staleMs > 0 ? STALE_HERE : BEHIND];
+  const age = ageMs === 0 ? ({ grade: "live", ageMs } as const) : ({ grade: "stale", ageMs, note } as const);
   return { region, class: part.class, ...age, source: "region", instances, ...more };
 }
 
-const CUT_OFF = "this agent hears less than half of its region";
+const STALE_HERE = "this agent may lack changes of its region";
 const BEHIND = "this agent has not caught up with its region";

@@ -219,6 +219,11 @@ export class Crowd {
       to.send(
         recent ? { kind: "recent", ...recent, ...flags } : { kind: "holdings", holdings: history.held.all(), ...flags },
       );
+    } else if (frame.kind === "mark-want") {
+      const marks = history.held
+        .originsOf(to.member.nodeId)
+        .map((origin) => ({ origin, head: history.held.get(origin)?.head ?? 0, ageMs: 0 }));
+      to.send({ kind: "mark", stamp: frame.stamp, isStale: false, isStuck: false, marks, heads: new Map() });
     } else if (frame.kind === "holdings-want") {
       to.send({ kind: "holdings", holdings: history.held.all(), ...flags });
     } else if (frame.kind === "want") {

@@ -1,0 +1,241 @@
+/**
+ * Measures how current this copy is. Each second it asks some members for their latest version. Once that version is held here, the
+ * copy has every write that the member had made when it was asked. So silence ages a copy just as a missing version does, and no
+ * clock is compared with another.
+ *
+ *   mark-want ──►   stamp, and the members whose answers are overdue here
+ *   ◄── mark        the stamp, the sender's latest version, and how current the sender is with those members and its own late ones.
+ *                   It also names heads that have just advanced, so that their writers are asked before their turn
+ *
+ * Decision 62 has the reasons.
+ */
+import { hlcToMs, type NodeId, type Now, originNode } from "@patina/base";
+import { encodeFrame, type Frame, type Mark, MARKS_MAX } from "@patina/gossip";
+import type { AgentConfig } from "../config.js";
+import { isUp, type PeerSelection } from "../peer-selection.js";
+import type { StorePort } from "../ports.js";
+import type { Effect } from "../protocol.js";
+import type { Delivery } from "../streams/delivery.js";
+import type { PeerStreams } from "../streams/peer-streams.js";
+import { FRESH, type Freshness, isNews, type LateMember, verdictOf } from "./verdict.js";
+import { Watermark } from "./watermark.js";
+
+export interface MarksParts {
+  readonly node: NodeId;
+  readonly store: StorePort;
+  readonly config: AgentConfig;
+  readonly streams: PeerStreams;
+  readonly delivery: Delivery;
+  readonly peers: PeerSelection;
+}
+
+/** In rounds: a member is late when its proof is overdue for this long, which is in the second round after the question. */
+const LATE_AFTER = 1.5;
+/** In rounds: how long another member's word counts that a third one is late. Every member is asked again within that time. */
+const TOLD_FOR = 20;
+/** In a large cluster only a sample is asked. Each late one counts double, so that no sample hides an even split. */
+const SAMPLE_MARGIN = 2;
+
+export class Marks {
+  readonly #parts: MarksParts;
+  readonly #watermarks = new Map<NodeId, Watermark>();
+  /** Members without a stream to this one that others call late. */
+  readonly #told = new Map<NodeId, { readonly currentAtMs: number; readonly untilMs: number }>();
+  /** Others have asked about these members, or called them late. They are asked in the next round. */
+  readonly #doubted = new Set<NodeId>();
+  /** The members that count, and those of them that this one keeps streams to, as of the last round. */
+  #counted: readonly NodeId[] = [];
+  #askable: ReadonlySet<NodeId> = new Set();
+  /** Stands in for the watermark of a member that has never proved one. */
+  #floorMs = 0;
+  #roundMs = 0;
+  #copiedMs = -Infinity;
+  #turn = 0;
+  /** `held.mark` at the last round and at the one before. */
+  #heldMarks: readonly [number, number] = [Infinity, Infinity];
+  freshness: Freshness = FRESH;
+  /** An overloaded host asks so many times less often, and waits as much longer. */
+  slowdown = 1;
+
+  constructor(parts: MarksParts) {
+    this.#parts = parts;
+  }
+
+  get #everyMs(): number {
+    return this.#parts.config.markEveryMs * this.slowdown;
+  }
+
+  /** A copy from the disk is as old as its newest change. */
+  start({ monotonicMs, wallMs }: Now): Effect[] {
+    const newestMs = hlcToMs(this.#parts.store.highWater());
+    this.#floorMs = monotonicMs - (newestMs === 0 ? 0 : Math.max(0, wallMs - newestMs));
+    this.#roundMs = monotonicMs;
+    return [this.#wake()];
+  }
+
+  onRound({ monotonicMs: nowMs }: Now): Effect[] {
+    const dueMs = this.#roundMs + this.#everyMs;
+    // A process that stood still has read nothing meanwhile, so its questions count from when they were due.
+    const hasStoodStill = nowMs - dueMs >= LATE_AFTER * this.#everyMs;
+    this.#count();
+    for (const watermark of this.#watermarks.values()) {
+      watermark.advance(this.#parts.store.held, nowMs);
+      if (hasStoodStill) watermark.progressMs = nowMs;
+    }
+    const open = this.#counted.filter((node) => this.#watermarks.get(node)?.openSinceMs !== undefined);
+    // One new silence may be the first sign of a cut, so all members are asked at once.
+    const isAlarmed = open.some((node) => this.#watermarks.get(node)?.firstAskedMs === this.#roundMs);
+    const asked = new Set([...open, ...(isAlarmed || hasStoodStill ? this.#askable : this.#nextInTurn())]);
+    for (const node of this.#counted)
+      if (this.#askable.has(node) ? this.#doubted.has(node) : !this.#parts.peers.up().has(node)) asked.add(node);
+    this.#doubted.clear();
+    this.#roundMs = nowMs;
+    this.#heldMarks = [this.#parts.store.held.mark, this.#heldMarks[0]];
+    const about = open.filter((node) => this.#askable.has(node)).slice(0, MARKS_MAX);
+    const question = encodeFrame({ kind: "mark-want", stamp: Math.floor(nowMs), nodes: about });
+    const sent = [...asked].flatMap((node) => this.#ask(node, question, nowMs, hasStoodStill ? dueMs : nowMs));
+    const news = this.#judge(nowMs);
+    if (this.freshness.staleSinceMs === undefined) this.#floorMs = nowMs - (LATE_AFTER + 2) * this.#everyMs;
+    return [...sent, ...news, this.#wake()];
+  }
+
+  answer(from: NodeId, { stamp, nodes }: Extract<Frame, { kind: "mark-want" }>, now: Now): Effect[] {
+    const { store, streams } = this.#parts;
+    const { late, staleSinceMs, isStuck } = this.freshness;
+    const isStale = staleSinceMs !== undefined;
+    for (const node of nodes) if (this.#askable.has(node)) this.#doubted.add(node);
+    // A stale copy would call healthy members late.
+    const others = new Set([...nodes, ...(isStale ? [] : late.keys())]);
+    const marks: Mark[] = [{ origin: store.origin, head: store.held.get(store.origin)?.head ?? 0, ageMs: 0 }];
+    for (const node of others) {
+      const proven = this.#askable.has(node) ? this.#watermarks.get(node)?.proven : undefined;
+      if (proven === undefined || node === from || marks.length > MARKS_MAX) continue;
+      const mark = { origin: proven.origin, head: proven.head, ageMs: Math.ceil(now.monotonicMs - proven.atMs) };
+      marks.push(late.has(node) && !isStale ? { ...mark, isLate: true } : mark);
+    }
+    const advanced = store.held.changedSince(this.#heldMarks[1]).slice(0, MARKS_MAX);
+    const heads = new Map(advanced.map((origin) => [origin, store.held.get(origin)?.head ?? 0]));
+    return streams.send(from, "control", encodeFrame({ kind: "mark", stamp, isStale, isStuck, marks, heads }));
+  }
+
+  onMark(
+    from: NodeId,
+    { stamp, isStale, isStuck, marks, heads }: Extract<Frame, { kind: "mark" }>,
+    now: Now,
+  ): Effect[] {
+    const [nowMs, sender] = [now.monotonicMs, this.#watermarks.get(from)];
+    if (stamp > nowMs || sender === undefined) return [];
+    sender.isStuck = isStuck;
+    // A stamp has lost its fraction of a millisecond.
+    const askedMs = stamp === Math.floor(this.#roundMs) ? this.#roundMs : stamp;
+    for (const { origin, head, ageMs, isLate } of marks) {
+      const [node, atMs] = [originNode(origin), askedMs - ageMs];
+      if (isLate === true) this.#hearOfLate(node, atMs, nowMs);
+      const watermark = this.#watermarks.get(node);
+      if (watermark?.openSinceMs === undefined) continue;
+      // Behind a wrong MTU, a stale member could prove the idle ones of its side, and so make its writers an exempt minority.
+      if (isStale && node !== from && (this.#parts.store.held.get(origin)?.head ?? 0) >= head) continue;
+      watermark.announce({ origin, head, atMs }, node === from ? undefined : nowMs);
+      watermark.advance(this.#parts.store.held, nowMs);
+    }
+    for (const [origin, head] of heads) {
+      const node = originNode(origin);
+      if (this.#askable.has(node) && (this.#parts.store.held.get(origin)?.head ?? 0) < head)
+        this.#watermarkOf(node).noteDue(askedMs, nowMs);
+    }
+    // Only a round makes a member late. An answer may end that at once.
+    const isAwaited = marks.some(({ origin }) => this.freshness.late.has(originNode(origin)));
+    return isAwaited ? this.#judge(nowMs, true) : [];
+  }
+
+  /** A merge holds no version until it has ended, so its pieces show the progress. */
+  noteCopied({ monotonicMs }: Now): void {
+    this.#copiedMs = monotonicMs;
+  }
+
+  #count(): void {
+    const { node: self, store, peers, delivery } = this.#parts;
+    const all = new Set([...store.members.voters(), ...peers.up().keys()]);
+    this.#counted = [...all].filter((node) => node !== self && peers.member(node)?.state !== "left");
+    this.#askable = new Set(this.#counted.filter((node) => delivery.keepsStreamTo(node) && peers.up().has(node)));
+    for (const node of this.#watermarks.keys()) {
+      const isAbsent = all.has(node) && !peers.up().has(node) && peers.member(node)?.state !== "left";
+      if (!this.#askable.has(node) && !isAbsent) this.#watermarks.delete(node);
+    }
+  }
+
+  #nextInTurn(): NodeId[] {
+    const [all, { marksPerRound }] = [[...this.#askable], this.#parts.config];
+    if (all.length <= marksPerRound) return all;
+    const from = this.#turn % all.length;
+    this.#turn = from + marksPerRound;
+    return [...all, ...all].slice(from, from + marksPerRound);
+  }
+
+  #ask(node: NodeId, question: Uint8Array, nowMs: number, dueMs: number): Effect[] {
+    const { streams } = this.#parts;
+    const watermark = this.#watermarkOf(node);
+    watermark.noteAsked(nowMs, dueMs);
+    if (!streams.isReachable(node)) return [];
+    if (streams.answersMarks(node)) return streams.send(node, "control", question);
+    // An earlier release tells no version, so its open stream has to do.
+    watermark.trust(nowMs);
+    return [];
+  }
+
+  #watermarkOf(node: NodeId): Watermark {
+    const watermark = this.#watermarks.get(node) ?? new Watermark();
+    this.#watermarks.set(node, watermark);
+    return watermark;
+  }
+
+  #hearOfLate(node: NodeId, currentAtMs: number, nowMs: number): void {
+    if (this.#askable.has(node)) this.#doubted.add(node);
+    else if (this.#parts.peers.up().has(node))
+      this.#told.set(node, { currentAtMs, untilMs: nowMs + TOLD_FOR * this.#everyMs });
+  }
+
+  #judge(nowMs: number, onlyEnds = false): Effect[] {
+    const { peers, delivery } = this.#parts;
+    const late = [...this.#watermarks].flatMap(([node, watermark]) =>
+      onlyEnds && !this.freshness.late.has(node) ? [] : (this.#lateness(node, watermark, nowMs) ?? []),
+    );
+    for (const [node, { currentAtMs, untilMs }] of this.#told) {
+      if (nowMs > untilMs || this.#watermarks.has(node)) this.#told.delete(node);
+      else late.push({ node, currentAtMs, kind: "told", isOffered: false, isStalled: false });
+    }
+    const weight = delivery.isRelayed ? (SAMPLE_MARGIN * peers.up().size) / Math.max(1, this.#askable.size) : 1;
+    const stuck = [...this.#askable].filter((node) => this.#watermarks.get(node)?.isStuck === true);
+    const freshness = { ...verdictOf(late, { members: this.#counted.length + 1, weight }), stuck };
+    if (!isNews(this.freshness, freshness)) return [];
+    const before = this.freshness;
+    this.freshness = freshness;
+    return [{ kind: "event", event: { kind: "freshness", freshness, before } }];
+  }
+
+  #lateness(node: NodeId, watermark: Watermark, nowMs: number): LateMember | undefined {
+    const lateAfterMs = LATE_AFTER * this.#everyMs;
+    if (watermark.overdueMs(nowMs, this.#everyMs) < lateAfterMs) return undefined;
+    const progressMs = Math.max(watermark.progressMs, this.#copiedMs);
+    // An offer takes a moment to fetch. A stale copy gets no such moment, or it would pass for current as soon as a cut heals.
+    const fetchMs = this.freshness.staleSinceMs === undefined ? lateAfterMs - this.#everyMs : 0;
+    return {
+      node,
+      currentAtMs: watermark.currentAtMs ?? this.freshness.late.get(node) ?? this.#floorMs,
+      kind: this.#kindOf(node),
+      isOffered: nowMs - (watermark.offeredSinceMs ?? Infinity) >= fetchMs,
+      isStalled: nowMs - progressMs >= this.#parts.config.stalledAfterMs * this.slowdown,
+    };
+  }
+
+  #kindOf(node: NodeId): LateMember["kind"] {
+    const { peers, streams } = this.#parts;
+    const member = peers.member(node) ?? peers.former().find(({ nodeId }) => nodeId === node);
+    if (member === undefined || (member.state !== "alive" && streams.hasRefused(member.address))) return "ended";
+    return this.#askable.has(node) && isUp(member) ? "asked" : "silent";
+  }
+
+  #wake(): Effect {
+    return { kind: "wake", afterMs: this.#everyMs, timer: { kind: "marks" } };
+  }
+}

@@ -1,0 +1,19 @@
+/** Collects from a running agent what `lag.ts` judges. */
+import type { NodeId } from "@patina/base";
+import { systemNow } from "@patina/system";
+import type { AgentDriver } from "../agent-driver.js";
+import type { Ways } from "./lag.js";
+
+export function waysOf(driver: Pick<AgentDriver, "agent" | "accepts" | "membership" | "store">): Ways {
+  const { agent, membership, store } = driver;
+  return {
+    self: membership.self.nodeId,
+    freshness: agent.freshness,
+    members: agent.members(),
+    reachable: agent.reachable(),
+    unheard: membership.unheard,
+    accepts: (address) => driver.accepts(address),
+    workerOf: (node: NodeId) => store.workers.all().get(node),
+    now: systemNow(),
+  };
+}

@@ -42,7 +42,7 @@ export const PLANTED = [
   {
     name: "a failed store accepts writes",
     file: `${STORE}/sqlite/write-guard.ts`,
-    from: "if (this.#failure !== undefined) throw this.#failure;",
+    from: "if (this.#failure !== undefined) throw this.#failure.error;",
     to: "",
     test: `${STORE}/sqlite/write-guard.test.ts`,
   },

@@ -128,6 +128,8 @@ export interface StorePort {
    * versions are held, too.
    */
   apply(changes: readonly Change[], empties: readonly EmptyVersions[], dependencies: Heads): ApplyOutcome;
+  /** True while every `commit` and `apply` would fail, as on a full disk. */
+  readonly refusesWrites?: boolean;
   /** Whether all versions that the rows here depend on are held. */
   readonly isComplete: boolean;
   /**

@@ -2,7 +2,7 @@
  * Puts a schema into force in an open store. Everything that was prepared for the previous one is made again, and quarantined
  * changes are retried, since the new schema may take them.
  */
-import type { ApplyOutcome, ChangedRow } from "@patina/base";
+import { AppError, type ApplyOutcome, type ChangedRow } from "@patina/base";
 import type { PreparedStatement } from "@patina/sqlite";
 import { Engine, type StoreContext } from "./engine.js";
 import type { QuarantineCursor } from "./log/quarantine.js";
@@ -29,8 +29,14 @@ export class ActiveSchema {
     const { plain, guard, engine } = this.#context;
     const [latest] = schemaHistory(plain);
     if (latest === undefined) return [];
-    this.rebuild(guard.read(() => this.#adoption.adopt(latest.sql, engine.schema)));
-    return this.#adoption.problem === undefined ? this.retryAll() : [];
+    try {
+      this.rebuild(guard.read(() => this.#adoption.adopt(latest.sql, engine.schema)));
+      return this.#adoption.problem === undefined ? this.retryAll() : [];
+    } catch (thrown) {
+      if (!(thrown instanceof AppError && guard.isOfDisk(thrown))) throw thrown;
+      guard.giveUp(thrown); // The caller's transaction is committed. The next opening adopts its schema.
+      return [];
+    }
   }
 
   /** Tries again if the file was busy the last time. */

@@ -169,6 +169,27 @@ export class SqliteStore {
     return this.#context.self;
   }
 
+  get disk(): Pick<WriteGuard, "trouble" | "failure" | "isOfDisk" | "giveUp"> {
+    return this.#guard;
+  }
+
+  get refusesWrites(): boolean {
+    return this.#guard.failure !== undefined;
+  }
+
+  /** Tries writes again after a full disk. The engine is made anew, since its sweeps have noted progress that was undone. */
+  resume(): void {
+    if (this.#guard.resume()) this.#active.rebuild();
+  }
+
+  /**
+   * Moves the write-ahead log into the file. After a failed sync, pages of the log may exist only in the kernel's cache, and a loss
+   * of power would take all later commits with them. Throws like `commit`.
+   */
+  emptyLog(): void {
+    this.#guard.write(() => this.#plain.pragma("wal_checkpoint(TRUNCATE)"));
+  }
+
   /** Goes on under a new database id. The old id's versions stay, like another writer's. Throws like `commit`. */
   renew(): void {
     const [node, id] = [originNode(this.origin), this.#newDbId()];
@@ -184,8 +205,8 @@ export class SqliteStore {
 
   /**
    * Commits local writes in one durable transaction, with an outcome for each. Throws `store-busy` if none was kept and
-   * a retry may help, and `store-failed` if the file takes no more writes: then every later call throws the same, and
-   * only reopening the file shows whether these writes were kept.
+   * a retry may help, and `store-failed` if the file takes no more writes: then every later call throws the same. Unless the
+   * disk was full, only reopening the file shows whether these writes were kept.
    */
   commit(writes: readonly Write[], wallMs: number): WriteOutcome[] {
     const outcomes = this.#guard.write(() => this.#engine.writer.commit(this.schemas.withRecords(writes), wallMs));

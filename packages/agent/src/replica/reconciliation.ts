@@ -263,6 +263,7 @@ export class Reconciliation {
     timeoutMs = this.#config.gossip.wantTimeoutMs,
   ): ReplicaEffect[] {
     if (this.#planner.isCopying) return [];
+    if (this.#store.refusesWrites === true) return []; // Peers would send the same growing backlog in every round.
     const { wantVersionsMax, spansMax } = this.#config.gossip;
     const wants: OriginRanges[] = [];
     let left = wantVersionsMax;

@@ -5,6 +5,19 @@ import { RESERVED_PREFIX } from "../sql/reserved.js";
 
 const FATAL = /^SQLITE_(FULL|IOERR|CORRUPT|NOTADB|READONLY|CANTOPEN|NOMEM)/;
 const NO_MEMORY = /^SQLITE_(NOMEM|IOERR_NOMEM)/;
+const OF_DISK = /^SQLITE_(FULL|IOERR|READONLY|CANTOPEN)/;
+
+/**
+ * How the disk has failed. With `full`, a commit found no room for its last page, so it is certainly undone. With `doubtful`, the file
+ * may have more or less than its connections believe: a sync may have lost pages, or a refused commit may be complete in the log.
+ */
+export type DiskTrouble = "full" | "doubtful";
+
+/** Undefined for a damaged file, and for every error that a working disk would not end. */
+export function troubleOf({ cause }: AppError): DiskTrouble | undefined {
+  if (!(cause instanceof Database.SqliteError) || !OF_DISK.test(cause.code)) return undefined;
+  return cause.code === "SQLITE_FULL" ? "full" : "doubtful";
+}
 
 /**
  * Disk full, I/O error, corruption, read-only file, no memory: the whole transaction has failed. After all of these but
@@ -45,7 +58,7 @@ export function sqlError(thrown: unknown): AppError {
   if (isFatal(thrown)) {
     return new AppError("store-failed", `the database cannot take writes: ${messageOf(thrown)}`, {
       cause: thrown,
-      hint: "Check the disk under the data directory, then restart the agent.",
+      hint: "Check the disk under the data directory.",
     });
   }
   const hint =

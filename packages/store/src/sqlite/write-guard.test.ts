@@ -1,5 +1,6 @@
-/** After a failed write the file's contents are uncertain, so no later write is tried, even if the disk works again. */
+/** After a failed write the file's contents are uncertain, so no later write is tried. Only after a full disk may writes resume. */
 import { AppError } from "@patina/base";
+import { Database } from "@patina/sqlite";
 import { expect, test } from "vitest";
 import { WriteGuard } from "./write-guard.js";
 
@@ -14,4 +15,25 @@ test("a store that failed refuses every later write with the same error, without
   let hasTried = false;
   expect(() => guard.write(() => (hasTried = true))).toThrow(failure);
   expect(hasTried).toBe(false);
+});
+
+test.each([
+  [["SQLITE_FULL"], "full"],
+  [["SQLITE_IOERR_FSYNC"], "doubtful"],
+  [["SQLITE_IOERR_SHMSIZE"], "doubtful"],
+  [["SQLITE_READONLY"], "doubtful"],
+  [["SQLITE_FULL", "SQLITE_IOERR_READ"], "doubtful"],
+  [["SQLITE_IOERR_FSYNC", "SQLITE_FULL"], "doubtful"],
+  [["SQLITE_CORRUPT"], undefined],
+  [["SQLITE_FULL", "SQLITE_CORRUPT"], undefined],
+])("after %s the disk is %s, and writes resume only if it is full", (codes, trouble) => {
+  const guard = new WriteGuard("/there/is/no/such.db", 0);
+  for (const code of codes) {
+    const fail = (): never => {
+      throw new Database.SqliteError("it fails", code);
+    };
+    expect(() => guard.read(fail)).toThrow(AppError);
+  }
+  expect(guard.trouble).toBe(trouble);
+  expect([guard.resume(), guard.failure === undefined]).toEqual([trouble === "full", trouble === "full"]);
 });

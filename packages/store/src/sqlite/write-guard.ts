@@ -1,10 +1,10 @@
 /**
- * Refuses writes after the file has failed, because its contents are certain again only once it was reopened. Also
- * refuses them while the write-ahead log is too long.
+ * Refuses writes after the file has failed. After a full disk they may resume. After any other failure the file's contents are certain
+ * again only once it was reopened. Also refuses writes while the write-ahead log is too long.
  */
 import { statSync } from "node:fs";
 import { AppError } from "@patina/base";
-import { transactionError } from "./sqlite-error.js";
+import { type DiskTrouble, transactionError, troubleOf } from "./sqlite-error.js";
 
 /**
  * Checking the log's length takes a tenth as long as a small remote change. Far from the limit, one check serves many
@@ -15,7 +15,7 @@ const WRITES_PER_LOOK = 16;
 export class WriteGuard {
   readonly #walPath: string;
   readonly #walBytesMax: number;
-  #failure: AppError | undefined;
+  #failure: { readonly error: AppError; readonly trouble: DiskTrouble | undefined } | undefined;
   #writesToLook = 0;
 
   constructor(path: string, walBytesMax: number) {
@@ -23,9 +23,36 @@ export class WriteGuard {
     this.#walBytesMax = walBytesMax;
   }
 
-  /** Throws `store-busy` if a retry may help, and `store-failed` for good. */
+  /** Set while the disk is the reason why writes are refused. */
+  get trouble(): DiskTrouble | undefined {
+    return this.#failure?.trouble;
+  }
+
+  /** Why writes are refused. */
+  get failure(): AppError | undefined {
+    return this.#failure?.error;
+  }
+
+  /** Whether this error is one of the disk, so that the rows are still good to read. */
+  isOfDisk(error: AppError): boolean {
+    return this.trouble !== undefined && (error === this.failure || troubleOf(error) !== undefined);
+  }
+
+  /** Refuses writes with this error until the file is reopened. */
+  giveUp(error: AppError): void {
+    this.#failure = { error, trouble: "doubtful" };
+  }
+
+  /** Lets writes try again after a full disk. False if there was none, or another failure as well. */
+  resume(): boolean {
+    if (this.trouble !== "full") return false;
+    this.#failure = undefined;
+    return true;
+  }
+
+  /** Throws `store-busy` if a retry may help, and otherwise `store-failed`. */
   write<T>(work: () => T): T {
-    if (this.#failure !== undefined) throw this.#failure;
+    if (this.#failure !== undefined) throw this.#failure.error;
     this.#checkWal();
     return this.read(work);
   }
@@ -36,7 +63,8 @@ export class WriteGuard {
       return work();
     } catch (thrown) {
       const error = transactionError(thrown);
-      if (error.code === "store-failed") this.#failure ??= error;
+      const isNews = this.#failure === undefined || this.trouble === "full";
+      if (error.code === "store-failed" && isNews) this.#failure = { error, trouble: troubleOf(error) };
       throw error;
     }
   }

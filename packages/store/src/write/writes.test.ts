@@ -262,7 +262,7 @@ describe("changes from peers", () => {
     expect(b.extract(a.origin, Ranges.of(1, 1), 1000).changes).toEqual([change]);
   });
 
-  test("are neither held nor counted when the disk is full, and apply after a restart", () => {
+  test("are neither held nor counted when the disk is full, and apply once the store resumes", () => {
     const [a, b] = [node(), node()];
     const small = changeOf(sql(a, ["INSERT INTO t (id) VALUES ('a')"])) as Change;
     const large = changeOf(sql(a, ["INSERT INTO t VALUES ('b', ?, 1)", "x".repeat(500_000)])) as Change;
@@ -273,9 +273,11 @@ describe("changes from peers", () => {
     expect([all(b), b.digest(), b.holdings()]).toEqual(before);
     expect(b.extract(a.origin, Ranges.of(1, 9), 1000).changes.length).toBe(1);
     b.read("PRAGMA max_page_count = 1000000");
-    expect(() => b.apply([large])).toThrow(/disk is full/); // The file's state is uncertain until it is reopened.
+    expect(() => b.apply([large])).toThrow(/disk is full/); // It does not try by itself.
+    expect(b.disk.trouble).toBe("full");
+    b.resume();
+    b.apply([large]);
     const again = nodes.reopened(b);
-    again.apply([large]);
     expect([all(again), again.digest(), again.holdings()]).toEqual([all(a), a.digest(), a.holdings()]);
   });
 });

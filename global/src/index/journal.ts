@@ -1,32 +1,42 @@
 /**
  * Records on disk which rows are being processed. If one of them ends the process, the next start knows which, and skips it.
  *
- * Plain writes without fsync suffice, because the kernel keeps them when only the process ends.
+ * Plain writes without fsync suffice, because the kernel keeps them when only the process ends. While the disk takes no writes, rows
+ * are processed without a record.
  */
 import { closeSync, ftruncateSync, openSync, readFileSync, writeSync } from "node:fs";
 import { messageOf } from "@patina/base";
 import type { TakingJournal } from "@patina/placement";
 
 export class Journal implements TakingJournal {
-  readonly #file: number;
+  readonly #path: string;
+  #file: number | undefined;
   /** The rows that were being processed when the previous process ended. */
   readonly interrupted: readonly string[];
 
   constructor(path: string) {
     this.interrupted = readInterrupted(path);
-    this.#file = openSync(path, "a+");
-    ftruncateSync(this.#file);
+    this.#path = path;
+    this.#attempt(ftruncateSync);
   }
 
   /** Runs `take` with the rows' names recorded. If it throws, the process is about to end, and the names stay. */
   during(rows: readonly string[], take: () => void): void {
-    writeSync(this.#file, `${JSON.stringify(rows)}\n`);
+    this.#attempt((file) => writeSync(file, `${JSON.stringify(rows)}\n`));
     take();
-    ftruncateSync(this.#file);
+    this.#attempt(ftruncateSync);
   }
 
   close(): void {
-    closeSync(this.#file);
+    if (this.#file !== undefined) closeSync(this.#file);
+  }
+
+  #attempt(work: (file: number) => void): void {
+    try {
+      work((this.#file ??= openSync(this.#path, "a+")));
+    } catch {
+      // The agent's finding names the disk.
+    }
   }
 }
 

@@ -33,9 +33,18 @@ export class KeptFile<T> {
     }
   }
 
+  /** Throws `store-failed`, and then has changed nothing. */
   write(value: T): void {
-    this.#text = `${JSON.stringify(value, undefined, 2)}\n`;
-    writeFileSync(`${this.path}.new`, this.#text);
-    renameSync(`${this.path}.new`, this.path);
+    const text = `${JSON.stringify(value, undefined, 2)}\n`;
+    try {
+      writeFileSync(`${this.path}.new`, text);
+      renameSync(`${this.path}.new`, this.path);
+    } catch (cause) {
+      throw new AppError("store-failed", `cannot write ${this.path}: ${messageOf(cause)}`, {
+        cause,
+        hint: "Free space on that disk, or make it writable.",
+      });
+    }
+    this.#text = text;
   }
 }

@@ -43,6 +43,8 @@ interface QuarantineFile {
 const SWITCHES_FILE = "switches.json";
 /** How soon a changed quarantine is saved. */
 const SAVE_AFTER_MS = 100;
+/** The pause after the disk has refused it. */
+const SAVE_AGAIN_AFTER_MS = 30_000;
 
 export class RibFiles {
   readonly journal: Journal;
@@ -95,14 +97,14 @@ export class RibFiles {
   close(): void {
     this.#watch.close();
     if (this.#saving !== undefined) this.#saveNow();
+    clearTimeout(this.#saving);
     this.journal.close();
   }
 
   #saveNow(): void {
     clearTimeout(this.#saving);
     this.#saving = undefined;
-    const rows = this.quarantine.list().map((row) => ({ ...row, lastGood: toPlain(row.lastGood) }));
-    this.#quarantineFile.write({ rows, suspects: this.quarantine.suspects() });
+    this.#save(this.quarantine.list(), this.quarantine.suspects());
   }
 
   /**
@@ -119,7 +121,7 @@ export class RibFiles {
       );
     const alone = suspectsIn(interrupted);
     const quarantine = new Quarantine(rows, [...suspects, ...alone]);
-    if (alone.length > 0) this.#saveSuspects(rows, [...suspects, ...alone]);
+    if (alone.length > 0) this.#save(rows, [...suspects, ...alone]); // At once, since the process may soon end again.
     return quarantine;
   }
 
@@ -142,9 +144,13 @@ export class RibFiles {
     return { rows, suspects: saved.suspects.filter((state) => typeof state === "string") };
   }
 
-  /** Saved at once, since the process may soon end again. */
-  #saveSuspects(rows: readonly QuarantinedRow[], suspects: readonly string[]): void {
-    this.#quarantineFile.write({ rows: rows.map((row) => ({ ...row, lastGood: toPlain(row.lastGood) })), suspects });
+  #save(rows: readonly QuarantinedRow[], suspects: readonly string[]): void {
+    try {
+      this.#quarantineFile.write({ rows: rows.map((row) => ({ ...row, lastGood: toPlain(row.lastGood) })), suspects });
+    } catch (err) {
+      this.#log.warn({ err }, "cannot save the quarantined rows yet");
+      this.#saving = setTimeout(() => this.#saveNow(), SAVE_AGAIN_AFTER_MS);
+    }
   }
 
   #look(): void {

@@ -10,6 +10,7 @@ import type { Security } from "@patina/security";
 import type { BucketRow, QuarantineCursor, Repaired, SqliteStore } from "@patina/store";
 import { everySeconds, newSeed, type Stop, syncAhead, systemNow } from "@patina/system";
 import { type AgentDriverOptions, seedsOf, startMembership } from "./driver-options.js";
+import { diskRefusal } from "./disk/disk-watch.js";
 import { supersededError } from "./replaced-errors.js";
 import { GroupCommit } from "./io/group-commit.js";
 import { PausableQueue } from "./io/pausable-queue.js";
@@ -172,12 +173,12 @@ export class AgentDriver {
 
   /**
    * Resolves once the transaction is on disk. Writes that arrive together share a commit. Rejects with `too-many` when the
-   * queue is full, `not-ready` after the stop, and `member-doubled` when other members would ignore the write.
+   * queue is full, `not-ready` after the stop or without a disk, and `member-doubled` when other members would ignore the write.
    */
   async write(write: Write): Promise<WriteOutcome> {
     if (this.#isStopped) throw stoppingError();
-    const { doubled } = this;
-    if (doubled !== undefined) throw doubled;
+    const refusal = this.doubled ?? diskRefusal(this.#dataDir.path, this.store.disk);
+    if (refusal !== undefined) throw refusal;
     return this.#writes.add(write);
   }
 
@@ -243,23 +244,17 @@ export class AgentDriver {
     return repaired;
   }
 
-  /**
-   * Commits the accepted writes, leaves the cluster, and closes everything except the store. Throws `store-failed` at the end
-   * when the list of known peers cannot be saved.
-   */
+  /** Commits the accepted writes, leaves the cluster, and closes everything except the store. */
   async stop(): Promise<void> {
     if (this.#isStopped) return;
     this.#inlet.empty();
     this.#writes.close(stoppingError());
-    try {
-      this.#dataDir.rememberPeers(this.#agent.remember(systemNow()));
-    } finally {
-      this.#isStopped = true;
-      for (const timer of this.#timers) clearTimeout(timer);
-      for (const stop of this.#chores) stop();
-      await this.#membership?.leave();
-      await this.#streams?.stop();
-    }
+    this.#dataDir.rememberPeers(this.#agent.remember(systemNow()));
+    this.#isStopped = true;
+    for (const timer of this.#timers) clearTimeout(timer);
+    for (const stop of this.#chores) stop();
+    await this.#membership?.leave();
+    await this.#streams?.stop();
   }
 
   async #openStreams({ gossip, security, tellTime }: AgentDriverOptions): Promise<Streams> {
@@ -304,10 +299,17 @@ export class AgentDriver {
       case "wake":
         return this.#schedule(effect.timer, effect.afterMs);
       case "outcome":
-        return this.#writes.settle(effect.ticket, effect.outcome);
+        return this.#writes.settle(effect.ticket, this.#explained(effect.outcome));
       case "event":
         return this.#emit(effect.event);
     }
+  }
+
+  /** A commit that found the disk full is undone, so its caller may go elsewhere. After other errors, that is not known. */
+  #explained(outcome: WriteOutcome): WriteOutcome {
+    const { disk } = this.store;
+    if (outcome.ok || outcome.error !== disk.failure || disk.trouble !== "full") return outcome;
+    return { ok: false, error: diskRefusal(this.#dataDir.path, disk) ?? outcome.error };
   }
 
   /** Rounds share the wake-up of all regular work. Agents have theirs at different times, so rounds still spread out. */
@@ -349,7 +351,7 @@ export class AgentDriver {
     this.#timers.add(timer);
   }
 
-  /** For disk work without a caller: a failure ends the process, as a failed write does. */
+  /** For disk work without a caller: a failure is reported as that of a write. */
   #orFail<T>(work: () => T): T | undefined {
     try {
       return this.#orThrow(work);
@@ -372,10 +374,11 @@ export class AgentDriver {
 
   #beginChores(): void {
     const remember = (): void => this.#dataDir.rememberPeers(this.#agent.remember(systemNow()));
-    const sweep = (): boolean => this.#inlet.isHeld || this.#orFail(() => this.store.maintain(SWEEP_ENTRIES)) !== false;
+    const maintain = (): boolean => !this.store.refusesWrites && this.store.maintain(SWEEP_ENTRIES);
+    const sweep = (): boolean => this.#inlet.isHeld || this.#orFail(maintain) !== false;
     this.#chores.push(
       everySeconds(1, () => this.#wakeForRound()),
-      everySeconds(REMEMBER_PEERS_EVERY_SECONDS, () => this.#orFail(remember)),
+      everySeconds(REMEMBER_PEERS_EVERY_SECONDS, remember),
       startSweeping(sweep),
     );
   }
@@ -385,7 +388,7 @@ export class AgentDriver {
     this.observe(() => {
       if (isNoted === this.#agent.isJoining) return;
       isNoted = !isNoted;
-      this.#orFail(() => this.#dataDir.noteJoining(isNoted));
+      this.#dataDir.noteJoining(isNoted);
     });
   }
 }

@@ -1,27 +1,20 @@
 /** Opens the parts of an agent in one order: data directory, store, readers, gossip, checkpoints, metrics and access. */
+import { join } from "node:path";
 import { defaultAgentConfig } from "@patina/agent";
 import type { FleetPort } from "@patina/api";
 import type { AppError } from "@patina/base";
 import { DataDir } from "@patina/data-dir";
 import { LiveQueriesHost, ReaderPool } from "@patina/queries";
-import {
-  Checkpoints,
-  type GenerationWatch,
-  keepFleetMark,
-  openCheckpoints,
-  refuseForeignDatabase,
-  removeLeftovers,
-  removeUntaken,
-  restoreIfNecessary,
-  startCheckpoints,
-} from "@patina/recovery";
+import { Checkpoints, type GenerationWatch, keepFleetMark, startCheckpoints } from "@patina/recovery";
 import type { Security } from "@patina/security";
 import { SqliteStore } from "@patina/store";
-import { type Closing, newDbId, systemNow } from "@patina/system";
+import { type Closing, newDbId } from "@patina/system";
 import { AgentMetrics, createLogger, logEvent, type Logger } from "@patina/telemetry";
 import { Listeners } from "./listeners/listeners.js";
 import { Access } from "./access/access.js";
 import { AgentDriver } from "./agent-driver.js";
+import { DiskWatch } from "./disk/disk-watch.js";
+import { openData, prepareForWrites } from "./disk/open-data.js";
 import { BlackBox } from "./membership/black-box.js";
 import { defaultWatchdogConfig } from "./membership/watchdog.js";
 import { Maintenance } from "./maintenance/maintenance.js";
@@ -53,7 +46,7 @@ export interface DaemonOptions {
   readonly config: DaemonConfig;
   readonly tier: Tier;
   readonly version: string;
-  /** The process must end, for example because the disk no longer takes writes. */
+  /** The process must end, for example because its database is damaged. */
   readonly onFatal: (error: AppError) => void;
 }
 
@@ -90,24 +83,24 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   const log = createLogger(config.log.level, `${tier.role}/${name}`);
   const security = await openTransport(config, tier.role);
   const time = await openTime(config, security, closing);
-  const { objects, generation, atStart, dataDir } = await openData({ config, log, closing }, security);
+  const { objects, generation, atStart, dataDir, standIn } = await openData({ config, log, closing }, security);
   const blackBox = new BlackBox();
   const store = openStore({ config, tier, dataDir, blackBox, generation });
   closing.add(() => store.close());
+  prepareForWrites(store, standIn);
   const readers = openReaders({ config, dataDir, closing });
   const liveQueries = openLiveQueries({ config, dataDir, closing, log });
 
   const apiUrl = config.api.advertise ?? `http://${config.api.address}`;
   const driver = await startRuntime({ config, dataDir, store, apiUrl, blackBox, security, time });
   closing.add(() => driver.stop());
-  const maintenance = new Maintenance(dataDir.databasePath, { holdWrites: () => driver.holdWrites() });
-  closing.add(() => maintenance.close());
+  const maintenance = openMaintenance({ dataDir, driver, closing });
   const watch = security === undefined ? undefined : watchSecurity({ config, role: tier.role, driver, security, log });
   closing.add(() => watch?.close());
   if (watch !== undefined) keepFleetMark(dataDir.databasePath, watch, log);
   time.run({ driver, dataDir, objects, credentials: () => watch?.credentials, onFatal });
   const metrics = openMetrics({ store, driver, role: tier.role, version, watch });
-  metrics.watchDisk(dataDir.databasePath);
+  metrics.watchDisk(join(dataDir.path, "state.db"));
   const schemas = new SchemaWatch(store, log, config.schema?.paths);
   actOnEvents({ driver, log, liveQueries, schemas, dataDir, onFatal });
   const service = startCheckpoints({ ...options, ...atStart, objects, watch, store, driver, dataDir, log });
@@ -118,6 +111,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   const setupFaults = watchSetup(config, driver, service, log);
   const listeners = new Listeners({ config, guard: access.guard, security: watch, metrics, log, closing });
   watchParts({ setupFaults, access, listeners, security: watch, time }, schemas);
+  watchDisk({ dataDir, store, setupFaults, closing }, onFatal);
   closing.add(() => setupFaults.close());
   metrics.watchSetup(FINDINGS, () => setupFaults.found);
   return {
@@ -147,20 +141,6 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   };
 }
 
-/** Restores the data directory if necessary, and locks it. */
-async function openData(
-  { config, log, closing }: Pick<DaemonParts, "config" | "log" | "closing">,
-  security: Security | undefined,
-) {
-  const objects = config.checkpoint === undefined ? undefined : await openCheckpoints(config.checkpoint);
-  const { generation, ...atStart } = await restoreIfNecessary(config, security?.credentials, log);
-  await refuseForeignDatabase(config, security?.credentials, objects);
-  const dataDir = new DataDir(config.node_dir, systemNow().wallMs, security?.credentials.self.node);
-  closing.add(() => dataDir.close());
-  await Promise.all([removeLeftovers(dataDir.path), removeUntaken(dataDir.path)]);
-  return { objects, generation, atStart, dataDir };
-}
-
 async function openTime(config: DaemonConfig, security: Security | undefined, closing: Closing): Promise<Timekeeper> {
   const remembered = DataDir.peersIn(config.node_dir).flatMap(({ state, address }) =>
     state === "alive" ? address : [],
@@ -168,6 +148,27 @@ async function openTime(config: DaemonConfig, security: Security | undefined, cl
   const time = await Timekeeper.open([...config.gossip.seeds, ...remembered], security?.credentials);
   closing.add(() => time.close());
   return time;
+}
+
+function openMaintenance({
+  dataDir,
+  driver,
+  closing,
+}: Pick<DaemonParts, "dataDir" | "driver" | "closing">): Maintenance {
+  const isPaused = (): boolean => driver.store.disk.trouble === "doubtful";
+  const maintenance = new Maintenance(dataDir.databasePath, { holdWrites: () => driver.holdWrites(), isPaused });
+  closing.add(() => maintenance.close());
+  return maintenance;
+}
+
+function watchDisk(
+  { dataDir, store, setupFaults, closing }: Pick<DaemonParts, "dataDir" | "store" | "setupFaults" | "closing">,
+  onFatal: DaemonOptions["onFatal"],
+): void {
+  const disk = new DiskWatch({ dataDir, store, onFatal });
+  closing.add(() => disk.close());
+  setupFaults.watch("unwritable-disk", () => disk.fault);
+  setupFaults.lookAt("unwritable-disk");
 }
 
 function watchParts(
@@ -231,6 +232,7 @@ function actOnEvents(parts: {
 }): void {
   const { driver, log, liveQueries, schemas, dataDir, onFatal } = parts;
   driver.onEvent((event) => {
+    if (event.kind === "store-failed" && driver.store.disk.isOfDisk(event.error)) return; // A finding tells of it, once.
     logEvent(log, event);
     if (event.kind === "changed") {
       liveQueries.onChanged(event.rows);

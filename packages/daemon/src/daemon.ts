@@ -194,7 +194,11 @@ export class Daemon {
     await this.listen({ name: "the API", address, protocol });
     if (local !== undefined) {
       const at = local.address.replace(/^unix:/, "");
-      await this.listen({ name: "api.local", address: at, anonymous: local.right, protocol });
+      await this.listen({ name: "api.local", address: at, anonymous: local.right, protocol }).catch((err: unknown) => {
+        // The socket is a file. Such an agent starts anew once its disk works.
+        if (this.store.disk.trouble !== "doubtful") throw err;
+        this.log.warn({ err }, "cannot open api.local while the disk takes no writes");
+      });
     }
     if (this.#parts.notifies) this.onStop(notifySystemd(() => this.agent.readiness(), this.log));
   }

@@ -8,6 +8,7 @@
  *   live.db      the live queries with their rows and last changes; without it their clients start over
  *   joining      marks a new database, until it has caught up with its cluster
  *   lock         held while a process uses the directory
+ *   probe        exists for a moment, to test the disk
  */
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -18,7 +19,7 @@ import { writeDurably, newNodeId } from "@patina/system";
 
 export interface Identity {
   readonly nodeId: NodeId;
-  /** Greater than at any earlier start, and already on disk. */
+  /** Greater than at any earlier start. If the disk has not taken the last number, that rests on the clock. */
   readonly boot: number;
 }
 
@@ -28,25 +29,34 @@ const IDENTITY_FILE = "node.json";
 export class DataDir {
   readonly path: string;
   readonly identity: Identity;
+  /** The database to open. */
+  readonly databasePath: string;
   readonly #lock: Database;
+  /** Files that the disk has refused, with their text, or undefined for a file to delete. */
+  readonly #unsaved = new Map<string, { readonly text: string | undefined; readonly reason: string }>();
   #peersWritten: string | undefined;
 
   /**
    * Locks the directory for this process. A certificate fixes the node's id: `nodeId` names a new directory, and must match an
-   * existing one. Throws `data-dir-in-use`, `config-invalid` for another node's directory, and `store-failed` when the
-   * directory cannot be written.
+   * existing one. Throws `data-dir-in-use`, `config-invalid` for another node's directory, and `store-failed` when a new
+   * directory cannot be written. `databasePath` is that of a `StandIn`.
    */
-  constructor(path: string, wallMs: number, nodeId?: NodeId) {
+  constructor(path: string, wallMs: number, nodeId?: NodeId, databasePath = join(path, "state.db")) {
     this.path = path;
+    this.databasePath = databasePath;
     this.#lock = takeLock(path);
     try {
-      this.identity = nextIdentity(join(path, IDENTITY_FILE), wallMs, nodeId);
+      const file = join(path, IDENTITY_FILE);
+      this.identity = nextIdentity(file, wallMs, nodeId);
+      // A new node id must be on disk before anyone hears of it.
+      if (existsSync(file)) this.#save(IDENTITY_FILE, JSON.stringify(this.identity));
+      else writeText(file, JSON.stringify(this.identity));
     } catch (thrown) {
       this.#lock.close();
       throw thrown;
     }
     // An earlier release marked a database that it could not merge.
-    rmSync(join(path, "abandoned"), { force: true });
+    this.#save("abandoned", undefined);
   }
 
   /** A copy of the directory has another one, unless the whole disk was copied. */
@@ -54,8 +64,15 @@ export class DataDir {
     return statSync(this.path, { bigint: true }).ino;
   }
 
-  get databasePath(): string {
-    return join(this.path, "state.db");
+  /** Why one of the small files is not up to date. An agent runs without them. */
+  get whyUnsaved(): string | undefined {
+    const [first] = this.#unsaved.values();
+    return first?.reason;
+  }
+
+  /** Writes the files again that the disk has refused. */
+  saveAgain(): void {
+    for (const [name, { text }] of this.#unsaved) this.#save(name, text);
   }
 
   /** On disk, because rows that a newcomer takes meanwhile make its database look like any other at the next start. */
@@ -64,19 +81,19 @@ export class DataDir {
   }
 
   noteJoining(isJoining: boolean): void {
-    if (isJoining) writeText(join(this.path, JOINING_FILE), "");
-    else rmSync(join(this.path, JOINING_FILE), { force: true });
+    this.#save(JOINING_FILE, isJoining ? "" : undefined);
   }
 
   /** The next start uses a number above `boot`, which the cluster considers dead. */
   startAbove(boot: number): void {
     const { nodeId } = this.identity;
-    writeText(join(this.path, IDENTITY_FILE), JSON.stringify({ nodeId, boot: Math.max(boot, this.identity.boot) }));
+    this.#save(IDENTITY_FILE, JSON.stringify({ nodeId, boot: Math.max(boot, this.identity.boot) }));
   }
 
   /** The next start takes its number from the clock again. Members have refused the present one, so it may be lower. */
   forgetStart(): void {
     writeText(join(this.path, IDENTITY_FILE), JSON.stringify({ nodeId: this.identity.nodeId, boot: 0 }));
+    this.#unsaved.delete(IDENTITY_FILE);
   }
 
   rememberedPeers(): Remembered[] {
@@ -91,7 +108,7 @@ export class DataDir {
 
   rememberPeers(members: readonly Remembered[]): void {
     const text = JSON.stringify(members);
-    if (text !== this.#peersWritten) writeText(join(this.path, "peers.json"), text);
+    if (text !== this.#peersWritten) this.#save("peers.json", text);
     this.#peersWritten = text;
   }
 
@@ -109,6 +126,17 @@ export class DataDir {
   close(): void {
     this.#lock.close();
   }
+
+  #save(name: string, text: string | undefined): void {
+    const path = join(this.path, name);
+    try {
+      if (text === undefined) rmSync(path, { force: true });
+      else writeText(path, text);
+      this.#unsaved.delete(name);
+    } catch (thrown) {
+      this.#unsaved.set(name, { text, reason: messageOf(thrown) });
+    }
+  }
 }
 
 /** SQLite's own file lock, which the kernel drops when the process ends in any way. */
@@ -118,7 +146,8 @@ function takeLock(path: string): Database {
     mkdirSync(path, { recursive: true });
     lock = new Database(join(path, "lock"), { timeout: 0 });
     lock.pragma("locking_mode = EXCLUSIVE");
-    lock.exec("BEGIN EXCLUSIVE");
+    lock.pragma("journal_mode = MEMORY"); // A journal file would need room.
+    lockFully(lock);
     return lock;
   } catch (cause) {
     lock?.close();
@@ -135,6 +164,16 @@ function takeLock(path: string): Database {
   }
 }
 
+/** A file that cannot be written takes only a shared lock. That still excludes every process that can write. */
+function lockFully(lock: Database): void {
+  try {
+    lock.exec("BEGIN EXCLUSIVE");
+  } catch (thrown) {
+    if (!(thrown instanceof Database.SqliteError && thrown.code.startsWith("SQLITE_READONLY"))) throw thrown;
+    lock.exec("BEGIN; SELECT count(*) FROM sqlite_schema");
+  }
+}
+
 function nextIdentity(path: string, wallMs: number, named: NodeId | undefined): Identity {
   const before = readIdentity(path);
   if (before !== undefined && named !== undefined && before.nodeId !== named) {
@@ -142,12 +181,10 @@ function nextIdentity(path: string, wallMs: number, named: NodeId | undefined): 
       hint: "Give the certificate's node its own directory. Only if this one is from the same fleet, issue a certificate for it: `patina tls issue --node-dir DIR`.",
     });
   }
-  const identity = {
+  return {
     nodeId: before?.nodeId ?? named ?? newNodeId(),
     boot: Math.max((before?.boot ?? 0) + 1, Math.floor(wallMs)),
   };
-  writeText(path, JSON.stringify(identity));
-  return identity;
 }
 
 function readIdentity(path: string): Identity | undefined {

@@ -32,11 +32,12 @@ export async function openCheckpoints(
   });
 }
 
-/** Restores the data directory if necessary. */
+/** Restores the data directory if necessary. See `Start` for `databasePath`. */
 export async function restoreIfNecessary(
   config: RecoveryConfig & { readonly gossip: { readonly seeds: readonly string[] } },
   credentials: Credentials | undefined,
   log: Logger,
+  databasePath?: string,
 ): Promise<StoreAtStart & { generation: number }> {
   let isDamaged = false;
   let whyUnread: string | undefined;
@@ -46,6 +47,7 @@ export async function restoreIfNecessary(
     claimant: claimantOf(credentials),
     seeds: config.gossip.seeds,
     nodeDir: config.node_dir,
+    databasePath,
     bootstrap: config.checkpoint?.bootstrap ?? true,
     wallMs: () => systemNow().wallMs,
     lookWithinMs: LOOK_WITHIN_MS,

@@ -16,9 +16,9 @@ export async function refuseForeignDatabase(
   { node_dir: nodeDir, cluster }: Pick<RecoveryConfig, "node_dir" | "cluster">,
   credentials: Credentials | undefined,
   objects: ObjectStore | undefined,
+  path = join(nodeDir, DATABASE_FILE),
 ): Promise<void> {
   if (credentials === undefined) return;
-  const path = join(nodeDir, DATABASE_FILE);
   const [mark, own] = [fleetMarkIn(path), markOf(credentials)];
   if (mark === undefined || mark.authorities.some((it) => own.authorities.includes(it))) return;
   // A host that was off during a rotation looks the same. If the store cannot tell, such a host is known by its unchanged node.

@@ -188,7 +188,7 @@ export class CheckpointService {
     maintain: () => Promise<void>,
   ): CheckpointScheduler {
     return new CheckpointScheduler(schedule, {
-      isReady: () => driver.agent.hasSynced && store.isComplete,
+      isReady: () => driver.agent.hasSynced && store.isComplete && !store.refusesWrites,
       onTick: () => {
         this.status.look();
         this.separateStore.look().catch((err: unknown) => log.debug({ err }, "cannot look for the newest checkpoint"));

@@ -28,9 +28,11 @@ export class StoreView implements RegionView {
     return this.#daemon.apiUrl;
   }
 
-  /** An agent that gets no changes would freeze its region's part of the index, so it leaves publishing to the others. */
+  /** An agent that gets or stores no changes would freeze its region's part of the index, so it leaves publishing to the others. */
   get hasSynced(): boolean {
-    return this.#daemon.hasSynced && !this.#daemon.freshness.isStuck;
+    const { hasSynced, freshness, store } = this.#daemon;
+    if (!hasSynced || freshness.isStuck) return false;
+    return !(store.refusesWrites && this.#daemon.members().some(({ state }) => state === "alive"));
   }
 
   get definition(): number | undefined {

@@ -67,6 +67,9 @@ export class FollowedFile {
   #savedContactMs = -Infinity;
   #timer: NodeJS.Timeout | undefined;
   #dueMs = Infinity;
+  /** The file has failed, and is still there. Its apps must not count as current again. */
+  #isSpoiled = false;
+  #isFailing = false;
 
   /** Puts the file's apps into the view. */
   constructor(options: FollowedFileOptions) {
@@ -87,6 +90,7 @@ export class FollowedFile {
   }
 
   #open(): Database {
+    if (this.#isSpoiled) this.#delete();
     this.#db ??= new Database(this.#path);
     return this.#db;
   }
@@ -202,19 +206,33 @@ export class FollowedFile {
   #orDelete(work: () => void): boolean {
     try {
       work();
+      this.#isFailing = false;
       return true;
     } catch (err) {
-      this.#options.log.warn(
-        { err, path: this.#path },
-        "cannot keep the followed apps for the next start: the file begins anew",
-      );
+      if (!this.#isFailing)
+        this.#options.log.warn(
+          { err, path: this.#path },
+          "cannot keep the followed apps for the next start: the file begins anew",
+        );
+      this.#isFailing = true;
       this.#db?.close();
       this.#db = undefined;
-      for (const suffix of ["", "-wal", "-shm"]) rmSync(this.#path + suffix, { force: true, recursive: true });
       for (const app of this.#saved.keys()) this.#unsaved.add(app);
+      for (const app of this.#unsaved) if (this.#partOf(app) === undefined) this.#unsaved.delete(app);
       this.#saved.clear();
+      try {
+        this.#delete();
+      } catch {
+        // The disk is read-only. The next save tries again.
+      }
       return false;
     }
+  }
+
+  #delete(): void {
+    this.#isSpoiled = true;
+    for (const suffix of ["", "-wal", "-shm"]) rmSync(this.#path + suffix, { force: true, recursive: true });
+    this.#isSpoiled = false;
   }
 }
 

@@ -59,6 +59,8 @@ export class OwnRegistrars {
 
   /** Call it every second. */
   tick(): void {
+    // A registrar stops vouching while its writes are refused. Its healthy machines must not leave the lists when the disk returns.
+    if (this.#daemon.store.refusesWrites) return;
     this.#leases.tick();
     this.#clusters.tick(this.#daemon.store.registrars.of(NO_WORKER), this.#holders);
     if (this.#due().length === 0) return;

@@ -22,6 +22,8 @@ const SHRINK = { afterSeconds: 60, fromBytes: 16 << 20 };
 export interface MaintenanceOptions {
   /** Pauses the writes of this process until the returned function is called. Otherwise they would block inside SQLite. */
   readonly holdWrites?: () => () => void;
+  /** True while the disk may have lost pages of the log. They must not reach the database, since writing back checks nothing. */
+  readonly isPaused?: () => boolean;
   readonly walLongBytes?: number;
   readonly repeat?: typeof everySeconds;
 }
@@ -41,7 +43,7 @@ export class Maintenance {
   #quietSeconds = 0;
   #isClosed = false;
 
-  constructor(path: string, { holdWrites, walLongBytes = WAL_LONG_BYTES, repeat }: MaintenanceOptions = {}) {
+  constructor(path: string, { holdWrites, isPaused, walLongBytes = WAL_LONG_BYTES, repeat }: MaintenanceOptions = {}) {
     const program = new URL("./maintenance.worker.js", import.meta.url);
     const data: MaintenanceData = { path, walLongBytes, startOverBytes: walLongBytes * START_OVER_AT_SHARE };
     const start = (what: string): RpcWorker<MaintenanceRequest> => new RpcWorker(program, data, what);
@@ -51,7 +53,8 @@ export class Maintenance {
     this.#path = path;
     this.#walLongBytes = walLongBytes;
     // If the database was busy, the next look does the work.
-    this.#stopLooking = everySecondsAlone(1, async () => this.#look().catch(() => undefined), repeat);
+    const look = async (): Promise<void> => (isPaused?.() === true ? undefined : this.#look().catch(() => undefined));
+    this.#stopLooking = everySecondsAlone(1, look, repeat);
   }
 
   /** Recomputes every row's hash. No findings means that the file matches its digest. */

@@ -336,10 +336,10 @@ describe("refuses and counts, without any other effect:", () => {
   });
 });
 
-test("an agent with a full disk reports it at the end, and still leaves the cluster", async () => {
+test("an agent that cannot remember its peers stops in order, and leaves the cluster", async () => {
   const [alice, bob] = await startThree();
   mkdirSync(join(dir, "2", "peers.json.new")); // The file can no longer be written.
-  await expect(stop(bob)).rejects.toMatchObject({ code: "store-failed" });
+  await stop(bob);
   await eventually(() => {
     const left = alice.driver.members().filter(({ state }) => state === "left");
     expect(left.map(({ nodeId }) => nodeId)).toEqual([bob.node]);

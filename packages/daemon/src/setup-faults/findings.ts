@@ -10,6 +10,7 @@ export type Severity = "problem" | "warning" | "note";
 /** The names are labels of metrics, so they stay. */
 export const FINDINGS = {
   "shared-address": "problem",
+  "unwritable-disk": "problem",
   "silent-seeds": "warning",
   "divided-region": "problem",
   "separate-store": "problem",

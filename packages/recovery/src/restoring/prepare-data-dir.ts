@@ -48,6 +48,8 @@ export interface Start {
   readonly objects: ObjectStore | undefined;
   readonly cluster: string;
   readonly nodeDir: string;
+  /** A copy of the node's database, if its disk takes no writes, so that SQLite cannot read it there. */
+  readonly databasePath?: string | undefined;
   /** Whether a node without data starts from a checkpoint. */
   readonly bootstrap: boolean;
   /** Left out by a caller that has made sure that the store is this fleet's. */
@@ -86,7 +88,7 @@ export async function prepareDataDir(start: Start): Promise<number> {
   await completeRestore(nodeDir); // Finishes a restore that was killed between its two renames.
   if (objects === undefined) return FIRST_GENERATION;
   DataDir.assertUnused(nodeDir);
-  const present = generationIn(join(nodeDir, DATABASE_FILE));
+  const present = generationIn(start.databasePath ?? join(nodeDir, DATABASE_FILE));
   let needsStore = present === undefined && bootstrap;
   const lookWithinMs = present === undefined ? undefined : start.lookWithinMs;
   const isEnded = takeEndedMark(nodeDir);

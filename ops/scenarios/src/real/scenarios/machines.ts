@@ -2,13 +2,14 @@
 import { expectThat, type Host, seconds, until, untilEqual } from "@patina/testkit";
 import type { Scenario } from "../scenario.js";
 
-const ENDS_WITHIN_MS = 10_000;
+const REFUSES_WITHIN_MS = 30_000;
 const SETTLED_WITHIN_MS = 20_000;
 const ALARM_WITHIN_MS = 30_000;
 
 export const fullDisk: Scenario = {
   name: "full-disk",
-  title: "one member's disk is full: it ends rather than serve what it cannot keep, and the others go on",
+  title:
+    "one member's disk is full: it refuses writes and keeps answering, the others go on, and it catches up by itself",
   members: { full: 5, short: 3 },
   async play({ fleet, members, writer, size, say }) {
     const full = fleet.host("iad-1");
@@ -17,22 +18,24 @@ export const fullDisk: Scenario = {
     await writer.write(members, writes);
     full.fillDisk();
     let more = 0; // The files may have free space inside, which is used up first.
+    let finding: string | undefined;
     await until(
-      `${full.name} ends by itself`,
+      `${full.name} refuses writes`,
       async () => {
         await writer.write(others, writes);
         more += writes;
-        return !full.isRunning;
+        finding = (await full.readiness())?.warnings?.find((text) => text.includes("refuses writes"));
+        return finding !== undefined;
       },
-      ENDS_WITHIN_MS,
+      REFUSES_WITHIN_MS,
     );
-    say(`${full.name} has ended: ${full.lastWords()}`);
+    say(`${full.name} says: ${finding}`);
     say(
       `the others took ${more} more writes and are equal after ${seconds(await untilEqual(others, SETTLED_WITHIN_MS))}`,
     );
     full.freeDisk();
-    await full.start();
-    say(`with room again it starts, and all are equal after ${seconds(await untilEqual(members, SETTLED_WITHIN_MS))}`);
+    say(`with room again, all are equal after ${seconds(await untilEqual(members, SETTLED_WITHIN_MS))}`);
+    expectThat(full.failures.length === 0, `${full.name} has ended: ${full.failures.join()}`);
   },
 };
 

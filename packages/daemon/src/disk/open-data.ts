@@ -1,0 +1,45 @@
+/** Opens the data directory of a starting agent: restores it if necessary, locks it, and copes with a disk that takes no writes. */
+import { AppError } from "@patina/base";
+import { DataDir, StandIn } from "@patina/data-dir";
+import {
+  openCheckpoints,
+  refuseForeignDatabase,
+  removeLeftovers,
+  removeUntaken,
+  restoreIfNecessary,
+} from "@patina/recovery";
+import type { Security } from "@patina/security";
+import { generationIn, type SqliteStore } from "@patina/store";
+import { type Closing, systemNow } from "@patina/system";
+import type { Logger } from "@patina/telemetry";
+import type { DaemonConfig } from "../config/config.js";
+
+export async function openData(
+  { config, log, closing }: { readonly config: DaemonConfig; readonly log: Logger; readonly closing: Closing },
+  security: Security | undefined,
+) {
+  const credentials = security?.credentials;
+  const objects = config.checkpoint === undefined ? undefined : await openCheckpoints(config.checkpoint);
+  const copy = await StandIn.ifNecessary(config.node_dir);
+  closing.add(async () => copy?.remove());
+  const { generation, ...atStart } = await restoreIfNecessary(config, credentials, log, copy?.databasePath);
+  // A restore that has succeeded shows that the disk works again, and that the copy's generation has ended.
+  const standIn = copy !== undefined && generationIn(copy.databasePath) === generation ? copy : undefined;
+  await refuseForeignDatabase(config, credentials, objects, standIn?.databasePath);
+  const dataDir = new DataDir(config.node_dir, systemNow().wallMs, credentials?.self.node, standIn?.databasePath);
+  closing.add(() => dataDir.close());
+  await Promise.all([removeLeftovers(dataDir.path), removeUntaken(dataDir.path)]).catch((err: unknown) =>
+    log.warn({ err }, "cannot remove the files of an interrupted checkpoint"),
+  );
+  return { objects, generation, atStart, dataDir, standIn };
+}
+
+/** Call it before the first write. A copy must issue no version, since the disk would not remember it. */
+export function prepareForWrites(store: SqliteStore, standIn: StandIn | undefined): void {
+  if (standIn !== undefined) return store.disk.giveUp(new AppError("store-failed", standIn.reason));
+  try {
+    store.emptyLog();
+  } catch (thrown) {
+    if (!(thrown instanceof AppError && (thrown.code === "store-busy" || store.disk.isOfDisk(thrown)))) throw thrown;
+  }
+}

@@ -9,11 +9,11 @@ import { withCommentsAsSql } from "./sql-comments.js";
 const program = await programFor(process.argv[2]);
 
 // A reader that closes the pipe early (`| head`) must not end a restore that is under way.
-for (const stream of [process.stdout, process.stderr]) {
-  stream.on("error", (thrown: NodeJS.ErrnoException) => {
-    if (thrown.code !== "EPIPE") throw thrown;
-  });
-}
+process.stdout.on("error", (thrown: NodeJS.ErrnoException) => {
+  if (thrown.code !== "EPIPE") throw thrown;
+});
+// A registrar or an agent must outlive its log, which may be on a full disk.
+process.stderr.on("error", () => undefined);
 
 try {
   await program.parseAsync(withCommentsAsSql(process.argv));

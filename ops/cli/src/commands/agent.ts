@@ -1,6 +1,7 @@
 /** `patina agent --config FILE`: runs an agent of either tier in this process, until SIGTERM or Ctrl-C. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { Writable } from "node:stream";
 import { pathToFileURL } from "node:url";
 import { EXIT } from "@patina/base";
 import { agentConfigSchema, loadConfig } from "@patina/daemon";
@@ -33,7 +34,7 @@ async function runAgent(config: string): Promise<void> {
   await import(pathToFileURL(main).href);
 }
 
-/** For hosts without a supervisor. An agent ends to take a restored state, and is then started again. Any other end is this command's. */
+/** For hosts without a supervisor. An agent ends to take a restored state or a disk that works again, and is then started again. Any other end is this command's. */
 export async function keepAgentRunning(config: string): Promise<void> {
   const args = [programOf(config), "--config", config, "--exit-with-parent"];
   for (let isRestored = true; isRestored;) {
@@ -44,13 +45,14 @@ export async function keepAgentRunning(config: string): Promise<void> {
       agent.stdin.end();
     };
     agent.stdin.on("error", () => undefined); // The agent has ended already.
+    // A pipe straight into a log on a full disk would end at the first error.
     agent.stderr
       .on("data", (text) => (lastWords = (lastWords + String(text)).slice(-LAST_WORDS_MAX)))
-      .pipe(process.stderr, { end: false });
+      .pipe(new Writable({ write: (text: Buffer, _, done) => void process.stderr.write(text, () => done()) }));
     process.on("SIGINT", stop).on("SIGTERM", stop);
     const [status] = (await once(agent, "close")) as [number | null];
     process.off("SIGINT", stop).off("SIGTERM", stop);
-    isRestored = !isStopped && /^generation-over: /m.test(lastWords);
+    isRestored = !isStopped && /^(generation-over|disk-recovered): /m.test(lastWords);
     process.exitCode = status ?? EXIT.failed;
   }
 }

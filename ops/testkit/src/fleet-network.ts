@@ -18,6 +18,7 @@ export interface Computer {
   powerOn(): void;
   powerOff(): void;
   fillDisk(): void;
+  protectDisk(): void;
   freeDisk(): void;
 }
 

@@ -186,6 +186,12 @@ export class Host extends Agent {
     this.#computer.fillDisk();
   }
 
+  /** Makes its disk read-only. Needs the real network, and a stopped agent. */
+  protectDisk(): void {
+    this.#computer.protectDisk();
+  }
+
+  /** Ends both faults. */
   freeDisk(): void {
     this.#computer.freeDisk();
   }

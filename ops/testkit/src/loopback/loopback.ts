@@ -46,6 +46,7 @@ export class Loopback implements FleetNetwork {
       powerOn: () => undefined,
       powerOff: () => undefined,
       fillDisk: lacksDisk,
+      protectDisk: lacksDisk,
       freeDisk: lacksDisk,
     };
   }

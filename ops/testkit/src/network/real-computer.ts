@@ -70,6 +70,10 @@ export class RealComputer implements Computer {
     this.#disk.fill();
   }
 
+  protectDisk(): void {
+    this.#disk.protect();
+  }
+
   freeDisk(): void {
     this.#disk.clear();
   }

@@ -1,4 +1,4 @@
-/** A file system in memory that can be filled completely. */
+/** A file system in memory that can be filled completely, or made read-only. */
 import { closeSync, mkdirSync, openSync, rmSync, statfsSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { run } from "./command.js";
@@ -38,10 +38,16 @@ export class SmallDisk {
     closeSync(file);
   }
 
-  /** Frees the space again, if the disk still has it in use. */
+  /** Makes it read-only. The kernel refuses that while a file is open for writing. */
+  protect(): void {
+    this.#remount("ro");
+    this.#remount("bind,rw"); // Programs get a copy of the mount, whose own flag would outlast `clear`.
+  }
+
+  /** Makes it writable, and frees the space again, if the disk still has it in use. */
   clear(): void {
-    rmSync(this.#ballast, { force: true });
     this.#resize(this.#megabytes);
+    rmSync(this.#ballast, { force: true });
   }
 
   remove(): void {
@@ -49,7 +55,11 @@ export class SmallDisk {
   }
 
   #resize(megabytes: number): void {
+    this.#remount(`rw,size=${megabytes}m`);
+  }
+
+  #remount(options: string): void {
     // Without root, the options that the kernel lists name a user whom the sandbox does not know.
-    run("mount", ["--options-mode", "ignore", "-o", `remount,size=${megabytes}m`, this.#dir]);
+    run("mount", ["--options-mode", "ignore", "-o", `remount,${options}`, this.#dir]);
   }
 }

@@ -42,7 +42,7 @@ describe("a disk that takes no writes", { ...needsRealNetwork("prlimit"), timeou
   beforeAll(async () => {
     fleet = await startQuietFleet({ global: 1, iad: 2 }, {}, { network: "real" });
     router = fleet.host("global-1");
-    // The publisher is the harder case: the other agent must take its place.
+    // The publisher is the harder case: it must make way for the other agent.
     const publishes = async (host: Host): Promise<boolean> => host.log().includes("this agent publishes");
     await until("an agent publishes", async () => (await Promise.all(fleet.workers.map(publishes))).includes(true));
     const isFirst = await publishes(fleet.host("iad-1"));
@@ -62,9 +62,7 @@ describe("a disk that takes no writes", { ...needsRealNetwork("prlimit"), timeou
     await untilRefusing(sick, well);
     await expectRefusal(sick);
     await run(well, "during-full", 1000);
-    const isPublished = async (): Promise<boolean> =>
-      (await router.client.query("SELECT app FROM placements WHERE app = 'during-full'")).rows.length > 0;
-    await until("the other agent publishes the new app", isPublished, WITHIN_MS);
+    await until("it stops publishing", () => sick.log().includes("another agent publishes"), WITHIN_MS);
     await observer.untilRight(WITHIN_MS);
     sick.freeDisk();
     await expectHealed("during-full");

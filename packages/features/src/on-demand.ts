@@ -50,7 +50,7 @@ function firstLoading(daemon: Daemon, catalog: Catalog): () => Promise<void> {
   const loaded = lazy(async () => {
     for (let ms = 0; ms < LOADING_MS_MAX && isLoading(); ms += LOOK_EVERY_MS) await delay(LOOK_EVERY_MS);
   });
-  return async () => (daemon.hasSynced ? loaded() : undefined);
+  return async () => (daemon.hasSynced || daemon.store.refusesWrites ? loaded() : undefined);
 }
 
 /** The error of a route whose feature is not configured. */

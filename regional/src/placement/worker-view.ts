@@ -107,7 +107,8 @@ function feedOf({ daemon, detail, workers }: WorkerViewOptions, parts: RegionPar
         ...(daemon.freshness.staleSinceMs === undefined ? {} : { stale_ms: staleMsOf(daemon) }),
         ...(daemon.freshness.late.size + daemon.freshness.stuck.length === 0 ? {} : { uneven: true }),
       }),
-      apps: () => (parts.hasSynced() ? appNames(daemon, detail) : undefined),
+      // An agent without a disk cannot catch up, and what it has is better than no answer.
+      apps: () => (parts.hasSynced() || daemon.store.refusesWrites ? appNames(daemon, detail) : undefined),
       wait: async (token, withinMs) => waiting.until(parseToken(token), withinMs),
     },
   });

@@ -14,8 +14,6 @@ let sick: Host;
 let well: Host;
 /** Asks every interface of every host about an app that runs on both workers. */
 let observer: Observer;
-/** The same without the catalog, which an agent has only once it has caught up. */
-let observerOfApps: Observer;
 
 async function run({ client, name, ip }: Host, app: string, port: number): Promise<void> {
   const body = [{ id: `${app}-${port}`, app, worker: name, state: "started", address: `${ip}:${port}` }];
@@ -49,9 +47,8 @@ describe("a disk that takes no writes", { ...needsRealNetwork("prlimit"), timeou
     [sick, well] = [fleet.host(isFirst ? "iad-1" : "iad-2"), fleet.host(isFirst ? "iad-2" : "iad-1")];
     await fleet.machines.spread("web", 4, [sick, well]);
     observer = await Observer.start(fleet);
-    observerOfApps = await Observer.start(fleet, { interfaces: ["endpoints", "watch", "dns", "placement"] });
     return async () => {
-      await Promise.all([observer.stop(), observerOfApps.stop()]);
+      await observer.stop();
       await fleet.stop();
     };
   }, 240_000);
@@ -98,7 +95,7 @@ describe("a disk that takes no writes", { ...needsRealNetwork("prlimit"), timeou
     await untilResolves(sick, `${app}-last`, [999]);
     await untilStatusNamesDisk(fleet, sick);
     await expectRefusal(sick);
-    await observerOfApps.untilRight(WITHIN_MS);
+    await observer.untilRight(WITHIN_MS);
     expect(sick.failures).toHaveLength(failures);
     const made = copies().filter((name) => !copiesBefore.includes(name));
     expect(made).not.toEqual([]);

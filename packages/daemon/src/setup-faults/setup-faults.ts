@@ -156,7 +156,7 @@ function apiFault(advertise: string | undefined): string | undefined {
 
 function overdueFault(overdue: ReturnType<AgentDriver["agent"]["overdue"]>): string | undefined {
   if (overdue === undefined) return undefined;
-  return `other agents have had changes of node ${originNode(overdue.origin)} for ${Math.round(overdue.forMs / 1000)} s that are still missing here, so some rows are outdated: check that node's clock, and this host's network and log`;
+  return `other agents have had changes of node ${originNode(overdue.origin)} for ${Math.round(overdue.forMs / 1000)} s that are still missing here, so some rows are outdated: check that node's clock, and this host's network, disk and log`;
 }
 
 function quarantineFault(changes: number): string | undefined {

@@ -8,6 +8,8 @@ import { findInTree, type Rule, type Source } from "./source.js";
 const CLOCK = "packages/system/src/clock.ts";
 const ENTROPY = "packages/system/src/entropy.ts";
 const PROGRAMS = new Set(["regional/src/main.ts", "global/src/main.ts", "ops/sim/src/main.ts"]);
+/** Reads a fixed list of variables that belong to the host, and not to Patina. */
+const HOST_SETTINGS = "packages/system/src/host-settings.ts";
 
 /** Units that may import the clock and real randomness, beside the tools in `ops/`. */
 const DRIVERS = new Set([
@@ -52,7 +54,7 @@ export const chanceComesFromEntropy: Rule = (source) => {
 };
 
 export const inputsComeThroughPrograms: Rule = (source) => {
-  if (PROGRAMS.has(source.path) || isTool(source.unit) || source.isTest) return [];
+  if (PROGRAMS.has(source.path) || source.path === HOST_SETTINGS || isTool(source.unit) || source.isTest) return [];
   return findInTree(source, (node) => {
     const name = dotted(node);
     if (name !== "process.env" && name !== "process.argv") return undefined;

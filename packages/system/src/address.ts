@@ -27,6 +27,11 @@ export function isLoopback(host: string): boolean {
   return host === "localhost" || host === "::1" || host.startsWith("127.");
 }
 
+/** A socket for both families reports the IPv4 address `a.b.c.d` as `::ffff:a.b.c.d`. */
+export function unmapped(ip: string): string {
+  return ip.startsWith("::ffff:") && ip.includes(".") ? ip.slice("::ffff:".length) : ip;
+}
+
 /** Explains why a listener cannot use its address. */
 export function listenError(thrown: NodeJS.ErrnoException, what: string, address: string): AppError {
   if (thrown.code === "EADDRINUSE") {

@@ -1,5 +1,5 @@
 /** Time, randomness, addresses, text files and durable writes: the only package that reads a clock or draws real randomness. */
-export { type Address, addressIn, isLoopback, listenError, parseAddress } from "./address.js";
+export { type Address, addressIn, isLoopback, listenError, parseAddress, unmapped } from "./address.js";
 export { bootId } from "./boot-id.js";
 export { hostNow, machineNs, monotonicMs, systemNow, useClock } from "./clock.js";
 export { moveDurably, type Owner, syncAhead, writeDurably } from "./durable-write.js";
@@ -19,4 +19,7 @@ export { answer } from "./threads/rpc-server.js";
 export { RpcWorker } from "./threads/rpc-worker.js";
 export { limitHeapGrowth } from "./heap-growth.js";
 export { lowerHelperThreadPriority, lowerThreadPriority } from "./threads/thread-priority.js";
+export { hostAuthorities } from "./host-authorities.js";
+export { type HostSettings, hostSettings } from "./host-settings.js";
+export { addressesOfName, interfaceAddresses, OwnAddresses, sourceTowards } from "./own-addresses.js";
 export { whyUnreachable } from "./reachable.js";

@@ -1,0 +1,19 @@
+/**
+ * The variables with which a host tells all its programs about its proxy and its authorities. They are read here and not passed down, since
+ * the processes that take and drill checkpoints need them too, and a caller that forgot them would bypass the proxy.
+ */
+const NAMES = [
+  "HTTPS_PROXY",
+  "https_proxy",
+  "NO_PROXY",
+  "no_proxy",
+  "SSL_CERT_FILE",
+  "SSL_CERT_DIR",
+  "NODE_EXTRA_CA_CERTS",
+] as const;
+
+export type HostSettings = Readonly<Partial<Record<(typeof NAMES)[number], string | undefined>>>;
+
+export function hostSettings(): HostSettings {
+  return Object.fromEntries(NAMES.map((name) => [name, process.env[name]]));
+}

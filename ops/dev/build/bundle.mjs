@@ -11,6 +11,8 @@ import { root } from "./step.mjs";
 const ENTRIES = { regional: "main", global: "main", "ops/cli": "main", "packages/client": "index" };
 /** A bundler cannot follow the usual form of this module. */
 const ALIAS = { "jsonc-parser": join(root, "node_modules/jsonc-parser/lib/esm/main.js") };
+/** The library for proxies loads this only for a kind of login that Patina does not ask for. */
+const ABSENT = ["kerberos"];
 /** Importing one of Patina's modules has no effect, so a command or thread loads only the part of a package that it uses. */
 const TREESHAKE = { moduleSideEffects: [{ test: /\.ts$/, sideEffects: false }] };
 /** Has the time at which the last complete bundling began. */
@@ -28,7 +30,13 @@ async function bundle() {
   const { build } = await import("rolldown"); // Loaded on demand, since this file is imported before the install.
   const began = new Date();
   rmSync(STAMP, { force: true });
-  const shared = { tsconfig: false, logLevel: "warn", resolve: { alias: ALIAS }, treeshake: TREESHAKE };
+  const shared = {
+    tsconfig: false,
+    logLevel: "warn",
+    resolve: { alias: ALIAS },
+    external: ABSENT,
+    treeshake: TREESHAKE,
+  };
   const built = new Map();
   // Each worker is bundled alone. In a shared build, one worker's code may import another's entry, and so run both programs.
   const filesOf = async (name, source) => {

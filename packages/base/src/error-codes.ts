@@ -269,7 +269,7 @@ export const ERRORS = {
     remedy: "Correct the endpoint, or remove the proxy in front of it." },
   "object-store-unreachable": { http: 502, exit: 29,
     means: "The connection was refused or reset, or the store's name or certificate is wrong.",
-    remedy: "Check the endpoint. `NODE_EXTRA_CA_CERTS` names a private authority." },
+    remedy: "Check the endpoint and `HTTPS_PROXY`. A private authority belongs in `/etc/ssl/certs`." },
   "object-store-throttled": { http: 503, exit: 30,
     means: "The store limits the rate of requests, also after retries.",
     remedy: "Try again later, or raise the store's limit." },

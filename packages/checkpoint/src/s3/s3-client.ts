@@ -4,6 +4,7 @@ import { NotS3Error } from "./s3-error.js";
 import type { S3Limits } from "./s3-limits.js";
 import type { S3Place } from "./s3-url.js";
 import { s3Sdk } from "./sdk.js";
+import { StoreAgent } from "./store-agent.js";
 
 /** Facts that every reply contains. */
 export interface ReplyFacts {
@@ -30,7 +31,7 @@ export function createS3Client(place: S3Place, limits: S3Limits, onReply: (facts
       connectionTimeout: limits.connectMs,
       socketTimeout: limits.idleMs,
       httpAgent: { keepAlive: true, maxSockets: limits.concurrency },
-      httpsAgent: { keepAlive: true, maxSockets: limits.concurrency },
+      httpsAgent: new StoreAgent(limits),
     },
   });
   client.middlewareStack.add(

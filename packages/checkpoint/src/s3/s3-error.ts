@@ -19,6 +19,16 @@ export class CorruptError extends Error {
   override readonly name = "CorruptError";
 }
 
+/** The proxy of `HTTPS_PROXY` does not answer, or does not get through to the store. */
+export class ProxyUnreachableError extends Error {
+  override readonly name = "ProxyUnreachableError";
+}
+
+/** The proxy wants a password, or does not allow the store. */
+export class ProxyRefusedError extends Error {
+  override readonly name = "ProxyRefusedError";
+}
+
 export interface S3Context {
   /** As in "cannot write KEY". */
   readonly verb: string;
@@ -58,17 +68,27 @@ const FULL: Remedy = {
 const TIMEOUT: Remedy = {
   code: "object-store-timeout",
   what: "the store did not answer in time",
-  hint: "Check the store and the network. Patina never reads an object that was written in part.",
+  hint: "Check the store, the network and HTTPS_PROXY. Patina never reads an object that was written in part.",
 };
 const UNREACHABLE: Remedy = {
   code: "object-store-unreachable",
   what: "the store cannot be reached",
-  hint: "Check the endpoint, its name in the DNS, its port and its certificate.",
+  hint: "Check the endpoint, its name in the DNS, its port and its certificate. Behind a proxy, set HTTPS_PROXY=http://HOST:PORT.",
+};
+const PROXY_UNREACHABLE: Remedy = {
+  code: "object-store-unreachable",
+  what: "the store cannot be reached through the proxy",
+  hint: "Check HTTPS_PROXY and the endpoint. If the store needs no proxy, add its host to NO_PROXY.",
+};
+const PROXY_REFUSED: Remedy = {
+  code: "object-store-unreachable",
+  what: "the proxy refuses the connection to the store",
+  hint: "Allow the store at the proxy, write HTTPS_PROXY=http://USER:PASSWORD@HOST:PORT, or add the store's host to NO_PROXY.",
 };
 const CERTIFICATE: Remedy = {
   code: "object-store-unreachable",
   what: "the store's certificate is not trusted",
-  hint: "Correct the endpoint, or point NODE_EXTRA_CA_CERTS to the authority that signed it.",
+  hint: "Correct the endpoint, or add the authority that signed it to /etc/ssl/certs or NODE_EXTRA_CA_CERTS, and restart the agent.",
 };
 const NOT_S3: Remedy = {
   code: "object-store-not-s3",
@@ -149,6 +169,8 @@ const REMEDIES: Readonly<Record<string, Remedy>> = {
   XAmzContentSHA256Mismatch: CORRUPT,
   CorruptError: CORRUPT,
   NotS3Error: NOT_S3,
+  ProxyUnreachableError: PROXY_UNREACHABLE,
+  ProxyRefusedError: PROXY_REFUSED,
   TruncatedError: {
     code: "object-store-truncated",
     what: "the reply was cut short",
@@ -217,6 +239,7 @@ export function prospectOf(thrown: unknown): "outage" | "mishap" | "lasting" {
   if (thrown instanceof AppError) return "lasting";
   const [remedy, status = 0] = [remedyOf(thrown), statusOf(thrown)];
   if (remedy === UNREACHABLE || remedy === TIMEOUT || remedy === THROTTLED) return "outage";
+  if (remedy === PROXY_UNREACHABLE) return "outage";
   if (thrown instanceof TruncatedError || (remedy === undefined && status >= 500)) return "outage";
   // The SDK signs the next request with the store's time. AWS answers 409 to one of two concurrent writes.
   const { $metadata: metadata } = (thrown ?? {}) as { $metadata?: { clockSkewCorrected?: boolean } };

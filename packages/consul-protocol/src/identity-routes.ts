@@ -8,10 +8,12 @@ export interface Self {
   /** A region, or `global`, which stands for all regions. */
   readonly datacenter: string;
   readonly node: string;
+  /** Is read for each answer, since a worker's may change. */
   readonly host: string;
 }
 
-export function addIdentityRoutes(app: Hono, { datacenter, node, host }: Self): void {
+export function addIdentityRoutes(app: Hono, self: Self): void {
+  const { datacenter, node } = self;
   const Config = {
     Datacenter: datacenter,
     PrimaryDatacenter: datacenter,
@@ -21,12 +23,12 @@ export function addIdentityRoutes(app: Hono, { datacenter, node, host }: Self): 
     Server: true,
     Version: "1.16.0",
   };
-  const Member = { Name: node, Addr: host, Port: 8301, Tags: { dc: datacenter, role: "consul" }, Status: 1 };
+  const Member = { Name: node, Port: 8301, Tags: { dc: datacenter, role: "consul" }, Status: 1 };
   route(app, "GET", "/v1/agent/self", (c) =>
-    json(c, { Config, DebugConfig: {}, Coord: null, Member, Stats: {}, Meta: {} }),
+    json(c, { Config, DebugConfig: {}, Coord: null, Member: { ...Member, Addr: self.host }, Stats: {}, Meta: {} }),
   );
   // Patina has no leader, but clients take an empty one for an outage.
-  const leader = formatAddress(host, 8300);
-  route(app, "GET", "/v1/status/leader", (c) => json(c, leader));
-  route(app, "GET", "/v1/status/peers", (c) => json(c, [leader]));
+  const leader = (): string => formatAddress(self.host, 8300);
+  route(app, "GET", "/v1/status/leader", (c) => json(c, leader()));
+  route(app, "GET", "/v1/status/peers", (c) => json(c, [leader()]));
 }

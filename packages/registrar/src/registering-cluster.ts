@@ -10,8 +10,12 @@ import { Lease } from "./lease.js";
 import { OwnRows } from "./own-rows.js";
 import { leaveSource, type Worker } from "./registering.js";
 import { Registrar } from "./registrar.js";
+import type { WorkerPlace } from "./worker-address.js";
 
-export interface ClusterParts extends Omit<Worker, "self"> {
+/** Each pod has an address of its own. */
+const NOWHERE: WorkerPlace = { host: "", resolved: [], inner: [] };
+
+export interface ClusterParts extends Omit<Worker, "self" | "isHostFixed"> {
   /** From `sourceOfCluster`, with the namespace if only one is followed. */
   readonly source: string;
 }
@@ -29,9 +33,9 @@ export async function keepClusterRegistered(parts: ClusterParts, place: ApiPlace
       refuseForeignRows(client, clusterOfSource(source) ?? "", cluster.origin, columns),
     ),
     lease: new Lease(client, source),
-    health: new Health({ host: "", earlier: new Map(), reports }),
+    health: new Health({ worker: NOWHERE, earlier: new Map(), reports }),
     earlier: new Map(),
-    host: "",
+    worker: NOWHERE,
     isOnlyPassing: false,
     isFatal: (thrown) => thrown instanceof OriginError,
     say,

@@ -15,11 +15,15 @@ import { type Source, type SourceName, SOURCES } from "./listing.js";
 import { OwnRows, type StoredRows } from "./own-rows.js";
 import { Registrar } from "./registrar.js";
 import { forgetState } from "./state-file.js";
+import { WorkerAddress } from "./worker-address.js";
 
 export interface Worker {
   /** Of the worker's own agent. */
   readonly client: PatinaClient;
+  /** Its host is the one at the start. */
   readonly self: Self;
+  /** The operator has named the host, so it does not follow the agent's. */
+  readonly isHostFixed: boolean;
   readonly stateDir: string;
   readonly say: (text: string) => void;
 }
@@ -38,12 +42,14 @@ interface WatchedSource extends Source {
 
 /** Runs until `stop`. */
 export async function keepRegistered(worker: Worker, wanted: Sources, stop: AbortSignal): Promise<void> {
-  const { client, self, stateDir, say } = worker;
+  const { client, stateDir, say } = worker;
   const { docker, servicesDir, consul, isOnlyPassing } = wanted;
-  const { host, node } = self;
+  const address = new WorkerAddress(client, worker.self.host, worker.isHostFixed);
+  const self = withHostOf(address, worker.self);
+  const { node } = self;
   const place = { dir: stateDir, worker: node };
   const sources = new Map<SourceName, WatchedSource>();
-  if (docker !== undefined) sources.set("docker", new Docker(docker.socket, { ...docker, host }));
+  if (docker !== undefined) sources.set("docker", new Docker(docker.socket, withHostOf(address, docker)));
   if (servicesDir !== undefined) sources.set("file", new ServiceFiles(servicesDir, place, consul !== undefined));
   const catalog = consul?.catalog === undefined ? ownAgent(client) : consulListener(consul.catalog);
   const agent = consul && new ConsulAgent({ address: consul.address, catalog, place, self, say });
@@ -55,14 +61,19 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
     new Map([...rows].map(([id, { state }]) => [id, String(state)]));
   const earlier = new Map([...stored].map(([name, rows]) => [name, statesIn(rows)]));
   const keptMaintenance = agent === undefined ? new Registrations(place).listing().maintenance : undefined;
-  const health = new Health({ host, earlier, keptMaintenance, reports: new TtlReports(place, say) });
+  const health = new Health({ worker: address, earlier, keptMaintenance, reports: new TtlReports(place, say) });
   const registrars = [...sources].map(([name, source]) => {
     const parts = { rows: new OwnRows(client, node, name), lease: new Lease(client, name), health };
-    const options = { name, source, earlier: stored.get(name) ?? new Map(), host, isOnlyPassing, say };
+    const options = { name, source, earlier: stored.get(name) ?? new Map(), worker: address, isOnlyPassing, say };
     return { name, source, registrar: new Registrar({ ...options, ...parts }) };
   });
   try {
     const wakeAll = (): void => registrars.forEach(({ registrar }) => registrar.wake());
+    address.onChanged(() => {
+      say(`the worker's address is now ${address.host}`);
+      wakeAll();
+    });
+    await address.follow(stop);
     // Requests may name the services of files, so these are known before the first one.
     const files = await sources
       .get("file")
@@ -70,7 +81,7 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
       .catch(() => undefined);
     if (files !== undefined) health.follow("file", files);
     const server = await agent?.serve(health, wakeAll);
-    say(`registering for ${node} in ${self.datacenter}, at ${host}. The rows stay when this command ends.`);
+    say(`registering for ${node} in ${self.datacenter}, at ${address.host}. The rows stay when this command ends.`);
     await Promise.all(
       registrars.flatMap(({ source, registrar }) => [
         registrar.run(stop),
@@ -80,6 +91,16 @@ export async function keepRegistered(worker: Worker, wanted: Sources, stop: Abor
   } finally {
     health.stop();
   }
+}
+
+/** The `host` of the result is always the worker's present one. */
+function withHostOf<T extends object>(address: WorkerAddress, others: T): T & { readonly host: string } {
+  return {
+    ...others,
+    get host() {
+      return address.host;
+    },
+  };
 }
 
 /** Removes the worker's registered rows, their leases, and all that the registrar remembers. */

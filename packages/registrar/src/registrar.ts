@@ -11,6 +11,7 @@ import { type Found, type Listing, type Source, type SourceName, WHOLE_WORKER } 
 import type { OwnRows, Row, StoredRows } from "./own-rows.js";
 import { serviceOfRow } from "./unlisted-row.js";
 import { type Reason, reasonText, steadyReason, type Verdict, verdictOn } from "./verdict.js";
+import type { WorkerPlace } from "./worker-address.js";
 
 export interface RegistrarOptions {
   readonly name: SourceName;
@@ -20,8 +21,7 @@ export interface RegistrarOptions {
   readonly earlier: StoredRows;
   readonly health: Health;
   readonly lease: Lease;
-  /** The worker's address. */
-  readonly host: string;
+  readonly worker: WorkerPlace;
   readonly isOnlyPassing: boolean;
   /** True for an error that ends the registrar. After any other, it tries again. */
   readonly isFatal?: (thrown: unknown) => boolean;
@@ -37,6 +37,8 @@ export class Registrar {
   readonly #options: RegistrarOptions;
   /** The earlier rows that the source has neither listed nor disowned yet. */
   readonly #unlisted: Set<string>;
+  /** The worker's address at the start, which the earlier rows may have. */
+  readonly #firstHost: string;
   #reasons = new Map<string, Reason>();
   /** The problems of the last write. They stand until the next one ends, so that the statement does not change back and forth. */
   #unwritten: readonly string[] = [];
@@ -46,6 +48,7 @@ export class Registrar {
   constructor(options: RegistrarOptions) {
     this.#options = options;
     this.#unlisted = new Set(options.earlier.keys());
+    this.#firstHost = options.worker.host;
     options.health.onChanged(this.wake);
   }
 
@@ -116,7 +119,8 @@ export class Registrar {
   #withUnlisted(listing: Listing): Listing {
     for (const { id } of listing.services) this.#unlisted.delete(id);
     for (const id of this.#unlisted) if (listing.mayHave?.(id) !== true) this.#unlisted.delete(id);
-    const kept = [...this.#unlisted].flatMap((id) => serviceOfRow(id, this.#options.earlier.get(id) ?? {}) ?? []);
+    const { earlier } = this.#options;
+    const kept = [...this.#unlisted].flatMap((id) => serviceOfRow(id, earlier.get(id) ?? {}, this.#firstHost) ?? []);
     return { ...listing, services: [...listing.services, ...kept] };
   }
 
@@ -136,7 +140,7 @@ export class Registrar {
 
   #rowOf({ app, host, port, tags, meta, isUnreachable = false }: Found, state: string): Row {
     const json = (value: object): string => (Object.keys(value).length === 0 ? "" : JSON.stringify(value));
-    const address = isUnreachable ? "" : formatAddress(host || this.#options.host, port);
+    const address = isUnreachable ? "" : formatAddress(host || this.#options.worker.host, port);
     return { app, state, address, tags: json(tags), meta: json(meta) };
   }
 }

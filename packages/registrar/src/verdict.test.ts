@@ -49,10 +49,11 @@ test("a statement stays within the agent's limits, in any order of its facts", (
 
 test("a row whose file nobody has read is checked by a connection", () => {
   const row = { app: "db", state: "started", address: "127.0.0.1:5432", tags: '["a"]', meta: "" };
-  expect(serviceOfRow("db", row)).toMatchObject({
+  expect(serviceOfRow("db", row, "worker")).toMatchObject({
     host: "127.0.0.1",
     port: 5432,
     tags: ["a"],
     checks: [{ kind: "tcp" }],
   });
+  expect(serviceOfRow("db", row, "127.0.0.1")).toMatchObject({ host: "" }); // It follows the worker.
 });

@@ -113,7 +113,13 @@ async function register(flags: RegisterFlags): Promise<void> {
     throw new AppError("bad-request", "there is nothing to register", { hint: NAME_A_SOURCE });
   const client = new PatinaClient(flags.agent ?? localAgent());
   const self = await identify(client, flags.address);
-  const worker = { client, self, stateDir: flags.state ?? configDir(), say: note };
+  const worker = {
+    client,
+    self,
+    isHostFixed: flags.address !== undefined,
+    stateDir: flags.state ?? configDir(),
+    say: note,
+  };
   if (flags.leave === true) return leave(worker);
   const stop = stopAtSignals();
   const sources = {

@@ -25,7 +25,7 @@ afterEach(() => {
 function start(rowState = "started", web = service): Health {
   const earlier = new Map([["consul" as const, new Map([["web", rowState]])]]);
   const health = new Health({
-    host: "127.0.0.1",
+    worker: { host: "127.0.0.1", resolved: [], inner: [] },
     earlier,
     reports: new TtlReports({ dir, worker: "w" }, () => undefined),
   });

@@ -2,9 +2,9 @@
 import { EventEmitter, once } from "node:events";
 import { isDeepStrictEqual } from "node:util";
 import type { Check } from "@patina/consul-protocol";
-import type { Address } from "@patina/endpoints";
 import { type Found, type Listing, nameOf, type SourceName, WHOLE_WORKER } from "../listing.js";
-import { type Beginning, RunningCheck } from "./running-check.js";
+import type { WorkerPlace } from "../worker-address.js";
+import { type Beginning, RunningCheck, type Subject } from "./running-check.js";
 import type { Result } from "./tally.js";
 import type { TtlReports } from "./ttl-reports.js";
 
@@ -13,12 +13,10 @@ const FIRST_RESULTS_WITHIN_MS = 4000;
 /** A check that forgives single failures also forgives them at a start, but not more than these. */
 const FIRST_RETRIES_MAX = 2;
 
-interface Wanted {
+interface Wanted extends Subject {
   readonly serviceId: string;
   /** It is defined outside its service, which may be another source's. */
   readonly isSeparate: boolean;
-  readonly check: Check;
-  readonly address: Address;
 }
 
 export interface Watched {
@@ -31,8 +29,7 @@ export interface Watched {
 }
 
 export interface HealthOptions {
-  /** The worker's address. */
-  readonly host: string;
+  readonly worker: WorkerPlace;
   /** By source, the states of its rows at the start. */
   readonly earlier: ReadonlyMap<SourceName, ReadonlyMap<string, string>>;
   readonly reports: TtlReports;
@@ -92,9 +89,7 @@ export class Health {
     if (this.#isStopped) return;
     const before = this.#listings.get(source);
     this.#listings.set(source, listing);
-    const wanted = new Map(
-      wantedBy(listing, this.#options.host).map((it) => [keyOf(source, it.serviceId, it.check), it]),
-    );
+    const wanted = new Map(wantedBy(source, listing).map((it) => [keyOf(source, it.serviceId, it.check), it]));
     let isChanged = before === undefined || !isDeepStrictEqual(before.maintenance, listing.maintenance);
     for (const [key, { source: owner, running }] of this.#watched) {
       if (owner !== source || wanted.has(key)) continue;
@@ -144,7 +139,7 @@ export class Health {
   }
 
   #start(source: SourceName, wanted: Wanted, isOld: boolean, replaced: RunningCheck | undefined): void {
-    const { serviceId, isSeparate, check, address } = wanted;
+    const { serviceId, isSeparate, check } = wanted;
     const key = keyOf(source, serviceId, check);
     const fresh: Beginning = {
       ...(replaced?.result ?? { status: check.initial ?? "critical", output: "" }),
@@ -154,7 +149,7 @@ export class Health {
     };
     const beginning = check.kind === "ttl" && isOld ? { ...fresh, ...this.#remembered(source, wanted) } : fresh;
     if (check.kind === "ttl") this.#options.reports.set(key, beginning, beginning.leftMs);
-    const running = new RunningCheck(check, address, beginning, {
+    const running = new RunningCheck(wanted, this.#options.worker, beginning, {
       onChanged: () => void this.#events.emit("changed"),
       onGivenUp: () => void this.#events.emit("given-up", serviceId),
     });
@@ -173,17 +168,26 @@ export function countsFor({ source, serviceId, isSeparate }: Watched, owner: Sou
   return isSeparate ? serviceId === WHOLE_WORKER || serviceId === id : source === owner && serviceId === id;
 }
 
-function wantedBy({ services, checks = [] }: Listing, workerHost: string): Wanted[] {
+function wantedBy(source: SourceName, { services, checks = [] }: Listing): Wanted[] {
+  // The labels of a container cannot name a host, though some of their checks are given as whole URLs.
+  const namesNoHost = ({ target }: Check): boolean => source === "docker" || target === "" || target.startsWith("/");
   const running = services.filter(({ state = "started" }) => state === "started");
   return [
     ...running.flatMap(({ id, host, port, checks: own }) =>
-      own.map((check) => ({ serviceId: id, isSeparate: false, check, address: { host: host || workerHost, port } })),
+      own.map((check) => ({
+        serviceId: id,
+        isSeparate: false,
+        check,
+        address: { host, port },
+        isImplied: host === "" && namesNoHost(check),
+      })),
     ),
     ...checks.map(({ serviceId, check }) => ({
       serviceId,
       isSeparate: true,
       check,
-      address: { host: workerHost, port: undefined },
+      address: { host: "", port: undefined },
+      isImplied: false,
     })),
   ];
 }

@@ -1,9 +1,7 @@
 /** A check by gRPC's health protocol. Its question and its answer have one field each, so they need no library. */
-import { once } from "node:events";
 import { connect, type IncomingHttpHeaders } from "node:http2";
-import type { Check } from "@patina/consul-protocol";
 import { parseAddress } from "@patina/endpoints";
-import { connectTo } from "./connection.js";
+import { type Attempt, connectTo } from "./connection.js";
 import type { Result } from "./tally.js";
 
 const STATUSES = ["UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"];
@@ -13,10 +11,10 @@ const PREFIX_BYTES = 5;
 const ANSWER_BYTES_MAX = 4096;
 const [TAG_OF_SERVICE, TAG_OF_STATUS] = [0x0a, 0x08];
 
-export async function probeGrpc(check: Check, target: string, signal: AbortSignal): Promise<Result> {
+export async function probeGrpc(attempt: Attempt, target: string): Promise<Result> {
+  const { check, signal } = attempt;
   const [authority = "", ...service] = target.split("/");
-  const socket = connectTo(check, parseAddress(authority), signal);
-  await once(socket, check.usesTls ? "secureConnect" : "connect");
+  const socket = await connectTo(attempt, parseAddress(authority));
   const session = connect(`${check.usesTls ? "https" : "http"}://${authority}`, { createConnection: () => socket });
   session.on("error", () => undefined); // The stream gets it too.
   signal.addEventListener("abort", () => session.destroy());

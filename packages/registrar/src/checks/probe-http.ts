@@ -2,11 +2,12 @@
 import { once } from "node:events";
 import { type IncomingMessage, request as plainRequest } from "node:http";
 import { request as secureRequest } from "node:https";
-import type { Check } from "@patina/consul-protocol";
+import { type Attempt, dial, trustOf } from "./connection.js";
 import type { Result } from "./tally.js";
 
 /** A check that needs more requests fails. */
 const REQUESTS_MAX = 10;
+const DEFAULT_PORTS: Readonly<Record<string, number>> = { "http:": 80, "https:": 443 };
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
 const USUAL_HEADERS = { "user-agent": "Consul Health Check", accept: "text/plain, text/*, */*" };
 /** A redirect to another host does not get these. */
@@ -19,12 +20,13 @@ interface Question {
   readonly body: string;
 }
 
-export async function probeHttp(check: Check, target: string, signal: AbortSignal): Promise<Result> {
+export async function probeHttp(attempt: Attempt, target: string): Promise<Result> {
+  const { check } = attempt;
   const own = Object.entries(check.headers).map(([name, values]) => [name.toLowerCase(), values.join(", ")] as const);
   const headers = { ...USUAL_HEADERS, ...Object.fromEntries(own) };
   let question: Question = { url: new URL(target), method: check.method, headers, body: check.body };
   for (let count = 0; count < REQUESTS_MAX; count++) {
-    const response = await ask(check, question, signal);
+    const response = await ask(attempt, question);
     const { statusCode: code = 0, statusMessage = "", headers: answered } = response;
     if (check.redirects === "follow" && REDIRECTS.has(code) && answered.location !== undefined) {
       response.destroy();
@@ -39,12 +41,20 @@ export async function probeHttp(check: Check, target: string, signal: AbortSigna
   return { status: "critical", output: `stopped after ${REQUESTS_MAX} redirects` };
 }
 
-async function ask(check: Check, question: Question, signal: AbortSignal): Promise<IncomingMessage> {
+async function ask(attempt: Attempt, question: Question): Promise<IncomingMessage> {
+  const { check, signal } = attempt;
   const { url, method, body } = question;
   const headers = { ...question.headers, ...(body === "" ? {} : { "content-length": Buffer.byteLength(body) }) };
-  const tls = { rejectUnauthorized: check.isTlsVerified, ...(check.tlsName ? { servername: check.tlsName } : {}) };
-  const send = url.protocol === "https:" ? secureRequest : plainRequest;
-  const request = send(url, { method, headers, signal, agent: false, ...tls });
+  const defaultPort = DEFAULT_PORTS[url.protocol];
+  if (defaultPort === undefined) throw new Error(`${url.protocol} is not HTTP`);
+  const socket = await dial(attempt, url.hostname.replace(/^\[|\]$/g, ""), Number(url.port || defaultPort));
+  const options = { method, headers, signal, defaultPort };
+  const tls = { socket, ...(check.tlsName ? { servername: check.tlsName } : {}) };
+  // Node's own agent takes the name for TLS from the header `Host`.
+  const request =
+    url.protocol === "https:"
+      ? secureRequest(url, { ...options, ...tls, ...trustOf(check), agent: false })
+      : plainRequest(url, { ...options, createConnection: () => socket });
   request.on("error", () => undefined).end(body); // Closing the connection raises an error.
   return ((await once(request, "response")) as [IncomingMessage])[0];
 }

@@ -27,7 +27,7 @@ afterAll(() => server.close().closeAllConnections());
 
 async function run(check: object, dialect: Dialect = "request"): Promise<string> {
   const [first] = readService({ name: "a", check: { timeout: "50s", ...check } }, dialect).service.checks;
-  const { status, output } = await probe(must(first, "a check"), own, new AbortController().signal);
+  const { status, output } = await probe(must(first, "a check"), own, () => [], new AbortController().signal);
   return `${status} ${output.replace(`127.0.0.1:${own.port}`, "OWN")}`;
 }
 

@@ -1,17 +1,18 @@
 /** Runs one HTTP, TCP or gRPC check. */
-import { once } from "node:events";
+import { setMaxListeners } from "node:events";
 import { messageOf } from "@patina/base";
 import type { Check } from "@patina/consul-protocol";
 import { type Address, formatAddress, parseAddress } from "@patina/endpoints";
-import { connectTo } from "./connection.js";
+import { type Attempt, connectTo, type Ways } from "./connection.js";
 import { LongTimer } from "./long-timer.js";
 import { probeGrpc } from "./probe-grpc.js";
 import { probeHttp } from "./probe-http.js";
 import type { Result } from "./tally.js";
 
 /** `own` is the service's address. */
-export async function probe(check: Check, own: Address, stop: AbortSignal): Promise<Result> {
+export async function probe(check: Check, own: Address, ways: Ways, stop: AbortSignal): Promise<Result> {
   const over = new AbortController();
+  setMaxListeners(Infinity, over.signal); // Each address of each redirect has a socket.
   const end = (): void => over.abort();
   const timer = new LongTimer(end, check.timeoutMs);
   stop.addEventListener("abort", end);
@@ -23,7 +24,7 @@ export async function probe(check: Check, own: Address, stop: AbortSignal): Prom
   });
   try {
     const run = check.kind === "http" ? probeHttp : check.kind === "grpc" ? probeGrpc : probeTcp;
-    return said(await run(check, target, over.signal));
+    return said(await run({ check, ways, signal: over.signal }, target));
   } catch (thrown) {
     const output = over.signal.aborted ? `no answer within ${check.timeoutMs / 1000} s` : reasonOf(thrown);
     return said({ status: "critical", output });
@@ -34,8 +35,8 @@ export async function probe(check: Check, own: Address, stop: AbortSignal): Prom
   }
 }
 
-async function probeTcp(check: Check, target: string, signal: AbortSignal): Promise<Result> {
-  await once(connectTo(check, parseAddress(target), signal), check.usesTls ? "secureConnect" : "connect");
+async function probeTcp(attempt: Attempt, target: string): Promise<Result> {
+  await connectTo(attempt, parseAddress(target));
   return { status: "passing", output: "Success" };
 }
 
@@ -45,7 +46,7 @@ function titleOf({ kind, method }: Check, target: string): string {
   return `HTTP ${method} ${target.replace(/[?#].*/s, "").replace(/\/\/[^/]*@/, "//")}`;
 }
 
-/** A name with several addresses fails with one error for each, and no message. */
+/** A host with several addresses fails with one error for each, and no message. */
 function reasonOf(thrown: unknown): string {
-  return messageOf(thrown instanceof AggregateError ? thrown.errors[0] : thrown);
+  return thrown instanceof AggregateError ? reasonOf(thrown.errors[0]) : messageOf(thrown);
 }

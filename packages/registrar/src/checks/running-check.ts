@@ -1,9 +1,11 @@
 /** Repeats one health check, or waits for the reports of a TTL check. */
 import type { Check } from "@patina/consul-protocol";
 import type { Address } from "@patina/endpoints";
+import type { WorkerPlace } from "../worker-address.js";
 import { LongTimer } from "./long-timer.js";
 import { probe } from "./probe.js";
 import { counted, firstTally, type Result, type Tally } from "./tally.js";
+import { waysAt } from "./ways.js";
 
 /** A service that has just been started is asked this often at first, so that it need not wait a whole interval for traffic. */
 const STARTING_EVERY_MS = 250;
@@ -15,6 +17,14 @@ export interface CheckEvents {
   readonly onChanged: () => void;
   /** The check has failed for as long as its `removeAfterMs`. */
   readonly onGivenUp: () => void;
+}
+
+export interface Subject {
+  readonly check: Check;
+  /** Of its service. An empty host is the worker's, which may change while the check runs. */
+  readonly address: Address;
+  /** Neither the check nor its service names a host. */
+  readonly isImplied: boolean;
 }
 
 export interface Beginning extends Result {
@@ -29,6 +39,8 @@ export interface Beginning extends Result {
 export class RunningCheck {
   readonly check: Check;
   readonly address: Address;
+  readonly #isImplied: boolean;
+  readonly #worker: WorkerPlace;
   readonly #events: CheckEvents;
   readonly #stopped = new AbortController();
   #tally: Tally;
@@ -36,9 +48,11 @@ export class RunningCheck {
   #next: LongTimer | undefined;
   #givingUp: LongTimer | undefined;
 
-  constructor(check: Check, address: Address, beginning: Beginning, events: CheckEvents) {
+  constructor({ check, address, isImplied }: Subject, worker: WorkerPlace, beginning: Beginning, events: CheckEvents) {
     this.check = check;
     this.address = address;
+    this.#isImplied = isImplied;
+    this.#worker = worker;
     this.#events = events;
     this.#tally = firstTally(check, beginning, beginning.isNextFinal);
     this.#hasResult = check.kind === "ttl";
@@ -83,7 +97,8 @@ export class RunningCheck {
   }
 
   async #probe(quickTries: number, retries = 0): Promise<void> {
-    const result = await probe(this.check, this.address, this.#stopped.signal);
+    const own = { ...this.address, host: this.address.host || this.#worker.host };
+    const result = await probe(this.check, own, waysAt(this.#worker, this.#isImplied), this.#stopped.signal);
     if (this.#stopped.signal.aborted) return;
     if (result.status === "critical" && retries > 0)
       return this.#later(() => void this.#probe(quickTries, retries - 1), STARTING_EVERY_MS);

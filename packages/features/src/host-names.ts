@@ -5,6 +5,7 @@
 import { lookup } from "node:dns/promises";
 import { Shares } from "@patina/base";
 import { type Job, LookupTurns } from "./lookup-turns.js";
+import type { ForOthers } from "./own-name.js";
 
 export type Lookup = (name: string) => Promise<readonly { readonly address: string }[]>;
 
@@ -36,6 +37,7 @@ export interface HostNamesOptions {
   readonly keepMs: number;
   readonly nowMs: () => number;
   readonly lookup?: Lookup | undefined;
+  readonly forOthers?: ForOthers | undefined;
 }
 
 export class HostNames {
@@ -111,13 +113,14 @@ export class HostNames {
   }
 
   async #look(known: Known): Promise<void> {
-    const { encode = (ip) => ip, onChanged, nowMs, keepMs } = this.#options;
+    const { encode = (ip) => ip, forOthers, onChanged, nowMs, keepMs } = this.#options;
     const beganMs = nowMs();
     known.dueMs = Infinity;
     try {
-      const found = await this.#lookup(known.name);
+      const resolved = (await this.#lookup(known.name)).map(({ address }) => address);
+      const found = forOthers === undefined ? resolved : await forOthers(known.name, resolved);
       // Resolvers rotate their answers. That is no change.
-      const addresses = [...new Set(found.map(({ address }) => encode(address)))].sort().slice(0, ADDRESSES_MAX);
+      const addresses = [...new Set(found.map((address) => encode(address)))].sort().slice(0, ADDRESSES_MAX);
       if (addresses.join() !== known.addresses.join()) {
         known.addresses = addresses;
         this.#edition++;

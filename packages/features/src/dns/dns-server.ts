@@ -7,7 +7,7 @@ import type { RemoteInfo } from "node:dgram";
 import type { Socket } from "node:net";
 import { openPort, type Port } from "@patina/api";
 import { AppError } from "@patina/base";
-import { listenError, parseAddress } from "@patina/system";
+import { listenError, parseAddress, unmapped } from "@patina/system";
 import { type Query, readQuery } from "./query.js";
 import { CODE, encodeBare, encodeReply } from "./reply.js";
 import { type Arrival, Responder, type ResponderOptions, type Wait } from "./responder.js";
@@ -151,9 +151,4 @@ function callerAt(socket: Socket): Caller {
       if (socket.writableLength > UNREAD_BYTES_MAX) socket.pause();
     },
   };
-}
-
-/** A socket for both families reports IPv4 addresses in IPv6's form. */
-function unmapped(address: string): string {
-  return address.startsWith("::ffff:") ? address.slice("::ffff:".length) : address;
 }

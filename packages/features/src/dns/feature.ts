@@ -5,6 +5,7 @@ import { monotonicMs } from "@patina/system";
 import { Counter } from "prom-client";
 import { z } from "zod";
 import type { RegionalContext } from "../context.js";
+import { addressesForOthers } from "../own-name.js";
 
 /** More addresses would not fit into a datagram, and clients try only a few. */
 const RECORDS_MAX = 16;
@@ -53,6 +54,7 @@ export const dns: Feature<RegionalContext, typeof sections> = {
       view,
       nowMs: monotonicMs,
       ownRegion,
+      forOthers: addressesForOthers(daemon),
       isOff: () => isSwitchedOff("dns"),
       onLeftOut: (machines) => leftOut.inc(machines),
       onFault: (thrown) => daemon.log.error({ reason: messageOf(thrown) }, "a DNS query was not answered"),

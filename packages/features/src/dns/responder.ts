@@ -7,6 +7,7 @@ import type { Seen, View } from "@patina/view";
 import { LRUCache } from "lru-cache";
 import { Answers } from "./answers.js";
 import { HostNames, type Lookup } from "../host-names.js";
+import type { ForOthers } from "../own-name.js";
 import { Reading } from "./names.js";
 import type { Query } from "./query.js";
 import { Records } from "./records.js";
@@ -26,6 +27,7 @@ export interface ResponderOptions {
   readonly onLeftOut: (machines: number) => void;
   /** Looks up the machines that are registered by host name; by default with this host's resolver. */
   readonly lookup?: Lookup | undefined;
+  readonly forOthers?: ForOthers;
 }
 
 /** How a query has arrived. */
@@ -67,7 +69,7 @@ export class Responder {
   readonly #prepared = new LRUCache<Bytes, Prepared>({ maxSize: MACHINES_MAX, sizeCalculation: sizeOf });
 
   constructor(options: ResponderOptions) {
-    const { config, nowMs, lookup, onLeftOut } = options;
+    const { config, nowMs, lookup, forOthers, onLeftOut } = options;
     this.#options = options;
     this.#zone = new Zone(config);
     this.#hosts = new HostNames({
@@ -75,6 +77,7 @@ export class Responder {
       keepMs: config.ttlSeconds * 1000,
       nowMs,
       lookup,
+      forOthers,
       encode: encodeAddress,
     });
     this.#answers = new Answers(config.recordsMax, onLeftOut);

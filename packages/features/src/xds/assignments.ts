@@ -3,6 +3,7 @@ import { AppError, asAppError, Shares } from "@patina/base";
 import type { EndpointRules } from "@patina/endpoints";
 import { type Cancel, type Clock, RestingApps, type Seen, type View } from "@patina/view";
 import { HostNames } from "../host-names.js";
+import type { ForOthers } from "../own-name.js";
 import { localitiesOf, Returns } from "./localities.js";
 import { encodeAssignment } from "./messages.js";
 
@@ -60,6 +61,7 @@ export interface AssignmentParts {
   readonly clock: Clock;
   /** An app's list could not be made. Its clients keep what they have. */
   readonly onFault: (app: string, error: AppError) => void;
+  readonly forOthers?: ForOthers | undefined;
   readonly limits?: typeof defaultAssignmentLimits;
 }
 
@@ -78,6 +80,7 @@ export class Assignments {
     this.#changed = new RestingApps(parts.clock, GAP_MS, (app) => this.#takeTurn(app));
     this.#hosts = new HostNames({
       keepMs: NAMES_KEEP_MS,
+      forOthers: parts.forOthers,
       nowMs: () => parts.clock.monotonicMs(),
       onChanged: (name) => {
         for (const followed of this.#followed.values()) if (followed.hostNames.has(name)) this.#outdate(followed);

@@ -3,6 +3,7 @@ import { addressSchema, type Feature } from "@patina/daemon";
 import { Counter, Gauge } from "prom-client";
 import { z } from "zod";
 import type { RegionalContext } from "../context.js";
+import { addressesForOthers } from "../own-name.js";
 
 const sections = {
   xds: z
@@ -46,7 +47,8 @@ export const xds: Feature<RegionalContext, typeof sections> = {
     await daemon.listen({
       name: "xds.address",
       ...config.xds,
-      protocol: (auth) => xdsProtocol({ auth, view, rules, meters, log: daemon.log }),
+      protocol: (auth) =>
+        xdsProtocol({ auth, view, rules, meters, log: daemon.log, forOthers: addressesForOthers(daemon) }),
     });
   },
 };

@@ -10,6 +10,7 @@ import { systemClock } from "@patina/view-io";
 import { newNodeId } from "@patina/system";
 import type { View } from "@patina/view";
 import type { Counter, Gauge } from "prom-client";
+import type { ForOthers } from "../own-name.js";
 import { Assignments } from "./assignments.js";
 import { Conversation } from "./conversation.js";
 import { framed, FrameReader } from "./frames.js";
@@ -30,6 +31,7 @@ const STATUS: Readonly<Record<number, number>> = { 400: 3, 401: 16, 403: 7, 413:
 const UNAVAILABLE = 14;
 
 export interface XdsParts {
+  readonly forOthers?: ForOthers;
   readonly auth: ListenerAuth;
   readonly view: View;
   readonly rules: EndpointRules;
@@ -38,12 +40,12 @@ export interface XdsParts {
 }
 
 export function xdsProtocol(parts: XdsParts): Protocol {
-  const { view, rules, log, meters } = parts;
+  const { view, rules, log, meters, forOthers } = parts;
   const onFault = (app: string, { code, message }: AppError): void => {
     meters.unserved.inc();
     log.warn({ app, code, reason: message }, "xDS clients get no new list of an app");
   };
-  const assignments = new Assignments({ view, rules, clock: systemClock, onFault });
+  const assignments = new Assignments({ view, rules, clock: systemClock, onFault, forOthers });
   const onConnection = (socket: Socket): void => {
     const session = performServerHandshake(socket, { settings: { maxConcurrentStreams: STREAMS_MAX } });
     let streams = 0;

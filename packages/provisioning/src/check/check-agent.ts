@@ -13,7 +13,7 @@ import { type Credentials, signIdentity } from "@patina/security";
 import { systemNow } from "@patina/system";
 import { z } from "zod";
 import { attempt, type Finding } from "./finding.js";
-import { checkAddress, checkSeeds, checkStore } from "./surroundings.js";
+import { checkAddress, checkOwnName, checkSeeds, checkStore } from "./surroundings.js";
 import { checkAuthorities, checkCertificate, checkDataDir, checkSchema, readCredentials } from "./files.js";
 
 const { shape } = agentConfigSchema;
@@ -46,6 +46,7 @@ export async function checkAgent(file: string, env: NodeJS.ProcessEnv): Promise<
       return credentials === undefined ? [] : checkCertificate(credentials, members);
     });
     await add("addresses", async () => checkAddress("gossip.address", gossip.address));
+    await add("addresses", async () => checkOwnName(members));
     await add("peers", async () => checkSeeds(members));
     const borders = parts(z.looseObject({ borders: globalConfigSchema.shape.borders }))?.borders.authorities;
     const dir = api.authorities ?? (isGlobal ? borders : undefined);

@@ -8,7 +8,7 @@ import { type Claimant, foreignStore, manifestKey, type ObjectStore, standingOf 
 import { API } from "@patina/contract";
 import type { DaemonConfig } from "@patina/daemon";
 import { openStore } from "@patina/recovery";
-import { parseAddress, whyUnreachable } from "@patina/system";
+import { addressesOfName, isLoopback, parseAddress, whyUnreachable } from "@patina/system";
 import { type Finding, note, problem } from "./finding.js";
 
 const PEER_TIMEOUT_MS = 3000;
@@ -28,6 +28,20 @@ export async function checkAddress(key: string, address: string): Promise<readon
   return [
     problem("addresses", `${key}: cannot listen on ${address}: ${thrown.message}`, "Use an address of this host."),
   ];
+}
+
+/** Patina works around a name that leads to loopback here, but other programs of this host may not. */
+export async function checkOwnName({ gossip }: Pick<DaemonConfig, "gossip">): Promise<readonly Finding[]> {
+  const { host } = parseAddress(gossip.advertise ?? gossip.address);
+  const { host: listening } = parseAddress(gossip.address);
+  if (isLoopback(host) || isLoopback(listening)) return [];
+  const addresses = await addressesOfName(host);
+  if (addresses.length === 0 || !addresses.every(isLoopback)) return [];
+  const effect =
+    listening === host
+      ? "so the agent listens only on loopback"
+      : "so checks and the agent's DNS use the address of this host's interface instead";
+  return [note("addresses", `${host} is ${addresses.join(" and ")} here, as /etc/hosts may say, ${effect}`)];
 }
 
 /** The first agent of a cluster has no peers yet, so silence is only noted. A name without an address is a problem, unless another seed answers: its host may have been retired. */

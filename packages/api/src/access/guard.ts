@@ -15,6 +15,9 @@ import { type Caller, hasRight, type Level, mayCall, type Need } from "../rights
 export const ACCESS_MODES = ["open", "report", "enforce"] as const;
 export type AccessMode = (typeof ACCESS_MODES)[number];
 
+/** Precedes an IPv4 address at a listener for both families. */
+const MAPPED = /^::ffff:/;
+
 export interface ApiRequest {
   readonly method: string;
   /** Path and query. */
@@ -102,7 +105,7 @@ export class Guard {
   async admit(request: ApiRequest, asked: Asked): Promise<Lease> {
     const { mode } = this.#options;
     const { right, route } = asked;
-    const from = request.from ?? "this host";
+    const from = request.from?.replace(MAPPED, "") ?? "this host";
     if (route !== "GET /readyz") this.assertServes();
     const foreign = this.#foreignRefusal(request, mode === "enforce");
     if (foreign !== undefined) throw this.#refuse(foreign, request, ANONYMOUS, asked);
@@ -187,7 +190,7 @@ export class Guard {
   /** Stricter than `isOurs`: a credential for another agent's address must not work here. */
   #isCalled(host: string, { to }: ApiRequest): boolean {
     const name = nameIn(host) ?? "";
-    return name === to || name === to?.replace(/^::ffff:/, "") || this.#options.names.has(name);
+    return name === to || name === to?.replace(MAPPED, "") || this.#options.names.has(name);
   }
 }
 

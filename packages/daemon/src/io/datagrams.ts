@@ -3,7 +3,7 @@ import { createSocket, type RemoteInfo, type Socket } from "node:dgram";
 import { isIPv6 } from "node:net";
 import type { Keyring } from "@patina/security";
 import { Sealer, type SealerOptions } from "@patina/security/sealer";
-import { addressIn, listenError, parseAddress, systemNow } from "@patina/system";
+import { addressIn, listenError, parseAddress, systemNow, unmapped } from "@patina/system";
 import { DnsCache } from "./dns-cache.js";
 
 export interface DatagramEvents {
@@ -43,7 +43,7 @@ export class Datagrams {
         resolve();
       });
     });
-    const names = new DnsCache({ family, monotonicMs: () => systemNow().monotonicMs });
+    const names = new DnsCache({ family: host === "::" ? "both" : family, monotonicMs: () => systemNow().monotonicMs });
     return new Datagrams(socket, names, events, seal === undefined ? undefined : new Sealer(seal));
   }
 
@@ -57,9 +57,7 @@ export class Datagrams {
   resolve(name: string, use: (from: string) => void): void {
     const address = addressIn(name);
     if (address === undefined) return;
-    this.#names.resolve(address.host, (host) =>
-      use(isIPv6(host) ? `[${host}]:${address.port}` : `${host}:${address.port}`),
-    );
+    this.#names.resolve(address.host, (host) => use(nameOf({ address: host, port: address.port })));
   }
 
   #send(address: string, port: number, bytes: Uint8Array): void {
@@ -93,6 +91,7 @@ export class Datagrams {
   }
 }
 
-function nameOf({ address, family, port }: RemoteInfo): string {
-  return family === "IPv6" ? `[${address}]:${port}` : `${address}:${port}`;
+function nameOf({ address, port }: Pick<RemoteInfo, "address" | "port">): string {
+  const ip = unmapped(address);
+  return isIPv6(ip) ? `[${ip}]:${port}` : `${ip}:${port}`;
 }

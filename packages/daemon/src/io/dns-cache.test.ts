@@ -1,6 +1,6 @@
 /** The cache while the DNS answers, is slow, or is down. */
 import { beforeEach, expect, test } from "vitest";
-import { DnsCache } from "./dns-cache.js";
+import { DnsCache, type Family } from "./dns-cache.js";
 
 let nowMs: number;
 let asked: { host: string; answer: (address: string | undefined) => void }[];
@@ -12,7 +12,7 @@ beforeEach(() => {
 });
 
 function namesOf(family: 4 | 6): DnsCache {
-  const lookup = (host: string, _: 4 | 6, answer: (address: string | undefined) => void): void =>
+  const lookup = (host: string, _: Family, answer: (address: string | undefined) => void): void =>
     void asked.push({ host, answer });
   return new DnsCache({ family, monotonicMs: () => nowMs, lookup });
 }

@@ -5,15 +5,20 @@
  * The cache is bounded, and so are concurrent lookups, which share a small thread pool with file access, and datagrams that
  * wait for a first answer.
  */
-import { lookup as systemLookup, V4MAPPED } from "node:dns";
+import { type LookupOneOptions, V4MAPPED } from "node:dns";
+import { lookup as systemLookup } from "node:dns/promises";
 import { isIP } from "node:net";
+import { sourceTowards } from "@patina/system";
+
+/** `both` is an IPv6 socket that listens at every address. */
+export type Family = 4 | 6 | "both";
 
 /** `done` gets undefined when there is no answer. */
-export type Lookup = (host: string, family: 4 | 6, done: (address: string | undefined) => void) => void;
+export type Lookup = (host: string, family: Family, done: (address: string | undefined) => void) => void;
 
 export interface DnsCacheOptions {
   /** The family of the sending socket. An IPv6 socket reaches IPv4 addresses as well. */
-  readonly family: 4 | 6;
+  readonly family: Family;
   readonly monotonicMs: () => number;
   readonly lookup?: Lookup;
 }
@@ -45,14 +50,17 @@ export class DnsCache {
 
   /** Calls `use` with the address: at once if it is cached, after the lookup otherwise, and never if the lookup fails. */
   resolve(host: string, use: (address: string) => void): void {
-    const literal = isIP(host);
-    if (literal !== 0) return use(literal === 4 && this.#options.family === 6 ? `::ffff:${host}` : host);
+    if (isIP(host) !== 0) return use(this.#forSocket(host));
     const known = this.#entry(host);
     const ageMs = this.#options.monotonicMs() - known.askedMs;
     const isDue = ageMs > (known.address === undefined ? RETRY_MS : FRESH_MS);
     if (isDue && !known.isAsked && this.#lookups < LOOKUPS_MAX) this.#ask(host, known);
     if (known.address !== undefined) use(known.address);
     else if (known.isAsked && known.waiting.length < WAITING_MAX) known.waiting.push(use);
+  }
+
+  #forSocket(ip: string): string {
+    return isIP(ip) === 4 && this.#options.family !== 4 ? `::ffff:${ip}` : ip;
   }
 
   #entry(host: string): Known {
@@ -72,7 +80,7 @@ export class DnsCache {
       this.#lookups--;
       known.isAsked = false;
       known.askedMs = this.#options.monotonicMs();
-      known.address = address ?? known.address;
+      if (address !== undefined) known.address = this.#forSocket(address);
       const waiting = known.waiting.splice(0);
       if (known.address !== undefined) for (const use of waiting) use(known.address);
     });
@@ -80,7 +88,21 @@ export class DnsCache {
 }
 
 const lookUp: Lookup = (host, family, done) => {
-  systemLookup(host, { family, ...(family === 6 ? { hints: V4MAPPED } : {}) }, (error, address) => {
-    done(error === null ? address : undefined); // Membership detects a host without an address by its silence.
-  });
+  void (async () => done(await addressFor(host, family)))();
 };
+
+/** Undefined without an answer. Membership detects such a host by its silence. */
+async function addressFor(host: string, family: Family): Promise<string | undefined> {
+  if (family !== "both") return firstAddress(host, { family, ...(family === 6 ? { hints: V4MAPPED } : {}) });
+  // IPv4 comes first, since a member with addresses of both families may listen only there. A datagram cannot try both, as a stream does.
+  // Each family has its own question, since /etc/hosts may answer with a name's first line alone.
+  for (const one of [4, 6]) {
+    const ip = await firstAddress(host, { family: one });
+    if (ip !== undefined && (await sourceTowards(ip)) !== undefined) return ip;
+  }
+  return undefined;
+}
+
+async function firstAddress(host: string, options: LookupOneOptions): Promise<string | undefined> {
+  return (await systemLookup(host, options).catch(() => undefined))?.address;
+}

@@ -8,7 +8,7 @@ import { TLSSocket } from "node:tls";
 import { messageOf, type NodeId } from "@patina/base";
 import { type Credentials, dialRefusalOf, MemberTls, refusalOf } from "@patina/security";
 import { type ClientOptions, type RawData, WebSocket, WebSocketServer } from "ws";
-import { everySeconds, listenError, parseAddress, type Stop } from "@patina/system";
+import { everySeconds, listenError, parseAddress, type Stop, unmapped } from "@patina/system";
 import { Silence, type SilenceLimits } from "./silence.js";
 import { TIME_HEADER } from "./time-question.js";
 
@@ -284,5 +284,5 @@ function createListener(memberTls: MemberTls | undefined, tellTime: StreamEvents
 }
 
 function addressOf({ remoteAddress, remotePort }: Socket): string {
-  return remoteAddress === undefined ? "a peer that is gone" : `${remoteAddress}:${remotePort}`;
+  return remoteAddress === undefined ? "a peer that is gone" : `${unmapped(remoteAddress)}:${remotePort}`;
 }

@@ -16,6 +16,8 @@ test.each([
   [LOCAL, { address: "127.0.0.1:81", token: { key: "token", text: "set" } }, "none"],
   [PUBLIC, { address: "10.0.0.1:81" }, "read"],
   [PUBLIC, { address: "10.0.0.2:81" }, "none"],
+  [{ ...PUBLIC, address: "[::]:80" }, { address: "0.0.0.0:81" }, "read"],
+  [{ ...PUBLIC, address: "0.0.0.0:80" }, { address: "[::]:81" }, "none"],
   [CLOSED, { address: "127.0.0.1:81" }, "none"],
   [CLOSED, { address: "0.0.0.0:81", inheritsAnywhere: true }, "none"],
   [CLOSED, { address: "0.0.0.0:81", anonymous: "read" }, "read"],

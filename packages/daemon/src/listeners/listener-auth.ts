@@ -26,7 +26,9 @@ interface AuthParts {
 export function anonymousRight(api: AuthParts["api"], listener: ListenerAccess): Level | "none" {
   if (listener.token?.text !== undefined) return "none";
   if (listener.anonymous !== undefined) return listener.anonymous;
-  const isSameHost = addressIn(listener.address)?.host === addressIn(api.address)?.host;
+  const [host, apiHost] = [listener, api].map(({ address }) => addressIn(address)?.host);
+  // An API at `::` also serves all callers of `0.0.0.0`.
+  const isSameHost = host === apiHost || (host === "0.0.0.0" && apiHost === "::");
   if (isSameHost) return api.anonymous;
   if (listener.inheritsAnywhere !== true || api.anonymous === "none") return "none";
   return isLocal(listener.address) ? api.anonymous : "read";

@@ -1,8 +1,9 @@
 /** Writes the files of a host to their places. A configuration that somebody has changed is kept. */
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync, rmSync } from "node:fs";
+import { isIPv6 } from "node:net";
 import { join, resolve } from "node:path";
-import { writePublic, writeSecret } from "@patina/system";
+import { interfaceAddresses, writePublic, writeSecret } from "@patina/system";
 import { type MachineFile, PLACES } from "./machine-file.js";
 
 export interface Directories {
@@ -21,6 +22,8 @@ export interface Installed {
 }
 
 const MARK = "# Written by `patina join`, which replaces this file as long as nobody changes it: ";
+const EVERY_IPV4_ADDRESS = /^address = "0\.0\.0\.0:/gm;
+const IPV6_ONLY_SOCKETS = "/proc/sys/net/ipv6/bindv6only";
 
 export function installMachine({ cluster, config, files, removed }: MachineFile, directories: Directories): Installed {
   const [etc, data] = [resolve(directories.etc), resolve(directories.data)];
@@ -30,9 +33,22 @@ export function installMachine({ cluster, config, files, removed }: MachineFile,
   const before = existsSync(path) ? readFileSync(path, "utf8") : undefined;
   if (before !== undefined && isChanged(before)) return { config: path, isKept: true, isNew: false };
   const text = config.replaceAll(PLACES.etc, etc).replaceAll(PLACES.data, data);
-  const marked = `${MARK}${sumOf(text)}\n${text}`;
-  writePublic(path, marked);
-  return { config: path, isKept: false, isNew: marked !== before };
+  const forms = [text, text.replaceAll(EVERY_IPV4_ADDRESS, 'address = "[::]:')].map(marked);
+  const [forIpv4 = "", forBoth = ""] = forms;
+  writePublic(path, servesIpv6() ? forBoth : forIpv4);
+  // Another family alone waits for the next restart, so that a renewal of keys restarts no agent.
+  return { config: path, isKept: false, isNew: !forms.includes(before ?? "") };
+}
+
+/** Only the host knows its families: its name does not tell them. `::` serves both, unless the kernel is told otherwise. */
+function servesIpv6(): boolean {
+  const addresses = interfaceAddresses();
+  const isExclusive = existsSync(IPV6_ONLY_SOCKETS) && readFileSync(IPV6_ONLY_SOCKETS, "utf8").trim() === "1";
+  return isExclusive ? addresses.length > 0 && addresses.every(isIPv6) : addresses.some(isIPv6);
+}
+
+function marked(text: string): string {
+  return `${MARK}${sumOf(text)}\n${text}`;
 }
 
 function isChanged(text: string): boolean {

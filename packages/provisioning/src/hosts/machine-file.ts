@@ -113,6 +113,7 @@ function configOf(
 ): object {
   const { etc, data } = PLACES;
   const isGlobal = cluster === GLOBAL_CLUSTER;
+  // `join` widens this on a host with IPv6. Agents cannot listen at `::` where the kernel lacks it.
   const everywhere = address.includes(":") ? "::" : "0.0.0.0";
   const tls = renewed ?? `${etc}/tls/${cluster}`;
   const seeds = machines.filter((each) => each.cluster === cluster).slice(0, SEEDS);

@@ -8,6 +8,7 @@
 export { type Finding } from "./check/finding.js";
 export { apiOf, CLUSTER_NAME, FleetDir, type Machine } from "./hosts/fleet-dir.js";
 export { enrol, type Enrolment } from "./hosts/enrol.js";
+export { onlyInShell, readEnvironmentFile } from "./hosts/environment-file.js";
 export { type Installed, installMachine } from "./hosts/install.js";
 export { machineFileOf, readMachineFile } from "./hosts/machine-file.js";
 export { beginRound, machinesBehind, machinesIn, nextRound, type Round, ROUNDS } from "./hosts/rotation.js";

@@ -1,20 +1,22 @@
 /** `patina join FILE` and `patina join URL --token TOKEN`: makes this host a member: writes its files, checks them, and starts the agent. */
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { resolve } from "node:path";
 import { text as textOf } from "node:stream/consumers";
-import { parseEnv } from "node:util";
-import { AppError, asAppError } from "@patina/base";
+import { AppError, asAppError, messageOf } from "@patina/base";
 import { localConfigOf } from "@patina/daemon";
 import { DataDir } from "@patina/data-dir";
 import { GLOBAL_CLUSTER } from "@patina/fleet";
 import {
   checkAgent,
   enrol,
+  type Finding,
   hasSystemd,
   type Installed,
   installMachine,
   installRegisterFlags,
+  onlyInShell,
+  readEnvironmentFile,
   readMachineFile,
   startService,
   USUAL,
@@ -85,8 +87,8 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
       `${config} was changed by hand, and stays as it is. To let it follow the fleet, move your changes to ${localConfigOf(config)}, delete it, and join again.`,
     );
   }
-  useUnitsEnvironment(resolve(etc, `${cluster}.env`));
-  const findings = await checkAgent(config, process.env);
+  const doubts = useAgentsEnvironment(resolve(etc, `${cluster}.env`), hasSystemd() || !start);
+  const findings = [...doubts, ...(await checkAgent(config, process.env))];
   note(findingsText(config, findings).trimEnd());
   if (findings.some(({ level }) => level === "problem")) {
     process.exitCode = EXIT_CONFIG;
@@ -148,13 +150,24 @@ async function tokenOf({ token, tokenFile }: JoinFlags): Promise<string> {
   return readTextFile(tokenFile, { code: "bad-request", hint: "Check --token-file." });
 }
 
-/** The check must see what the agent will see under its unit, such as the keys for S3. */
-function useUnitsEnvironment(file: string): void {
-  if (!existsSync(file)) return;
-  Object.assign(
-    process.env,
-    parseEnv(readTextFile(file, { code: "config-invalid", hint: "Run `patina join` as root." })),
-  );
+/**
+ * The check must see what the agent will see, such as the keys for S3. An agent that this command runs itself has no unit, and gets what a
+ * doubtful line means.
+ */
+function useAgentsEnvironment(file: string, hasUnit: boolean): readonly Finding[] {
+  const { variables, meant, findings } = readEnvironmentFile(bytesOf(file), file);
+  const unshared = hasSystemd() ? onlyInShell(process.env, variables, file) : [];
+  Object.assign(process.env, hasUnit ? variables : meant);
+  return [...findings, ...unshared];
+}
+
+function bytesOf(file: string): Uint8Array {
+  try {
+    return existsSync(file) ? readFileSync(file) : new Uint8Array();
+  } catch (cause) {
+    const hint = "Run `patina join` as root.";
+    throw new AppError("config-invalid", `cannot read ${file}: ${messageOf(cause)}`, { cause, hint });
+  }
 }
 
 function registerWords(flags: string): string[] {

@@ -96,6 +96,9 @@ test("local settings and the unit's environment count, and survive a join", { ti
   });
   writeFileSync(join(etc, "global.env"), '# For the unit.\nPATINA__LOG__LEVEL="debug"\n');
   expect(await joinRouter()).toMatchObject({ status: 0, stderr: expect.not.stringContaining("changed by hand") });
+  // The unit would not get this variable, so the check must not either.
+  writeFileSync(join(etc, "global.env"), "# For the unit.\nexport PATINA__LOG__LEVEL=debug\n");
+  expect(await joinRouter()).toMatchObject({ status: 78, stderr: expect.stringContaining('global.env:2: "export"') });
 });
 
 test("the units run the programs of this installation", () => {

@@ -1,0 +1,114 @@
+/**
+ * Reads `CLUSTER.env` as systemd reads an `EnvironmentFile=`, so that `join` checks what the agent will get. Such a file looks like a shell's,
+ * but has neither `export` nor comments after a value. systemd takes these without a word, so each such line is named.
+ */
+import { isUtf8 } from "node:buffer";
+import { type Finding, note } from "../check/finding.js";
+
+export type Variables = Readonly<Record<string, string>>;
+
+export interface EnvironmentFile {
+  /** What a unit gets. */
+  readonly variables: Variables;
+  /** What the file's author has meant, as far as that is clear. */
+  readonly meant: Variables;
+  /** They never quote a value, which may be a secret. */
+  readonly findings: readonly Finding[];
+}
+
+interface Assignment {
+  readonly line: number;
+  /** `#` for a comment that ends in a backslash. */
+  readonly name: string;
+  /** As written. Undefined for a line without `=`. */
+  readonly text: string | undefined;
+}
+
+const NAME = /^[A-Za-z_]\w*$/;
+/** A quote counts only at the start of a value, and after another quoted part. One that is not closed takes the rest of the file. */
+const QUOTED = String.raw`[ \t]*(?:'([^']*)('?)|"((?:\\[^]?|[^"\\])*)("?))`;
+const VALUE = String.raw`(?:${QUOTED})*(?:\\[^]?|[^\\\r\n])*`;
+const ENTRY = new RegExp(String.raw`(?<comment>[#;][^\r\n]*)|(?<name>[^ \t\r\n][^=\r\n]*)(?:=(?<text>${VALUE}))?`, "g");
+/** The variables that decide whether the store can be reached. */
+const FOR_THE_STORE = /^(AWS_(ACCESS_KEY_ID|SECRET_ACCESS_KEY|PROFILE)|HTTPS_PROXY|https_proxy|NODE_EXTRA_CA_CERTS)$/;
+
+export function readEnvironmentFile(bytes: Uint8Array, file: string): EnvironmentFile {
+  const isUtf16 = bytes[0] === 0xff && bytes[1] === 0xfe;
+  const whole = Buffer.from(bytes).toString(isUtf16 ? "utf16le" : "utf8");
+  const [variables, meant, findings] = [new Map<string, string>(), new Map<string, string>(), [] as Finding[]];
+  const say = (line: number, text: string, hint: string): void =>
+    void findings.push({ ...note("environment", `${file}:${line}: ${text}`), hint });
+  let unreadableLine = isUtf16 || bytes.includes(0) ? 1 : undefined;
+  for (const assignment of assignmentsIn(whole)) {
+    const { line, name, text } = assignment;
+    const doubt = doubtAbout(assignment);
+    if (doubt !== undefined) say(line, ...doubt);
+    if (text === undefined) continue;
+    if (!isUtf8(bytes) && `${name}${text}`.includes("\uFFFD")) unreadableLine ??= line;
+    if (NAME.test(name)) variables.set(name, valueOf(text));
+    const bare = name.replace(/^\uFEFF?(export\s+)?/, "");
+    if (NAME.test(bare)) meant.set(bare, valueOf(withoutComment(text)));
+  }
+  if (unreadableLine !== undefined) {
+    variables.clear();
+    findings.length = 0;
+    say(unreadableLine, "the text is not UTF-8, so systemd reads nothing of this file", "Save it as UTF-8.");
+  }
+  return { variables: Object.fromEntries(variables), meant: Object.fromEntries(meant), findings };
+}
+
+/** Names what the check takes from the shell of `join`, and a unit will lack. */
+export function onlyInShell(shell: NodeJS.ProcessEnv, variables: Variables, file: string): readonly Finding[] {
+  const inFile = Object.keys(variables).map((name) => name.toUpperCase());
+  const names = Object.keys(shell).filter((name) => FOR_THE_STORE.test(name) && !inFile.includes(name.toUpperCase()));
+  if (names.length === 0) return [];
+  const text = `this shell has ${names.join(", ")}, and ${file} has not: the check uses what the agent's unit does not get`;
+  return [{ ...note("environment", text), hint: "Put into that file what the checkpoint store needs." }];
+}
+
+function assignmentsIn(whole: string): Assignment[] {
+  return [...whole.matchAll(ENTRY)].flatMap(({ groups = {}, index }) => {
+    const { comment, name = "#", text } = groups;
+    if (comment !== undefined && !comment.endsWith("\\")) return [];
+    return { line: whole.slice(0, index).split(/\r\n?|\n/).length, name: name.replace(/[ \t]+$/, ""), text };
+  });
+}
+
+function doubtAbout({ name, text }: Assignment): readonly [text: string, hint: string] | undefined {
+  const ignored = "so systemd ignores this line";
+  if (name === "#")
+    return ["systemd before 254 takes the next line as a part of this comment", "Delete the \\ at its end."];
+  if (/^\uFEFF(#|$)/.test(name)) return undefined;
+  if (name.startsWith("\uFEFF")) return [`a byte order mark is in front, ${ignored}`, "Save the file without one."];
+  if (text === undefined) return [`there is no "=", ${ignored}`, "Write NAME=value, or begin a comment with #."];
+  if (/^export\s/.test(name)) return [`"export" is in front of the name, ${ignored}`, "Delete that word."];
+  if (!NAME.test(name)) return [`the name is not valid, ${ignored}`, "Use only letters, digits and _ before the =."];
+  if (partsOf(text).isOpen) return [`the quote in ${name} is not closed, so it takes all further lines`, "Close it."];
+  if (withoutComment(text) !== text)
+    return [`systemd takes the comment as a part of ${name}`, "Put it on a line of its own, or the value in quotes."];
+  if (/\$[{(A-Za-z_]/.test(partsOf(text).rest))
+    return [`systemd replaces no $ in ${name}`, "Write the value itself, or put it in single quotes."];
+  return undefined;
+}
+
+/** The quoted parts at the start of a value, without their quotes, and the rest as it is written. */
+function partsOf(text: string): { quoted: string; rest: string; isOpen: boolean } {
+  let [quoted, length, isOpen] = ["", 0, false];
+  for (const [all, single, singleEnd, double = "", doubleEnd] of text.matchAll(new RegExp(QUOTED, "gy"))) {
+    quoted += single ?? double.replaceAll(/\\(?:\n|$|(["\\`$]))/g, "$1");
+    length += all.length;
+    isOpen = (singleEnd ?? doubleEnd) === "";
+  }
+  return { quoted, rest: text.slice(length), isOpen };
+}
+
+function valueOf(text: string): string {
+  const { quoted, rest } = partsOf(text);
+  // A backslash keeps the next character, even a space at the end, and joins two lines.
+  return quoted + rest.replaceAll(/^[ \t]+|[ \t]+$|\\(?:[\r\n]|$|([^]))/g, "$1");
+}
+
+function withoutComment(text: string): string {
+  const { rest } = partsOf(text);
+  return text.slice(0, text.length - rest.length) + rest.replace(/[ \t]+#[^]*/, "");
+}

@@ -1,5 +1,5 @@
 /** Gives blank hosts of a fleet on the real network the manual's names and paths, so that its commands and examples run unchanged. */
-import { appendFileSync, cpSync, existsSync, mkdirSync, rmSync } from "node:fs";
+import { appendFileSync, cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { needs, type SkipOptions } from "@patina/base/testing";
 import {
@@ -23,15 +23,18 @@ import { WITHIN_MS } from "./replicas.js";
 export const STORE = "file:///var/lib/patina-checkpoints";
 
 /** Programs need these files of /etc to find their libraries, names and users. */
-const KEPT = ["ld.so.cache", "nsswitch.conf", "passwd", "group", "hosts"];
+const KEPT = ["ld.so.cache", "nsswitch.conf", "passwd", "group"];
 const WITH_USUAL_PATHS =
-  'umask 077; mount --bind "$0" /etc && mount --bind "$1" /etc/patina && mount --bind "$2" /var/lib/patina && shift 2 && exec "$@"';
+  'umask 077; mount --bind "$0" /etc && mount --bind "$1" /etc/patina && mount --bind "$2" /var/lib/patina && mount --bind "$3" /etc/hosts && shift 3 && exec "$@"';
 
 /** Skips a test by name where such hosts cannot be made, or one of these further programs is missing. */
 export function needsBareHosts(...programs: readonly string[]): SkipOptions {
   const packing = needs("npm", "tar");
   return packing.skip ? packing : needsRealNetwork(...programs);
 }
+
+/** Returns the IP addresses of a host's name. It may change the host's network first. */
+export type AddressesOf = (fleet: Fleet, host: Host) => readonly string[];
 
 export class AsPrinted {
   readonly fleet: Fleet;
@@ -52,25 +55,33 @@ export class AsPrinted {
     this.program = [process.execPath, patinaIn(this.installed)];
   }
 
-  /** The host `iad-1` is called `iad-1.internal`. Once for each test file, since the sandbox keeps the names. */
-  static async start(hosts: Readonly<Record<string, number>>): Promise<AsPrinted> {
+  /** The host `iad-1` is called `iad-1.internal`. Each host has all names in its own `hosts`. */
+  static async start(
+    hosts: Readonly<Record<string, number>>,
+    addressesOf: AddressesOf = (_, { ip }) => [ip],
+  ): Promise<AsPrinted> {
     const none = Object.fromEntries(Object.keys(hosts).map((cluster) => [cluster, 0]));
     const fleet = await Fleet.start({ network: "real", hosts: none, machines: 0 });
     onTestFinished(async () => fleet.stop());
     const { dir } = fleet;
+    const namesBefore = readFileSync("/etc/hosts");
+    onTestFinished(() => writeFileSync("/etc/hosts", namesBefore));
     for (const cluster of Object.entries(hosts).flatMap(([name, count]) => Array<string>(count).fill(name))) {
-      const { etc, ip, name } = fleet.blankHost(cluster);
-      rmSync(join(etc, `${cluster}.local.toml`));
-      appendFileSync("/etc/hosts", `${ip} ${name}.internal\n`);
+      const host = fleet.blankHost(cluster);
+      rmSync(join(host.etc, `${cluster}.local.toml`));
+      for (const ip of addressesOf(fleet, host)) appendFileSync("/etc/hosts", `${ip} ${host.name}.internal\n`);
     }
+    for (const host of fleet.hosts()) writeFileSync(join(host.dir, "hosts"), readFileSync("/etc/hosts"));
     for (const path of ["home", "etc/patina", "lib/patina", "lib/patina-checkpoints"])
       mkdirSync(join(dir, path), { recursive: true });
     for (const file of KEPT) if (existsSync(`/etc/${file}`)) cpSync(`/etc/${file}`, join(dir, "etc", file));
+    writeFileSync(join(dir, "etc/hosts"), "");
     const archive = await outputOf(
       runCommand("npm", ["pack", "--silent", "--offline", "--pack-destination", dir, CHECKOUT]),
     );
     run("tar", ["--no-same-owner", "-xzf", join(dir, archive.trim()), "-C", dir]);
     run("mount", ["--bind", join(dir, "lib"), "/var/lib"]);
+    onTestFinished(() => void run("umount", ["--lazy", "/var/lib"]));
     return new AsPrinted(fleet);
   }
 
@@ -93,9 +104,14 @@ export class AsPrinted {
     return last.stdout;
   }
 
-  /** The command, with this host's own /etc/patina and /var/lib/patina. */
-  on({ etc, disk }: Host, ...command: readonly string[]): CommandLine {
-    return ["sh", "-c", WITH_USUAL_PATHS, join(this.fleet.dir, "etc"), etc, disk, ...command];
+  /** The command, with this host's own /etc/patina, /var/lib/patina and /etc/hosts. */
+  on({ etc, disk, dir }: Host, ...command: readonly string[]): CommandLine {
+    return ["sh", "-c", WITH_USUAL_PATHS, join(this.fleet.dir, "etc"), etc, disk, join(dir, "hosts"), ...command];
+  }
+
+  /** Waits until it is ready. */
+  async startAgent(host: Host, command: CommandLine): Promise<void> {
+    await startOverHttp(host, command, `http://${host.name}.internal:8080`);
   }
 
   /** The manual's function of this name. Without systemd, the first `join` on a host stays in the foreground as its agent. */
@@ -114,7 +130,7 @@ export class AsPrinted {
         file,
         ...this.program,
       );
-      await (host.isWanted ? outputOf(host.run(command)) : startOverHttp(host, command));
+      await (host.isWanted ? outputOf(host.run(command)) : this.startAgent(host, command));
       expectThat(host.failures.length === 0, `${name} has failed: ${host.failures.join()}`);
     }
   }

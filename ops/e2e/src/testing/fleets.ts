@@ -60,10 +60,13 @@ export function httpOf({ api, ip }: Host): string {
 }
 
 /** For an agent whose certificate the kit has not issued, and so cannot check. Waits until it is ready. */
-export async function startOverHttp(host: Host, command: CommandLine = host.command): Promise<void> {
+export async function startOverHttp(
+  host: Host,
+  command: CommandLine = host.command,
+  url = httpOf(host),
+): Promise<void> {
   host.command = command;
   host.launch();
-  const isReady = async (): Promise<boolean> =>
-    (await fetch(`${httpOf(host)}/readyz`).catch(() => undefined))?.ok === true;
+  const isReady = async (): Promise<boolean> => (await fetch(`${url}/readyz`).catch(() => undefined))?.ok === true;
   await until(() => `${host.name} is ready: ${host.lastWords()}`, isReady, READY_WITHIN_MS);
 }

@@ -343,6 +343,11 @@ export class Fleet {
     this.#realNetwork.limit(ip, bitsPerSecond);
   }
 
+  /** Gives a host an IPv6 address, which the operator reaches too, and returns it. With `only`, the host loses `host.ip`. */
+  addIpv6({ ip }: Host, how: "only" | "too"): string {
+    return this.#realNetwork.addIpv6(ip, how === "only");
+  }
+
   /** Puts hosts behind a round trip from all others that the fleet has now; 0 ends that. The operator and the observer stay near. */
   async delay(hosts: readonly Host[], roundTripMs: number): Promise<void> {
     await this.#network.delay(ipsOf(hosts), ipsOf(this.hosts().filter((host) => !hosts.includes(host))), roundTripMs);

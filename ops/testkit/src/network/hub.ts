@@ -8,6 +8,9 @@ import { Namespace } from "./namespace.js";
 /** Matches the hub's ends of all links, in a rule of nft. */
 export const FROM_A_LINK = 'iifname "link-*"';
 
+/** The hub has it on every link. */
+const GATEWAY_V6 = "fe80::1";
+
 const KERNEL_SETTINGS = {
   "ipv4/ip_forward": 1,
   // A delayed packet comes back through another interface than its sender's.
@@ -46,6 +49,19 @@ export class Hub extends Namespace {
       `link set ${device} gso_max_segs 1 up`,
       `route add ${this.subnet}.0/24 via ${this.address} dev ${device} onlink`,
     );
+  }
+
+  /** Gives the interface of `plugIn` an IPv6 address too, and returns it. Drops and delays concern only IPv4. */
+  addIpv6(namespace: Namespace, device: string, ip: string): string {
+    const [, , fleet, host] = ip.split(".");
+    const [network, link] = [`fd78:${fleet}::`, linkOf(ip)];
+    this.run(["sh", "-e"], ["echo 1 > /proc/sys/net/ipv6/conf/all/forwarding"]);
+    this.ip(`address add ${GATEWAY_V6}/64 dev ${link} nodad`, `route add ${network}${host} dev ${link}`);
+    namespace.ip(
+      `address add ${network}${host} dev ${device} nodad`,
+      `route add ${network}/64 via ${GATEWAY_V6} dev ${device}`,
+    );
+    return network + host;
   }
 
   unplug(ip: string): void {

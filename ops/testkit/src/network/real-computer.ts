@@ -61,6 +61,13 @@ export class RealComputer implements Computer {
     this.#namespace.remove();
   }
 
+  /** Returns the address, which lasts until the host loses power. */
+  addIpv6(isOnly: boolean): string {
+    const ip = this.#hub.addIpv6(this.#namespace, DEVICE, this.ip);
+    if (isOnly) this.#namespace.ip(`address delete ${this.ip}/32 dev ${DEVICE}`);
+    return ip;
+  }
+
   async setClock(aheadMs: number): Promise<void> {
     this.#clock.set(aheadMs);
     await this.#clock.untilSeen();

@@ -55,6 +55,9 @@ export class RealNetwork implements FleetNetwork {
   readonly #hub: Hub;
   readonly #delays: DelayLines;
   readonly #computers = new Map<string, RealComputer>();
+  readonly #operator = new Namespace(`/proc/${process.pid}/ns/net`);
+  readonly #operatorsDevice: string;
+  #hasIpv6 = false;
   /** The rules of each fault. */
   readonly #drops = new Set<readonly string[]>();
 
@@ -68,7 +71,8 @@ export class RealNetwork implements FleetNetwork {
     this.#delays = new DelayLines(this.#hub, dir);
     this.nameServer = new NameServer(this.#hub, dir);
     this.operatorIp = `${this.#hub.subnet}.${HOSTS_MAX + 1}`;
-    this.#hub.plugIn(new Namespace(`/proc/${process.pid}/ns/net`), `fleet-${fleets}`, this.operatorIp);
+    this.#operatorsDevice = `fleet-${fleets}`;
+    this.#hub.plugIn(this.#operator, this.#operatorsDevice, this.operatorIp);
   }
 
   addComputer(name: string, dir: string): Computer {
@@ -101,6 +105,12 @@ export class RealNetwork implements FleetNetwork {
 
   limit(ip: string, bitsPerSecond: number): void {
     must(this.#computers.get(ip), `a host at ${ip}`).limit(bitsPerSecond);
+  }
+
+  addIpv6(ip: string, isOnly: boolean): string {
+    if (!this.#hasIpv6) this.#hub.addIpv6(this.#operator, this.#operatorsDevice, this.operatorIp);
+    this.#hasIpv6 = true;
+    return must(this.#computers.get(ip), `a host at ${ip}`).addIpv6(isOnly);
   }
 
   async heal(): Promise<void> {

@@ -9,14 +9,16 @@ import { FIRST_HOSTS, followFirstSteps } from "../testing/first-steps.js";
 import { WITHIN_MS } from "../testing/replicas.js";
 
 const PROGRAMS = ["haproxy", "curl"];
+/** A test packs Patina and runs twenty commands, which takes minutes on busy cores. */
+const SLOW = { timeout: 400_000 };
 
-test("on hosts with only IPv6", needsBareHosts(...PROGRAMS), async () => {
+test("on hosts with only IPv6", { ...needsBareHosts(...PROGRAMS), ...SLOW }, async () => {
   const site = await AsPrinted.start(FIRST_HOSTS, (fleet, host) => [fleet.addIpv6(host, "only")]);
   await followFirstSteps(site);
   expect(await outputOf(site.fleet.host("iad-1").run(["ip", "-4", "address", "show", "eth0"]))).toBe("");
 });
 
-test("with Debian's line for each host's own name", needsBareHosts(...PROGRAMS), async () => {
+test("with Debian's line for each host's own name", { ...needsBareHosts(...PROGRAMS), ...SLOW }, async () => {
   const site = await AsPrinted.start(FIRST_HOSTS);
   for (const { dir, ip, name } of site.fleet.hosts()) {
     const names = readFileSync(join(dir, "hosts"), "utf8");
@@ -26,40 +28,48 @@ test("with Debian's line for each host's own name", needsBareHosts(...PROGRAMS),
   expect(site.fleet.host("fra-1").log()).toContain("fra-1.internal is 127.0.1.1 here");
 });
 
-test("with S3 behind a proxy, and a company's authority", needsBareHosts(...PROGRAMS, ...CEPH_PROGRAMS), async () => {
-  const site = await AsPrinted.start(FIRST_HOSTS);
-  const { dir, operatorIp } = site.fleet;
-  // npm installs the SDK beside the package.
-  symlinkSync(join(CHECKOUT, "node_modules/@aws-sdk"), join(site.installed, "node_modules/@aws-sdk"));
-  const ceph = await startCephServer(); // On the operator's loopback, which no host reaches.
-  onTestFinished(ceph.stop, WITHIN_MS);
-  const company = await startCompanyNetwork(ceph.endpoint, operatorIp);
-  onTestFinished(company.stop);
-  mkdirSync(join(dir, "etc/ssl/certs"), { recursive: true });
-  writeFileSync(join(dir, "etc/ssl/certs/company.pem"), company.authority);
-  for (const { etc, cluster } of site.fleet.hosts())
-    writeFileSync(join(etc, `${cluster}.env`), `HTTPS_PROXY=${company.proxy}\n`);
-  const own = { HTTPS_PROXY: company.proxy, NODE_EXTRA_CA_CERTS: join(dir, "etc/ssl/certs/company.pem") };
-  Object.assign(site.env, own);
+test(
+  "with S3 behind a proxy, and a company's authority",
+  { ...needsBareHosts(...PROGRAMS, ...CEPH_PROGRAMS), ...SLOW },
+  async () => {
+    const site = await AsPrinted.start(FIRST_HOSTS);
+    const { dir, operatorIp } = site.fleet;
+    // npm installs the SDK beside the package.
+    symlinkSync(join(CHECKOUT, "node_modules/@aws-sdk"), join(site.installed, "node_modules/@aws-sdk"));
+    const ceph = await startCephServer(); // On the operator's loopback, which no host reaches.
+    onTestFinished(ceph.stop, WITHIN_MS);
+    const company = await startCompanyNetwork(ceph.endpoint, operatorIp);
+    onTestFinished(company.stop);
+    mkdirSync(join(dir, "etc/ssl/certs"), { recursive: true });
+    writeFileSync(join(dir, "etc/ssl/certs/company.pem"), company.authority);
+    for (const { etc, cluster } of site.fleet.hosts())
+      writeFileSync(join(etc, `${cluster}.env`), `HTTPS_PROXY=${company.proxy}\n`);
+    const own = { HTTPS_PROXY: company.proxy, NODE_EXTRA_CA_CERTS: join(dir, "etc/ssl/certs/company.pem") };
+    Object.assign(site.env, own);
 
-  await followFirstSteps(site, await ceph.newStoreUrl({ endpoint: company.endpoint }));
-  expect([...company.callers]).toEqual(expect.arrayContaining(site.fleet.hosts().map(({ ip }) => ip)));
-});
+    await followFirstSteps(site, await ceph.newStoreUrl({ endpoint: company.endpoint }));
+    expect([...company.callers]).toEqual(expect.arrayContaining(site.fleet.hosts().map(({ ip }) => ip)));
+  },
+);
 
-test("members of one family each join a host with both, all by name", needsBareHosts("curl"), async () => {
-  const site = await AsPrinted.start({ iad: 2, fra: 2 }, (fleet, host) => {
-    if (host.name === "iad-2") return [fleet.addIpv6(host, "only")];
-    return host.name === "fra-2" ? [host.ip] : [host.ip, fleet.addIpv6(host, "too")];
-  });
-  await site.patina("fleet", "init", "--region", "iad", "--region", "fra", "--checkpoints", STORE);
-  for (const { name, cluster } of site.fleet.hosts())
-    await site.deliver(await site.patina("fleet", "add", name, "--region", cluster, "--address", `${name}.internal`));
-  for (const host of site.fleet.hosts()) {
-    let members = "";
-    const knowsBoth = async (): Promise<boolean> => {
-      members = (await host.run(["curl", "-s", "--unix-socket", host.socket, "http://localhost/v1/members"])).stdout;
-      return members.match(/"alive"/g)?.length === 2;
-    };
-    await until(() => `${host.name} hears its peer: ${members}`, knowsBoth, WITHIN_MS);
-  }
-});
+test(
+  "members of one family each join a host with both, all by name",
+  { ...needsBareHosts("curl"), ...SLOW },
+  async () => {
+    const site = await AsPrinted.start({ iad: 2, fra: 2 }, (fleet, host) => {
+      if (host.name === "iad-2") return [fleet.addIpv6(host, "only")];
+      return host.name === "fra-2" ? [host.ip] : [host.ip, fleet.addIpv6(host, "too")];
+    });
+    await site.patina("fleet", "init", "--region", "iad", "--region", "fra", "--checkpoints", STORE);
+    for (const { name, cluster } of site.fleet.hosts())
+      await site.deliver(await site.patina("fleet", "add", name, "--region", cluster, "--address", `${name}.internal`));
+    for (const host of site.fleet.hosts()) {
+      let members = "";
+      const knowsBoth = async (): Promise<boolean> => {
+        members = (await host.run(["curl", "-s", "--unix-socket", host.socket, "http://localhost/v1/members"])).stdout;
+        return members.match(/"alive"/g)?.length === 2;
+      };
+      await until(() => `${host.name} hears its peer: ${members}`, knowsBoth, WITHIN_MS);
+    }
+  },
+);

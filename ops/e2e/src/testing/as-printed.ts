@@ -1,7 +1,9 @@
 /** Gives blank hosts of a fleet on the real network the manual's names and paths, so that its commands and examples run unchanged. */
+import { lookup } from "node:dns/promises";
 import { appendFileSync, cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { needs, type SkipOptions } from "@patina/base/testing";
+import { formatAddress } from "@patina/endpoints";
 import {
   CHECKOUT,
   type CommandLine,
@@ -111,7 +113,9 @@ export class AsPrinted {
 
   /** Waits until it is ready. */
   async startAgent(host: Host, command: CommandLine): Promise<void> {
-    await startOverHttp(host, command, `http://${host.name}.internal:8080`);
+    // Each fleet has the same names, so a request by name could take a dead connection to an earlier one.
+    const { address } = await lookup(`${host.name}.internal`);
+    await startOverHttp(host, command, `http://${formatAddress(address, 8080)}`);
   }
 
   /** The manual's function of this name. Without systemd, the first `join` on a host stays in the foreground as its agent. */

@@ -26,7 +26,7 @@ export class Datagrams {
     this.#names = names;
     this.#events = events;
     this.#sealer = sealer;
-    socket.on("message", (bytes, from) => this.#receive(nameOf(from), bytes));
+    socket.on("message", (bytes, from) => this.#receive(from, bytes));
     // A send to a closed port is reported here. Membership detects the dead peer by its silence.
     socket.on("error", () => undefined);
   }
@@ -84,10 +84,11 @@ export class Datagrams {
     await new Promise<void>((resolve) => this.#socket.close(resolve));
   }
 
-  #receive(from: string, packet: Uint8Array): void {
+  #receive(from: RemoteInfo, packet: Uint8Array): void {
     const opened = this.#sealer?.open(packet, systemNow().wallMs) ?? { bytes: packet };
-    if ("refused" in opened) this.#events.onRefused(from, opened.refused);
-    else this.#events.onDatagram(from, opened.bytes);
+    if ("refused" in opened) return this.#events.onRefused(nameOf(from), opened.refused);
+    this.#names.noteHeard(from.address);
+    this.#events.onDatagram(nameOf(from), opened.bytes);
   }
 }
 

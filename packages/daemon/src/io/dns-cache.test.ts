@@ -3,7 +3,7 @@ import { beforeEach, expect, test } from "vitest";
 import { DnsCache, type Family } from "./dns-cache.js";
 
 let nowMs: number;
-let asked: { host: string; answer: (address: string | undefined) => void }[];
+let asked: { host: string; answer: (...addresses: string[]) => void }[];
 let names: DnsCache;
 
 beforeEach(() => {
@@ -11,8 +11,8 @@ beforeEach(() => {
   names = namesOf(4);
 });
 
-function namesOf(family: 4 | 6): DnsCache {
-  const lookup = (host: string, _: Family, answer: (address: string | undefined) => void): void =>
+function namesOf(family: Family): DnsCache {
+  const lookup = (host: string, _: Family, answer: (...addresses: string[]) => void): void =>
     void asked.push({ host, answer });
   return new DnsCache({ family, monotonicMs: () => nowMs, lookup });
 }
@@ -36,7 +36,7 @@ test("a name is looked up again in the background, and keeps its address when th
   asked[0]?.answer("10.0.0.1");
   nowMs = 60_000;
   expect([used("a"), asked.length]).toEqual([["10.0.0.1"], 2]);
-  asked[1]?.answer(undefined);
+  asked[1]?.answer();
   expect([used("a"), asked.length]).toEqual([["10.0.0.1"], 2]);
   nowMs = 120_000;
   used("a");
@@ -46,7 +46,7 @@ test("a name is looked up again in the background, and keeps its address when th
 
 test("a failed name is soon looked up again, and the datagrams that waited for it are dropped", () => {
   const lost = used("a");
-  asked[0]?.answer(undefined);
+  asked[0]?.answer();
   expect([used("a"), asked.length]).toEqual([[], 1]);
   nowMs = 3000;
   const later = used("a");
@@ -68,4 +68,13 @@ test("addresses need no lookup, and an IPv6 socket reaches IPv4 addresses", () =
   expect([used("10.0.0.1"), asked.length]).toEqual([["10.0.0.1"], 0]);
   names = namesOf(6);
   expect([used("10.0.0.1"), used("::1"), asked.length]).toEqual([["::ffff:10.0.0.1"], ["::1"], 0]);
+});
+
+test("a name with both families gets datagrams at both, until one of them has sent", () => {
+  names = namesOf("both");
+  used("a");
+  asked[0]?.answer("10.0.0.1", "fd00::1");
+  expect(used("a")).toEqual(["::ffff:10.0.0.1", "fd00::1"]);
+  names.noteHeard("fd00::1");
+  expect(used("a")).toEqual(["fd00::1"]);
 });

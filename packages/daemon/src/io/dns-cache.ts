@@ -4,6 +4,8 @@
  *
  * The cache is bounded, and so are concurrent lookups, which share a small thread pool with file access, and datagrams that
  * wait for a first answer.
+ *
+ * A member whose name has both families may listen at only one. Its datagrams go to both, until it has sent from one of them.
  */
 import { type LookupOneOptions, V4MAPPED } from "node:dns";
 import { lookup as systemLookup } from "node:dns/promises";
@@ -13,8 +15,8 @@ import { sourceTowards } from "@patina/system";
 /** `both` is an IPv6 socket that listens at every address. */
 export type Family = 4 | 6 | "both";
 
-/** `done` gets undefined when there is no answer. */
-export type Lookup = (host: string, family: Family, done: (address: string | undefined) => void) => void;
+/** `done` gets at most one address of each family, and none when there is no answer. */
+export type Lookup = (host: string, family: Family, done: (...addresses: string[]) => void) => void;
 
 export interface DnsCacheOptions {
   /** The family of the sending socket. An IPv6 socket reaches IPv4 addresses as well. */
@@ -24,7 +26,7 @@ export interface DnsCacheOptions {
 }
 
 interface Known {
-  address: string | undefined;
+  addresses: readonly string[];
   askedMs: number;
   isAsked: boolean;
   readonly waiting: ((address: string) => void)[];
@@ -41,6 +43,8 @@ export class DnsCache {
   readonly #options: DnsCacheOptions;
   readonly #lookup: Lookup;
   readonly #known = new Map<string, Known>();
+  /** When a datagram last came from these addresses. */
+  readonly #heardMs = new Map<string, number>();
   #lookups = 0;
 
   constructor(options: DnsCacheOptions) {
@@ -48,15 +52,29 @@ export class DnsCache {
     this.#lookup = options.lookup ?? lookUp;
   }
 
-  /** Calls `use` with the address: at once if it is cached, after the lookup otherwise, and never if the lookup fails. */
+  /** Calls `use` with each address to send to: at once if it is cached, after the lookup otherwise, and never if the lookup fails. */
   resolve(host: string, use: (address: string) => void): void {
     if (isIP(host) !== 0) return use(this.#forSocket(host));
     const known = this.#entry(host);
     const ageMs = this.#options.monotonicMs() - known.askedMs;
-    const isDue = ageMs > (known.address === undefined ? RETRY_MS : FRESH_MS);
+    const isDue = ageMs > (known.addresses.length === 0 ? RETRY_MS : FRESH_MS);
     if (isDue && !known.isAsked && this.#lookups < LOOKUPS_MAX) this.#ask(host, known);
-    if (known.address !== undefined) use(known.address);
+    if (known.addresses.length > 0) for (const address of this.#chosen(known)) use(address);
     else if (known.isAsked && known.waiting.length < WAITING_MAX) known.waiting.push(use);
+  }
+
+  /** `address` is in the socket's form. */
+  noteHeard(address: string): void {
+    if (this.#options.family !== "both") return;
+    if (this.#heardMs.size >= NAMES_MAX && !this.#heardMs.has(address)) this.#heardMs.clear();
+    this.#heardMs.set(address, this.#options.monotonicMs());
+  }
+
+  #chosen({ addresses }: Known): readonly string[] {
+    if (addresses.length < 2) return addresses;
+    const sinceMs = this.#options.monotonicMs() - FRESH_MS;
+    const heard = addresses.find((address) => (this.#heardMs.get(address) ?? -Infinity) > sinceMs);
+    return heard === undefined ? addresses : [heard];
   }
 
   #forSocket(ip: string): string {
@@ -68,7 +86,7 @@ export class DnsCache {
     if (found !== undefined) return found;
     const [oldest] = this.#known.keys();
     if (this.#known.size >= NAMES_MAX && oldest !== undefined) this.#known.delete(oldest);
-    const known: Known = { address: undefined, askedMs: -Infinity, isAsked: false, waiting: [] };
+    const known: Known = { addresses: [], askedMs: -Infinity, isAsked: false, waiting: [] };
     this.#known.set(host, known);
     return known;
   }
@@ -76,33 +94,35 @@ export class DnsCache {
   #ask(host: string, known: Known): void {
     this.#lookups++;
     known.isAsked = true;
-    this.#lookup(host, this.#options.family, (address) => {
+    this.#lookup(host, this.#options.family, (...addresses) => {
       this.#lookups--;
       known.isAsked = false;
       known.askedMs = this.#options.monotonicMs();
-      if (address !== undefined) known.address = this.#forSocket(address);
+      if (addresses.length > 0) known.addresses = addresses.map((ip) => this.#forSocket(ip));
       const waiting = known.waiting.splice(0);
-      if (known.address !== undefined) for (const use of waiting) use(known.address);
+      for (const address of this.#chosen(known)) for (const use of waiting) use(address);
     });
   }
 }
 
 const lookUp: Lookup = (host, family, done) => {
-  void (async () => done(await addressFor(host, family)))();
+  void (async () => done(...(await addressesFor(host, family))))();
 };
 
-/** Undefined without an answer. Membership detects such a host by its silence. */
-async function addressFor(host: string, family: Family): Promise<string | undefined> {
+/** Empty without an answer. Membership detects such a host by its silence. */
+async function addressesFor(host: string, family: Family): Promise<string[]> {
   if (family !== "both") return firstAddress(host, { family, ...(family === 6 ? { hints: V4MAPPED } : {}) });
-  // IPv4 comes first, since a member with addresses of both families may listen only there. A datagram cannot try both, as a stream does.
+  const routed: string[] = [];
   // Each family has its own question, since /etc/hosts may answer with a name's first line alone.
-  for (const one of [4, 6]) {
-    const ip = await firstAddress(host, { family: one });
-    if (ip !== undefined && (await sourceTowards(ip)) !== undefined) return ip;
-  }
-  return undefined;
+  for (const one of [4, 6])
+    for (const ip of await firstAddress(host, { family: one }))
+      if ((await sourceTowards(ip)) !== undefined) routed.push(ip);
+  return routed;
 }
 
-async function firstAddress(host: string, options: LookupOneOptions): Promise<string | undefined> {
-  return (await systemLookup(host, options).catch(() => undefined))?.address;
+async function firstAddress(host: string, options: LookupOneOptions): Promise<string[]> {
+  return systemLookup(host, options).then(
+    ({ address }) => [address],
+    () => [],
+  );
 }

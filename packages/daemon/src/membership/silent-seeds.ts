@@ -15,8 +15,8 @@ export interface SilentSeedsOptions {
 export class SilentSeeds {
   readonly #options: SilentSeedsOptions;
   readonly #silent: Set<string>;
-  /** The addresses of the silent seeds. */
-  readonly #addresses = new Map<string, string>();
+  /** The addresses of the silent seeds. A name may have one of each family. */
+  readonly #addresses = new Map<string, readonly string[]>();
 
   constructor(options: SilentSeedsOptions) {
     this.#options = options;
@@ -31,8 +31,10 @@ export class SilentSeeds {
   look(): void {
     const { self, resolve, onOwn } = this.#options;
     for (const seed of this.#silent) {
+      const found: string[] = [];
       resolve(seed, (address) => {
-        this.#addresses.set(seed, address);
+        found.push(address);
+        this.#addresses.set(seed, found);
         resolve(self, (own) => {
           if (own !== address) return;
           this.#silent.delete(seed);
@@ -45,6 +47,6 @@ export class SilentSeeds {
   /** A member has sent a datagram from this address. */
   onHeard(from: string): void {
     if (this.#silent.size === 0) return;
-    for (const seed of this.#silent) if (this.#addresses.get(seed) === from) this.#silent.delete(seed);
+    for (const seed of this.#silent) if (this.#addresses.get(seed)?.includes(from)) this.#silent.delete(seed);
   }
 }

@@ -123,7 +123,11 @@ test("status says that it could not check a cluster that refuses its token", asy
     PATINA_FLEET: listed,
     PATINA_TOKEN: await fleet.token("iad", "read"),
   };
-  const { stdout } = await runCommand(process.execPath, [PATINA, "status"], env);
+  let stdout = "";
+  await until("the agents answer within the command's deadline", async () => {
+    ({ stdout } = await runCommand(process.execPath, [PATINA, "status"], env));
+    return !stdout.includes("does not answer");
+  });
   expect(stdout).toMatch(/^global +\d of \d +\? +\?\s*$/m);
   expect(stdout).toContain("global refuses this credential");
 });

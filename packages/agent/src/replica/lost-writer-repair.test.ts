@@ -41,6 +41,13 @@ test("one complete member is preferred, and is enough", () => {
   expect([next(config.lostAfterMs), merge(4, 5, 5)]).toEqual([idOf(4), "one"]);
 });
 
+test("a complete member is not enough if it lacks a version that arrived with the lost dependency during the repair", () => {
+  const { store, repair, merge } = incomplete([1, 2, 3, 4]);
+  store.apply([], [{ origin: originOf(3), versions: Ranges.of(1, 1) }], new Map([[LOST, 8]]));
+  repair.noteReadBack();
+  expect(merge(4, 5, 5)).toBeUndefined();
+});
+
 test("members that are incomplete, or lack a version held here, are enough only all together", () => {
   const { merge } = incomplete([1, 2, 3, 4]);
   expect([merge(1, 5, 8), merge(3, 4, 4), merge(4, 5, 8)]).toEqual([undefined, undefined, "all"]);

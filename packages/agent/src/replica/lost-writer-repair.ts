@@ -31,8 +31,8 @@ import type { Merged } from "./merge.js";
 
 interface Repair {
   readonly lost: Heads;
-  /** Our versions when the loss was noticed. */
-  readonly held: Holdings;
+  /** Our versions when the loss was noticed. Undefined once further ones may lack rows, until the next peer is chosen. */
+  held: Holdings | undefined;
   readonly merged: Set<NodeId>;
   /** No peer is read before this time. */
   nextMs: number;
@@ -73,6 +73,14 @@ export class LostWriterRepair {
     }
   }
 
+  /** Versions were applied that a peer had read back from its rows. They may lack rows as well, so a complete peer has to hold them. */
+  noteReadBack(): void {
+    const repair = this.#repair;
+    if (repair === undefined) return;
+    repair.held = undefined;
+    if (repair.from === "one") repair.from = undefined;
+  }
+
   /** The peer to merge now, if any. Members take turns, so that later ones find an earlier one complete. */
   nextPeer(peers: readonly NodeId[], { monotonicMs }: Now): NodeId | undefined {
     const lost = this.#lost();
@@ -103,7 +111,9 @@ export class LostWriterRepair {
       repair.from = "all";
     const complete = left.filter((peer) => this.#comparable.has(peer));
     const chosen = complete.length > 0 || monotonicMs < repair.anyPeerMs ? complete : left;
-    return chosen.length === 0 ? undefined : chosen[(rank + repair.turns++) % chosen.length];
+    if (chosen.length === 0) return undefined;
+    repair.held ??= appliedIn(this.#store);
+    return chosen[(rank + repair.turns++) % chosen.length];
   }
 
   onMerged({ peer, first: { holdings, dependencies }, unjoined }: Merged, now: Now): void {
@@ -125,7 +135,7 @@ export class LostWriterRepair {
     const isComplete = [...dependencies].every(([origin, head]) =>
       holdsUpTo(holdAlso(holdings.get(origin) ?? NO_HOLDING, this.#store.quarantinedIn(origin)), head),
     );
-    if (isComplete && !canHelp(repair.held, holdings)) repair.from = "one";
+    if (isComplete && !canHelp(repair.held ?? appliedIn(this.#store), holdings)) repair.from = "one";
   }
 
   /** The origins to give up, once enough peers are merged. */

@@ -135,6 +135,11 @@ export class MergePlanner {
     return this.#merge.begin(peer, "differing", now);
   }
 
+  /** See `LostWriterRepair.noteReadBack`. */
+  noteReadBack(): void {
+    this.#repair.noteReadBack();
+  }
+
   #endRepair(): ReplicaEffect[] {
     const result = this.#repair.takeResult();
     if (result === undefined) return [];

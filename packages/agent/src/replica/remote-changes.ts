@@ -145,11 +145,12 @@ export class RemoteChanges {
   }
 
   #apply(changes: readonly Change[], empties: readonly EmptyVersions[]): ReplicaEffect[] {
-    const { store, spread, reconciliation } = this.#shared;
+    const { store, spread, reconciliation, planner } = this.#shared;
     try {
       const { newDependencies } = reconciliation;
       const { rows, quarantined, forked, conflicts } = store.apply(changes, empties, newDependencies);
       reconciliation.clearNewDependencies();
+      if (empties.length > 0 || changes.some(({ chain }) => chain === undefined)) planner.noteReadBack();
       return [
         ...quarantined.map(({ change, reason }) => event({ kind: "quarantined", change, reason })),
         ...forked.map(({ origin, version }) => event({ kind: "forked", origin, version })),

@@ -18,8 +18,8 @@ export const PLANTED_VIEW = [
   {
     name: "view: an agent that is cut off keeps the followed apps",
     file: `${VIEW}/link/link.ts`,
-    from: "peer.unreached < primary.unreached &&",
-    to: "peer.unreached < 0 &&",
+    from: "peer.flaws < primary.flaws &&",
+    to: "peer.flaws < 0 &&",
     test: LINK,
   },
   {

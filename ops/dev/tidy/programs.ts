@@ -22,8 +22,8 @@ export const testsNeedTheirPrograms: Rule = (source) => {
   });
 };
 
-/** The programs named in calls of `needs`. */
+/** The programs named in calls of `needs` and `needsRealNetwork`. */
 export function programsNeededIn(text: string): string[] {
-  const calls = [...text.matchAll(/\bneeds\(([^()]*)\)/g)].map(([, names = ""]) => names);
+  const calls = [...text.matchAll(/\bneeds(?:RealNetwork)?\(([^()]*)\)/g)].map(([, names = ""]) => names);
   return calls.flatMap((names) => [...names.matchAll(/"([^"]+)"/g)].map(([, name = ""]) => name));
 }

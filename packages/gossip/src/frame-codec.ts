@@ -20,7 +20,8 @@ import {
   writeRanges,
 } from "@patina/base";
 import type { GossipConfig } from "./config.js";
-import type { Frame, Mark, OriginLink, OriginRanges, Report, SnapshotPiece, Start, UnknownFrame } from "./frame.js";
+import type { Frame, OriginLink, OriginRanges, Report, SnapshotPiece, Start, UnknownFrame } from "./frame.js";
+import { readMarkFrame, writeMarkFrame } from "./mark-codec.js";
 
 const KINDS = [
   "hello",
@@ -69,8 +70,6 @@ const NODES_MAX = 1024;
 const CURSOR_BYTES_MAX = 2 << 20;
 /** Databases of one node whose hash chains are reported to it. */
 export const LINKS_MAX = 16;
-/** Other members that one `mark` speaks of besides its sender, and its heads. So it fits into one packet on any path. */
-export const MARKS_MAX = 8;
 /** Far above the limit of a transaction. The store checks the content. */
 const CHANGE_BYTES_MAX = 16 << 20;
 
@@ -130,22 +129,16 @@ export function encodeFrame(frame: Frame): Uint8Array {
     case "repaired":
       return writer.u8(frame.isComplete ? 1 : 0).done();
     case "start":
-      return writer.varint(frame.boot).text(frame.address).done();
+      return writeStart(writer, frame).done();
     case "outlived":
-      return writer
-        .varint(frame.boot)
-        .text(frame.address)
-        .u8(frame.isThere ? 1 : 0)
-        .done();
+      return writeStart(writer, frame).u8(Number(frame.isThere)).done();
     case "reach-want":
       return writeNodes(writer, frame.nodes).done();
     case "reach":
       return writeNodes(writeNodes(writer, frame.reached), frame.unreached).done();
     case "mark-want":
-      return writeNodes(writer.varint(frame.stamp), frame.nodes).done();
     case "mark":
-      writeHeads(writeMarks(writer.varint(frame.stamp).u8(stateOf(frame)), frame.marks), frame.heads);
-      return writer.done();
+      return writeMarkFrame(writer, frame).done();
     default:
       return unreachable(frame);
   }
@@ -242,15 +235,8 @@ function readBody(kind: Frame["kind"] | undefined, reader: ByteReader, config: G
     case "reach":
       return { kind, reached: readNodes(reader), unreached: readNodes(reader) };
     case "mark-want":
-      return { kind, stamp: reader.varint(), nodes: readNodes(reader, MARKS_MAX) };
     case "mark":
-      return {
-        kind,
-        stamp: reader.varint(),
-        ...readState(reader),
-        marks: readMarks(reader),
-        heads: readHeads(reader, MARKS_MAX),
-      };
+      return readMarkFrame(kind, reader);
     case undefined:
       throw new MalformedError("unknown frame type");
     default:
@@ -283,6 +269,10 @@ function readLink(reader: ByteReader): OriginLink {
   return { origin, version, chain: reader.u64() };
 }
 
+function writeStart(writer: ByteWriter, { boot, address }: Start): ByteWriter {
+  return writer.varint(boot).text(address);
+}
+
 function readStart(reader: ByteReader): Start {
   return { boot: reader.varint(), address: reader.text(ADDRESS_BYTES_MAX) };
 }
@@ -293,39 +283,8 @@ function writeNodes(writer: ByteWriter, nodes: readonly NodeId[]): ByteWriter {
   return writer;
 }
 
-function readNodes(reader: ByteReader, max = NODES_MAX): NodeId[] {
-  return Array.from({ length: reader.count(max) }, () => reader.hex(NODE_ID_LENGTH));
-}
-
-const STALE = 1;
-const STUCK = 2;
-type CopyState = Pick<Extract<Frame, { kind: "mark" }>, "isStale" | "isStuck">;
-
-function stateOf({ isStale, isStuck }: CopyState): number {
-  return (isStale ? STALE : 0) | (isStuck ? STUCK : 0);
-}
-
-function readState(reader: ByteReader): CopyState {
-  const flags = reader.u8();
-  return { isStale: (flags & STALE) !== 0, isStuck: (flags & STUCK) !== 0 };
-}
-
-function writeMarks(writer: ByteWriter, marks: readonly Mark[]): ByteWriter {
-  writer.varint(marks.length);
-  for (const { origin, head, ageMs, isLate } of marks)
-    writer
-      .hex(origin)
-      .varint(head)
-      .varint(ageMs)
-      .u8(isLate ? 1 : 0);
-  return writer;
-}
-
-function readMarks(reader: ByteReader): Mark[] {
-  return Array.from({ length: reader.count(MARKS_MAX + 1) }, () => {
-    const mark = { origin: reader.hex(ORIGIN_ID_LENGTH), head: reader.varint(), ageMs: reader.varint() };
-    return reader.u8() === 1 ? { ...mark, isLate: true } : mark;
-  });
+function readNodes(reader: ByteReader): NodeId[] {
+  return Array.from({ length: reader.count(NODES_MAX) }, () => reader.hex(NODE_ID_LENGTH));
 }
 
 const REPLY = 1;

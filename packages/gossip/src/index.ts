@@ -10,7 +10,6 @@ export {
   frameKind,
   isSameCursor,
   LINKS_MAX,
-  MARKS_MAX,
   NO_CURSOR,
   NOT_COMPARABLE,
 } from "./frame-codec.js";
@@ -32,3 +31,4 @@ export {
 export { SeenCache } from "./seen-cache.js";
 export { Stability } from "./stability.js";
 export { type Relay, Topology } from "./topology.js";
+export { MARKS_MAX } from "./mark-codec.js";

@@ -9,8 +9,8 @@ import { everySeconds, type Stop, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import type { AgentDriver } from "../agent-driver.js";
 import type { DaemonConfig } from "../config/config.js";
-import { datagramFault, stalledFault } from "../readiness/lag.js";
-import { waysOf } from "../readiness/ways.js";
+import { datagramFault, stalledFault } from "./lag.js";
+import { waysOf } from "./ways.js";
 import type { SetupFault } from "./findings.js";
 import { SharedAddress } from "./shared-address.js";
 

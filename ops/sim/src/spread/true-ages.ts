@@ -25,7 +25,8 @@ export interface AgesFigures {
   readonly unhealed: number;
 }
 
-const NOTICED_WITHIN_MS = 4000;
+/** As the guarantees say. A round of eight questions may miss the far half, which costs a second in a large cluster. */
+const noticedWithinMs = (nodes: number): number => (nodes <= 9 ? 3000 : 5000);
 const LOOK_EVERY_MS = 500;
 const DECLARED_DEAD_MS = 8000;
 const HEALED_WITHIN_MS = 12_000;
@@ -52,7 +53,7 @@ export function playFault({ nodes, sick, drop, forMs }: AgesOptions): AgesFigure
     for (const index of all) {
       const { staleSinceMs = Infinity, late } = cluster.freshnessAt(index);
       const isHealthy = isMinority && !isSick(index);
-      const lacks = writes.filter(({ atMs, isAt }) => atMs < cluster.nowMs - NOTICED_WITHIN_MS && !isAt(index));
+      const lacks = writes.filter(({ atMs, isAt }) => atMs < cluster.nowMs - noticedWithinMs(nodes) && !isAt(index));
       const isTold = ({ writer, atMs }: (typeof writes)[number]): boolean =>
         Math.min(staleSinceMs, late.get(idOf(writer)) ?? Infinity) <= atMs;
       const isExempt = ({ writer }: (typeof writes)[number]): boolean =>

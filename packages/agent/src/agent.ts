@@ -181,7 +181,7 @@ export class Agent {
   handle(input: Input, now: Now): Effect[] {
     switch (input.kind) {
       case "start":
-        return [...this.#replicate(this.#replica.start(now)), ...this.#marks.start(now), ...this.#awaitPeers()];
+        return [...this.#marks.start(now), ...this.#replicate(this.#replica.start(now)), ...this.#awaitPeers()];
       case "member":
       case "forgotten":
       case "fitness":

@@ -374,11 +374,18 @@ export class AgentDriver {
 
   #beginChores(): void {
     const remember = (): void => this.#dataDir.rememberPeers(this.#agent.remember(systemNow()));
+    // A start behind a cut has to know whom it misses, so a new member is saved at once.
+    let saved = 0;
+    const rememberNew = (): void => {
+      if (this.members().length > saved) remember();
+      saved = this.members().length;
+    };
     const maintain = (): boolean => !this.store.refusesWrites && this.store.maintain(SWEEP_ENTRIES);
     const sweep = (): boolean => this.#inlet.isHeld || this.#orFail(maintain) !== false;
     this.#chores.push(
       everySeconds(1, () => this.#wakeForRound()),
       everySeconds(REMEMBER_PEERS_EVERY_SECONDS, remember),
+      everySeconds(1, rememberNew),
       startSweeping(sweep),
     );
   }

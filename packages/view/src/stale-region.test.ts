@@ -86,3 +86,10 @@ test("a slow link ages only its own region", async () => {
     expect(Math.max(ageOf(view, "web", "syd"), ageOf(view, "other"))).toBeLessThan(1000);
   }
 });
+
+test("a router stays with a current agent while the index names only a stale one", async () => {
+  makeStale(must(iad[1], "an agent"));
+  Object.assign(must(fleet.regions.get("iad"), "a region"), { apis: ["iad-2"] });
+  await fleet.clock.run(5000);
+  expect(worker.peek("web").placement.complete).toBe(true);
+});

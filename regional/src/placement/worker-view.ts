@@ -105,7 +105,7 @@ function feedOf({ daemon, detail, workers }: WorkerViewOptions, parts: RegionPar
         ...(daemon.hasSynced ? {} : { behind: true }),
         ...(workers.cutOffSinceMs === undefined ? {} : { unreached: 1 }),
         ...(daemon.freshness.staleSinceMs === undefined ? {} : { stale_ms: staleMsOf(daemon) }),
-        ...(daemon.freshness.late.size + daemon.freshness.stuck.length === 0 ? {} : { uneven: true }),
+        ...(daemon.freshness.isUneven ? { uneven: true } : {}),
       }),
       // An agent without a disk cannot catch up, and what it has is better than no answer.
       apps: () => (parts.hasSynced() || daemon.store.refusesWrites ? appNames(daemon, detail) : undefined),

@@ -51,7 +51,7 @@ test("a copy that cannot apply what another member holds is stale, although only
   writeFor(5, 3);
   expect(freshnessAt(1).staleSinceMs).toBeLessThanOrEqual(beganMs);
   writeFor(25, 3);
-  expect([freshnessAt(1).isStuck, freshnessAt(2)]).toEqual([true, { ...FRESH, stuck: [idOf(1)] }]);
+  expect([freshnessAt(1).isStuck, freshnessAt(2)]).toEqual([true, { ...FRESH, stuck: [idOf(1)], isUneven: true }]);
 });
 
 test("a copy stays stale after a cut until it has the changes that the first answers offer", () => {
@@ -73,6 +73,18 @@ test("two members without a stream between them are current through a third", ()
   net.closeCut();
   net.run(30_000);
   expect([freshnessAt(2), freshnessAt(3)]).toEqual([FRESH, FRESH]);
+});
+
+test("a copy that starts behind a cut is as old as its newest change", () => {
+  writeFor(1, 1);
+  const [{ store }, wroteMs] = [must(net.hosts.get(address(1)), "a host"), net.nowMs];
+  store.members = { ...store.members, voters: () => [1, 2, 3].map(idOf) };
+  net.remove(1);
+  [net.isCut, net.losesDatagram] = [() => true, () => true];
+  net.run(40_000);
+  net.add(1, store, undefined, { boot: 2 });
+  net.run(5000);
+  expect(freshnessAt(1).staleSinceMs).toBeLessThanOrEqual(wroteMs);
 });
 
 test("a process that stood still is stale until the others have answered", () => {

@@ -11,6 +11,7 @@
  */
 import { hlcToMs, type NodeId, type Now, originNode } from "@patina/base";
 import { encodeFrame, type Frame, type Mark, MARKS_MAX } from "@patina/gossip";
+import type { Member } from "@patina/membership";
 import type { AgentConfig } from "../config.js";
 import { isUp, type PeerSelection } from "../peer-selection.js";
 import type { StorePort } from "../ports.js";
@@ -46,7 +47,7 @@ export class Marks {
   /** The members that count, and those of them that this one keeps streams to, as of the last round. */
   #counted: readonly NodeId[] = [];
   #askable: ReadonlySet<NodeId> = new Set();
-  /** Stands in for the watermark of a member that has never proved one. */
+  /** A member that has proved nothing yet is taken to be current up to this time. */
   #floorMs = 0;
   #roundMs = 0;
   #copiedMs = -Infinity;
@@ -78,7 +79,9 @@ export class Marks {
     // A process that stood still has read nothing meanwhile, so its questions count from when they were due.
     const hasStoodStill = nowMs - dueMs >= LATE_AFTER * this.#everyMs;
     this.#count();
-    for (const watermark of this.#watermarks.values()) {
+    for (const [node, watermark] of this.#watermarks) {
+      this.#noteRefusal(node, watermark);
+      if (watermark.isStale) this.#doubted.add(node);
       watermark.advance(this.#parts.store.held, nowMs);
       if (hasStoodStill) watermark.progressMs = nowMs;
     }
@@ -95,7 +98,9 @@ export class Marks {
     const question = encodeFrame({ kind: "mark-want", stamp: Math.floor(nowMs), nodes: about });
     const sent = [...asked].flatMap((node) => this.#ask(node, question, nowMs, hasStoodStill ? dueMs : nowMs));
     const news = this.#judge(nowMs);
-    if (this.freshness.staleSinceMs === undefined) this.#floorMs = nowMs - (LATE_AFTER + 2) * this.#everyMs;
+    const hasProof = [...this.#watermarks.values()].some(({ currentAtMs }) => currentAtMs !== undefined);
+    if (this.freshness.staleSinceMs === undefined && (hasProof || this.#counted.length === 0))
+      this.#floorMs = nowMs - (LATE_AFTER + 2) * this.#everyMs;
     return [...sent, ...news, this.#wake()];
   }
 
@@ -125,7 +130,7 @@ export class Marks {
   ): Effect[] {
     const [nowMs, sender] = [now.monotonicMs, this.#watermarks.get(from)];
     if (stamp > nowMs || sender === undefined) return [];
-    sender.isStuck = isStuck;
+    [sender.isStale, sender.isStuck] = [isStale, isStuck];
     // A stamp has lost its fraction of a millisecond.
     const askedMs = stamp === Math.floor(this.#roundMs) ? this.#roundMs : stamp;
     for (const { origin, head, ageMs, isLate } of marks) {
@@ -184,7 +189,7 @@ export class Marks {
   }
 
   #watermarkOf(node: NodeId): Watermark {
-    const watermark = this.#watermarks.get(node) ?? new Watermark();
+    const watermark = this.#watermarks.get(node) ?? new Watermark(this.#floorMs);
     this.#watermarks.set(node, watermark);
     return watermark;
   }
@@ -206,7 +211,8 @@ export class Marks {
     }
     const weight = delivery.isRelayed ? (SAMPLE_MARGIN * peers.up().size) / Math.max(1, this.#askable.size) : 1;
     const stuck = [...this.#askable].filter((node) => this.#watermarks.get(node)?.isStuck === true);
-    const freshness = { ...verdictOf(late, { members: this.#counted.length + 1, weight }), stuck };
+    const isUneven = late.length > 0 || [...this.#askable].some((node) => this.#watermarks.get(node)?.isStale);
+    const freshness = { ...verdictOf(late, { members: this.#counted.length + 1, weight }), stuck, isUneven };
     if (!isNews(this.freshness, freshness)) return [];
     const before = this.freshness;
     this.freshness = freshness;
@@ -221,18 +227,29 @@ export class Marks {
     const fetchMs = this.freshness.staleSinceMs === undefined ? lateAfterMs - this.#everyMs : 0;
     return {
       node,
-      currentAtMs: watermark.currentAtMs ?? this.freshness.late.get(node) ?? this.#floorMs,
-      kind: this.#kindOf(node),
+      currentAtMs: watermark.currentAtMs ?? watermark.assumedMs,
+      kind: this.#kindOf(node, watermark),
       isOffered: nowMs - (watermark.offeredSinceMs ?? Infinity) >= fetchMs,
       isStalled: nowMs - progressMs >= this.#parts.config.stalledAfterMs * this.slowdown,
     };
   }
 
-  #kindOf(node: NodeId): LateMember["kind"] {
-    const { peers, streams } = this.#parts;
-    const member = peers.member(node) ?? peers.former().find(({ nodeId }) => nodeId === node);
-    if (member === undefined || (member.state !== "alive" && streams.hasRefused(member.address))) return "ended";
+  #kindOf(node: NodeId, { hasEnded }: Watermark): LateMember["kind"] {
+    const member = this.#memberOf(node);
+    if (member === undefined || (member.state !== "alive" && hasEnded === true)) return "ended";
     return this.#askable.has(node) && isUp(member) ? "asked" : "silent";
+  }
+
+  /** A process that ends closes its streams at once. Behind a firewall that rejects, they fall silent long before a dial is refused. */
+  #noteRefusal(node: NodeId, watermark: Watermark): void {
+    const address = watermark.openSinceMs === undefined ? undefined : this.#memberOf(node)?.address;
+    if (address === undefined || !this.#parts.streams.hasRefused(address)) watermark.hasEnded = undefined;
+    else watermark.hasEnded ??= watermark.currentAtMs === undefined || !this.freshness.late.has(node);
+  }
+
+  #memberOf(node: NodeId): Member | undefined {
+    const { peers } = this.#parts;
+    return peers.member(node) ?? peers.former().find(({ nodeId }) => nodeId === node);
   }
 
   #wake(): Effect {

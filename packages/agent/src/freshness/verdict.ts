@@ -13,16 +13,25 @@ export interface Freshness {
   readonly isStuck: boolean;
   /** Members that say so of themselves. */
   readonly stuck: readonly NodeId[];
+  /** Some member is late here, or says that it is stale. */
+  readonly isUneven: boolean;
 }
 
-export const FRESH: Freshness = { staleSinceMs: undefined, late: new Map(), stalled: [], isStuck: false, stuck: [] };
+export const FRESH: Freshness = {
+  staleSinceMs: undefined,
+  late: new Map(),
+  stalled: [],
+  isStuck: false,
+  stuck: [],
+  isUneven: false,
+};
 
 export interface LateMember {
   readonly node: NodeId;
   readonly currentAtMs: number;
   /**
    * `asked`: it runs, and was asked. `told`: it runs, and only others have streams to it. `silent`: it is dead or suspected.
-   * `ended`: it is not alive, and its host refuses connections or this agent has never heard of it.
+   * `ended`: it is not alive, and its process has ended or this agent has never heard of it.
    */
   readonly kind: "asked" | "told" | "silent" | "ended";
   /** Another member holds its missing versions. */
@@ -37,7 +46,10 @@ export interface Census {
   readonly weight: number;
 }
 
-export function verdictOf(all: readonly LateMember[], { members, weight }: Census): Omit<Freshness, "stuck"> {
+export function verdictOf(
+  all: readonly LateMember[],
+  { members, weight }: Census,
+): Omit<Freshness, "stuck" | "isUneven"> {
   const weightOf = (late: readonly LateMember[]): number =>
     late.reduce((sum, { kind }) => sum + (kind === "asked" ? weight : kind === "told" ? 0 : 1), 0);
   // Half of a region that is silent may be writing behind a cut. A process that has ended is not.
@@ -67,6 +79,7 @@ export function isNews(before: Freshness, after: Freshness): boolean {
     before.late.size !== after.late.size ||
     [...after.late].some(([node, atMs]) => hasMoved(before.late.get(node), atMs)) ||
     before.isStuck !== after.isStuck ||
+    before.isUneven !== after.isUneven ||
     before.stalled.join() !== after.stalled.join() ||
     before.stuck.join() !== after.stuck.join()
   );

@@ -29,11 +29,20 @@ export class Watermark {
   firstAskedMs: number | undefined;
   /** When the watermark last moved, or a missing version arrived. */
   progressMs = -Infinity;
-  /** The member has said that nothing arrives there. */
+  /** What the member has last said about its own copy. */
+  isStale = false;
   isStuck = false;
+  /** While its host refuses connections: whether that means that its process has ended. */
+  hasEnded: boolean | undefined;
+  /** Stands in for `currentAtMs` until the first proof. */
+  readonly assumedMs: number;
   #askedMs = -Infinity;
   #awaited: Awaited[] = [];
   #heldHead = 0;
+
+  constructor(assumedMs: number) {
+    this.assumedMs = assumedMs;
+  }
 
   /** Since when a third member has offered a version that is still missing here. */
   get offeredSinceMs(): number | undefined {

@@ -221,7 +221,7 @@ export class PeerStreams {
     const stream = this.#streams.get(id);
     this.#streams.delete(id);
     this.#reachable = undefined;
-    if (isRefused && stream?.address !== undefined) this.#noteRefusing(stream.address);
+    if (stream?.address !== undefined && !stream.isReady) this.#noteDialed(stream.address, isRefused);
     const node = stream?.node;
     if (node === undefined || stream?.direction !== "out") return { effects: [], node };
     if (this.#dialed.get(node) === id) this.#dialed.delete(node);
@@ -262,7 +262,7 @@ export class PeerStreams {
     return (this.#streamTo(node)?.protocol ?? 0) >= MARKS_FROM;
   }
 
-  /** Whether the host at this address has said that no agent listens, and none has greeted from there since. */
+  /** Whether the host at this address has answered the last dial by saying that no agent listens. */
   hasRefused(address: string): boolean {
     return this.#refusing.has(address);
   }
@@ -335,7 +335,8 @@ export class PeerStreams {
     return [...this.#dialed.values()].flatMap((id) => this.#streams.get(id) ?? []).filter(({ isReady }) => !isReady);
   }
 
-  #noteRefusing(address: string): void {
+  #noteDialed(address: string, isRefused: boolean): void {
+    if (!isRefused) return void this.#refusing.delete(address);
     const [oldest = ""] = this.#refusing.add(address);
     if (this.#refusing.size > REFUSING_MAX) this.#refusing.delete(oldest);
   }

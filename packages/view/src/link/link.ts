@@ -239,7 +239,7 @@ export class Link<Part> {
   }
 
   /**
-   * An agent that its cluster no longer names may be cut off from it. One that says so stays until a better one answers: the halves
+   * An agent that its cluster no longer names may be cut off from it. In a region it stays until a better one answers: the halves
    * of a region name their own agents in turn, and the lists would swing between them.
    */
   #leaveUnlisted(): void {
@@ -253,7 +253,9 @@ export class Link<Part> {
 
   #candidates(): readonly string[] {
     const [listed, primary] = [this.#options.agents(), this.#primary];
-    return primary?.isStale === true && !listed.includes(primary.api) ? [primary.api, ...listed] : listed;
+    if (primary === undefined || this.#contact === undefined) return listed;
+    primary.isUnlisted = !listed.includes(primary.api);
+    return primary.isUnlisted ? [primary.api, ...listed] : listed;
   }
 
   #inOrder(): Peer<Part>[] {
@@ -359,6 +361,7 @@ export class Link<Part> {
 
   #turnTo(peer: Peer<Part>): void {
     const left = this.#primary;
+    peer.isUnlisted = false;
     if (peer === this.#former) this.#former = undefined;
     this.#setPrimary(peer);
     // The end of an earlier loading would pass for that of the next one, if the link came back to this agent.

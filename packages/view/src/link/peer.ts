@@ -31,6 +31,8 @@ export class Peer<Part> {
   unreached = 0;
   isStale = false;
   isUneven = false;
+  /** Its cluster no longer names it. */
+  isUnlisted = false;
   /** Since when it has had `flaws`. */
   flawedSinceMs = Infinity;
 
@@ -42,9 +44,9 @@ export class Peer<Part> {
     return this.#channel !== undefined;
   }
 
-  /** Of two agents that answer, a link prefers the one with fewer. */
+  /** Of two agents that answer, a link prefers the one with fewer. Being unlisted decides only between agents without another flaw. */
   get flaws(): number {
-    return this.unreached + Number(this.isStale);
+    return this.unreached + Number(this.isStale) || Number(this.isUnlisted) / 2;
   }
 
   /** How long its oldest open question has waited. */

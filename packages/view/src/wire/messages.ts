@@ -66,7 +66,7 @@ export interface AgentStatus {
   readonly unreached?: number;
   /** From a worker whose copy as a whole may lack changes: it has all that are older than this. */
   readonly stale_ms?: number;
-  /** From a worker: some running member is late there, and that may be the one that publishes the region's apps. */
+  /** From a worker: some member is late there, or stale, and that may be the one that publishes the region's apps. */
   readonly uneven?: true;
   /** How old the oldest change is that it has not sent yet, apart from those of `late` apps. */
   readonly lag_ms: number;

@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Fleet, FLAWLESS, needsRealNetwork, Observer, outputOf, S3_PROGRAMS, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { findingsOf } from "../testing/disks.js";
 import { expectOwnClock } from "../testing/clocks.js";
 
 describe("a fleet on the real network", needsRealNetwork(), () => {
@@ -35,9 +36,8 @@ describe("a fleet on the real network", needsRealNetwork(), () => {
     expect(() => writeFileSync(join(full.disk, "more"), Buffer.alloc(1 << 20))).toThrow("ENOSPC");
     await until("its agent cannot write", async () => {
       await fleet.machines.spread("more", 500, [other]);
-      return full.failures.length > 0;
+      return (await findingsOf(full)).includes("this agent refuses writes");
     });
-    expect(full.failures[0]).toMatch(/full|space/);
     full.freeDisk();
     await full.loseDisk();
     await full.start();

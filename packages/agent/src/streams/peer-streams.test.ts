@@ -310,6 +310,11 @@ describe("a member that has many others to dial", () => {
     expect(dialedIn([...streams.redial(second), ...streams.redialAll()])).toEqual([]);
   });
 
+  test("calls further members when the first ones have hung for two rounds", () => {
+    connectAll();
+    expect([dialedIn(streams.onRound()), dialedIn(streams.onRound())]).toEqual([[], [early, middle, late]]);
+  });
+
   test("dials members without any stream first, and no member that is gone", () => {
     connectAll();
     streams.onOpened("in-1", "in");
@@ -318,4 +323,11 @@ describe("a member that has many others to dial", () => {
     const ended = ["out-1", "out-2", "out-3"].map((id) => dialedIn(streams.onClosed(id).effects));
     expect(ended).toEqual([[late], [early], []]);
   });
+});
+
+test("a refusal counts only until a dial ends in another way", () => {
+  streams.onClosed(dial(PEER), true);
+  expect(streams.hasRefused("b:1")).toBe(true);
+  streams.onClosed(dial(PEER), false);
+  expect(streams.hasRefused("b:1")).toBe(false);
 });

@@ -34,6 +34,7 @@ test("each member of a large cluster learns what all members hold, though most h
 
 test("with few tombstones, the members of a large cluster learn it within the life of a tombstone", () => {
   const options = { nodes: 70, deadShare: 0, stallProbability: 0, seed: 4 };
-  const config: AgentConfig = { ...defaultAgentConfig, tombstoneTtlMs: 1_800_000 };
+  // Marks play no part here, and half an hour of them would take most of the time.
+  const config: AgentConfig = { ...defaultAgentConfig, tombstoneTtlMs: 1_800_000, markEveryMs: 60_000 };
   expect(new LargeCluster(options, config).stableAfter(config.tombstoneTtlMs, false)).toBe(options.nodes);
 }, 300_000);

@@ -22,11 +22,10 @@ export class LateWorkers {
     // The age of a stale copy covers all apps, and reading most of them again would only add to the load.
     if (freshness.staleSinceMs !== undefined || freshness.late.size + this.#late.size === 0) return [];
     // A dead worker's machines are hidden, so its silence ages no list.
-    const dead = new Set(this.#daemon.members().flatMap(({ nodeId, state }) => (state === "dead" ? nodeId : [])));
-    const known = new Set(this.#daemon.members().map(({ nodeId }) => nodeId));
+    const present = new Set(this.#daemon.members().flatMap(({ nodeId, state }) => (state === "dead" ? [] : nodeId)));
     const [before, late] = [this.#late, new Map<string, number>()];
     for (const [node, atMs] of freshness.late) {
-      const worker = known.has(node) && !dead.has(node) ? store.workers.all().get(node) : undefined;
+      const worker = present.has(node) ? store.workers.all().get(node) : undefined;
       if (worker !== undefined) late.set(worker, Math.min(atMs, late.get(worker) ?? Infinity));
     }
     this.#late = late;

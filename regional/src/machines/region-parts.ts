@@ -92,7 +92,7 @@ export class RegionParts {
   /** More than 0 while the agent has not caught up with its region, or with a worker of these machines. */
   ageMsOf(machines: readonly MachineRow[]): number {
     const { daemon } = this.#inputs;
-    this.hasSynced();
+    this.hasSynced(); // The first call begins the regular looks, which find the late workers.
     return Math.max(ageMsOf(daemon), this.#late.ageMsOf(machines, workerColumns(daemon.store)));
   }
 

@@ -9,7 +9,7 @@
  *
  * Decision 62 has the reasons.
  */
-import { hlcToMs, type NodeId, type Now, originNode } from "@patina/base";
+import { hlcToMs, type NodeId, type Now, type OriginId, originNode } from "@patina/base";
 import { encodeFrame, type Frame, type Mark, MARKS_MAX } from "@patina/gossip";
 import type { Member } from "@patina/membership";
 import type { AgentConfig } from "../config.js";
@@ -89,8 +89,11 @@ export class Marks {
     // One new silence may be the first sign of a cut, so all members are asked at once.
     const isAlarmed = open.some((node) => this.#watermarks.get(node)?.firstAskedMs === this.#roundMs);
     const asked = new Set([...open, ...(isAlarmed || hasStoodStill ? this.#askable : this.#nextInTurn())]);
-    for (const node of this.#counted)
-      if (this.#askable.has(node) ? this.#doubted.has(node) : !this.#parts.peers.up().has(node)) asked.add(node);
+    for (const node of this.#counted) {
+      const isDoubted = this.#askable.has(node) && this.#doubted.has(node);
+      // A member that is down gets no question, but owes a proof like any other.
+      if (isDoubted || !this.#parts.peers.up().has(node)) asked.add(node);
+    }
     this.#doubted.clear();
     this.#roundMs = nowMs;
     this.#heldMarks = [this.#parts.store.held.mark, this.#heldMarks[0]];
@@ -111,7 +114,7 @@ export class Marks {
     for (const node of nodes) if (this.#askable.has(node)) this.#doubted.add(node);
     // A stale copy would call healthy members late.
     const others = new Set([...nodes, ...(isStale ? [] : late.keys())]);
-    const marks: Mark[] = [{ origin: store.origin, head: store.held.get(store.origin)?.head ?? 0, ageMs: 0 }];
+    const marks: Mark[] = [{ origin: store.origin, head: this.#headOf(store.origin), ageMs: 0 }];
     for (const node of others) {
       const proven = this.#askable.has(node) ? this.#watermarks.get(node)?.proven : undefined;
       if (proven === undefined || node === from || marks.length > MARKS_MAX) continue;
@@ -119,7 +122,7 @@ export class Marks {
       marks.push(late.has(node) && !isStale ? { ...mark, isLate: true } : mark);
     }
     const advanced = store.held.changedSince(this.#heldMarks[1]).slice(0, MARKS_MAX);
-    const heads = new Map(advanced.map((origin) => [origin, store.held.get(origin)?.head ?? 0]));
+    const heads = new Map(advanced.map((origin) => [origin, this.#headOf(origin)]));
     return streams.send(from, "control", encodeFrame({ kind: "mark", stamp, isStale, isStuck, marks, heads }));
   }
 
@@ -139,14 +142,13 @@ export class Marks {
       const watermark = this.#watermarks.get(node);
       if (watermark?.openSinceMs === undefined) continue;
       // Behind a wrong MTU, a stale member could prove the idle ones of its side, and so make its writers an exempt minority.
-      if (isStale && node !== from && (this.#parts.store.held.get(origin)?.head ?? 0) >= head) continue;
+      if (isStale && node !== from && this.#headOf(origin) >= head) continue;
       watermark.announce({ origin, head, atMs }, node === from ? undefined : nowMs);
       watermark.advance(this.#parts.store.held, nowMs);
     }
     for (const [origin, head] of heads) {
       const node = originNode(origin);
-      if (this.#askable.has(node) && (this.#parts.store.held.get(origin)?.head ?? 0) < head)
-        this.#watermarkOf(node).noteDue(askedMs, nowMs);
+      if (this.#askable.has(node) && this.#headOf(origin) < head) this.#watermarkOf(node).noteDue(askedMs, nowMs);
     }
     // Only a round makes a member late. An answer may end that at once.
     const isAwaited = marks.some(({ origin }) => this.freshness.late.has(originNode(origin)));
@@ -156,6 +158,10 @@ export class Marks {
   /** A merge holds no version until it has ended, so its pieces show the progress. */
   noteCopied({ monotonicMs }: Now): void {
     this.#copiedMs = monotonicMs;
+  }
+
+  #headOf(origin: OriginId): number {
+    return this.#parts.store.held.get(origin)?.head ?? 0;
   }
 
   #count(): void {

@@ -17,6 +17,8 @@ const SHORT_PASSES_MAX = 4;
 const FEW_PAGES = 500;
 /** How long to wait for readers to finish, and for a writer that is not paused, since constant writes leave no gap. */
 const TURN_WAIT_MS = 200;
+const READER_PAUSE_MS = 10;
+const pause = new Int32Array(new SharedArrayBuffer(4));
 
 /**
  * Writes the log back without blocking anyone. When writes pause, SQLite then reuses the log's space from the start: such a
@@ -26,14 +28,25 @@ const TURN_WAIT_MS = 200;
 function writeBack(): WrittenBack {
   const { log: pages } = checkpoint("PASSIVE");
   const isLong = isTooLong() || pages * pageBytes > startOverBytes;
-  let [before, found, isRead] = [pages, pages, false];
+  let [before, found] = [pages, pages];
   // A short log starts over only after a pass during which nothing was written.
   for (let pass = 1; pass < (isLong ? PASSES_MAX : SHORT_PASSES_MAX) && found > (isLong ? FEW_PAGES : 0); pass++) {
-    const { log, checkpointed } = checkpoint("PASSIVE");
-    [before, found, isRead] = [log, log - before, checkpointed < log];
+    const { log } = checkpoint("PASSIVE");
+    [before, found] = [log, log - before];
   }
-  // While a reader still needs old pages, the log cannot start over, so blocking writers would be useless.
-  return { mustStartOver: isLong && !isRead && (found > 0 || isTooLong()) };
+  // A pass that found nothing proves no pause: a write may have been under way. And while a reader still needs old pages, the log
+  // cannot start over, so blocking writers would be useless.
+  return { mustStartOver: isLong && writeBackUpTo(before) };
+}
+
+/** False if a reader needs older pages for long. Each writer and each short query needs them for a moment. */
+function writeBackUpTo(pages: number): boolean {
+  for (let waitedMs = 0; waitedMs < TURN_WAIT_MS; waitedMs += READER_PAUSE_MS) {
+    const { log, checkpointed } = checkpoint("PASSIVE");
+    if (checkpointed >= Math.min(pages, log)) return true;
+    Atomics.wait(pause, 0, 0, READER_PAUSE_MS);
+  }
+  return false;
 }
 
 /** Writes back the last pages while writers are paused, so that the next write restarts the log. */

@@ -8,7 +8,7 @@ export type MaintenanceRequest =
 
 /** The result of writing the log back. */
 export interface WrittenBack {
-  /** Writes arrive so fast that writers must be paused for the log to start over. */
+  /** The log is long, so writers must be paused for it to start over. */
   readonly mustStartOver: boolean;
 }
 

@@ -65,8 +65,8 @@ export const PLANTED_CHECKPOINTS = [
   {
     name: "an upload reuses objects that are being deleted",
     file: `${CHECKPOINT}/taking/upload.ts`,
-    from: "if (unusable.has(key)) continue;",
-    to: "if (unusable.has('')) continue;",
+    from: "Math.floor(beganMs / GRACE_MS) * COPIES_A_DAY",
+    to: "Math.floor(beganMs / GRACE_MS) * 0",
     test: COLLECTION,
   },
   {

@@ -63,12 +63,11 @@ describe("taking a checkpoint", () => {
     expect((await verifyCheckpoint(objects, "iad", manifest.id, { data: true })).findings).toEqual([]);
   });
 
-  test("uploads a chunk again after its object was marked as damaged, which also repairs older checkpoints", async () => {
+  test("uploads a chunk again whose object is damaged, which also repairs older checkpoints", async () => {
     const at = (n: number) => sampleFacts({ takenAtMs: sampleFacts().takenAtMs + n * 60_000 });
     const manifest = await take();
     const key = await damage(manifest, 3, (bytes) => Buffer.from(bytes).fill(7, 100, 200));
-    const reusing = await take(at(1)); // The object is reused, since its size is right.
-    const found = await verifyCheckpoint(objects, "iad", reusing.id, { data: true });
+    const found = await verifyCheckpoint(objects, "iad", manifest.id, { data: true });
     expect(found).toMatchObject({ findings: [{ object: key, problem: "damaged" }], spared: [] });
     for (let time = 0; time < 2; time++) await markDamaged(objects, "iad", found.findings);
     expect(await objects.list("v1/iad/damaged/")).toHaveLength(1);
@@ -80,10 +79,8 @@ describe("taking a checkpoint", () => {
       findings: [],
       spared: [],
     });
-    for (const { id } of [manifest, reusing]) {
-      const report = await verifyCheckpoint(objects, "iad", id, { data: true });
-      expect(report).toMatchObject({ findings: [], spared: [{ object: key, problem: "damaged" }] });
-    }
+    const report = await verifyCheckpoint(objects, "iad", manifest.id, { data: true });
+    expect(report).toMatchObject({ findings: [], spared: [{ object: key, problem: "damaged" }] });
     await fetchContent(objects, manifest, join(scratch, "back"));
     expect((await readFile(join(scratch, "back"))).equals(await readFile(imagePath))).toBe(true);
     await objects.delete(key);

@@ -9,7 +9,7 @@ export function guardWrites(objects: ObjectStore, permit: () => Promise<void>): 
     delete: async (key) => permit().then(async () => objects.delete(key)),
     get: async (key) => objects.get(key),
     head: async (key) => objects.head(key),
-    list: async (prefix) => objects.list(prefix),
+    list: async (prefix, range) => objects.list(prefix, range),
     now: async () => objects.now(),
     contentName: (sha256) => objects.contentName(sha256),
   };

@@ -29,6 +29,7 @@ export {
 export { generationAfter, newestGeneration, type CurrentGeneration } from "./manifest/current-generation.js";
 export {
   finishedKey,
+  generationKey,
   type Level,
   LEVELS,
   manifestKey,
@@ -38,9 +39,15 @@ export {
   type Work,
 } from "./manifest/keys.js";
 export { type CheckpointLimits, DEFAULT_LIMITS } from "./limits.js";
-export { type CheckpointFacts, type Manifest, manifestHoldings, parseManifest } from "./manifest/manifest.js";
+export {
+  type CheckpointFacts,
+  chunkKeyOf,
+  type Manifest,
+  manifestHoldings,
+  parseManifest,
+} from "./manifest/manifest.js";
 export { MemoryObjectStore } from "./memory/memory-object-store.js";
-export type { ObjectFacts, ObjectStore, StoredObject } from "./object-store.js";
+export type { ListRange, ObjectFacts, ObjectStore, StoredObject } from "./object-store.js";
 export { openCheckpointStore, openObjectStore } from "./open-object-store.js";
 export { type Proof, readProofs, recordProof } from "./proof/proof.js";
 export { RETENTION_POLICIES, type RetentionName } from "./retention/policy.js";

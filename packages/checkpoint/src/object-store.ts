@@ -19,6 +19,14 @@ export interface StoredObject extends ObjectFacts {
   readonly key: string;
 }
 
+/** A part of a list, for callers whose cost must not grow with the store. */
+export interface ListRange {
+  /** Only keys that sort after this text. */
+  readonly after?: string;
+  /** Only so many, from the first on. */
+  readonly most?: number;
+}
+
 export interface ObjectStore {
   /** The URL that opens this store, for messages. Never contains credentials. */
   readonly url: string;
@@ -29,8 +37,8 @@ export interface ObjectStore {
   putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists">;
   get(key: string): Promise<Uint8Array | undefined>;
   head(key: string): Promise<ObjectFacts | undefined>;
-  /** All objects whose key starts with `prefix`, sorted by key. */
-  list(prefix: string): Promise<StoredObject[]>;
+  /** The objects whose key starts with `prefix`, sorted by key. */
+  list(prefix: string, range?: ListRange): Promise<StoredObject[]>;
   /** Succeeds if the object does not exist. */
   delete(key: string): Promise<void>;
   /**

@@ -4,7 +4,14 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { brotliDecompress } from "node:zlib";
 import { must, type Rng } from "@patina/base";
-import { DEFAULT_LIMITS, type Manifest, type ObjectStore, openObjectStore, UPLOAD_MS_MAX } from "@patina/checkpoint";
+import {
+  chunkKeyOf,
+  DEFAULT_LIMITS,
+  type Manifest,
+  type ObjectStore,
+  openObjectStore,
+  UPLOAD_MS_MAX,
+} from "@patina/checkpoint";
 import { startCephServer } from "@patina/checkpoint/testing";
 import { Database } from "@patina/sqlite";
 import { Fleet, type Host, outputOf, until } from "@patina/testkit";
@@ -105,10 +112,10 @@ async function downloadAndOpen(objects: ObjectStore, { content }: Manifest, path
   const file = openSync(path, "w");
   const queue = content.chunks.entries();
   const drain = async (): Promise<void> => {
-    for (const [n, { id, codec }] of queue) {
-      const stored = must(await objects.get(`v1/iad/img/${id.slice(0, 2)}/${id}`), "a chunk");
+    for (const [n, chunk] of queue) {
+      const stored = must(await objects.get(chunkKeyOf(objects, "iad", chunk)), "a chunk");
       const bytes =
-        codec === "brotli"
+        chunk.codec === "brotli"
           ? await promisify(brotliDecompress)(stored, { chunkSize: DEFAULT_LIMITS.chunkBytes })
           : stored;
       writeSync(file, bytes, 0, bytes.length, n * DEFAULT_LIMITS.chunkBytes);

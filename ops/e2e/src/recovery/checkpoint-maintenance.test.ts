@@ -100,14 +100,16 @@ test(
     const { id, content } = taken;
     const chunk = String(content.chunks[0]?.id);
     const store = join(fileURLToPath(fleet.checkpoints), "v1/iad");
-    const path = join(store, "img", chunk.slice(0, 2), chunk);
+    const path = join(store, "img", chunk.slice(0, 2), `${chunk}.${content.chunks[0]?.copy}`);
     writeFileSync(path, Buffer.from(readFileSync(path)).fill(0, 10, 50));
     const failed = await fleet.patina("checkpoint", "drill", id, "--region", "iad");
     expect(failed).toMatchObject({ status: 7, stderr: expect.stringContaining("checkpoint-damaged") as string });
     expect(existsSync(join(store, "v", id))).toBe(false);
     const metrics = await Promise.all(agents().map(async (agent) => agent.client.text("/metrics")));
     expect(metrics.join("")).toMatch(/^patina_checkpoint_failures_total\{work="drill"\} [1-9]/m);
-    expect(existsSync(join(store, "damaged", chunk.slice(0, 2), `${chunk}.json`))).toBe(true);
+    expect(existsSync(join(store, "damaged", chunk.slice(0, 2), `${chunk}.${content.chunks[0]?.copy}.json`))).toBe(
+      true,
+    );
     await patina(0, "checkpoint", "drill", (await created()).id, "--region", "iad");
     // The checkpoint has one chunk. The new base stored its content under another id.
     await patina(7, "checkpoint", "verify", id, "--region", "iad");

@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import { must } from "@patina/base";
 import { needs } from "@patina/base/testing";
 import {
+  chunkKeyOf,
   listCheckpoints,
   type Manifest,
   type ObjectStore,
@@ -237,8 +238,8 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
     // The next runbooks count the rows.
     onTestFinished(async () => void (await client.transact([NO_BALLAST])));
     const { id } = await client.request<{ id: string }>("/v1/checkpoints", { method: "POST" });
-    const damaged = must((await readManifest(objects, "fra", id)).content.chunks[1], "a second object").id;
-    const key = `v1/fra/img/${damaged.slice(0, 2)}/${damaged}`;
+    const second = must((await readManifest(objects, "fra", id)).content.chunks[1], "a second object");
+    const [damaged, key] = [second.id, chunkKeyOf(objects, "fra", second)];
     const bytes = must(await objects.get(key), key);
     await objects.delete(key);
     await objects.putIfAbsent(key, bytes.fill(0, 10, 50));

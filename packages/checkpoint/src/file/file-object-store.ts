@@ -11,7 +11,14 @@ import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { AppError, type ErrorCode, messageOf } from "@patina/base";
 import { isErrno, makeDirectory, syncPath, unlessAbsent } from "../restoring/durable-file.js";
-import { checkKey, checkPrefix, type ObjectFacts, type ObjectStore, type StoredObject } from "../object-store.js";
+import {
+  checkKey,
+  checkPrefix,
+  type ListRange,
+  type ObjectFacts,
+  type ObjectStore,
+  type StoredObject,
+} from "../object-store.js";
 
 const TMP = ".tmp";
 /** No write takes this long, so the process that began an older file has died. */
@@ -76,15 +83,18 @@ export class FileObjectStore implements ObjectStore {
     });
   }
 
-  async list(prefix: string): Promise<StoredObject[]> {
+  async list(prefix: string, { after = "", most = Infinity }: ListRange = {}): Promise<StoredObject[]> {
     checkPrefix(prefix);
     const folder = prefix.slice(0, prefix.lastIndexOf("/") + 1);
     return this.#named("list", prefix, async () => {
+      const keys = (await this.#keysUnder(folder)).filter((key) => key.startsWith(prefix) && key > after);
       const found: StoredObject[] = [];
-      for await (const object of this.#walk(folder)) {
-        if (object.key.startsWith(prefix)) found.push(object);
+      for (const key of keys.sort()) {
+        if (found.length >= most) break;
+        const file = await unlessAbsent(stat(join(this.#root, key)));
+        if (file !== undefined) found.push({ key, ...factsOf(file) });
       }
-      return found.sort((a, b) => (a.key < b.key ? -1 : 1));
+      return found;
     });
   }
 
@@ -126,15 +136,15 @@ export class FileObjectStore implements ObjectStore {
   }
 
   /** All files under a folder. `folder` is empty or ends in a slash. */
-  async *#walk(folder: string): AsyncGenerator<StoredObject> {
+  async #keysUnder(folder: string): Promise<string[]> {
     const entries = await unlessAbsent(readdir(join(this.#root, folder), { withFileTypes: true }));
+    const found: string[][] = [];
     for (const entry of entries ?? []) {
       if (entry.name.startsWith(".")) continue;
-      const key = folder + entry.name;
-      if (entry.isDirectory()) yield* this.#walk(`${key}/`);
-      const found = entry.isFile() ? await unlessAbsent(stat(join(this.#root, key))) : undefined;
-      if (found !== undefined) yield { key, ...factsOf(found) };
+      if (entry.isDirectory()) found.push(await this.#keysUnder(`${folder}${entry.name}/`));
+      else if (entry.isFile()) found.push([folder + entry.name]);
     }
+    return found.flat();
   }
 
   /** O_EXCL avoids collisions, because processes in different containers may have the same pid. */

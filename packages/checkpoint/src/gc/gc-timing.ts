@@ -6,7 +6,8 @@
  *     marked           any member may sweep          no new sweep starts   the list is deleted
  *
  * - An upload that began before the mark publishes its manifest within 12 h or not at all, so the sweep sees that manifest.
- * - An upload that began after the mark reads the trash list, and reuses no object on it (`upload.ts`).
+ * - An upload that began after the mark uses other names: names have the upload's day, and marked objects are a day old (`upload.ts`).
+ *   Agents of 0.2.0 and before read the trash lists instead, and reuse no object on them.
  * - A sweep stops after 12 h, so none is running any more when the list is deleted.
  */
 const HOUR_MS = 3_600_000;

@@ -62,7 +62,7 @@ class World {
       putIfAbsent: async (key, bytes) => (await told(`put ${key}`), bucket.putIfAbsent(key, bytes)),
       get: async (key) => (await told(`get ${key}`), bucket.get(key)),
       head: async (key) => (await told(`head ${key}`), bucket.head(key)),
-      list: async (prefix) => (await told(`list ${prefix}`), bucket.list(prefix)),
+      list: async (prefix, range) => (await told(`list ${prefix}`), bucket.list(prefix, range)),
       delete: async (key) => (await told(`delete ${key}`), bucket.delete(key)),
       now: async () => (await told("now"), bucket.now()),
     };
@@ -166,7 +166,7 @@ test("overdue bases are deleted a quarter per day, until only those of the polic
 
 test("the mark of a damaged object stays as long as the object", async () => {
   const { world, old } = await World.withOld();
-  const object = chunkKey("iad", String(old.content.chunks[0]?.id));
+  const object = chunkKey("iad", String(old.content.chunks[0]?.id), old.content.chunks[0]?.copy);
   await markDamaged(world.bucket, "iad", [{ object, problem: "damaged", expected: "it whole", got: "rubbish" }]);
   await world.prune();
   expect(await world.bucket.list(damagedPrefix("iad"))).toHaveLength(1);

@@ -6,7 +6,7 @@
  */
 import { AppError } from "@patina/base";
 import { canonicalBytes } from "../manifest/canonical-json.js";
-import { checkpointOfKey, pinKey, pinPrefix } from "../manifest/keys.js";
+import { checkpointOfKey, partsOfId, pinKey, pinPrefix } from "../manifest/keys.js";
 import type { ObjectStore } from "../object-store.js";
 import { GRACE_MS, PIN_FOR_MS } from "./gc-timing.js";
 import { readTrashLists } from "./trash-list.js";
@@ -64,9 +64,9 @@ async function putPin(objects: ObjectStore, cluster: string, id: string): Promis
 /** A pin set after a sweep began cannot stop that sweep. */
 async function refuseSwept(objects: ObjectStore, cluster: string, id: string): Promise<void> {
   const nowMs = await objects.now();
-  const isSwept = (await readTrashLists(objects, cluster)).some(
-    ({ manifests, markedAtMs }) => manifests.has(id) && nowMs - markedAtMs >= GRACE_MS - PIN_FOR_MS,
-  );
+  const isOld = (atMs: number): boolean => nowMs - atMs >= GRACE_MS - PIN_FOR_MS;
+  if (!isOld(partsOfId(id)?.takenAtMs ?? 0)) return; // No list that names it is old enough, and lists are large.
+  const isSwept = (await readTrashLists(objects, cluster)).some((it) => it.manifests.has(id) && isOld(it.markedAtMs));
   if (!isSwept) return;
   throw new AppError("checkpoint-unknown", `${id} of ${cluster} is being deleted from ${objects.url}`, {
     hint: "Restore another: `patina checkpoint list`.",

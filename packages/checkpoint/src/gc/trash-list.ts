@@ -2,10 +2,10 @@
  * Trash lists: the checkpoints and chunks that one run of garbage collection has marked. They are deleted a day later, unless
  * they are needed again by then.
  */
-import { messageOf } from "@patina/base";
 import { z } from "zod";
 import { canonicalBytes } from "../manifest/canonical-json.js";
-import { damaged, damageError } from "../manifest/damage.js";
+import { findingOf } from "../manifest/damage.js";
+import { jsonIn } from "../manifest/generation.js";
 import { trashKey, trashPrefix } from "../manifest/keys.js";
 import type { ObjectStore } from "../object-store.js";
 
@@ -41,22 +41,22 @@ export async function writeTrashList(
   await objects.putIfAbsent(trashKey(cluster, atMs, by), canonicalBytes(record));
 }
 
-/** All lists, oldest first. Throws `checkpoint-damaged` for an unreadable list. */
+/** All lists, oldest first. A damaged list counts as empty: it only permits deletions, and the next run marks its objects again. */
 export async function readTrashLists(objects: ObjectStore, cluster: string): Promise<TrashList[]> {
   const lists: TrashList[] = [];
   for (const { key, modifiedAtMs } of await objects.list(trashPrefix(cluster))) {
-    const bytes = await objects.get(key);
-    if (bytes === undefined) continue; // The list has expired and was deleted meanwhile. No sweep uses a list of that age.
-    const { manifests, objects: keys } = parse(key, bytes);
+    const { manifests = [], objects: keys = [] } = (await readList(objects, key)) ?? {};
     lists.push({ key, markedAtMs: modifiedAtMs, manifests: new Set(manifests), objects: new Set(keys) });
   }
   return lists;
 }
 
-function parse(key: string, bytes: Uint8Array): z.infer<typeof trashListSchema> {
+async function readList(objects: ObjectStore, key: string): Promise<Marked | undefined> {
   try {
-    return trashListSchema.parse(JSON.parse(Buffer.from(bytes).toString("utf8")));
-  } catch (error) {
-    throw damageError(damaged(key, "a trash list", messageOf(error)));
+    const bytes = await objects.get(key);
+    return bytes && trashListSchema.safeParse(jsonIn(bytes)).data;
+  } catch (thrown) {
+    findingOf(thrown, key);
+    return undefined;
   }
 }

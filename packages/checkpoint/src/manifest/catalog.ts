@@ -4,7 +4,15 @@ import { type CatalogEntry, findTips } from "./branches.js";
 import { newestAt } from "./future-dated.js";
 import { damageIn, damaged, missing, damageError } from "./damage.js";
 import { latestGeneration, recordedGeneration } from "./generation.js";
-import { isManifestId, manifestIdOf, manifestKey, manifestPrefix, OPENING, partsOfId } from "./keys.js";
+import {
+  beforeManifests,
+  isManifestId,
+  manifestIdOf,
+  manifestKey,
+  manifestPrefix,
+  OPENING,
+  partsOfId,
+} from "./keys.js";
 import { type Manifest, parseManifest } from "./manifest.js";
 import type { ObjectStore } from "../object-store.js";
 
@@ -15,9 +23,25 @@ const ZONE = /(Z|[+-]\d\d:?\d\d)$/i;
 /** No intact chain is longer, since a new delta of a longer level, or a new base, ends each one long before. */
 const CHAIN_MAX = 1000;
 
-/** Oldest first: by generation, then by time. */
-export async function listCheckpoints(objects: ObjectStore, cluster: string): Promise<CatalogEntry[]> {
-  const found = await objects.list(manifestPrefix(cluster));
+/** Where a list of checkpoints begins. It goes on through all later generations. */
+export interface Since {
+  readonly generation: number;
+  readonly takenAtMs?: number;
+}
+
+/**
+ * Oldest first: by generation, then by time. A busy region keeps some 30,000 checkpoints, so routine work names `since` or `most`.
+ */
+export async function listCheckpoints(
+  objects: ObjectStore,
+  cluster: string,
+  since?: Since,
+  most?: number,
+): Promise<CatalogEntry[]> {
+  const found = await objects.list(manifestPrefix(cluster), {
+    ...(since && { after: beforeManifests(cluster, since.generation, since.takenAtMs) }),
+    ...(most !== undefined && { most }),
+  });
   return found.flatMap(({ key, bytes }) => {
     const id = manifestIdOf(key);
     const parts = id === undefined ? undefined : partsOfId(id);

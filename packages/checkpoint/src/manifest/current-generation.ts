@@ -8,6 +8,9 @@ import { type GenerationRecord, latestGeneration, recordedGeneration } from "./g
 import { generationKey } from "./keys.js";
 import type { ObjectStore } from "../object-store.js";
 
+/** More than one, since a stranger's file may lie among the manifests. */
+const LOOKED_AT_MAX = 10;
+
 export interface CurrentGeneration {
   readonly generation: number;
   /** Undefined if the record is lost. The checkpoint that the generation began with is then unknown. */
@@ -19,8 +22,13 @@ export interface CurrentGeneration {
  * prevent opening the next generation.
  */
 export async function newestGeneration(objects: ObjectStore, cluster: string): Promise<number> {
-  const taken = (await listCheckpoints(objects, cluster)).at(-1)?.generation ?? 0;
-  return Math.max(taken, await recordedGeneration(objects, cluster));
+  return newestFrom(objects, cluster, await recordedGeneration(objects, cluster));
+}
+
+/** Keys are listed in rising order only, so this asks for the first checkpoints after one generation, until there are none. */
+async function newestFrom(objects: ObjectStore, cluster: string, known: number): Promise<number> {
+  const next = (await listCheckpoints(objects, cluster, { generation: known + 1 }, LOOKED_AT_MAX)).at(-1);
+  return next === undefined ? known : newestFrom(objects, cluster, next.generation);
 }
 
 /**
@@ -33,16 +41,14 @@ export async function generationAfter(
   known: number,
 ): Promise<CurrentGeneration | undefined> {
   const recorded = await recordedGeneration(objects, cluster);
-  const newest = (await listCheckpoints(objects, cluster)).at(-1);
-  const taken = newest?.generation ?? 0;
-  if (Math.max(recorded, taken) <= known) return undefined;
-  if (newest === undefined || taken < recorded) {
-    return { generation: recorded, opened: await latestGeneration(objects, cluster) };
-  }
-  const opened = taken === recorded ? await unlessDamaged(objects, cluster, recorded) : undefined;
+  const generation = await newestFrom(objects, cluster, Math.max(known, recorded));
+  if (generation <= known) return undefined;
+  const opened = generation === recorded ? await unlessDamaged(objects, cluster, recorded) : undefined;
+  if (opened !== undefined) return { generation, opened };
+  const newest = (await listCheckpoints(objects, cluster, { generation })).at(-1);
+  if (newest === undefined) return { generation: recorded, opened: await latestGeneration(objects, cluster) };
   // Names are not proof of anything, so the manifest is read and checked.
-  const { generation } = opened ?? (await readManifest(objects, cluster, newest.id));
-  return { generation, opened };
+  return { generation: (await readManifest(objects, cluster, newest.id)).generation, opened };
 }
 
 async function unlessDamaged(

@@ -4,8 +4,8 @@
  *     v1/<cluster>/m/<id>.json                     a manifest. A checkpoint exists once its manifest is published.
  *                                                  The id is g<generation>-<time>-<level>-<hash>, so that later ones sort last.
  *     v1/<cluster>/img/<first 2 of name>/<name>    a chunk of an image or a delta, named by its content (ObjectStore.contentName)
- *                                                  <name>.<copy>: another object of the same content, see `chunkKey`
- *     v1/<cluster>/damaged/<first 2 of name>/<name>.json   marks that chunk's object as damaged, so that it is not reused
+ *                                                  <name>.<copy>: one of several objects of that content, see `upload.ts`
+ *     v1/<cluster>/damaged/<first 2 of name>/<name>.json   marks that chunk's object as damaged, for agents of 0.2.0
  *     v1/<cluster>/claims/<generation>-<work>-<period>/<attempt>.json   which member does the work of a period
  *     v1/<cluster>/claims/probes/<random>.json     shows a command which store an agent uses; pruned like a claim
  *     v1/<cluster>/epochs/<10 digits>.json         the record that opened a generation
@@ -49,6 +49,11 @@ export function manifestKey(cluster: string, id: string): string {
   return `${manifestPrefix(cluster)}${id}.json`;
 }
 
+/** A text that sorts just before the keys of a generation's manifests, or of those taken from a time on. */
+export function beforeManifests(cluster: string, generation: number, sinceMs = 0): string {
+  return `${manifestPrefix(cluster)}g${String(generation).padStart(6, "0")}-${idTime(Math.max(0, Math.floor(sinceMs)))}`;
+}
+
 /** The checkpoint whose manifest has this key, or undefined for other keys. */
 export function manifestIdOf(key: string): string | undefined {
   const name = /\/m\/([^/]+)\.json$/.exec(key)?.[1];
@@ -81,7 +86,7 @@ export function chunkPrefix(cluster: string): string {
   return `${clusterPrefix(cluster)}img/`;
 }
 
-/** `copy` distinguishes objects of the same content. Earlier copies are damaged or being deleted. */
+/** `copy` distinguishes objects of the same content. */
 export function chunkKey(cluster: string, contentName: string, copy = 0): string {
   const name = copy === 0 ? contentName : `${contentName}.${copy}`;
   return `${chunkPrefix(cluster)}${contentName.slice(0, 2)}/${name}`;

@@ -1,5 +1,12 @@
 /** An object store in memory, for tests, simulations, and trying out a region. */
-import { checkKey, checkPrefix, type ObjectFacts, type ObjectStore, type StoredObject } from "../object-store.js";
+import {
+  checkKey,
+  checkPrefix,
+  type ListRange,
+  type ObjectFacts,
+  type ObjectStore,
+  type StoredObject,
+} from "../object-store.js";
 
 export class MemoryObjectStore implements ObjectStore {
   readonly url: string;
@@ -32,12 +39,13 @@ export class MemoryObjectStore implements ObjectStore {
     return found === undefined ? undefined : { bytes: found.bytes.length, modifiedAtMs: found.modifiedAtMs };
   }
 
-  async list(prefix: string): Promise<StoredObject[]> {
+  async list(prefix: string, { after = "", most }: ListRange = {}): Promise<StoredObject[]> {
     checkPrefix(prefix);
-    const found = [...this.#objects].filter(([key]) => key.startsWith(prefix));
+    const found = [...this.#objects].filter(([key]) => key.startsWith(prefix) && key > after);
     return found
       .map(([key, { bytes, modifiedAtMs }]) => ({ key, bytes: bytes.length, modifiedAtMs }))
-      .sort((a, b) => (a.key < b.key ? -1 : 1));
+      .sort((a, b) => (a.key < b.key ? -1 : 1))
+      .slice(0, most);
   }
 
   async delete(key: string): Promise<void> {

@@ -145,7 +145,7 @@ describe("a damaged checkpoint is refused by name and changes nothing", () => {
 
 describe("an interrupted restore", () => {
   test("continues with the chunks that it has already fetched", async () => {
-    const gone = chunkKey("iad", manifest.content.chunks[2]?.id ?? "");
+    const gone = chunkKey("iad", manifest.content.chunks[2]?.id ?? "", manifest.content.chunks[2]?.copy);
     const kept = await objects.get(gone);
     const asked: string[] = [];
     const failing = failingAt(objects, gone, asked);
@@ -245,7 +245,7 @@ async function restoreKilledAt(step: number): Promise<boolean> {
 }
 
 async function damageChunk(index: number, change: (stored: Uint8Array) => Uint8Array | undefined): Promise<string> {
-  const key = chunkKey("iad", manifest.content.chunks[index]?.id ?? "");
+  const key = chunkKey("iad", manifest.content.chunks[index]?.id ?? "", manifest.content.chunks[index]?.copy);
   const changed = change((await objects.get(key)) ?? new Uint8Array());
   await objects.delete(key);
   if (changed !== undefined) await objects.putIfAbsent(key, changed);

@@ -22,6 +22,13 @@ export interface Page {
   readonly next: string | undefined;
 }
 
+interface PageRange {
+  /** The `next` of the page before. */
+  readonly from?: string | undefined;
+  readonly after?: string | undefined;
+  readonly most: number;
+}
+
 /** Storage classes whose objects cannot be read at once. */
 const ARCHIVES = new Set(["GLACIER", "DEEP_ARCHIVE"]);
 
@@ -85,16 +92,14 @@ export class S3Bucket {
     } catch (error) {
       if (![400, 403, 404].includes(statusOf(error) ?? 0)) throw error;
       const { objects } = await this.list(key, { most: 1 }, abortSignal);
-      if (objects.some((object) => object.key === key)) throw error;
-      return undefined;
+      const listed = objects.find((object) => object.key === key);
+      if (listed === undefined) return undefined;
+      if (statusOf(error) !== 404) throw error;
+      return { bytes: listed.bytes, modifiedAtMs: listed.modifiedAtMs }; // Another writer has just created it.
     }
   }
 
-  async list(
-    prefix: string,
-    { from, most = 1000 }: { readonly from?: string | undefined; readonly most?: number },
-    abortSignal: AbortSignal,
-  ): Promise<Page> {
+  async list(prefix: string, { from, after, most }: PageRange, abortSignal: AbortSignal): Promise<Page> {
     const { bucket, prefix: own } = this.#place;
     const page = await this.#client.send(
       new this.#sdk.ListObjectsV2Command({
@@ -102,6 +107,7 @@ export class S3Bucket {
         Prefix: own + prefix,
         MaxKeys: most,
         ContinuationToken: from,
+        StartAfter: after === undefined || from !== undefined ? undefined : own + after,
       }),
       { abortSignal },
     );

@@ -9,6 +9,7 @@ import {
   checkKey,
   checkPrefix,
   isKey,
+  type ListRange,
   type ObjectFacts,
   type ObjectStore,
   type StoredObject,
@@ -32,6 +33,9 @@ const CREATE_ONLY_PROBE = ".create-only";
  * on, an upload is limited by a time that follows from its size, and not by silence.
  */
 const LARGE_BYTES = 128 << 10;
+
+/** The longest page that S3 sends. */
+const PAGE_KEYS_MAX = 1000;
 
 export interface S3Options {
   readonly limits?: Partial<S3Limits>;
@@ -86,16 +90,18 @@ export class S3ObjectStore implements ObjectStore {
     return this.#operation("look up", key, (signal) => this.#bucket.head(key, signal));
   }
 
-  async list(prefix: string): Promise<StoredObject[]> {
+  async list(prefix: string, { after, most = Infinity }: ListRange = {}): Promise<StoredObject[]> {
     checkPrefix(prefix);
     const found: StoredObject[] = [];
     let from: string | undefined;
     do {
-      const page = await this.#operation("list", prefix, (signal) => this.#bucket.list(prefix, { from }, signal));
-      found.push(...page.objects.filter(({ key }) => isKey(key)));
+      const range = { from, after, most: Math.min(most, PAGE_KEYS_MAX) };
+      const page = await this.#operation("list", prefix, (signal) => this.#bucket.list(prefix, range, signal));
+      // A server that ignores `start-after` is slow, but not wrong.
+      found.push(...page.objects.filter(({ key }) => isKey(key) && key > (after ?? "")));
       from = page.next;
-    } while (from !== undefined);
-    return found.sort((a, b) => (a.key < b.key ? -1 : 1));
+    } while (from !== undefined && found.length < most);
+    return found.sort((a, b) => (a.key < b.key ? -1 : 1)).slice(0, most);
   }
 
   async delete(key: string): Promise<void> {
@@ -105,7 +111,9 @@ export class S3ObjectStore implements ObjectStore {
 
   async now(): Promise<number> {
     return this.#operation("get the time for", "", async (signal) => {
-      await this.#bucket.list(CREATE_ONLY_PROBE, { most: 1 }, signal);
+      // Any reply has the time. A HEAD costs a twelfth of a LIST, but is followed by one if the object is missing.
+      if (this.#createOnly === undefined) await this.#bucket.list(CREATE_ONLY_PROBE, { most: 1 }, signal);
+      else await this.#bucket.head(CREATE_ONLY_PROBE, signal);
       if (this.#serverMs === undefined) throw new NotS3Error("the reply has no Date");
       return this.#serverMs;
     });

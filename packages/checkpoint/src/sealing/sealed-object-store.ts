@@ -11,7 +11,7 @@ import { createHmac } from "node:crypto";
 import { AppError } from "@patina/base";
 import { damaged, damageError } from "../manifest/damage.js";
 import { CONTENT_NAMED } from "../manifest/keys.js";
-import type { ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
+import type { ListRange, ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
 import { HeldSeal, type Sealing } from "./held-seal.js";
 import type { Seal } from "./seals.js";
 import { SEALING } from "./store-key.js";
@@ -57,9 +57,9 @@ export class SealedObjectStore implements ObjectStore {
       : { ...found, bytes: found.bytes - this.#overheadOf(key, seal) };
   }
 
-  async list(prefix: string): Promise<StoredObject[]> {
+  async list(prefix: string, range?: ListRange): Promise<StoredObject[]> {
     const seal = await this.#seal.forReading();
-    const found = (await this.#inner.list(prefix)).filter(({ key }) => !key.startsWith(SEALING));
+    const found = (await this.#inner.list(prefix, range)).filter(({ key }) => !key.startsWith(SEALING));
     if (seal === undefined) return found;
     return found.map((object) => ({ ...object, bytes: object.bytes - this.#overheadOf(object.key, seal) }));
   }

@@ -246,8 +246,8 @@ test("a signed store keeps data unchanged under its own hash", async () => {
   const { bucket, manifest } = await filled("signed");
   const plain = new MemoryObjectStore("plain");
   await take(plain);
-  const key = chunkKey("iad", manifest.content.chunks[0]?.id ?? "");
-  expect(await bucket.get(key)).toEqual(await plain.get(key));
+  const key = chunkKey("iad", manifest.content.chunks[0]?.id ?? "", manifest.content.chunks[0]?.copy);
+  expect(await bucket.get(key)).toEqual(await plain.get(chunkKey("iad", manifest.content.chunks[0]?.id ?? "")));
 });
 
 test("concurrent first writers of a store all get the same key", async () => {

@@ -3,7 +3,7 @@
  * bytes.
  */
 import { AppError } from "@patina/base";
-import type { ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
+import type { ListRange, ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
 import { isSealed } from "./store-key.js";
 
 export class UnsealedObjectStore implements ObjectStore {
@@ -28,8 +28,8 @@ export class UnsealedObjectStore implements ObjectStore {
     return (await this.#checked()).head(key);
   }
 
-  async list(prefix: string): Promise<StoredObject[]> {
-    return (await this.#checked()).list(prefix);
+  async list(prefix: string, range?: ListRange): Promise<StoredObject[]> {
+    return (await this.#checked()).list(prefix, range);
   }
 
   async delete(key: string): Promise<void> {

@@ -39,7 +39,7 @@ export async function takeCheckpoint(take: TakeCheckpoint): Promise<Manifest> {
   const limits = { ...DEFAULT_LIMITS, ...take.limits };
   checkLimits(limits);
   const beganMs = await objects.now();
-  const content = await uploadContent({ objects, cluster, path, limits, pack: take.pack, onProgress });
+  const content = await uploadContent({ objects, cluster, path, beganMs, limits, pack: take.pack, onProgress });
   const manifest = buildManifest(cluster, facts, content);
   await refuseLate(objects, beganMs);
   await refuseEmptied(objects, cluster, content);

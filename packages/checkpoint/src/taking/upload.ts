@@ -1,8 +1,12 @@
-/** Uploads an image or a delta in chunks, each of which is stored once, and returns its description. */
+/**
+ * Uploads an image or a delta in chunks, and returns its description. An object's name has its content and the day on which the upload
+ * began, so checkpoints share objects only within a day. No checkpoint then depends on an object that a bucket's expiry rule is about
+ * to delete, or that garbage collection has marked: both take only older ones.
+ */
 import { stat } from "node:fs/promises";
 import { AppError } from "@patina/base";
 import { forEachConcurrent } from "../for-each-concurrent.js";
-import { unusableObjects } from "../gc/damage-marks.js";
+import { GRACE_MS } from "../gc/gc-timing.js";
 import { intactObject } from "./chunk-object.js";
 import { type Chunk, type Pack, type PackedChunk, readChunks } from "./chunking.js";
 import { chunkKey } from "../manifest/keys.js";
@@ -15,24 +19,27 @@ export interface Upload {
   readonly objects: ObjectStore;
   readonly cluster: string;
   readonly path: string;
+  /** By the store's clock. */
+  readonly beganMs: number;
   readonly limits: CheckpointLimits;
   readonly pack?: Pack | undefined;
   readonly onProgress: OnProgress;
 }
 
-/**
- * Continues an interrupted upload, since existing chunks are reused. Chunks whose objects are being deleted or are damaged are
- * written again, to objects with other names.
- */
+/** Objects of one content and day. A further one is written only if all before it are damaged. */
+const COPIES_A_DAY = 100;
+/** Asking whether an object exists costs as much as sending one of this size. */
+const SENT_UNASKED_BYTES_MAX = 256 << 10;
+
+/** Continues an interrupted upload of the same day, since existing chunks are reused. */
 export async function uploadContent(upload: Upload): Promise<ContentDescription> {
-  const { objects, cluster, path, limits, pack, onProgress } = upload;
+  const { path, limits, pack, onProgress } = upload;
   const total = (await stat(path)).size;
   const reader = readChunks(path, limits.chunkBytes, pack);
   const chunks: ChunkDescription[] = [];
-  const unusable = await unusableObjects(objects, cluster);
   let done = 0;
   await forEachConcurrent(reader, limits.concurrency, async (chunk) => {
-    chunks[chunk.index] = await putChunk({ objects, cluster, unusable }, chunk, await chunk.pack());
+    chunks[chunk.index] = await putChunk(upload, chunk, await chunk.pack());
     done += chunk.bytes;
     onProgress({ phase: "upload", done, total });
   });
@@ -44,26 +51,24 @@ export async function uploadContent(upload: Upload): Promise<ContentDescription>
   return { bytes: total, sha256: reader.sha256(), chunks };
 }
 
-/**
- * Uses the first object of this content that is not excluded, and writes it if it is missing. An existing object of the right
- * size is trusted, since a truncated one has another size. An object of another size may come from another compressor, so it is
- * read and checked.
- */
+/** Writes the chunk, or finds an intact object of it. An existing object is read, since its size does not show a flipped bit. */
 async function putChunk(
-  { objects, cluster, unusable }: { objects: ObjectStore; cluster: string; unusable: ReadonlySet<string> },
+  { objects, cluster, beganMs }: Upload,
   { id, bytes }: Chunk,
   { stored, codec }: PackedChunk,
 ): Promise<ChunkDescription> {
-  for (let copy = 0; ; copy++) {
+  const first = Math.floor(beganMs / GRACE_MS) * COPIES_A_DAY;
+  for (let copy = first; copy < first + COPIES_A_DAY; copy++) {
     const key = chunkKey(cluster, objects.contentName(id), copy);
-    if (unusable.has(key)) continue;
     const described = { id, bytes, stored: stored.length, codec, ...(copy === 0 ? {} : { copy }) };
-    const present = await objects.head(key);
-    if (present?.isArchived === true) continue; // A new checkpoint must be restorable at once.
-    if (present?.bytes === stored.length) return described;
-    if (present === undefined && (await objects.putIfAbsent(key, stored)) === "created") return described;
-    // If it is damaged, the next copy is used. Older checkpoints may still refer to this object.
+    const mayBeNew = stored.length <= SENT_UNASKED_BYTES_MAX || (await objects.head(key)) === undefined;
+    if (mayBeNew && (await objects.putIfAbsent(key, stored)) === "created") return described;
+    if ((await objects.head(key))?.isArchived === true) continue; // A new checkpoint must be restorable at once.
     const whole = await intactObject(objects, key, described);
     if (whole !== undefined) return whole.described;
   }
+  throw new AppError("object-store", `${objects.url} has damaged ${COPIES_A_DAY} copies of one chunk today`, {
+    hint: "Do not rely on this store: `patina checkpoint doctor` tests it.",
+    details: { store: objects.url },
+  });
 }

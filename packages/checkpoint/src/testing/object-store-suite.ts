@@ -1,6 +1,6 @@
 /** The tests that every object store must pass. Each case gets an empty store and throws if it fails. */
 import { deepEqual, equal, ok, rejects } from "node:assert/strict";
-import type { ObjectStore } from "../object-store.js";
+import type { ListRange, ObjectStore } from "../object-store.js";
 
 export interface ObjectStoreCase {
   readonly name: string;
@@ -62,6 +62,17 @@ export const OBJECT_STORE_CASES: readonly ObjectStoreCase[] = [
       deepEqual(await keys("none/"), []);
       const [listed, ...others] = await store.list("bb/");
       deepEqual([listed?.key, listed?.bytes, others], ["bb/1", 4, []]);
+    },
+  },
+  {
+    name: "a list can begin after a text, and end after a number of objects",
+    run: async (store) => {
+      for (const key of ["b/1", "b/2", "b/3", "b/4", "c"]) await store.putIfAbsent(key, bytes(key));
+      const keys = async (range: ListRange): Promise<string[]> => (await store.list("b/", range)).map(({ key }) => key);
+      deepEqual(await keys({ after: "b/2" }), ["b/3", "b/4"]);
+      deepEqual(await keys({ after: "b/15", most: 2 }), ["b/2", "b/3"]);
+      deepEqual(await keys({ most: 1 }), ["b/1"]);
+      deepEqual(await keys({ after: "b/4" }), []);
     },
   },
   {

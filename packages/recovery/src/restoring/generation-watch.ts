@@ -5,7 +5,7 @@
  * Checks on request, regularly, and more often while no other member answers, since members of another generation do not. An agent
  * that has started without the store's answer asks until it has one.
  */
-import { foreignStore, generationAfter, type ObjectStore, recordedGeneration, type Standing } from "@patina/checkpoint";
+import { foreignStore, generationAfter, generationKey, type ObjectStore, type Standing } from "@patina/checkpoint";
 import { AppError, asAppError } from "@patina/base";
 import { markEnded } from "./ended-mark.js";
 
@@ -28,9 +28,12 @@ export interface GenerationWatchOptions {
 const UNREAD_PAUSE_MIN_MS = 1000;
 const UNREAD_PAUSE_MAX_MS = 10_000;
 const ALONE_EVERY_MS = 30_000;
-/** While other members answer, only every fortieth check also lists the checkpoints, in case that the record is lost. */
-const ROUTINE_EVERY = 40;
-/** In a larger cluster each member looks for the record less often, so that the store gets about one request a second. */
+/**
+ * While other members answer, a look asks for the record of the next generation, and only every fortieth lists the store. A list costs twelve
+ * times as much, and also finds a generation whose record is lost, or whose number `region readmit` had to choose higher.
+ */
+const LISTING_EVERY = 40;
+/** In a larger cluster each member looks less often, so that the store gets about one request a second. */
 const LOOKING_AT_ONCE = 30;
 
 export class GenerationWatch {
@@ -107,10 +110,12 @@ export class GenerationWatch {
     if (this.#whyUnread !== undefined) return;
     const { objects, cluster } = this.#options;
     const [look, others] = [this.#looks++, this.#options.others()];
-    const isFull = look % ROUTINE_EVERY === 0 || others === 0;
-    if (!isFull && look % Math.ceil(others / LOOKING_AT_ONCE) !== 0) return;
+    const turn = look / Math.max(1, Math.ceil(others / LOOKING_AT_ONCE));
+    if (!Number.isInteger(turn)) return;
     try {
-      if (isFull || (await recordedGeneration(objects, cluster.name)) > cluster.generation) await this.check();
+      const isListing = turn % LISTING_EVERY === 0 || others === 0;
+      const next = generationKey(cluster.name, cluster.generation + 1);
+      if (isListing || (await objects.get(next)) !== undefined) await this.check();
     } catch (thrown) {
       this.#options.onFailed(thrown);
     }

@@ -174,7 +174,7 @@ describe("a node whose generation was rolled back", () => {
   test("starts as it is while the store is slow, hears of the rollback, and restores at its next start", async () => {
     const store: ObjectStore = {
       ...guardWrites(objects, async () => undefined),
-      list: async (prefix) => delay(20).then(async () => objects.list(prefix)),
+      list: async (prefix, range) => delay(20).then(async () => objects.list(prefix, range)),
     };
     expect(await start("straggler", { store, lookWithinMs: 1 })).toBe(1);
     const ended = await new Promise((onSuperseded, onFailed) => {

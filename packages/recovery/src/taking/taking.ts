@@ -28,6 +28,8 @@ import { SharedRuns } from "../shared-runs.js";
 
 const IMAGE_FILE = "checkpoint-image.db";
 const DELTA_FILE = "checkpoint-delta";
+/** A member that knows of no checkpoint looks so far back in the store. Otherwise a base is due in any case. */
+const PARENT_WITHIN_MS = 86_400_000;
 
 export interface TakingOptions {
   readonly objects: ObjectStore;
@@ -174,12 +176,14 @@ export class Taking {
   /** The newest checkpoint of this generation with this level or a longer one. */
   async #parentOf(level: Level, nowMs: number): Promise<Manifest | undefined> {
     const { objects, store, divergence, onVanished } = this.#options;
-    const { name } = store.cluster;
+    const { name, generation } = store.cluster;
     const noted = this.#noted(level, nowMs);
     if (!divergence.isSound(noted.findLast((note) => note.level === "base")?.atMs ?? 0)) return undefined;
     const id =
       noted.at(-1)?.manifest ??
-      (await listCheckpoints(objects, name)).findLast((it) => this.#isFit(it.id, level, nowMs))?.id;
+      (await listCheckpoints(objects, name, { generation, takenAtMs: nowMs - PARENT_WITHIN_MS })).findLast((it) =>
+        this.#isFit(it.id, level, nowMs),
+      )?.id;
     if (id === undefined) return undefined;
     if (this.#parent?.id === id) return this.#parent;
     const bytes = await objects.get(manifestKey(name, id));

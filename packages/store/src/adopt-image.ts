@@ -8,9 +8,10 @@
  */
 import { AppError, type Hlc, messageOf } from "@patina/base";
 import { Database } from "@patina/sqlite";
-import { scrub } from "./check/scrub.js";
+import { scrub, storedHashesAddUp } from "./check/scrub.js";
 import { readDelta } from "./files/delta.js";
 import { type ImageFacts, readFacts } from "./files/image.js";
+import { Digest } from "./log/digest.js";
 import { readMeta, rowsTable, writeMeta } from "./tables/layout.js";
 import { SYSTEM_TABLES } from "./tables/system-tables.js";
 import { FROM_CHECKPOINT } from "./deletions.js";
@@ -22,6 +23,8 @@ export interface AdoptImage {
   readonly digest: string;
   /** Deltas to apply in order, each with the digest of the state after it. */
   readonly deltas?: readonly { readonly path: string; readonly digest: string }[];
+  /** `scrubImage` has passed this very file, so its rows are not hashed again. */
+  readonly isScrubbed?: boolean;
   readonly generation: number;
   /**
    * The least stamp of the generation's changes, given if this restore opens the generation. Without it the copy joins
@@ -46,7 +49,7 @@ export function adoptImage(imagePath: string, adopt: AdoptImage): void {
   inImage(imagePath, (image) => {
     checkFacts(image, { cluster, digest: deltas.at(-1)?.digest ?? digest });
     // Only the result is checked, since this reads all rows. Wrong rows come from the image: applied rows always match.
-    checkRows(image);
+    if (adopt.isScrubbed !== true || !storedHashesAddUp(image, new Digest(image))) checkRows(image);
     openGeneration(image, adopt);
   });
 }

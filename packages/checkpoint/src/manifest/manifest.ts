@@ -64,6 +64,8 @@ const manifestSchema = z.object({
   digest: hex,
   /** Rows are counted for bases only. */
   tables: z.record(z.string(), z.object({ rows: count.nullable(), digest: hex })),
+  /** The taker of this base has hashed each of its rows, and found the digest. Earlier releases leave that to every reader. */
+  scrubbed: z.literal(true).optional(),
   /** The image or the delta. */
   content,
 });
@@ -84,6 +86,7 @@ export interface CheckpointFacts {
   readonly holdings: Holdings;
   readonly hlc: bigint;
   readonly digest: string;
+  readonly isScrubbed?: boolean;
   readonly tables: Readonly<Record<string, { readonly rows: number | null; readonly digest: string }>>;
 }
 
@@ -108,6 +111,7 @@ export function buildManifest(cluster: string, facts: CheckpointFacts, described
     hlc: facts.hlc.toString(),
     digest: facts.digest,
     tables: facts.tables,
+    ...(facts.isScrubbed === true && { scrubbed: true }),
     content: described,
   };
   const parsed = manifestSchema.omit({ id: true }).safeParse(content);

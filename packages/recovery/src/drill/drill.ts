@@ -69,7 +69,7 @@ async function perform(what: Drill): Promise<Proof> {
   const beganMs = monotonicMs();
   const chain = await readChain(objects, cluster, what.which);
   const { tookMs, sampled } = await restoreAside(
-    { objects, chain, prefix: `${nodeDir}.drill-`, isInWorker: true },
+    { objects, chain, prefix: `${nodeDir}.drill-`, isInWorker: true, isTest: true },
     (database) => ({ tookMs: Math.round(monotonicMs() - beganMs), sampled: compare(database, livePath, chain) }),
   );
   const proof = { ...factsOf(chain), cluster, by: nodeId, tookMs, sampled, atMs: Math.floor(await objects.now()) };

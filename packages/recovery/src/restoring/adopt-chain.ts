@@ -7,13 +7,14 @@ import { adoptImage } from "@patina/store";
 
 /**
  * Without `opened` the copy joins the generation of the checkpoint. Throws `checkpoint-damaged`, which names the damaged part of the
- * chain.
+ * chain. A test hashes every row, even if the taker of the base has done so.
  */
 export function adoptChain(
   imagePath: string,
   chain: readonly Manifest[],
   deltas: readonly FetchedDelta[],
   opened: GenerationRecord | undefined,
+  isTest = false,
 ): void {
   const [base] = chain;
   if (base === undefined) return;
@@ -21,6 +22,7 @@ export function adoptChain(
     adoptImage(imagePath, {
       cluster: base.cluster,
       digest: base.digest,
+      isScrubbed: base.scrubbed === true && !isTest,
       deltas: deltas.map(({ path, manifest: { digest } }) => ({ path, digest })),
       generation: opened?.generation ?? base.generation,
       ...(opened === undefined ? {} : { floor: BigInt(opened.floor) }),

@@ -36,6 +36,8 @@ export interface RestoreAside {
   readonly prefix: string;
   /** Decompresses in the calling thread instead of Node's thread pool. */
   readonly isInWorker?: boolean;
+  /** Trusts no check that was made when the checkpoint was taken. */
+  readonly isTest?: boolean;
   readonly onProgress?: OnProgress | undefined;
 }
 
@@ -55,7 +57,7 @@ export async function restoreAside<T>(restore: RestoreAside, use: (database: str
         if (progress.phase !== "quarantine" && progress.phase !== "publish") onProgress(progress);
       },
       quarantineName: "old",
-      prepare: async (image, deltas) => adoptChain(image, chain, deltas, undefined),
+      prepare: async (image, deltas) => adoptChain(image, chain, deltas, undefined, restore.isTest),
       ...(isInWorker ? { unpack: unpackInCallingThread } : {}),
     });
     return await use(join(restored, DATABASE_FILE));

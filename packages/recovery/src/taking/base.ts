@@ -3,7 +3,7 @@ import { closeSync, fdatasyncSync, openSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { AppError } from "@patina/base";
 import { type ObjectStore, packInCallingThread, takeCheckpoint } from "@patina/checkpoint";
-import { type ImageFacts, takeImage } from "@patina/store";
+import { type ImageFacts, scrubImage, takeImage } from "@patina/store";
 import { factsOfCheckpoint, type Taker } from "./facts.js";
 import { Pace } from "./pace.js";
 
@@ -17,7 +17,7 @@ export interface BaseRequest {
   readonly taker: Taker;
 }
 
-/** Returns the checkpoint's id. Throws `not-ready` while the database is incomplete. */
+/** Returns the checkpoint's id. Throws `not-ready` while the database is incomplete, and `store-failed` if it is damaged. */
 export async function takeBase(objects: ObjectStore, request: BaseRequest): Promise<string> {
   const { databasePath, imagePath, taker } = request;
   // A store that is down now costs no image, and one that has answered is waited for if it goes down later.
@@ -29,11 +29,13 @@ export async function takeBase(objects: ObjectStore, request: BaseRequest): Prom
       hint: "Take the checkpoint on another agent, or again in a moment.",
     });
   }
+  scrubImage(imagePath);
+  const facts = factsOfCheckpoint(image, taker, { level: "base", atMs: await objects.now() });
   const { id } = await takeCheckpoint({
     objects,
     cluster: image.cluster,
     path: imagePath,
-    facts: factsOfCheckpoint(image, taker, { level: "base", atMs: await objects.now() }),
+    facts: { ...facts, isScrubbed: true },
     pack: async (plain) => {
       const packed = await packInCallingThread(plain);
       await delay(pace.restMs(plain.length));

@@ -11,6 +11,7 @@ import { tablesOf } from "../tables/hidden.js";
 import { readMeta, type Table } from "../tables/layout.js";
 import { encodeState, rowHash } from "../rows/row-codec.js";
 import { eachRow } from "../rows/rows.js";
+import { quoteName } from "../sql/tokens.js";
 import { parseSchema } from "../tables/schema.js";
 
 export interface ScrubFinding {
@@ -35,6 +36,26 @@ export function* scrubTables(db: Database): Generator<ScrubFinding[], void, void
     return new Set([...tables, ...new UnknownRows(db).tables()]);
   })();
   for (const name of names) yield db.transaction(() => scrubTable(db, name))();
+}
+
+/** Adds up the hashes that the rows store, which is far faster than a scrub, and finds missing rows but no changed values. */
+export function storedHashesAddUp(db: Database, digest: Digest): boolean {
+  // In halves, because SQLite refuses a sum that overflows.
+  const sum = (column: string, from: string, ...params: string[]): bigint => {
+    const sql = `SELECT coalesce(sum(${column} >> 32), 0), coalesce(sum(${column} & 4294967295), 0) FROM ${from}`;
+    const [high, low] = db
+      .prepare(sql)
+      .raw()
+      .safeIntegers(true)
+      .get(...params) as [bigint, bigint];
+    return (high << 32n) + low;
+  };
+  const tables = tablesIn(db);
+  return digest.tables().every(([name, expected]) => {
+    const table = tables.find((it) => it.name === name);
+    const known = table === undefined ? 0n : sum("_patina_hash", quoteName(table.rowsTable));
+    return sumText(known + sum("hash", "_patina_aside WHERE tbl = ?", name)) === expected;
+  });
 }
 
 function scrubTable(db: Database, name: string): ScrubFinding[] {

@@ -4,6 +4,7 @@
  */
 import { AppError, heldVersions } from "@patina/base";
 import { Database } from "@patina/sqlite";
+import { scrub } from "../check/scrub.js";
 import { Digest, sumText } from "../log/digest.js";
 import { tablesOf } from "../tables/hidden.js";
 import { KEPT_ROWS } from "../rows/kept-rows.js";
@@ -62,6 +63,24 @@ export function becomeImage(imagePath: string): ImageFacts {
     image.prepare("DELETE FROM _patina_fenced").run();
     checkPages(image);
     return readFacts(image, "with rows counted");
+  } finally {
+    image.close();
+  }
+}
+
+/** Hashes every row of an image again, so that its readers need not. Throws `store-failed` if rows and digest differ. */
+export function scrubImage(imagePath: string): void {
+  const image = new Database(imagePath, { readonly: true, fileMustExist: true });
+  try {
+    const [finding] = scrub(image);
+    if (finding === undefined) return;
+    throw new AppError(
+      "store-failed",
+      `the database is damaged: rows of ${finding.table} do not add up to its digest`,
+      {
+        hint: "Run `patina verify --scrub --repair`. Meanwhile other agents take the checkpoints.",
+      },
+    );
   } finally {
     image.close();
   }

@@ -9,11 +9,10 @@ import {
   type OriginId,
   type Ranges,
 } from "@patina/base";
+import { storedHashesAddUp } from "../check/scrub.js";
 import type { StoreContext } from "../engine.js";
-import { sumText } from "../log/digest.js";
 import type { TombstoneCollector } from "../log/tombstone-collector.js";
 import { decodeBody } from "../rows/row-codec.js";
-import { quoteName } from "../sql/tokens.js";
 import { RowMarks } from "./row-marks.js";
 import { RowSweep } from "./row-sweep.js";
 
@@ -32,27 +31,9 @@ export class Merges {
     this.#onRemoved = onRemoved;
   }
 
-  /** Adds up the stored hashes, which is far faster than a scrub. */
   hasAllRows(): boolean {
-    const { plain, guard, digest, engine } = this.#context;
-    // In halves, because SQLite refuses a sum that overflows.
-    const sum = (column: string, from: string, ...params: string[]): bigint => {
-      const sql = `SELECT coalesce(sum(${column} >> 32), 0), coalesce(sum(${column} & 4294967295), 0) FROM ${from}`;
-      const [high, low] = guard.read(
-        () =>
-          plain
-            .prepare(sql)
-            .raw()
-            .safeIntegers(true)
-            .get(...params) as [bigint, bigint],
-      );
-      return (high << 32n) + low;
-    };
-    return digest.tables().every(([name, expected]) => {
-      const table = engine.rows.get(name)?.table;
-      const known = table === undefined ? 0n : sum("_patina_hash", quoteName(table.rowsTable));
-      return sumText(known + sum("hash", "_patina_aside WHERE tbl = ?", name)) === expected;
-    });
+    const { plain, guard, digest } = this.#context;
+    return guard.read(() => storedHashesAddUp(plain, digest));
   }
 
   reset(): void {

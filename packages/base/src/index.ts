@@ -70,4 +70,5 @@ export type {
   WriteOutcome,
 } from "./write.js";
 export { durationMs } from "./duration.js";
+export { type ReadTime, readTime, TIME_FORMS } from "./read-time.js";
 export { type ClockFault, type TimeWitness, TrustedClock, witnessedMsOf } from "./trusted-clock.js";

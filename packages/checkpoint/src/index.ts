@@ -12,7 +12,7 @@ export { markDamaged } from "./gc/damage-marks.js";
 export { whilePinned } from "./gc/pin.js";
 export { type Prune, prune, type PruneReport } from "./gc/prune.js";
 export { isFutureDated, newestAt } from "./manifest/future-dated.js";
-export { listCheckpoints, readChain, readManifest } from "./manifest/catalog.js";
+export { listCheckpoints, readChain, readManifest, timeOf } from "./manifest/catalog.js";
 export { type Branches, type Chain, ChainSearch, type Damaged } from "./manifest/chain-search.js";
 export { damagedCheckpoint, damageIn, type Finding, isDamage } from "./manifest/damage.js";
 export type { Examination, Probe } from "./doctor/examination.js";

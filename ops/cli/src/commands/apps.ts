@@ -9,7 +9,8 @@ import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { note, print, printJson, printText, renderTable } from "../output.js";
 import { addExplain } from "./explain.js";
-import { addHistory, resolvePast, TIME_HELP } from "./history.js";
+import { addHistory, resolvePast } from "./history.js";
+import { TIME_HELP } from "./typed-times.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
 type PlacementDocument = Answer<typeof API.getPlacement>;

@@ -15,7 +15,7 @@ import {
   withClusterOptions,
 } from "./checkpoint-clusters.js";
 import { fleetOf } from "./options.js";
-import { realDate } from "./real-date.js";
+import { checkpointArgument } from "./typed-times.js";
 
 /** Longer than any restore of data that fits on a worker. */
 const DRILL_TIMEOUT_MS = 3_600_000;
@@ -42,7 +42,7 @@ export function addCheckpointDrill(checkpoint: Command): void {
     checkpoint
       .command("drill")
       .description("test a checkpoint: an agent restores it to a temporary directory and compares it")
-      .argument("[id]", "or a time", realDate, "latest"),
+      .argument("[id]", "or a time", checkpointArgument, "latest"),
   ).action(drill);
   withClusterOptions(
     checkpoint.command("info").description("show the age of the newest checkpoints, and how long a restore takes"),

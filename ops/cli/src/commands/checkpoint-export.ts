@@ -3,7 +3,7 @@ import { exportCheckpoint } from "@patina/recovery";
 import { type Command, Option } from "commander";
 import { note, type OutputFormat, print, renderTable } from "../output.js";
 import { outputOption } from "./output-option.js";
-import { realDate } from "./real-date.js";
+import { checkpointArgument } from "./typed-times.js";
 import { globalOption } from "./region-option.js";
 
 interface ExportFlags {
@@ -25,7 +25,7 @@ export function addCheckpointExport(checkpoint: Command): void {
     .option(
       "--at <time>",
       "a time (the newest checkpoint up to then), a checkpoint id, or `latest`",
-      realDate,
+      checkpointArgument,
       "latest",
     )
     .addOption(new Option("--key-file <file>", "of a signed or encrypted store").env("PATINA_CHECKPOINT_KEY_FILE"))

@@ -36,20 +36,23 @@ import { addCheckpointExport } from "./checkpoint-export.js";
 import { addCheckpointKeys } from "./checkpoint-keys.js";
 import { addCheckpointPrune } from "./checkpoint-prune.js";
 import { fleetOf } from "./options.js";
-import { realDate } from "./real-date.js";
+import { checkpointArgument } from "./typed-times.js";
 
 export function addCheckpoint(program: Command): void {
   const checkpoint = program.command("checkpoint").description("take, check and prune checkpoints in object storage");
   withClusterOptions(checkpoint.command("create").description("take a checkpoint now")).action(create);
   withClusterOptions(checkpoint.command("list").description("list checkpoints")).action(list);
   withClusterOptions(
-    checkpoint.command("show").description("show a checkpoint's manifest").argument("<id>", "or `latest`", realDate),
+    checkpoint
+      .command("show")
+      .description("show a checkpoint's manifest")
+      .argument("<id>", "or `latest`", checkpointArgument),
   ).action(show);
   withClusterOptions(
     checkpoint
       .command("verify")
       .description("read every byte of a checkpoint, and restore it into a temporary directory")
-      .argument("[id]", "or a time", realDate, "latest"),
+      .argument("[id]", "or a time", checkpointArgument, "latest"),
   )
     .option("--quick", "check that every object exists and matches the members' records, without reading it")
     .action(verify);
@@ -117,7 +120,7 @@ async function verify(id: string, options: ClusterFlags & { quick?: boolean }): 
       options.quick === true
         ? verifyCheckpoint(objects, cluster, id, { data: false })
         : verifyByRestore(objects, cluster, id, async (chain) =>
-            restoreAside({ objects, chain, prefix: testRestorePrefix() }, () => undefined),
+            restoreAside({ objects, chain, prefix: testRestorePrefix(), isTest: true }, () => undefined),
           );
     const found =
       lost.length > 0

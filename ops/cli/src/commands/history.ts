@@ -3,10 +3,10 @@ import { EXIT } from "@patina/base";
 import { API } from "@patina/contract";
 import type { HistoryChange, HistoryEnd } from "@patina/endpoints";
 import { findRegionAgent, findRouter } from "@patina/fleet";
-import { systemNow } from "@patina/system";
 import type { Command, CommandOptions } from "commander";
 import { note, print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { TIME_HELP, timeParameter } from "./typed-times.js";
 
 interface HistoryFlags extends CommonOptions {
   readonly since: string;
@@ -15,8 +15,6 @@ interface HistoryFlags extends CommonOptions {
   readonly region?: string;
 }
 
-export const TIME_HELP = "an age such as 2h, a local time such as 14:32, or 2026-12-22T14:32Z";
-
 export function addHistory(parent: Command, options?: CommandOptions): void {
   withCommon(
     parent
@@ -24,8 +22,8 @@ export function addHistory(parent: Command, options?: CommandOptions): void {
       .description("list the changes of an app's machines, the newest first")
       .argument("<app>"),
   )
-    .option("--since <time>", TIME_HELP, "2h")
-    .option("--until <time>", "likewise")
+    .option("--since <time>", TIME_HELP, timeParameter, "2h")
+    .option("--until <time>", "likewise", timeParameter)
     .option("--limit <count>", "changes to show", "500")
     .option("--region <region>", "ask only this region, without a router")
     .action(history);
@@ -36,9 +34,9 @@ async function history(app: string, options: HistoryFlags): Promise<void> {
   const fleet = await fleetOf(options);
   const client = region === undefined ? await findRouter(fleet) : await findRegionAgent(fleet, region);
   const found = await client.history(app, {
-    since: zoned(since),
+    since,
     limit,
-    ...(until === undefined ? {} : { until: zoned(until) }),
+    ...(until === undefined ? {} : { until }),
   });
   const both = ({ from, to }: HistoryChange, field: "worker" | "address"): string =>
     [...new Set([from?.[field], to?.[field]])].filter(Boolean).join(" → ");
@@ -51,7 +49,7 @@ async function history(app: string, options: HistoryFlags): Promise<void> {
 /** Exits like `apps resolve`: 3 if the app was absent, 4 if that is unknown. */
 export async function resolvePast(app: string, at: string, options: CommonOptions): Promise<void> {
   const router = await findRouter(await fleetOf(options));
-  const past = await router.call(API.getPastMachines, { path: { app }, query: { at: zoned(at) } });
+  const past = await router.call(API.getPastMachines, { path: { app }, query: { at: timeParameter(at) } });
   const rows = past.machines.map(({ region, id, state, worker, address }) => [region, id, state, worker, address]);
   print(
     options.output,
@@ -72,15 +70,4 @@ function noteLimits({ regions, missing, more }: HistoryEnd): void {
   for (const { region, gaps } of regions)
     for (const { from, to } of gaps) note(`${region} has a gap from ${from} to ${to}`);
   for (const { region, reason } of missing) note(`missing ${region}: ${reason}`);
-}
-
-/** A time without a zone is this host's, and one without a day the last such time. The agent judges any other text. */
-function zoned(text: string): string {
-  if (/^\d{4}-\d\d-\d\d[T ][\d:.]+$/.test(text) && !Number.isNaN(Date.parse(text))) return new Date(text).toISOString();
-  const [, hours, minutes, seconds = 0] = /^([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?$/.exec(text) ?? [];
-  if (hours === undefined) return text;
-  const { wallMs } = systemNow();
-  const time = new Date(wallMs);
-  if (time.setHours(Number(hours), Number(minutes), Number(seconds), 0) > wallMs) time.setDate(time.getDate() - 1);
-  return time.toISOString();
 }

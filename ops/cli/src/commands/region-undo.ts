@@ -7,7 +7,7 @@ import { type Command, InvalidArgumentError } from "commander";
 import { configDir } from "../contexts/contexts.js";
 import { counted, note, print } from "../output.js";
 import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
-import { realDate } from "./real-date.js";
+import { checkpointArgument, timeArgument } from "./typed-times.js";
 import { inRegion, withRegion } from "./region-option.js";
 import { differenceText, failIfUnwritten, type RewriteFlags, rewriteOptions, withRewriting } from "./rewriting.js";
 
@@ -35,8 +35,8 @@ Every selected write since --to is undone, whether it was good or bad. Narrow th
 export function addRegionUndo(region: Command): void {
   const command = withRegion(region.command("undo"))
     .description("take rows back to an earlier state while the region runs")
-    .requiredOption("--to <time>", "a time before the mistake, a checkpoint id, or `latest`", realDate)
-    .option("--until <time>", "keep rows that were written after this time (default: now)", zonedTime)
+    .requiredOption("--to <time>", "a time before the mistake, a checkpoint id, or `latest`", checkpointArgument)
+    .option("--until <time>", "keep rows that were written after this time (default: now)", timeArgument)
     .option("--table <table>", "only this table (repeatable)", collect)
     .option("--where <sql>", "only rows that matched this condition then, or match it now", once)
     .option("--only <what>", "only rows that were `deleted`, `changed` or `created` since (repeatable)", actionsOf)
@@ -44,12 +44,6 @@ export function addRegionUndo(region: Command): void {
     .option("--ignore-old-moves", "write although the region may have forgotten moves since --to")
     .option("--yes", "write the difference; without it nothing changes");
   withCommon(withRewriting(command)).addHelpText("after", HELP).action(inRegion(undo));
-}
-
-function zonedTime(text: string): number {
-  const ms = /^\d{4}-\d\d-\d\d.+(Z|[+-]\d\d:?\d\d)$/i.test(text) ? Date.parse(realDate(text)) : NaN;
-  if (Number.isNaN(ms)) throw new InvalidArgumentError("It is a time with its zone, such as 2026-03-01T12:00:00Z.");
-  return ms;
 }
 
 /** Dropping the first of two conditions would undo more than was asked for. */
@@ -89,6 +83,10 @@ async function undo(region: string, flags: UndoFlags): Promise<void> {
     return `${region} compared with ${checkpoint}, taken ${takenAt}\n${differenceText(result)}${end}`;
   });
   if (written) failIfUnwritten(result);
-  else if (changes > 0)
-    note(`Nothing was changed. To write this difference and keep all later writes, add: --until ${until} --yes`);
+  else if (changes > 0) {
+    // An age would mean another time at the next run.
+    note(
+      `Nothing was changed. To write this difference and keep all later writes, add: --to ${to} --until ${until} --yes`,
+    );
+  }
 }

@@ -14,7 +14,7 @@ import { restoreProgress } from "../restore-progress.js";
 import { noteGhosts } from "./ghosts.js";
 import { movesText } from "./moves-text.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
-import { realDate } from "./real-date.js";
+import { checkpointArgument } from "./typed-times.js";
 import { addRegionDrain } from "./region-drain.js";
 import { addRegionLife } from "./region-life.js";
 import { inRegion, withRegion } from "./region-option.js";
@@ -76,7 +76,7 @@ export function addRegion(program: Command): void {
 
 function restoring(command: Command): Command {
   return withCommon(command.description("restore a lost cluster from a checkpoint, as a new generation"))
-    .requiredOption("--from <checkpoint>", WHICH, realDate)
+    .requiredOption("--from <checkpoint>", WHICH, checkpointArgument)
     .option("--store <url>", "the fleet's checkpoint store (default: the one that its agents or its files name)")
     .option("--replace", "also if agents run or have data: they move it aside")
     .option("--dry-run", "restore into a temporary directory, and describe the result");
@@ -84,7 +84,7 @@ function restoring(command: Command): Command {
 
 function rollingBack(command: Command): Command {
   return withCommon(command.description("reset a running cluster to a checkpoint, as a new generation"))
-    .requiredOption("--to <checkpoint>", WHICH, realDate)
+    .requiredOption("--to <checkpoint>", WHICH, checkpointArgument)
     .addOption(REASON)
     .option("--dry-run", "show which rows would change");
 }

@@ -17,7 +17,7 @@ import {
 import { type Command, InvalidArgumentError } from "commander";
 import { counted, note, print, renderTable } from "../output.js";
 import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
-import { realDate } from "./real-date.js";
+import { timeArgument } from "./typed-times.js";
 import { differenceText, failIfUnwritten, type RewriteFlags, rewriteOptions, withRewriting } from "./rewriting.js";
 import { globalOption } from "./region-option.js";
 
@@ -73,15 +73,9 @@ function filtered(command: Command): Command {
     .option("--table <table>", "only rows of this table (repeatable)", collect)
     .option("--origin <writer>", "only rows of this writer (repeatable)", collect)
     .option("--except-origin <writer>", "skip rows of this writer (repeatable)", collect)
-    .option("--since <time>", "only rows written at this time or later", timeOf)
-    .option("--until <time>", "only rows written before this time", timeOf)
+    .option("--since <time>", "only rows written at this time or later", timeArgument)
+    .option("--until <time>", "only rows written before this time", timeArgument)
     .addHelpText("after", HELP);
-}
-
-function timeOf(text: string): number {
-  const ms = Date.parse(realDate(text));
-  if (Number.isNaN(ms)) throw new InvalidArgumentError("It is a time such as 2026-03-01T12:00:00Z.");
-  return ms;
 }
 
 function generationsOf(text: string, before: readonly number[] = []): number[] {

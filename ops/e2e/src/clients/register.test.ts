@@ -20,6 +20,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { NEEDS_EXAMPLES, replay } from "../testing/consul-replay.js";
 import { listenToLeases, type SentLease } from "../testing/leases.js";
 import { startQuietFleet } from "../testing/fleets.js";
+import { checkpointOf } from "../testing/undoing.js";
 
 /** Shorter than the registrar's full pass, so that only events can meet it. */
 const SOON = { timeout: 25_000 };
@@ -104,6 +105,33 @@ test("Docker's health and stop signals count, a bad label stops no other contain
   docker.close().closeAllConnections();
   await expect.poll(output, SOON).toMatch(/container bad is left out[^]*the rows stay/);
   await expectRows("web", `stopped ${rest}`);
+});
+
+test("an undo leaves the rows of a running registrar alone", async () => {
+  const dir = join(fleet.dir, "replaced");
+  const serve = (name: string): void =>
+    writeFileSync(join(dir, "it.json"), JSON.stringify({ service: { name, port: 80 } }));
+  mkdirSync(dir);
+  serve("ended");
+  await register("--services", dir);
+  await expectRows("ended", `started ${ip}:80`);
+  const id = await checkpointOf(fleet);
+  serve("running");
+  await expectRows("running", `started ${ip}:80`);
+  await expectRows("ended", "");
+  const undone = await fleet.patina(
+    "region",
+    "undo",
+    "iad",
+    "--to",
+    id,
+    "--where",
+    "app IN ('ended', 'running')",
+    "--yes",
+  );
+  expect(undone.stdout).toMatch(/registered +2 +left alone: a running registrar keeps them[^]*0 rows written/);
+  rmSync(join(dir, "it.json"));
+  await expectRows("running", "");
 });
 
 test("a service in a file follows its check, and outlasts a mistake in the file", async () => {

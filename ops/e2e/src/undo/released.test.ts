@@ -93,6 +93,6 @@ test.each(["b09532c", "b5eda3d"])("the checkpoints and salvage files of %s", { t
   // Without the delta, an export shows the base, but an undo must not go that far back.
   write(`released/v1/iad/m/${checkpoint}.json`, "damaged");
   expect(await exported()).toEqual(["m1 1", "m2 2", "m3 3"]);
-  expect((await through(api, ...undoing.with(4, "2100-01-01T00:00Z"))).stderr).toContain("checkpoint-damaged");
+  expect((await through(api, ...undoing.with(4, "latest"))).stderr).toContain("checkpoint-damaged");
   expect(await agreedRows(fleet, ROWS)).toEqual(CHECKPOINTED);
 });

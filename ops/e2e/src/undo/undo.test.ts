@@ -130,6 +130,45 @@ describe("an undo", { timeout: 120_000 }, () => {
     ]);
   });
 
+  test("gives a dropped column its values back, at a time as people type it", async () => {
+    const schema = (await fleet.client("iad-1").request<{ sql: string }>("/v1/schema")).sql;
+    const rest = schema.slice(schema.search(/CREATE TABLE notes/));
+    const memos = "CREATE TABLE memos (id TEXT NOT NULL PRIMARY KEY, body TEXT);";
+    await applySchema(rest + memos);
+    await exec(1, "INSERT INTO memos VALUES ('m1', 'one'), ('m2', 'two')");
+    await checkpointOf(fleet);
+    await fleet.skip({ seconds: 2 });
+    const seconds = Math.floor(fleet.nowMs() / 1000);
+    await applySchema(rest + memos.replace(", body TEXT", ""), "--ignore", "memos.body");
+    await outputOf(fleet.patina("schema", "drop", "memos.body", "--region", "iad"));
+    const { stderr } = await run(String(seconds), "--table", "memos");
+    expect(stderr).toContain(`"${seconds}" is ${new Date(seconds * 1000).toISOString()}`);
+    expect(stderr).toContain("memos.body is no longer in the schema. Add it again");
+    await expect.poll(async () => applySchema(rest + memos).then(() => true), { timeout: 60_000 }).toBe(true);
+    expect(await agreedRows(fleet, "SELECT count(body) FROM memos")).toEqual(["0"]);
+    expect(await undo(String(seconds), "--table", "memos", "--yes")).toEqual({ status: 0, update: 2 });
+    expect(await agreedRows(fleet, "SELECT body FROM memos ORDER BY id")).toEqual(["one", "two"]);
+  });
+
+  test("finds the rows that differ on every page of a large table", async () => {
+    const numbers = "WITH RECURSIVE n (i) AS (SELECT 10000 UNION ALL SELECT i + 1 FROM n WHERE i < 54999)";
+    for (let part = 0; part < 5; part++)
+      await exec(1, `${numbers} INSERT INTO late SELECT 'k' || i FROM n WHERE i % 5 = ${part}`);
+    const id = await checkpointOf(fleet);
+    await exec(1, "DELETE FROM late WHERE id LIKE '%999'", "INSERT INTO late VALUES ('a'), ('k30000+'), ('z')");
+    expect(await undo(id, "--table", "late", "--yes")).toEqual({ status: 0, insert: 45, delete: 3 });
+    expect(await undo(id, "--table", "late")).toEqual({ status: 0 });
+    for (let part = 0; part < 10; part++) await exec(1, `DELETE FROM late WHERE id LIKE '%${part}'`);
+  });
+
+  test("is refused for a time in the future, as are a rollback and a restore", async () => {
+    const time = new Date(fleet.nowMs() + 1_800_000).toISOString();
+    for (const command of ["undo --to", "rollback --reason x --to", "restore --replace --from"]) {
+      const refused = await fleet.patina("region", ...command.split(" "), time, "--region", "iad");
+      expect(refused).toMatchObject({ status: 2, stderr: expect.stringContaining("is in the future") as string });
+    }
+  });
+
   test("leaves machines where they have moved", async () => {
     await Promise.all([put(1, "m", "m1"), put(1, "m", "m2")]);
     await fleet.machines.start([{ app: "m", id: "m3", worker: fleet.host("fra-1") }]);

@@ -1,5 +1,5 @@
 /** Lists a cluster's checkpoints and reads their manifests. */
-import { AppError, hlcToMs } from "@patina/base";
+import { AppError, hlcToMs, readTime, TIME_FORMS } from "@patina/base";
 import { type CatalogEntry, findTips } from "./branches.js";
 import { newestAt } from "./future-dated.js";
 import { damageIn, damaged, missing, damageError } from "./damage.js";
@@ -17,8 +17,6 @@ import { type Manifest, parseManifest } from "./manifest.js";
 import type { ObjectStore } from "../object-store.js";
 
 const NAMED_MAX = 5;
-const TIME = /^\d{4}-\d\d-\d\d/;
-const ZONE = /(Z|[+-]\d\d:?\d\d)$/i;
 
 /** No intact chain is longer, since a new delta of a longer level, or a new base, ends each one long before. */
 const CHAIN_MAX = 1000;
@@ -79,7 +77,7 @@ export async function newestByDate(
   cluster: string,
   which: string,
 ): Promise<{ readonly newest: string; readonly listed: readonly CatalogEntry[] }> {
-  const atMs = timeOf(which);
+  const atMs = await timeOf(objects, which);
   if (which !== "latest" && atMs === undefined) return { newest: which, listed: [] };
   const all = await listCheckpoints(objects, cluster);
   const listed = atMs === undefined ? all : await withoutLaterWrites(objects, cluster, all, atMs);
@@ -88,13 +86,10 @@ export async function newestByDate(
   return { newest, listed };
 }
 
-function timeOf(which: string): number | undefined {
-  const atMs = TIME.test(which) ? Date.parse(which) : NaN;
-  if (Number.isNaN(atMs)) return undefined;
-  if (ZONE.test(which)) return atMs;
-  throw new AppError("bad-request", `${which} does not say its time zone`, {
-    hint: "Write it with one: `2026-11-22T20:13:45Z` for UTC, or `…+01:00`.",
-  });
+/** Undefined for an id, for `latest`, and for any other text that is no time. */
+export async function timeOf(objects: ObjectStore, which: string): Promise<number | undefined> {
+  if (which === "latest" || isManifestId(which)) return undefined;
+  return readTime(which, { nowMs: await objects.now() })?.atMs;
 }
 
 /**
@@ -171,7 +166,10 @@ async function unknown(objects: ObjectStore, cluster: string, which: string): Pr
   const what = which === "latest" ? "any checkpoint" : `checkpoint ${which}`;
   const there = ids.length === 0 ? "there is none" : `there are ${named.join(", ")}${more}`;
   return new AppError("checkpoint-unknown", `${objects.url} does not hold ${what} of ${cluster}: ${there}`, {
-    hint: ids.length === 0 ? "Take one: `patina checkpoint create`." : "Name one of these, a time, or `latest`.",
+    hint:
+      ids.length === 0
+        ? "Take one: `patina checkpoint create`."
+        : `Name one of these, \`latest\`, or a time such as ${TIME_FORMS}.`,
     details: { checkpoints: named },
   });
 }

@@ -1,7 +1,7 @@
-/** Keeps stamps from the future out of a new generation. */
+/** Keeps times and stamps from the future out of a new generation. */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, messageOf, type RowWrite } from "@patina/base";
-import { type Chain, type ObjectStore, UPLOAD_MS_MAX } from "@patina/checkpoint";
+import { type Chain, type ObjectStore, timeOf, UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { mapLimited } from "@patina/fleet";
 import { deletionsBeatenIn, restampImage } from "@patina/store";
@@ -13,10 +13,24 @@ import type { AskedAgent } from "./agents.js";
 
 /** Of the agents with such stamps, and of the others. Within each group, agents have each other's writes. */
 const STORING_MAX = 3;
+/** More than clocks differ, and less than time zones do. */
+const AHEAD_MS_MAX = 10 * 60_000;
 
 /** A store whose clock is behind must not make right stamps look early. */
 export async function presentMs(objects: ObjectStore): Promise<number> {
   return Math.floor(Math.max(await objects.now(), systemNow().wallMs));
+}
+
+/** A time in the future would select the latest checkpoint, with the very mistake that is to be taken back. Throws `bad-request`. */
+export async function refuseFutureTime(objects: ObjectStore, which: string | undefined): Promise<void> {
+  const atMs = which === undefined ? undefined : await timeOf(objects, which);
+  if (atMs === undefined) return;
+  const nowMs = await presentMs(objects);
+  if (atMs - nowMs <= AHEAD_MS_MAX) return;
+  const [at, now] = [atMs, nowMs].map((ms) => new Date(ms).toISOString());
+  throw new AppError("bad-request", `${at} is in the future: it is ${now} now`, {
+    hint: "Nothing was changed. `Z` means UTC, so leave it out for your own time zone. For the newest state, write `latest`.",
+  });
 }
 
 /** Agents that such stamps divide may never count as caught up, and then take no checkpoints on their own. So they are asked for one. */

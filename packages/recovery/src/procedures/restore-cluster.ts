@@ -11,7 +11,7 @@ import { interruptedPlan, markFinished, nextGeneration, openNextGeneration } fro
 import { startLocalAgents } from "./local-agents.js";
 import { storeOpening, withOpening } from "./opening.js";
 import { planOf } from "./plan.js";
-import { presentMs, storeIfAhead } from "./present-stamps.js";
+import { presentMs, refuseFutureTime, storeIfAhead } from "./present-stamps.js";
 import type { RestoreCluster, RestoredCluster } from "./request.js";
 import { waitForRouters } from "./routers.js";
 import { refuseOtherStore } from "./same-store.js";
@@ -29,6 +29,8 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
   const running = await askAgents(fleet, cluster);
   if (!isDryRun) await refuseOtherStore(restore, objects, running);
   await refuseForeignStore(restore, objects, running);
+
+  await refuseFutureTime(objects, restore.from);
 
   let plan = await interruptedPlan(restore, objects);
   if (plan === undefined) {

@@ -1,10 +1,11 @@
 /** Compares the wanted states of a table's rows with the running cluster, and adds the difference to a plan. */
-import type { PatinaClient } from "@patina/api/client";
 import { must, type SqlValue } from "@patina/base";
+import { NO_WORKER, rowPrefix } from "@patina/endpoints";
 import { Database } from "@patina/sqlite";
 import { encodeKey, ownerName, quoteName, type TableSchema } from "@patina/store";
 import { type Bounds, decide, type Present, type Rules } from "./decide.js";
-import { columnsOf, type Key, moveNotes, presentRows } from "./live-rows.js";
+import type { LiveCluster } from "./live-cluster.js";
+import { columnsOf, type Key, moveNotes, presentRows, runningRegistrars } from "./live-rows.js";
 import type { Plan } from "./plan.js";
 
 export interface WantedRow {
@@ -32,8 +33,10 @@ interface Fitted {
 const KEY_VALUES_MAX = 1000;
 const KEY_BYTES_MAX = 256 << 10;
 
-export async function compare(reader: PatinaClient, wanted: WantedTable, plan: Plan): Promise<void> {
+export async function compare(cluster: LiveCluster, wanted: WantedTable, plan: Plan): Promise<void> {
+  const { reader } = cluster;
   const { table, isLaterMove } = wanted;
+  const registered = table.appColumn === undefined ? [] : await registeredPrefixes(cluster);
   const moved = new Set([...(await moveNotes(reader, table))].filter((it) => isLaterMove(...it)).map(([id]) => id));
   const ownerAt = columnsOf(table).findIndex((name) => name === table.ownerColumn);
   const trial = new Database(":memory:");
@@ -50,7 +53,8 @@ export async function compare(reader: PatinaClient, wanted: WantedTable, plan: P
         const fitted = values && fit(values, present);
         const owners = { wanted: ownerName(fitted?.values[ownerAt]), present: ownerName(present.values?.[ownerAt]) };
         const hasMoved = moved.has(String(key[0]));
-        const decision = decide({ wanted: fitted?.values, present, bounds, owners, hasMoved }, wanted);
+        const isRegistered = registered.some((prefix) => String(key[0]).startsWith(prefix));
+        const decision = decide({ wanted: fitted?.values, present, bounds, owners, hasMoved, isRegistered }, wanted);
         if (decision.kind === "nothing") continue;
         const row = { key, present: present.values, wanted: fitted?.values, owner: owners.present };
         if (decision.kind === "leave") plan.add(table, { ...row, outcome: decision.why });
@@ -67,6 +71,12 @@ export async function compare(reader: PatinaClient, wanted: WantedTable, plan: P
   } finally {
     trial.close();
   }
+}
+
+/** How the ids of running registrars' rows begin. Only a worker's agent notices that its registrar has ended, so that must answer. */
+async function registeredPrefixes({ reader, agents }: LiveCluster): Promise<string[]> {
+  const running = (await runningRegistrars(reader)).filter(([worker]) => worker === NO_WORKER || agents.has(worker));
+  return running.map(([worker, source]) => rowPrefix(worker, source));
 }
 
 /**

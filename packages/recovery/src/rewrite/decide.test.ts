@@ -12,7 +12,13 @@ test.each([
   [21n, 2, { why: "newer" }],
 ])("a row that was written or deleted at %s in epoch %i", (hlc, epoch, expected) => {
   const bounds = { earlier: { after: 10n, upTo: 20n }, until: 30n, epoch: 1 };
-  const row = { wanted: [1n], bounds, owners: { wanted: "a", present: undefined }, hasMoved: false };
+  const row = {
+    wanted: [1n],
+    bounds,
+    owners: { wanted: "a", present: undefined },
+    hasMoved: false,
+    isRegistered: false,
+  };
   for (const values of [[2n], undefined]) {
     const present = { values, stamp: { hlc, epoch } };
     expect(decide({ ...row, present }, { actions: ACTIONS, mayHandOver: true })).toMatchObject(expected);

@@ -3,7 +3,7 @@ import { type Hlc, hlcFromMs, type SqlValue } from "@patina/base";
 import { isSameValue } from "@patina/store";
 
 /** Why a row keeps its present state. */
-export type LeftBecause = "earlier" | "newer" | "moved" | "handed-over" | "owner-absent" | "refused";
+export type LeftBecause = "earlier" | "newer" | "moved" | "registered" | "handed-over" | "owner-absent" | "refused";
 export type Action = "insert" | "update" | "delete";
 
 /** A row in the running cluster. */
@@ -37,6 +37,8 @@ export interface RowCase {
   readonly owners: { readonly wanted: string | undefined; readonly present: string | undefined };
   /** Another region has the other half of this machine's move. */
   readonly hasMoved: boolean;
+  /** A running registrar keeps this row as it finds the machine. */
+  readonly isRegistered: boolean;
 }
 
 export type Decision =
@@ -64,8 +66,12 @@ function outOfBounds({ stamp }: Present, { earlier, until, epoch = Infinity }: B
 }
 
 /** Writing the old row back would not bring the machine back, so clients would be sent to a dead address. */
-function elsewhere({ hasMoved, owners: { wanted, present } }: RowCase, rules: Rules): LeftBecause | undefined {
+function elsewhere(
+  { hasMoved, isRegistered, owners: { wanted, present } }: RowCase,
+  rules: Rules,
+): LeftBecause | undefined {
   if (hasMoved) return "moved";
+  if (isRegistered) return "registered";
   const isHandedOver = wanted !== undefined && present !== undefined && wanted !== present;
   return isHandedOver && !rules.mayHandOver ? "handed-over" : undefined;
 }

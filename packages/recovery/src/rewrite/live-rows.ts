@@ -6,8 +6,16 @@ import type { Present } from "./decide.js";
 
 export type Key = readonly SqlValue[];
 
+/** The keys after one, up to another. A missing end is open. */
+export interface KeyRange {
+  readonly after?: Key | undefined;
+  readonly upTo?: Key | undefined;
+}
+
 const QUERY_SECONDS_MAX = 120;
-const KEYS_PER_PAGE = 50_000;
+/** Their hashes take 400 KB as text. */
+const KEYS_PER_PAGE = 20_000;
+const HASH = "coalesce(_patina_hash, 0)";
 
 /** The columns that are stored, in the schema's order. */
 export function columnsOf({ columns }: TableSchema): string[] {
@@ -19,17 +27,44 @@ export function stamped({ name }: TableSchema): string {
   return `${quoteName(rowsTable(name))} AS ${quoteName(name)}`;
 }
 
-/** Pages of the rows that match `where`: the values of the key, and then the row's hash. */
-export async function* hashesOf(client: PatinaClient, table: TableSchema, where: string): AsyncGenerator<SqlValue[][]> {
+/** The hashes of the rows that match `where`, as one JSON array for each range of keys. */
+export async function* hashPages(
+  client: PatinaClient,
+  table: TableSchema,
+  where: string,
+): AsyncGenerator<{ readonly range: KeyRange; readonly hashes: string }> {
   const key = table.key.map(quoteName);
-  for (let last: Key = []; ;) {
-    const after = last.length === 0 ? "" : `AND (${key.join()}) > (${key.map(() => "?").join()})`;
-    const from = `${stamped(table)} WHERE ${where} ${after} ORDER BY ${key.join()} LIMIT ${KEYS_PER_PAGE}`;
-    const page = await select(client, [...key, "_patina_hash"], from, last);
-    yield page;
-    if (page.length < KEYS_PER_PAGE) return;
-    last = page.at(-1)?.slice(0, -1) ?? [];
-  }
+  let after: Key | undefined;
+  do {
+    const last = `ORDER BY ${key.join()} LIMIT 1 OFFSET ${KEYS_PER_PAGE - 1}`;
+    const [upTo] = await select(client, key, `${rowsIn(table, { after })} AND ${where} ${last}`, after ?? []);
+    const range = { after, upTo };
+    const all = `(SELECT json_group_array(${HASH}) AS hashes FROM ${rowsIn(table, range)} AND ${where})`;
+    const [[hashes] = []] = await select(client, ["hashes"], all, paramsOf(range));
+    yield { range, hashes: String(hashes) };
+    after = upTo;
+  } while (after !== undefined);
+}
+
+/** `hashes` is a JSON array. */
+export async function keysWithHashes(
+  client: PatinaClient,
+  table: TableSchema,
+  range: KeyRange,
+  hashes: string,
+): Promise<SqlValue[][]> {
+  const from = `${rowsIn(table, range)} AND ${HASH} IN (SELECT value FROM json_each(?))`;
+  return select(client, table.key.map(quoteName), from, [...paramsOf(range), hashes]);
+}
+
+function rowsIn(table: TableSchema, { after, upTo }: KeyRange): string {
+  const [key, values] = [table.key.map(quoteName).join(), table.key.map(() => "?").join()];
+  const ends = [after && `(${key}) > (${values})`, upTo && `(${key}) <= (${values})`];
+  return `${stamped(table)} WHERE ${ends.map((end) => end ?? "1").join(" AND ")}`;
+}
+
+function paramsOf({ after = [], upTo = [] }: KeyRange): Key {
+  return [...after, ...upTo];
 }
 
 /** The state of each of these rows, in their order. */
@@ -80,9 +115,24 @@ async function selectMoves(
   rest: string,
   params: Key,
 ): Promise<SqlValue[][]> {
-  const notes = rowsTable("_patina_moves");
-  if ((await select(client, ["name"], "sqlite_schema WHERE name = ?", [notes])).length === 0) return [];
-  return select(client, columns, `${notes} ${rest}`, params);
+  return selectOwn(client, "_patina_moves", { columns, rest, params });
+}
+
+/** The registrars that have not gone silent. */
+export async function runningRegistrars(client: PatinaClient): Promise<[worker: string, source: string][]> {
+  const query = { columns: ["worker", "source"], rest: "WHERE lapsed = 0", params: [] };
+  return (await selectOwn(client, "_patina_registrars", query)) as [string, string][];
+}
+
+/** From one of the engine's own tables, which agents of earlier releases may lack. */
+async function selectOwn(
+  client: PatinaClient,
+  table: string,
+  { columns, rest, params }: { readonly columns: readonly string[]; readonly rest: string; readonly params: Key },
+): Promise<SqlValue[][]> {
+  const name = rowsTable(table);
+  if ((await select(client, ["name"], "sqlite_schema WHERE name = ?", [name])).length === 0) return [];
+  return select(client, columns, `${name} ${rest}`, params);
 }
 
 /** JSON cannot tell 1 from 1.0, or a large integer from text. So integers and text travel with a letter before them. */

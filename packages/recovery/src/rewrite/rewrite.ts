@@ -56,7 +56,7 @@ export async function rewrite(
 ): Promise<Difference> {
   const plan = new Plan();
   try {
-    for await (const wanted of tables) await compare(cluster.reader, wanted, plan);
+    for await (const wanted of tables) await compare(cluster, wanted, plan);
     const writers = writersOf(cluster, plan, options);
     if (options.mayWrite) {
       const limit = pLimit(WRITERS_AT_ONCE);

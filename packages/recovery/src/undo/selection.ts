@@ -12,6 +12,7 @@ export interface Selection {
 
 export interface SelectedTable {
   readonly table: TableSchema;
+  readonly pastTable: TableSchema;
   /** SQL for each side. It is false where the condition names a column that only the other side has. */
   readonly where: { readonly past: string; readonly present: string };
 }
@@ -21,6 +22,8 @@ export interface Selected {
   /** What is left out, and why. */
   readonly notes: readonly string[];
 }
+
+const ADD_AGAIN = "Add it again with `patina schema apply`, and repeat the undo.";
 
 type Schemas = Readonly<Record<"past" | "present", Schema>>;
 
@@ -39,9 +42,9 @@ export function selectTables(schemas: Schemas, { tables: named, where = "1" }: S
       return new AppError("bad-request", `--where does not fit ${name}: ${errors.present.get(name) ?? ""}`, { hint });
     }
     const removed = past.columns.filter((column) => !table.columns.some((it) => it.name === column.name));
-    notes.push(...removed.map((column) => `${name}.${column.name} is no longer in the schema`));
+    notes.push(...removed.map((column) => `${name}.${column.name} is no longer in the schema. ${ADD_AGAIN}`));
     const at = (side: keyof Schemas): string => (errors[side].has(name) ? "0" : `(${where}\n)`);
-    return { table, where: { past: at("past"), present: at("present") } };
+    return { table, pastTable: past, where: { past: at("past"), present: at("present") } };
   });
   const refusals = results.filter((it) => it instanceof AppError);
   const tables = results.flatMap((it) => (it instanceof AppError ? [] : [it]));
@@ -62,7 +65,7 @@ function incomparable(
       : refusal("is newer than the checkpoint", "Name a later time, or delete its rows with `patina exec`.");
   }
   return present === undefined
-    ? refusal("is no longer in the schema", "Add it again with `patina schema apply`, and repeat the undo.")
+    ? refusal("is no longer in the schema", ADD_AGAIN)
     : refusal("had another primary key then", "Read its old rows with `patina checkpoint export`.");
 }
 

@@ -1,25 +1,27 @@
 /** Takes rows of a running region back to their state in a checkpoint, with ordinary writes. Nothing restarts. */
-import { AppError, type Hlc, hlcToMs, type SqlValue } from "@patina/base";
+import { AppError, type Hlc, hlcToMs } from "@patina/base";
 import { type Damaged, type Manifest, readManifest } from "@patina/checkpoint";
 import { MOVE_NOTES_FOR_MS } from "@patina/moves";
 import { agentsOf, type Fleet } from "@patina/fleet";
 import type { Database } from "@patina/sqlite";
-import { quoteName, rowsTable, sqlError, type TableSchema } from "@patina/store";
+import { rowsTable, type TableSchema } from "@patina/store";
 import { checkpointStoreOf } from "../procedures/checkpoint-store.js";
-import type { WantedRow, WantedTable } from "../rewrite/compare.js";
+import { refuseFutureTime } from "../procedures/present-stamps.js";
+import type { WantedTable } from "../rewrite/compare.js";
 import { type Bounds, endOfMs, type Rules } from "../rewrite/decide.js";
 import { type LiveCluster, openLiveCluster } from "../rewrite/live-cluster.js";
-import { hashesOf, lastMoveMs, stamped } from "../rewrite/live-rows.js";
+import { lastMoveMs } from "../rewrite/live-rows.js";
 import type { Difference } from "../rewrite/plan.js";
 import { rewrite, type RewriteOptions } from "../rewrite/rewrite.js";
+import { differingRows } from "./differing-rows.js";
 import { openPast, type Past } from "./past.js";
-import { type SelectedTable, type Selection, selectTables } from "./selection.js";
+import { type Selection, selectTables } from "./selection.js";
 import { UnfinishedUndo } from "./unfinished.js";
 
 export interface Undo extends Selection, Rules, RewriteOptions {
   readonly fleet: Fleet;
   readonly region: string;
-  /** A time, a checkpoint id, or `latest`. */
+  /** A time in ISO 8601, a checkpoint id, or `latest`. */
   readonly to: string;
   /** Later writes stay. Default: the start of the command. */
   readonly untilMs: number | undefined;
@@ -43,6 +45,7 @@ export async function undoRegion(undo: Undo): Promise<Undone> {
   agentsOf(fleet, region); // The global tier's rows are computed, and cannot be undone.
   const cluster = await openLiveCluster(fleet, region);
   const objects = await checkpointStoreOf(fleet, region);
+  await refuseFutureTime(objects, to);
   const { id } = await readManifest(objects, region, to);
 
   const what = [region, cluster.generation, id, undo.tables, undo.where, undo.actions, untilMs];
@@ -99,16 +102,12 @@ async function* wantedTables(
   for (const note of notes) say(`left out: ${note}`);
   if (tables.some(({ table }) => table.appColumn !== undefined)) await checkMovesKnown(cluster, past, undo);
   for (const selected of tables) {
-    const { table, where } = selected;
+    const { table } = selected;
     say(`comparing ${table.name}`);
-    const columns = [...table.key.map(quoteName), "_patina_hash"];
-    db.exec(`DROP TABLE IF EXISTS temp._patina_now; CREATE TEMP TABLE _patina_now (${columns.join()})`);
-    const add = db.prepare(`INSERT INTO _patina_now VALUES (${columns.map(() => "?").join()})`);
-    for await (const page of hashesOf(cluster.reader, table, where.present))
-      db.transaction(() => page.forEach((row) => add.run(...row)))();
+    const rows = await differingRows(cluster.reader, db, selected, bounds);
     const moves = moveNotesIn(db, table);
     const isLaterMove = (id: string, note: string): boolean => moves.get(id) !== note;
-    yield { table, actions, mayHandOver, isLaterMove, rows: differingRows(db, selected, bounds) };
+    yield { table, actions, mayHandOver, isLaterMove, rows };
   }
 }
 
@@ -122,25 +121,6 @@ async function checkMovesKnown({ name, reader }: LiveCluster, { manifest }: Past
     "An undo would delete such a machine, or list it twice. Check the rows to insert and delete, and add --ignore-old-moves; or use --only changed.";
   if (undo.mayWrite) throw new AppError("moves-forgotten", why, { hint });
   undo.say(`${why}. ${hint}`);
-}
-
-/** The past state of each selected row, unless both sides have it with the same hash. */
-function* differingRows(db: Database, { table, where }: SelectedTable, bounds: Bounds): Generator<WantedRow> {
-  const names = table.key.map(quoteName);
-  try {
-    const keys = db.prepare<[], SqlValue[]>(
-      `SELECT ${names.join()}
-       FROM (SELECT * FROM _patina_now UNION ALL SELECT ${names.join()}, _patina_hash FROM ${stamped(table)} WHERE ${where.past})
-       GROUP BY ${names.join()} HAVING count(_patina_hash) < 2 OR min(_patina_hash) <> max(_patina_hash)`,
-    );
-    const read = db.prepare<SqlValue[], Record<string, SqlValue>>(
-      `SELECT * FROM ${quoteName(table.name)} WHERE ${names.map((name) => `${name} = ?`).join(" AND ")}`,
-    );
-    read.safeIntegers(true);
-    for (const key of keys.raw().safeIntegers(true).iterate()) yield { key, values: read.get(...key), bounds };
-  } catch (thrown) {
-    throw sqlError(thrown); // The operator's condition may fail on a row.
-  }
 }
 
 /** Checkpoints of the first release have no such table. */

@@ -290,7 +290,7 @@ export const ERRORS = {
     remedy: "Use another store, since two agents could overwrite each other's checkpoints." },
   "object-store-unsupported": { http: 502, exit: 36,
     means: "The store has no create-only writes.",
-    remedy: "Use another store, or add `create_only=0` to the URL and allow one writer at a time." },
+    remedy: "Use another store, or add `create_only=0` to the URL and run one restore at a time." },
   "object-store-archived": { http: 502, exit: 41,
     means: "A lifecycle rule has moved the object to an archive.",
     remedy: "Bring it back with `aws s3api restore-object`, and exclude the prefix from that rule." },

@@ -17,6 +17,8 @@ export { type Branches, type Chain, ChainSearch, type Damaged } from "./manifest
 export { damagedCheckpoint, damageIn, type Finding, isDamage } from "./manifest/damage.js";
 export type { Examination, Probe } from "./doctor/examination.js";
 export { examineStore } from "./doctor/examine-store.js";
+export { findSettings } from "./doctor/find-settings.js";
+export { listedOnce } from "./manifest/listed-once.js";
 export { fetchContent } from "./restoring/fetch-content.js";
 export { FileObjectStore } from "./file/file-object-store.js";
 export {

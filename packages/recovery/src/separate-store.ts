@@ -9,11 +9,15 @@ export interface SeparateStoreOptions {
   readonly objects: Pick<ObjectStore, "head" | "url">;
   readonly cluster: { readonly name: string; readonly generation: number };
   readonly notes: () => readonly CheckpointNote[];
+  /** The number of other members that answer. */
+  readonly others: () => number;
   /** The object store's time. */
   readonly nowMs: () => number;
 }
 
 const LOOK_EVERY_MS = 30_000;
+/** In a larger cluster each member looks less often, since each look costs money. */
+const LOOKING_AT_ONCE = 15;
 /** Members take turns, so this agent's own checkpoints are among the newest from time to time. */
 const MISSED_FOR_MS = 10 * 60_000;
 
@@ -28,9 +32,9 @@ export class SeparateStore {
 
   /** Looks for the newest checkpoint that the members know, unless it was looked for lately. Throws as the object store does. */
   async look(): Promise<void> {
-    const { objects, cluster, notes, nowMs } = this.#options;
+    const { objects, cluster, notes, others, nowMs } = this.#options;
     const now = nowMs();
-    if (now - this.#lookedMs < LOOK_EVERY_MS) return;
+    if (now - this.#lookedMs < LOOK_EVERY_MS * Math.max(1, others() / LOOKING_AT_ONCE)) return;
     this.#lookedMs = now;
     const own = notes().filter((note) => partsOfId(note.manifest)?.generation === cluster.generation);
     const newest = own

@@ -108,7 +108,13 @@ export class CheckpointService {
     this.#drills = new DrillRunner({ ...location, cluster, nodeDir, nodeId, livePath });
     const drill = async (id: string): Promise<Proof> => this.#drill(id, options);
     const notes = (): readonly CheckpointNote[] => store.checkpoints.list();
-    this.separateStore = new SeparateStore({ objects, cluster: store.cluster, notes, nowMs: () => clock.estimateMs() });
+    this.separateStore = new SeparateStore({
+      objects,
+      cluster: store.cluster,
+      notes,
+      others: () => others().length,
+      nowMs: () => clock.estimateMs(),
+    });
     const takeBase = async (): Promise<Manifest> => {
       const manifest = await taking.base();
       await onTaken(manifest);

@@ -6,7 +6,7 @@ import { scrubImage, takeImage } from "./files/image.js";
 import { rowsTable } from "./tables/layout.js";
 import { openStore, Scratch } from "./testing/scratch-store.js";
 
-const scratch = new Scratch();
+const scratch = new Scratch("adopt-image");
 afterAll(() => scratch.remove());
 
 /** An image of three rows, changed around the engine. Returns its path, and a function that adopts it. */

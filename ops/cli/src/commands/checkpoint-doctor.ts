@@ -1,6 +1,13 @@
 /** `patina checkpoint doctor URL`: tests whether an object store is fit for checkpoints. */
 import type { Command } from "commander";
-import { examineStore, type Examination, openObjectStore, type Probe } from "@patina/checkpoint";
+import {
+  examineStore,
+  type Examination,
+  findSettings,
+  type ObjectStore,
+  openObjectStore,
+  type Probe,
+} from "@patina/checkpoint";
 import { newDbId, systemNow } from "@patina/system";
 import { EXIT } from "@patina/base";
 import { pc } from "../colours.js";
@@ -18,9 +25,14 @@ export function addCheckpointDoctor(checkpoint: Command): void {
 
 async function examine(url: string, { output }: { output: OutputFormat }): Promise<void> {
   const wallMs = (): number => systemNow().wallMs;
-  const objects = openObjectStore(url, { wallMs, s3Limits: { outageMs: 0 } }); // An outage is a finding here.
-  const examination = await examineStore(objects, { wallMs, nonce: newDbId() });
-  print(output, examination, () => tableOf(examination));
+  // An outage is a finding here.
+  const open = (at: string): ObjectStore => openObjectStore(at, { wallMs, s3Limits: { outageMs: 0 } });
+  const options = { wallMs, nonce: newDbId() };
+  const examination = await examineStore(open(url), options);
+  const other = examination.level === "unusable" ? await findSettings(url, open, options) : undefined;
+  print(output, { ...examination, ...(other && { otherSettings: other }) }, () =>
+    other === undefined ? tableOf(examination) : `${tableOf(examination)}\nWith other settings:\n${tableOf(other)}`,
+  );
   if (examination.level === "unusable") process.exitCode = EXIT.findings;
 }
 
@@ -28,7 +40,7 @@ const COLOURS: Record<Probe["verdict"], (text: string) => string> = { good: pc.g
 
 const LEVELS: Record<Examination["level"], string> = {
   "create-only": pc.green("fully usable: it supports create-only writes"),
-  "rendezvous-only": pc.yellow("usable by one writer at a time, because it lacks create-only writes"),
+  "rendezvous-only": pc.yellow("usable, with one restore at a time, because it lacks create-only writes"),
   unusable: pc.red("unusable: keep no checkpoints there"),
 };
 

@@ -7,6 +7,8 @@ import {
   type CatalogEntry,
   type Finding,
   listCheckpoints,
+  listedOnce,
+  type ObjectStore,
   type Manifest,
   partsOfId,
   readManifest,
@@ -114,8 +116,8 @@ async function verify(id: string, options: ClusterFlags & { quick?: boolean }): 
   const clusters = isOne ? [(await find(fleet, id, options)).cluster] : clustersOf(fleet, options);
   const reports = [];
   for (const cluster of clusters) {
-    const objects = await checkpointStoreOf(fleet, cluster);
-    const lost = options.quick === true ? await lostOf(fleet, cluster) : [];
+    const objects = listedOnce(await checkpointStoreOf(fleet, cluster), cluster);
+    const lost = options.quick === true ? await lostOf(fleet, cluster, objects) : [];
     const ask = async (): Promise<VerifyReport> =>
       options.quick === true
         ? verifyCheckpoint(objects, cluster, id, { data: false })
@@ -143,9 +145,9 @@ async function orMissing(id: string, ask: () => Promise<VerifyReport>): Promise<
 }
 
 /** Checkpoints that the members remember but the store does not list. The store itself cannot know what it has lost. */
-async function lostOf(fleet: Fleet, cluster: string): Promise<Finding[]> {
+async function lostOf(fleet: Fleet, cluster: string, objects: ObjectStore): Promise<Finding[]> {
   const notes = (await notesOf(fleet, cluster)) ?? [];
-  const listed = new Set((await listCheckpoints(await checkpointStoreOf(fleet, cluster), cluster)).map(({ id }) => id));
+  const listed = new Set((await listCheckpoints(objects, cluster)).map(({ id }) => id));
   return expectedInStore(notes)
     .filter((id) => !listed.has(id))
     .map((object) => ({ object, problem: "missing", expected: "what the members know of", got: "nothing" }));

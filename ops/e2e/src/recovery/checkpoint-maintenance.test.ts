@@ -24,7 +24,7 @@ async function patina<T>(status: number, ...args: string[]): Promise<T> {
 
 interface Taken {
   readonly id: string;
-  readonly content: { readonly chunks: readonly { readonly id: string }[] };
+  readonly content: { readonly chunks: readonly { readonly id: string; readonly copy: number }[] };
 }
 
 /** If the agent is already taking a checkpoint on its own, this one follows it. */

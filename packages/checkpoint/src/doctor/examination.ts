@@ -10,7 +10,7 @@ export interface Probe {
 
 /**
  * - `create-only`: meets all needs of checkpoints.
- * - `rendezvous-only`: safe for one writer at a time, since two writers of one key may overwrite each other.
+ * - `rendezvous-only`: two writers of one key may overwrite each other. Agents use distinct keys for distinct data, but two restores do not.
  * - `unusable`: loses, changes or replaces objects.
  */
 export type StoreUsability = "create-only" | "rendezvous-only" | "unusable";

@@ -2,10 +2,12 @@
  * Checks that only apply to S3: whether the server verifies uploads, and whether the bucket is protected against mistakes and
  * leftovers.
  */
+import type { LifecycleRule } from "@aws-sdk/client-s3";
 import { nameOf } from "../s3/s3-error.js";
 import type { S3ObjectStore } from "../s3/s3-object-store.js";
 import { s3Sdk } from "../s3/sdk.js";
 import { advice, bad, good, type Probe, probe } from "./examination.js";
+import { judgeExpiry } from "./expiry-rules.js";
 
 const WRONG_MD5 = Buffer.alloc(16).toString("base64");
 
@@ -15,7 +17,8 @@ export async function examineBucket(store: S3ObjectStore, key: string): Promise<
     await checksContent(store, key),
     await probe("versioning", () => versioning(store), "advice"),
     await probe("object lock", () => objectLock(store), "advice"),
-    await probe("stale uploads", () => staleUploads(store), "advice"),
+    await probe("stale uploads", async () => staleUploads(await lifecycleRules(store)), "advice"),
+    await probe("expiry", async () => judgeExpiry(await lifecycleRules(store), store.place.prefix), "advice"),
   ];
 }
 
@@ -28,7 +31,8 @@ async function checksContent({ client, place }: S3ObjectStore, key: string): Pro
     await client.send(new (s3Sdk().PutObjectCommand)(request));
     return { question, ...bad("it took bytes that do not match their digest") };
   } catch (error) {
-    if (nameOf(error) === "BadDigest") return { question, ...good("bytes that do not match their digest are refused") };
+    if (/^(Bad|Invalid)Digest$/.test(nameOf(error)))
+      return { question, ...good("bytes that do not match their digest are refused") };
     return { question, ...bad(`refused for another reason: ${nameOf(error)}`) };
   }
 }
@@ -52,20 +56,25 @@ async function objectLock({ client, place }: S3ObjectStore): Promise<Omit<Probe,
   return advice("off: credentials that may delete can delete everything");
 }
 
-async function staleUploads({ client, place }: S3ObjectStore): Promise<Omit<Probe, "question">> {
+async function lifecycleRules({ client, place }: S3ObjectStore): Promise<LifecycleRule[]> {
   try {
-    const { Rules = [] } = await client.send(
-      new (s3Sdk().GetBucketLifecycleConfigurationCommand)({ Bucket: place.bucket }),
+    return (
+      (await client.send(new (s3Sdk().GetBucketLifecycleConfigurationCommand)({ Bucket: place.bucket }))).Rules ?? []
     );
-    if (
-      Rules.some(({ Status, AbortIncompleteMultipartUpload }) => Status === "Enabled" && AbortIncompleteMultipartUpload)
-    ) {
-      return good("a lifecycle rule aborts them");
-    }
   } catch (error) {
-    if (codeOf(error) !== "NoSuchLifecycleConfiguration") throw error;
+    if (codeOf(error) === "NoSuchLifecycleConfiguration") return [];
+    throw new Error(`the bucket's lifecycle rules cannot be read (${codeOf(error)}), so check them yourself`, {
+      cause: error,
+    });
   }
-  return advice("no lifecycle rule aborts them; Patina makes none, other programs may");
+}
+
+function staleUploads(rules: readonly LifecycleRule[]): Omit<Probe, "question"> {
+  return rules.some(
+    ({ Status, AbortIncompleteMultipartUpload }) => Status === "Enabled" && AbortIncompleteMultipartUpload,
+  )
+    ? good("a lifecycle rule aborts them")
+    : advice("no lifecycle rule aborts them; Patina makes none, other programs may");
 }
 
 function codeOf(error: unknown): string {

@@ -49,7 +49,8 @@ async function createOnly(objects: ObjectStore, key: string): Promise<{ probe: P
       return { level: "unusable", probe: { question, ...bad("the store kept another write than it acknowledged") } };
     }
     if (objects instanceof S3ObjectStore && !objects.place.isCreateOnly) {
-      const found = "switched off by create_only=0: let one writer at a time use it";
+      const found =
+        "switched off by create_only=0: agents can share the store, but of two restores at once both may report success";
       return { level: "rendezvous-only", probe: { question, ...advice(found) } };
     }
     const found = `${winners.length} of ${RACERS} concurrent writers created the same object`;

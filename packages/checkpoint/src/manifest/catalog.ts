@@ -89,7 +89,8 @@ export async function newestByDate(
 /** Undefined for an id, for `latest`, and for any other text that is no time. */
 export async function timeOf(objects: ObjectStore, which: string): Promise<number | undefined> {
   if (which === "latest" || isManifestId(which)) return undefined;
-  return readTime(which, { nowMs: await objects.now() })?.atMs;
+  // A date needs no clock, and a directory that cannot be written has none.
+  return readTime(which, { nowMs: /^\d{4}-/.test(which) ? 0 : await objects.now() })?.atMs;
 }
 
 /**

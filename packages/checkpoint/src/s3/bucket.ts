@@ -29,6 +29,12 @@ interface PageRange {
   readonly most: number;
 }
 
+/**
+ * `checkKey` refuses this name, so no checkpoint uses it and it is never listed. It is never deleted either, so that writers
+ * need no right to delete.
+ */
+export const CREATE_ONLY_PROBE = ".create-only";
+
 /** Storage classes whose objects cannot be read at once. */
 const ARCHIVES = new Set(["GLACIER", "DEEP_ARCHIVE"]);
 
@@ -60,9 +66,12 @@ export class S3Bucket {
       checkDigest(reply.ETag, reply.ServerSideEncryption, digest.toString("hex"));
       return "created";
     } catch (error) {
-      if (statusOf(error) !== 412) throw error;
-      const stored = isRepeat ? await this.get(key, abortSignal) : undefined;
-      return stored !== undefined && body.equals(stored) ? "created" : "exists";
+      // R2 and Google take one write of a key each second, so they may throttle the loser of a race instead of refusing it.
+      const isThrottled = statusOf(error) === 429 && key !== CREATE_ONLY_PROBE;
+      if (statusOf(error) !== 412 && !isThrottled) throw error;
+      const stored = isRepeat || isThrottled ? await this.get(key, abortSignal) : undefined;
+      if (isThrottled && stored === undefined) throw error;
+      return isRepeat && stored !== undefined && body.equals(stored) ? "created" : "exists";
     }
   }
 

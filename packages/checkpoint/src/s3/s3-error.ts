@@ -108,7 +108,7 @@ const REGION: Remedy = {
 const UNSUPPORTED: Remedy = {
   code: "object-store-unsupported",
   what: "the store does not support create-only writes (If-None-Match)",
-  hint: "Use a store that does, or add create_only=0 to its URL and allow only one writer at a time.",
+  hint: "Use a store that does, or add create_only=0 to its URL. `patina checkpoint doctor` says what that risks.",
 };
 
 const REMEDIES: Readonly<Record<string, Remedy>> = {

@@ -14,19 +14,13 @@ import {
   type ObjectStore,
   type StoredObject,
 } from "../object-store.js";
-import { S3Bucket } from "./bucket.js";
+import { CREATE_ONLY_PROBE, S3Bucket } from "./bucket.js";
 import { ConcurrencyLimit } from "./concurrency-limit.js";
 import { type Attempt, Retries } from "./retries.js";
 import { createS3Client } from "./s3-client.js";
 import { NotS3Error, s3Error } from "./s3-error.js";
 import { DEFAULT_S3_LIMITS, type S3Limits } from "./s3-limits.js";
 import type { S3Place } from "./s3-url.js";
-
-/**
- * `checkKey` refuses this name, so no checkpoint uses it and it is never listed. It is never deleted either, so that writers
- * need no right to delete.
- */
-const CREATE_ONLY_PROBE = ".create-only";
 
 /**
  * Buffers of the kernel and of proxies take megabytes at once and pass them on unseen, so a slow upload looks silent. From this size
@@ -142,26 +136,30 @@ export class S3ObjectStore implements ObjectStore {
 
   /** Costs each process one request, or two for a new store. */
   async #assertCreateOnly(): Promise<void> {
-    this.#createOnly ??= this.#operation("write", CREATE_ONLY_PROBE, async (signal) => {
-      const bytes = Buffer.from("Shows whether this store keeps the first of two writes.\n");
-      for (let write = 0; write < 2; write++) {
-        if ((await this.#bucket.put(CREATE_ONLY_PROBE, bytes, signal)) === "exists") return;
-      }
-      throw new AppError(
-        "object-store-not-create-only",
-        `${this.url} overwrote an existing object despite If-None-Match`,
-        {
-          hint: "Do not keep checkpoints there: two agents could overwrite each other's.",
-          details: { object: CREATE_ONLY_PROBE, store: this.url },
-        },
-      );
-    });
+    this.#createOnly ??= this.#writeTwice();
     try {
       await this.#createOnly;
     } catch (error) {
       this.#createOnly = undefined;
       throw error;
     }
+  }
+
+  /** Each write is retried on its own, since a store may throttle the second one. */
+  async #writeTwice(): Promise<void> {
+    const bytes = Buffer.from("Shows whether this store keeps the first of two writes.\n");
+    const put: Attempt<string> = async (signal) => this.#bucket.put(CREATE_ONLY_PROBE, bytes, signal);
+    for (let write = 0; write < 2; write++) {
+      if ((await this.#operation("write", CREATE_ONLY_PROBE, put)) === "exists") return;
+    }
+    throw new AppError(
+      "object-store-not-create-only",
+      `${this.url} overwrote an existing object despite If-None-Match`,
+      {
+        hint: "`patina checkpoint doctor` finds the setting for such a store, and says what it risks.",
+        details: { object: CREATE_ONLY_PROBE, store: this.url },
+      },
+    );
   }
 
   #onReply(dateMs: number | undefined): void {

@@ -2,7 +2,7 @@
  * The procedure behind `restore`, `rollback`, `rebuild` and `readmit`. One write decides: the record of the next generation. Before it
  * nothing has changed. After it every agent restores itself, even if this command is killed.
  */
-import { UPLOAD_MS_MAX } from "@patina/checkpoint";
+import { listedOnce, UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { findRegionAgent } from "@patina/fleet";
 import { askAgents, refuseForeignStore, refuseUnfit, tellAgents } from "./agents.js";
@@ -39,7 +39,7 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
     const wantsLatest = restore.mode === "replace" && restore.from === "latest" && restore.source === undefined;
     if (wantsLatest && !isDryRun) await storeIfAhead(running, await presentMs(objects), say);
     say("building and checking the new state on this host");
-    plan = await withOpening(restore, objects, running, async (opening) => {
+    plan = await withOpening(restore, listedOnce(objects, cluster), running, async (opening) => {
       const planned = await planOf(restore, opening, running, generation);
       if (isDryRun) return planned;
       say(`storing it in ${objects.url}`);

@@ -1,6 +1,6 @@
 /** Takes rows of a running region back to their state in a checkpoint, with ordinary writes. Nothing restarts. */
 import { AppError, type Hlc, hlcToMs } from "@patina/base";
-import { type Damaged, type Manifest, readManifest } from "@patina/checkpoint";
+import { type Damaged, listedOnce, type Manifest, readManifest } from "@patina/checkpoint";
 import { MOVE_NOTES_FOR_MS } from "@patina/moves";
 import { agentsOf, type Fleet } from "@patina/fleet";
 import type { Database } from "@patina/sqlite";
@@ -44,7 +44,7 @@ export async function undoRegion(undo: Undo): Promise<Undone> {
   const { fleet, region, to, untilMs, mayWrite, say } = undo;
   agentsOf(fleet, region); // The global tier's rows are computed, and cannot be undone.
   const cluster = await openLiveCluster(fleet, region);
-  const objects = await checkpointStoreOf(fleet, region);
+  const objects = listedOnce(await checkpointStoreOf(fleet, region), region);
   await refuseFutureTime(objects, to);
   const { id } = await readManifest(objects, region, to);
 

@@ -1,0 +1,120 @@
+/**
+ * A small S3 server in memory, with the habits that other providers document, and a count of what it is asked. It checks no signature.
+ * Ceph remains the server for everything that needs a real one.
+ */
+import { createHash } from "node:crypto";
+import { once } from "node:events";
+import { createServer, type IncomingMessage } from "node:http";
+import type { AddressInfo } from "node:net";
+import { buffer } from "node:stream/consumers";
+
+export interface Habits {
+  /** What a write with If-None-Match meets. Default: it is respected. */
+  readonly conditions?: "ignored" | "refused";
+  /** A second write of a key within this time gets 429, before any other check. */
+  readonly writeGapMs?: number;
+  /** The content of the bucket's `LifecycleConfiguration`. */
+  readonly lifecycle?: string;
+}
+
+export interface Exchange {
+  readonly method: "GET" | "HEAD" | "PUT" | "DELETE" | "LIST";
+  /** For a list, its prefix. */
+  readonly key: string;
+  /** Of the reply's body. */
+  readonly bytes: number;
+}
+
+interface Reply {
+  readonly status: number;
+  readonly body?: Buffer | string;
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+const md5 = (bytes: Buffer): Buffer => createHash("md5").update(bytes).digest();
+const tagOf = (bytes: Buffer): string => `"${md5(bytes).toString("hex")}"`;
+const refusal = (status: number, code: string): Reply => ({ status, body: `<Error><Code>${code}</Code></Error>` });
+
+export class ImitatedProvider {
+  readonly objects = new Map<string, { readonly bytes: Buffer; readonly atMs: number }>();
+  readonly exchanges: Exchange[] = [];
+  readonly #habits: Habits;
+  readonly #server = createServer((asked, answer) => {
+    buffer(asked).then(
+      (sent) => {
+        const { status, body = "", headers } = this.#count(asked, sent);
+        answer.writeHead(status, { "content-length": Buffer.byteLength(body), ...headers }).end(body);
+      },
+      () => answer.destroy(),
+    );
+  });
+
+  private constructor(habits: Habits) {
+    this.#habits = habits;
+  }
+
+  static async start(habits: Habits = {}): Promise<ImitatedProvider> {
+    const provider = new ImitatedProvider(habits);
+    await once(provider.#server.listen(0, "127.0.0.1"), "listening");
+    return provider;
+  }
+
+  get url(): string {
+    return `s3://bucket?region=auto&endpoint=http://127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
+  }
+
+  stop(): void {
+    this.#server.close().closeAllConnections();
+  }
+
+  #count(asked: IncomingMessage, sent: Buffer): Reply {
+    const { pathname, searchParams: query } = new URL(asked.url ?? "", "http://store");
+    const key = decodeURIComponent(pathname.slice("/bucket/".length));
+    const method = key === "" ? "LIST" : (asked.method as Exchange["method"]);
+    const reply = key === "" ? this.#ofBucket(query) : this.#ofObject(asked, key, sent);
+    const bytes = method === "HEAD" ? 0 : Buffer.byteLength(reply.body ?? "");
+    this.exchanges.push({ method, key: query.get("prefix") ?? key, bytes });
+    return reply;
+  }
+
+  #ofObject(asked: IncomingMessage, key: string, sent: Buffer): Reply {
+    if (asked.method === "PUT") return this.#put(asked, key, sent);
+    if (asked.method === "DELETE") return (this.objects.delete(key), { status: 204 });
+    const found = this.objects.get(key);
+    if (found === undefined) return refusal(404, "NoSuchKey");
+    const headers = { etag: tagOf(found.bytes), "last-modified": new Date(found.atMs).toUTCString() };
+    return { status: 200, body: found.bytes, headers };
+  }
+
+  #put({ headers }: IncomingMessage, key: string, bytes: Buffer): Reply {
+    const { conditions, writeGapMs = 0 } = this.#habits;
+    const found = this.objects.get(key);
+    if (found !== undefined && Date.now() - found.atMs < writeGapMs) return refusal(429, "TooManyRequests");
+    const isConditional = headers["if-none-match"] !== undefined && conditions !== "ignored";
+    if (isConditional && conditions === "refused") return refusal(501, "NotImplemented");
+    if (isConditional && found !== undefined) return refusal(412, "PreconditionFailed");
+    if (headers["content-md5"] !== md5(bytes).toString("base64")) return refusal(400, "BadDigest");
+    this.objects.set(key, { bytes, atMs: Date.now() });
+    return { status: 200, headers: { etag: tagOf(bytes) } };
+  }
+
+  #ofBucket(query: URLSearchParams): Reply {
+    const { lifecycle } = this.#habits;
+    if (query.has("lifecycle") && lifecycle !== undefined)
+      return { status: 200, body: `<LifecycleConfiguration>${lifecycle}</LifecycleConfiguration>` };
+    if (!query.has("list-type")) return refusal(501, "NotImplemented");
+    const [prefix, after] = [
+      query.get("prefix") ?? "",
+      query.get("continuation-token") ?? query.get("start-after") ?? "",
+    ];
+    const all = [...this.objects].filter(([key]) => key.startsWith(prefix) && key > after);
+    const page = all.sort(([a], [b]) => (a < b ? -1 : 1)).slice(0, Number(query.get("max-keys") ?? 1000));
+    const contents = page.map(([key, { bytes, atMs }]) => {
+      const facts = `<LastModified>${new Date(atMs).toISOString()}</LastModified><ETag>${tagOf(bytes)}</ETag>`;
+      return `<Contents><Key>${key}</Key>${facts}<Size>${bytes.length}</Size><StorageClass>STANDARD</StorageClass></Contents>`;
+    });
+    const next = all.length > page.length ? `<NextContinuationToken>${page.at(-1)?.[0]}</NextContinuationToken>` : "";
+    const end = `<IsTruncated>${next !== ""}</IsTruncated>${next}`;
+    return { status: 200, body: `<ListBucketResult><Name>bucket</Name>${contents.join("")}${end}</ListBucketResult>` };
+  }
+}

@@ -28,6 +28,7 @@ import { storeLargeSuite } from "./suites/store/large.js";
 import { storeSuite } from "./suites/store/suite.js";
 import type { Suite } from "./suites/suite.js";
 import { toolsSuite } from "./suites/tools.js";
+import { besideReleaseSuite } from "./suites/beside-release.js";
 import { undoSuite } from "./suites/undo.js";
 import { xdsSuite } from "./suites/xds/suite.js";
 
@@ -45,6 +46,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["store-large", storeLargeSuite],
   ["checkpoint-large", checkpointLargeSuite],
   ["undo", undoSuite],
+  ["beside-release", besideReleaseSuite],
   ["restore", restoreSuite],
   ["tools", toolsSuite],
   ["drain", drainSuite],
@@ -65,6 +67,7 @@ const ONLY_WHEN_NAMED = [
   "store-large",
   "checkpoint-large",
   "undo",
+  "beside-release",
   "restore",
   "merge",
   "tools",

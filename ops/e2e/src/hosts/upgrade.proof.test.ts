@@ -1,6 +1,6 @@
 /** Real agents of earlier releases beside those of this checkout. */
 import { skipBecause } from "@patina/base/testing";
-import { buildRelease, DNS_DOMAIN, Fleet, hasRelease, type Host, Observer, outputOf } from "@patina/testkit";
+import { buildRelease, DNS_DOMAIN, Fleet, hasRelease, type Host, Observer, outputOf, runPatina } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { startQuietFleet, untilConsistent } from "../testing/fleets.js";
 import { expectRows, idsOf, put, remove, untilForgotten, WITHIN_MS } from "../testing/replicas.js";
@@ -33,6 +33,8 @@ test(
     await (await Observer.start(fleet)).stop(); // It starts once every interface is right.
 
     await untilCheckpointed(first);
+    await outputOf(fleet.patina("checkpoint", "create", "--region", "iad"));
+    await outputOf(runPatina(["checkpoint", "verify", "latest", "--region", "iad"], fleet.env, release));
     await fleet.loseDisks("iad");
     await fleet.startAgents("iad");
     await expectRows(fleet, rolling.written);

@@ -1,5 +1,5 @@
 /**
- * What released versions wrote can be exported, undone to and replayed. Each file in `released/` comes from an agent of that commit: a store
+ * What released versions wrote can be restored, written on, exported, undone to and replayed. Each file in `released/` comes from an agent of that commit: a store
  * with a base and a delta, and the salvage file of a rollback to that delta.
  */
 import { once } from "node:events";
@@ -11,7 +11,8 @@ import { text } from "node:stream/consumers";
 import { Database } from "@patina/sqlite";
 import { type Fleet, outputOf, runPatina } from "@patina/testkit";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
-import { startQuietFleet } from "../testing/fleets.js";
+import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
+import { untilCheckpointed } from "../testing/restores.js";
 import { agreedRows, outcomesOf } from "../testing/undoing.js";
 
 interface Released {
@@ -21,6 +22,7 @@ interface Released {
   readonly salvage: string;
 }
 
+const RELEASES = ["b09532c", "b5eda3d", "84c443d"];
 const ROWS = "SELECT id || ' ' || cpus FROM machines ORDER BY id";
 const CHECKPOINTED = ["m1 1", "m2 20", "m4 4"];
 
@@ -52,12 +54,36 @@ async function withReleasedRoutes(): Promise<string> {
   return `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
 }
 
-test.each(["b09532c", "b5eda3d"])("the checkpoints and salvage files of %s", { timeout: 120_000 }, async (release) => {
-  const { checkpoint, store, salvage } = JSON.parse(
-    readFileSync(new URL(`released/${release}.json`, import.meta.url), "utf8"),
-  ) as Released;
-  for (const [key, bytes] of Object.entries(store)) write(`released/${key}`, Buffer.from(bytes, "base64"));
-  const checkpoints = `file://${fleet.dir}/released`;
+/** Also lays out the release's store, and returns its URL. */
+function unpack(release: string): Released & { readonly checkpoints: string } {
+  const released = JSON.parse(readFileSync(new URL(`released/${release}.json`, import.meta.url), "utf8")) as Released;
+  for (const [key, bytes] of Object.entries(released.store)) write(`released/${key}`, Buffer.from(bytes, "base64"));
+  return { ...released, checkpoints: `file://${fleet.dir}/released` };
+}
+
+test.each(RELEASES)(
+  "an agent restores from the store of %s, and writes on it",
+  { timeout: 120_000 },
+  async (release) => {
+    const { checkpoints } = unpack(release);
+    const host = fleet.host("iad-1");
+    await outputOf(
+      fleet.patina("checkpoint", "adopt", checkpoints, "--region", "iad", "--ca", `${fleet.authority("iad")}/ca.crt`),
+    );
+    await host.loseDisk();
+    host.configure({ ...SCHEDULED, "checkpoint.store": checkpoints, worker: "iad-9" });
+    await host.start();
+    expect(await agreedRows(fleet, ROWS)).toEqual(CHECKPOINTED);
+    await host.client.transact(["INSERT INTO machines (id, app, worker, cpus) VALUES ('m9', 'web', 'iad-9', 9)"]);
+    await untilCheckpointed(host);
+    await host.loseDisk();
+    await host.start();
+    expect(await agreedRows(fleet, ROWS)).toEqual([...CHECKPOINTED, "m9 9"]);
+  },
+);
+
+test.each(RELEASES)("the checkpoints and salvage files of %s", { timeout: 120_000 }, async (release) => {
+  const { checkpoint, checkpoints, salvage, store } = unpack(release);
   const through = async (api: string, ...args: string[]) => {
     const listed = JSON.stringify({ checkpoints, regions: { iad: [{ name: "iad-1", api }] }, global: [] });
     return fleet.patina(...args, "--fleet", write("listed.json", listed), "-o", "json");
@@ -90,8 +116,8 @@ test.each(["b09532c", "b5eda3d"])("the checkpoints and salvage files of %s", { t
   expect(await agreedRows(fleet, ROWS)).toEqual(["m2 200", "m5 5"]);
   expect(outcomesOf(await through(api, ...undoing))).toEqual({ status: 0, insert: 2, update: 1, delete: 1 });
 
-  // Without the delta, an export shows the base, but an undo must not go that far back.
-  write(`released/v1/iad/m/${checkpoint}.json`, "damaged");
+  // Without the deltas, an export shows the base, but an undo must not go that far back.
+  for (const key of Object.keys(store)) if (key.includes("-d0-")) write(`released/${key}`, "damaged");
   expect(await exported()).toEqual(["m1 1", "m2 2", "m3 3"]);
   expect((await through(api, ...undoing.with(4, "latest"))).stderr).toContain("checkpoint-damaged");
   expect(await agreedRows(fleet, ROWS)).toEqual(CHECKPOINTED);

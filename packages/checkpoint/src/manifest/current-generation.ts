@@ -2,7 +2,6 @@
  * Finds a cluster's current generation from everything in its store. The generation's record may be missing: after a store was
  * emptied or damaged, the members continue in their generation and fill the store again.
  */
-import type { CatalogEntry } from "./branches.js";
 import { listCheckpoints, readManifest } from "./catalog.js";
 import { findingOf } from "./damage.js";
 import { type GenerationRecord, latestGeneration, recordedGeneration } from "./generation.js";
@@ -11,9 +10,6 @@ import type { ObjectStore } from "../object-store.js";
 
 /** More than one, since a stranger's file may lie among the manifests. */
 const LOOKED_AT_MAX = 10;
-
-/** A running region takes a checkpoint at least every five minutes. */
-const RECENT_SPANS_MS = [10 * 60_000, 3 * 3_600_000, 48 * 3_600_000];
 
 export interface CurrentGeneration {
   readonly generation: number;
@@ -27,16 +23,6 @@ export interface CurrentGeneration {
  */
 export async function newestGeneration(objects: ObjectStore, cluster: string): Promise<number> {
   return newestFrom(objects, cluster, await recordedGeneration(objects, cluster));
-}
-
-/** The last checkpoints of the newest generation, oldest first: those of the shortest span that has any. */
-export async function recentCheckpoints(objects: ObjectStore, cluster: string): Promise<CatalogEntry[]> {
-  const [generation, nowMs] = [await newestGeneration(objects, cluster), await objects.now()];
-  for (const spanMs of RECENT_SPANS_MS) {
-    const found = await listCheckpoints(objects, cluster, { generation, takenAtMs: nowMs - spanMs });
-    if (found.length > 0) return found;
-  }
-  return [];
 }
 
 /** Keys are listed in rising order only, so this asks for the first checkpoints after one generation, until there are none. */

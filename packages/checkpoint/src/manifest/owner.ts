@@ -5,10 +5,9 @@
 import { AppError, originNode } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
 import { endedIn, type OwnerRecord, ownerRecordSchema, replacedBy } from "./authority-history.js";
-import { type CatalogEntry, ifReadable } from "./branches.js";
+import { ifReadable } from "./branches.js";
 import { canonicalBytes } from "./canonical-json.js";
 import { listCheckpoints } from "./catalog.js";
-import { recentCheckpoints } from "./current-generation.js";
 import { jsonIn } from "./generation.js";
 import { ownerKey, ownerPrefix } from "./keys.js";
 
@@ -79,26 +78,13 @@ export async function claimStore(
 async function judge(objects: ObjectStore, cluster: string, claimant: Claimant, owners: Owners): Promise<Standing> {
   const { authorities, nodes } = claimant;
   if (authorities.some((it) => owners.authorities.has(it))) return "own";
-  if (nodes.length === 0) return owners.authorities.size > 0 ? "foreign" : "own";
-  // A fleet without certificates comes here at each start, and nearly always finds itself in the last checkpoint.
-  if (await hasWritesOf(objects, cluster, nodes, await recentCheckpoints(objects, cluster))) return "own";
-  const newest = await listCheckpoints(objects, cluster);
-  if (await hasWritesOf(objects, cluster, nodes, newest)) return "own";
-  if (owners.authorities.size > 0) return "foreign";
-  return newest.length === 0 ? "own" : "unproven";
-}
-
-async function hasWritesOf(
-  objects: ObjectStore,
-  cluster: string,
-  nodes: readonly string[],
-  oldestFirst: readonly CatalogEntry[],
-): Promise<boolean> {
-  for (const { id } of oldestFirst.slice(-SEARCHED_MAX).reverse()) {
+  const newest = (await listCheckpoints(objects, cluster)).slice(-SEARCHED_MAX).reverse();
+  for (const { id } of newest) {
     const writers = Object.keys((await ifReadable(objects, cluster, id))?.holdings ?? {});
-    if (writers.some((origin) => nodes.includes(originNode(origin)))) return true;
+    if (writers.some((origin) => nodes.includes(originNode(origin)))) return "own";
   }
-  return false;
+  if (owners.authorities.size > 0) return "foreign";
+  return newest.length === 0 || nodes.length === 0 ? "own" : "unproven";
 }
 
 /** A damaged record counts as none: the members then prove themselves by their checkpoints. */

@@ -65,8 +65,8 @@ export class GlobalTier {
     const borders = await Borders.open({ authorities, isInsecure: config.gossip.insecure, isRevoked, log });
     this.#closing.add(() => borders.close());
     watchLeftOut(daemon, { rib, borders, files });
-    const { keep, address_column: addressColumn, only } = config.endpoints;
-    const rules = { addressColumn, only };
+    const { keep, address_column: addressColumn, only, spill: spills } = config.endpoints;
+    const rules = { addressColumn, only, spills };
     const isOff = (feature: Feature) => (): boolean => files.switches.features.includes(feature);
     const resolving: Resolving = new Resolving({
       map: () => {

@@ -34,8 +34,8 @@ await runProgram({
     });
     const workers = new WorkerParts(daemon, config.endpoints.address_column);
     try {
-      const { address_column: addressColumn, only, keep } = config.endpoints;
-      const endpointRules = { addressColumn, only };
+      const { address_column: addressColumn, only, keep, spill: spills } = config.endpoints;
+      const endpointRules = { addressColumn, only, spills };
       const detail = new Detail(daemon.store, (name) => border.lastClass(name));
       const worker = openWorkerView({
         daemon,

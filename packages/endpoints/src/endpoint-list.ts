@@ -33,6 +33,8 @@ export interface EndpointRules {
   readonly addressColumn: string;
   /** Machines with other values in these columns are left out. */
   readonly only: Readonly<Record<string, string>>;
+  /** A mostly failing region shares its traffic with the next ones. */
+  readonly spills?: boolean;
 }
 
 export const defaultEndpointRules: EndpointRules = { addressColumn: "address", only: { state: "started" } };

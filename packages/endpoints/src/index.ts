@@ -37,7 +37,7 @@ export {
   type MachineState,
   type PastMachines,
 } from "./history.js";
-export { metaOf, scalarsOf, tagsOf } from "./labels.js";
+export { hasTags, metaOf, scalarsOf, tagsOf, WEIGHT_TAG, weightOf, WEIGHTS } from "./labels.js";
 export {
   homeOf,
   isOpenHere,
@@ -50,7 +50,7 @@ export {
   placesOf,
   withTrustedCopies,
 } from "./move-notes.js";
-export { type Bar, failedCheck, isLastResort, type Out, REASON_TEXTS } from "./out.js";
+export { isFailing, type Bar, failedCheck, isLastResort, type Out, REASON_TEXTS } from "./out.js";
 export { RegistrarLeases, type RegistrarReport, type RegistrarState } from "./registrar-leases.js";
 export { type Absence, type AgentSeen, type NodeAbsence, WorkerHealth, type WorkersDown } from "./worker-health.js";
 export { holderAt, hostOfRow, hostsOf, type NamedHost, withTakeover } from "./worker-hosts.js";
@@ -63,3 +63,5 @@ export {
   replacedNodes,
   WHOLE_REGION,
 } from "./worker-orders.js";
+export { CONSUL_DOMAIN, type ConsulName, readConsulName } from "./consul-names.js";
+export { type RegionShare, SHARE_TEXTS, type Shares, sharesOf } from "./shares.js";

@@ -1,8 +1,38 @@
-/** Reads the columns `tags` and `meta` of a machine. Any program may write them, so an odd value must not fail a whole list. */
+/** Reads the columns `tags`, `weight` and `meta` of a machine. Any program may write them, so an odd value must not fail a whole list. */
 import type { MachineRow } from "./endpoint-list.js";
 
+/** Begins the tag that holds the weight in a table without such a column. Agents of every release pass tags on. */
+export const WEIGHT_TAG = "patina.weight=";
+export const WEIGHTS = { usual: 1, min: 0.001, max: 65_535 } as const;
+
+/** Without the tag of the weight. */
+export function tagsOf(row: MachineRow): string[] {
+  return allTagsOf(row).filter((tag) => !tag.startsWith(WEIGHT_TAG));
+}
+
+/** `wanted` are in lower case. */
+export function hasTags(row: MachineRow, wanted: readonly string[]): boolean {
+  if (wanted.length === 0) return true;
+  const own = tagsOf(row).map((tag) => tag.toLowerCase());
+  return wanted.every((tag) => own.includes(tag));
+}
+
+/** From the column `weight`, or else from its tag. Anything but a positive number counts as none: only a drain takes all traffic away. */
+export function weightOf(row: MachineRow): number {
+  const { tags } = row;
+  const isTagged = typeof tags === "string" && tags.includes(WEIGHT_TAG);
+  const tag = isTagged ? allTagsOf(row).findLast((it) => it.startsWith(WEIGHT_TAG)) : undefined;
+  const column = row["weight"] ?? row["Weight"] ?? row["WEIGHT"];
+  return weightIn(column) ?? weightIn(tag?.slice(WEIGHT_TAG.length)) ?? WEIGHTS.usual;
+}
+
+function weightIn(value: unknown): number | undefined {
+  const weight = ["number", "bigint", "string"].includes(typeof value) ? Number(value) : NaN;
+  return weight > 0 ? Math.min(WEIGHTS.max, Math.max(WEIGHTS.min, weight)) : undefined;
+}
+
 /** A JSON array, or words with commas between them. */
-export function tagsOf({ tags }: MachineRow): string[] {
+function allTagsOf({ tags }: MachineRow): string[] {
   if (typeof tags !== "string") return [];
   const list = jsonIn(tags, "[");
   if (Array.isArray(list)) return list.filter(isScalar).map(String);

@@ -12,6 +12,8 @@ export interface Out {
   readonly registrars?: readonly string[];
   /** By worker, the ids of machines that came from a former host of that name. They are in no list. */
   readonly former?: Readonly<Record<string, Readonly<Record<string, true>>>>;
+  /** Silent workers that have been gone for over an hour. Their machines no longer count for the size of the region. */
+  readonly departed?: readonly string[];
   /** By id, the failed check for which a registrar has stopped a machine. */
   readonly checks?: Readonly<Record<string, string>>;
 }
@@ -57,4 +59,9 @@ export function isLastResort(reason: Reason | undefined): boolean {
 /** The output of the check for which a registrar has stopped this machine. */
 export function failedCheck(id: string, out: Out | undefined): string | undefined {
   return out?.checks !== undefined && Object.hasOwn(out.checks, id) ? out.checks[id] : undefined;
+}
+
+/** Whether a stopped machine is meant to serve. `check` is from `failedCheck`. */
+export function isFailing(check: string | undefined): boolean {
+  return check !== undefined && !check.startsWith("maintenance");
 }

@@ -39,6 +39,8 @@ export interface Absence {
   readonly bar: Extract<Bar, "evicted" | "left" | "renamed"> | undefined;
   /** The region has recorded it, so the absence is not only this agent's view. */
   readonly isRecorded: boolean;
+  /** The silent agent departed over an hour ago. */
+  readonly isLongGone?: true;
 }
 
 export interface NodeAbsence extends Pick<Absence, "isRecorded"> {
@@ -51,6 +53,8 @@ export type WorkersDown = ReadonlyMap<string, Absence>;
 
 /** Of several agents with one worker's name, the likeliest to return speaks for it. */
 const LIKELIEST_FIRST: readonly Absence["bar"][] = [undefined, "left", "renamed", "evicted"];
+
+const LONG_GONE_MS = 3_600_000;
 
 export class WorkerHealth {
   readonly #config: WorkerHealthConfig;
@@ -140,12 +144,13 @@ function absenceOf(agent: AgentSeen): Absence {
   const state = lastState(agent) === "left" ? "left" : "dead";
   if (!agent.isEnlisted) return { state, bar: agent.isFormerName === true ? "renamed" : "evicted", isRecorded: true };
   if (state === "left") return { state, bar: "left", isRecorded: true };
-  return { state, bar: undefined, isRecorded: agent.departure !== undefined };
+  const isLongGone = (agent.departure?.agoMs ?? 0) > LONG_GONE_MS;
+  return { state, bar: undefined, isRecorded: agent.departure !== undefined, ...(isLongGone && { isLongGone }) };
 }
 
 function isLikelier(one: Absence, other: Absence | undefined): boolean {
   if (other === undefined) return true;
-  if (one.bar === other.bar) return !one.isRecorded;
+  if (one.bar === other.bar) return !one.isRecorded || (other.isLongGone === true && one.isLongGone !== true);
   return LIKELIEST_FIRST.indexOf(one.bar) < LIKELIEST_FIRST.indexOf(other.bar);
 }
 

@@ -65,3 +65,4 @@ export {
   type Token,
 } from "./plan.js";
 export { appNamed, AppNames, joinSpellings, relatedNames, type Spellings } from "./app-names.js";
+export { type Caller, steer, type Steering } from "./steer.js";

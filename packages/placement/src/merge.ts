@@ -68,6 +68,8 @@ export interface PlacedRegion extends Circumstances {
   readonly instances: readonly InstanceRow[];
   /** Missing for a live region. */
   readonly contact?: Contact;
+  /** Regions that rank before it, although the router finds it nearer. Its size decides how widely its traffic is divided. */
+  readonly nearerThan?: readonly string[];
   /** A remark about this part of the answer. */
   readonly note?: string;
 }
@@ -176,7 +178,7 @@ function partOf(plan: Plan, ask: Ask, answer: RegionAnswer | undefined, elapsedM
   if (ageMs > plan.maxAgeMs) return { missing: { region, reason: `its answer is ${Math.round(ageMs)} ms old` } };
   const told = { region, class: ask.class, ageMs, ...saidBy(ageMs, isBehind), instances: machines };
   const placed = withAtMost(
-    { ...told, ...circumstancesOf(answer), ...contactOf(ask) },
+    { ...told, ...circumstancesOf(answer), ...contactOf(ask, plan) },
     plan.instancesMax,
     plan.endpointRules,
   );
@@ -192,8 +194,12 @@ function circumstancesOf({ hosts, moves, out, leftOut = 0, shortened }: Circumst
   return { ...(hosts && { hosts }), ...(moves && { moves }), ...(out && { out }), ...cuts };
 }
 
-function contactOf({ contact }: Ask): Pick<PlacedRegion, "contact"> {
-  return contact === undefined ? {} : { contact };
+function contactOf(
+  { contact, nearerThan }: Ask,
+  { endpointRules }: Plan,
+): Pick<PlacedRegion, "contact" | "nearerThan"> {
+  const isSteering = contact !== undefined || endpointRules.spills === true;
+  return { ...(contact && { contact }), ...(isSteering && nearerThan && { nearerThan }) };
 }
 
 function saidBy(ageMs: number, isBehind: boolean): Pick<PlacedRegion, "grade" | "source" | "note"> {
@@ -218,7 +224,7 @@ function partFromLast(
     source: "kept",
     instances: machines,
     ...circumstancesOf(last),
-    ...contactOf(ask),
+    ...contactOf(ask, plan),
     note: reason,
   };
   return { placed, missing: { region, reason } };
@@ -241,7 +247,7 @@ function partFromIndex(plan: Plan, ask: Ask, note: string, elapsedMs: number): P
     source: "index",
     instances: [],
     note,
-    ...contactOf(ask),
+    ...contactOf(ask, plan),
   };
   return { placed, missing: { region, reason: note } };
 }

@@ -59,6 +59,8 @@ export interface Ask {
   readonly generation: number;
   readonly reason: "index" | "probe";
   readonly contact?: Contact | undefined;
+  /** For a region that is lost or on standby: those that rank before it, although it is nearer. */
+  readonly nearerThan?: readonly string[];
 }
 
 export interface Missing {
@@ -212,7 +214,15 @@ function order(view: RouterView, app: string, asks: readonly Ask[], near: Near |
     turns.get(ask.region) ?? 0,
   ];
   const keyed = asks.map((ask) => ({ ask, key: keyOf(ask) }));
-  return keyed.sort((a, b) => compareKeys(a.key, b.key)).map(({ ask }) => ask);
+  // Rank and freshness say how a region is, and not where.
+  const placeOf = (key: readonly number[]): number[] => key.filter((_, at) => at !== 0 && at !== 2);
+  return keyed
+    .sort((a, b) => compareKeys(a.key, b.key))
+    .map(({ ask, key }, at) => {
+      if (ask.contact === undefined && ask.class !== "standby") return ask;
+      const farther = keyed.slice(0, at).filter((other) => compareKeys(placeOf(key), placeOf(other.key)) < 0);
+      return farther.length === 0 ? ask : { ...ask, nearerThan: farther.map((other) => other.ask.region) };
+    });
 }
 
 function compareKeys(a: readonly number[], b: readonly number[]): number {

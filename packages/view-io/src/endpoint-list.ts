@@ -6,9 +6,12 @@ import {
   isRanked,
   type ListedMachine,
   listMachines,
+  type Shares,
   tagsOf,
+  weightOf,
+  WEIGHTS,
 } from "@patina/endpoints";
-import { type Location, type Missing, type Near, nearestFirst, type Placement } from "@patina/placement";
+import { type Location, type Missing, type Near, nearestFirst, type Placement, steer } from "@patina/placement";
 import { resolveOptions } from "./resolve-options.js";
 
 export interface EndpointsQuery {
@@ -25,7 +28,11 @@ export interface EndpointList {
   readonly result: Placement["result"];
   readonly complete: boolean;
   /** Undefined if the result is `unknown`, since an empty list means that no machine runs. */
-  readonly endpoints?: readonly (Endpoint & { readonly tags?: readonly string[] })[];
+  readonly endpoints?: readonly (Endpoint & {
+    readonly tags?: readonly string[];
+    readonly weight?: number;
+    readonly share?: number;
+  })[];
   readonly missing?: readonly Missing[];
 }
 
@@ -35,25 +42,36 @@ export interface ListParts {
   readonly places: ReadonlyMap<string, Location | undefined>;
   /** Differs between agents, so that they choose different machines as the nearest. */
   readonly seed: string;
+  /** At a worker. */
+  readonly ownRegion?: string | undefined;
 }
 
 interface Ranked {
   readonly endpoint: NonNullable<EndpointList["endpoints"]>[number];
-  readonly isUsed: boolean;
+  readonly machine: ListedMachine;
   readonly lowerTags: readonly string[];
 }
 
+interface Ranking {
+  readonly ranked: readonly Ranked[];
+  readonly listed: readonly ListedMachine[];
+  /** Shares depend on the tags and on the caller's place, so they are not kept. Most apps need none. */
+  readonly isPlain: boolean;
+}
+
+/** Millionths, as in xDS. */
+const SHARE_DIGITS = 6;
 /** A smaller app is ranked again for each question, and so are the further orders of a large one. */
 const KEPT_RANKING = { machinesMin: 200, ordersMax: 8 };
-const rankings = new WeakMap<Placement, Map<string, readonly Ranked[]>>();
+const rankings = new WeakMap<Placement, Map<string, Ranking>>();
 const PARAMETERS = ["near", "regions", "max_age", "tag", "nearest"];
 
 /** Throws `bad-request`. A misspelt filter is refused, since ignoring it would send traffic to the wrong machines. */
-export function endpointsQuery(parameters: URLSearchParams): EndpointsQuery {
-  const stranger = [...parameters.keys()].find((name) => !PARAMETERS.includes(name));
+export function endpointsQuery(parameters: URLSearchParams, known: readonly string[] = PARAMETERS): EndpointsQuery {
+  const stranger = [...parameters.keys()].find((name) => !known.includes(name));
   if (stranger !== undefined)
     throw new AppError("bad-request", `the parameter ${stranger} is not known`, {
-      hint: `Use ${PARAMETERS.join(", ")}.`,
+      hint: `Use ${known.join(", ")}.`,
     });
   const nearest = parameters.get("nearest") ?? undefined;
   if (nearest !== undefined && !/^[1-9]\d{0,8}$/.test(nearest))
@@ -74,7 +92,7 @@ export function endpointList(placement: Placement, query: EndpointsQuery, parts:
     return { app, result: "unknown", complete: false, missing: strangers };
   }
   const missing = placement.missing.length === 0 ? {} : { missing: placement.missing };
-  const used = rankedIn(placement, regions, query, parts);
+  const { ranked: used, listed, isPlain } = rankedIn(placement, regions, query, parts);
   const isUntold = ({ region }: Missing): boolean =>
     (isWanted(region) || region.startsWith("(")) &&
     !regions.some((it) => it.region === region && it.source !== "index");
@@ -84,15 +102,44 @@ export function endpointList(placement: Placement, query: EndpointsQuery, parts:
     return { app, result: "unknown", complete: false, ...missing };
   const hasTags = ({ lowerTags }: Ranked): boolean => query.tags.every((wanted) => lowerTags.includes(wanted));
   const ranked = query.tags.length === 0 ? used : used.filter(hasTags);
-  // A caller that asks for the nearest machines uses all of them, so a lost region does not fill up a short list.
-  const live = ranked.filter(({ isUsed }) => isUsed);
-  const endpoints = (query.nearest !== undefined && live.length > 0 ? live : ranked)
-    .slice(0, query.nearest)
-    .map(({ endpoint }) => endpoint);
+  const caller = { near: query.near ?? parts.ownRegion, places, rules: parts.rules, tags: query.tags };
+  const shares = isPlain ? undefined : steer(placement, caller, listed);
+  const endpoints =
+    query.nearest === undefined
+      ? withShares(ranked, shares)
+      : nearestOf(ranked, shares, parts.seed)
+          .slice(0, query.nearest)
+          .map(({ endpoint }) => endpoint);
   const cut = endpoints.length === 0 ? regions.filter((it) => isWanted(it.region) && mayLackPassing(it, used)) : [];
   if (cut.length === 0) return { app, result, complete, endpoints, ...missing };
   const reasons = cut.map(({ region }) => ({ region, reason: "it has more passing machines than it can tell" }));
   return { app, result: "unknown", complete: false, missing: [...placement.missing, ...reasons] };
+}
+
+function withShares(ranked: readonly Ranked[], shares: Shares | undefined): Ranked["endpoint"][] {
+  if (shares === undefined || shares.isPlain) return ranked.map(({ endpoint }) => endpoint);
+  return ranked.map(({ endpoint, machine }) => ({
+    ...endpoint,
+    share: Number((shares.machines.get(machine) ?? 0).toFixed(SHARE_DIGITS)),
+  }));
+}
+
+/**
+ * A caller that asks for the nearest machines uses all of them. So a lost region does not fill up a short list, and regions with seats take
+ * turns in proportion, each agent from another start.
+ */
+function nearestOf(ranked: readonly Ranked[], shares: Shares | undefined, seed: string): readonly Ranked[] {
+  const used = ranked.filter(({ machine }) => machine.isUsed);
+  const seats = new Map(shares?.regions.flatMap((it) => (it.seats > 0 ? [[it.region, it.seats] as const] : [])));
+  if (seats.size < 2) return used.length > 0 ? used : ranked;
+  const taken = new Map<string, number>();
+  const turns = used.map((it) => {
+    const { region } = it.machine;
+    const before = taken.get(region) ?? (hash32(`${seed} ${region}`) >>> 0) / 2 ** 32;
+    taken.set(region, before + 1);
+    return { it, turn: Math.min(1, before / (seats.get(region) ?? Number.MIN_VALUE)) };
+  });
+  return turns.sort((a, b) => a.turn - b.turn).map(({ it }) => it);
 }
 
 /** The machines to list, in their order. Questions that differ only in their tags or their count share this work. */
@@ -101,35 +148,38 @@ function rankedIn(
   regions: Placement["regions"],
   query: EndpointsQuery,
   parts: ListParts,
-): readonly Ranked[] {
+): Ranking {
   const key = JSON.stringify([
     regions.map(({ region }) => region),
     query.regions,
     query.nearest !== undefined && parts.seed,
   ]);
   const kept = rankings.get(placement);
-  const ranked = kept?.get(key) ?? rank(regions, query, parts);
-  if (ranked.length >= KEPT_RANKING.machinesMin && (kept?.size ?? 0) < KEPT_RANKING.ordersMax)
-    rankings.set(placement, (kept ?? new Map<string, readonly Ranked[]>()).set(key, ranked));
-  return ranked;
+  const ranking = kept?.get(key) ?? rank(regions, query, parts);
+  if (ranking.ranked.length >= KEPT_RANKING.machinesMin && (kept?.size ?? 0) < KEPT_RANKING.ordersMax)
+    rankings.set(placement, (kept ?? new Map<string, Ranking>()).set(key, ranking));
+  return ranking;
 }
 
-function rank(regions: Placement["regions"], query: EndpointsQuery, { rules, seed }: ListParts): Ranked[] {
+function rank(regions: Placement["regions"], query: EndpointsQuery, { rules, seed }: ListParts): Ranking {
   const listed = query.regions === undefined ? listMachines(regions, rules) : listNamed(regions, query.regions, rules);
   const places = new Map(regions.map(({ region }, at) => [region, at]));
-  return listed
+  const ranked = listed
     .filter(isRanked)
-    .map(({ row, isStarted: _started, isUsed, reason, check: _check, ...endpoint }) => {
-      const tags = tagsOf(row);
+    .map((machine) => {
+      const { row, isStarted: _started, isUsed: _used, reason, check: _check, ...endpoint } = machine;
+      const [tags, weight] = [tagsOf(row), weightOf(row)];
       return {
-        endpoint: tags.length === 0 ? endpoint : { ...endpoint, tags },
-        isUsed,
+        endpoint: { ...endpoint, ...(tags.length > 0 && { tags }), ...(weight !== WEIGHTS.usual && { weight }) },
+        machine,
         lowerTags: tags.map((tag) => tag.toLowerCase()),
         place: (places.get(endpoint.region) ?? regions.length) + (reason === "region-lost" ? regions.length + 1 : 0),
         turn: query.nearest === undefined ? 0 : hash32(`${seed} ${endpoint.id}`),
       };
     })
     .sort((a, b) => a.place - b.place || a.turn - b.turn || (a.endpoint.id < b.endpoint.id ? -1 : 1));
+  const isSteered = rules.spills === true || regions.some(({ contact }) => contact !== undefined);
+  return { ranked, listed, isPlain: !isSteered && ranked.every(({ endpoint }) => endpoint.weight === undefined) };
 }
 
 /** A region leaves out passing machines only when it has nothing else to leave out. */

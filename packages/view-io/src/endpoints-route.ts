@@ -19,11 +19,10 @@ import {
 } from "./endpoint-list.js";
 import { PLACEMENT_STATUS } from "./resolve-options.js";
 import { settled } from "./settled.js";
+import { addSharesRoute } from "./shares-route.js";
 
 export interface EndpointsParts extends Omit<ListParts, "places"> {
   readonly view: View;
-  /** At a worker. */
-  readonly ownRegion?: string;
   readonly onAnswered?: (result: EndpointList["result"]) => void;
 }
 
@@ -52,6 +51,7 @@ export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute
     maxSize: PREPARED_BYTES_MAX,
     sizeCalculation: ({ headBytes }, url) => headBytes + url.length + ENTRY_BYTES,
   });
+  addSharesRoute(app, parts);
   serve(app, API.getEndpoints, async (c) => {
     const { pathname, search, searchParams } = new URL(c.req.url);
     const query = endpointsQuery(searchParams);

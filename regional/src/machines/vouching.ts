@@ -107,9 +107,11 @@ export class Vouching {
     const hosts = Object.fromEntries(
       [...names].map(([column, workers]) => [column, Object.fromEntries(entriesOf(workers, stateOf))]),
     );
+    const departed = all.filter((worker) => this.#workers.down.get(worker)?.isLongGone === true && !bars.has(worker));
     const out = {
       ...(drained && { drained }),
       ...(bars.size > 0 && { workers: Object.fromEntries(bars) }),
+      ...(departed.length > 0 && { departed }),
       ...this.#ofFormerHosts(machines, all),
       ...this.#ofRegistrars(machines, [...all, NO_WORKER]),
     };

@@ -26,6 +26,8 @@ export interface WorkersInputs extends Pick<Daemon, "nodeId" | "members" | "onEv
 const LOOK_AT_ONCE_MEMBERS_MAX = 64;
 const GATHER_MS = 50;
 const LOGGED_MAX = 100;
+/** So often a look finds the silent workers that have been gone for long. */
+const AGEING_TICKS = 30;
 
 /** Names and removals decide which agent speaks for a worker. */
 function isOfNames({ table, key }: ChangedRow): boolean {
@@ -45,6 +47,7 @@ export class Workers {
    */
   readonly #unsettled = new Set<string>();
   #hasNews = false;
+  #ticks = 0;
   #membersAtLook = 0;
   #gathering: NodeJS.Timeout | undefined;
   readonly #cutListeners = new Set<() => void>();
@@ -135,7 +138,9 @@ export class Workers {
 
   /** Call it every second. */
   tick(): void {
-    if (this.#hasNews || this.#health.isWaiting) this.look();
+    const isAgeing = (it: Absence): boolean => it.bar === undefined && it.isLongGone === undefined;
+    const isDue = ++this.#ticks % AGEING_TICKS === 0 && [...this.#down.values()].some(isAgeing);
+    if (this.#hasNews || this.#health.isWaiting || isDue) this.look();
   }
 
   /** Also runs whenever a member's state or name changes. */

@@ -9,25 +9,34 @@ import { pc } from "../colours.js";
 import { print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
-type Explained = Answer<typeof API.explain>;
+type Explained = Answer<typeof API.explain> & { readonly shares: Answer<typeof API.getShares> | undefined };
 
 const TIMEOUT_MS = 10_000;
 
 export function addExplain(parent: Command, options?: CommandOptions): void {
   withCommon(
     parent.command("explain", options).description("show what each tier knows about an app, and why").argument("<app>"),
-  ).action(explain);
+  )
+    .option("--near <place>", "show the shares for a caller in this region, or at `lat,lon` (default: at the router)")
+    .option("--tag <tag>", "show the shares among the machines with this tag")
+    .action(explain);
 }
 
-async function explain(app: string, options: CommonOptions): Promise<void> {
+async function explain(app: string, options: CommonOptions & { near?: string; tag?: string }): Promise<void> {
+  const { near, tag } = options;
   const router = await findRouter(await fleetOf(options));
-  const explained = await router.call(API.explain, { path: { app }, timeoutMs: TIMEOUT_MS });
+  const asked = { path: { app }, timeoutMs: TIMEOUT_MS };
+  const [tiers, shares] = await Promise.all([
+    router.call(API.explain, asked),
+    router.callIfThere(API.getShares, { ...asked, query: { near, tag } }),
+  ]);
+  const explained = { ...tiers, shares };
   print(options.output, explained, () => text(explained));
   if (explained.verdict.result === "absent") process.exitCode = EXIT.absent;
   if (explained.verdict.result === "unknown") process.exitCode = EXIT.unreachable;
 }
 
-function text({ app, verdict, router, regions }: Explained): string {
+function text({ app, verdict, router, regions, shares }: Explained): string {
   const { result, complete, missing } = verdict;
   const lines = [
     `${pc.bold(printable(app))}: ${result}${complete ? "" : " (incomplete)"}; asked ${router.asks.join(", ") || "nobody"}`,
@@ -38,6 +47,7 @@ function text({ app, verdict, router, regions }: Explained): string {
     indexText(router),
     pc.bold("regions"),
     regionsText(regions),
+    ...sharesText(shares),
     ...notPassingText(regions),
   ];
   for (const { region, app: of, reason } of router.quarantine) {
@@ -49,6 +59,26 @@ function text({ app, verdict, router, regions }: Explained): string {
     }
   }
   return `${lines.join("\n")}\n`;
+}
+
+/** A router of an earlier release tells no shares. */
+function sharesText(shares: Explained["shares"]): string[] {
+  if (shares === undefined || shares.regions.length === 0) return [];
+  const percent = (share: number): string => `${Number((100 * share).toPrecision(3))} %`;
+  const regions = shares.regions.map((it) => [
+    it.region,
+    `${it.passing} of ${it.counted}`,
+    it.seats,
+    percent(it.share),
+    it.why,
+  ]);
+  const machines = shares.machines.map(({ region, id, weight, share }) => [region, id, weight, percent(share)]);
+  const isWeighted = shares.machines.some(({ weight }) => weight !== 1);
+  return [
+    pc.bold("shares of the traffic"),
+    renderTable(["region", "passing", "seats", "share", "because"], regions),
+    ...(isWeighted ? [renderTable(["region", "machine", "weight", "share"], machines)] : []),
+  ];
 }
 
 function notPassingText(regions: Explained["regions"]): string[] {

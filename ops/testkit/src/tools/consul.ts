@@ -7,6 +7,8 @@ import { until } from "../until.js";
 
 export interface RunningConsul extends Started {
   readonly url: string;
+  /** `HOST:PORT`. */
+  readonly dns: string;
 }
 
 const READY_WITHIN_MS = 60_000;
@@ -18,7 +20,7 @@ export async function startConsul(
   node: string,
   configDir?: string,
 ): Promise<RunningConsul> {
-  const [dir, port] = [mkdtempSync(join(parentDir, "consul")), await freePorts(3)];
+  const [dir, port] = [mkdtempSync(join(parentDir, "consul")), await freePorts(4)];
   const config = {
     datacenter,
     node_name: node,
@@ -27,7 +29,7 @@ export async function startConsul(
     data_dir: join(dir, "data"),
     bind_addr: "127.0.0.1",
     client_addr: "127.0.0.1",
-    ports: { http: port, server: port + 1, serf_lan: port + 2, serf_wan: -1, dns: -1 },
+    ports: { http: port, server: port + 1, serf_lan: port + 2, serf_wan: -1, dns: port + 3 },
     disable_update_check: true,
     performance: { raft_multiplier: 1 },
     log_level: "err",
@@ -46,5 +48,5 @@ export async function startConsul(
     await started.stop();
     throw thrown;
   }
-  return { ...started, url };
+  return { ...started, url, dns: `127.0.0.1:${port + 3}` };
 }

@@ -3,7 +3,15 @@ import { z } from "zod";
 import { AFTER, amount, flag, oneOf, text, texts, whole } from "../parameters.js";
 import { declare } from "../route.js";
 import { named } from "../schema.js";
-import { circumstances, endpointList, instancesFields, keepAlive, placement, watchLine } from "../shapes/placement.js";
+import {
+  circumstances,
+  endpointList,
+  instancesFields,
+  keepAlive,
+  placement,
+  result,
+  watchLine,
+} from "../shapes/placement.js";
 import { missingRegion, placementClass, row, strings, time } from "../shapes/values.js";
 
 export const INSTANCES_PAGE = { usual: 100, max: 10_000 } as const;
@@ -69,6 +77,35 @@ export const appRoutes = declare({
       404: "The app runs nowhere.",
       503: "No region could answer for the app. Keep the last list, and retry.",
     },
+  },
+  getShares: {
+    at: "GET /v1/apps/:app/shares",
+    summary: "Shows how this agent divides a caller's traffic among an app's regions and machines, and why.",
+    right: "discover",
+    guestsAt: "global",
+    query: { near: NEAR, tag: texts("Only machines with these tags.") },
+    answer: named("Shares", () => {
+      const share = z.number().describe("From 0 to 1.");
+      const counted = z.int().describe("Machines that pass, fail a check or are silent.");
+      const region = z.object({
+        region: z.string(),
+        passing: z.int(),
+        counted,
+        seats: z.int(),
+        share,
+        why: z.string(),
+      });
+      const machine = z.object({ id: z.string(), region: z.string(), weight: z.number(), share });
+      return z.object({
+        app: z.string(),
+        result: result(),
+        complete: z.boolean(),
+        regions: z.array(region),
+        machines: z
+          .array(machine)
+          .describe("Up to 100 of those with a share, beginning with one of each region and weight."),
+      });
+    }),
   },
   watchApp: {
     at: "GET /v1/apps/:app/watch",

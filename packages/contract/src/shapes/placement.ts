@@ -15,6 +15,7 @@ const out = named("Out", () =>
         .record(z.string(), z.record(z.string(), z.literal(true)))
         .optional()
         .describe("By worker, the ids of machines that came from a former host of that name."),
+      departed: strings().optional().describe("Silent workers that have been gone for over an hour."),
       checks: z.record(z.string(), z.string()).optional().describe("By id, the failed check of a stopped machine."),
     })
     .describe("Why machines get no traffic. `endpoints` takes it into account."),
@@ -74,6 +75,9 @@ const placedRegion = named("PlacedRegion", () =>
       .describe(
         "`lost`: not heard for 10 s. `returning`: heard again, for less than a minute. Both rank behind live regions.",
       ),
+    nearerThan: strings()
+      .optional()
+      .describe("Regions that rank before this one, although the router finds it nearer."),
     note: z.string().optional().describe("A limitation of this part of the answer."),
   }),
 );
@@ -89,6 +93,13 @@ const endpoint = named("Endpoint", () =>
       .enum(["passing", "critical"])
       .describe("`critical`: the machine's worker, registrar or region is silent."),
     tags: strings().optional().describe("Only at `/endpoints`."),
+    weight: z.number().optional().describe("Only at `/endpoints`, and only if it is not 1."),
+    share: z
+      .number()
+      .optional()
+      .describe(
+        "Its part of the traffic, from 0 to 1. Only at `/endpoints` without `nearest`, while weights differ or several regions share the traffic.",
+      ),
   }),
 );
 

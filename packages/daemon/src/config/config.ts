@@ -138,6 +138,12 @@ export const endpointsConfigSchema = z.strictObject({
     .record(z.string(), z.string())
     .default({ ...defaultEndpointRules.only })
     .describe("Columns and their values. A machine with another value is no endpoint."),
+  spill: z
+    .boolean()
+    .default(false)
+    .describe(
+      "A region in which less than half of an app passes shares its traffic with the next ones. That can also spread an overload.",
+    ),
 });
 
 /** Milliseconds, up to a day. */

@@ -1,10 +1,11 @@
 /** Makes one answer from a name's records: as many as an answer may have and as fit, in the order of this turn. */
-import { Rng } from "@patina/base";
+import { must, Rng } from "@patina/base";
 import { newSeed } from "@patina/system";
 import { LRUCache } from "lru-cache";
-import { type AddressSet, type Service, type ServiceSet, SRV_TARGET_AT } from "./records.js";
+import { type AddressSet, type Service, type ServiceSet, SRV_TARGET_AT, withSrvWeight } from "./records.js";
 import { CODE, fitting, type Reply } from "./reply.js";
 import { Rotation, select, stableOrder } from "./selection.js";
+import { recordsBySeats, srvWeights, standIns } from "./weights.js";
 import { type Bytes, pointerTo } from "./wire.js";
 
 /** Pairs of a client and a name whose SRV records are remembered. Beyond this, the pair that was idle longest is computed again. */
@@ -35,10 +36,13 @@ export class Answers {
     return this.#rng.below(1 << 16);
   }
 
-  addresses({ byRegion, count }: AddressSet, { turn, room }: Slot): Reply {
-    const ordered = byRegion.map((rotation) => rotation.take(this.#recordsMax, turn, this.#rng));
+  /** Resolvers reorder addresses and know no weights. So regions that share the traffic take turns at whole answers. */
+  addresses({ byRegion, seats, count }: AddressSet, { turn, room }: Slot): Reply {
+    const rotations = seats === undefined ? byRegion : [must(byRegion[this.#draw(seats)], "a region")];
+    const ordered = rotations.map((rotation) => rotation.take(this.#recordsMax, turn, this.#rng));
     const selected = select(ordered, this.#recordsMax);
-    if (selected.length < count) this.#onLeftOut(count - selected.length);
+    const wanted = seats === undefined ? count : (rotations[0]?.size ?? 0);
+    if (selected.length < wanted) this.#onLeftOut(wanted - selected.length);
     const answers = fitting(selected, room, ({ length }) => length);
     return { code: CODE.NOERROR, answers, isTruncated: answers.length < selected.length };
   }
@@ -58,14 +62,34 @@ export class Answers {
     };
   }
 
-  #shareOf({ id, byRegion }: ServiceSet, client: string): readonly Service[] {
-    const key = `${id} ${client}`;
+  #draw(seats: readonly number[]): number {
+    let seat = this.#rng.below(seats.reduce((sum, it) => sum + it, 0));
+    return seats.findIndex((own) => (seat -= own) < 0);
+  }
+
+  #shareOf(set: ServiceSet, client: string): readonly Service[] {
+    const key = `${set.id} ${client}`;
     const known = this.#shares.get(key);
     if (known !== undefined) return known;
-    const ordered = byRegion.map((services) => stableOrder(services, client));
-    const share = select(ordered, this.#recordsMax);
+    const ordered = set.byRegion.map((services) => stableOrder(services, client));
+    const share = set.isWeighted || set.seats ? this.#weighted(ordered, set.seats) : select(ordered, this.#recordsMax);
     this.#shares.set(key, share);
     return share;
+  }
+
+  /** Regions take turns in the result, so that a truncated datagram has some of each. */
+  #weighted(ordered: readonly (readonly Service[])[], seats: readonly number[] | undefined): readonly Service[] {
+    const inTurns = select(ordered, this.#recordsMax);
+    const counts =
+      seats === undefined
+        ? ordered.map((_, place) => inTurns.filter(({ priority }) => priority === place).length)
+        : recordsBySeats(seats, this.#recordsMax);
+    const parts = ordered.map((services, at) =>
+      standIns(services, counts[at] ?? 0).map(([service, part]) => ({ service, share: part * (seats?.[at] ?? 1) })),
+    );
+    const chosen = select(parts, this.#recordsMax);
+    const weights = srvWeights(chosen.map(({ share }) => share));
+    return chosen.map(({ service }, at) => withSrvWeight(service, weights[at] ?? 1));
   }
 }
 

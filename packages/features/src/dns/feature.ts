@@ -21,7 +21,7 @@ const sections = {
           "must be lower-case labels of up to 63 characters, without a dot at the end",
         )
         .max(190)
-        .describe("The server answers `APP.DOMAIN` and `APP.REGION.DOMAIN`."),
+        .describe("The server answers `APP.DOMAIN` and `APP.REGION.DOMAIN`, and Consul's names below `consul`."),
       ttl_seconds: z
         .number()
         .int()
@@ -50,7 +50,7 @@ export const dns: Feature<RegionalContext, typeof sections> = {
     const { DnsServer } = await import("./dns-server.js");
     const server = await DnsServer.start({
       address,
-      config: { domain, ttlSeconds, rules: { addressColumn, only }, recordsMax: RECORDS_MAX },
+      config: { domain, ttlSeconds, rules: { ...endpointRules, addressColumn, only }, recordsMax: RECORDS_MAX },
       view,
       nowMs: monotonicMs,
       ownRegion,

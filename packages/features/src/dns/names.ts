@@ -1,23 +1,39 @@
 /**
  * What a name below the domain means, by the view:
  *
- *   <app>.<domain>            the nearest region where the app runs
+ *   <app>.<domain>            the regions that get a share of the traffic: usually the nearest where the app runs
  *   <app>.<region>.<domain>   a given region
  *   <app>.all.<domain>        every region; SRV records prefer the nearest
+ *
+ * `readConsulName` has the names below `consul`.
  *
  * An app's name may have dots, which a region's name never has. A name with others below it exists, since resolvers take
  * NXDOMAIN for the end of all of them (RFC 8020).
  */
 import { appNameProblem } from "@patina/base";
-import { type Endpoint, type EndpointRules, endpointsToUse, listMachines } from "@patina/endpoints";
+import { type EndpointRules, hasTags, readConsulName, weightOf } from "@patina/endpoints";
+import { type Caller, steer } from "@patina/placement";
 import type { Need, Seen, View } from "@patina/view";
-import type { Places } from "./records.js";
+import type { Place } from "./records.js";
+
+interface RegionPlace extends Place {
+  readonly region: string;
+  readonly isPassing: boolean;
+}
+
+/** The labels before each of the two domains, in the question's case. Undefined for a name outside it. */
+export interface Labels {
+  readonly own: readonly string[] | undefined;
+  readonly consul: readonly string[] | undefined;
+}
 
 export type Meaning =
   /** Without places, the name exists but has no records. */
-  | { readonly kind: "exists"; readonly places: Places }
+  | { readonly kind: "exists"; readonly places: readonly RegionPlace[] }
   | { readonly kind: "absent" }
   | { readonly kind: "unknown" }
+  /** Such as a node below `consul`, which another server may know. */
+  | { readonly kind: "foreign" }
   /** Ask again once the view has settled this app. */
   | { readonly kind: "pending"; readonly app: string; readonly need: Need };
 
@@ -34,7 +50,8 @@ const EMPTY: Meaning = { kind: "exists", places: [] };
 const ABSENT: Meaning = { kind: "absent" };
 const UNKNOWN: Meaning = { kind: "unknown" };
 
-type Scope = "nearest" | "everywhere" | { readonly region: string };
+/** `nearest` is one region, and `shared` all that get a share. */
+type Scope = "shared" | "nearest" | "everywhere" | { readonly region: string };
 
 /** The reading of one name. Throws `too-many`. */
 export class Reading {
@@ -45,17 +62,40 @@ export class Reading {
   dependsOnCase = false;
   readonly #options: NameOptions;
 
-  /** `labels` are those before the domain, in the question's case. */
-  constructor(labels: readonly string[], options: NameOptions) {
+  /** If the agent's own domain is below `consul`, its names keep their meaning. */
+  constructor({ own, consul }: Labels, options: NameOptions) {
     this.#options = options;
-    this.meaning = labels.includes("") ? ABSENT : this.#read(labels);
+    const released = own && (own.includes("") ? ABSENT : this.#read(own));
+    const asConsul = consul && (released === undefined || released === ABSENT) ? this.#readConsul(consul) : undefined;
+    this.meaning = asConsul ?? released ?? { kind: "foreign" };
+  }
+
+  /** Consul has no name without machines. */
+  #readConsul(labels: readonly string[]): Meaning | undefined {
+    const { view, ownRegion } = this.#options;
+    const name = readConsulName(labels);
+    if (name === undefined) return this.#isAboveConsulNames(labels) ? EMPTY : undefined;
+    const { app, tags, scope } = name;
+    const own = ownRegion === undefined ? "nearest" : { region: ownRegion };
+    const meaning = this.#find([app], scope === "own" ? own : scope, tags);
+    // A mistyped region must not look like an app without machines. A worker knows the regions once a router has answered.
+    const isStranger = typeof scope === "object" && scope.region !== ownRegion && !view.regions.has(scope.region);
+    if (isStranger && meaning.kind !== "pending") return UNKNOWN;
+    return meaning.kind === "exists" && meaning.places.length === 0 ? ABSENT : meaning;
+  }
+
+  /** Such as `service.consul` and `iad.consul`, which a resolver asks for on its way to an app. */
+  #isAboveConsulNames(labels: readonly string[]): boolean {
+    const { view, ownRegion } = this.#options;
+    const name = labels.join(".").toLowerCase().replace(/\.dc$/, "");
+    return /^(query|dc|service(\.[^.]+)?)$/.test(name) || name === ownRegion || view.regions.has(name);
   }
 
   #read(labels: readonly string[]): Meaning {
     const scope = this.#scopeOf(labels.at(-1)?.toLowerCase() ?? "");
     const inScope = scope !== undefined && labels.length > 1 ? this.#find(labels.slice(0, -1), scope) : undefined;
     if (inScope?.kind === "pending" || (inScope?.kind === "exists" && inScope !== EMPTY)) return inScope;
-    const whole = this.#find(labels, "nearest");
+    const whole = this.#find(labels, "shared");
     if (whole.kind === "pending" || whole.kind === "exists") return whole;
     // A resolver may ask for a region's name on its way to an app, so that name must not fail while the routers are away.
     if (scope !== undefined && labels.length === 1) return EMPTY;
@@ -70,13 +110,14 @@ export class Reading {
     return label === EVERYWHERE ? "everywhere" : undefined;
   }
 
-  #find(labels: readonly string[], scope: Scope): Meaning {
+  #find(labels: readonly string[], scope: Scope, tags: readonly string[] = []): Meaning {
     const { view, rules, ownRegion } = this.#options;
     const name = labels.join(".");
     const lower = name.toLowerCase();
     if (appNameProblem(lower) !== undefined) return ABSENT;
     const usual = view.needFor(rules);
-    const need = usual === "endpoints" && typeof scope !== "string" && scope.region === ownRegion ? "own" : usual;
+    const isOwn = typeof scope !== "string" && scope.region === ownRegion && tags.length === 0;
+    const need = usual === "endpoints" && isOwn ? "own" : usual;
     const inLowerCase = view.poll(lower, need);
     const app = view.appNamed(name, need);
     if (app === undefined) return { kind: "pending", app: lower, need };
@@ -84,17 +125,17 @@ export class Reading {
     this.grounds.push(...new Set([inLowerCase, seen]));
     const spellings = (inLowerCase.names?.others?.length ?? 0) + Math.min(1, inLowerCase.placement.regions.length);
     this.dependsOnCase ||= inLowerCase.isPending || spellings > 1 || (spellings === 0 && app !== lower);
-    const places = placesOf(seen, scope, rules);
-    if (seen.isPending && !this.#isOwn(places, scope)) return { kind: "pending", app, need };
+    const places = placesOf(seen, scope, { near: ownRegion, places: view.regions, rules, tags });
+    if (seen.isPending && !this.#isOwn(places, scope, tags)) return { kind: "pending", app, need };
     if (places.length > 0) return { kind: "exists", places };
     const meaning = this.#withoutEndpoints(seen, scope);
     return meaning === ABSENT && inLowerCase.names?.isAbove === true ? EMPTY : meaning;
   }
 
   /** No region is nearer than a worker's own, so no router can change such an answer. */
-  #isOwn(places: readonly (readonly Endpoint[])[], scope: Scope): boolean {
-    const region = places[0]?.[0]?.region;
-    return scope !== "everywhere" && region !== undefined && region === this.#options.ownRegion;
+  #isOwn([first]: readonly RegionPlace[], scope: Scope, tags: readonly string[]): boolean {
+    if (scope === "everywhere" || first === undefined) return false;
+    return first.region === this.#options.ownRegion && (first.isPassing || tags.length === 0);
   }
 
   #withoutEndpoints({ placement, isBlind }: Seen, scope: Scope): Meaning {
@@ -112,13 +153,16 @@ export class Reading {
   }
 }
 
-function placesOf({ placement: { regions } }: Seen, scope: Scope, rules: EndpointRules): Endpoint[][] {
-  const endpoints =
-    typeof scope === "string"
-      ? endpointsToUse(regions, rules)
-      : listMachines(regions, rules, scope.region).filter(({ isUsed }) => isUsed);
-  const nearestFirst = [...new Set(endpoints.map(({ region }) => region))];
-  return nearestFirst
-    .slice(0, scope === "nearest" ? 1 : undefined)
-    .map((region) => endpoints.filter((endpoint) => endpoint.region === region));
+function placesOf({ placement }: Seen, scope: Scope, caller: Caller): RegionPlace[] {
+  const within = scope === "shared" || scope === "everywhere" ? undefined : scope;
+  const { regions, listed } = steer(placement, { ...caller, within });
+  const used = listed.filter(({ isUsed, row }) => isUsed && hasTags(row, caller.tags));
+  return regions.flatMap(({ region, seats, passing }) => {
+    const machines = used.flatMap(({ region: own, host, port, row }) =>
+      own === region ? [{ host, ...(port !== undefined && { port }), weight: weightOf(row) }] : [],
+    );
+    const place = { region, machines, isPassing: passing > 0 };
+    if (scope === "everywhere") return machines.length === 0 ? [] : [place];
+    return seats === 0 ? [] : [{ ...place, seats }];
+  });
 }

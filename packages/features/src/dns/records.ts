@@ -3,18 +3,27 @@ import { isIP } from "node:net";
 import type { Endpoint } from "@patina/endpoints";
 import type { HostNames } from "../host-names.js";
 import { Rotation } from "./selection.js";
+import type { Weighted } from "./weights.js";
 import { addressType, type Bytes, encodeAddress, encodeName, QUESTION_NAME, record, TYPE, u16 } from "./wire.js";
 import type { Zone } from "./zone.js";
 
-/** Endpoints by region, the nearest first. A region's place is the priority of its SRV records. */
-export type Places = readonly (readonly Pick<Endpoint, "host" | "port">[])[];
+export interface Place {
+  readonly machines: readonly (Pick<Endpoint, "host" | "port"> & Weighted)[];
+  /** Set if the regions share the traffic. Otherwise a region's place in the list is the priority of its SRV records. */
+  readonly seats?: number;
+}
+
+/** By region, the nearest first. */
+export type Places = readonly Place[];
 
 export interface AddressSet {
   readonly byRegion: readonly Rotation<Bytes>[];
+  /** By region, if several share the traffic. A region without such an address has none. */
+  readonly seats: readonly number[] | undefined;
   readonly count: number;
 }
 
-export interface Service {
+export interface Service extends Weighted {
   /** `HOST PORT`. */
   readonly key: string;
   readonly priority: number;
@@ -28,11 +37,16 @@ export interface ServiceSet {
   /** No other set has it. */
   readonly id: number;
   readonly byRegion: readonly (readonly Service[])[];
+  /** As in an `AddressSet`. */
+  readonly seats: readonly number[] | undefined;
+  /** Some region has machines of different weights. */
+  readonly isWeighted: boolean;
   readonly count: number;
 }
 
 /** Owner, type, class, time to live, length, priority, weight and port precede it. */
 export const SRV_TARGET_AT = 18;
+const SRV_WEIGHT_AT = 14;
 /** How often a name that is asked for makes sure that its host names are looked up again when they are due. */
 const HOSTS_CHECK_EVERY_MS = 1000;
 
@@ -56,7 +70,7 @@ export class Records {
     this.#places = places;
     this.#zone = zone;
     this.#hosts = hosts;
-    const names = places.flatMap((endpoints) => endpoints.flatMap(({ host }) => (isIP(host) === 0 ? [host] : [])));
+    const names = places.flatMap(({ machines }) => machines.flatMap(({ host }) => (isIP(host) === 0 ? [host] : [])));
     if (names.length === 0) return;
     this.#named = new Map(names.map((name) => [name, hosts.addressesOf(name, app)]));
     this.#lookingUp = hosts.firstLookups(names)?.then(() => (this.#lookingUp = undefined));
@@ -98,26 +112,39 @@ export class Records {
   services(): ServiceSet {
     if (this.#services !== undefined) return this.#services;
     const isNew = firstTimes();
-    const byRegion = this.#places.map((endpoints, priority) =>
-      endpoints.flatMap(({ host, port = 0 }) =>
-        port > 0 && isNew(`${host} ${port}`) ? (this.#serviceOf(host, port, priority) ?? []) : [],
-      ),
+    const byRegion = this.#places.map(({ machines, seats }, place) =>
+      machines.flatMap(({ host, port = 0, weight }) => {
+        const isListed = port > 0 && isNew(`${host} ${port}`);
+        const service = isListed ? this.#serviceOf(host, port, seats === undefined ? place : 0) : undefined;
+        return service === undefined ? [] : [{ ...service, weight }];
+      }),
     );
-    return (this.#services = { id: ++lastSetId, byRegion, count: byRegion.flat().length });
+    const isWeighted = byRegion.some((services) => services.some(({ weight }) => weight !== services[0]?.weight));
+    const seats = this.#seatsOf(byRegion);
+    return (this.#services = { id: ++lastSetId, byRegion, seats, isWeighted, count: byRegion.flat().length });
+  }
+
+  #seatsOf(byRegion: readonly (readonly unknown[])[]): number[] | undefined {
+    if (this.#places.length < 2 || this.#places[0]?.seats === undefined) return undefined;
+    return this.#places.map(({ seats = 0 }, at) => (byRegion[at]?.length === 0 ? 0 : seats));
   }
 
   #encodeAddresses(type: number): AddressSet {
     const isNew = firstTimes();
-    const byRegion = this.#places.map((endpoints) =>
-      endpoints
+    const byRegion = this.#places.map(({ machines }) =>
+      machines
         .flatMap(({ host }) => this.#addressesOf(host))
         .filter((address) => (type === TYPE.ANY || type === addressType(address)) && isNew(address))
         .map((address) => record(QUESTION_NAME, addressType(address), this.#zone.config.ttlSeconds, address)),
     );
-    return { byRegion: byRegion.map((records) => new Rotation(records)), count: byRegion.flat().length };
+    return {
+      byRegion: byRegion.map((records) => new Rotation(records)),
+      seats: this.#seatsOf(byRegion),
+      count: byRegion.flat().length,
+    };
   }
 
-  #serviceOf(host: string, port: number, priority: number): Service | undefined {
+  #serviceOf(host: string, port: number, priority: number): Omit<Service, "weight"> | undefined {
     const { ttlSeconds } = this.#zone.config;
     const target = this.#named?.has(host) === true ? encodeName(host) : this.#zone.nameOfAddress(encodeAddress(host));
     if (target === undefined) return undefined;
@@ -134,6 +161,12 @@ export class Records {
   #addressesOf(host: string): readonly Bytes[] {
     return this.#named?.get(host) ?? [encodeAddress(host)];
   }
+}
+
+/** The service with this weight in its record. */
+export function withSrvWeight(service: Service, weight: number): Service {
+  const { record: plain } = service;
+  return { ...service, record: plain.slice(0, SRV_WEIGHT_AT) + u16(weight) + plain.slice(SRV_WEIGHT_AT + 2) };
 }
 
 /** Returns a test that each text passes once. */

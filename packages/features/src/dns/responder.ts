@@ -3,6 +3,7 @@
  * changes, so most replies are ready at once. Only the first questions about an app or a host name wait.
  */
 import { AppError } from "@patina/base";
+import { CONSUL_DOMAIN } from "@patina/endpoints";
 import type { Seen, View } from "@patina/view";
 import { LRUCache } from "lru-cache";
 import { Answers } from "./answers.js";
@@ -45,6 +46,7 @@ interface Prepared {
   readonly grounds: readonly Seen[];
   readonly regions: View["regions"];
   readonly records: Records;
+  readonly zone: Zone;
   /** By series, the number of its next answer. They outlast changes of the app. */
   readonly turns: number[];
 }
@@ -64,6 +66,7 @@ const EXACT = "\xff";
 export class Responder {
   readonly #options: ResponderOptions;
   readonly #zone: Zone;
+  readonly #consul: Zone;
   readonly #hosts: HostNames;
   readonly #answers: Answers;
   readonly #prepared = new LRUCache<Bytes, Prepared>({ maxSize: MACHINES_MAX, sizeCalculation: sizeOf });
@@ -72,6 +75,7 @@ export class Responder {
     const { config, nowMs, lookup, forOthers, onLeftOut } = options;
     this.#options = options;
     this.#zone = new Zone(config);
+    this.#consul = new Zone({ ...config, domain: CONSUL_DOMAIN });
     this.#hosts = new HostNames({
       domain: config.domain,
       keepMs: config.ttlSeconds * 1000,
@@ -108,29 +112,38 @@ export class Responder {
   #read(query: Query, arrival: Arrival, turns: number[] = []): Reply | Wait {
     const { view, config, ownRegion, nowMs } = this.#options;
     const name = decodeName(query.name);
-    const labels = this.#zone.labelsOf(query, name);
+    const own = this.#zone.labelsOf(query, name);
+    // A machine's own host name may end in `.node.consul`, and is then still the target of its SRV record.
+    const consul = this.#hosts.has(name.toLowerCase()) ? undefined : this.#consul.labelsOf(query, name);
+    const [labels, zone] = own === undefined ? [consul, this.#consul] : [own, this.#zone];
     if (labels === undefined) return this.#answerForeign(query, arrival, name.toLowerCase());
-    if (labels.length === 0) return this.#zone.apex(query, arrival.self);
-    while (labels.length > 1 && labels[0]?.startsWith("_") === true) labels.shift(); // The prefix `_http._tcp.` of SRV queries.
+    if (labels.length === 0) return zone.apex(query, arrival.self);
+    while (own && own.length > 1 && own[0]?.startsWith("_") === true) own.shift(); // The prefix `_http._tcp.` of SRV queries.
     const address = addressIn(labels.join("."));
     if (address !== undefined) {
       const answers = this.#recordsOf(query, [address]);
-      return answers.length > 0 ? { code: CODE.NOERROR, answers } : this.#zone.negative(query, CODE.NOERROR);
+      return answers.length > 0 ? { code: CODE.NOERROR, answers } : zone.negative(query, CODE.NOERROR);
     }
-    const { meaning, grounds, dependsOnCase } = new Reading(labels, { view, rules: config.rules, ownRegion });
+    const { meaning, grounds, dependsOnCase } = new Reading({ own, consul }, { view, rules: config.rules, ownRegion });
     if (meaning.kind === "pending") return (again) => view.settled(meaning.app, again, meaning.need);
+    if (meaning.kind === "foreign") return this.#answerForeign(query, arrival, name.toLowerCase());
     if (meaning.kind === "unknown") return { code: CODE.SERVFAIL };
-    if (meaning.kind === "absent") return this.#zone.negative(query, CODE.NXDOMAIN);
+    if (meaning.kind === "absent") return zone.negative(query, CODE.NXDOMAIN);
     const app = grounds.findLast(({ placement }) => placement.regions.length > 0)?.placement.app ?? "";
-    const records = new Records(app, meaning.places, this.#zone, this.#hosts);
-    const prepared = { grounds, regions: view.regions, records, turns };
+    const records = new Records(app, meaning.places, zone, this.#hosts);
+    const prepared = { grounds, regions: view.regions, records, zone, turns };
     this.#prepared.set(dependsOnCase ? EXACT + query.name : query.lowerName, prepared);
     return this.#answer(query, arrival, prepared, nowMs());
   }
 
-  #answer(query: Query, { transport, client }: Arrival, { records, turns }: Prepared, nowMs: number): Reply | Wait {
+  #answer(
+    query: Query,
+    { transport, client }: Arrival,
+    { records, zone, turns }: Prepared,
+    nowMs: number,
+  ): Reply | Wait {
     const typeAt = ROTATED_TYPES.indexOf(query.type);
-    if (typeAt < 0) return this.#zone.negative(query, CODE.NOERROR);
+    if (typeAt < 0) return zone.negative(query, CODE.NOERROR);
     const { lookingUp } = records;
     if (lookingUp !== undefined) return (again) => void lookingUp.then(again);
     records.refresh(nowMs);
@@ -147,7 +160,7 @@ export class Responder {
       // An empty answer would say that the machines never have an address.
       if (records.isUnresolved) return { code: CODE.SERVFAIL };
     }
-    return this.#zone.negative(query, CODE.NOERROR);
+    return zone.negative(query, CODE.NOERROR);
   }
 
   /** A proxy whose only resolver is this server asks it for the host names that it got as targets. No other name is looked up. */

@@ -41,6 +41,10 @@ export class Rotation<T> {
     this.#pool = [...items];
   }
 
+  get size(): number {
+    return this.#items.length;
+  }
+
   take(count: number, turn: number, rng: Pick<Rng, "u32">): T[] {
     const pool = this.#pool;
     const first = this.#items[turn % pool.length];

@@ -1,11 +1,12 @@
 /** Follows the apps that clients subscribe to. Each update is encoded once for all clients of a region. */
 import { AppError, asAppError, Shares } from "@patina/base";
-import type { EndpointRules } from "@patina/endpoints";
+import type { ConsulName, EndpointRules } from "@patina/endpoints";
 import { type Cancel, type Clock, RestingApps, type Seen, type View } from "@patina/view";
 import { HostNames } from "../host-names.js";
 import type { ForOthers } from "../own-name.js";
 import { localitiesOf, Returns } from "./localities.js";
 import { encodeAssignment } from "./messages.js";
+import { type Readings, readingsOf } from "./readings.js";
 
 export const defaultAssignmentLimits = {
   /** Pairs of an app and a client's region. Further subscriptions are refused with `too-many`. */
@@ -36,7 +37,10 @@ export interface Subscription {
 }
 
 interface Followed {
+  /** The name that clients ask for. */
   readonly app: string;
+  /** The first one whose app exists counts, or else the last one. */
+  readonly readings: Readings;
   readonly near: string | undefined;
   readonly listeners: Set<() => void>;
   readonly ends: Cancel[];
@@ -58,6 +62,8 @@ interface Followed {
 export interface AssignmentParts {
   readonly view: View;
   readonly rules: EndpointRules;
+  /** At a worker. */
+  readonly ownRegion?: string | undefined;
   readonly clock: Clock;
   /** An app's list could not be made. Its clients keep what they have. */
   readonly onFault: (app: string, error: AppError) => void;
@@ -90,9 +96,15 @@ export class Assignments {
   }
 
   /** Calls the listener when `latest` may have changed. `share` names the caller. Throws `bad-request` and `too-many`. */
-  subscribe(app: string, near: string | undefined, share: string, listener: () => void): Subscription {
-    const key = JSON.stringify([app, near]);
-    const followed = this.#followed.get(key) ?? this.#follow(app, near, share);
+  subscribe(
+    app: string,
+    near: string | undefined,
+    share: string,
+    listener: () => void,
+    readings: Readings = readingsOf(app),
+  ): Subscription {
+    const key = JSON.stringify([app, near, readings.map((it) => it.app)]);
+    const followed = this.#followed.get(key) ?? this.#follow({ app, near, readings }, share);
     this.#followed.set(key, followed);
     followed.listeners.add(listener);
     this.#shares.hold(followed, share);
@@ -116,24 +128,23 @@ export class Assignments {
     this.#hosts.close();
   }
 
-  #follow(app: string, near: string | undefined, share: string): Followed {
-    const { view, clock, limits: { pairsMax, reserve, reserveShare } = defaultAssignmentLimits } = this.#parts;
+  #follow(wanted: Pick<Followed, "app" | "near" | "readings">, share: string): Followed {
+    const { clock, limits: { pairsMax, reserve, reserveShare } = defaultAssignmentLimits } = this.#parts;
     if (this.#followed.size >= pairsMax + (this.#shares.itemsOf(share).size < reserveShare ? reserve : 0)) {
       throw new AppError("too-many", `xDS clients follow ${this.#followed.size} apps here`, {
         hint: "The list comes when there is room. Or ask another agent.",
       });
     }
-    const unwatch = view.watch(app, () => this.#lookAgain(followed), "endpoints");
+    const unwatch = this.#watch(wanted.readings, () => this.#lookAgain(followed));
     const cancel = clock.after(WARMING_MS, () => {
       followed.isWarm = true;
       this.#outdate(followed);
     });
     const state = { bytes: undefined, hostNames: new Set<string>(), isWarm: false, isTrusted: false };
     const followed: Followed = {
-      app,
-      near,
+      ...wanted,
       listeners: new Set(),
-      ends: [unwatch, cancel],
+      ends: [...unwatch, cancel],
       names: "known",
       seen: undefined,
       cancelRetry: undefined,
@@ -142,6 +153,24 @@ export class Assignments {
     };
     this.#outdate(followed);
     return followed;
+  }
+
+  /** Watches all apps or none. Throws `bad-request` and `too-many`. */
+  #watch(readings: Readings, listener: () => void): Cancel[] {
+    const ends: Cancel[] = [];
+    try {
+      for (const { app } of readings) ends.push(this.#parts.view.watch(app, listener, "endpoints"));
+      return ends;
+    } catch (thrown) {
+      for (const end of ends) end();
+      throw thrown;
+    }
+  }
+
+  #read([reading, next, ...more]: Readings): { readonly reading: ConsulName; readonly seen: Seen } {
+    const seen = this.#parts.view.peek(reading.app, "endpoints");
+    const counts = next === undefined || seen.isPending || seen.placement.regions.length > 0;
+    return counts ? { reading, seen } : this.#read([next, ...more]);
   }
 
   #outdate(followed: Followed): void {
@@ -179,9 +208,9 @@ export class Assignments {
   }
 
   #update(followed: Followed): void {
-    const { view, rules } = this.#parts;
+    const { view, rules, ownRegion } = this.#parts;
     const { app, near } = followed;
-    const seen = view.peek(app, "endpoints");
+    const { reading, seen } = this.#read(followed.readings);
     const { placement, isPending } = seen;
     if (isPending || seen === followed.seen) return;
     const hostNames = new Set<string>();
@@ -189,7 +218,7 @@ export class Assignments {
       hostNames.add(name);
       return this.#hosts.addressesOf(name, app);
     };
-    const localities = localitiesOf(placement, { near, places: view.regions, rules, addressesOf });
+    const localities = localitiesOf(placement, { near, ownRegion, places: view.regions, rules, addressesOf }, reading);
     followed.hostNames = hostNames;
     if (this.#awaitsNames(followed) || localities === undefined) return;
     const bytes = encodeAssignment(app, followed.returns.named(localities, this.#parts.clock.now().wallMs));

@@ -6,6 +6,7 @@ import { AppError, asAppError } from "@patina/base";
 import type { Cancel, Clock } from "@patina/view";
 import type { Assignments, Subscription } from "./assignments.js";
 import { type DiscoveryRequest, encodeCluster, encodeListener, encodeResponse, TYPE } from "./messages.js";
+import { allowedReadings } from "./readings.js";
 
 /** Names of one type. A request with more ends the stream. */
 const NAMES_MAX = 5000;
@@ -144,11 +145,11 @@ export class Conversation {
     const { assignments, assertMayAsk, onDue, clock, share } = this.#parts;
     this.#refused.delete(app);
     try {
-      assertMayAsk(app);
-      const subscription = assignments.subscribe(app, this.#near, share, () => {
+      const onChanged = (): void => {
         this.#dueApps.add(app);
         onDue();
-      });
+      };
+      const subscription = assignments.subscribe(app, this.#near, share, onChanged, allowedReadings(app, assertMayAsk));
       this.#subscribed.set(app, { subscription, hasList });
       this.#dueApps.add(app);
       return undefined;

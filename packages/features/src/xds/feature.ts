@@ -22,7 +22,7 @@ const sections = {
 
 export const xds: Feature<RegionalContext, typeof sections> = {
   sections,
-  async start({ daemon, view, endpointRules: rules }, config) {
+  async start({ daemon, view, ownRegion, endpointRules: rules }, config) {
     const registers = [daemon.metrics.registry];
     const meters = {
       clients: new Gauge({ name: "patina_xds_clients", help: "Open xDS streams.", registers }),
@@ -48,7 +48,7 @@ export const xds: Feature<RegionalContext, typeof sections> = {
       name: "xds.address",
       ...config.xds,
       protocol: (auth) =>
-        xdsProtocol({ auth, view, rules, meters, log: daemon.log, forOthers: addressesForOthers(daemon) }),
+        xdsProtocol({ auth, view, ownRegion, rules, meters, log: daemon.log, forOthers: addressesForOthers(daemon) }),
     });
   },
 };

@@ -34,6 +34,8 @@ export interface XdsParts {
   readonly forOthers?: ForOthers;
   readonly auth: ListenerAuth;
   readonly view: View;
+  /** At a worker. */
+  readonly ownRegion?: string | undefined;
   readonly rules: EndpointRules;
   readonly log: Daemon["log"];
   readonly meters: Readonly<Record<"clients" | "refusing", Gauge> & Record<"refused" | "unserved", Counter>>;
@@ -45,7 +47,14 @@ export function xdsProtocol(parts: XdsParts): Protocol {
     meters.unserved.inc();
     log.warn({ app, code, reason: message }, "xDS clients get no new list of an app");
   };
-  const assignments = new Assignments({ view, rules, clock: systemClock, onFault, forOthers });
+  const assignments = new Assignments({
+    view,
+    rules,
+    ownRegion: parts.ownRegion,
+    clock: systemClock,
+    onFault,
+    forOthers,
+  });
   const onConnection = (socket: Socket): void => {
     const session = performServerHandshake(socket, { settings: { maxConcurrentStreams: STREAMS_MAX } });
     let streams = 0;

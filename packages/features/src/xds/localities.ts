@@ -1,25 +1,47 @@
 /** Turns a placement into the regions and addresses of one xDS update, within what Envoy and gRPC accept. */
 import { isIP, SocketAddress } from "node:net";
-import { type Endpoint, type EndpointRules, isLastResort, listMachines } from "@patina/endpoints";
+import {
+  type ConsulName,
+  type Endpoint,
+  type EndpointRules,
+  hasTags,
+  isLastResort,
+  isRanked,
+  weightOf,
+  WEIGHTS,
+} from "@patina/endpoints";
 import { endpointList } from "@patina/view-io";
-import type { Location, Placement } from "@patina/placement";
+import { type Caller, type Location, type Placement, steer, type Steering } from "@patina/placement";
 
 interface Target {
   readonly ip: string;
   readonly port: number;
   readonly isHealthy: boolean;
+  /** For Envoy, which ignores the weight of a locality. */
+  readonly weight?: number;
 }
 
-/** Its place in the list is its priority. gRPC refuses gaps between priorities. */
 export interface Locality {
   readonly region: string;
   readonly subZone?: string;
+  /** gRPC refuses gaps between priorities. */
+  readonly priority: number;
+  /** For gRPC, which ignores the weight of a target. Without one, it accepts the update and fails every call. */
+  readonly weight: number;
   readonly targets: readonly Target[];
 }
+
+/** A region's targets, each with its machine's own weight. */
+type Regions = readonly (readonly [region: string, targets: readonly Required<Target>[]])[];
+
+/** The weights of one priority add up to this. */
+const WHOLE = 1_000_000;
 
 export interface Viewpoint {
   /** The client's region. Without a known one, the agent's own order counts. */
   readonly near: string | undefined;
+  /** At a worker. */
+  readonly ownRegion?: string | undefined;
   readonly places: ReadonlyMap<string, Location | undefined>;
   readonly rules: EndpointRules;
   /** Clients refuse a whole update for one host name. */
@@ -27,41 +49,93 @@ export interface Viewpoint {
 }
 
 /** Undefined while nobody knows where the app runs, since an empty list fails every request. */
-export function localitiesOf(placement: Placement, viewpoint: Viewpoint): Locality[] | undefined {
-  const { near, places, rules, addressesOf } = viewpoint;
-  const query = { near, regions: undefined, maxAgeMs: Infinity, tags: [], nearest: undefined };
-  const { endpoints: used } = endpointList(placement, query, { rules, places, seed: "" });
-  if (used === undefined) return undefined;
-  const byRegion = new Map<string, Target[]>();
+export function localitiesOf(
+  placement: Placement,
+  viewpoint: Viewpoint,
+  { tags, scope }: Omit<ConsulName, "app"> = { tags: [], scope: "shared" },
+): Locality[] | undefined {
+  const { near, ownRegion, places, rules, addressesOf } = viewpoint;
+  const within = regionOf(scope, viewpoint);
+  const regions = typeof within === "object" ? [within.region] : undefined;
+  const query = { near, regions, maxAgeMs: Infinity, tags, nearest: undefined };
+  const { endpoints } = endpointList(placement, query, { rules, places, seed: "" });
+  if (endpoints === undefined) return undefined;
+  const steering = steer(placement, { near: near ?? ownRegion, places, rules, tags, within });
+  const machines = steering.listed.filter(({ row }) => hasTags(row, tags));
+  const ranked = new Set(machines.flatMap((it) => (isRanked(it) ? `${it.region} ${it.id}` : [])));
+  const used = endpoints.filter(({ region, id }) => ranked.has(`${region} ${id}`));
+  const byRegion = new Map<string, Required<Target>[]>();
   const taken = new Set<string>();
-  const add = ({ region, host, port }: Endpoint, isHealthy: boolean): void => {
+  const add = ({ region, host, port }: Endpoint, isHealthy: boolean, weight: number): void => {
     const ip = port === undefined ? undefined : ipOf(host, addressesOf);
     // gRPC refuses an address that comes twice, also in two regions.
     if (ip === undefined || port === undefined || taken.has(`${ip} ${port}`)) return;
     taken.add(`${ip} ${port}`);
     const targets = byRegion.get(region) ?? [];
     byRegion.set(region, targets);
-    targets.push({ ip, port, isHealthy });
+    targets.push({ ip, port, isHealthy, weight });
   };
-  for (const endpoint of used) add(endpoint, true);
+  for (const endpoint of used) add(endpoint, true, endpoint.weight ?? WEIGHTS.usual);
   if (byRegion.size === 0 && used.some(({ port }) => port !== undefined)) return undefined; // No name has an address.
-  // By the share of such machines, Envoy moves a part of a region's traffic to the next one.
-  const machines = listMachines(placement.regions, rules);
-  for (const machine of machines)
-    if (machine.isStarted && isLastResort(machine.reason) && byRegion.has(machine.region)) add(machine, false);
-  return withLostEmptied(
-    [...byRegion].map(([region, targets]) => ({ region, targets })),
+  // By the share of such machines, Envoy moves a part of a region's traffic to the next one. On top of shares, it would move it twice.
+  for (const machine of steering.isPlain && rules.spills !== true ? machines : [])
+    if (machine.isStarted && isLastResort(machine.reason) && byRegion.has(machine.region))
+      add(machine, false, weightOf(machine.row));
+  const listed = withLostEmptied(
+    [...byRegion],
     new Set(machines.flatMap(({ region, isUsed }) => (isUsed ? region : []))),
   );
+  if (!steering.isPlain) return byShares(listed, steering);
+  return listed.map(([region, targets], priority) => {
+    return { region, priority, weight: 1, targets: targets.map(({ weight: _equal, ...target }) => target) };
+  });
+}
+
+function regionOf(scope: ConsulName["scope"], { near, ownRegion, places }: Viewpoint): Caller["within"] {
+  if (scope !== "own") return scope === "shared" ? undefined : scope;
+  const region = near !== undefined && places.has(near) ? near : ownRegion;
+  return region === undefined ? "nearest" : { region };
 }
 
 /**
  * Clients keep their connections to listed machines, and a host that has lost power resets them at the first request after its return.
  * So a lost region gets no machines while another has passing ones. Its locality stays, or gRPC would keep it unchanged for 15 minutes.
  */
-function withLostEmptied(localities: Locality[], inUse: ReadonlySet<string>): Locality[] {
-  const isLost = ({ region }: Locality): boolean => !inUse.has(region);
-  return localities.every(isLost) ? localities : localities.map((it) => (isLost(it) ? { ...it, targets: [] } : it));
+function withLostEmptied(regions: Regions, inUse: ReadonlySet<string>): Regions {
+  if (regions.every(([region]) => !inUse.has(region))) return regions;
+  return regions.map(([region, targets]) => [region, inUse.has(region) ? targets : []]);
+}
+
+/**
+ * The regions with seats come first together, and the others follow one by one. Machines of one weight form a locality. No weight is 0,
+ * since Envoy would refuse the whole update, and no locality is in two priorities, since gRPC for Java would mix them up.
+ */
+function byShares(regions: Regions, steering: Steering): Locality[] {
+  const shares = new Map(steering.regions.flatMap((it) => (it.seats > 0 ? [[it.region, it.share] as const] : [])));
+  const seated = regions.filter(([region]) => shares.has(region));
+  const levels = [seated, ...regions.filter((it) => !seated.includes(it)).map((it) => [it])];
+  return levels
+    .filter((level) => level.length > 0)
+    .flatMap((level, priority) =>
+      level.flatMap(([region, targets]): Locality[] => {
+        if (targets.length === 0) return [{ region, priority, weight: 1, targets }];
+        const perWeight = (WHOLE * (shares.get(region) ?? 1)) / targets.reduce((sum, it) => sum + it.weight, 0);
+        const groups = new Map<number, Target[]>();
+        for (const target of targets) {
+          const group = groups.get(target.weight) ?? [];
+          groups.set(target.weight, group);
+          group.push({ ...target, weight: Math.max(1, Math.round(perWeight * target.weight)) });
+        }
+        return [...groups].map(([own, group]) => ({
+          region,
+          // The usual weight keeps the region's plain name, so clients keep those connections when a canary comes or goes.
+          ...(own !== WEIGHTS.usual && groups.size > 1 && { subZone: `weight-${own}` }),
+          priority,
+          weight: group.length * (group[0]?.weight ?? 1),
+          targets: group,
+        }));
+      }),
+    );
 }
 
 /**
@@ -78,9 +152,9 @@ export class Returns {
       const { region, targets } = locality;
       if (targets.length === 0) this.#emptied.add(region);
       else if (this.#emptied.delete(region)) this.#returnedMs.set(region, wallMs);
-      return this.#returnedMs.has(region)
-        ? { ...locality, subZone: `return-${this.#returnedMs.get(region)}` }
-        : locality;
+      if (!this.#returnedMs.has(region)) return locality;
+      const parts = [`return-${this.#returnedMs.get(region)}`, locality.subZone ?? []];
+      return { ...locality, subZone: parts.flat().join("-") };
     });
   }
 }

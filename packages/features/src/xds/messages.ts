@@ -33,7 +33,7 @@ const { root } = protobuf.parse(`syntax = "proto3";
   message LocalityLbEndpoints {
     Locality locality = 1; repeated LbEndpoint lb_endpoints = 2; UInt32Value load_balancing_weight = 3; uint32 priority = 5;
   }
-  message LbEndpoint { Endpoint endpoint = 1; uint32 health_status = 2; }
+  message LbEndpoint { Endpoint endpoint = 1; uint32 health_status = 2; UInt32Value load_balancing_weight = 4; }
   message Endpoint { Address address = 1; }
   message Address { SocketAddress socket_address = 1; }
   message SocketAddress { string address = 2; uint32 port_value = 3; }`);
@@ -90,13 +90,14 @@ export function encodeCluster(name: string): Uint8Array {
 }
 
 export function encodeAssignment(clusterName: string, localities: readonly Locality[]): Uint8Array {
-  const endpoints = localities.map(({ region, subZone, targets }, priority) => ({
+  const endpoints = localities.map(({ region, subZone, priority, weight: ofAll, targets }) => ({
     locality: { region, subZone },
     priority,
-    loadBalancingWeight: { value: 1 }, // Without a weight, gRPC accepts the update and fails every call.
-    lbEndpoints: targets.map(({ ip, port, isHealthy }) => ({
+    loadBalancingWeight: { value: ofAll },
+    lbEndpoints: targets.map(({ ip, port, isHealthy, weight }) => ({
       endpoint: { address: { socketAddress: { address: ip, portValue: port } } },
       healthStatus: isHealthy ? HEALTHY : UNHEALTHY,
+      ...(weight !== undefined && { loadBalancingWeight: { value: weight } }),
     })),
   }));
   return encode("ClusterLoadAssignment", { clusterName, endpoints });

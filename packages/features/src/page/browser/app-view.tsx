@@ -6,6 +6,7 @@ import type { FleetOverview } from "../documents.js";
 import { type Tone, TONE_ORDER } from "../health.js";
 import { ago, count, number } from "../words.js";
 import { AppHistory } from "./app-history.js";
+import { AppShares } from "./app-shares.js";
 import { usePolled } from "./data.js";
 import { regionPath } from "./navigation.js";
 import { Badge, Facts, Headline, Panel, Share, Table, Tiles, Waiting } from "./parts.js";
@@ -57,6 +58,7 @@ export function AppView({ app, fleet }: { app: string; fleet: FleetOverview }): 
           ))}
         </div>
       )}
+      <AppShares app={app} />
       <AppHistory app={app} />
       <Panel title="Machines now" aside="the worst first">
         <Table

@@ -58,8 +58,14 @@ export interface FleetPort {
   readonly role: "regional" | "global";
   /** The APIs of the global agents that this agent publishes to; empty at a global agent. */
   readonly globalApis: () => readonly string[];
-  /** The URL of the checkpoint store. */
-  readonly checkpoints: string | undefined;
+  /** Undefined without a checkpoint store. */
+  readonly store?: CheckpointStorePort | undefined;
+}
+
+export interface CheckpointStorePort {
+  readonly location: { readonly store: string };
+  /** The ids in the store's key file. */
+  keyIds(): Promise<readonly string[]>;
 }
 
 export interface ObjectState {

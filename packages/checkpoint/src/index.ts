@@ -50,7 +50,7 @@ export {
 } from "./manifest/manifest.js";
 export { MemoryObjectStore } from "./memory/memory-object-store.js";
 export type { ListRange, ObjectFacts, ObjectStore, StoredObject } from "./object-store.js";
-export { openCheckpointStore, openObjectStore } from "./open-object-store.js";
+export { type CheckpointStore, openCheckpointStore, openObjectStore } from "./open-object-store.js";
 export { type Proof, readProofs, recordProof } from "./proof/proof.js";
 export { RETENTION_POLICIES, type RetentionName } from "./retention/policy.js";
 export type { OnProgress, Progress } from "./progress.js";
@@ -69,7 +69,7 @@ export { type Claim, claimPeriod } from "./schedule/claim.js";
 export { DEFAULT_SCHEDULE, type Due, dueAt, type Newest, type ScheduleConfig } from "./schedule/due.js";
 export { turnOf } from "./schedule/turn.js";
 export { type KeyRing, newKeyRing, readKeyRing, withNewKey } from "./sealing/key-ring.js";
-export { isRotated, retireOldKeys, rewrapStoreKey } from "./sealing/store-key.js";
+export { isRotated, KEY_COPIES, keyCopiesIn, retireOldKeys, rewrapStoreKey } from "./sealing/store-key.js";
 export { packInCallingThread, unpackInCallingThread } from "./taking/chunking.js";
 export { takeCheckpoint, type TakeCheckpoint } from "./taking/take.js";
 export { verifyCheckpoint, type VerifyOptions, type VerifyReport } from "./restoring/verify.js";

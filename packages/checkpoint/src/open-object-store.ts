@@ -9,6 +9,7 @@ import { S3ObjectStore } from "./s3/s3-object-store.js";
 import { parseS3Url } from "./s3/s3-url.js";
 import { type Entropy, type KeyRing, readKeyRing } from "./sealing/key-ring.js";
 import { SealedObjectStore } from "./sealing/sealed-object-store.js";
+import type { KeptKey } from "./sealing/store-key.js";
 import { UnsealedObjectStore } from "./sealing/unsealed-object-store.js";
 
 const HINT = "Use s3://bucket/prefix, file:///absolute/directory, or memory:name for a store in this process's memory.";
@@ -50,6 +51,13 @@ export interface OpenCheckpointStore extends OpenObjectStore {
   /** A key file that cannot be read fails each request until it is corrected, and does not fail the opening. */
   readonly readsKeyLater?: boolean;
   readonly entropy: Entropy;
+  /** A write has found that the record of the store's key is gone or changed. */
+  readonly onKeyChanged?: (() => void) | undefined;
+}
+
+export interface CheckpointStore extends ObjectStore {
+  /** Renews and repairs the records of the store's key, if it has one. Throws if a new process could not open the store. */
+  keepKey(): Promise<KeptKey | undefined>;
 }
 
 /**
@@ -58,12 +66,13 @@ export interface OpenCheckpointStore extends OpenObjectStore {
  */
 export async function openCheckpointStore(
   url: string,
-  { keyFile, readsKeyLater = false, entropy, ...open }: OpenCheckpointStore,
-): Promise<ObjectStore> {
+  { keyFile, readsKeyLater = false, entropy, onKeyChanged, ...open }: OpenCheckpointStore,
+): Promise<CheckpointStore> {
   const objects = openObjectStore(url, open);
   if (keyFile === undefined) return new UnsealedObjectStore(objects);
   const rereadRing = async (): Promise<KeyRing> => readKeyRing(keyFile);
-  return new SealedObjectStore(objects, { ring: readsKeyLater ? undefined : await rereadRing(), rereadRing, entropy });
+  const ring = readsKeyLater ? undefined : await rereadRing();
+  return new SealedObjectStore(objects, { ring, rereadRing, entropy, onKeyChanged });
 }
 
 function directoryOf(url: string): string {

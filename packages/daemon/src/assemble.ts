@@ -83,7 +83,10 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   const log = createLogger(config.log.level, `${tier.role}/${name}`);
   const security = await openTransport(config, tier.role);
   const time = await openTime(config, security, closing);
-  const { objects, generation, atStart, dataDir, standIn } = await openData({ config, log, closing }, security);
+  const { agentStore, objects, generation, atStart, dataDir, standIn } = await openData(
+    { config, log, closing },
+    security,
+  );
   const blackBox = new BlackBox();
   const store = openStore({ config, tier, dataDir, blackBox, generation });
   closing.add(() => store.close());
@@ -108,7 +111,8 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   if (service !== undefined) metrics.watchCheckpoints(() => service.status.look());
   const access = await Access.open({ config, node: dataDir.identity.nodeId, driver, security: watch, metrics, log });
   closing.add(() => access.close());
-  const setupFaults = watchSetup(config, driver, service, log);
+  agentStore?.watch.start(() => 1 + driver.members().filter(({ state }) => state === "alive").length);
+  const setupFaults = watchSetup(config, driver, service, log, agentStore);
   const listeners = new Listeners({ config, guard: access.guard, security: watch, metrics, log, closing });
   watchParts({ setupFaults, access, listeners, security: watch, time }, schemas);
   watchDisk({ dataDir, store, setupFaults, closing }, onFatal);
@@ -132,7 +136,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
     security: watch,
     access,
     listeners,
-    fleet: { role: tier.role, globalApis: tier.globalApis ?? (() => []), checkpoints: config.checkpoint?.store },
+    fleet: { role: tier.role, globalApis: tier.globalApis ?? (() => []), store: agentStore },
     derivedTables: tier.derivedTables ?? [],
     notifies: options.notifySocket !== undefined,
     time,

@@ -7,6 +7,7 @@
  *   drill/         test restores
  *   restoring/     how an agent starts from a checkpoint
  *   procedures/    an operator's restore and rollback of a whole cluster
+ *   store/         which store and key an agent uses, and moving a fleet to others
  *   rewrite/       gives rows of a running cluster an earlier state, through their owners
  *   undo/          reads a checkpoint for that, or exports it
  *   salvage/       reads salvage files for that, and reports them at their agent
@@ -38,3 +39,6 @@ export { SalvageFiles, salvageId } from "./salvage/salvage-files.js";
 export { dismissFile, type HeldFile, heldFiles, type Source } from "./salvage/sources.js";
 export { exportCheckpoint } from "./undo/export.js";
 export { undoRegion } from "./undo/undo.js";
+export { AgentStore } from "./store/agent-store.js";
+export { keyUsers } from "./store/key-users.js";
+export { surveyFleet } from "./store/survey.js";

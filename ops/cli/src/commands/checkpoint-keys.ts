@@ -1,8 +1,10 @@
 /** `patina checkpoint keygen` and `rotate-key`: the key file of a signed or encrypted store. */
 import { existsSync } from "node:fs";
-import { AppError, must } from "@patina/base";
+import { AppError, asAppError, must } from "@patina/base";
 import {
   isRotated,
+  KEY_COPIES,
+  keyCopiesIn,
   type KeyRing,
   newKeyRing,
   openObjectStore,
@@ -11,9 +13,12 @@ import {
   rewrapStoreKey,
   withNewKey,
 } from "@patina/checkpoint";
+import type { Fleet } from "@patina/fleet";
+import { keyUsers, surveyFleet } from "@patina/recovery";
 import { newBytes, writeSecret } from "@patina/system";
 import type { Command } from "commander";
 import { note } from "../output.js";
+import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
 export function addCheckpointKeys(checkpoint: Command): void {
   checkpoint
@@ -22,12 +27,12 @@ export function addCheckpointKeys(checkpoint: Command): void {
     .argument("<file>")
     .option("--encrypt", "encrypt everything; without it, checkpoints are only signed")
     .action(keygen);
-  checkpoint
-    .command("rotate-key")
+  withCommon(checkpoint.command("rotate-key"))
     .description("add a new key to a key file and to the store")
     .argument("<url>", "the store")
     .requiredOption("--key-file <file>", "the store's key file, which receives the new key")
     .option("--retire", "delete the old keys, here and in the store, instead of adding a new one")
+    .option("--force", "with --retire: go on although agents lack the new key, or do not answer")
     .action(rotate);
 }
 
@@ -45,15 +50,20 @@ function keygen(file: string, { encrypt }: { encrypt?: boolean }): void {
  * Writes the key file before the store, so that the file always opens the store. If a run is killed in between, the next run
  * completes the rotation and creates no further key.
  */
-async function rotate(url: string, options: { keyFile: string; retire?: boolean }): Promise<void> {
+async function rotate(
+  url: string,
+  options: CommonOptions & { keyFile: string; retire?: boolean; force?: boolean },
+): Promise<void> {
   const { keyFile, retire = false } = options;
   const objects = openObjectStore(url);
   const ring = await readKeyRing(keyFile);
   const isFinished = await isRotated(objects, ring);
   if (retire) {
     if (!isFinished) throw unfinished(url, keyFile);
+    if (options.force !== true) await refuseNeededKey(objects.url, ring, options);
+    await rewrapStoreKey(objects, ring, newBytes); // An earlier release has written only one record.
     write(keyFile, { ...ring, keys: [must(ring.keys[0], "a current key")] });
-    await retireOldKeys(objects);
+    await retireOldKeys(objects, ring);
     note(`${url} opens with key ${ring.keys[0]?.id} alone.`);
     return;
   }
@@ -61,6 +71,43 @@ async function rotate(url: string, options: { keyFile: string; retire?: boolean 
   write(keyFile, next);
   await rewrapStoreKey(objects, next, newBytes);
   note(`${url} opens with key ${next.keys[0]?.id}, too: copy ${keyFile} to every agent, then rotate-key --retire.`);
+}
+
+async function refuseNeededKey(url: string, { keys }: KeyRing, options: CommonOptions): Promise<void> {
+  const fleet = await fleetOf(options).catch((thrown: unknown) => {
+    if (asAppError(thrown).code !== "fleet-unknown" || options.fleet !== undefined) throw thrown;
+  });
+  if (fleet === undefined) return note("No agent was asked for its keys, since no fleet is named.");
+  const stores = [fleet.checkpoints ?? [], Object.values(fleet.checkpoints_by_cluster ?? {})].flat();
+  const isNamed = stores.some((it) => openObjectStore(it).url === url);
+  const { lacking, unknown } = keyUsers(
+    await surveyFleet(fleet),
+    keys.map(({ id }) => id),
+    isNamed,
+  );
+  if (unknown.length > 0) note(`Agents of an earlier release do not name their keys: ${unknown.join(", ")}.`);
+  if (lacking.length === 0) return;
+  throw new AppError(
+    "not-ready",
+    `these hosts may still need an old key, so none was retired:\n  ${lacking.join("\n  ")}`,
+    {
+      hint: "Give them the new key file first; `patina fleet renew` writes host files with it. --force retires the old keys anyway.",
+    },
+  );
+}
+
+/** Not a finding, since every checkpoint can be read, and stores of earlier releases have only one record. */
+export async function noteKeyCopies(fleet: Fleet, clusters: readonly string[]): Promise<void> {
+  if (fleet.checkpoint_key_file === undefined) return;
+  const ring = await readKeyRing(fleet.checkpoint_key_file);
+  for (const url of new Set(clusters.flatMap((it) => fleet.checkpoints_by_cluster?.[it] ?? fleet.checkpoints ?? []))) {
+    const { intactAtMs, damaged, newest } = await keyCopiesIn(openObjectStore(url), ring);
+    if (newest === 0 || intactAtMs.length === KEY_COPIES) continue;
+    const which = damaged.length === 0 ? "" : ` (damaged: ${damaged.join(", ")})`;
+    note(
+      `${url} has ${intactAtMs.length} of ${KEY_COPIES} intact records of its key${which}. A running agent adds the rest.`,
+    );
+  }
 }
 
 function unfinished(url: string, keyFile: string): AppError {

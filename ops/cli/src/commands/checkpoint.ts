@@ -35,7 +35,7 @@ import { addCheckpointAdopt } from "./checkpoint-adopt.js";
 import { addCheckpointDoctor } from "./checkpoint-doctor.js";
 import { addCheckpointDrill } from "./checkpoint-drill.js";
 import { addCheckpointExport } from "./checkpoint-export.js";
-import { addCheckpointKeys } from "./checkpoint-keys.js";
+import { addCheckpointKeys, noteKeyCopies } from "./checkpoint-keys.js";
 import { addCheckpointPrune } from "./checkpoint-prune.js";
 import { fleetOf } from "./options.js";
 import { checkpointArgument } from "./typed-times.js";
@@ -130,6 +130,7 @@ async function verify(id: string, options: ClusterFlags & { quick?: boolean }): 
         : await (clusters.length > 1 ? orMissing(id, ask) : ask());
     reports.push({ cluster, ...found });
   }
+  await noteKeyCopies(fleet, clusters);
   printFindings(options.output, id, reports);
 }
 

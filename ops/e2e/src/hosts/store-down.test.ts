@@ -1,6 +1,6 @@
 /** No fault of the object store or of its key keeps an agent with data from serving, or a host from joining a region that runs. */
 import { once } from "node:events";
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -55,7 +55,7 @@ test("an agent with data serves while the store accepts connections and never an
 });
 
 describe("an agent with data serves, and uses its encrypted store again after the repair", () => {
-  const record = "sealed/sealing/0000000001.json";
+  const records = (): string[] => readdirSync(at("sealed/sealing")).map((name) => `sealed/sealing/${name}`);
   const takeCheckpoint = async (): Promise<unknown> => first.client.request("/v1/checkpoints", { method: "POST" });
 
   beforeAll(async () => {
@@ -66,18 +66,48 @@ describe("an agent with data serves, and uses its encrypted store again after th
   });
 
   test.each([
-    ["a missing key file", "key", undefined, "is not a key file"],
-    ["another store's key file", "key", "other-key", "opens with key"],
-    ["a damaged record of the key", record, "other-key", "is not a record of a wrapped key"],
-    ["a deleted record of the key", record, undefined, "neither signed nor encrypted"],
-  ])("of %s", async (_name, file, replacement, reason) => {
+    ["a missing key file", () => ["key"], undefined, "is not a key file"],
+    ["another store's key file", () => ["key"], "other-key", "opens with key"],
+    ["all records of the key, which were damaged", records, "other-key", "is not a record of a wrapped key"],
+    ["all records of the key, which were deleted", records, undefined, "has no record of its key"],
+  ])("of %s", async (_name, files, replacement, reason) => {
     await first.stop();
-    const intact = readFileSync(at(file));
-    if (replacement === undefined) rmSync(at(file));
-    else writeFileSync(at(file), readFileSync(at(replacement)));
+    const intact = new Map(files().map((file) => [at(file), readFileSync(at(file))]));
+    for (const path of intact.keys()) {
+      if (replacement === undefined) rmSync(path);
+      else writeFileSync(path, readFileSync(at(replacement)));
+    }
     await expectServesAndReports(reason);
-    writeFileSync(at(file), intact);
+    for (const [path, bytes] of intact) writeFileSync(path, bytes);
     await until("the finding is gone", async () => !(await isReported()));
+    await takeCheckpoint();
+  });
+
+  test("of one record of the key, which it makes itself", async () => {
+    await first.stop();
+    const before = records();
+    writeFileSync(at(before.at(-1) ?? ""), "{");
+    await first.start();
+    await until("the agent has logged a repair", () => first.log().includes("too few intact records of its key"));
+    for (const record of before) rmSync(at(record));
+    await takeCheckpoint();
+  });
+
+  test("of a key file whose key was retired by force", async () => {
+    copyFileSync(at("key"), at("rotated"));
+    const rotate = ["checkpoint", "rotate-key", pathToFileURL(at("sealed")).href, "--key-file", at("rotated")];
+    await outputOf(fleet.patina(...rotate));
+    expect(await fleet.patina(...rotate, "--retire")).toMatchObject({
+      stderr: expect.stringContaining("iad-1: has only"),
+    });
+    await takeCheckpoint();
+    await outputOf(fleet.patina(...rotate, "--retire", "--force"));
+    await first.client.request("/v1/checkpoint-probes", { method: "POST" });
+    const isFaulty = async (): Promise<boolean> => JSON.stringify(await first.readiness()).includes("opens with key");
+    await until("the running agent reports its key", isFaulty);
+    copyFileSync(at("rotated"), at("key"));
+    await until("the finding is gone", async () => !(await isFaulty()));
+    await outputOf(fleet.patina(...rotate, "--retire"));
     await takeCheckpoint();
   });
 });

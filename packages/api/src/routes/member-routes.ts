@@ -17,12 +17,13 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
     return { cluster: agent.cluster, self: agent.self(), members, unheard, evicted };
   });
 
-  serve(app, API.getFleet, () => {
-    const { role, globalApis, checkpoints = null } = agent.fleet;
+  serve(app, API.getFleet, async () => {
+    const { role, globalApis, store } = agent.fleet;
+    const used = { checkpoints: store?.location.store ?? null, checkpoint_keys: (await store?.keyIds()) ?? [] };
     const gone = agent.members().filter(({ state }) => state === "dead" || state === "left");
     // The cluster waits for these members until they are evicted.
     const down = gone.map(({ nodeId }) => nodeId).filter((node) => agent.eviction(node) !== undefined);
-    return { cluster: agent.cluster.name, role, global: globalApis(), checkpoints, down };
+    return { cluster: agent.cluster.name, role, global: globalApis(), ...used, down };
   });
 
   // The cluster stops waiting for the member, for example to forget deletions. If it returns, it enlists again.

@@ -2,12 +2,23 @@
  * The seal that one process holds for a store. The store may be emptied or exchanged while an agent runs, and objects sealed with a key
  * that the store lacks would be useless. So each write first checks that the key's record is still there.
  */
-import { AppError, must } from "@patina/base";
-import { CONTENT_NAMED } from "../manifest/keys.js";
+import { must } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
 import type { Entropy, KeyRing } from "./key-ring.js";
 import { encryption, type Seal, signature } from "./seals.js";
-import { findStoreKey, isSealed, makeStoreKey, recordStoreKey, type StoreKey, unsealedStore } from "./store-key.js";
+import {
+  findStoreKey,
+  keepKeyCopies,
+  type KeptKey,
+  type KeySearch,
+  makeStoreKey,
+  recordStoreKey,
+  samplesOf,
+  searchStoreKey,
+  type StoreKey,
+  unopened,
+  unsealedStore,
+} from "./store-key.js";
 
 export interface Sealing {
   /** Undefined to read the key file at the first use. */
@@ -15,6 +26,8 @@ export interface Sealing {
   /** Reads the key file again, since a rotation changes it. */
   readonly rereadRing?: () => Promise<KeyRing>;
   readonly entropy: Entropy;
+  /** The record that this process has opened is gone or changed. */
+  readonly onKeyChanged?: (() => void) | undefined;
 }
 
 interface Held extends StoreKey {
@@ -26,6 +39,7 @@ export class HeldSeal {
   readonly #sealing: Sealing;
   #held: Held | undefined;
   #lastRing: KeyRing | undefined;
+  #hasRecordedAgain = false;
 
   constructor(store: ObjectStore, sealing: Sealing) {
     this.#store = store;
@@ -49,19 +63,37 @@ export class HeldSeal {
   async forWriting(): Promise<Seal> {
     const held = this.#held;
     if (held !== undefined && (await this.#isRecorded(held))) return held.seal;
-    const { entropy } = this.#sealing;
-    if (held === undefined) return this.#hold(await makeStoreKey(this.#store, await this.#ring(), entropy));
-    if (await isSealed(this.#store)) return this.#adopt(held);
-    // Uploads that were under way may already have put objects there, and other agents still hold the same key.
-    if (!(await this.#opensRecords(held.seal))) throw unsealedStore(this.#store);
-    return this.#hold(await recordStoreKey(this.#store, await this.#ring(), entropy, held.key));
+    if (held === undefined)
+      return this.#hold(await makeStoreKey(this.#store, await this.#ring(), this.#sealing.entropy));
+    this.#sealing.onKeyChanged?.();
+    const ring = await this.#ring();
+    const { found, failed } = await searchStoreKey(this.#store, ring);
+    // An agent whose key file missed a rotation keeps its seal, since a rotation does not change the store's key.
+    if (found === undefined && hasOtherKeys(failed)) return held.seal;
+    return this.#hold(found ?? (await this.#recordAgain(held, ring, failed)));
   }
 
   /** Call it after an object did not open: the store may have another key by now. */
   async afresh(): Promise<Seal | undefined> {
     const held = this.#held;
-    if (held === undefined || (await this.#isRecorded(held)) || !(await isSealed(this.#store))) return held?.seal;
-    return this.#adopt(held);
+    if (held === undefined || (await this.#isRecorded(held))) return held?.seal;
+    return this.#hold((await searchStoreKey(this.#store, await this.#ring())).found ?? held);
+  }
+
+  /** Replaces damaged, missing and old records. Throws if a new process could not open the store. Undefined while that is empty. */
+  async keep(): Promise<KeptKey | undefined> {
+    await this.forReading();
+    const held = this.#held;
+    if (held === undefined) return undefined;
+    const ring = await this.#ring();
+    const { found, failed } = await searchStoreKey(this.#store, ring);
+    if (found === undefined && hasOtherKeys(failed)) throw unopened(this.#store, failed, ring);
+    const present = found ?? (await this.#recordAgain(held, ring, failed));
+    this.#hold(present);
+    const kept = await keepKeyCopies(this.#store, ring, this.#sealing.entropy, present.key);
+    const isRepair = kept.isRepair || this.#hasRecordedAgain;
+    this.#hasRecordedAgain = false;
+    return { ...kept, isRepair };
   }
 
   async #isRecorded({ object, bytes }: Held): Promise<boolean> {
@@ -69,21 +101,18 @@ export class HeldSeal {
     return stored !== undefined && Buffer.compare(stored, bytes) === 0;
   }
 
-  /** An agent whose key file missed a rotation keeps its seal, since a rotation does not change the store's key. */
-  async #adopt(held: Held): Promise<Seal> {
-    try {
-      return this.#hold((await findStoreKey(this.#store, await this.#ring())) ?? held);
-    } catch (thrown) {
-      if (thrown instanceof AppError && thrown.code === "sealing-key-wrong") return held.seal;
-      throw thrown;
-    }
-  }
-
-  /** False for an unsealed store that has taken this one's place. A key's record would lock its own fleet out. */
-  async #opensRecords(seal: Seal): Promise<boolean> {
-    const record = (await this.#store.list("v1/")).find(({ key }) => !CONTENT_NAMED.test(key));
-    const stored = record && (await this.#store.get(record.key));
-    return record === undefined || stored === undefined || (await seal.open(record.key, stored)) !== undefined;
+  /**
+   * The store need not be empty: uploads may have been under way, and other agents still hold the same key. But an unsealed store may
+   * have taken this one's place, and a key's record would lock its own fleet out.
+   */
+  async #recordAgain({ seal, key }: Held, ring: KeyRing, failed: KeySearch["failed"]): Promise<StoreKey> {
+    const samples = await samplesOf(this.#store, await this.#store.list("v1/"));
+    const opened = await Promise.all(samples.map(async (it) => seal.open(it.key, it.stored)));
+    if (samples.length > 0 && opened.every((bytes) => bytes === undefined))
+      throw failed.length > 0 ? unopened(this.#store, failed, ring) : unsealedStore(this.#store);
+    const recorded = await recordStoreKey(this.#store, ring, this.#sealing.entropy, key, failed);
+    this.#hasRecordedAgain = true;
+    return recorded;
   }
 
   /**
@@ -106,4 +135,8 @@ export class HeldSeal {
     this.#held = { ...found, seal };
     return seal;
   }
+}
+
+function hasOtherKeys(failed: KeySearch["failed"]): boolean {
+  return failed.some(({ reading }) => reading.kind === "other");
 }

@@ -14,7 +14,7 @@ import { CONTENT_NAMED } from "../manifest/keys.js";
 import type { ListRange, ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
 import { HeldSeal, type Sealing } from "./held-seal.js";
 import type { Seal } from "./seals.js";
-import { SEALING } from "./store-key.js";
+import { type KeptKey, SEALING } from "./store-key.js";
 
 export class SealedObjectStore implements ObjectStore {
   readonly url: string;
@@ -77,6 +77,10 @@ export class SealedObjectStore implements ObjectStore {
     const { mode, names } = this.#seal.ring;
     if (mode === "signed") return this.#inner.contentName(sha256);
     return createHmac("sha256", Buffer.from(names, "hex")).update(sha256).digest("hex");
+  }
+
+  async keepKey(): Promise<KeptKey | undefined> {
+    return this.#seal.keep();
   }
 
   /** Signed stores leave data unchanged, because its name proves it. */

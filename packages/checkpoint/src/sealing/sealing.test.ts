@@ -196,7 +196,7 @@ for (const mode of MODES) {
       await expect(readManifest(new UnsealedObjectStore(spied), "iad", "latest")).rejects.toMatchObject({
         code: "sealing-key-missing",
       });
-      expect(new Set(gets)).toEqual(new Set(["sealing/0000000001.json"]));
+      expect(new Set(gets)).toEqual(new Set(["sealing/0000000001.json", "sealing/0000000002.json"]));
     });
 
     test("refuses a key file of the other mode, and a key file refuses an unsealed store", async () => {
@@ -214,12 +214,12 @@ for (const mode of MODES) {
       const both = withNewKey(ring, randomBytes);
       await rewrapStoreKey(bucket, both, randomBytes);
       await rewrapStoreKey(bucket, both, randomBytes); // The second call changes nothing.
-      expect((await bucket.list("sealing/")).length).toBe(2);
+      expect((await bucket.list("sealing/")).length).toBe(4);
       const alone = { ...both, keys: both.keys.slice(0, 1) };
       for (const reader of [objects, sealed(bucket, ring), sealed(bucket, both), sealed(bucket, alone)]) {
         expect((await verifyCheckpoint(reader, "iad", manifest.id, { data: true })).findings).toEqual([]);
       }
-      await retireOldKeys(bucket);
+      await retireOldKeys(bucket, both);
       await objects.putIfAbsent("late", Buffer.from("x")); // A running agent whose key file missed the rotation.
       expect(await sealed(bucket, alone).get("late")).toBeDefined();
       expect((await readManifest(sealed(bucket, alone), "iad", "latest")).id).toBe(manifest.id);

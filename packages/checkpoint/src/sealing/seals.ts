@@ -68,6 +68,11 @@ export function encryption(storeKey: Uint8Array, entropy: Entropy): Seal {
   };
 }
 
+/** Whether the bytes have the form of either seal. This proves nothing, and only chooses an error's words. */
+export function looksSealed(stored: Uint8Array): boolean {
+  return MAGIC.equals(stored.subarray(0, MAGIC.length)) || Buffer.from(stored).includes(MARK);
+}
+
 function isAuthentic(decipher: ReturnType<typeof createDecipheriv>): boolean {
   try {
     decipher.final();

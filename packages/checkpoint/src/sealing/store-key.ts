@@ -1,31 +1,30 @@
 /**
- * The store's own key, wrapped (encrypted) by a key of the ring, in a record of the store:
+ * The records of the store's own key: `sealing/<10 digits>.json`. All wrap the same key, and any one opens the store. A copy, a
+ * renewal and a rotation each add records under the next numbers, so nothing has to be overwritten or deleted.
  *
- *     sealing/<10 digits>.json   {"fmt":1, "mode":…, "by":"<id of the wrapping key>", "nonce":…, "wrapped":…}
- *
- * A rotation adds a record with the same key, wrapped by the new ring key, and changes nothing else. Records are tried from the
- * newest on, so readers with an older key file continue to work until its record is deleted. A wrong key is detected here,
- * before anything is downloaded.
+ * Records are tried from the newest on, so readers with an older key file continue to work until its records are deleted. A wrong
+ * key is detected here, before anything is downloaded.
  */
-import { createCipheriv, createDecipheriv } from "node:crypto";
 import { AppError } from "@patina/base";
-import { z } from "zod";
-import { canonicalBytes, canonicalJson, sha256Hex } from "../manifest/canonical-json.js";
-import type { ObjectStore } from "../object-store.js";
-import type { KeyRing, Entropy } from "./key-ring.js";
+import { CONTENT_NAMED } from "../manifest/keys.js";
+import type { ObjectStore, StoredObject } from "../object-store.js";
+import { mendRecord, type Opened, type Reading, readRecord, wrapKey } from "./key-record.js";
+import type { Entropy, KeyRing } from "./key-ring.js";
+import { looksSealed } from "./seals.js";
 
 export const SEALING = "sealing/";
+const RECORD_NAME = /^sealing\/(\d{10})\.json$/;
 
-const recordSchema = z.strictObject({
-  fmt: z.literal(1),
-  mode: z.enum(["signed", "encrypted"]),
-  by: z.string(),
-  nonce: z.string().regex(/^[0-9a-f]{24}$/),
-  /** 32 bytes and the tag. */
-  wrapped: z.string().regex(/^[0-9a-f]{96}$/),
-});
-
-type Record = z.infer<typeof recordSchema>;
+/** Intact records of the current key that a store should have. */
+export const KEY_COPIES = 2;
+/** Older records get successors, well before a bucket's rule of a week can expire them. */
+const RENEWED_AFTER_MS = 4 * 86_400_000;
+/** The records of five years. */
+const READ_MAX = 1000;
+/** The newest records that are searched for a flipped bit, if none opens. */
+const MENDED_MAX = 4;
+/** Objects that are read to tell how a store without a usable record is sealed. One alone may be damaged. */
+const SAMPLES_MAX = 8;
 
 /** The store's key, with the name and the bytes of the record that it was found in. */
 export interface StoreKey {
@@ -34,130 +33,217 @@ export interface StoreKey {
   readonly bytes: Uint8Array;
 }
 
-interface FoundRecord {
-  readonly number: number;
-  readonly record: Record;
+interface ReadRecord {
+  readonly object: string;
+  readonly modifiedAtMs: number;
   readonly bytes: Uint8Array;
+  readonly reading: Reading;
 }
 
-/** Undefined for an empty store that was never sealed. Throws `sealing-key-wrong` or `sealing-mismatch`. */
+export interface KeySearch {
+  readonly found: StoreKey | undefined;
+  /** The records that did not open, newest first. */
+  readonly failed: readonly ReadRecord[];
+}
+
+/** Throws `sealing-mismatch` for a key file of the other mode. */
+export async function searchStoreKey(store: ObjectStore, ring: KeyRing): Promise<KeySearch> {
+  const failed: ReadRecord[] = [];
+  const foundIn = ({ object, bytes }: ReadRecord, { mode, key }: Opened): KeySearch => {
+    if (mode === ring.mode) return { found: { key, object, bytes }, failed };
+    throw mismatch(store, `is ${mode}, the key file says ${ring.mode}`, "Use the key file of this store.");
+  };
+  for await (const record of readRecords(store, await listRecords(store), ring)) {
+    if (record.reading.kind === "opened") return foundIn(record, record.reading);
+    failed.push(record);
+  }
+  for (const record of failed.slice(0, MENDED_MAX)) {
+    const mended = mendRecord(record.bytes, ring);
+    if (mended !== undefined) return foundIn(record, mended);
+  }
+  return { found: undefined, failed };
+}
+
+/** Undefined for an empty store that was never sealed. Throws if no record opens, and says why. */
 export async function findStoreKey(store: ObjectStore, ring: KeyRing): Promise<StoreKey | undefined> {
-  const records = await readRecords(store);
-  if (records.length === 0) {
-    if ((await store.list("v1/")).length === 0) return undefined;
-    throw unsealedStore(store);
+  const { found, failed } = await searchStoreKey(store, ring);
+  if (found !== undefined) return found;
+  if (failed.length > 0) throw unopened(store, failed, ring);
+  const listed = await store.list("v1/");
+  if (listed.length === 0) return undefined;
+  // Another process may have begun to fill the store since its records were listed.
+  const late = (await searchStoreKey(store, ring)).found;
+  if (late !== undefined) return late;
+  if (!(await samplesOf(store, listed)).some(({ stored }) => looksSealed(stored))) throw unsealedStore(store);
+  throw new AppError("sealing-record-lost", `${store.url} is sealed, but has no record of its key under ${SEALING}`, {
+    hint: RECORD_LOST,
+    details: { store: store.url },
+  });
+}
+
+/** Some of the listed objects that a seal covers in either mode. */
+export async function samplesOf(
+  store: ObjectStore,
+  listed: readonly StoredObject[],
+): Promise<{ key: string; stored: Uint8Array }[]> {
+  const samples = [];
+  for (const { key } of listed.filter((it) => !CONTENT_NAMED.test(it.key)).slice(0, SAMPLES_MAX)) {
+    const stored = await store.get(key);
+    if (stored !== undefined) samples.push({ key, stored });
   }
-  for (const { number, record, bytes } of records) {
-    const opened = unwrap(record, ring);
-    if (opened === undefined) continue;
-    if (record.mode === ring.mode) return { key: opened, object: recordKey(number), bytes };
-    throw mismatch(store, `is ${record.mode}, the key file says ${ring.mode}`, "Use the key file of this store.");
-  }
-  throw keyWrong(store, records, ring);
+  return samples;
 }
 
 /** Returns the existing key or creates one. Processes that do so at once all get the same key. */
 export async function makeStoreKey(store: ObjectStore, ring: KeyRing, entropy: Entropy): Promise<StoreKey> {
-  return (await findStoreKey(store, ring)) ?? recordStoreKey(store, ring, entropy, Buffer.from(entropy(32)));
+  return (await findStoreKey(store, ring)) ?? recordStoreKey(store, ring, entropy, Buffer.from(entropy(32)), []);
 }
 
-/** Writes the first record. Returns the key of another process if that was faster. */
+/** For a store in which no record opens. Returns the key of another process if that was faster. */
 export async function recordStoreKey(
   store: ObjectStore,
   ring: KeyRing,
   entropy: Entropy,
   key: Buffer,
+  failed: KeySearch["failed"],
 ): Promise<StoreKey> {
-  await store.putIfAbsent(recordKey(1), canonicalBytes(wrap(key, ring, entropy)));
+  const after = numberOf(failed[0]?.object);
+  if ((await store.putIfAbsent(recordName(after + 1), wrapKey(key, ring, entropy))) === "created")
+    await addRecords(store, after + 1, KEY_COPIES - 1, () => wrapKey(key, ring, entropy));
   const made = await findStoreKey(store, ring);
   if (made !== undefined) return made;
-  throw new AppError("object-store", `${store.url} does not list ${recordKey(1)}, which was just written`);
+  throw new AppError("object-store", `${store.url} does not list ${recordName(after + 1)}, which was just written`);
+}
+
+/** The newest records of a ring's current key. */
+export interface KeyCopies {
+  /** When the intact ones were written. At most `KEY_COPIES`. */
+  readonly intactAtMs: readonly number[];
+  /** Damaged records that are newer than those. */
+  readonly damaged: readonly string[];
+  readonly newest: number;
+}
+
+/** Only reads. */
+export async function keyCopiesIn(store: ObjectStore, ring: KeyRing): Promise<KeyCopies> {
+  const listed = await listRecords(store);
+  const [intactAtMs, damaged]: [number[], string[]] = [[], []];
+  for await (const { object, modifiedAtMs, reading } of readRecords(store, listed, ring)) {
+    if (reading.kind === "junk" || reading.kind === "refused") damaged.push(object);
+    if (isCurrent(reading, ring) && intactAtMs.push(modifiedAtMs) === KEY_COPIES) break;
+  }
+  return { intactAtMs, damaged, newest: numberOf(listed[0]?.key) };
+}
+
+export interface KeptKey {
+  readonly written: readonly string[];
+  readonly damaged: readonly string[];
+  /** Records were damaged or missing, and not just old. */
+  readonly isRepair: boolean;
+}
+
+/** Gives the ring's current key enough young records. Call it only while a record opens with the ring, or a retired key would return. */
+export async function keepKeyCopies(
+  store: ObjectStore,
+  ring: KeyRing,
+  entropy: Entropy,
+  key: Buffer,
+): Promise<KeptKey> {
+  const { intactAtMs, damaged, newest } = await keyCopiesIn(store, ring);
+  const nowMs = await store.now();
+  const young = intactAtMs.filter((atMs) => nowMs - atMs < RENEWED_AFTER_MS).length;
+  const written = await addRecords(store, newest, young < KEY_COPIES ? KEY_COPIES : 0, () =>
+    wrapKey(key, ring, entropy),
+  );
+  // Copies are written together, so one that is young alone has lost the other.
+  const isShort = intactAtMs.length < KEY_COPIES || young > 0;
+  return { written, damaged, isRepair: written.length > 0 && (damaged.length > 0 || isShort) };
 }
 
 /** Wraps the store's key with the ring's current key as well. Does nothing if that was done before. */
 export async function rewrapStoreKey(store: ObjectStore, ring: KeyRing, entropy: Entropy): Promise<void> {
   const { key } = await makeStoreKey(store, ring, entropy);
-  const records = await readRecords(store);
-  if (records[0]?.record.by === ring.keys[0]?.id) return;
-  const next = (records[0]?.number ?? 0) + 1;
-  const bytes = canonicalBytes(wrap(key, ring, entropy));
-  if ((await store.putIfAbsent(recordKey(next), bytes)) === "created") return;
-  throw mismatch(store, "is having its key rotated by another process", "Wait for them, then rotate again.");
+  await keepKeyCopies(store, ring, entropy, key);
+  if (await isRotated(store, ring)) return;
+  throw mismatch(store, "is getting records of its key from another process", "Run the command again.");
 }
 
-/** Whether the ring's current key opens the newest record. If not, a rotation was interrupted. */
+/** Whether the ring's current key opens the store. If not, a rotation was interrupted. */
 export async function isRotated(store: ObjectStore, ring: KeyRing): Promise<boolean> {
-  const [newest] = await readRecords(store);
-  return newest === undefined || newest.record.by === ring.keys[0]?.id;
+  const { newest, intactAtMs } = await keyCopiesIn(store, ring);
+  return newest === 0 || intactAtMs.length > 0;
 }
 
-/** Deletes all records but the newest, so that older keys stop working. */
-export async function retireOldKeys(store: ObjectStore): Promise<void> {
-  const [, ...old] = await readRecords(store);
-  for (const { number } of old) await store.delete(recordKey(number));
+/** Deletes the records that the ring's current key does not open, so that older keys stop working. Without one that it opens, none. */
+export async function retireOldKeys(store: ObjectStore, ring: KeyRing): Promise<void> {
+  const [current, old]: [string[], string[]] = [[], []];
+  for await (const { object, reading } of readRecords(store, await listRecords(store), ring, Infinity))
+    (isCurrent(reading, ring) ? current : old).push(object);
+  if (current.length > 0) for (const object of old) await store.delete(object);
 }
 
 export async function isSealed(store: ObjectStore): Promise<boolean> {
-  return (await store.list(SEALING)).length > 0;
+  return (await listRecords(store)).length > 0;
+}
+
+function isCurrent(reading: Reading, ring: KeyRing): boolean {
+  return reading.kind === "opened" && reading.by === ring.keys[0]?.id;
+}
+
+/** A taken number means that another process does the same, so this one leaves the rest to it. */
+async function addRecords(store: ObjectStore, after: number, count: number, make: () => Uint8Array): Promise<string[]> {
+  const written: string[] = [];
+  while (written.length < count) {
+    const name = recordName(after + written.length + 1);
+    if ((await store.putIfAbsent(name, make())) === "exists") break;
+    written.push(name);
+  }
+  return written;
 }
 
 /** Newest first. */
-async function readRecords(store: ObjectStore): Promise<FoundRecord[]> {
-  const found: FoundRecord[] = [];
-  for (const { key } of (await store.list(SEALING)).reverse()) {
-    const bytes = await store.get(key);
-    if (bytes === undefined) continue; // It has just been retired.
-    const parsed = recordSchema.safeParse(parseJson(bytes));
-    if (!parsed.success) {
-      throw new AppError("checkpoint-forged", `${key} in ${store.url} is not a record of a wrapped key`, {
-        hint: "Find out who wrote it. You can replace it with a copy of an intact record of this store.",
-        details: { object: key, store: store.url },
-      });
-    }
-    found.push({ number: Number(/(\d{10})\.json$/.exec(key)?.[1]), record: parsed.data, bytes });
-  }
-  return found;
+async function listRecords(store: ObjectStore): Promise<StoredObject[]> {
+  return (await store.list(SEALING)).filter(({ key }) => RECORD_NAME.test(key)).reverse();
 }
 
-function wrap(key: Buffer, ring: KeyRing, entropy: Entropy): Record {
-  const [current] = ring.keys;
-  if (current === undefined) throw new AppError("config-invalid", "a key ring without keys");
-  const nonce = Buffer.from(entropy(12));
-  const cipher = createCipheriv("aes-256-gcm", Buffer.from(current.key, "hex"), nonce);
-  cipher.setAAD(boundTo(ring, ring.mode, current.id));
-  const wrapped = Buffer.concat([cipher.update(key), cipher.final(), cipher.getAuthTag()]);
-  return { fmt: 1, mode: ring.mode, by: current.id, nonce: nonce.toString("hex"), wrapped: wrapped.toString("hex") };
-}
-
-function unwrap({ mode, by, nonce, wrapped }: Record, ring: KeyRing): Buffer | undefined {
-  const wrapping = ring.keys.find(({ id }) => id === by);
-  if (wrapping === undefined) return undefined;
-  const bytes = Buffer.from(wrapped, "hex");
-  try {
-    const decipher = createDecipheriv("aes-256-gcm", Buffer.from(wrapping.key, "hex"), Buffer.from(nonce, "hex"));
-    decipher.setAAD(boundTo(ring, mode, by)).setAuthTag(bytes.subarray(32));
-    return Buffer.concat([decipher.update(bytes.subarray(0, 32)), decipher.final()]);
-  } catch {
-    return undefined; // Not wrapped by this key. The caller reports which key is needed.
+async function* readRecords(
+  store: ObjectStore,
+  listed: readonly StoredObject[],
+  ring: KeyRing,
+  most = READ_MAX,
+): AsyncGenerator<ReadRecord> {
+  for (const { key: object, modifiedAtMs } of listed.slice(0, most)) {
+    const bytes = await store.get(object);
+    // A missing one has just been retired.
+    if (bytes !== undefined) yield { object, modifiedAtMs, bytes, reading: readRecord(bytes, ring) };
   }
 }
 
-/** Also binds the record to the ring's `names`, without which the store's objects cannot be found. */
-function boundTo(ring: KeyRing, mode: string, by: string): Buffer {
-  return Buffer.from(canonicalJson({ by, fmt: 1, mode, names: sha256Hex(ring.names) }));
-}
+const RECORD_LOST =
+  "An agent that has run since before the loss writes the record again: do not restart it. Otherwise bring back an earlier version of the object. The key file alone does not open the store.";
 
-function keyWrong(store: ObjectStore, records: readonly { record: Record }[], ring: KeyRing): AppError {
-  const needed = records.map(({ record }) => record.by);
-  const held = ring.keys.map(({ id }) => id);
-  return new AppError(
-    "sealing-key-wrong",
-    `${store.url} opens with key ${needed.join(" or ")}; the key file has ${held.join(", ")}`,
-    {
-      hint: "Use the key file of this store; after a rotation, the newer one.",
-      details: { store: store.url, needed, held },
-    },
-  );
+/** Why none of these records opens. */
+export function unopened(store: ObjectStore, failed: KeySearch["failed"], ring: KeyRing): AppError {
+  const idsOf = (kind: "other" | "refused"): string[] => [
+    ...new Set(failed.flatMap(({ reading }) => (reading.kind === kind ? reading.by : []))),
+  ];
+  const [others, refused, held] = [idsOf("other"), idsOf("refused"), ring.keys.map(({ id }) => id)];
+  const details = { store: store.url, needed: [...others, ...refused], held };
+  if (others.length > 0) {
+    const message = `${store.url} opens with key ${others.join(" or ")}; the key file has ${held.join(", ")}`;
+    const hint = "Use the key file of this store; after a rotation, the newer one.";
+    return new AppError("sealing-key-wrong", message, { hint, details });
+  }
+  const object = (failed.find(({ reading }) => reading.kind === "refused") ?? failed[0])?.object ?? SEALING;
+  if (refused.length > 0) {
+    const message = `${object} in ${store.url} does not fit key ${refused.join(" or ")}: the record or the key file is damaged`;
+    return new AppError("sealing-key-wrong", message, {
+      hint: `Try a backup of the key file. ${RECORD_LOST}`,
+      details,
+    });
+  }
+  const message = `${object} in ${store.url} is not a record of a wrapped key, and the store has no intact one`;
+  return new AppError("checkpoint-forged", message, { hint: RECORD_LOST, details: { object, store: store.url } });
 }
 
 export function unsealedStore(store: ObjectStore): AppError {
@@ -172,14 +258,11 @@ function mismatch(store: ObjectStore, what: string, hint: string): AppError {
   return new AppError("sealing-mismatch", `${store.url} ${what}`, { hint, details: { store: store.url } });
 }
 
-function recordKey(number: number): string {
+function recordName(number: number): string {
   return `${SEALING}${String(number).padStart(10, "0")}.json`;
 }
 
-function parseJson(bytes: Uint8Array): unknown {
-  try {
-    return JSON.parse(Buffer.from(bytes).toString("utf8"));
-  } catch {
-    return undefined; // The schema refuses it.
-  }
+/** 0 for no record. */
+function numberOf(name = ""): number {
+  return Number(RECORD_NAME.exec(name)?.[1] ?? 0);
 }

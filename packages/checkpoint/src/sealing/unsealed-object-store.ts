@@ -44,14 +44,25 @@ export class UnsealedObjectStore implements ObjectStore {
     return this.#inner.contentName(sha256);
   }
 
+  /** There is no key to keep, but the store may have got one. */
+  async keepKey(): Promise<undefined> {
+    await this.#check();
+    return undefined;
+  }
+
   async #checked(): Promise<ObjectStore> {
-    if (!this.#isChecked && (await isSealed(this.#inner))) {
+    if (!this.#isChecked) await this.#check();
+    return this.#inner;
+  }
+
+  async #check(): Promise<void> {
+    if (await isSealed(this.#inner)) {
+      this.#isChecked = false;
       throw new AppError("sealing-key-missing", `${this.url} is signed or encrypted, and no key is configured`, {
         hint: "Set key_file under [checkpoint], or PATINA_CHECKPOINT_KEY_FILE for a command.",
         details: { store: this.url },
       });
     }
     this.#isChecked = true;
-    return this.#inner;
   }
 }

@@ -86,6 +86,7 @@ export const clusterRoutes = declare({
         role: z.enum(["regional", "global"]),
         global: strings(),
         checkpoints: z.string().nullable(),
+        checkpoint_keys: strings().optional().describe("The ids of the keys in its key file for that store."),
         down: strings().describe("Members that are gone, and not evicted."),
       }),
     ),

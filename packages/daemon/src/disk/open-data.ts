@@ -2,7 +2,7 @@
 import { AppError } from "@patina/base";
 import { DataDir, StandIn } from "@patina/data-dir";
 import {
-  openCheckpoints,
+  AgentStore,
   refuseForeignDatabase,
   removeLeftovers,
   removeUntaken,
@@ -19,7 +19,9 @@ export async function openData(
   security: Security | undefined,
 ) {
   const credentials = security?.credentials;
-  const objects = config.checkpoint === undefined ? undefined : await openCheckpoints(config.checkpoint);
+  const agentStore = config.checkpoint && (await AgentStore.open(config.checkpoint, log));
+  closing.add(() => agentStore?.watch.close());
+  const objects = agentStore?.objects;
   const copy = await StandIn.ifNecessary(config.node_dir);
   closing.add(async () => copy?.remove());
   const { generation, ...atStart } = await restoreIfNecessary(config, credentials, log, copy?.databasePath);
@@ -31,7 +33,7 @@ export async function openData(
   await Promise.all([removeLeftovers(dataDir.path), removeUntaken(dataDir.path)]).catch((err: unknown) =>
     log.warn({ err }, "cannot remove the files of an interrupted checkpoint"),
   );
-  return { objects, generation, atStart, dataDir, standIn };
+  return { agentStore, objects, generation, atStart, dataDir, standIn };
 }
 
 /** Call it before the first write. A copy must issue no version, since the disk would not remember it. */

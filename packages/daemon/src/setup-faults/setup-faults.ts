@@ -4,7 +4,7 @@
  */
 import { originNode, usableApi } from "@patina/base";
 import type { Member } from "@patina/membership";
-import { type CheckpointService, futureStampsFault } from "@patina/recovery";
+import { type AgentStore, type CheckpointService, futureStampsFault } from "@patina/recovery";
 import { everySeconds, type Stop, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import type { AgentDriver } from "../agent-driver.js";
@@ -119,6 +119,7 @@ export function watchSetup(
     | Pick<CheckpointService, "separateStore" | "ownership" | "status" | "generations" | "clock" | "shutOut">
     | undefined,
   log: SetupFaultsOptions["log"],
+  agentStore?: AgentStore,
 ): SetupFaults {
   const faults = new SetupFaults({
     self: gossip.advertise ?? gossip.address,
@@ -130,7 +131,7 @@ export function watchSetup(
       "shut-out": () => checkpoints?.shutOut.fault,
       "future-stamps": () =>
         futureStampsFault(driver.store, Math.max(systemNow().wallMs, checkpoints?.clock.estimateMs() ?? 0)),
-      "unreadable-store": () => checkpoints?.generations.fault,
+      "unreadable-store": () => checkpoints?.generations.fault ?? agentStore?.watch.fault,
       "failing-checkpoints": () => checkpoints?.status.fault,
       "unusable-api": () => apiFault(api.advertise),
       "stalled-replication": () => stalledFault(waysOf(driver)),

@@ -1,0 +1,84 @@
+/**
+ * One record of the store's own key, wrapped (encrypted) by a key of the ring:
+ *
+ *     {"fmt":1, "mode":…, "by":"<id of the wrapping key>", "nonce":…, "wrapped":…}
+ */
+import { createCipheriv, createDecipheriv } from "node:crypto";
+import { must } from "@patina/base";
+import { z } from "zod";
+import { canonicalBytes, canonicalJson, sha256Hex } from "../manifest/canonical-json.js";
+import type { Entropy, KeyRing } from "./key-ring.js";
+
+const recordSchema = z.strictObject({
+  fmt: z.literal(1),
+  mode: z.enum(["signed", "encrypted"]),
+  by: z.string(),
+  nonce: z.string().regex(/^[0-9a-f]{24}$/),
+  /** 32 bytes and the tag. */
+  wrapped: z.string().regex(/^[0-9a-f]{96}$/),
+});
+
+/** A record has 188 bytes. Larger objects are not searched for a flipped bit. */
+const MENDED_BYTES_MAX = 256;
+
+export interface Opened {
+  readonly kind: "opened";
+  readonly by: string;
+  readonly mode: KeyRing["mode"];
+  readonly key: Buffer;
+}
+
+/** `other`: the ring lacks the wrapping key. `refused`: it has a key of that id, which does not fit. `junk`: it is no record. */
+export type Reading = Opened | { readonly kind: "other" | "refused"; readonly by: string } | { readonly kind: "junk" };
+
+/** Wraps with the ring's current key. */
+export function wrapKey(key: Buffer, ring: KeyRing, entropy: Entropy): Uint8Array {
+  const current = must(ring.keys[0], "a current key");
+  const nonce = Buffer.from(entropy(12));
+  const cipher = createCipheriv("aes-256-gcm", Buffer.from(current.key, "hex"), nonce);
+  cipher.setAAD(boundTo(ring, ring.mode, current.id));
+  const wrapped = Buffer.concat([cipher.update(key), cipher.final(), cipher.getAuthTag()]).toString("hex");
+  return canonicalBytes({ fmt: 1, mode: ring.mode, by: current.id, nonce: nonce.toString("hex"), wrapped });
+}
+
+export function readRecord(bytes: Uint8Array, ring: KeyRing): Reading {
+  const { data: record } = recordSchema.safeParse(parseJson(bytes));
+  if (record === undefined) return { kind: "junk" };
+  const { mode, by, nonce } = record;
+  const wrapping = ring.keys.find(({ id }) => id === by);
+  if (wrapping === undefined) return { kind: "other", by };
+  const wrapped = Buffer.from(record.wrapped, "hex");
+  try {
+    const decipher = createDecipheriv("aes-256-gcm", Buffer.from(wrapping.key, "hex"), Buffer.from(nonce, "hex"));
+    decipher.setAAD(boundTo(ring, mode, by)).setAuthTag(wrapped.subarray(32));
+    const key = Buffer.concat([decipher.update(wrapped.subarray(0, 32)), decipher.final()]);
+    return { kind: "opened", by, mode, key };
+  } catch {
+    return { kind: "refused", by };
+  }
+}
+
+/** Opens a record with one flipped bit, by trying each: the tag shows the right one. Earlier releases wrote only one record. */
+export function mendRecord(bytes: Uint8Array, ring: KeyRing): Opened | undefined {
+  if (bytes.length > MENDED_BYTES_MAX) return undefined;
+  for (const [at, byte] of bytes.entries()) {
+    for (let bit = 1; bit < 256; bit *= 2) {
+      const reading = readRecord(bytes.with(at, byte ^ bit), ring);
+      if (reading.kind === "opened") return reading;
+    }
+  }
+  return undefined;
+}
+
+/** Also binds the record to the ring's `names`, without which the store's objects cannot be found. */
+function boundTo(ring: KeyRing, mode: string, by: string): Buffer {
+  return Buffer.from(canonicalJson({ by, fmt: 1, mode, names: sha256Hex(ring.names) }));
+}
+
+function parseJson(bytes: Uint8Array): unknown {
+  try {
+    return JSON.parse(Buffer.from(bytes).toString("utf8"));
+  } catch {
+    return undefined; // The schema refuses it.
+  }
+}

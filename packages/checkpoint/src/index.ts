@@ -6,7 +6,7 @@
  *   schedule/         when a checkpoint is due, and whose turn it is
  *   taking/           uploading a checkpoint             restoring/    downloading, restoring and verifying one
  *   retention/        which checkpoints are kept         gc/           deleting the others, in two phases
- *   proof/            records of test restores
+ *   proof/            records of test restores           moving/       copying to another store, and marking the former one
  */
 export { markDamaged } from "./gc/damage-marks.js";
 export { whilePinned } from "./gc/pin.js";
@@ -30,10 +30,12 @@ export {
 } from "./manifest/generation.js";
 export { generationAfter, newestGeneration, type CurrentGeneration } from "./manifest/current-generation.js";
 export {
+  CONTENT_NAMED,
   finishedKey,
   generationKey,
   type Level,
   LEVELS,
+  manifestIdOf,
   manifestKey,
   OPENING,
   partsOfId,
@@ -68,8 +70,28 @@ export { assertDiskSpace } from "./restoring/disk-space.js";
 export { type Claim, claimPeriod } from "./schedule/claim.js";
 export { DEFAULT_SCHEDULE, type Due, dueAt, type Newest, type ScheduleConfig } from "./schedule/due.js";
 export { turnOf } from "./schedule/turn.js";
-export { type KeyRing, newKeyRing, readKeyRing, withNewKey } from "./sealing/key-ring.js";
+export {
+  KEY_FILE_NAME,
+  keyFileNameOf,
+  type KeyRing,
+  newKeyRing,
+  parseKeyRing,
+  readKeyRing,
+  textOfKeyRing,
+  withNewKey,
+} from "./sealing/key-ring.js";
 export { isRotated, KEY_COPIES, keyCopiesIn, retireOldKeys, rewrapStoreKey } from "./sealing/store-key.js";
+export {
+  type Arrival,
+  arrivalAt,
+  markMoved,
+  markOf,
+  movedError,
+  recordArrival,
+  unfinishedMove,
+} from "./moving/move-records.js";
+export { type Copied, StoreCopy } from "./moving/store-copy.js";
+export { listAllCheckpoints } from "./manifest/whole-store.js";
 export { packInCallingThread, unpackInCallingThread } from "./taking/chunking.js";
 export { takeCheckpoint, type TakeCheckpoint } from "./taking/take.js";
 export { verifyCheckpoint, type VerifyOptions, type VerifyReport } from "./restoring/verify.js";

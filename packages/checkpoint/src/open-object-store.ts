@@ -3,6 +3,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { AppError, messageOf } from "@patina/base";
 import { FileObjectStore } from "./file/file-object-store.js";
 import { namedMemoryObjectStore } from "./memory/memory-object-store.js";
+import { FencedObjectStore } from "./moving/fenced-object-store.js";
 import type { ObjectStore } from "./object-store.js";
 import type { S3Limits } from "./s3/s3-limits.js";
 import { S3ObjectStore } from "./s3/s3-object-store.js";
@@ -48,6 +49,10 @@ export function openObjectStore(url: string, { wallMs, s3Limits = {} }: OpenObje
 export interface OpenCheckpointStore extends OpenObjectStore {
   /** The key file of a signed or encrypted store. */
   readonly keyFile?: string | undefined;
+  /** In place of a key file. */
+  readonly ring?: KeyRing | undefined;
+  /** False also opens a store that its fleet has left, or has not reached yet. */
+  readonly isFenced?: boolean;
   /** A key file that cannot be read fails each request until it is corrected, and does not fail the opening. */
   readonly readsKeyLater?: boolean;
   readonly entropy: Entropy;
@@ -62,13 +67,15 @@ export interface CheckpointStore extends ObjectStore {
 
 /**
  * Opens a store for checkpoints. With a key file, its objects are signed or encrypted. Without one, stores that need a key are
- * refused.
+ * refused. So is a store that is marked as moved.
  */
 export async function openCheckpointStore(
   url: string,
-  { keyFile, readsKeyLater = false, entropy, onKeyChanged, ...open }: OpenCheckpointStore,
+  { keyFile, ring: given, isFenced = true, readsKeyLater = false, entropy, onKeyChanged, ...open }: OpenCheckpointStore,
 ): Promise<CheckpointStore> {
-  const objects = openObjectStore(url, open);
+  const bare = openObjectStore(url, open);
+  const objects = isFenced ? new FencedObjectStore(bare) : bare;
+  if (given !== undefined) return new SealedObjectStore(objects, { ring: given, entropy });
   if (keyFile === undefined) return new UnsealedObjectStore(objects);
   const rereadRing = async (): Promise<KeyRing> => readKeyRing(keyFile);
   const ring = readsKeyLater ? undefined : await rereadRing();

@@ -189,6 +189,11 @@ export function ownerKey(cluster: string, n: number): string {
   return `${ownerPrefix(cluster)}${String(n).padStart(6, "0")}.json`;
 }
 
+/** Undefined for a key outside `v1/`. */
+export function clusterOfKey(key: string): string | undefined {
+  return /^v1\/([^/]+)\//.exec(key)?.[1];
+}
+
 function clusterPrefix(cluster: string): string {
   if (CLUSTER.test(cluster)) return `v1/${cluster}/`;
   throw new AppError("object-store", `${JSON.stringify(cluster)} cannot name a cluster's checkpoints`, {

@@ -10,6 +10,7 @@ import { AppError, messageOf } from "@patina/base";
 import { decodeText, parseJsonText } from "@patina/system";
 import { z } from "zod";
 import { readFile } from "node:fs/promises";
+import { sha256Hex } from "../manifest/canonical-json.js";
 
 const key = z.string().regex(/^[0-9a-f]{64}$/, "must be 64 hex digits");
 
@@ -40,15 +41,27 @@ export function withNewKey(ring: KeyRing, entropy: Entropy): KeyRing {
 
 /** Throws `config-invalid` with the file's path and the reason, but never with its content. */
 export async function readKeyRing(path: string): Promise<KeyRing> {
-  const parsed = ringSchema.safeParse(await readJson(path));
-  if (parsed.success) return parsed.data;
-  const places = parsed.error.issues.map(({ path: at, message }) => `${at.join(".") || "the whole"}: ${message}`);
-  throw refusal(path, places.join("; "));
+  const bytes = await readFile(path).catch((cause: unknown) => Promise.reject(refusal(path, messageOf(cause))));
+  return parseKeyRing(decodeText(bytes, path, { code: "config-invalid" }), path);
 }
 
-async function readJson(path: string): Promise<unknown> {
-  const bytes = await readFile(path).catch((cause: unknown) => Promise.reject(refusal(path, messageOf(cause))));
-  return parseJsonText(decodeText(bytes, path, { code: "config-invalid" }), path, "config-invalid");
+/** Throws like `readKeyRing`. `source` says where the text is from. */
+export function parseKeyRing(text: string, source: string): KeyRing {
+  const parsed = ringSchema.safeParse(parseJsonText(text, source, "config-invalid"));
+  if (parsed.success) return parsed.data;
+  const places = parsed.error.issues.map(({ path: at, message }) => `${at.join(".") || "the whole"}: ${message}`);
+  throw refusal(source, places.join("; "));
+}
+
+export function textOfKeyRing(ring: KeyRing): string {
+  return `${JSON.stringify(ring, undefined, 2)}\n`;
+}
+
+export const KEY_FILE_NAME = /^checkpoint-[0-9a-f]{16}\.json$/;
+
+/** Its name on a host. A rotation replaces the file, and another store's key lies beside it, so an agent never loses the one that it uses. */
+export function keyFileNameOf({ names }: KeyRing): string {
+  return `checkpoint-${sha256Hex(`key file ${names}`).slice(0, 16)}.json`;
 }
 
 function refusal(path: string, what: string): AppError {

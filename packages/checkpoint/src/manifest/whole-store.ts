@@ -1,0 +1,17 @@
+/** Reads a store without knowing its fleet. */
+import type { ObjectStore } from "../object-store.js";
+import type { CatalogEntry } from "./branches.js";
+import { clusterOfKey, manifestIdOf, partsOfId } from "./keys.js";
+
+/** By cluster, its checkpoints, from one listing of all objects. */
+export async function listAllCheckpoints(objects: ObjectStore): Promise<Map<string, CatalogEntry[]>> {
+  const byCluster = new Map<string, CatalogEntry[]>();
+  for (const { key, bytes } of await objects.list("v1/")) {
+    const [cluster, id = ""] = [clusterOfKey(key), manifestIdOf(key)];
+    const parts = partsOfId(id);
+    if (cluster === undefined || parts === undefined) continue;
+    if (!byCluster.has(cluster)) byCluster.set(cluster, []);
+    byCluster.get(cluster)?.push({ id, ...parts, manifestBytes: bytes });
+  }
+  return byCluster;
+}

@@ -1,0 +1,72 @@
+/**
+ * Refuses a store that its fleet has left. It lies below the seal, which lists `sealing/` anyway before its first request, so the
+ * mark costs no request of its own.
+ *
+ * A generation's record counts only if the store has no mark after the record was written or read. A move lists the records after it
+ * has marked the store. So each record that counts reaches the new store, which opens no generation until the move is done.
+ */
+import { generationOfKey } from "../manifest/keys.js";
+import type { ObjectFacts, ObjectStore, StoredObject } from "../object-store.js";
+import { SEALING } from "../sealing/store-key.js";
+import { arrivalAt, markOf, movedError, unfinishedMove } from "./move-records.js";
+
+export class FencedObjectStore implements ObjectStore {
+  readonly url: string;
+  readonly #inner: ObjectStore;
+  #isMoved = false;
+
+  constructor(inner: ObjectStore) {
+    this.url = inner.url;
+    this.#inner = inner;
+  }
+
+  async putIfAbsent(key: string, bytes: Uint8Array): Promise<"created" | "exists"> {
+    if (generationOfKey(key) === undefined) return (await this.#open()).putIfAbsent(key, bytes);
+    await this.#look();
+    const arrival = await arrivalAt(this.#inner);
+    if (arrival.state === "begun") throw unfinishedMove(this, arrival);
+    const outcome = await this.#inner.putIfAbsent(key, bytes);
+    await this.#look();
+    return outcome;
+  }
+
+  async get(key: string): Promise<Uint8Array | undefined> {
+    const bytes = await (await this.#open()).get(key);
+    if (bytes !== undefined && generationOfKey(key) !== undefined) await this.#look();
+    return bytes;
+  }
+
+  async head(key: string): Promise<ObjectFacts | undefined> {
+    return (await this.#open()).head(key);
+  }
+
+  async list(...request: Parameters<ObjectStore["list"]>): Promise<StoredObject[]> {
+    return request[0] === SEALING ? this.#look() : (await this.#open()).list(...request);
+  }
+
+  async delete(key: string): Promise<void> {
+    await (await this.#open()).delete(key);
+  }
+
+  async now(): Promise<number> {
+    return this.#inner.now();
+  }
+
+  contentName(sha256: string): string {
+    return this.#inner.contentName(sha256);
+  }
+
+  /** An operator may have deleted a false mark meanwhile. */
+  async #open(): Promise<ObjectStore> {
+    if (this.#isMoved) await this.#look();
+    return this.#inner;
+  }
+
+  async #look(): Promise<StoredObject[]> {
+    const listed = await this.#inner.list(SEALING);
+    const mark = await markOf(this.#inner, listed);
+    this.#isMoved = mark !== undefined;
+    if (mark !== undefined) throw movedError(this, mark);
+    return listed;
+  }
+}

@@ -1,0 +1,161 @@
+/** A copy has everything under another key, also after an interruption at any write, and a marked store opens no generation. */
+import { randomBytes } from "node:crypto";
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { guardWrites } from "../guarded-object-store.js";
+import { listCheckpoints } from "../manifest/catalog.js";
+import { latestGeneration, openGeneration } from "../manifest/generation.js";
+import { manifestKey } from "../manifest/keys.js";
+import { chunkKeyOf, type Manifest } from "../manifest/manifest.js";
+import { MemoryObjectStore } from "../memory/memory-object-store.js";
+import type { ObjectStore } from "../object-store.js";
+import { verifyCheckpoint } from "../restoring/verify.js";
+import { type KeyRing, newKeyRing } from "../sealing/key-ring.js";
+import { SealedObjectStore } from "../sealing/sealed-object-store.js";
+import { UnsealedObjectStore } from "../sealing/unsealed-object-store.js";
+import { takeCheckpoint } from "../taking/take.js";
+import { sampleFacts, writeSampleImage } from "../testing/sample.js";
+import { FencedObjectStore } from "./fenced-object-store.js";
+import { markMoved, recordArrival } from "./move-records.js";
+import { StoreCopy } from "./store-copy.js";
+
+type Mode = KeyRing["mode"] | "plain";
+
+const OPENING = { floor: "1", generation: 1, parent: 0, reason: "test", atMs: 1, by: "ann" };
+const MOVED = { code: "object-store-moved", message: expect.stringContaining("memory:next") };
+let scratch = "";
+beforeAll(async () => {
+  scratch = await mkdtemp(join(tmpdir(), "patina-moving-"));
+  await writeSampleImage(join(scratch, "image"), 200_000);
+});
+afterAll(() => rm(scratch, { recursive: true }));
+
+/** `open` stands for a new process. */
+function storeOf(mode: Mode) {
+  const bucket = new MemoryObjectStore("bucket", Date.now);
+  const ring = mode === "plain" ? undefined : newKeyRing(mode, randomBytes);
+  const open = (inner: ObjectStore = bucket): ObjectStore =>
+    ring === undefined
+      ? new UnsealedObjectStore(new FencedObjectStore(inner))
+      : new SealedObjectStore(new FencedObjectStore(inner), { ring, entropy: randomBytes });
+  return { bucket, open };
+}
+
+async function filled(mode: Mode) {
+  const store = storeOf(mode);
+  const [objects, path] = [store.open(), join(scratch, "image")];
+  const limits = { chunkBytes: 65_536 };
+  const manifest = await takeCheckpoint({ objects, cluster: "iad", path, facts: sampleFacts(), limits });
+  await openGeneration(objects, "iad", OPENING);
+  return { ...store, objects, manifest };
+}
+
+const findingsIn = async (objects: ObjectStore, { id }: Manifest): Promise<unknown> =>
+  (await verifyCheckpoint(objects, "iad", id, { data: true })).findings;
+
+async function cut(bucket: ObjectStore, key: string): Promise<void> {
+  const bytes = (await bucket.get(key)) ?? new Uint8Array();
+  await bucket.delete(key);
+  await bucket.putIfAbsent(key, bytes.subarray(0, 10));
+}
+
+describe.each([
+  ["plain", "encrypted"],
+  ["signed", "encrypted"],
+  ["encrypted", "encrypted"],
+  ["encrypted", "signed"],
+] as const)("a copy from a %s to a %s store", (from, to) => {
+  test("is whole after an interruption at any write, and changes nothing in the former one", async () => {
+    const former = await filled(from);
+    const before = await former.bucket.list("");
+    for (let [allowed, isCut] = [0, true]; isCut; allowed++) {
+      const next = storeOf(to);
+      let writes = 0;
+      const failing = guardWrites(next.bucket, async () => {
+        if (writes++ >= allowed) throw new Error("interrupted");
+      });
+      isCut = await new StoreCopy(former.open(), next.open(failing)).pass().then(
+        () => false,
+        () => true,
+      );
+      if ((await listCheckpoints(next.open(), "iad")).length > 0)
+        expect(await findingsIn(next.open(), former.manifest)).toEqual([]);
+      await new StoreCopy(former.open(), next.open()).pass();
+      expect(await findingsIn(next.open(), former.manifest)).toEqual([]);
+      expect(await latestGeneration(next.open(), "iad")).toMatchObject({ by: "ann" });
+    }
+    expect(await former.bucket.list("")).toEqual(before);
+  });
+
+  test.each(["manifest", "chunk"])("reports a damaged %s, and does not hide it", async (what) => {
+    const { bucket, objects, manifest } = await filled(from);
+    const [chunk = expect.unreachable()] = manifest.content.chunks;
+    const key = what === "chunk" ? chunkKeyOf(objects, "iad", chunk) : manifestKey("iad", manifest.id);
+    await cut(bucket, key);
+    const next = storeOf(to);
+    const copy = new StoreCopy(objects, next.open());
+    await copy.pass();
+    expect(copy.copied.findings).toMatchObject([{ object: key }]);
+    expect(await findingsIn(next.open(), manifest)).toHaveLength(1);
+  });
+
+  test("takes a damaged chunk from another object with its content", async () => {
+    const { bucket, objects, manifest } = await filled(from);
+    const [chunk = expect.unreachable()] = manifest.content.chunks;
+    const key = chunkKeyOf(objects, "iad", chunk);
+    await objects.putIfAbsent(
+      chunkKeyOf(objects, "iad", { ...chunk, copy: 1 }),
+      (await objects.get(key)) ?? Buffer.of(),
+    );
+    await cut(bucket, key);
+    const next = storeOf(to);
+    await new StoreCopy(objects, next.open()).pass();
+    expect(await findingsIn(next.open(), manifest)).toEqual([]);
+  });
+});
+
+describe.each(["plain", "encrypted"] as const)("a %s store that is marked as moved", (mode) => {
+  test("is refused by each new process, also with one mark lost, until both are deleted", async () => {
+    const { bucket, open } = await filled(mode);
+    await markMoved(bucket, "memory:next");
+    await bucket.delete("sealing/moved-1.json");
+    const objects = open();
+    await expect(listCheckpoints(objects, "iad")).rejects.toMatchObject(MOVED);
+    await cut(bucket, "sealing/moved-2.json");
+    await expect(listCheckpoints(objects, "iad")).rejects.toMatchObject({ code: MOVED.code });
+    await bucket.delete("sealing/moved-2.json");
+    expect(await listCheckpoints(objects, "iad")).toHaveLength(1);
+  });
+
+  test("neither opens nor shows a generation to a process that came before the mark", async () => {
+    const { bucket, objects, open } = await filled(mode);
+    const reader = open();
+    await listCheckpoints(reader, "iad");
+    await markMoved(bucket, "memory:next");
+    await expect(openGeneration(objects, "iad", { ...OPENING, generation: 2 })).rejects.toMatchObject(MOVED);
+    expect(await bucket.list("v1/iad/epochs/")).toHaveLength(1);
+    await expect(latestGeneration(reader, "iad")).rejects.toMatchObject(MOVED);
+  });
+
+  test("fails a restore whose record is written just after the mark", async () => {
+    const { bucket, open } = await filled(mode);
+    const overtaken = open(guardWrites(bucket, async () => markMoved(bucket, "memory:next")));
+    await expect(openGeneration(overtaken, "iad", { ...OPENING, generation: 2 })).rejects.toMatchObject(MOVED);
+  });
+});
+
+test("of two moves at once, only one marks the store", async () => {
+  const { bucket } = storeOf("plain");
+  const outcomes = await Promise.allSettled(["memory:a", "memory:b"].map(async (to) => markMoved(bucket, to)));
+  expect(outcomes.map(({ status }) => status).sort()).toEqual(["fulfilled", "rejected"]);
+});
+
+test("a new store opens no generation until the move is done", async () => {
+  const { bucket, open } = storeOf("encrypted");
+  await recordArrival(bucket, "begun", "memory:former");
+  await expect(openGeneration(open(), "iad", OPENING)).rejects.toMatchObject({ code: "store-differs" });
+  await recordArrival(bucket, "done", "memory:former");
+  expect(await openGeneration(open(), "iad", OPENING)).toMatchObject({ generation: 1 });
+});

@@ -53,6 +53,7 @@ export type {
   AttachOptions,
   BucketDocument,
   CheckpointsPort,
+  CheckpointStorePort,
   GenerationsPort,
   DigestReport,
   FleetPort,

@@ -10,7 +10,7 @@ import type {
   Write,
   WriteOutcome,
 } from "@patina/base";
-import type { Answer, Api, GivenAnswer } from "@patina/contract";
+import type { Answer, Api, Body, GivenAnswer } from "@patina/contract";
 import type { Member } from "@patina/membership";
 import type { Lease } from "./access/lease.js";
 
@@ -66,6 +66,7 @@ export interface CheckpointStorePort {
   readonly location: { readonly store: string };
   /** The ids in the store's key file. */
   keyIds(): Promise<readonly string[]>;
+  stepMove(step: Body<Api["stepStoreMove"]>): Promise<GivenAnswer<Api["stepStoreMove"]>>;
 }
 
 export interface ObjectState {

@@ -5,7 +5,7 @@ import type { FleetPort } from "@patina/api";
 import type { AppError } from "@patina/base";
 import { DataDir } from "@patina/data-dir";
 import { LiveQueriesHost, ReaderPool } from "@patina/queries";
-import { Checkpoints, type GenerationWatch, keepFleetMark, startCheckpoints } from "@patina/recovery";
+import { type AgentStore, Checkpoints, type GenerationWatch, keepFleetMark, startCheckpoints } from "@patina/recovery";
 import type { Security } from "@patina/security";
 import { SqliteStore } from "@patina/store";
 import { type Closing, newDbId } from "@patina/system";
@@ -60,6 +60,7 @@ export interface DaemonParts {
   readonly userWrites: UserWrites;
   readonly liveQueries: LiveQueriesHost;
   readonly checkpoints: Checkpoints;
+  readonly agentStore: AgentStore | undefined;
   readonly generations: GenerationWatch | undefined;
   /** Set once this agent knows that its host was revoked or rotated out. */
   readonly shutOut: () => AppError | undefined;
@@ -106,7 +107,8 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   metrics.watchDisk(join(dataDir.path, "state.db"));
   const schemas = new SchemaWatch(store, log, config.schema?.paths);
   actOnEvents({ driver, log, liveQueries, schemas, dataDir, onFatal });
-  const service = startCheckpoints({ ...options, ...atStart, objects, watch, store, driver, dataDir, log });
+  const location = agentStore?.location;
+  const service = startCheckpoints({ ...options, ...atStart, objects, location, watch, store, driver, dataDir, log });
   closing.add(() => service?.close());
   if (service !== undefined) metrics.watchCheckpoints(() => service.status.look());
   const access = await Access.open({ config, node: dataDir.identity.nodeId, driver, security: watch, metrics, log });
@@ -128,6 +130,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
     userWrites: openUserWrites({ config, dataDir, closing, driver }),
     liveQueries,
     checkpoints: service?.checkpoints ?? new Checkpoints(undefined),
+    agentStore,
     generations: service?.generations,
     shutOut: () => access.revoked ?? service?.shutOut.whyUnready,
     integrity: new Integrity(driver, maintenance),

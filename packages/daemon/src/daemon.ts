@@ -3,7 +3,7 @@ import { type AgentPort, agentRoutes, type ExtraHandlers, httpProtocol } from "@
 import type { Write, WriteOutcome } from "@patina/base";
 import { type DataDir } from "@patina/data-dir";
 import { type LiveQueriesHost, type ReaderPool } from "@patina/queries";
-import { rewriteAt, SalvageFiles } from "@patina/recovery";
+import { type AgentStore, rewriteAt, SalvageFiles } from "@patina/recovery";
 import type { Credentials } from "@patina/security";
 import { type SqliteStore } from "@patina/store";
 import { Closing, systemNow } from "@patina/system";
@@ -135,6 +135,11 @@ export class Daemon {
   /** For reads that would hold up the main thread; see `ReaderPool.query`. */
   async query(sql: string, deadlineMs: number): ReturnType<ReaderPool["query"]> {
     return this.#parts.readers.query(sql, [], deadlineMs);
+  }
+
+  /** The store that this agent uses at present; undefined without one. */
+  get checkpointStore(): AgentStore["objects"] | undefined {
+    return this.#parts.agentStore?.objects;
   }
 
   /** This node's current certificate; undefined for plaintext. */

@@ -73,9 +73,7 @@ export class Checkpoints implements CheckpointsPort {
 
   async probe(): Promise<string> {
     const { objects, cluster } = this.#configured();
-    const key = probeKey(cluster, Buffer.from(newBytes(16)).toString("hex"));
-    await objects.putIfAbsent(key, Buffer.from('{"fmt":1}'));
-    return key;
+    return writeProbe(objects, cluster);
   }
 
   async #reporting<T>(work: "take" | "drill", outcome: Promise<T>): Promise<T> {
@@ -93,4 +91,11 @@ export class Checkpoints implements CheckpointsPort {
       hint: 'Set store = "file:///…" under [checkpoint] in its configuration and restart it.',
     });
   }
+}
+
+/** Writes a small object that no other store has, and returns its key. */
+export async function writeProbe(objects: ObjectStore, cluster: string): Promise<string> {
+  const key = probeKey(cluster, Buffer.from(newBytes(16)).toString("hex"));
+  await objects.putIfAbsent(key, Buffer.from('{"fmt":1}'));
+  return key;
 }

@@ -11,6 +11,7 @@ import type { RunningAgent } from "./running-agent.js";
 import type { CheckpointConfig, RecoveryConfig } from "./config.js";
 import { prepareDataDir } from "./restoring/prepare-data-dir.js";
 import { CheckpointService, type StoreAtStart } from "./service.js";
+import type { StoreLocation } from "./store/store-setting.js";
 
 /** How long an agent with data waits at its start to hear of a newer generation. `GenerationWatch` goes on asking while it serves. */
 const LOOK_WITHIN_MS = 3000;
@@ -19,7 +20,7 @@ const LOOK_WITHIN_MS = 3000;
  * By default, requests do not wait for a store that is down: callers of the API want an answer, and the next delta is seconds away.
  * Bases and restores have much to lose, and open the store with its own limits.
  */
-export async function openCheckpoints(
+async function openCheckpoints(
   { store, key_file: keyFile }: CheckpointConfig,
   s3Limits: Partial<S3Limits> = { outageMs: 0 },
 ): Promise<ObjectStore> {
@@ -65,6 +66,8 @@ export function startCheckpoints(
   parts: StoreAtStart & {
     readonly config: RecoveryConfig;
     readonly objects: ObjectStore | undefined;
+    /** Where `objects` is at present, which a move changes. Default: as configured. */
+    readonly location?: StoreLocation | undefined;
     /** Has the present certificates; undefined for plaintext. */
     readonly watch: { readonly credentials: Credentials; follow(onRenewed: () => void): void } | undefined;
     readonly store: SqliteStore;
@@ -84,7 +87,7 @@ export function startCheckpoints(
     ...rest,
     objects,
     claimant: () => claimantOf(watch?.credentials),
-    location: { store, keyFile },
+    location: parts.location ?? { store, keyFile },
     retention: retention === "none" ? undefined : retention,
     schedule: schedule === "off" ? undefined : schedule,
     nodeDir,

@@ -105,7 +105,7 @@ export class CheckpointService {
       digestIn: async (id) => (await readManifest(objects, cluster, id)).digest,
       onUnread: (err) => log.warn({ err }, "cannot read the newest checkpoint: its age is unknown"),
     });
-    this.#drills = new DrillRunner({ ...location, cluster, nodeDir, nodeId, livePath });
+    this.#drills = new DrillRunner({ cluster, nodeDir, nodeId, livePath }, location);
     const drill = async (id: string): Promise<Proof> => this.#drill(id, options);
     const notes = (): readonly CheckpointNote[] => store.checkpoints.list();
     this.separateStore = new SeparateStore({

@@ -11,6 +11,7 @@ import {
   readKeyRing,
   retireOldKeys,
   rewrapStoreKey,
+  textOfKeyRing,
   withNewKey,
 } from "@patina/checkpoint";
 import type { Fleet } from "@patina/fleet";
@@ -70,7 +71,9 @@ async function rotate(
   const next = isFinished ? withNewKey(ring, newBytes) : ring;
   write(keyFile, next);
   await rewrapStoreKey(objects, next, newBytes);
-  note(`${url} opens with key ${next.keys[0]?.id}, too: copy ${keyFile} to every agent, then rotate-key --retire.`);
+  note(
+    `${url} opens with key ${next.keys[0]?.id}, too: give ${keyFile} to every agent, as \`patina fleet renew\` does, then rotate-key --retire.`,
+  );
 }
 
 async function refuseNeededKey(url: string, { keys }: KeyRing, options: CommonOptions): Promise<void> {
@@ -117,5 +120,5 @@ function unfinished(url: string, keyFile: string): AppError {
 }
 
 function write(file: string, ring: KeyRing): void {
-  writeSecret(file, `${JSON.stringify(ring, undefined, 2)}\n`);
+  writeSecret(file, textOfKeyRing(ring));
 }

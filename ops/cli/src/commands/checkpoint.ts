@@ -6,6 +6,7 @@ import { AppError, EXIT } from "@patina/base";
 import {
   type CatalogEntry,
   type Finding,
+  listAllCheckpoints,
   listCheckpoints,
   listedOnce,
   type ObjectStore,
@@ -18,9 +19,9 @@ import {
 } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import type { Fleet } from "@patina/fleet";
-import { checkpointStoreOf, restoreAside, testRestorePrefix, verifyByRestore } from "@patina/recovery";
+import { checkpointStoreOf, openStore, restoreAside, testRestorePrefix, verifyByRestore } from "@patina/recovery";
 import { systemNow } from "@patina/system";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { note, type OutputFormat, print, renderTable, seconds } from "../output.js";
 import {
@@ -43,7 +44,12 @@ import { checkpointArgument } from "./typed-times.js";
 export function addCheckpoint(program: Command): void {
   const checkpoint = program.command("checkpoint").description("take, check and prune checkpoints in object storage");
   withClusterOptions(checkpoint.command("create").description("take a checkpoint now")).action(create);
-  withClusterOptions(checkpoint.command("list").description("list checkpoints")).action(list);
+  withClusterOptions(checkpoint.command("list").description("list checkpoints"))
+    .argument("[url]", "a store, which then needs no fleet; without --region, all of its clusters")
+    .addOption(
+      new Option("--key-file <file>", "with a URL: of a signed or encrypted store").env("PATINA_CHECKPOINT_KEY_FILE"),
+    )
+    .action(list);
   withClusterOptions(
     checkpoint
       .command("show")
@@ -80,21 +86,33 @@ async function create(options: ClusterFlags): Promise<void> {
   );
 }
 
-async function list(options: ClusterFlags): Promise<void> {
-  const fleet = await fleetOf(options);
-  const entries: ({ cluster: string } & CatalogEntry)[] = [];
-  for (const cluster of clustersOf(fleet, options)) {
-    const objects = await checkpointStoreOf(fleet, cluster);
-    // The store sorts by generation, which would put the openings of all restores first.
-    const listed = (await listCheckpoints(objects, cluster)).toSorted((a, b) => a.takenAtMs - b.takenAtMs);
-    for (const entry of listed) entries.push({ cluster, ...entry });
-  }
+async function list(url: string | undefined, options: ClusterFlags & { keyFile?: string }): Promise<void> {
+  const byCluster = url === undefined ? await listOfFleet(options) : await listAt(url, options);
+  // The store sorts by generation, which would put the openings of all restores first.
+  const entries = [...byCluster].flatMap(([cluster, listed]) =>
+    listed.toSorted((a, b) => a.takenAtMs - b.takenAtMs).map((entry) => ({ cluster, ...entry })),
+  );
   print(options.output, entries, () =>
     renderTable(
       ["cluster", "id", "taken"],
       entries.map(({ cluster, id, takenAtMs }) => [cluster, id, new Date(takenAtMs).toISOString()]),
     ),
   );
+}
+
+async function listOfFleet(options: ClusterFlags): Promise<Map<string, CatalogEntry[]>> {
+  const [fleet, byCluster] = [await fleetOf(options), new Map<string, CatalogEntry[]>()];
+  for (const cluster of clustersOf(fleet, options))
+    byCluster.set(cluster, await listCheckpoints(await checkpointStoreOf(fleet, cluster), cluster));
+  return byCluster;
+}
+
+async function listAt(url: string, options: ClusterFlags & { keyFile?: string }): Promise<Map<string, CatalogEntry[]>> {
+  const objects = await openStore(url, options.keyFile);
+  const cluster = options.global === true ? "global" : options.region;
+  return cluster === undefined
+    ? listAllCheckpoints(objects)
+    : new Map([[cluster, await listCheckpoints(objects, cluster)]]);
 }
 
 async function show(id: string, options: ClusterFlags): Promise<void> {

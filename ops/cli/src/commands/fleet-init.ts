@@ -1,13 +1,14 @@
 /** `patina fleet init` and `patina region add`: create the authorities of a fleet and of its regions. */
 import { resolve } from "node:path";
 import { AppError } from "@patina/base";
-import { openObjectStore, type RetentionName } from "@patina/checkpoint";
+import { type KeyRing, openObjectStore, type RetentionName } from "@patina/checkpoint";
 import { GLOBAL_CLUSTER } from "@patina/fleet";
 import { CLUSTER_NAME, FleetDir } from "@patina/provisioning";
 import { pc } from "../colours.js";
 import { note } from "../output.js";
+import { chosenKey, type KeyFlags, noteKeyBackup } from "./fleet-store.js";
 
-export interface InitFlags {
+export interface InitFlags extends KeyFlags {
   readonly region: readonly string[];
   readonly dir: string;
   readonly checkpoints?: string;
@@ -21,7 +22,8 @@ export async function addRegions(flags: InitFlags): Promise<void> {
   await init(flags);
 }
 
-export async function init({ region: regions, dir, checkpoints, retention, location }: InitFlags): Promise<void> {
+export async function init(flags: InitFlags): Promise<void> {
+  const { region: regions, dir, checkpoints, retention, location } = flags;
   if (checkpoints !== undefined) openObjectStore(checkpoints); // Checks the URL, and makes no request.
   const wrong = regions.find((region) => !CLUSTER_NAME.test(region) || region === GLOBAL_CLUSTER);
   if (wrong !== undefined) {
@@ -29,7 +31,22 @@ export async function init({ region: regions, dir, checkpoints, retention, locat
   }
   const fleet = new FleetDir(dir);
   const locations = Object.fromEntries(location.map((text) => locationIn(text, regions)));
+  const before = fleet.isNew ? undefined : fleet.read();
+  const key = await keyOf(fleet, before, flags);
   const { machines } = await fleet.init(regions, { checkpoints, retention, locations });
+  if (key !== undefined) {
+    fleet.keys.prepare(key.store, key.ring);
+    fleet.keys.adopt(key.store);
+    noteKeyBackup(fleet);
+  }
+  if (
+    machines.length > 0 &&
+    before?.checkpoints !== undefined &&
+    before.checkpoints !== (checkpoints ?? before.checkpoints)
+  )
+    note(
+      `Only the directory has changed: nothing was copied from ${before.checkpoints}. To move a running fleet, name that store again, and run \`patina fleet move-store\`.`,
+    );
   note(
     `${dir} has the authorities of the global tier and of ${regions.join(", ")}. Back it up: without it, nobody can join.`,
   );
@@ -39,6 +56,30 @@ export async function init({ region: regions, dir, checkpoints, retention, locat
     );
   }
   note(pc.dim(`  patina fleet add NAME --global --address HOST\n  export PATINA_IDENTITY=${resolve(fleet.operator)}`));
+}
+
+/** The key that the flags choose, unless that would lock the hosts out of their store. */
+async function keyOf(
+  { keys }: FleetDir,
+  before: ReturnType<FleetDir["read"]> | undefined,
+  flags: InitFlags,
+): Promise<{ store: string; ring: KeyRing } | undefined> {
+  const present = keys.present();
+  const ring = await chosenKey(flags, present);
+  if (ring === undefined) return undefined;
+  const url = flags.checkpoints ?? before?.checkpoints;
+  if (url === undefined) throw new AppError("bad-request", "a key needs a store", { hint: "Add --checkpoints URL." });
+  const isInUse = before !== undefined && before.machines.length > 0 && before.checkpoints === url;
+  // Hosts may have got their key through local settings, which the directory does not know.
+  const isKnown = present === undefined ? flags.checkpointKey !== undefined : present.names === ring.names;
+  if (!isInUse || isKnown) return { store: openObjectStore(url).url, ring };
+  throw new AppError(
+    "sealing-mismatch",
+    `the fleet's hosts use ${url} with ${present === undefined ? "no" : "another"} key`,
+    {
+      hint: "`patina fleet move-store NEW-URL --encrypt` gives a running fleet a new key.",
+    },
+  );
 }
 
 function locationIn(text: string, regions: readonly string[]): [string, { lat: number; lon: number }] {

@@ -14,6 +14,7 @@ import { duration } from "./draining.js";
 import { init } from "./fleet-init.js";
 import { addKeyCommands, writeFiles } from "./fleet-keys.js";
 import { removeMachine } from "./fleet-remove.js";
+import { addMoveStore, withKeyOptions } from "./fleet-store.js";
 import { outputOption } from "./output-option.js";
 import { inRegion, withRegion, withRegions } from "./region-option.js";
 import { addRegionForget } from "./region-plan.js";
@@ -23,7 +24,12 @@ const TOKEN_MS = 90 * 86_400_000;
 export function addFleet(program: Command): void {
   const fleet = program.command("fleet").description("set up a fleet: its authorities, and a file for each host");
   const add = (name: string, description: string): Command => withDir(fleet.command(name).description(description));
-  withLocations(withRegions(add("init", "create a fleet"), "its regions (repeatable); the global tier is always there"))
+  withLocations(
+    withRegions(
+      withKeyOptions(add("init", "create a fleet")),
+      "its regions (repeatable); the global tier is always there",
+    ),
+  )
     .option("--checkpoints <url>", "s3://bucket/prefix?region=…, or a file:///directory that all hosts share")
     .addOption(
       new Option(
@@ -56,6 +62,7 @@ export function addFleet(program: Command): void {
     .action(inRegion(removeMachine));
   add("list", "list the hosts").addOption(outputOption()).action(list);
   addKeyCommands(fleet);
+  addMoveStore(fleet);
   addRegionForget(fleet, "retire", { hidden: true });
 }
 

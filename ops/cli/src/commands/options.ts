@@ -3,7 +3,7 @@ import { type Fleet, hasLocalFleet, useCaller } from "@patina/fleet";
 import { type Command, Option } from "commander";
 import { contextUrl } from "../contexts/contexts.js";
 import { discoverFleet } from "../contexts/discover.js";
-import { fleetInFiles } from "../contexts/fleet-files.js";
+import { fleetInFiles, keyFileBeside } from "../contexts/fleet-files.js";
 import type { OutputFormat } from "../output.js";
 import { outputOption } from "./output-option.js";
 
@@ -33,7 +33,8 @@ export async function fleetOf({ fleet, addr }: CommonOptions): Promise<Fleet> {
   const named = fleet === undefined ? (addr ?? contextUrl(hasLocalFleet())) : undefined;
   const found = named === undefined ? await fleetInFiles(fleet) : await discoverFleet(named);
   useCaller(found, process.env);
-  return { ...found, checkpoint_key_file: process.env["PATINA_CHECKPOINT_KEY_FILE"] ?? found.checkpoint_key_file };
+  const own = named === undefined ? found.checkpoint_key_file : keyFileBeside(process.env["PATINA_IDENTITY"], found);
+  return { ...found, checkpoint_key_file: process.env["PATINA_CHECKPOINT_KEY_FILE"] ?? own };
 }
 
 /** For a flag that may be repeated. */

@@ -4,7 +4,7 @@
  */
 import { MOVE_NOTES_FOR_MS } from "@patina/moves";
 import { GLOBAL_CLUSTER, type MovesFound, settleMoves } from "@patina/fleet";
-import { openStore, readmitRegion, type RestoreCluster, restoreCluster, type RestoredCluster } from "@patina/recovery";
+import { openSource, readmitRegion, type RestoreCluster, restoreCluster, type RestoredCluster } from "@patina/recovery";
 import { systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
@@ -91,7 +91,8 @@ function rollingBack(command: Command): Command {
 
 async function restore(cluster: string, options: RestoreFlags): Promise<void> {
   const { from, replace, dryRun, output } = options;
-  const source = options.source === undefined ? undefined : await openStore(options.source, options.sourceKeyFile);
+  const source =
+    options.source === undefined ? undefined : await openSource(options.source, options.sourceKeyFile, note);
   const mode = replace === true ? "replace" : "restore";
   const { result, took, moves } = await run(cluster, options, async (common) =>
     restoreCluster({ ...common, from, source, mode, reason: "restore" }),

@@ -16,3 +16,12 @@ export async function fleetInFiles(path: string | undefined): Promise<Fleet> {
   const { FleetDir } = await import("@patina/provisioning"); // Large, and most commands do without it.
   return new FleetDir(dirname(file)).agents();
 }
+
+/** The store's key in the fleet's directory that has these certificates, if that directory names the store which the agents use. */
+export function keyFileBeside(identity: string | undefined, { checkpoints }: Fleet): string | undefined {
+  if (identity === undefined || checkpoints === undefined) return undefined;
+  const [key, plan] = [join(identity, "../checkpoint-key.json"), join(identity, "../fleet.json")];
+  if (!existsSync(key) || !existsSync(plan)) return undefined;
+  const { checkpoints: named } = Object(readJsonFile(plan, { code: "config-invalid" })) as { checkpoints?: unknown };
+  return named === checkpoints ? key : undefined;
+}

@@ -57,6 +57,7 @@ patina fleet list
 patina fleet renew
 patina fleet renew --global
 patina fleet rotate --region iad
+patina fleet move-store s3://other-bucket/patina --encrypt
 patina join iad-1.machine
 patina join https://iad-1.internal:8080 --token-file token
 patina config check /etc/patina/iad.toml
@@ -83,6 +84,7 @@ patina region retire --region syd
 patina global rebuild --dry-run
 patina checkpoint create --region iad
 patina checkpoint list --region iad
+patina checkpoint list s3://bucket/patina
 patina checkpoint show latest --region iad
 patina checkpoint verify --region iad
 patina checkpoint drill --region iad

@@ -127,6 +127,7 @@ test("checkpoints", async () => {
   const ofOne = [API.getCheckpoint, API.verifyCheckpoint, API.drillCheckpoint, API.countBeyondCheckpoint];
   for (const route of [...ofOne, API.previewRestore]) await worker.call(route, { path: { id } });
   const ofAll = [API.listCheckpoints, API.listCheckpointNotes, API.probeStore, API.checkGeneration];
+  await worker.call(API.stepStoreMove, { body: { step: "switch", store: fleet.checkpoints } });
   for (const route of [...ofAll, API.listRestorePoints]) await worker.call(route);
   for (const route of [API.listRegionRestorePoints, API.previewRegionRestore])
     await soon(router, route, { path: { region: "iad", id } });

@@ -2,6 +2,7 @@
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Hono } from "hono";
+import { bodyOf } from "../bodies/declared-body.js";
 import type { AgentPort } from "../ports.js";
 import { serve } from "../serve.js";
 
@@ -24,6 +25,14 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
     // The cluster waits for these members until they are evicted.
     const down = gone.map(({ nodeId }) => nodeId).filter((node) => agent.eviction(node) !== undefined);
     return { cluster: agent.cluster.name, role, global: globalApis(), ...used, down };
+  });
+
+  serve(app, API.stepStoreMove, async (c) => {
+    const { store } = agent.fleet;
+    if (store !== undefined) return store.stepMove(await bodyOf(c, API.stepStoreMove));
+    throw new AppError("bad-request", "this agent has no object store for checkpoints", {
+      hint: "Join its host with a file that names one.",
+    });
   });
 
   // The cluster stops waiting for the member, for example to forget deletions. If it returns, it enlists again.

@@ -70,6 +70,7 @@ const issuedFields = () => ({
   keyring: z.string(),
   routers: z.string().describe("The authorities of the global tier."),
   signers: z.array(z.url({ protocol: /^https$/ })).min(1),
+  checkpoint_key: z.string().optional().describe("The key file of a signed or encrypted checkpoint store."),
 });
 
 export const accessRoutes = declare({

@@ -150,6 +150,25 @@ export const recoveryRoutes = declare({
     isRepeatable: true,
     answer: named("StoreProbe", () => z.object({ key: z.string() })),
   },
+  stepStoreMove: {
+    at: "POST /v1/store-moves",
+    summary: "Takes this agent's step in a move to another checkpoint store.",
+    right: "operate",
+    isRepeatable: true,
+    body: named("StoreMoveStep", () =>
+      z.strictObject({
+        step: z
+          .enum(["check", "pause", "switch"])
+          .describe("`check` writes to the new store. The others need the mark in the agent's own."),
+        store: z.string().describe("The new store's URL."),
+        key: z.string().optional().describe("The text of its key file."),
+      }),
+    ),
+    hint: "Use `patina fleet move-store`.",
+    answer: named("StoreMoveAnswer", () =>
+      z.object({ probe: z.string().optional().describe("The object that `check` has written.") }),
+    ),
+  },
   checkGeneration: {
     at: "POST /v1/generation/check",
     summary: "Checks now whether a newer generation exists. If so, the agent restarts from it.",

@@ -19,12 +19,15 @@ export async function openData(
   security: Security | undefined,
 ) {
   const credentials = security?.credentials;
-  const agentStore = config.checkpoint && (await AgentStore.open(config.checkpoint, log));
+  const { checkpoint } = config;
+  const agentStore = checkpoint && (await AgentStore.open({ ...config, checkpoint }, log));
   closing.add(() => agentStore?.watch.close());
   const objects = agentStore?.objects;
   const copy = await StandIn.ifNecessary(config.node_dir);
   closing.add(async () => copy?.remove());
-  const { generation, ...atStart } = await restoreIfNecessary(config, credentials, log, copy?.databasePath);
+  const { store = "", keyFile } = agentStore?.location ?? {};
+  const present = { ...config, checkpoint: checkpoint && { ...checkpoint, store, key_file: keyFile } };
+  const { generation, ...atStart } = await restoreIfNecessary(present, credentials, log, copy?.databasePath);
   // A restore that has succeeded shows that the disk works again, and that the copy's generation has ended.
   const standIn = copy !== undefined && generationIn(copy.databasePath) === generation ? copy : undefined;
   await refuseForeignDatabase(config, credentials, objects, standIn?.databasePath);

@@ -3,11 +3,13 @@
  *
  *   member.key               made by the host. It never leaves the host, and never changes
  *   member.crt · ca.crt · keyring.json · routers/global.crt   from a signer
+ *   checkpoint-<id>.json     from a signer, if the checkpoint store has a key
  *   signers.json             the URLs of the signers
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Answer, Api } from "@patina/contract";
+import type { Api, GivenAnswer } from "@patina/contract";
+import { keyFileNameIn } from "@patina/recovery";
 import { authoritiesIn, parseCredentials, parseKeyring, type SecurityPaths } from "@patina/security";
 import { readJsonFile, writePublic, writeSecret } from "@patina/system";
 import { z } from "zod";
@@ -15,7 +17,7 @@ import { z } from "zod";
 const urls = z.array(z.url({ protocol: /^https$/ })).min(1);
 
 /** A signer's answer. */
-export type Issued = Answer<Api["renew"]>;
+export type Issued = GivenAnswer<Api["renew"]>;
 
 export function enrolledPaths(dir: string): SecurityPaths & { readonly routers: string; readonly signers: string } {
   return {
@@ -29,10 +31,12 @@ export function enrolledPaths(dir: string): SecurityPaths & { readonly routers: 
 }
 
 /** Throws `config-invalid`, and writes nothing, unless the agent could start with these files and its `key`. */
-export function storeIssued(dir: string, { certificate, ca, keyring, routers, signers }: Issued, key: string): void {
+export function storeIssued(dir: string, issued: Issued, key: string): void {
+  const { certificate, ca, keyring, routers, signers, checkpoint_key: storeKey } = issued;
   parseCredentials({ ca, certificate, key });
   parseKeyring(keyring, "the signer's keyring");
   authoritiesIn({ ca: routers });
+  const storeKeyFile = storeKey === undefined ? "" : keyFileNameIn(storeKey);
   const paths = enrolledPaths(dir);
   const update = (write: typeof writePublic, path: string, text: string): void => {
     if (!existsSync(path) || readFileSync(path, "utf8") !== text) write(path, text);
@@ -44,6 +48,7 @@ export function storeIssued(dir: string, { certificate, ca, keyring, routers, si
   update(writePublic, paths.ca, ca);
   update(writePublic, join(paths.routers, "global.crt"), routers);
   update(writePublic, paths.signers, `${JSON.stringify(signers)}\n`);
+  if (storeKey !== undefined) update(writeSecret, join(dir, storeKeyFile), storeKey);
   update(writeSecret, paths.keyring, keyring); // Last: a rotation takes its epoch as the sign that all has arrived.
 }
 

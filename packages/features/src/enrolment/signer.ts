@@ -44,6 +44,7 @@ const STARTING_MAX = 5000;
 
 /** Hosts make their configuration from it, so its other keys are passed on. */
 const fleetFile = z.looseObject({
+  checkpoint_key: z.string().optional(),
   machines: z.array(
     z.looseObject({
       cluster: z.string(),
@@ -170,7 +171,7 @@ export class Signer {
       const signers = fleet.machines.flatMap((each) =>
         each.cluster === cluster.name && each.signer === true ? each.api : [],
       );
-      return { authority, fleet, keys: { ca, keyring, routers, signers } };
+      return { authority, fleet, keys: { ca, keyring, routers, signers, checkpoint_key: fleet.checkpoint_key } };
     } catch (cause) {
       throw new AppError("config-invalid", `the signer cannot use its files: ${messageOf(cause)}`, { cause, hint });
     }

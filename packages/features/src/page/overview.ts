@@ -19,7 +19,7 @@ export function overviewOf(daemon: Daemon): Overview {
   return {
     reporter: lazy(async () => new (await import("./cluster-reporter.js")).ClusterReporter(daemon, differing)),
     restorePoints: lazy(
-      async () => new (await import("./restore-points.js")).RestorePointReader(daemon.config.checkpoint),
+      async () => new (await import("./restore-points.js")).RestorePointReader(daemon.checkpointStore),
     ),
   };
 }

@@ -1,23 +1,20 @@
 /** Reads from this agent's object store to which times a cluster can be restored, and what a restore would fetch. */
 import { AppError, must } from "@patina/base";
 import { listCheckpoints, type ObjectStore, readChain, readProofs } from "@patina/checkpoint";
-import type { DaemonConfig } from "@patina/daemon";
-import { openCheckpoints } from "@patina/recovery";
 import type { RestorePoints, RestorePreview } from "./documents.js";
 
 /** Two days have 17,000 deltas. Of those within 2 % of each other's age only one is listed, which leaves a few hundred. */
 const AGE_STEP = 1.02;
 
 export class RestorePointReader {
-  readonly #config: DaemonConfig["checkpoint"];
-  #objects: ObjectStore | undefined;
+  readonly #objects: ObjectStore | undefined;
 
-  constructor(config: DaemonConfig["checkpoint"]) {
-    this.#config = config;
+  constructor(objects: ObjectStore | undefined) {
+    this.#objects = objects;
   }
 
   async list(cluster: string): Promise<RestorePoints> {
-    const objects = await this.#open();
+    const objects = this.#open();
     const [entries, proofs, nowMs] = await Promise.all([
       listCheckpoints(objects, cluster),
       readProofs(objects, cluster),
@@ -39,7 +36,7 @@ export class RestorePointReader {
   }
 
   async preview(cluster: string, id: string): Promise<Omit<RestorePreview, "beyond">> {
-    const chain = await readChain(await this.#open(), cluster, id);
+    const chain = await readChain(this.#open(), cluster, id);
     const sum = (field: "bytes" | "stored"): number =>
       chain.flatMap(({ content }) => content.chunks).reduce((all, chunk) => all + chunk[field], 0);
     return {
@@ -50,8 +47,8 @@ export class RestorePointReader {
     };
   }
 
-  async #open(): Promise<ObjectStore> {
-    if (this.#config !== undefined) return (this.#objects ??= await openCheckpoints(this.#config));
+  #open(): ObjectStore {
+    if (this.#objects !== undefined) return this.#objects;
     throw new AppError("checkpoint-unknown", "no object store for checkpoints is configured", {
       hint: "Set checkpoint.store at the agents.",
     });

@@ -64,7 +64,7 @@ export async function checkAgent(file: string, env: NodeJS.ProcessEnv): Promise<
     const release = actAs(credentials);
     const isKnown = members !== undefined && (members.gossip.tls === undefined || credentials !== undefined);
     await add("checkpoint store", async () =>
-      checkStore(store, members, isKnown ? claimantOf(credentials) : undefined),
+      checkStore({ ...store, ...data }, members, isKnown ? claimantOf(credentials) : undefined),
     );
     release();
   }

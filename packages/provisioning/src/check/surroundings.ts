@@ -7,7 +7,7 @@ import { AppError } from "@patina/base";
 import { type Claimant, foreignStore, manifestKey, type ObjectStore, standingOf } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import type { DaemonConfig } from "@patina/daemon";
-import { openStore } from "@patina/recovery";
+import { openStore, storeLocationOf } from "@patina/recovery";
 import { addressesOfName, isLoopback, parseAddress, whyUnreachable } from "@patina/system";
 import { type Finding, note, problem } from "./finding.js";
 
@@ -61,12 +61,13 @@ type Members = Pick<DaemonConfig, "cluster" | "gossip" | "api">;
 
 /** Opens the store, and looks there for the newest checkpoint that a peer knows. `members` and `claimant` are undefined if they have mistakes. */
 export async function checkStore(
-  { checkpoint, cluster }: Pick<DaemonConfig, "checkpoint" | "cluster">,
+  { checkpoint, cluster, node_dir = "" }: Pick<DaemonConfig, "checkpoint" | "cluster"> & { readonly node_dir?: string },
   members: Members | undefined,
   claimant: Claimant | undefined,
 ): Promise<readonly Finding[]> {
   if (checkpoint === undefined) return [note("checkpoint store", "there is none, so a lost region cannot be restored")];
-  const { store, key_file: keyFile, retention } = checkpoint;
+  const { retention } = checkpoint;
+  const { store, keyFile } = await storeLocationOf({ node_dir, checkpoint, gossip: members?.gossip });
   const objects = await openStore(store, keyFile);
   if (store.startsWith("file:") && !existsSync(fileURLToPath(store))) {
     const hint = "Create it on a volume that all agents of the cluster share.";

@@ -17,6 +17,7 @@ import { AppError, asAppError, type ErrorCode, messageOf, type NodeId, Rng } fro
 import { API } from "@patina/contract";
 import { callSigner, enrolledPaths, type Issued, loadConfig, storeIssued } from "@patina/daemon";
 import { DataDir } from "@patina/data-dir";
+import { keyFileNameIn } from "@patina/recovery";
 import {
   canonicalHost,
   createMemberKey,
@@ -64,7 +65,8 @@ const OF_ONE_SIGNER: ReadonlySet<ErrorCode> = new Set([
   "config-invalid",
 ]);
 
-const enrolledDocument = () => API.renew.answer().extend({ fleet: planSchema });
+const enrolledDocument = () =>
+  API.renew.answer().extend({ fleet: planSchema.extend({ checkpoint_key: z.string().optional() }) });
 
 interface Applicant {
   readonly token: JoinToken;
@@ -104,8 +106,11 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & { readonl
   }
   const { name } = applicant;
   const { address, fleet } = accepted;
-  installKeys(home, accepted, applicant);
-  const installed = installMachine(enrolledFileOf(fleet, { cluster, name, address }), enrolment);
+  // A signer of an earlier release passes the key on only as a part of the fleet.
+  const { checkpoint_key: storeKey } = fleet;
+  installKeys(home, { ...accepted, checkpoint_key: storeKey }, applicant);
+  const keyName = storeKey === undefined ? undefined : keyFileNameIn(storeKey);
+  const installed = installMachine(enrolledFileOf(fleet, { cluster, name, address }, keyName), enrolment);
   enrolment.tell(`This host is the worker ${name} of ${cluster}, at ${address}, as node ${node}.`);
   return { ...installed, cluster };
 }

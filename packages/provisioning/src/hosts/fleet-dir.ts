@@ -2,6 +2,7 @@
  * The operator's directory of a fleet, which `patina fleet` keeps. It has the authorities' keys, so it belongs on no host with an agent.
  *
  *   fleet.json               the clusters, the checkpoint store and the hosts
+ *   checkpoint-key.json      the key of that store: see store-keys.ts
  *   authorities/<cluster>/   see authority-dir.ts
  *   operator/                the operator's own certificates, for PATINA_IDENTITY
  *   members/<cluster>/<name>/  the certificate of each host, kept so that it stays the same node
@@ -20,6 +21,7 @@ import { issueClient } from "../tls/client-dir.js";
 import { memberPathsIn } from "../tls/member-dir.js";
 import { readCertificate } from "../tls/read-certificate.js";
 import { AUTHORITY_DAYS, MEMBER_DAYS } from "../tls/validity.js";
+import { StoreKeys } from "./store-keys.js";
 
 export const CLUSTER_NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;
 
@@ -62,9 +64,15 @@ export function apiOf({ address, api }: Pick<Machine, "address" | "api">): strin
 
 export class FleetDir {
   readonly dir: string;
+  readonly keys: StoreKeys;
 
   constructor(dir: string) {
     this.dir = dir;
+    this.keys = new StoreKeys(dir);
+  }
+
+  get isNew(): boolean {
+    return !existsSync(join(this.dir, "fleet.json"));
   }
 
   get operator(): string {
@@ -101,7 +109,8 @@ export class FleetDir {
     const agentsIn = (cluster: string): FleetAgent[] =>
       machines.filter((each) => each.cluster === cluster).map((each) => ({ name: each.name, api: apiOf(each) }));
     const byRegion = Object.fromEntries(regions.map((region) => [region, agentsIn(region)]));
-    return { regions: byRegion, global: agentsIn(GLOBAL_CLUSTER), checkpoints, identity: this.operator };
+    const key = existsSync(this.keys.path) ? { checkpoint_key_file: this.keys.path } : {};
+    return { regions: byRegion, global: agentsIn(GLOBAL_CLUSTER), checkpoints, ...key, identity: this.operator };
   }
 
   write(plan: FleetPlan): void {
@@ -113,8 +122,7 @@ export class FleetDir {
     regions: readonly string[],
     { checkpoints, retention, locations }: Pick<FleetPlan, "checkpoints" | "retention" | "locations">,
   ): Promise<FleetPlan> {
-    const isNew = !existsSync(join(this.dir, "fleet.json"));
-    const before: FleetPlan = isNew
+    const before: FleetPlan = this.isNew
       ? { regions: [], retired: [], locations: {}, signed_operators: true, machines: [] }
       : this.read();
     const all = [...new Set([...before.regions, ...regions])];

@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { text as textOf } from "node:stream/consumers";
 import { AppError, messageOf, must } from "@patina/base";
+import { keyFileNameOf, textOfKeyRing } from "@patina/checkpoint";
 import { enrolledPaths } from "@patina/daemon";
 import { formatAddress } from "@patina/endpoints";
 import { GLOBAL_CLUSTER } from "@patina/fleet";
@@ -68,20 +69,34 @@ export async function machineFileOf(
   // Each tier recognizes the members of the other one by their authority.
   const pathOf = (other: string): string => `tls/${isGlobal ? "regions" : "routers"}/${other}.crt`;
   const others = isGlobal ? plan.regions : [GLOBAL_CLUSTER];
+  const ring = plan.checkpoints === undefined ? undefined : fleet.keys.present();
+  const storeKey = ring && { name: keyFileNameOf(ring), text: textOfKeyRing(ring) };
   const files = [
     { path: `tls/${cluster}/ca.crt`, text: authority.trusted, secret: false },
     { path: `tls/${cluster}/member.crt`, text: readFileSync(cert, "utf8"), secret: false },
     { path: `tls/${cluster}/member.key`, text: readFileSync(key, "utf8"), secret: true },
+    ...(storeKey ? [{ path: `tls/${cluster}/${storeKey.name}`, text: storeKey.text, secret: true }] : []),
     // Before the keyring, by which a rotation judges how far the enrolled hosts have come.
-    ...(isSigner ? await signerFiles(fleet, plan, machine) : []),
+    ...(isSigner ? await signerFiles(fleet, { ...plan, checkpoint_key: storeKey?.text }, machine) : []),
     { path: `tls/${cluster}/keyring.json`, text: authority.keyring, secret: true },
     ...others.map((other) => ({ path: pathOf(other), text: fleet.trusted(other), secret: false })),
   ];
   const removed = isGlobal ? plan.retired.map(pathOf) : [];
-  return { patina: "machine 1", cluster, name, config: stringify(configOf(plan, machine)), files, removed };
+  return {
+    patina: "machine 1",
+    cluster,
+    name,
+    config: stringify(configOf(plan, machine, storeKey?.name)),
+    files,
+    removed,
+  };
 }
 
-async function signerFiles(fleet: FleetDir, plan: FleetPlan, machine: Machine): Promise<MachineFile["files"]> {
+async function signerFiles(
+  fleet: FleetDir,
+  plan: FleetPlan & { readonly checkpoint_key: string | undefined },
+  machine: Machine,
+): Promise<MachineFile["files"]> {
   const { cluster } = machine;
   const copy = join(fleet.memberDir(machine), "signers.pem");
   // As with its own certificate, a signer keeps the old authority until every host trusts the new one.
@@ -97,18 +112,19 @@ async function signerFiles(fleet: FleetDir, plan: FleetPlan, machine: Machine): 
 }
 
 /** What a host that has enrolled installs below the directory for configurations. Its keys are in its data directory. */
-export function enrolledFileOf(plan: FleetPlan, machine: Machine): MachineFile {
+export function enrolledFileOf(plan: FleetPlan, machine: Machine, keyName: string | undefined): MachineFile {
   const { cluster, name } = machine;
   // Signers come first, as seeds: they were there when this host enrolled.
   const machines = plan.machines.toSorted((a, b) => Number(b.signer === true) - Number(a.signer === true));
-  const config = stringify(configOf({ ...plan, machines }, machine, `${PLACES.data}/${cluster}/tls`));
+  const config = stringify(configOf({ ...plan, machines }, machine, keyName, `${PLACES.data}/${cluster}/tls`));
   return { patina: "machine 1", cluster, name, config, files: [], removed: [] };
 }
 
-/** `renewed`: the directory of an enrolled host's keys. */
+/** `keyName`: the file with the store's key, among the host's keys. `renewed`: the directory of an enrolled host's keys. */
 function configOf(
   { machines, checkpoints, retention = "standard", locations, signed_operators: isSigned }: FleetPlan,
   { cluster, name, address, signer }: Machine,
+  keyName: string | undefined,
   renewed?: string,
 ): object {
   const { etc, data } = PLACES;
@@ -120,6 +136,7 @@ function configOf(
   const routers = machines.filter((each) => each.cluster === GLOBAL_CLUSTER);
   const authorities =
     renewed === undefined ? `${etc}/tls/${isGlobal ? "regions" : "routers"}` : enrolledPaths(renewed).routers;
+  const key = keyName === undefined ? {} : { key_file: `${tls}/${keyName}` };
   return {
     node_dir: `${data}/${cluster}/node`,
     ...(isGlobal ? {} : { worker: name, machine_owners: true }),
@@ -143,7 +160,7 @@ function configOf(
     ...featureSections(isGlobal ? "global" : "regional", { ui: { enabled: true }, history: { enabled: true } }),
     ...(signer === true ? { signer: { authority: `${tls}/signers.pem`, fleet: `${tls}/fleet.json` } } : {}),
     ...(renewed === undefined ? {} : { renewal: { dir: renewed } }),
-    ...(checkpoints === undefined ? {} : { checkpoint: { store: checkpoints, retention } }),
+    ...(checkpoints === undefined ? {} : { checkpoint: { store: checkpoints, ...key, retention } }),
   };
 }
 

@@ -3,6 +3,7 @@ import { readdir, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import type { Proof } from "@patina/checkpoint";
 import { OneShotProcess } from "@patina/system";
+import type { StoreLocation } from "../store/store-setting.js";
 import type { Drill } from "./drill.js";
 
 export interface DrillRequest extends Omit<Drill, "objects" | "monotonicMs"> {
@@ -12,18 +13,21 @@ export interface DrillRequest extends Omit<Drill, "objects" | "monotonicMs"> {
 }
 
 export class DrillRunner {
-  readonly #about: Omit<DrillRequest, "which">;
+  readonly #about: Omit<DrillRequest, "which" | keyof StoreLocation>;
+  /** A move changes it. */
+  readonly #location: StoreLocation;
   readonly #worker = new OneShotProcess<DrillRequest>(new URL("./drill.worker.js", import.meta.url), "drilling", {
     cleanUp: async () => removeLeftovers(this.#about.nodeDir),
   });
 
-  constructor(about: Omit<DrillRequest, "which">) {
+  constructor(about: Omit<DrillRequest, "which" | keyof StoreLocation>, location: StoreLocation) {
+    this.#location = location;
     this.#about = about;
   }
 
   /** Throws `too-many` when the queue is full, and the error of a failed restore. */
   async run(which: string): Promise<Proof> {
-    return (await this.#worker.run({ ...this.#about, which })) as Proof;
+    return (await this.#worker.run({ ...this.#about, ...this.#location, which })) as Proof;
   }
 
   async close(): Promise<void> {

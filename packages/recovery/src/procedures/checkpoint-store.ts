@@ -3,7 +3,15 @@ import { existsSync, readdirSync, readlinkSync, rmSync, statSync } from "node:fs
 import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { AppError } from "@patina/base";
-import { foreignStore, guardWrites, type ObjectStore, openCheckpointStore } from "@patina/checkpoint";
+import {
+  foreignStore,
+  guardWrites,
+  markOf,
+  movedError,
+  type ObjectStore,
+  openCheckpointStore,
+  openObjectStore,
+} from "@patina/checkpoint";
 import type { Fleet } from "@patina/fleet";
 import { newBytes, systemNow } from "@patina/system";
 
@@ -20,6 +28,18 @@ export async function checkpointStoreOf(fleet: Fleet, cluster: string): Promise<
 
 export async function openStore(url: string, keyFile: string | undefined): Promise<ObjectStore> {
   return openCheckpointStore(url, { wallMs: () => systemNow().wallMs, keyFile, entropy: newBytes });
+}
+
+/** For a store that the operator names to be read. It may be one that its fleet has left, and `say` then gets a warning. */
+export async function openSource(
+  url: string,
+  keyFile: string | undefined,
+  say: (message: string) => void,
+): Promise<ObjectStore> {
+  const bare = openObjectStore(url);
+  const mark = await markOf(bare);
+  if (mark !== undefined) say(`${movedError(bare, mark).message}.`);
+  return openCheckpointStore(url, { wallMs: () => systemNow().wallMs, keyFile, isFenced: false, entropy: newBytes });
 }
 
 /** For a store that may be another fleet's. Not even a pin is written. */

@@ -3,6 +3,7 @@ import { AppError, messageOf } from "@patina/base";
 import {
   finishedKey,
   latestGeneration,
+  listCheckpoints,
   type Manifest,
   newestGeneration,
   type ObjectStore,
@@ -13,10 +14,12 @@ import { z } from "zod";
 import { floorOf } from "../restoring/adopt-chain.js";
 import type { AskedAgent } from "./agents.js";
 import { planSchema, type RestoreCluster, type RestorePlan } from "./request.js";
-import { regionsAt } from "./routers.js";
+import { type KnownRegion, regionsAt } from "./routers.js";
 
 /** By then the agents have followed on their own, and the same command means another restore. */
 const RESUMED_WITHIN_MS = 3_600_000;
+/** Three times the pause between the checkpoints of an idle region. */
+const CHECKPOINTED_WITHIN_MS = 15 * 60_000;
 
 const resumeSchema = z.object({ request: z.string(), plan: planSchema });
 
@@ -26,19 +29,38 @@ export async function nextGeneration(
   objects: ObjectStore,
   running: readonly AskedAgent[],
 ): Promise<number> {
-  const known = [await newestGeneration(objects, restore.cluster), await publishedGeneration(restore)];
+  const known = [await newestGeneration(objects, restore.cluster), await publishedGeneration(restore, objects)];
   return Math.max(1, ...known, ...running.map(({ generation }) => generation)) + 1;
 }
 
 /** The global tier refuses lower generations than it knows, and an object store that was emptied no longer knows how high they were. */
-async function publishedGeneration({ fleet, cluster, say }: RestoreCluster): Promise<number> {
-  if (cluster === GLOBAL_CLUSTER || fleet.global.length === 0) return 0;
+async function publishedGeneration(restore: RestoreCluster, objects: ObjectStore): Promise<number> {
+  const published = await publishedRegion(restore);
+  if (published !== undefined && restore.source === undefined) await warnOfOldStore(restore, objects, published);
+  return published?.generation ?? 0;
+}
+
+async function publishedRegion({ fleet, cluster, say }: RestoreCluster): Promise<KnownRegion | undefined> {
+  if (cluster === GLOBAL_CLUSTER || fleet.global.length === 0) return undefined;
   try {
-    return (await regionsAt(await findRouter(fleet))).find(({ region }) => region === cluster)?.generation ?? 0;
+    return (await regionsAt(await findRouter(fleet))).find(({ region }) => region === cluster);
   } catch (thrown) {
     say(`the global tier does not answer, so only the object store knows earlier generations: ${messageOf(thrown)}`);
-    return 0;
+    return undefined;
   }
+}
+
+/** A store that was left by hand has no mark. It is no refusal, since a region may take checkpoints only on request. */
+async function warnOfOldStore(
+  { cluster, from, say }: RestoreCluster,
+  objects: ObjectStore,
+  { generation, heartbeatMs }: KnownRegion,
+): Promise<void> {
+  const takenAtMs = Math.max(0, Math.floor(heartbeatMs - CHECKPOINTED_WITHIN_MS));
+  if (from !== "latest" || (await listCheckpoints(objects, cluster, { generation, takenAtMs }, 1)).length > 0) return;
+  say(
+    `the routers heard ${cluster} at ${new Date(heartbeatMs).toISOString()}, but ${objects.url} has no checkpoint of its last ${CHECKPOINTED_WITHIN_MS / 60_000} minutes. If its agents used another store, restore again with --store`,
+  );
 }
 
 /** Throws `checkpoint-conflict` if another operator was first. */

@@ -1,39 +1,138 @@
-/** The checkpoint store that one agent uses, with its key. */
-import { type CheckpointStore, openCheckpointStore, readKeyRing } from "@patina/checkpoint";
+/**
+ * The checkpoint store that one agent uses, with its key, and the agent's steps in a move. Only an operator's request names another store.
+ * The agent also wants the mark in its own store, so that it never leaves while restores there still count.
+ */
+import type { CheckpointStorePort } from "@patina/api";
+import { AppError, asAppError } from "@patina/base";
+import {
+  arrivalAt,
+  type CheckpointStore,
+  type KeyRing,
+  markOf,
+  openCheckpointStore,
+  openObjectStore,
+  parseKeyRing,
+  readKeyRing,
+  unfinishedMove,
+} from "@patina/checkpoint";
 import { newBytes, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
-import type { CheckpointConfig } from "../config.js";
+import { writeProbe } from "../checkpoints.js";
+import { dropSettledNote, noteMove, type StoreConfig, type StoreLocation, storeLocationOf } from "./store-setting.js";
 import { StoreWatch } from "./store-watch.js";
+import { SwitchingStore } from "./switching-store.js";
 
-export class AgentStore {
+type Config = StoreConfig & { readonly cluster: { readonly name: string } };
+type Step = Parameters<CheckpointStorePort["stepMove"]>[0];
+
+/** Requests do not wait for a store that is down: callers of the API want an answer, and the next delta is seconds away. */
+const IMPATIENT = { wallMs: () => systemNow().wallMs, s3Limits: { outageMs: 0 }, entropy: newBytes };
+
+export class AgentStore implements CheckpointStorePort {
   readonly objects: CheckpointStore;
   readonly watch: StoreWatch;
-  readonly location: { readonly store: string; readonly keyFile: string | undefined };
+  /** Changes with a move, so read it for each use. */
+  readonly location: { store: string; keyFile: string | undefined };
+  readonly #switching: SwitchingStore;
+  readonly #config: Config;
+  readonly #log: Logger;
+  /** Looks at the note run in turn, so that a slow one cannot switch back. */
+  #following: Promise<void> = Promise.resolve();
 
-  private constructor(objects: CheckpointStore, location: AgentStore["location"], log: Logger) {
-    this.objects = objects;
-    this.location = location;
-    this.watch = new StoreWatch(objects, log);
+  private constructor(config: Config, location: StoreLocation, first: CheckpointStore, log: Logger) {
+    this.#config = config;
+    this.#log = log;
+    this.location = { ...location };
+    this.objects = this.#switching = new SwitchingStore(first, () => this.watch.doubt());
+    this.watch = new StoreWatch({ keepKey: async () => this.#follow().then(async () => this.objects.keepKey()) }, log);
   }
 
-  /** Makes no request. Later ones do not wait for a store that is down: callers want an answer, and the next delta is seconds away. */
-  static async open({ store, key_file: keyFile }: CheckpointConfig, log: Logger): Promise<AgentStore> {
-    const objects = await openCheckpointStore(store, {
-      wallMs: () => systemNow().wallMs,
-      keyFile,
-      readsKeyLater: true,
-      entropy: newBytes,
-      s3Limits: { outageMs: 0 },
-      onKeyChanged: () => opened.watch.doubt(),
-    });
-    const opened: AgentStore = new AgentStore(objects, { store, keyFile }, log);
+  /** Makes no request. */
+  static async open(config: Config, log: Logger): Promise<AgentStore> {
+    await dropSettledNote(config).catch((err: unknown) =>
+      log.warn({ err }, "cannot delete the note of a store's move"),
+    );
+    const location = await storeLocationOf(config);
+    const first = await openAt(location, () => opened.watch.doubt());
+    const opened: AgentStore = new AgentStore(config, location, first, log);
     return opened;
   }
 
-  /** The ids of the keys that a restart would have. None without a readable key file. */
+  /** The ids in the key file that this agent and its processes use from now on. None without a readable one. */
   async keyIds(): Promise<string[]> {
+    await this.#follow().catch((err: unknown) => this.#log.warn({ err }, "cannot open the store of a move"));
     const { keyFile } = this.location;
     const ring = keyFile === undefined ? undefined : await readKeyRing(keyFile).catch(() => undefined);
     return ring?.keys.map(({ id }) => id) ?? [];
   }
+
+  /** Each step can be repeated. */
+  async stepMove({ step, store, key }: Step): Promise<{ probe?: string }> {
+    const ring = key === undefined ? undefined : parseKeyRing(key, "the request's key");
+    if (ring === undefined && this.location.keyFile !== undefined) {
+      throw new AppError("sealing-key-missing", `this agent's store is sealed, and ${store} would not be`, {
+        hint: "Set PATINA_CHECKPOINT_KEY_FILE to the agents' key file, and run the command again.",
+      });
+    }
+    if (step === "check") return { probe: await this.#probe(store, ring) };
+    if (this.location.store !== store) await (step === "pause" ? this.#pause() : this.#switch(store, ring));
+    return {};
+  }
+
+  /** Writes only into a store that a move has prepared. */
+  async #probe(store: string, ring: KeyRing | undefined): Promise<string> {
+    if ((await arrivalAt(openObjectStore(store, IMPATIENT))).state === "none") {
+      throw new AppError("store-differs", `no move has begun in ${store}, as this host sees it`, {
+        hint: "All hosts and the command must reach the same store under this URL.",
+      });
+    }
+    return writeProbe(await openCheckpointStore(store, { ...IMPATIENT, ring }), this.#config.cluster.name);
+  }
+
+  /** Once the mark was seen, the store refuses each further request. */
+  async #pause(): Promise<void> {
+    const refusal = await this.objects.keepKey().then(() => this.#unmarked(), asAppError);
+    if (refusal.code !== "object-store-moved") throw refusal;
+    this.watch.doubt();
+    await this.#switching.settle();
+  }
+
+  async #switch(store: string, ring: KeyRing | undefined): Promise<void> {
+    const former = this.location.store;
+    if ((await markOf(openObjectStore(former, IMPATIENT))) === undefined) throw this.#unmarked();
+    const arrival = await arrivalAt(openObjectStore(store, IMPATIENT));
+    if (arrival.state !== "done") throw unfinishedMove({ url: store }, arrival);
+    await this.#probe(store, ring);
+    await noteMove(this.#config, store, ring);
+    await this.#follow();
+    this.#log.info({ former, store }, "this agent has switched to another checkpoint store");
+    await this.watch.look();
+  }
+
+  async #follow(): Promise<void> {
+    this.#following = this.#following.catch(() => undefined).then(async () => this.#reopen());
+    return this.#following;
+  }
+
+  /** Also finds a key file that was delivered after the move. */
+  async #reopen(): Promise<void> {
+    const wanted = await storeLocationOf(this.#config);
+    if (wanted.store === this.location.store && wanted.keyFile === this.location.keyFile) return;
+    this.#switching.switchTo(await openAt(wanted, () => this.watch.doubt(), false));
+    Object.assign(this.location, wanted);
+  }
+
+  #unmarked(): AppError {
+    return new AppError("store-differs", `this agent uses ${this.location.store}, which no move has marked`, {
+      hint: "Give it the fleet's store: join it with a new host file, and remove checkpoint.store from its local settings.",
+    });
+  }
+}
+
+async function openAt(
+  { store, keyFile }: StoreLocation,
+  onKeyChanged: () => void,
+  readsKeyLater = true,
+): Promise<CheckpointStore> {
+  return openCheckpointStore(store, { ...IMPATIENT, keyFile, readsKeyLater, onKeyChanged });
 }

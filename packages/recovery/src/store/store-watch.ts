@@ -13,6 +13,7 @@ const DOUBT_PAUSE_MS = 5000;
 const FAILED_PAUSE_MS = 60_000;
 
 const FAULTS: ReadonlySet<ErrorCode> = new Set([
+  "object-store-moved",
   "sealing-key-missing",
   "sealing-key-wrong",
   "sealing-mismatch",
@@ -27,6 +28,7 @@ export class StoreWatch {
   #lookedMs = -Infinity;
   #soonMs = Infinity;
   #fault: string | undefined;
+  #looks = 0;
 
   constructor(objects: Pick<CheckpointStore, "keepKey">, log: Logger) {
     this.#objects = objects;
@@ -54,12 +56,14 @@ export class StoreWatch {
   /** Does not throw. */
   async look(): Promise<void> {
     [this.#lookedMs, this.#soonMs] = [systemNow().wallMs, Infinity];
+    const look = ++this.#looks;
     try {
       const { written, damaged, isRepair } = (await this.#objects.keepKey()) ?? {};
       this.#fault = undefined;
       if (isRepair === true)
         this.#log.warn({ written, damaged }, "the store had too few intact records of its key, and has got new ones");
     } catch (thrown) {
+      if (look !== this.#looks) return; // The agent may have switched stores meanwhile.
       const { code, message, hint = "" } = asAppError(thrown);
       if (FAULTS.has(code)) this.#fault = `this agent cannot open the checkpoint store anew: ${message}. ${hint}`;
       else this.#log.warn({ err: thrown }, "cannot check or renew the records of the store's key");

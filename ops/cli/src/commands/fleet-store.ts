@@ -1,0 +1,128 @@
+/** `patina fleet move-store`, and the options by which it and `fleet init` choose the store's key. */
+import { AppError, EXIT } from "@patina/base";
+import { type Copied, type KeyRing, newKeyRing, openObjectStore, readKeyRing } from "@patina/checkpoint";
+import { useCaller } from "@patina/fleet";
+import { FleetDir } from "@patina/provisioning";
+import { fillNewStore, switchAgents } from "@patina/recovery";
+import { newBytes } from "@patina/system";
+import { type Command, Option } from "commander";
+import { pc } from "../colours.js";
+import { operatorClaimant } from "../contexts/claimant.js";
+import { counted, note } from "../output.js";
+import { withHostFiles } from "./dir-option.js";
+import { type FilesFlags, writeFiles } from "./fleet-keys.js";
+
+/** Records between two lines of progress. */
+const PROGRESS_EVERY = 1000;
+/** Further damaged objects are only counted. */
+const NAMED_MAX = 5;
+
+export interface KeyFlags {
+  readonly encrypt?: boolean;
+  readonly sign?: boolean;
+  readonly checkpointKey?: string;
+}
+
+export function withKeyOptions(command: Command): Command {
+  return command
+    .addOption(new Option("--encrypt", "make a key that encrypts the checkpoints").conflicts(["sign", "checkpointKey"]))
+    .addOption(new Option("--sign", "make a key that only signs them").conflicts("checkpointKey"))
+    .option("--checkpoint-key <file>", "use this key file of `patina checkpoint keygen`");
+}
+
+/** Undefined if the flags choose none. `made` is a key from an earlier run, which serves again if it has the wanted mode. */
+export async function chosenKey(
+  { encrypt, sign, checkpointKey }: KeyFlags,
+  made: KeyRing | undefined,
+): Promise<KeyRing | undefined> {
+  if (checkpointKey !== undefined) return readKeyRing(checkpointKey);
+  if (encrypt !== true && sign !== true) return undefined;
+  const mode = encrypt === true ? "encrypted" : "signed";
+  return made?.mode === mode ? made : newKeyRing(mode, newBytes);
+}
+
+export function noteKeyBackup({ keys }: FleetDir): void {
+  note(`${keys.path} is the only key to the checkpoints: keep a copy away from this computer and from the store.`);
+}
+
+export function addMoveStore(fleet: Command): void {
+  withKeyOptions(withHostFiles(fleet.command("move-store")))
+    .description("move the running fleet to another checkpoint store or key; run it again after an interruption")
+    .argument("<url>", "an empty bucket, prefix or directory")
+    .option("--force", "go on although hosts that may be running do not answer")
+    .action(moveStore);
+}
+
+async function moveStore(url: string, flags: FilesFlags & KeyFlags & { readonly force?: boolean }): Promise<void> {
+  const dir = new FleetDir(flags.dir);
+  const { checkpoints: former, retired } = dir.read();
+  if (former === undefined) {
+    throw new AppError("config-invalid", `the fleet in ${flags.dir} has no checkpoint store`, {
+      hint: "Name one with `patina fleet init --checkpoints URL`, then run `patina fleet renew`.",
+    });
+  }
+  const fleet = dir.agents();
+  useCaller(fleet, process.env);
+  const store = openObjectStore(url).url;
+  // Before the directory knew keys, operators kept the file elsewhere.
+  const byHand = process.env["PATINA_CHECKPOINT_KEY_FILE"];
+  const present = dir.keys.present() ?? (byHand === undefined ? undefined : await readKeyRing(byHand));
+  const isThere = openObjectStore(former).url === store;
+  const ring = await keyFor(dir, store, flags, { present, isThere });
+  const to = { url: isThere ? former : url, ring };
+  if (!isThere) {
+    const copied = await fillNewStore({
+      fleet,
+      from: { url: former, ring: present },
+      to,
+      retired,
+      claimantOf: (cluster) => operatorClaimant(fleet, cluster),
+      isForced: flags.force === true,
+      say: (message) => note(pc.dim(message)),
+      onProgress: (done, total) => done % PROGRESS_EVERY === 0 && note(pc.dim(`${done} of ${total} records`)),
+    });
+    if (copied !== undefined) noteCopied(copied);
+    dir.write({ ...dir.read(), checkpoints: url });
+  }
+  dir.keys.adopt(store);
+  note(pc.dim("switching the agents"));
+  const { switched, left } = await switchAgents(fleet, to);
+  note(`The fleet's store is ${store}; ${counted(switched, "agent")} switched. Nothing was deleted in the former one.`);
+  for (const { name, reason } of left) note(`${name} has not switched: ${reason}`);
+  if (left.length > 0)
+    note("Such a host takes no checkpoints until it joins with its file, or you run this command again.");
+  if (left.some(({ isRunning }) => isRunning)) process.exitCode = EXIT.findings;
+  if (ring !== undefined) noteKeyBackup(dir);
+  note("A host that loses its disk needs its new file, and signers need theirs for hosts that enrol:");
+  await writeFiles(dir, dir.read().machines, flags.out, false);
+}
+
+/** Without flags, the key that an earlier run has prepared, or else the present one. */
+async function keyFor(
+  { keys }: FleetDir,
+  store: string,
+  flags: KeyFlags,
+  { present, isThere }: { readonly present: KeyRing | undefined; readonly isThere: boolean },
+): Promise<KeyRing | undefined> {
+  const made = keys.prepared(store) ?? (isThere ? present : undefined);
+  const ring = (await chosenKey(flags, made)) ?? made ?? present;
+  if (ring?.names !== made?.names && (made !== undefined || isThere)) {
+    throw new AppError("sealing-mismatch", `${store} has ${made === undefined ? "no" : "another"} key already`, {
+      hint: "Objects are never overwritten, so another key needs an empty bucket or prefix. Without a key's option, the command goes on.",
+    });
+  }
+  // The present file may have had a rotation since it was copied.
+  const newest =
+    ring !== undefined && flags.checkpointKey === undefined && ring.names === present?.names ? present : ring;
+  if (newest !== undefined && !isThere) keys.prepare(store, newest);
+  return newest;
+}
+
+function noteCopied({ checkpoints, bytes, findings }: Copied): void {
+  note(`Copied and read back ${counted(checkpoints, "checkpoint")}, ${bytes} bytes.`);
+  if (findings.length === 0) return;
+  const named = findings.slice(0, NAMED_MAX).map(({ object, problem }) => `${object} (${problem})`);
+  note(
+    `The former store could not supply ${counted(findings.length, "object")}, so older checkpoints lack them in both: ${named.join(", ")}`,
+  );
+}

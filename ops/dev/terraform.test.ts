@@ -121,7 +121,7 @@ describe("identities", () => {
     const [marks, probe] = [expect.stringMatching(/\/v1\/\*\/trash\/\*$/), expect.stringMatching(/\/\.create-only$/)];
     expect(writing.map(({ resources }) => resources)).toEqual([[marks, probe]]);
     // The name that every process writes before its first object.
-    const store = readFileSync(join(directory, "../../packages/checkpoint/src/s3/s3-object-store.ts"), "utf8");
+    const store = readFileSync(join(directory, "../../packages/checkpoint/src/s3/bucket.ts"), "utf8");
     expect(store).toContain('CREATE_ONLY_PROBE = ".create-only"');
   });
 

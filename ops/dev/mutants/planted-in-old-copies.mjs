@@ -188,9 +188,9 @@ export const PLANTED_IN_OLD_COPIES = [
   },
   {
     name: "merging: a copy that has lost rows lets a peer merge it",
-    file: "packages/store/src/merge/merges.ts",
-    from: " === expected;",
-    to: ' !== "";',
+    file: "packages/store/src/check/scrub.ts",
+    from: ", name)) === expected;",
+    to: ', name)) !== "";',
     test: "packages/store/src/deletions.test.ts",
   },
   {

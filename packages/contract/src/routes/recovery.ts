@@ -40,6 +40,7 @@ const manifest = named("Manifest", () =>
     hlc: stamp(),
     digest: z.string(),
     tables: z.record(z.string(), z.object({ rows: z.int().nullable(), digest: z.string() })),
+    scrubbed: z.literal(true).optional().describe("The taker of this base has hashed each of its rows."),
     content: z.object({ bytes: z.int(), sha256: z.string(), chunks: z.array(chunk()) }),
   }),
 );

@@ -23,6 +23,7 @@ export { fetchContent } from "./restoring/fetch-content.js";
 export { FileObjectStore } from "./file/file-object-store.js";
 export {
   type GenerationRecord,
+  keptGeneration,
   latestGeneration,
   type OpenGeneration,
   openGeneration,
@@ -94,10 +95,13 @@ export { type Copied, StoreCopy } from "./moving/store-copy.js";
 export { listAllCheckpoints } from "./manifest/whole-store.js";
 export { packInCallingThread, unpackInCallingThread } from "./taking/chunking.js";
 export { takeCheckpoint, type TakeCheckpoint } from "./taking/take.js";
-export { verifyCheckpoint, type VerifyOptions, type VerifyReport } from "./restoring/verify.js";
+export { markUnrestorable, verifyCheckpoint, type VerifyOptions, type VerifyReport } from "./restoring/verify.js";
 export { DEFAULT_S3_LIMITS, type S3Limits } from "./s3/s3-limits.js";
 export { UPLOAD_MS_MAX } from "./gc/gc-timing.js";
 export { type CatalogEntry, ifReadable, includes } from "./manifest/branches.js";
+export { keepRecords, type KeptRecords } from "./manifest/keep-records.js";
+export { readSpare } from "./manifest/spare.js";
+export { noteWaiting, readWaiting, WAITING_PERIOD_MS } from "./manifest/waiting.js";
 export { hasNotice, postNotices } from "./manifest/revocation-notices.js";
 export { authoritiesOf, type Claimant, claimStore, foreignStore, type Standing, standingOf } from "./manifest/owner.js";
 export { guardWrites } from "./guarded-object-store.js";

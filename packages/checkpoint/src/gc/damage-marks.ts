@@ -1,6 +1,6 @@
 /**
- * Marks of damaged objects, for agents of 0.2.0 and before. These trust an existing object by its size, so one damaged object would
- * otherwise be part of every base that they take.
+ * Marks of damaged objects. A check that compares only sizes reads the marked ones. Agents of 0.2.0 and before trust an existing object by
+ * its size, so without a mark one damaged object would be part of every base that they take.
  */
 import { canonicalBytes } from "../manifest/canonical-json.js";
 import type { Finding } from "../manifest/damage.js";

@@ -1,11 +1,13 @@
 /** Everything in a store that decides what may be deleted, read at one moment. */
+import type { AppError } from "@patina/base";
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import { listCheckpoints } from "../manifest/catalog.js";
+import { isDamage } from "../manifest/damage.js";
 import { latestGeneration } from "../manifest/generation.js";
-import { manifestKey } from "../manifest/keys.js";
+import { manifestKey, OPENING } from "../manifest/keys.js";
 import { chunkKeyOf, type Manifest, parseManifest } from "../manifest/manifest.js";
 import type { ObjectStore } from "../object-store.js";
-import { type Proof, readProofs } from "../proof/proof.js";
+import { listProofs, type Proof, readProofs } from "../proof/proof.js";
 import type { StoredCheckpoint, RetentionFacts } from "../retention/retention.js";
 import { readPins } from "./pin.js";
 import { readTrashLists, type TrashList } from "./trash-list.js";
@@ -20,7 +22,10 @@ export interface Inventory extends RetentionFacts {
 /** Manifests are small, so parallel reads hide the latency. */
 const READS_AT_ONCE = 16;
 
-/** Throws `checkpoint-damaged` for an unreadable manifest: the chunks that it needs are unknown, so nothing may be deleted. */
+/**
+ * Throws `checkpoint-damaged` for an unreadable manifest: the chunks that it needs are unknown, so nothing may be deleted. Once a later
+ * base is verified, such a checkpoint needs nothing any more.
+ */
 export async function readInventory(objects: ObjectStore, cluster: string): Promise<Inventory> {
   const nowMs = await objects.now(); // Read first, so that objects that appear meanwhile count as new.
   const [trashLists, pinned, proofs] = [
@@ -28,25 +33,43 @@ export async function readInventory(objects: ObjectStore, cluster: string): Prom
     await readPins(objects, cluster, nowMs),
     await readProofs(objects, cluster),
   ];
-  const opened = await latestGeneration(objects, cluster);
-  if (opened !== undefined && opened.manifestId !== null) {
+  for (const base of (await listProofs(objects, cluster)).keys())
+    if (!proofs.has(base)) pinned.set(base, "its proof is damaged");
+  const listed = await listCheckpoints(objects, cluster);
+  const opened = await orDamage(latestGeneration(objects, cluster));
+  if (opened instanceof Error) {
+    for (const { id } of listed.filter(({ generation }) => generation === OPENING))
+      pinned.set(id, "the record of the newest generation is damaged, and may name it");
+  } else if (opened !== undefined && opened.manifestId !== null) {
     pinned.set(opened.manifestId, `generation ${opened.generation} began with it`);
   }
   const stored: StoredCheckpoint[] = [];
   const chunks = new Map<string, readonly string[]>();
-  await forEachConcurrent(await listCheckpoints(objects, cluster), READS_AT_ONCE, async ({ id, ...parts }) => {
-    const manifest = await manifestOf(objects, cluster, id);
-    if (manifest === undefined) return; // Another run has deleted it meanwhile.
-    stored.push({ id, ...parts, parent: manifest.parent });
-    chunks.set(
-      id,
-      manifest.content.chunks.map((chunk) => chunkKeyOf(objects, cluster, chunk)),
-    );
+  const unreadable: { readonly id: string; readonly takenAtMs: number; readonly error: AppError }[] = [];
+  await forEachConcurrent(listed, READS_AT_ONCE, async ({ id, ...parts }) => {
+    const found = await orDamage(manifestOf(objects, cluster, id));
+    if (found === undefined) return; // Another run has deleted it meanwhile.
+    if (found instanceof Error) unreadable.push({ id, takenAtMs: parts.takenAtMs, error: found });
+    const manifest = found instanceof Error ? undefined : found;
+    stored.push({ id, ...parts, parent: manifest?.parent ?? null });
+    chunks.set(id, manifest?.content.chunks.map((chunk) => chunkKeyOf(objects, cluster, chunk)) ?? []);
   });
-  return { nowMs, trashLists, pinned, proofs, verified: new Set(proofs.keys()), stored, chunks };
+  const verified = new Set(proofs.keys());
+  for (const { id } of unreadable) verified.delete(id);
+  const verifiedMs = Math.max(...stored.flatMap(({ id, takenAtMs }) => (verified.has(id) ? takenAtMs : [])));
+  const blocking = unreadable.find(({ takenAtMs }) => takenAtMs >= verifiedMs);
+  if (blocking !== undefined) throw blocking.error;
+  return { nowMs, trashLists, pinned, proofs, verified, stored, chunks };
 }
 
 async function manifestOf(objects: ObjectStore, cluster: string, id: string): Promise<Manifest | undefined> {
   const bytes = await objects.get(manifestKey(cluster, id));
   return bytes === undefined ? undefined : parseManifest(cluster, id, bytes);
+}
+
+async function orDamage<T>(reading: Promise<T>): Promise<T | AppError> {
+  return reading.catch((thrown: unknown) => {
+    if (isDamage(thrown)) return thrown;
+    throw thrown;
+  });
 }

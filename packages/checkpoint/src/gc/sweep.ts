@@ -5,6 +5,7 @@
  */
 import { AppError } from "@patina/base";
 import { chunkPrefix, claimPrefix, manifestKey, pinPrefix, proofPrefix, checkpointOfKey } from "../manifest/keys.js";
+import { obsoleteSpares } from "../manifest/spare.js";
 import type { ObjectStore } from "../object-store.js";
 import type { Retention } from "../retention/retention.js";
 import { obsoleteDamageMarks } from "./damage-marks.js";
@@ -52,7 +53,7 @@ async function unneeded(
   return (await objects.list(chunkPrefix(cluster))).filter(({ key }) => !needed.has(key));
 }
 
-/** Deletes expired claims, pins and trash lists, and the proofs and damage marks of deleted objects. */
+/** Deletes expired claims, pins, spares and trash lists, and the proofs and damage marks of deleted objects. */
 async function removeAged(
   objects: ObjectStore,
   cluster: string,
@@ -68,8 +69,8 @@ async function removeAged(
   const lists = trashLists.flatMap(({ key, markedAtMs }) => (nowMs - markedAtMs > TRASH_FOR_MS ? [key] : []));
   const claims = await aged(claimPrefix(cluster), CLAIMS_FOR_MS);
   const pins = await aged(pinPrefix(cluster), PIN_FOR_MS);
-  for (const key of [...claims, ...pins, ...proofs, ...lists, ...(await obsoleteDamageMarks(objects, cluster))])
-    await remove(key);
+  const obsolete = [...(await obsoleteDamageMarks(objects, cluster)), ...(await obsoleteSpares(objects, cluster))];
+  for (const key of [...claims, ...pins, ...proofs, ...lists, ...obsolete]) await remove(key);
 }
 
 /**

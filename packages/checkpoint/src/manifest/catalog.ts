@@ -3,7 +3,7 @@ import { AppError, hlcToMs, readTime, TIME_FORMS } from "@patina/base";
 import { type CatalogEntry, findTips } from "./branches.js";
 import { newestAt } from "./future-dated.js";
 import { damageIn, damaged, missing, damageError } from "./damage.js";
-import { latestGeneration, recordedGeneration } from "./generation.js";
+import { keptGeneration, latestGeneration } from "./generation.js";
 import {
   beforeManifests,
   isManifestId,
@@ -107,7 +107,7 @@ async function seek(
   const taken = listed.filter(({ generation }) => generation !== OPENING);
   const found =
     atMs === undefined ? newestAt(taken, await objects.now()) : taken.findLast(({ takenAtMs }) => takenAtMs <= atMs);
-  if ((await recordedGeneration(objects, cluster)) <= (found?.generation ?? 0)) return found?.id;
+  if ((await keptGeneration(objects, cluster)) <= (found?.generation ?? 0)) return found?.id;
   const opened = await latestGeneration(objects, cluster);
   if (opened === undefined || opened.atMs > (atMs ?? Infinity)) return found?.id;
   if (opened.manifestId !== null) return opened.manifestId;

@@ -6,12 +6,14 @@ import { AppError } from "@patina/base";
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import { DEFAULT_LIMITS } from "../limits.js";
 import type { ObjectStore } from "../object-store.js";
+import { provenAfter } from "../proof/proof.js";
 import { type CatalogEntry, COMPARED_MAX, findTips, ifReadable } from "./branches.js";
 import { newestByDate, readChain, readManifest } from "./catalog.js";
-import { damagedCheckpoint, isDamage } from "./damage.js";
+import { damagedCheckpoint, damageError, isDamage, missing } from "./damage.js";
 import { openedBy } from "./generation.js";
-import { OPENING, partsOfId } from "./keys.js";
+import { manifestKey, OPENING, partsOfId } from "./keys.js";
 import type { Manifest } from "./manifest.js";
+import { isSuperseded } from "./superseded.js";
 
 /** A checkpoint that was tried, or whose manifest was read, and that cannot be restored. */
 export interface Damaged {
@@ -38,18 +40,14 @@ export class ChainSearch {
   readonly #candidates: readonly CatalogEntry[] | string;
   /** The parent of each manifest that was read; null for a base. */
   readonly #parents = new Map<string, string | null>();
-  readonly #onDamaged: (damaged: Damaged) => void;
   readonly #unreadable = new Set<string>();
+  /** Checkpoints that are damaged, or build on a damaged one. */
+  readonly #leftOut = new Set<string>();
+  #firstError: AppError | undefined;
   #tries = 0;
 
   /** `candidates` are checkpoints, newest first, or the id of the only one. */
-  constructor(
-    objects: ObjectStore,
-    cluster: string,
-    candidates: readonly CatalogEntry[] | string,
-    onDamaged: (damaged: Damaged) => void = () => undefined,
-  ) {
-    this.#onDamaged = onDamaged;
+  constructor(objects: ObjectStore, cluster: string, candidates: readonly CatalogEntry[] | string) {
     this.#objects = objects;
     this.#cluster = cluster;
     this.#candidates = candidates;
@@ -59,15 +57,41 @@ export class ChainSearch {
    * Searches from `which` backwards: `latest`, a time, or an id. An id selects exactly that checkpoint. Throws
    * `checkpoint-unknown` if there is none.
    */
-  static async from(
-    objects: ObjectStore,
-    cluster: string,
-    which: string,
-    onDamaged?: (damaged: Damaged) => void,
-  ): Promise<ChainSearch> {
+  static async from(objects: ObjectStore, cluster: string, which: string): Promise<ChainSearch> {
     const { newest, listed } = await newestByDate(objects, cluster, which);
     const candidates = newest === which ? which : await notAfter(objects, cluster, listed.toReversed(), newest);
-    return new ChainSearch(objects, cluster, candidates, onDamaged);
+    const search = new ChainSearch(objects, cluster, candidates);
+    const generation = partsOfId(newest)?.generation ?? OPENING;
+    if (which === "latest" && generation !== OPENING) await search.findVanished(generation);
+    return search;
+  }
+
+  /** Notes as damaged the generation's bases that are newer than all candidates, and of which only the proof is left. */
+  async findVanished(generation: number): Promise<void> {
+    const candidates = this.#candidates;
+    if (typeof candidates === "string") return;
+    const newest = candidates.find((it) => it.generation === generation)?.id;
+    const after = newest ?? `g${String(generation).padStart(6, "0")}`;
+    for (const base of (await provenAfter(this.#objects, this.#cluster, after)).reverse()) {
+      const key = manifestKey(this.#cluster, base);
+      if (partsOfId(base)?.generation !== generation || (await this.#objects.head(key)) !== undefined) continue;
+      this.reject(base, damageError(missing(key, "the manifest of a base that a test restore has verified")));
+    }
+  }
+
+  /** The damage that costs a restore of these chains any writes. Call it after the `next` that offered them. */
+  async lossesOf(restored: readonly Chain[]): Promise<Damaged[]> {
+    // A checkpoint has all writes of its parent, so only the last ones are compared.
+    const parents = new Set([...this.#leftOut].map((id) => this.#parents.get(id)));
+    const last = [...this.#leftOut].filter((id) => !parents.has(id));
+    const lost = new Set<string>();
+    await forEachConcurrent(last, DEFAULT_LIMITS.concurrency, async (id) => {
+      const state = (await ifReadable(this.#objects, this.#cluster, id)) ?? partsOfId(id);
+      if (state !== undefined && isSuperseded(state, restored)) return;
+      for (let at: string | null = id; at !== null && !lost.has(at); at = this.#parents.get(at) ?? null) lost.add(at);
+    });
+    const causes = this.damaged.filter(({ checkpoint }) => lost.has(checkpoint));
+    return causes.length === 0 && lost.size > 0 ? [...this.damaged] : causes;
   }
 
   /** Undefined if no further checkpoint is worth a try. */
@@ -115,7 +139,9 @@ export class ChainSearch {
   }
 
   async #isUsable(id: string): Promise<boolean> {
-    return this.damaged.length === 0 || (!this.#unreadable.has(id) && !(await this.#buildsOnDamage(id)));
+    if (this.damaged.length === 0 || (!this.#unreadable.has(id) && !(await this.#buildsOnDamage(id)))) return true;
+    this.#leftOut.add(id);
+    return false;
   }
 
   async #withoutDamage(candidates: readonly CatalogEntry[]): Promise<CatalogEntry[]> {
@@ -135,7 +161,8 @@ export class ChainSearch {
     const damaged = { checkpoint: damagedCheckpoint(thrown) ?? checkpoint, reason: thrown.message };
     if (this.damaged.some((known) => known.checkpoint === damaged.checkpoint)) return;
     this.damaged.push(damaged);
-    this.#onDamaged(damaged);
+    this.#leftOut.add(damaged.checkpoint);
+    this.#firstError ??= thrown;
   }
 
   /** The error for the case that `next` has found nothing. */
@@ -147,10 +174,14 @@ export class ChainSearch {
     const hint = isOne
       ? "Use --from latest: it takes the newest checkpoint that can be restored."
       : "Look for an older copy of the object store: see ops/runbooks/lost-bucket.md.";
-    return new AppError("checkpoint-damaged", `${what}: ${first.checkpoint} is damaged: ${first.reason}`, {
-      hint: `Nothing was changed. ${hint}`,
-      details: { damaged: this.damaged.map(({ checkpoint }) => checkpoint) },
-    });
+    return new AppError(
+      this.#firstError?.code ?? "checkpoint-damaged",
+      `${what}: ${first.checkpoint} is damaged: ${first.reason}`,
+      {
+        hint: `Nothing was changed. ${hint}`,
+        details: { damaged: this.damaged.map(({ checkpoint }) => checkpoint) },
+      },
+    );
   }
 
   async #buildsOnDamage(id: string): Promise<boolean> {

@@ -4,7 +4,7 @@
  */
 import { listCheckpoints, readManifest } from "./catalog.js";
 import { findingOf } from "./damage.js";
-import { type GenerationRecord, latestGeneration, recordedGeneration } from "./generation.js";
+import { type GenerationRecord, keptGeneration, latestGeneration, recordedGeneration } from "./generation.js";
 import { generationKey } from "./keys.js";
 import type { ObjectStore } from "../object-store.js";
 
@@ -22,7 +22,7 @@ export interface CurrentGeneration {
  * prevent opening the next generation.
  */
 export async function newestGeneration(objects: ObjectStore, cluster: string): Promise<number> {
-  return newestFrom(objects, cluster, await recordedGeneration(objects, cluster));
+  return newestFrom(objects, cluster, await keptGeneration(objects, cluster));
 }
 
 /** Keys are listed in rising order only, so this asks for the first checkpoints after one generation, until there are none. */

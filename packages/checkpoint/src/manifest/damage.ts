@@ -29,9 +29,9 @@ export function findingOf(error: unknown, object: string): Finding {
 /** Errors that report damage to one object, from this package, the store or the sealing. */
 const DAMAGE = new Set<ErrorCode>(["checkpoint-damaged", "object-store-corrupt", "checkpoint-forged"]);
 
-/** Whether a checkpoint is damaged, so that another one can be tried. */
+/** Whether a checkpoint is damaged, so that another one can be tried. In a sealed store, a damaged manifest looks forged. */
 export function isDamage(thrown: unknown): thrown is AppError {
-  return thrown instanceof AppError && thrown.code === "checkpoint-damaged";
+  return thrown instanceof AppError && (thrown.code === "checkpoint-damaged" || thrown.code === "checkpoint-forged");
 }
 
 /** Names the checkpoint that an error of a restore is about, since a restore reads a chain of them. */
@@ -50,7 +50,7 @@ export function damagedCheckpoint({ details }: AppError): string | undefined {
   return typeof details["checkpoint"] === "string" ? details["checkpoint"] : undefined;
 }
 
-/** Damage is never repaired silently: the operator must choose what to restore. */
+/** Only an operator may choose an older checkpoint in place of a damaged one. */
 export function damageError({ object, problem, expected, got }: Finding): AppError {
   return new AppError("checkpoint-damaged", `${object} is ${problem}: expected ${expected}, got ${got}`, {
     hint: "Restore another checkpoint; `patina checkpoint verify` shows which ones are intact.",

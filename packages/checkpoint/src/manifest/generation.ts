@@ -4,9 +4,9 @@
  */
 import { AppError } from "@patina/base";
 import { z } from "zod";
-import { canonicalBytes } from "./canonical-json.js";
 import { damaged, damageError, type Finding, isDamage, missing } from "./damage.js";
 import { generationKey, generationOfKey, generationPrefix } from "./keys.js";
+import { checksumOf, jsonOf, readSpare, type Spare, textsOf, withChecksum } from "./spare.js";
 import type { ObjectStore } from "../object-store.js";
 
 const generationSchema = z.object({
@@ -54,17 +54,17 @@ export async function openGeneration(
   }
   const record: GenerationRecord = { fmt: 1, cluster, ...opened, manifestId: manifestId ?? null };
   const key = generationKey(cluster, generation);
-  const bytes = canonicalBytes(record);
+  const bytes = withChecksum(record);
   if ((await objects.putIfAbsent(key, bytes)) === "created") return record;
   const existing = await readGeneration(objects, cluster, generation);
   // The record is ours: only its acknowledgement was lost.
-  if (Buffer.from(canonicalBytes(existing)).equals(bytes)) return record;
+  if (Buffer.from(withChecksum(existing)).equals(bytes)) return record;
   throw conflict(existing);
 }
 
 /** The newest recorded generation, or undefined if the cluster was never restored. */
 export async function latestGeneration(objects: ObjectStore, cluster: string): Promise<GenerationRecord | undefined> {
-  const newest = await recordedGeneration(objects, cluster);
+  const newest = await keptGeneration(objects, cluster);
   return newest === 0 ? undefined : readGeneration(objects, cluster, newest);
 }
 
@@ -72,6 +72,16 @@ export async function latestGeneration(objects: ObjectStore, cluster: string): P
 export async function recordedGeneration(objects: ObjectStore, cluster: string): Promise<number> {
   const records = await objects.list(generationPrefix(cluster));
   return Math.max(0, ...records.map(({ key }) => generationOfKey(key) ?? 0));
+}
+
+/** Like `recordedGeneration`, but a record that is left only as a copy counts, too. That costs two more requests. */
+export async function keptGeneration(objects: ObjectStore, cluster: string): Promise<number> {
+  return Math.max(await recordedGeneration(objects, cluster), sparedGeneration(await readSpare(objects, cluster)));
+}
+
+/** 0 if the spare has no generation's record. */
+export function sparedGeneration({ copies }: Spare): number {
+  return Math.max(0, ...copies.map(({ key }) => generationOfKey(key) ?? 0));
 }
 
 /** The checkpoint that a generation began with. Undefined if there was none, or if the record cannot be read. */
@@ -87,21 +97,30 @@ export async function openedBy(objects: ObjectStore, cluster: string, generation
 async function readGeneration(objects: ObjectStore, cluster: string, generation: number): Promise<GenerationRecord> {
   const key = generationKey(cluster, generation);
   const expected = `the record of generation ${generation} of ${cluster}`;
-  const bytes = await objects.get(key);
-  if (bytes === undefined) throw unreadable(missing(key, expected));
-  const parsed = generationSchema.safeParse(jsonIn(bytes));
-  if (!parsed.success) throw unreadable(damaged(key, expected, `${bytes.length} bytes that are none`));
+  const text = await textOfRecord(objects, cluster, key);
+  if (text === undefined) throw unreadable(missing(key, expected));
+  const parsed = generationSchema.safeParse(checksumOf(text) === "wrong" ? undefined : jsonOf(text));
+  if (!parsed.success) throw unreadable(damaged(key, expected, `${Buffer.byteLength(text)} bytes that are none`));
   const { data: record } = parsed;
   if (record.cluster === cluster && record.generation === generation) return record;
   throw unreadable(damaged(key, expected, `that of generation ${record.generation} of ${record.cluster}`));
 }
 
+/** Uses the copy of a record that is missing or damaged. Throws `checkpoint-forged` if there is none in a sealed store. */
+async function textOfRecord(objects: ObjectStore, cluster: string, key: string): Promise<string | undefined> {
+  const found = await objects.get(key).catch((thrown: unknown) => {
+    if (isDamage(thrown)) return thrown;
+    throw thrown;
+  });
+  const stored = found instanceof Uint8Array ? Buffer.from(found).toString("utf8") : undefined;
+  if (stored !== undefined && checksumOf(stored) === "right") return stored;
+  const text = textsOf(key, stored, (await readSpare(objects, cluster)).copies).at(-1) ?? stored;
+  if (text === undefined && found instanceof AppError) throw found;
+  return text;
+}
+
 export function jsonIn(bytes: Uint8Array): unknown {
-  try {
-    return JSON.parse(Buffer.from(bytes).toString("utf8"));
-  } catch {
-    return undefined;
-  }
+  return jsonOf(Buffer.from(bytes).toString("utf8"));
 }
 
 /** Another checkpoint does not help here, but the next generation has its own record. */

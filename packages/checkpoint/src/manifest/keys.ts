@@ -5,13 +5,16 @@
  *                                                  The id is g<generation>-<time>-<level>-<hash>, so that later ones sort last.
  *     v1/<cluster>/img/<first 2 of name>/<name>    a chunk of an image or a delta, named by its content (ObjectStore.contentName)
  *                                                  <name>.<copy>: one of several objects of that content, see `upload.ts`
- *     v1/<cluster>/damaged/<first 2 of name>/<name>.json   marks that chunk's object as damaged, for agents of 0.2.0
+ *     v1/<cluster>/damaged/<first 2 of name>/<name>.json   marks that chunk's object as damaged
  *     v1/<cluster>/claims/<generation>-<work>-<period>/<attempt>.json   which member does the work of a period
  *     v1/<cluster>/claims/probes/<random>.json     shows a command which store an agent uses; pruned like a claim
  *     v1/<cluster>/epochs/<10 digits>.json         the record that opened a generation
  *     v1/<cluster>/finished/<10 digits>.json       says that the command which opened that generation ran to its end
  *     v1/<cluster>/owners/<6 digits>.json          certificate authorities of the fleet that may write here, and the ends of replaced ones
  *     v1/<cluster>/revoked/<node>.json             tells a host that it was revoked
+ *     v1/<cluster>/spare/<10 digits, falling>.json   copies of the records of the newest generation, the owners and the notices
+ *     v1/<cluster>/claims/waiting/<generation>/<minute>.json   says why agents without data wait; pruned like a claim
+ *     v1/<cluster>/damaged/m/<id>.json             marks a checkpoint whose intact objects do not give its rows
  *     v1/<cluster>/v/<id of a base>/<time>-<node>.json   a proof: the record of a test restore
  *     v1/<cluster>/pins/<id>/<n>.json              marks a checkpoint that is being restored
  *     v1/<cluster>/trash/<time>-<by>.json          a trash list: what is deleted a day later
@@ -31,8 +34,8 @@ export type Level = (typeof LEVELS)[number];
  */
 export const OPENING = 0;
 
-/** Work that members take turns at: checkpoints, test restores and pruning. */
-export type Work = Level | "drill" | "prune";
+/** Work that members take turns at: checkpoints, test restores, pruning, and the check and repair of the backup. */
+export type Work = Level | "drill" | "prune" | "check" | "repair";
 
 /** The facts that an id contains. */
 export interface IdParts {
@@ -192,6 +195,28 @@ export function ownerKey(cluster: string, n: number): string {
 /** Undefined for a key outside `v1/`. */
 export function clusterOfKey(key: string): string | undefined {
   return /^v1\/([^/]+)\//.exec(key)?.[1];
+}
+
+export const SPARE_NUMBER_MAX = 9_999_999_999;
+
+export function sparePrefix(cluster: string): string {
+  return `${clusterPrefix(cluster)}spare/`;
+}
+
+export function spareKey(cluster: string, n: number): string {
+  return `${sparePrefix(cluster)}${String(n).padStart(10, "0")}.json`;
+}
+
+export function waitingPrefix(cluster: string, generation: number): string {
+  return `${claimPrefix(cluster)}waiting/${generation}/`;
+}
+
+export function waitingKey(cluster: string, generation: number, period: number): string {
+  return `${waitingPrefix(cluster, generation)}${String(Math.max(0, period)).padStart(10, "0")}.json`;
+}
+
+export function unrestorableKey(cluster: string, id: string): string {
+  return `${damagedPrefix(cluster)}m/${id}.json`;
 }
 
 function clusterPrefix(cluster: string): string {

@@ -6,10 +6,9 @@ import { AppError, originNode } from "@patina/base";
 import type { ObjectStore } from "../object-store.js";
 import { endedIn, type OwnerRecord, ownerRecordSchema, replacedBy } from "./authority-history.js";
 import { ifReadable } from "./branches.js";
-import { canonicalBytes } from "./canonical-json.js";
 import { listCheckpoints } from "./catalog.js";
-import { jsonIn } from "./generation.js";
 import { ownerKey, ownerPrefix } from "./keys.js";
+import { type Copy, jsonOf, readSpare, type Spare, textAt, textsOf, withChecksum } from "./spare.js";
 
 /** What an agent or an operator can show of its fleet. */
 export interface Claimant {
@@ -38,15 +37,17 @@ interface Owners {
 
 /** Only reads. */
 export async function standingOf(objects: ObjectStore, cluster: string, claimant: Claimant): Promise<Standing> {
-  return judge(objects, cluster, claimant, await readOwners(objects, cluster));
+  return judge(objects, cluster, claimant, await ownersFor(objects, cluster, claimant));
 }
 
-/** All authorities that the cluster has had, and when rotations ended them. Only reads. */
+/** All authorities that the cluster has had, and when rotations ended them. Only reads. `spare` saves reading that again. */
 export async function authoritiesOf(
   objects: ObjectStore,
   cluster: string,
+  spare?: Spare,
 ): Promise<{ known: ReadonlySet<string>; ended: ReadonlyMap<string, number> }> {
-  const { authorities, records } = await readOwners(objects, cluster);
+  const { copies } = spare ?? (await readSpare(objects, cluster));
+  const { authorities, records } = ownersIn(cluster, await readOwners(objects, cluster), copies);
   return { known: authorities, ended: endedIn(records) };
 }
 
@@ -59,7 +60,7 @@ export async function claimStore(
 ): Promise<Standing> {
   const { authorities } = claimant;
   for (let tries = 0; tries < CLAIM_TRIES_MAX; tries++) {
-    const owners = await readOwners(objects, cluster);
+    const owners = await ownersFor(objects, cluster, claimant, isForced);
     const standing = isForced ? "own" : await judge(objects, cluster, claimant, owners);
     const replaced = claimant.issuer === undefined ? [] : replacedBy(authorities, owners.records);
     const adopted = isForced && authorities.some((it) => endedIn(owners.records).has(it));
@@ -67,7 +68,7 @@ export async function claimStore(
     if (standing !== "own" || !isNews) return standing;
     const nowMs = Math.floor(await objects.now());
     const ended = Object.fromEntries(replaced.map((it) => [it, nowMs]));
-    const record = canonicalBytes({ fmt: 1, authorities: [...authorities], ended, adopted });
+    const record = withChecksum({ fmt: 1, authorities: [...authorities], ended, adopted });
     if ((await objects.putIfAbsent(ownerKey(cluster, owners.next), record)) === "created") return standing;
   }
   throw new AppError("checkpoint-conflict", `others keep claiming ${cluster} in ${objects.url}`, {
@@ -87,18 +88,36 @@ async function judge(objects: ObjectStore, cluster: string, claimant: Claimant, 
   return newest.length === 0 || nodes.length === 0 ? "own" : "unproven";
 }
 
-/** A damaged record counts as none: the members then prove themselves by their checkpoints. */
-async function readOwners(objects: ObjectStore, cluster: string): Promise<Owners> {
-  const records: OwnerRecord[] = [];
-  let last = 0;
-  for (const { key } of await objects.list(ownerPrefix(cluster))) {
-    last = Math.max(last, Number(/(\d+)\.json$/.exec(key)?.[1] ?? 0));
-    const bytes = await objects.get(key).catch((thrown: unknown) => {
-      if (thrown instanceof AppError && thrown.code === "checkpoint-forged") return undefined;
-      throw thrown;
-    });
-    records.push(ownerRecordSchema.safeParse(bytes && jsonIn(bytes)).data ?? { authorities: [] });
-  }
+/** Every member asks regularly, so the spare is read only if the records themselves leave anything to add or to doubt. */
+async function ownersFor(
+  objects: ObjectStore,
+  cluster: string,
+  { authorities }: Claimant,
+  isForced = false,
+): Promise<Owners> {
+  const stored = await readOwners(objects, cluster);
+  const owners = ownersIn(cluster, stored, []);
+  const isKnown = authorities.length > 0 && authorities.every((it) => owners.authorities.has(it));
+  const isWhole = owners.records.length === owners.next - 1;
+  if (isKnown && isWhole && !isForced && replacedBy(authorities, owners.records).length === 0) return owners;
+  return ownersIn(cluster, stored, (await readSpare(objects, cluster)).copies);
+}
+
+/** The text of each record, by its key. */
+async function readOwners(objects: ObjectStore, cluster: string): Promise<Map<string, string | undefined>> {
+  const stored = new Map<string, string | undefined>();
+  for (const { key } of await objects.list(ownerPrefix(cluster))) stored.set(key, await textAt(objects, key));
+  return stored;
+}
+
+/** A damaged record without a copy counts as none: the members then prove themselves by their checkpoints. */
+function ownersIn(cluster: string, stored: ReadonlyMap<string, string | undefined>, copies: readonly Copy[]): Owners {
+  const copied = copies.flatMap(({ key }) => (key.startsWith(ownerPrefix(cluster)) ? key : []));
+  const keys = [...new Set([...stored.keys(), ...copied])].sort();
+  const records = keys
+    .flatMap((key) => textsOf(key, stored.get(key), copies))
+    .flatMap((text) => ownerRecordSchema.safeParse(jsonOf(text)).data ?? []);
+  const last = Math.max(0, ...keys.map((key) => Number(/(\d+)\.json$/.exec(key)?.[1] ?? 0)));
   return { records, authorities: new Set(records.flatMap((it) => it.authorities)), next: last + 1 };
 }
 

@@ -2,12 +2,14 @@
  * The record of a test restore (a drill): a member restored a checkpoint completely, and the result matched the manifest. The
  * record marks the base as verified, and its duration predicts that of a real restore.
  */
-import { messageOf } from "@patina/base";
 import { z } from "zod";
 import { canonicalBytes } from "../manifest/canonical-json.js";
-import { damaged, damageError, missing } from "../manifest/damage.js";
 import { checkpointOfKey, proofKey, proofPrefix } from "../manifest/keys.js";
+import { jsonOf, textAt } from "../manifest/spare.js";
 import type { ObjectStore } from "../object-store.js";
+
+/** The newest proofs among which an intact one is looked for. */
+const TRIED_MAX = 3;
 
 const count = z.number().int().nonnegative();
 
@@ -39,23 +41,41 @@ export async function recordProof(objects: ObjectStore, proof: Proof): Promise<v
   await objects.putIfAbsent(proofKey(cluster, base, { atMs, node: by }), canonicalBytes(proof));
 }
 
-/** The newest proof of each verified base. Throws `checkpoint-forged` in a sealed store, and `checkpoint-damaged`. */
-export async function readProofs(objects: ObjectStore, cluster: string): Promise<Map<string, Proof>> {
-  const newest = new Map<string, string>();
-  for (const { key } of await objects.list(proofPrefix(cluster))) {
-    const base = checkpointOfKey(key);
-    if (base !== undefined) newest.set(base, key);
-  }
+/** The newest intact proof of each verified base. `only` names the one base that is wanted. */
+export async function readProofs(objects: ObjectStore, cluster: string, only?: string): Promise<Map<string, Proof>> {
   const proofs = new Map<string, Proof>();
-  for (const [base, key] of newest) proofs.set(base, parse(key, base, await objects.get(key)));
+  for (const [base, keys] of await listProofs(objects, cluster, only)) {
+    const schema = proofSchema.extend({ base: z.literal(base) });
+    for (const key of keys.slice(-TRIED_MAX).reverse()) {
+      const proof = schema.safeParse(jsonOf((await textAt(objects, key)) ?? "")).data;
+      if (proof === undefined) continue;
+      proofs.set(base, proof);
+      break;
+    }
+  }
   return proofs;
 }
 
-function parse(key: string, base: string, bytes: Uint8Array | undefined): Proof {
-  if (bytes === undefined) throw damageError(missing(key, "the record of a drill"));
-  try {
-    return proofSchema.extend({ base: z.literal(base) }).parse(JSON.parse(Buffer.from(bytes).toString("utf8")));
-  } catch (error) {
-    throw damageError(damaged(key, "the record of a drill", messageOf(error)));
+/** The keys of the proofs by their base, oldest first, whether they are intact or not. */
+export async function listProofs(objects: ObjectStore, cluster: string, only?: string): Promise<Map<string, string[]>> {
+  const listed = await objects.list(proofPrefix(cluster) + (only === undefined ? "" : `${only}/`));
+  return byBase(listed);
+}
+
+/** The bases after `id` that have an intact proof, oldest first. `id` may be the beginning of one. */
+export async function provenAfter(objects: ObjectStore, cluster: string, id: string): Promise<string[]> {
+  const later = [...byBase(await objects.list(proofPrefix(cluster), { after: proofPrefix(cluster) + id })).keys()];
+  const proven: string[] = [];
+  for (const base of later.filter((it) => it > id).slice(-TRIED_MAX))
+    if ((await readProofs(objects, cluster, base)).size > 0) proven.push(base);
+  return proven;
+}
+
+function byBase(listed: readonly { readonly key: string }[]): Map<string, string[]> {
+  const keys = new Map<string, string[]>();
+  for (const { key } of listed) {
+    const base = checkpointOfKey(key);
+    if (base !== undefined) keys.set(base, [...(keys.get(base) ?? []), key]);
   }
+  return keys;
 }

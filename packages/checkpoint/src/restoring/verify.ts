@@ -5,18 +5,26 @@
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import { readChain } from "../manifest/catalog.js";
 import { headChunk, readChunk } from "../taking/chunk-object.js";
-import { type Finding, findingOf } from "../manifest/damage.js";
-import { manifestKey } from "../manifest/keys.js";
+import { damaged, type Finding, findingOf } from "../manifest/damage.js";
+import { damagedKey, damagedPrefix, manifestKey, unrestorableKey } from "../manifest/keys.js";
 import { DEFAULT_LIMITS } from "../limits.js";
-import type { Manifest } from "../manifest/manifest.js";
+import { chunkKeyOf, type Manifest } from "../manifest/manifest.js";
 import type { ObjectStore } from "../object-store.js";
 import { ignoreProgress, type OnProgress } from "../progress.js";
 
 export interface VerifyOptions {
-  /** False compares sizes only, which finds missing and truncated objects; true reads and hashes everything. */
+  /**
+   * True reads and hashes everything. False compares sizes, which finds missing and truncated objects, and reads only those that a test
+   * restore has marked.
+   */
   readonly data: boolean;
+  /** Objects up to this size are read in any case. */
+  readonly readsUpToBytes?: number;
   readonly concurrency?: number;
 }
+
+/** Marks that are looked at. With more of them, the next test restore finds the damage again. */
+const MARKS_MAX = 1000;
 
 export interface VerifyReport {
   /** The manifests to restore in order, ending with the requested one. Absent if one of them is damaged. */
@@ -34,7 +42,7 @@ export async function verifyCheckpoint(
   objects: ObjectStore,
   cluster: string,
   which: string,
-  { data, concurrency = DEFAULT_LIMITS.concurrency }: VerifyOptions,
+  { data, readsUpToBytes = 0, concurrency = DEFAULT_LIMITS.concurrency }: VerifyOptions,
   onProgress: OnProgress = ignoreProgress,
 ): Promise<VerifyReport> {
   const chain = await chainOrFinding(objects, cluster, which);
@@ -44,17 +52,28 @@ export async function verifyCheckpoint(
   );
   const total = [...chunks.values()].reduce((sum, { bytes }) => sum + bytes, 0);
   const [findings, spared]: [Finding[], Finding[]] = [[], []];
+  const listed = data ? [] : await objects.list(damagedPrefix(cluster), { most: MARKS_MAX });
+  const marks = new Set<string | undefined>(listed.map(({ key }) => key));
+  for (const { id } of chain.filter((it) => marks.has(unrestorableKey(cluster, it.id))))
+    findings.push(damaged(manifestKey(cluster, id), "a checkpoint that can be restored", "a failed test restore"));
   let done = 0;
   await forEachConcurrent(chunks.values(), concurrency, async (chunk) => {
-    const { plain, finding } = data
-      ? await readChunk(objects, cluster, chunk)
-      : { plain: undefined, finding: await headChunk(objects, cluster, chunk) };
+    const isSuspect = marks.has(damagedKey(cluster, chunkKeyOf(objects, cluster, chunk)));
+    const { plain, finding } =
+      data || isSuspect || chunk.stored <= readsUpToBytes
+        ? await readChunk(objects, cluster, chunk)
+        : { plain: undefined, finding: await headChunk(objects, cluster, chunk) };
     if (finding !== undefined) (plain === undefined ? findings : spared).push(finding);
     done += chunk.bytes;
     onProgress({ phase: "verify", done, total });
   });
   for (const found of [findings, spared]) found.sort((a, b) => (a.object < b.object ? -1 : 1));
   return { chain, objects: chunks.size + chain.length, findings, spared };
+}
+
+/** For a checkpoint whose objects are intact, and do not give the rows of its digest. Checks without data then report it, too. */
+export async function markUnrestorable(objects: ObjectStore, cluster: string, id: string): Promise<void> {
+  await objects.putIfAbsent(unrestorableKey(cluster, id), Buffer.from('{"fmt":1}'));
 }
 
 async function chainOrFinding(objects: ObjectStore, cluster: string, which: string): Promise<Manifest[] | Finding> {

@@ -1,0 +1,50 @@
+/** Keeps a cluster's records readable without overwriting or deleting anything: renews their spare, and puts missing ones back from it. */
+import type { ObjectStore } from "../object-store.js";
+import { recordedGeneration, sparedGeneration } from "./generation.js";
+import { generationKey, noticeKey, noticePrefix, ownerPrefix } from "./keys.js";
+import { NOTICE } from "./revocation-notices.js";
+import { type Copy, readSpare, textAt, textsOf, writeSpare } from "./spare.js";
+
+export interface KeptRecords {
+  /** The keys of records that were missing, and are back. */
+  readonly putBack: readonly string[];
+  /** The keys of damaged records. Readers use their copies, or do without. */
+  readonly damaged: readonly string[];
+}
+
+/** Far below the shortest expiry rule that is supported, which is a week. */
+const RENEW_AFTER_MS = 86_400_000;
+/** A spare keeps the newest notices. Hosts that were revoked before those have no valid certificate any more. */
+const NOTICES_MAX = 10_000;
+
+/** `revoked`: nodes that need a notice, beside those that had one. The number of requests depends only on the number of owner records. */
+export async function keepRecords(
+  objects: ObjectStore,
+  cluster: string,
+  revoked: readonly string[] = [],
+): Promise<KeptRecords> {
+  const spare = await readSpare(objects, cluster);
+  const keysAt = async (prefix: string): Promise<string[]> => (await objects.list(prefix)).map(({ key }) => key);
+  const sparedAt = (prefix: string): string[] => spare.copies.flatMap(({ key }) => (key.startsWith(prefix) ? key : []));
+  const generation = Math.max(await recordedGeneration(objects, cluster), sparedGeneration(spare));
+  const owners = [...new Set([...sparedAt(ownerPrefix(cluster)), ...(await keysAt(ownerPrefix(cluster)))])].sort();
+  const copies: Copy[] = [];
+  const present = new Set(await keysAt(noticePrefix(cluster)));
+  const damaged: string[] = [];
+  for (const key of [...(generation === 0 ? [] : [generationKey(cluster, generation)]), ...owners]) {
+    const stored = await textAt(objects, key);
+    const texts = textsOf(key, stored, spare.copies);
+    copies.push(...texts.map((text) => ({ key, text })));
+    if (stored !== undefined) present.add(key);
+    if (stored !== undefined && !texts.includes(stored)) damaged.push(key);
+  }
+  const notices = new Set([...sparedAt(noticePrefix(cluster)), ...revoked.map((node) => noticeKey(cluster, node))]);
+  copies.push(...[...notices].slice(-NOTICES_MAX).map((key) => ({ key, text: NOTICE })));
+
+  const isOld = (await objects.now()) - (spare.writtenAtMs ?? -Infinity) >= RENEW_AFTER_MS;
+  const isChanged = JSON.stringify(copies) !== JSON.stringify(spare.copies);
+  if (copies.length > 0 && (isOld || isChanged)) await writeSpare(objects, cluster, { ...spare, copies });
+  const missing = new Map(copies.flatMap(({ key, text }) => (present.has(key) ? [] : [[key, text] as const])));
+  for (const [key, text] of missing) await objects.putIfAbsent(key, Buffer.from(text));
+  return { putBack: [...missing.keys()], damaged };
+}

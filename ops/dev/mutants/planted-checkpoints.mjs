@@ -98,6 +98,20 @@ export const PLANTED_CHECKPOINTS = [
     test: `${CHECKPOINT}/manifest/chain-search.test.ts`,
   },
   {
+    name: "an agent starts from the intact part of a damaged checkpoint",
+    file: "packages/recovery/src/restoring/prepare-data-dir.ts",
+    from: "refuseLoss(cluster, await search.lossesOf(branches));",
+    to: "",
+    test: "packages/recovery/src/restoring/no-loss.test.ts",
+  },
+  {
+    name: "the copies of the records are never renewed",
+    file: `${CHECKPOINT}/manifest/keep-records.ts`,
+    from: "(isOld || isChanged)",
+    to: "((isOld && spare.copies.length === 0) || isChanged)",
+    test: `${CHECKPOINT}/manifest/keep-records.test.ts`,
+  },
+  {
     name: "a sweep deletes marked chunks that are needed again",
     file: `${CHECKPOINT}/gc/sweep.ts`,
     from: ".filter(({ key }) => !needed.has(key));",

@@ -29,6 +29,10 @@ export interface CheckpointParts {
 /** These refuse a request, and say nothing about the checkpoints. */
 const REFUSALS = new Set<ErrorCode>(["bad-request", "checkpoint-unknown", "not-ready", "too-many"]);
 
+export function isRefusal(thrown: unknown): boolean {
+  return REFUSALS.has(asAppError(thrown).code);
+}
+
 export class Checkpoints implements CheckpointsPort {
   readonly #parts: CheckpointParts | undefined;
 
@@ -80,7 +84,7 @@ export class Checkpoints implements CheckpointsPort {
     try {
       return await outcome;
     } catch (thrown) {
-      if (!REFUSALS.has(asAppError(thrown).code)) this.#configured().onFailed(work, thrown);
+      if (!isRefusal(thrown)) this.#configured().onFailed(work, thrown);
       throw thrown;
     }
   }

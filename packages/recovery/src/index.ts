@@ -3,7 +3,7 @@
  *
  *   service.ts     the checkpoint work of one agent
  *   taking/        bases and deltas
- *   schedule/      when they are taken, tested and pruned
+ *   schedule/      when they are taken, tested, checked, replaced and pruned
  *   drill/         test restores
  *   restoring/     how an agent starts from a checkpoint
  *   procedures/    an operator's restore and rollback of a whole cluster
@@ -23,6 +23,7 @@ export { askAgents, refuseForeignStore } from "./procedures/agents.js";
 export { checkpointStoreOf, openSource, openStore, testRestorePrefix } from "./procedures/checkpoint-store.js";
 export type { RestoreCluster, RestoredCluster } from "./procedures/request.js";
 export { readmitRegion, restoreCluster } from "./procedures/restore-cluster.js";
+export { storeStandingOf } from "./procedures/store-standing.js";
 export { GenerationWatch } from "./restoring/generation-watch.js";
 export { beginFrom, prepareDataDir } from "./restoring/prepare-data-dir.js";
 export { restoreAside, verifyByRestore, withRestoredState } from "./restoring/restore-aside.js";

@@ -9,7 +9,7 @@ import type { Logger } from "@patina/telemetry";
 import { claimantOf } from "./claimant.js";
 import type { RunningAgent } from "./running-agent.js";
 import type { CheckpointConfig, RecoveryConfig } from "./config.js";
-import { prepareDataDir } from "./restoring/prepare-data-dir.js";
+import { prepareOrWait } from "./restoring/wait-for-restorable.js";
 import { CheckpointService, type StoreAtStart } from "./service.js";
 import type { StoreLocation } from "./store/store-setting.js";
 
@@ -40,9 +40,9 @@ export async function restoreIfNecessary(
   log: Logger,
   databasePath?: string,
 ): Promise<StoreAtStart & { generation: number }> {
-  let isDamaged = false;
+  let damageAtStart: string | undefined;
   let whyUnread: string | undefined;
-  const generation = await prepareDataDir({
+  const generation = await prepareOrWait({
     objects: config.checkpoint && (await openCheckpoints(config.checkpoint, DEFAULT_S3_LIMITS)),
     cluster: config.cluster.name,
     claimant: claimantOf(credentials),
@@ -54,12 +54,12 @@ export async function restoreIfNecessary(
     lookWithinMs: LOOK_WITHIN_MS,
     onUnread: (reason) => (whyUnread = reason),
     say: (message, details) => log.warn(details, message),
-    onDamaged: (checkpoint, reason) => {
-      isDamaged = true;
-      log.error({ checkpoint, reason }, "a checkpoint is damaged and cannot be used");
+    onDamaged: (reason) => {
+      damageAtStart = reason;
+      log.error({ reason }, "a checkpoint is damaged and cannot be used");
     },
   });
-  return { generation, isDamaged, whyUnread };
+  return { generation, damageAtStart, whyUnread };
 }
 
 export function startCheckpoints(
@@ -80,12 +80,14 @@ export function startCheckpoints(
 ): CheckpointService | undefined {
   const { config, objects, dataDir, watch, ...rest } = parts;
   if (objects === undefined || config.checkpoint === undefined) return undefined;
-  const { schedule, retention, store, key_file: keyFile } = config.checkpoint;
+  const { checkpoint } = config;
+  const { schedule, retention, store, key_file: keyFile } = checkpoint;
   const { path: nodeDir, databasePath, identity } = dataDir;
   const { nodeId } = identity;
   const service = new CheckpointService({
     ...rest,
     objects,
+    openAfresh: async () => openCheckpoints(checkpoint),
     claimant: () => claimantOf(watch?.credentials),
     location: parts.location ?? { store, keyFile },
     retention: retention === "none" ? undefined : retention,

@@ -1,4 +1,4 @@
-/** Puts together an agent's checkpoint work: taking, test restores, pruning, the answers of its API, and the watch for a restore. */
+/** Puts together an agent's checkpoint work: taking, test restores, repairs, pruning, the answers of its API, and the watch for a restore. */
 import type { AppError } from "@patina/base";
 import {
   type Claimant,
@@ -23,10 +23,11 @@ import { DueCheckpoints } from "./taking/due-checkpoints.js";
 import type { BaseRequest } from "./taking/base.js";
 import { Checkpoints } from "./checkpoints.js";
 import { CheckpointMaintenance } from "./schedule/maintenance.js";
+import { Upkeep, type UpkeepOptions } from "./schedule/upkeep.js";
 import { DrillRunner } from "./drill/drill-runner.js";
 import { GenerationWatch } from "./restoring/generation-watch.js";
 import { SeparateStore } from "./separate-store.js";
-import { ShutOutWatch } from "./shut-out-watch.js";
+import { revokedNodesIn, ShutOutWatch } from "./shut-out-watch.js";
 import { CheckpointStatus } from "./status.js";
 import { StoreClock } from "./store-clock.js";
 import { StoreOwnership } from "./store-ownership.js";
@@ -34,14 +35,16 @@ import { Taking } from "./taking/taking.js";
 
 /** What this agent found when it started. */
 export interface StoreAtStart {
-  /** A checkpoint could not be used. */
-  readonly isDamaged: boolean;
+  /** The damage that made it copy from a member; undefined without any. */
+  readonly damageAtStart: string | undefined;
   /** Why the store could not be read; undefined if it was. */
   readonly whyUnread: string | undefined;
 }
 
 export interface CheckpointServiceOptions extends StoreAtStart {
   readonly objects: ObjectStore;
+  /** Opens the same store again, as a new host would. */
+  readonly openAfresh: () => Promise<ObjectStore>;
   readonly claimant: () => Claimant;
   /** Bases and test restores run in processes of their own, which open the object store again with this. */
   readonly location: { readonly store: string; readonly keyFile: string | undefined };
@@ -63,6 +66,7 @@ const FAILED = {
   take: "cannot take a new full checkpoint in place of a damaged one",
   drill: "cannot verify the newest checkpoint by a test restore",
   prune: "cannot prune checkpoints",
+  check: "cannot check that the newest checkpoint can be restored",
 } as const;
 
 export class CheckpointService {
@@ -73,6 +77,7 @@ export class CheckpointService {
   readonly ownership: StoreOwnership;
   readonly shutOut: ShutOutWatch;
   readonly clock: StoreClock;
+  readonly upkeep: Upkeep;
   readonly #drills: DrillRunner;
   readonly #deltas: DeltaThread;
   readonly #bases = new OneShotProcess<BaseRequest>(
@@ -106,7 +111,7 @@ export class CheckpointService {
       onUnread: (err) => log.warn({ err }, "cannot read the newest checkpoint: its age is unknown"),
     });
     this.#drills = new DrillRunner({ cluster, nodeDir, nodeId, livePath }, location);
-    const drill = async (id: string): Promise<Proof> => this.#drill(id, options);
+    const drill = async (id: string): Promise<Proof> => this.upkeep.drill(id);
     const notes = (): readonly CheckpointNote[] => store.checkpoints.list();
     this.separateStore = new SeparateStore({
       objects,
@@ -125,22 +130,14 @@ export class CheckpointService {
       log.error({ err, work }, "a requested checkpoint or test restore failed");
     };
     this.checkpoints = new Checkpoints({ objects, cluster, takeBase, deltas, drill, notes, onFailed: onRequestFailed });
+    const work = { objects, cluster: store.cluster, self: nodeId, others, notes, onFailed: this.#reporter(log) };
+    this.upkeep = this.#openUpkeep({ ...work, takeBase }, options);
     const maintenance = new CheckpointMaintenance({
-      objects,
-      cluster: store.cluster,
-      self: nodeId,
-      others,
-      notes,
+      ...work,
       retention: options.retention,
-      isDamaged: options.isDamaged,
       drill,
-      takeBase,
       takerOf: rememberLast(async (id) => (await readManifest(objects, cluster, id)).by.node),
       onPruned: ({ marked, swept }) => log.info({ marked, swept }, "checkpoints pruned"),
-      onFailed: (work, err) => {
-        this.status.onFailed(work);
-        log.error({ err }, FAILED[work]);
-      },
     });
     this.generations = new GenerationWatch({
       ...options,
@@ -154,6 +151,30 @@ export class CheckpointService {
     this.#due = new DueCheckpoints({ objects, store, taking, self: nodeId, others, clock, onTaken });
     const maintain = async (): Promise<void> => maintenance.doWhatIsDue(clock);
     this.#scheduler = schedule === undefined ? undefined : this.#start(schedule, options, maintain);
+  }
+
+  #reporter(log: Logger): (work: keyof typeof FAILED, err: unknown) => void {
+    return (work, err) => {
+      this.status.onFailed(work);
+      log.error({ err }, FAILED[work]);
+    };
+  }
+
+  #openUpkeep(
+    work: Pick<UpkeepOptions, "objects" | "cluster" | "self" | "others" | "notes" | "onFailed" | "takeBase">,
+    options: CheckpointServiceOptions,
+  ): Upkeep {
+    const { openAfresh, damageAtStart, store, log } = options;
+    return new Upkeep({
+      ...work,
+      openAfresh,
+      damageAtStart,
+      revoked: () => revokedNodesIn(store),
+      isEntitled: () => this.shutOut.fault === undefined && this.ownership.fault === undefined,
+      drill: async (id) => this.#drill(id, options),
+      onRecords: (kept) =>
+        log.warn(kept, "records in the checkpoint store were missing or are damaged; copies replace them"),
+    });
   }
 
   #openTaking(options: CheckpointServiceOptions, clock: StoreClock): Taking {
@@ -171,7 +192,7 @@ export class CheckpointService {
       onVanished: (checkpoint) =>
         log.error(
           { checkpoint },
-          "a checkpoint is missing from the object store, so a new full one is taken. Look for others that are lost: ops/runbooks/lost-bucket.md",
+          "a checkpoint is missing from the object store or damaged, so a new full one is taken. Look for others that are lost: ops/runbooks/lost-bucket.md",
         ),
     });
   }
@@ -200,7 +221,7 @@ export class CheckpointService {
         this.separateStore.look().catch((err: unknown) => log.debug({ err }, "cannot look for the newest checkpoint"));
       },
       takeDelta: async () => this.#due.takeDelta(),
-      longWork: [async () => this.#due.takeBase(), maintain],
+      longWork: [async () => this.#due.takeBase(), maintain, async () => this.upkeep.doWhatIsDue(this.clock)],
       onFailed: (err) => {
         this.status.onFailed("take");
         log.error({ err }, "cannot take a checkpoint");

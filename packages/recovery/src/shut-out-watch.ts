@@ -1,6 +1,6 @@
 /** Learns from the store that this host was revoked or rotated out, and leaves a notice there for other revoked hosts. */
 import { AppError } from "@patina/base";
-import { authoritiesOf, type Claimant, hasNotice, type ObjectStore, postNotices } from "@patina/checkpoint";
+import { authoritiesOf, type Claimant, hasNotice, type ObjectStore, postNotices, readSpare } from "@patina/checkpoint";
 import { type SqliteStore, TOKENS } from "@patina/store";
 import { everySecondsAlone, type Stop } from "@patina/system";
 import { REVOKED_HOSTS, revokedHostsIn, revokedSince } from "./restoring/admission.js";
@@ -18,6 +18,10 @@ export interface ShutOutWatchOptions {
 const LOOK_EVERY_SECONDS = 5;
 /** A host that is shut out loses its peers, so a lone agent asks the store more often. */
 const ASK_EVERY_LOOKS = { alone: 6, amongMembers: 720 } as const;
+
+export function revokedNodesIn(store: Pick<SqliteStore, "cluster" | "read">): string[] {
+  return [...revokedSince(revokedHostsIn(store.read(REVOKED_HOSTS), store.cluster.name)).keys()];
+}
 
 export class ShutOutWatch {
   readonly #options: ShutOutWatchOptions;
@@ -54,9 +58,10 @@ export class ShutOutWatch {
   async #ask(): Promise<string | undefined> {
     const { objects, store, nodeId, claimant } = this.#options;
     const { issuer = "" } = claimant();
-    if (await hasNotice(objects, store.cluster.name, nodeId))
+    const spare = await readSpare(objects, store.cluster.name);
+    if (await hasNotice(objects, store.cluster.name, nodeId, spare))
       return "this host is shut out: it was revoked, so members and restores refuse its writes. Stop its agent";
-    const endedMs = (await authoritiesOf(objects, store.cluster.name)).ended.get(issuer);
+    const endedMs = (await authoritiesOf(objects, store.cluster.name, spare)).ended.get(issuer);
     if (endedMs === undefined) return undefined;
     return `this host is shut out: its authority was replaced at ${new Date(endedMs).toISOString()}, so members and restores refuse its writes. Give it new files with \`patina fleet renew\`, or enrol it as a new host`;
   }
@@ -66,7 +71,7 @@ export class ShutOutWatch {
     const digest = store.tableDigests()[TOKENS.table];
     if (digest === this.#posted.digest) return;
     const { name } = store.cluster;
-    const nodes = [...revokedSince(revokedHostsIn(store.read(REVOKED_HOSTS), name)).keys()];
+    const nodes = revokedNodesIn(store);
     // This host may have been revoked itself since it last asked.
     if (nodes.length > this.#posted.count && !(await hasNotice(objects, name, nodeId)))
       await postNotices(objects, name, nodes);

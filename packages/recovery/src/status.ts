@@ -27,7 +27,7 @@ export class CheckpointStatus {
   /** The digest of the newest checkpoint, and since when the data differs from it. */
   #covered = { manifest: "", digest: "", changedAtMs: undefined as number | undefined };
   #lastDrill: Proof | undefined;
-  #failures = { take: 0, drill: 0, prune: 0 };
+  #failures = { take: 0, drill: 0, prune: 0, check: 0 };
   /** The newest checkpoint when this agent last failed to take one. */
   #failedAfter: string | undefined;
 
@@ -38,7 +38,7 @@ export class CheckpointStatus {
     this.#onUnread = onUnread;
   }
 
-  onFailed(work: "take" | "drill" | "prune"): void {
+  onFailed(work: "take" | "drill" | "prune" | "check"): void {
     this.#failures = { ...this.#failures, [work]: this.#failures[work] + 1 };
     if (work === "take") this.#failedAfter = this.#covered.manifest;
   }

@@ -195,7 +195,7 @@ export class AgentMetrics {
     read("patina_checkpoint_drill_seconds", "Duration of this agent's last test restore.", (it) => it.drillSeconds);
     const failures = this.#counter(
       "patina_checkpoint_failures_total",
-      "Failed checkpoint work of this agent, by work: take, drill or prune.",
+      "Failed checkpoint work of this agent, by work: take, drill, check or prune.",
       "work",
     );
     const counted: Record<string, number> = {};

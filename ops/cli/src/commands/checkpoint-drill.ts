@@ -1,5 +1,5 @@
 /** `patina checkpoint drill` and `info`: test restores, the age of checkpoints, and how long a restore takes. */
-import { listCheckpoints, type Manifest, type Proof, readChain, readProofs } from "@patina/checkpoint";
+import { listCheckpoints, type Manifest, type Proof, readProofs, verifyCheckpoint } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import type { Fleet } from "@patina/fleet";
 import { checkpointStoreOf } from "@patina/recovery";
@@ -33,7 +33,10 @@ interface Info {
   /** The size of the newest checkpoint with those it builds on: uncompressed, and as stored. */
   readonly bytes: number;
   readonly storedBytes: number;
-  /** Checkpoints that the members remember but the store does not list. Null if no member answers. */
+  /**
+   * Checkpoints that the members remember but the store does not list, and the newest one if it cannot be restored. Null if no member
+   * answers, and the store shows no loss.
+   */
   readonly lost: readonly string[] | null;
 }
 
@@ -95,9 +98,12 @@ async function infoOf(fleet: Fleet, cluster: string): Promise<Info> {
   const newest = listed.at(-1);
   const proofs = await readProofs(objects, cluster);
   const verified = listed.filter(({ id }) => proofs.has(id)).at(-1);
-  const chain: readonly Manifest[] = newest === undefined ? [] : await readChain(objects, cluster, newest.id);
+  const { chain = [], findings = [] } =
+    newest === undefined ? {} : await verifyCheckpoint(objects, cluster, newest.id, { data: false });
   const tookMs = verified === undefined ? undefined : proofs.get(verified.id)?.tookMs;
   const present = new Set(listed.map(({ id }) => id));
+  const lost = expectedInStore(noted ?? []).filter((id) => !present.has(id));
+  if (newest !== undefined && findings.length > 0) lost.push(newest.id);
   const sum = (bytesOf: (it: Manifest["content"]) => number): number =>
     chain.reduce((total, { content }) => total + bytesOf(content), 0);
   return {
@@ -110,7 +116,7 @@ async function infoOf(fleet: Fleet, cluster: string): Promise<Info> {
     restoreSeconds: tookMs === undefined ? null : tookMs / 1000,
     bytes: sum(({ bytes }) => bytes),
     storedBytes: sum(({ chunks }) => chunks.reduce((total, { stored }) => total + stored, 0)),
-    lost: noted === undefined ? null : expectedInStore(noted).filter((id) => !present.has(id)),
+    lost: noted === undefined && lost.length === 0 ? null : lost,
   };
 }
 

@@ -58,7 +58,9 @@ function countsText(counts: Readonly<Record<string, number>>): string {
 function remarks({ merged, damaged, takenAt }: RestoredCluster): string {
   const names = damaged.map(({ checkpoint }) => checkpoint).join(", ");
   const missing =
-    names === "" ? "" : `newer checkpoints are damaged (${names}): all writes since ${takenAt ?? ""} are missing\n`;
+    names === ""
+      ? ""
+      : `newer checkpoints are damaged (${names}): all writes since ${takenAt ?? ""} are missing, also revocations: check \`patina token list\`\n`;
   return (
     merged
       .map((id) => `merged with ${id}, which has further writes; these are kept, even where counted as changing\n`)

@@ -36,6 +36,8 @@ interface ClusterState {
   readonly apps: number | null;
   /** Since the newest checkpoint, in ms. Null without one. */
   readonly checkpoint_age_ms: number | null;
+  /** Neither an agent nor the store tells whether there is a checkpoint. */
+  readonly checkpoint_unknown?: true;
   /** The cluster does not show its state to this caller. */
   readonly refused?: true;
   readonly problems: readonly string[];
@@ -54,19 +56,21 @@ export function addStatus(program: Command): void {
  */
 async function status(options: CommonOptions): Promise<void> {
   const fleet = await fleetOf(options);
-  const states = await Promise.all(clustersOf(fleet).map(async ([name, agents]) => stateOf(name, agents)));
+  const states = await Promise.all(clustersOf(fleet).map(async ([name, agents]) => stateOf(fleet, name, agents)));
   const silent = await silentRegions(fleet, states);
   const clusters = states.map((it) => ({ ...it, problems: [...it.problems, ...(silent.get(it.cluster) ?? [])] }));
   print(options.output, clusters, () => {
-    const rows = clusters.map(({ cluster, agents, ready, apps, checkpoint_age_ms: age, refused }) => {
-      const count = `${ready} of ${agents}`;
-      return [
-        cluster,
-        ready === agents ? pc.green(count) : pc.red(count),
-        apps ?? "?",
-        age === null ? (refused === true ? "?" : "none") : `${seconds(age)} ago`,
-      ];
-    });
+    const rows = clusters.map(
+      ({ cluster, agents, ready, apps, checkpoint_age_ms: age, refused, checkpoint_unknown: isUnknown }) => {
+        const count = `${ready} of ${agents}`;
+        return [
+          cluster,
+          ready === agents ? pc.green(count) : pc.red(count),
+          apps ?? "?",
+          age === null ? ((refused ?? isUnknown) === true ? "?" : "none") : `${seconds(age)} ago`,
+        ];
+      },
+    );
     const lines = clusters.flatMap(({ problems, warnings }) => [
       ...problems.map((text) => `${pc.red("problem")}  ${text}\n`),
       ...warnings.map((text) => `${pc.yellow("warning")}  ${text}\n`),
@@ -81,7 +85,7 @@ function clustersOf({ regions, global }: Fleet): [string, readonly FleetAgent[]]
   return [...Object.entries(regions), [GLOBAL_CLUSTER, global]];
 }
 
-async function stateOf(cluster: string, agents: readonly FleetAgent[]): Promise<ClusterState> {
+async function stateOf(fleet: Fleet, cluster: string, agents: readonly FleetAgent[]): Promise<ClusterState> {
   const states = await mapLimited(agents, readinessOf);
   const up = agents.filter((_, i) => states[i]?.readiness !== undefined);
   const problems = states.flatMap(({ agent, readiness, isUntrusted: isStrange }) => {
@@ -98,16 +102,39 @@ async function stateOf(cluster: string, agents: readonly FleetAgent[]): Promise<
       (readiness?.problems?.includes(text) === true ? problems : warnings).push(`${cluster} ${agent}: ${text}`);
   }
   const ready = states.filter(({ readiness }) => readiness?.ready === true).length;
-  const [apps, { age, refusal }, ofMembers] = await Promise.all([
+  const [apps, { age, refusal }, ofMembers, ofStore] = await Promise.all([
     appsIn(cluster, up),
     checkpointAge(up),
     membershipProblems(cluster, up),
+    up.length < agents.length ? askStore(fleet, cluster, up.length === 0) : undefined,
   ]);
-  problems.push(...ofMembers);
-  const state = { cluster, agents: agents.length, ready, apps, checkpoint_age_ms: age, problems, warnings };
+  problems.push(...ofMembers, ...(ofStore?.problems ?? []));
+  warnings.push(...(ofStore?.warnings ?? []));
+  const checkpoint = { checkpoint_age_ms: age, ...ofStore?.checkpoint };
+  const state = { cluster, agents: agents.length, ready, apps, ...checkpoint, problems, warnings };
   if (refusal === undefined) return state;
   const unchecked = `${cluster} refuses this credential, so only the readiness of its agents is checked: ${refusal}`;
   return { ...state, refused: true, warnings: [...warnings, unchecked] };
+}
+
+interface StoreState extends Partial<Pick<ClusterState, "problems" | "warnings">> {
+  readonly checkpoint?: Partial<Pick<ClusterState, "checkpoint_age_ms" | "checkpoint_unknown">>;
+}
+
+/** An agent that waits for a checkpoint that it can restore opens no port, and leaves its reason in the store. */
+async function askStore(fleet: Fleet, cluster: string, isAllDown: boolean): Promise<StoreState> {
+  const { storeStandingOf } = await import("@patina/recovery"); // A healthy fleet's status does not load it.
+  const standing = await storeStandingOf(fleet, cluster, isAllDown).catch(asAppError);
+  if (standing === undefined || standing instanceof AppError) {
+    if (!isAllDown) return {};
+    const why = `the store of ${cluster} cannot be read from here, so only its agents' logs say whether they wait`;
+    return { checkpoint: { checkpoint_unknown: true }, warnings: standing ? [`${why}: ${standing.message}`] : [] };
+  }
+  const { ageMs, waiting } = standing;
+  return {
+    problems: waiting === undefined ? [] : [`${cluster} has agents without data that wait, because ${waiting}`],
+    checkpoint: ageMs === undefined ? {} : { checkpoint_age_ms: ageMs },
+  };
 }
 
 type RegionsDocument = Answer<typeof API.listRegions>;

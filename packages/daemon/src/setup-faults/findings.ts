@@ -17,6 +17,7 @@ export const FINDINGS = {
   "foreign-store": "problem",
   "unreadable-store": "problem",
   "failing-checkpoints": "problem",
+  "unrestorable-backup": "problem",
   "unusable-api": "warning",
   "unpublishable-apps": "problem",
   "schema-without-apps": "problem",

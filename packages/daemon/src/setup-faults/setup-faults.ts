@@ -116,7 +116,7 @@ export function watchSetup(
   }: { gossip: Pick<DaemonConfig["gossip"], "address" | "advertise">; api: { advertise?: string | undefined } },
   driver: Pick<AgentDriver, "accepts" | "agent" | "members" | "membership" | "slowdown" | "store">,
   checkpoints:
-    | Pick<CheckpointService, "separateStore" | "ownership" | "status" | "generations" | "clock" | "shutOut">
+    | Pick<CheckpointService, "separateStore" | "ownership" | "status" | "generations" | "clock" | "shutOut" | "upkeep">
     | undefined,
   log: SetupFaultsOptions["log"],
   agentStore?: AgentStore,
@@ -133,6 +133,7 @@ export function watchSetup(
         futureStampsFault(driver.store, Math.max(systemNow().wallMs, checkpoints?.clock.estimateMs() ?? 0)),
       "unreadable-store": () => checkpoints?.generations.fault ?? agentStore?.watch.fault,
       "failing-checkpoints": () => checkpoints?.status.fault,
+      "unrestorable-backup": () => checkpoints?.upkeep.fault,
       "unusable-api": () => apiFault(api.advertise),
       "stalled-replication": () => stalledFault(waysOf(driver)),
       "overdue-changes": () => overdueFault(driver.agent.overdue(systemNow())),

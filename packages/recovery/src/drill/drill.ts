@@ -5,7 +5,9 @@
 import { AppError, messageOf, must } from "@patina/base";
 import {
   chainBytes,
+  damagedCheckpoint,
   markDamaged,
+  markUnrestorable,
   type Manifest,
   type ObjectStore,
   type Proof,
@@ -35,7 +37,7 @@ const SAMPLE_PER_TABLE = 200;
 
 /**
  * Returns the proof that was stored. Throws `disk-full` before fetching anything, and `checkpoint-damaged` when the restored
- * data differs. Then every damaged object is marked, so that no later base reuses it.
+ * data differs. Then every damaged object is marked, so that checks which read no data report it, too.
  */
 export async function drill(what: Drill): Promise<Proof> {
   try {
@@ -51,6 +53,9 @@ async function condemnDamaged({ objects, cluster, which }: Drill, why: AppError)
   try {
     const { findings, spared } = await verifyCheckpoint(objects, cluster, which, { data: true });
     await markDamaged(objects, cluster, [...findings, ...spared]);
+    const checkpoint = damagedCheckpoint(why);
+    if (findings.length === 0 && checkpoint !== undefined && why.details["object"] === undefined)
+      await markUnrestorable(objects, cluster, checkpoint);
   } catch (thrown) {
     throw new AppError(
       why.code,

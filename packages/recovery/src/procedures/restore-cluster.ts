@@ -2,7 +2,7 @@
  * The procedure behind `restore`, `rollback`, `rebuild` and `readmit`. One write decides: the record of the next generation. Before it
  * nothing has changed. After it every agent restores itself, even if this command is killed.
  */
-import { listedOnce, UPLOAD_MS_MAX } from "@patina/checkpoint";
+import { keepRecords, listedOnce, UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { findRegionAgent } from "@patina/fleet";
 import { askAgents, refuseForeignStore, refuseUnfit, tellAgents } from "./agents.js";
@@ -53,6 +53,8 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
   }
   if (isDryRun) return { ...plan, agents: [], started: false, routersBehind: [] };
 
+  // The new record is all that stands between the next start and the state that was given up.
+  await keepRecords(objects, cluster);
   say(`generation ${plan.generation} of ${cluster} is open: telling the agents`);
   const launched = await startLocalAgents(restore, objects, plan);
   const agents = await tellAgents(restore, plan, launched);

@@ -230,7 +230,7 @@ describe("a node without data", () => {
     expect(write("lost", 1)).toEqual(["a", "b"]);
   });
 
-  test("starts from the intact part of a damaged checkpoint, and empty if there is none", async () => {
+  test("starts neither from the intact part of a damaged checkpoint, nor empty", async () => {
     write("live", 1, put("a"));
     const base = await checkpointOf("live");
     nowMs += 10_000;
@@ -239,14 +239,10 @@ describe("a node without data", () => {
     await start("whole");
     expect(write("whole", 1)).toEqual(["a", "b"]);
     await damage(delta);
-    await start("part");
-    expect(write("part", 1)).toEqual(["a"]);
+    await expect(start("part")).rejects.toMatchObject({ details: { damaged: [delta.id] } });
     await damage(base);
-    await start("none");
-    expect([existsSync(databaseOf("none")), said.at(-1)]).toEqual([
-      false,
-      "this node starts empty: it copies everything from the other members",
-    ]);
+    await expect(start("none")).rejects.toMatchObject({ code: "checkpoint-damaged" });
+    expect([existsSync(databaseOf("part")), existsSync(databaseOf("none"))]).toEqual([false, false]);
   });
 
   test("refuses to start if its region was restored from a checkpoint that is damaged by now", async () => {
@@ -277,7 +273,7 @@ describe("a node without data", () => {
     expect(said.filter((message) => message.includes("waits for the store"))).toHaveLength(2);
   });
 
-  test.each<ErrorCode>(["sealing-key-wrong", "checkpoint-forged", "disk-full"])(
+  test.each<ErrorCode>(["sealing-key-wrong", "sealing-mismatch", "disk-full"])(
     "ends when a person must act: %s",
     async (code) => {
       await expect(start("lost", { store: await failingStore(code) })).rejects.toMatchObject({ code });

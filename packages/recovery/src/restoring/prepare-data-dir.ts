@@ -3,6 +3,8 @@
  * everything that the store has, however old, or from the checkpoint that opened the current generation. So a lost node, a lost region and a rolled-
  * back region all recover by starting their agents.
  *
+ * No node starts with less than the store shows: it copies from a member, or does not start.
+ *
  * The old directory is kept under another name, with a file of all rows that the checkpoint lacks.
  */
 import { copyFile } from "node:fs/promises";
@@ -15,7 +17,12 @@ import {
   chainBytes,
   ChainSearch,
   completeRestore,
+  damagedCheckpoint,
   DATABASE_FILE,
+  ifReadable,
+  keptGeneration,
+  latestGeneration,
+  manifestKey,
   type GenerationRecord,
   generationAfter,
   isDamage,
@@ -41,6 +48,7 @@ import { newNodeId, whyUnreachable } from "@patina/system";
 import { adoptChain } from "./adopt-chain.js";
 import { takeEndedMark } from "./ended-mark.js";
 import { GuardedSearch, tipOf } from "./guarded-search.js";
+import { refuseLoss } from "./refused-loss.js";
 import { salvageRefused } from "./refused-rows.js";
 import { mergeBranches, mergeRelayed } from "./restore-aside.js";
 
@@ -62,8 +70,8 @@ export interface Start {
   readonly wallMs?: () => number;
   /** The node starts without the store's answer. */
   readonly onUnread?: (reason: string) => void;
-  /** A checkpoint cannot be restored. */
-  readonly onDamaged?: (checkpoint: string, reason: string) => void;
+  /** The newest state cannot be restored, so the node copies from a member. */
+  readonly onDamaged?: (reason: string) => void;
   /** Receives each step with its reason, for the log. */
   readonly say: (message: string, details: Readonly<Record<string, string | number>>) => void;
   readonly onProgress?: OnProgress;
@@ -124,13 +132,30 @@ async function generationToBegin(
   objects: ObjectStore,
   present: number | undefined,
 ): Promise<CurrentGeneration | undefined> {
-  const now = await generationAfter(objects, cluster, present ?? FIRST_GENERATION);
+  const now = await generationOf(objects, cluster, present ?? FIRST_GENERATION);
   if (present !== undefined && now === undefined) return undefined;
   if (claimant && (await standingOf(objects, cluster, claimant)) === "foreign") {
     if (present === undefined) throw foreignStore(objects, cluster);
     return undefined; // Another fleet's restore does not concern this node.
   }
   return now ?? { generation: FIRST_GENERATION, opened: undefined };
+}
+
+/** Like `generationAfter`, but also finds a record of which only the copy is left. */
+async function generationOf(
+  objects: ObjectStore,
+  cluster: string,
+  known: number,
+): Promise<CurrentGeneration | undefined> {
+  const [found, kept] = await Promise.all([generationAfter(objects, cluster, known), keptGeneration(objects, cluster)]);
+  if (kept <= known || kept < (found?.generation ?? 0) || kept === found?.opened?.generation) return found;
+  const opened = await latestGeneration(objects, cluster).catch(unlessDamage);
+  return opened === undefined ? found : { generation: opened.generation, opened };
+}
+
+function unlessDamage(thrown: unknown): undefined {
+  if (!isDamage(thrown)) throw thrown;
+  return undefined;
 }
 
 export async function answerWithin<T>(answer: Promise<T>, ms: number | undefined, { url }: ObjectStore): Promise<T> {
@@ -154,7 +179,7 @@ function beginUnread(
 }
 
 /** An agent that waits for the store opens no port, so the agents of a lost region do not take each other for members. */
-async function isAnyRunning(seeds: readonly string[]): Promise<boolean> {
+export async function isAnyRunning(seeds: readonly string[]): Promise<boolean> {
   return (await Promise.all(seeds.map(whyUnreachable))).includes(undefined);
 }
 
@@ -165,9 +190,8 @@ async function beginFromCheckpoint(start: Start, objects: ObjectStore, now: Curr
 }
 
 /**
- * Starts from all branches of the generation that can be restored, or else from the one that opened the generation. False if
- * none can be used, so that the node copies everything from its peers. Throws `checkpoint-damaged` if the damaged checkpoint has the
- * only copy of the region.
+ * Starts from all branches of the generation, or else from the checkpoint that opened it. False if the node is to copy everything from its
+ * peers. Throws `checkpoint-damaged` if the newest state cannot be restored, and no member runs that has it.
  */
 async function beginFromIntact(
   start: Start,
@@ -175,35 +199,54 @@ async function beginFromIntact(
   now: CurrentGeneration,
   fence: Manifest | undefined,
 ): Promise<boolean> {
-  const { cluster, bootstrap, onDamaged } = start;
+  const { cluster, bootstrap, onDamaged, seeds = [] } = start;
   const nowMs = await objects.now();
-  const own = (await listCheckpoints(objects, cluster)).filter(({ generation }) => generation >= now.generation);
-  if (!bootstrap && own.length > 0) return false;
+  const own = await listCheckpoints(objects, cluster, { generation: now.generation });
   const newest = newestAt(own, nowMs)?.id ?? "";
-  const candidates = own.filter(({ id }) => id <= newest).reverse();
-  const search = new ChainSearch(objects, cluster, candidates, ({ checkpoint, reason }) => {
-    onDamaged?.(checkpoint, reason);
-  });
+  const search = new ChainSearch(objects, cluster, own.filter(({ id }) => id <= newest).reverse());
+  await search.findVanished(now.generation);
+  // Until a generation has a checkpoint, a running seed may be of the one before.
+  const hasMembers = own.length > 0 || search.damaged.length > 0;
+  if (!bootstrap && hasMembers) return false;
+  try {
+    return await beginFromSearch(start, objects, { now, nowMs, fence, search });
+  } catch (thrown) {
+    if (!isDamage(thrown) || !hasMembers || !(await isAnyRunning(seeds))) throw thrown;
+    onDamaged?.(thrown.message);
+    return false;
+  }
+}
+
+async function beginFromSearch(
+  start: Start,
+  objects: ObjectStore,
+  from: { now: CurrentGeneration; nowMs: number; fence: Manifest | undefined; search: ChainSearch },
+): Promise<boolean> {
+  const { cluster } = start;
+  const { now, nowMs, fence, search } = from;
+  const { opened } = now;
   const guard = new GuardedSearch(search, {
     cluster,
     clock: { nowMs, behindMs: Math.max(0, (start.wallMs?.() ?? 0) - nowMs) },
     ended: (await authoritiesOf(objects, cluster)).ended,
     revoked: [],
     findMembers: async () => isAnyRunning(start.seeds ?? []),
-    hasOpening: typeof now.opened?.manifestId === "string",
+    hasOpening: typeof opened?.manifestId === "string",
     say: (message) => start.say(message, {}),
   });
   for (let branches = await guard.next(); branches !== undefined; branches = await guard.next()) {
+    refuseLoss(cluster, await search.lossesOf(branches));
     try {
-      await beginFrom({ ...start, objects, ...inOrder(branches, now.opened), fence, guard });
+      await beginFrom({ ...start, objects, ...inOrder(branches, opened), fence, guard });
       return true;
     } catch (thrown) {
       guard.reject(branches, thrown);
     }
   }
-  const { opened } = now;
+  refuseLoss(cluster, await search.lossesOf([]));
   if (opened === undefined || opened.manifestId === null) return false;
-  return beginFromOpening(start, objects, { opened, fence, hasOwn: own.length > 0, refused: refusedBy(guard) });
+  await beginFromOpening({ ...start, objects, opened, fence, refused: refusedBy(guard) }, opened.manifestId);
+  return true;
 }
 
 function refusedBy(guard: GuardedSearch | undefined): string[] {
@@ -219,32 +262,18 @@ function inOrder(branches: Branches, opened: GenerationRecord | undefined): Pick
 
 /** Every member must start from the same state here, so no older checkpoint can replace a damaged one. */
 async function beginFromOpening(
-  start: Start,
-  objects: ObjectStore,
-  from: {
-    readonly opened: GenerationRecord;
-    readonly fence: Manifest | undefined;
-    readonly hasOwn: boolean;
-    readonly refused: readonly string[];
-  },
-): Promise<boolean> {
-  const { opened, fence, hasOwn, refused } = from;
+  begin: Omit<BeginFrom, "branches"> & Pick<Start, "cluster">,
+  id: string,
+): Promise<void> {
+  const { objects, cluster } = begin;
+  if ((await objects.head(manifestKey(cluster, id))) === undefined)
+    refuseLoss(cluster, [{ checkpoint: id, reason: "its manifest is missing" }]);
   try {
-    const chain = await readChain(objects, start.cluster, opened.manifestId ?? "");
-    await beginFrom({ ...start, objects, branches: [chain], opened, fence, refused });
-    return true;
+    await beginFrom({ ...begin, branches: [await readChain(objects, cluster, id)] });
   } catch (thrown) {
     if (!isDamage(thrown)) throw thrown;
-    if (!hasOwn) throw onlyCopyDamaged(thrown);
-    start.onDamaged?.(opened.manifestId ?? "", thrown.message);
-    return false;
+    refuseLoss(cluster, [{ checkpoint: damagedCheckpoint(thrown) ?? id, reason: thrown.message }]);
   }
-}
-
-/** No member has data of this generation yet, so starting empty would lose the region without a word. */
-function onlyCopyDamaged({ code, message, details }: AppError): AppError {
-  const hint = "Restore again with --from latest, which takes the newest checkpoint that can be restored.";
-  return new AppError(code, message, { hint, details });
 }
 
 /**
@@ -259,13 +288,17 @@ async function beginAnew(start: Start, objects: ObjectStore, now: CurrentGenerat
     now: generation,
     reason: opened?.reason ?? "",
   });
-  // If the record is lost, the generation still has a checkpoint.
-  const since = opened === undefined ? "latest" : opened.manifestId;
-  const fence = since === null ? undefined : await readManifest(objects, cluster, since);
+  const fence = opened?.manifestId === null ? undefined : await fenceOf(objects, cluster, opened?.manifestId);
   if (await beginFromIntact(start, objects, now, fence)) return;
   if (fence !== undefined) salvageInto(nodeDir, fence, say);
   const quarantine = await quarantineDataDir(nodeDir, quarantineNameIn(nodeDir, generation), OWN_FILES);
   say("this node starts empty; its old data directory was moved", { quarantine });
+}
+
+/** If the opening or its record is lost, a later checkpoint serves: it holds the same versions of earlier writers. */
+async function fenceOf(objects: ObjectStore, cluster: string, opening?: string): Promise<Manifest | undefined> {
+  const found = opening === undefined ? undefined : await ifReadable(objects, cluster, opening);
+  return found ?? readManifest(objects, cluster, "latest").catch(unlessDamage);
 }
 
 export interface BeginFrom extends Pick<Start, "nodeDir" | "say"> {

@@ -105,6 +105,7 @@ export interface RestoreState extends Omit<RestoreAside, "chain"> {
   readonly cluster: string;
   /** `latest` or a time, for everything that the store has up to then. An id selects only that checkpoint. */
   readonly which: string;
+  /** Hears of damage that costs writes, before `use` is called. */
   readonly onDamaged?: (damaged: Damaged) => void;
   /** Revocations that the checkpoints may lack. */
   readonly revoked?: readonly RevokedHost[];
@@ -117,7 +118,7 @@ export interface RestoredState {
   /** A temporary file, which the caller may change. */
   readonly database: string;
   readonly branches: Branches;
-  /** Checkpoints that were left out, because they cannot be restored. */
+  /** Checkpoints that were left out, because they cannot be restored, and whose writes are missing. */
   readonly damaged: readonly Damaged[];
   /** The last checkpoints of branches that were left out, because members would refuse their rows. */
   readonly refused: readonly string[];
@@ -128,7 +129,7 @@ export async function withRestoredState<T>(
   restore: RestoreState,
   use: (state: RestoredState) => T | Promise<T>,
 ): Promise<T> {
-  const search = await ChainSearch.from(restore.objects, restore.cluster, restore.which, restore.onDamaged);
+  const search = await ChainSearch.from(restore.objects, restore.cluster, restore.which);
   const { objects, cluster, revoked = [], stampsUntilMs = Infinity, say = () => undefined } = restore;
   const { ended } = await authoritiesOf(objects, cluster);
   const guard = new GuardedSearch(search, {
@@ -145,10 +146,12 @@ export async function withRestoredState<T>(
         await mergeBranches(database, branches, restore, guard);
         await mergeRelayed(database, guard, restore);
         attempt.isRestored = true;
+        const damaged = await search.lossesOf(branches);
+        for (const each of damaged) restore.onDamaged?.(each);
         return use({
           database,
           branches,
-          damaged: search.damaged,
+          damaged,
           refused: guard.refused.map((chain) => tipOf(chain).id),
         });
       });
@@ -157,6 +160,7 @@ export async function withRestoredState<T>(
       guard.reject(branches, thrown);
     }
   }
+  for (const each of search.damaged) restore.onDamaged?.(each);
   throw search.exhausted;
 }
 

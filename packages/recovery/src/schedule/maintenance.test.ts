@@ -22,17 +22,11 @@ class Cluster {
   readonly drills: string[] = [];
   readonly pruned: PruneReport[] = [];
   readonly failed: string[] = [];
-  readonly bases: string[] = [];
   /** Every request to the object store fails with this error. */
   outage: AppError | undefined;
-  damage: AppError | undefined;
   readonly members: readonly CheckpointMaintenance[];
 
-  constructor(
-    taker: string | undefined,
-    members: readonly string[] = MEMBERS,
-    { canDrill = true, isDamaged = false } = {},
-  ) {
+  constructor(taker: string | undefined, members: readonly string[] = MEMBERS, { canDrill = true } = {}) {
     this.members = members.map(
       (self) =>
         new CheckpointMaintenance({
@@ -41,7 +35,6 @@ class Cluster {
           self,
           others: () => members.filter((it) => it !== self),
           notes: () => this.notes,
-          isDamaged,
           retention: "standard",
           takerOf: async () => {
             if (taker === undefined) throw new Error("the base cannot be read");
@@ -50,10 +43,8 @@ class Cluster {
           drill: async () => {
             this.drills.push(self);
             if (!canDrill) throw new Error("damaged");
-            if (this.damage !== undefined) throw this.damage;
             return {} as Proof; // The proof's content does not matter here.
           },
-          takeBase: async () => this.bases.push(self),
           onPruned: (report) => this.pruned.push(report),
           onFailed: (work) => this.failed.push(work),
         }),
@@ -102,29 +93,6 @@ describe("a test restore", () => {
     expect(cluster.failed.toSorted()).toEqual(["drill", "drill", "prune"]);
   });
 
-  test("that finds damage triggers a new base; other failures do not", async () => {
-    const cluster = new Cluster("a");
-    cluster.damage = new AppError("object-store-timeout", "no answer");
-    await cluster.ring();
-    expect(cluster.bases).toEqual([]);
-    cluster.damage = new AppError("checkpoint-damaged", "a chunk is damaged");
-    cluster.nowMs += HOUR;
-    await cluster.ring();
-    expect(cluster.bases).toEqual(cluster.drills.slice(1));
-    expect(cluster.failed.filter((work) => work === "drill")).toHaveLength(2);
-  });
-
-  test("that keeps finding damage triggers a new base only every six hours", async () => {
-    const cluster = new Cluster("a");
-    cluster.damage = new AppError("checkpoint-damaged", "a chunk is damaged");
-    for (let hour = 0; hour < 24; hour++) {
-      await cluster.ring();
-      cluster.nowMs += HOUR;
-    }
-    expect(cluster.drills).toHaveLength(24);
-    expect(cluster.bases).toHaveLength(5); // Three of the first six hours had already passed.
-  });
-
   test("of an unreadable base is reported once per period by each member", async () => {
     const cluster = new Cluster(undefined, ["a"]);
     for (let ring = 0; ring < 5; ring++) await cluster.ring();
@@ -146,26 +114,6 @@ describe("a test restore", () => {
     expect(baseToDrill(verified(BASE, START), START + HOUR)).toBeUndefined();
     expect(baseToDrill(verified(BASE, START), START + DAY)).toBe(BASE);
   });
-});
-
-test("of the members that met a damaged checkpoint at their start, one takes a new base at once", async () => {
-  const cluster = new Cluster("a", MEMBERS, { isDamaged: true });
-  cluster.notes = [];
-  cluster.damage = new AppError("checkpoint-damaged", "a chunk is damaged");
-  for (let ring = 0; ring < 3; ring++) await cluster.ring();
-  expect([cluster.drills, cluster.bases]).toEqual([["a"], ["a"]]);
-});
-
-test("a claim to replace a damaged checkpoint that fails is retried, and not at every tick", async () => {
-  const cluster = new Cluster("a", ["a"], { isDamaged: true });
-  cluster.notes = [];
-  cluster.outage = new AppError("object-store-unreachable", "away");
-  for (let ring = 0; ring < 5; ring++) await cluster.ring();
-  expect(cluster.failed.filter((work) => work === "take")).toHaveLength(1);
-  cluster.outage = undefined;
-  cluster.nowMs += 3_600_000;
-  await cluster.ring();
-  expect(cluster.bases).toEqual(["a"]);
 });
 
 test("one member prunes per day", async () => {

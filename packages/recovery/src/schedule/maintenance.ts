@@ -1,6 +1,6 @@
 /**
  * Verifies the newest base by a test restore, and deletes checkpoints that retention releases. One member does each of them per
- * period; a member does not verify its own base unless it is alone.
+ * period; a member does not verify its own base unless it is alone. `upkeep.ts` acts on a test restore that fails.
  */
 import {
   claimPeriod,
@@ -12,10 +12,10 @@ import {
   type RetentionName,
   turnOf,
   type Work,
-  isDamage,
 } from "@patina/checkpoint";
 import type { CheckpointNote } from "@patina/store";
 import type { StoreClock } from "../store-clock.js";
+import { notedIn } from "./noted.js";
 
 export interface MaintenanceOptions {
   readonly objects: ObjectStore;
@@ -24,18 +24,14 @@ export interface MaintenanceOptions {
   /** The other live members. */
   readonly others: () => readonly string[];
   readonly notes: () => readonly CheckpointNote[];
-  /** This agent met a damaged checkpoint when it started. */
-  readonly isDamaged?: boolean;
   /** Undefined to delete nothing. */
   readonly retention: RetentionName | undefined;
   readonly drill: (id: string) => Promise<Proof>;
-  /** Takes a base, and tells all members. */
-  readonly takeBase: () => Promise<unknown>;
   /** The node that took a checkpoint, from its manifest. */
   readonly takerOf: (id: string) => Promise<string>;
   readonly onPruned: (report: PruneReport) => void;
   /** The next period tries again. */
-  readonly onFailed: (work: "take" | "drill" | "prune", error: unknown) => void;
+  readonly onFailed: (work: "drill" | "prune", error: unknown) => void;
 }
 
 const DAY_MS = 86_400_000;
@@ -44,8 +40,6 @@ const DRILL_EVERY_MS = 3_600_000;
 /** Longer than a drill or a prune takes. */
 const CLAIM_TTL_MS = 60 * 60_000;
 const HOLD_OFF_MS = 15 * 60_000;
-/** An object store that damages everything must not be filled with bases. */
-const RETAKE_EVERY_MS = 6 * 3_600_000;
 
 interface Turn {
   readonly work: Work;
@@ -60,16 +54,13 @@ export class CheckpointMaintenance {
   readonly #settled = new Map<Work, number>();
   /** When to retry a claim that the object store did not answer. A short outage must not cost a whole day. */
   readonly #heldOffUntilMs = new Map<Work, number>();
-  #isDamaged: boolean;
 
   constructor(options: MaintenanceOptions) {
     this.#options = options;
-    this.#isDamaged = options.isDamaged ?? false;
   }
 
   /** Does the work that is due and this member's turn. Never throws. */
   async doWhatIsDue(clock: StoreClock): Promise<void> {
-    if (this.#isDamaged) await this.#attempt("take", async () => this.#replaceDamaged(await clock.nowMs()));
     await this.#attempt("drill", async () => {
       const nowMs = await clock.nowMs();
       const base = baseToDrill(this.#options.notes(), nowMs);
@@ -84,7 +75,7 @@ export class CheckpointMaintenance {
     });
   }
 
-  async #attempt(work: "take" | "drill" | "prune", perform: () => Promise<unknown>): Promise<void> {
+  async #attempt(work: "drill" | "prune", perform: () => Promise<unknown>): Promise<void> {
     try {
       await perform();
     } catch (thrown) {
@@ -93,38 +84,12 @@ export class CheckpointMaintenance {
   }
 
   async #drill(base: string, turn: Turn): Promise<void> {
-    const { drill, self, others } = this.#options;
+    const { drill, self, others, notes, cluster } = this.#options;
     if (this.#settled.get("drill") === turn.period) return;
     const isOurs = (await this.#takerOf(base, turn.period)) === self;
     if ((isOurs && others().length > 0) || !(await this.#isMine(turn))) return;
-    try {
-      await drill("latest");
-    } catch (thrown) {
-      if (isDamage(thrown)) await this.#attempt("take", async () => this.#retake(turn.nowMs));
-      throw thrown;
-    }
-  }
-
-  /** The drill has marked the damaged objects, so the new base does not reuse them. */
-  async #retake(nowMs: number): Promise<void> {
-    if (await this.#claimRetake(nowMs)) await this.#options.takeBase();
-  }
-
-  async #claimRetake(nowMs: number): Promise<boolean> {
-    const { objects, cluster, self: by } = this.#options;
-    const claim = { work: "base", period: Math.floor(nowMs / RETAKE_EVERY_MS), by, ttlMs: RETAKE_EVERY_MS } as const;
-    return claimPeriod(objects, cluster.name, { ...claim, generation: cluster.generation });
-  }
-
-  /** Does not wait for the daily drill: until there is a new base, a lost region would lose more than the last seconds. */
-  async #replaceDamaged(nowMs: number): Promise<void> {
-    if (nowMs < (this.#heldOffUntilMs.get("base") ?? 0)) return;
-    this.#heldOffUntilMs.set("base", nowMs + HOLD_OFF_MS);
-    const isMine = await this.#claimRetake(nowMs);
-    this.#isDamaged = false;
-    if (!isMine) return;
-    await this.#attempt("drill", async () => this.#options.drill("latest"));
-    await this.#options.takeBase();
+    // The notes name the newest checkpoint without a list of all.
+    await drill(notedIn(notes(), cluster.generation, turn.nowMs).newest ?? "latest");
   }
 
   /** Reports an unreadable base once per period instead of at every tick. */

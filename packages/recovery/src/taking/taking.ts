@@ -12,7 +12,6 @@ import {
   type Manifest,
   manifestKey,
   type ObjectStore,
-  parseManifest,
   partsOfId,
   readManifest,
   takeCheckpoint,
@@ -47,7 +46,7 @@ export interface TakingOptions {
   readonly heartbeatMs: number;
   /** Whether copies differ, or did since a base was taken. */
   readonly divergence: Pick<Divergence, "refuse" | "isSound">;
-  /** Members know this checkpoint, but the object store lacks it. */
+  /** Members know this checkpoint, but the object store lacks its manifest, or has damaged it. */
   readonly onVanished: (id: string) => void;
 }
 
@@ -186,9 +185,8 @@ export class Taking {
       )?.id;
     if (id === undefined) return undefined;
     if (this.#parent?.id === id) return this.#parent;
-    const bytes = await objects.get(manifestKey(name, id));
-    if (bytes === undefined) onVanished(id);
-    this.#parent = bytes && parseManifest(name, id, bytes);
+    this.#parent = await ifReadable(objects, name, id);
+    if (this.#parent === undefined) onVanished(id);
     return this.#parent;
   }
 

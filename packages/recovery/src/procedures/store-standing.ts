@@ -1,0 +1,38 @@
+/** What the store tells `patina status` about a cluster whose agents do not answer. Only reads. */
+import { listCheckpoints, newestAt, newestGeneration, openCheckpointStore, readWaiting } from "@patina/checkpoint";
+import type { Fleet } from "@patina/fleet";
+import { newBytes, systemNow } from "@patina/system";
+import { remedyForLoss } from "../restoring/refused-loss.js";
+
+export interface StoreStanding {
+  /** The age of the newest checkpoint of the newest generation, if it was asked for and there is one. */
+  readonly ageMs: number | undefined;
+  /** Why agents wait, with the remedy. */
+  readonly waiting: string | undefined;
+}
+
+/** The state of a fleet is wanted at once, also while its store is down. */
+const IMPATIENT = { connectMs: 2000, idleMs: 3000, attemptMs: 10_000, attempts: 1, outageMs: 0 } as const;
+
+/** Undefined if the fleet names no store. Throws as the store does. */
+export async function storeStandingOf(
+  fleet: Fleet,
+  cluster: string,
+  wantsAge: boolean,
+): Promise<StoreStanding | undefined> {
+  const url = fleet.checkpoints_by_cluster?.[cluster] ?? fleet.checkpoints;
+  if (url === undefined) return undefined;
+  const open = { keyFile: fleet.checkpoint_key_file, entropy: newBytes, s3Limits: IMPATIENT };
+  const objects = await openCheckpointStore(url, { ...open, wallMs: () => systemNow().wallMs });
+  // A directory tells its time by a write, and may not even exist on this host.
+  const nowMs = systemNow().wallMs;
+  const generation = Math.max(1, await newestGeneration(objects, cluster));
+  const waiting = await readWaiting(objects, cluster, { generation, nowMs });
+  const listed = wantsAge ? await listCheckpoints(objects, cluster, { generation }) : [];
+  // A generation has only its opening until its agents have started.
+  const newest = newestAt(wantsAge && listed.length === 0 ? await listCheckpoints(objects, cluster) : listed, nowMs);
+  return {
+    ageMs: newest && Math.max(0, nowMs - newest.takenAtMs),
+    waiting: waiting && `${waiting.reason}. ${remedyForLoss(cluster)}`,
+  };
+}

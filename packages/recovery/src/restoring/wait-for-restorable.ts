@@ -1,0 +1,82 @@
+/**
+ * Keeps an agent waiting while the store shows a newer state than it can restore. The wait ends when a member runs, when the store is
+ * repaired, or when an operator has accepted the loss by a restore.
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { messageOf } from "@patina/base";
+import {
+  isDamage,
+  newestGeneration,
+  noteWaiting,
+  type ObjectStore,
+  recordedGeneration,
+  WAITING_PERIOD_MS,
+} from "@patina/checkpoint";
+import { systemNow } from "@patina/system";
+import { isAnyRunning, prepareDataDir, type Start } from "./prepare-data-dir.js";
+
+/** A look costs a few requests, and the pause before it doubles from the first value to the second. */
+const LOOK_AFTER_MS = { min: 1000, max: 10_000 } as const;
+/** A try may download the whole region. If a look shows nothing new, the time between two tries doubles up to this. */
+const TRY_AFTER_MS_MAX = 10 * 60_000;
+
+/** Like `prepareDataDir`, but waits instead of throwing `checkpoint-damaged`. */
+export async function prepareOrWait(start: Start, pause: (ms: number) => Promise<unknown> = delay): Promise<number> {
+  const { objects, lookWithinMs: _, ...patient } = start;
+  if (objects === undefined) return prepareDataDir(start);
+  const watch = new Watch(start, objects);
+  for (let tries = 0; ; tries++) {
+    const beganMs = systemNow().monotonicMs;
+    try {
+      return await prepareDataDir(tries === 0 ? start : { ...patient, objects });
+    } catch (thrown) {
+      if (!isDamage(thrown)) throw thrown;
+      const { code, message: reason, hint = "" } = thrown;
+      start.say("this node has no usable data, and waits rather than start with a loss", { code, reason, hint });
+      watch.onFailed(reason, systemNow().monotonicMs - beganMs);
+      const tryAfterMs = Math.min(LOOK_AFTER_MS.min * 2 ** tries, TRY_AFTER_MS_MAX);
+      for (let waitedMs = 0; !(await watch.hasNews()) && waitedMs < tryAfterMs;) {
+        const pauseMs = Math.min(tryAfterMs, LOOK_AFTER_MS.max);
+        await pause(pauseMs);
+        waitedMs += pauseMs;
+      }
+    }
+  }
+}
+
+class Watch {
+  readonly #start: Start;
+  readonly #objects: ObjectStore;
+  #seen: string | undefined;
+  #notedPeriod: number | undefined;
+  #failure: { readonly reason: string; readonly tookMs: number; triedAtMs?: number } = { reason: "", tookMs: 0 };
+
+  constructor(start: Start, objects: ObjectStore) {
+    this.#start = start;
+    this.#objects = objects;
+  }
+
+  onFailed(reason: string, tookMs: number): void {
+    this.#failure = { reason, tookMs };
+  }
+
+  /** Whether the generation has changed, or a seed has come or gone. Also leaves the note that this agent waits. */
+  async hasNews(): Promise<boolean> {
+    const { cluster, seeds = [], say } = this.#start;
+    const before = this.#seen;
+    try {
+      this.#seen = `${await recordedGeneration(this.#objects, cluster)} ${await isAnyRunning(seeds)}`;
+      if (before !== undefined && before !== this.#seen) return true;
+      const nowMs = Math.floor(await this.#objects.now());
+      const triedAtMs = (this.#failure.triedAtMs ??= Math.max(0, Math.floor(nowMs - this.#failure.tookMs)));
+      const period = Math.floor(nowMs / WAITING_PERIOD_MS);
+      if (period === this.#notedPeriod) return false;
+      this.#notedPeriod = period;
+      const generation = Math.max(1, await newestGeneration(this.#objects, cluster));
+      await noteWaiting(this.#objects, cluster, { generation, triedAtMs, reason: this.#failure.reason }, nowMs);
+    } catch (thrown) {
+      say("cannot note in the store that this node waits", { reason: messageOf(thrown) });
+    }
+    return false;
+  }
+}

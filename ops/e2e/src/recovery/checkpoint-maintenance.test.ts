@@ -91,6 +91,21 @@ test(
   },
 );
 
+test("prune explains what it keeps, and deletes nothing without --yes", { timeout: 60_000 }, async () => {
+  const [report] = await patina<{ isDryRun: boolean; keep: unknown[]; go: unknown[] }[]>(
+    0,
+    "checkpoint",
+    "prune",
+    "--region",
+    "iad",
+  );
+  expect(report).toMatchObject({ isDryRun: true, go: [] });
+  expect(must(report, "a report").keep.length).toBeGreaterThan(0);
+  await patina(0, "checkpoint", "prune", "--yes", "--region", "iad");
+  const text = (await fleet.patina("checkpoint", "prune", "--region", "iad")).stdout;
+  expect(text).toContain("the newest");
+});
+
 /** Follows ops/runbooks/damaged-checkpoint.md. */
 test(
   "a drill of a damaged checkpoint fails, is not recorded as verified, and marks the damaged chunk",
@@ -115,21 +130,6 @@ test(
     await patina(7, "checkpoint", "verify", id, "--region", "iad");
   },
 );
-
-test("prune explains what it keeps, and deletes nothing without --yes", { timeout: 60_000 }, async () => {
-  const [report] = await patina<{ isDryRun: boolean; keep: unknown[]; go: unknown[] }[]>(
-    0,
-    "checkpoint",
-    "prune",
-    "--region",
-    "iad",
-  );
-  expect(report).toMatchObject({ isDryRun: true, go: [] });
-  expect(must(report, "a report").keep.length).toBeGreaterThan(0);
-  await patina(0, "checkpoint", "prune", "--yes", "--region", "iad");
-  const text = (await fleet.patina("checkpoint", "prune", "--region", "iad")).stdout;
-  expect(text).toContain("the newest");
-});
 
 /** Follows ops/runbooks/lost-bucket.md. */
 test(

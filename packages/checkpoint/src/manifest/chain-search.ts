@@ -6,13 +6,13 @@ import { AppError } from "@patina/base";
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import { DEFAULT_LIMITS } from "../limits.js";
 import type { ObjectStore } from "../object-store.js";
-import { provenAfter } from "../proof/proof.js";
 import { type CatalogEntry, COMPARED_MAX, findTips, ifReadable } from "./branches.js";
 import { newestByDate, readChain, readManifest } from "./catalog.js";
 import { damagedCheckpoint, damageError, isDamage, missing } from "./damage.js";
 import { openedBy } from "./generation.js";
-import { manifestKey, OPENING, partsOfId } from "./keys.js";
+import { checkpointOfKey, manifestKey, OPENING, partsOfId, proofPrefix } from "./keys.js";
 import type { Manifest } from "./manifest.js";
+import { textAt } from "./spare.js";
 import { isSuperseded } from "./superseded.js";
 
 /** A checkpoint that was tried, or whose manifest was read, and that cannot be restored. */
@@ -31,6 +31,8 @@ export type Branches = readonly [Chain, ...Chain[]];
 const TRIES_MAX = 10;
 /** Manifests read ahead while looking for a checkpoint that does not build on a damaged one. */
 const READ_AHEAD = 64;
+/** The newest proofs whose bases are looked for. */
+const PROOFS_MAX = 3;
 
 export class ChainSearch {
   /** In the order in which the damage was found, so the newest checkpoint comes first. */
@@ -72,9 +74,15 @@ export class ChainSearch {
     if (typeof candidates === "string") return;
     const newest = candidates.find((it) => it.generation === generation)?.id;
     const after = newest ?? `g${String(generation).padStart(6, "0")}`;
-    for (const base of (await provenAfter(this.#objects, this.#cluster, after)).reverse()) {
+    const prefix = proofPrefix(this.#cluster);
+    const proofs = (await this.#objects.list(prefix, { after: prefix + after })).slice(-PROOFS_MAX).reverse();
+    for (const proof of proofs) {
+      const base = checkpointOfKey(proof.key) ?? "";
+      if (base <= after || partsOfId(base)?.generation !== generation) continue;
       const key = manifestKey(this.#cluster, base);
-      if (partsOfId(base)?.generation !== generation || (await this.#objects.head(key)) !== undefined) continue;
+      // A proof that the store's key does not open may be forged.
+      if ((await this.#objects.head(key)) !== undefined || ((await textAt(this.#objects, proof.key)) ?? "") === "")
+        continue;
       this.reject(base, damageError(missing(key, "the manifest of a base that a test restore has verified")));
     }
   }

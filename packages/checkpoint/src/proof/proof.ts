@@ -59,19 +59,6 @@ export async function readProofs(objects: ObjectStore, cluster: string, only?: s
 /** The keys of the proofs by their base, oldest first, whether they are intact or not. */
 export async function listProofs(objects: ObjectStore, cluster: string, only?: string): Promise<Map<string, string[]>> {
   const listed = await objects.list(proofPrefix(cluster) + (only === undefined ? "" : `${only}/`));
-  return byBase(listed);
-}
-
-/** The bases after `id` that have an intact proof, oldest first. `id` may be the beginning of one. */
-export async function provenAfter(objects: ObjectStore, cluster: string, id: string): Promise<string[]> {
-  const later = [...byBase(await objects.list(proofPrefix(cluster), { after: proofPrefix(cluster) + id })).keys()];
-  const proven: string[] = [];
-  for (const base of later.filter((it) => it > id).slice(-TRIED_MAX))
-    if ((await readProofs(objects, cluster, base)).size > 0) proven.push(base);
-  return proven;
-}
-
-function byBase(listed: readonly { readonly key: string }[]): Map<string, string[]> {
   const keys = new Map<string, string[]>();
   for (const { key } of listed) {
     const base = checkpointOfKey(key);

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { PatinaClient } from "@patina/api/client";
 import { EXIT, must } from "@patina/base";
-import { chunkKeyOf, listCheckpoints, openObjectStore, readManifest } from "@patina/checkpoint";
+import { chunkKeyOf, listCheckpoints, openObjectStore, readChain, readManifest } from "@patina/checkpoint";
 import { type Fleet, type Host, outputOf, succeeds, until } from "@patina/testkit";
 import { beforeAll, expect, test, vi } from "vitest";
 import { SCHEDULED, startQuietFleet } from "../testing/fleets.js";
@@ -61,6 +61,17 @@ async function startAndWait(): Promise<string> {
   return stdout;
 }
 
+async function untilRepaired(): Promise<void> {
+  const passes = async (...args: string[]): Promise<boolean> => (await fleet.patina(...args)).status === 0;
+  await until(
+    "the newest checkpoint is whole",
+    async () => passes("checkpoint", "verify", "--region", "iad"),
+    WITHIN_MS,
+  );
+  await until("status passes", async () => passes("status"), WITHIN_MS);
+  expect(await lost()).toEqual([]);
+}
+
 async function untilReady(): Promise<void> {
   const isReady = async (host: Host): Promise<boolean> => succeeds(host.client.request("/readyz"));
   for (const host of fleet.workers) await until(`${host.name} is ready`, async () => isReady(host), WITHIN_MS);
@@ -85,13 +96,13 @@ test("a failed drill fails `status` and shows in `info`, until the members have 
   expect(second.log()).toContain("a checkpoint is damaged and cannot be used");
 
   for (const host of fleet.workers) await host.restart(SCHEDULED);
-  const isRepaired = async (): Promise<boolean> => {
-    await fleet.skip({ seconds: 300 });
-    return (await fleet.patina("checkpoint", "verify", "--region", "iad")).status === 0;
-  };
-  await until("the newest checkpoint can be restored", isRepaired, WITHIN_MS);
-  await until("status passes", async () => (await fleet.patina("status")).status === 0, WITHIN_MS);
-  expect(await lost()).toEqual([]);
+  await untilRepaired();
+
+  // No test restore is due, so only the regular check can notice this.
+  const [base] = await readChain(openObjectStore(fleet.checkpoints), "iad", "latest");
+  rmSync(await chunkOf(must(base, "a base").id));
+  await fleet.skip({ seconds: 300 });
+  await untilRepaired();
 });
 
 test("a flipped bit in the delta with a revocation keeps a lost region waiting, and the token stays revoked", async () => {

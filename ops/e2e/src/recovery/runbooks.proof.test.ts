@@ -237,7 +237,7 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
       await client.load("machines", Buffer.from(rows.slice(at, at + BALLAST.atOnce).join("\n")));
     // The next runbooks count the rows.
     onTestFinished(async () => void (await client.transact([NO_BALLAST])));
-    const { id } = await client.request<{ id: string }>("/v1/checkpoints", { method: "POST" });
+    const { id } = await client.request<{ id: string }>("/v1/checkpoints", { method: "POST", timeoutMs: 120_000 });
     const second = must((await readManifest(objects, "fra", id)).content.chunks[1], "a second object");
     const [damaged, key] = [second.id, chunkKeyOf(objects, "fra", second)];
     const bytes = must(await objects.get(key), key);

@@ -103,7 +103,7 @@ async function expectSound(scene: Scene): Promise<void> {
 
 const CASES = (["plain", "encrypted"] as const).flatMap((mode) => HARMS.map((harm) => ({ mode, harm })));
 
-describe.each(CASES)("$mode, $harm", { timeout: 60_000 }, ({ mode, harm }) => {
+describe.each(CASES)("$mode, $harm", ({ mode, harm }) => {
   test.each(Object.entries(NEEDED))("%s: a new host waits, and a member takes a base", async (kind, keyIn) => {
     const scene = await running(mode);
     const { region } = scene;
@@ -185,7 +185,7 @@ describe.each(CASES)("$mode, $harm", { timeout: 60_000 }, ({ mode, harm }) => {
   });
 });
 
-test.each(HARMS)("key record, %s: a member writes it again", { timeout: 60_000 }, async (harm) => {
+test.each(HARMS)("key record, %s: a member writes it again", async (harm) => {
   const scene = await running("encrypted");
   const { region } = scene;
   for (const key of await region.keysAt("sealing/")) await region.harm(key, harm);

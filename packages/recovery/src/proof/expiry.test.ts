@@ -12,7 +12,6 @@ test.each([
   { days: 7, mode: "encrypted" },
 ] as const)(
   "$mode objects expire after $days days, and the region can be restored on each of sixty",
-  { timeout: 180_000 },
   async ({ days, mode }) => {
     const region = new LoneRegion(mode);
     onTestFinished(async () => region.close());

@@ -5,13 +5,11 @@ import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { type Damaged, type Manifest, manifestKey, readWaiting } from "@patina/checkpoint";
-import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { CLUSTER, LoneRegion, type Member, MINUTE, rowsIn } from "../testing/lone-region.js";
 import { prepareDataDir } from "./prepare-data-dir.js";
 import { withRestoredState } from "./restore-aside.js";
 import { prepareOrWait } from "./wait-for-restorable.js";
-
-vi.setConfig({ testTimeout: 60_000 });
 
 let region: LoneRegion;
 let member: Member;

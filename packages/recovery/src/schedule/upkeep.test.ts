@@ -1,10 +1,8 @@
 /** When a member checks the backup, what that costs, and how long it reports a fault. */
 import { AppError } from "@patina/base";
 import { guardWrites, manifestKey, noteWaiting, type ObjectStore, readManifest } from "@patina/checkpoint";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { CLUSTER, LoneRegion, type Member, MINUTE } from "../testing/lone-region.js";
-
-vi.setConfig({ testTimeout: 60_000 });
 
 const HOUR = 60 * MINUTE;
 let region: LoneRegion;

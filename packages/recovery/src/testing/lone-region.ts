@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { AppError, asAppError, must, type RowWrite } from "@patina/base";
 import {
+  type CheckpointStore,
   chunkKeyOf,
   type Claimant,
   claimStore,
@@ -51,6 +52,8 @@ const NODE = "1".repeat(32);
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY, body TEXT);";
 const ignore = (): void => undefined;
 
+type Opened = ObjectStore & Pick<CheckpointStore, "keepKey">;
+
 export type Harm = "flip a bit" | "cut it short" | "delete it";
 
 export class LoneRegion {
@@ -73,10 +76,11 @@ export class LoneRegion {
   }
 
   /** The store as an agent opens it. */
-  async open(): Promise<ObjectStore> {
+  async open(): Promise<Opened> {
     const objects = await openCheckpointStore(this.bucket.url, { keyFile: this.#keyFile, entropy: newBytes });
     const refusal = new AppError("object-store-access-denied", "a writer cannot delete");
-    return { ...guardWrites(objects, async () => undefined), delete: async () => Promise.reject(refusal) };
+    const writer = { ...guardWrites(objects, async () => undefined), delete: async () => Promise.reject(refusal) };
+    return { ...writer, keepKey: async () => objects.keepKey() };
   }
 
   /** Gives the store the records of a rotation and of a revocation. */
@@ -160,6 +164,7 @@ export class Member {
   /** Runs before each test restore, and before each base that `upkeep` takes. */
   before: (work: "drill" | "base") => Promise<void> | void = ignore;
   readonly #region: LoneRegion;
+  readonly #objects: Opened;
   readonly #store: SqliteStore;
   readonly #deltas: Built.DeltaThread;
   readonly #taking: Taking;
@@ -167,13 +172,7 @@ export class Member {
   readonly #maintenance: CheckpointMaintenance;
   readonly #clock: StoreClock;
 
-  constructor(
-    region: LoneRegion,
-    objects: ObjectStore,
-    nodeDir: string,
-    generation: number,
-    more: Partial<UpkeepOptions>,
-  ) {
+  constructor(region: LoneRegion, objects: Opened, nodeDir: string, generation: number, more: Partial<UpkeepOptions>) {
     mkdirSync(nodeDir, { recursive: true });
     const [databasePath, cluster] = [join(nodeDir, "state.db"), { name: CLUSTER, generation }];
     const store = new SqliteStore({ path: databasePath, cluster, node: NODE, newDbId, schemaSql: SCHEMA });
@@ -186,6 +185,7 @@ export class Member {
       onVanished: ignore,
     });
     [this.#region, this.#store, this.#deltas, this.#taking, this.#clock] = [region, store, deltas, taking, clock];
+    this.#objects = objects;
     const notes = (): CheckpointNote[] => store.checkpoints.list();
     const work = { objects, cluster, self: NODE, others: () => [], notes, onFailed: ignore };
     this.upkeep = new Upkeep({
@@ -231,6 +231,7 @@ export class Member {
     this.#region.nowMs += afterMs;
     await this.#maintenance.doWhatIsDue(this.#clock);
     await this.upkeep.doWhatIsDue(this.#clock);
+    await this.#objects.keepKey(); // As `StoreWatch` does.
   }
 
   /** After that time, does all that is due. */

@@ -21,7 +21,7 @@ const LOOK_WITHIN_MS = 3000;
  * Bases and restores have much to lose, and open the store with its own limits.
  */
 async function openCheckpoints(
-  { store, key_file: keyFile }: CheckpointConfig,
+  { store, key_file: keyFile }: Pick<CheckpointConfig, "store" | "key_file">,
   s3Limits: Partial<S3Limits> = { outageMs: 0 },
 ): Promise<ObjectStore> {
   return openCheckpointStore(store, {
@@ -80,16 +80,16 @@ export function startCheckpoints(
 ): CheckpointService | undefined {
   const { config, objects, dataDir, watch, ...rest } = parts;
   if (objects === undefined || config.checkpoint === undefined) return undefined;
-  const { checkpoint } = config;
-  const { schedule, retention, store, key_file: keyFile } = checkpoint;
+  const { schedule, retention, store, key_file: keyFile } = config.checkpoint;
+  const location = parts.location ?? { store, keyFile };
   const { path: nodeDir, databasePath, identity } = dataDir;
   const { nodeId } = identity;
   const service = new CheckpointService({
     ...rest,
     objects,
-    openAfresh: async () => openCheckpoints(checkpoint),
+    openAfresh: async () => openCheckpoints({ store: location.store, key_file: location.keyFile }),
     claimant: () => claimantOf(watch?.credentials),
-    location: parts.location ?? { store, keyFile },
+    location,
     retention: retention === "none" ? undefined : retention,
     schedule: schedule === "off" ? undefined : schedule,
     nodeDir,

@@ -29,6 +29,7 @@ import { storeSuite } from "./suites/store/suite.js";
 import type { Suite } from "./suites/suite.js";
 import { toolsSuite } from "./suites/tools.js";
 import { besideReleaseSuite } from "./suites/beside-release.js";
+import { storeBillSuite } from "./suites/store-bill.js";
 import { undoSuite } from "./suites/undo.js";
 import { xdsSuite } from "./suites/xds/suite.js";
 
@@ -46,6 +47,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["store-large", storeLargeSuite],
   ["checkpoint-large", checkpointLargeSuite],
   ["undo", undoSuite],
+  ["store-bill", storeBillSuite],
   ["beside-release", besideReleaseSuite],
   ["restore", restoreSuite],
   ["tools", toolsSuite],
@@ -67,6 +69,7 @@ const ONLY_WHEN_NAMED = [
   "store-large",
   "checkpoint-large",
   "undo",
+  "store-bill",
   "beside-release",
   "restore",
   "merge",

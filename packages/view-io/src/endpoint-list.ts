@@ -101,7 +101,9 @@ export function endpointList(placement: Placement, query: EndpointsQuery, parts:
   if (result === "unknown" || (used.length === 0 && !isOwnWord && placement.missing.some(isUntold)))
     return { app, result: "unknown", complete: false, ...missing };
   const hasTags = ({ lowerTags }: Ranked): boolean => query.tags.every((wanted) => lowerTags.includes(wanted));
-  const ranked = query.tags.length === 0 ? used : used.filter(hasTags);
+  const tagged = query.tags.length === 0 ? used : used.filter(hasTags);
+  // Machines of a lost region come last, but must not be all that a tag selects: its primary may have been replaced.
+  const ranked = tagged.some(({ machine }) => machine.isUsed) ? tagged : [];
   const caller = { near: query.near ?? parts.ownRegion, places, rules: parts.rules, tags: query.tags };
   const shares = isPlain ? undefined : steer(placement, caller, listed);
   const endpoints =
@@ -131,7 +133,7 @@ function withShares(ranked: readonly Ranked[], shares: Shares | undefined): Rank
 function nearestOf(ranked: readonly Ranked[], shares: Shares | undefined, seed: string): readonly Ranked[] {
   const used = ranked.filter(({ machine }) => machine.isUsed);
   const seats = new Map(shares?.regions.flatMap((it) => (it.seats > 0 ? [[it.region, it.seats] as const] : [])));
-  if (seats.size < 2) return used.length > 0 ? used : ranked;
+  if (seats.size < 2) return used;
   const taken = new Map<string, number>();
   const turns = used.map((it) => {
     const { region } = it.machine;

@@ -81,7 +81,7 @@ export const recoveryRoutes = declare({
   },
   createCheckpoint: {
     at: "POST /v1/checkpoints",
-    summary: "Takes a base now. A second request takes another, which shares its unchanged objects.",
+    summary: "Takes a base now. A second request takes another, which shares its unchanged objects within a day.",
     right: "operate",
     isRepeatable: true,
     status: 201,

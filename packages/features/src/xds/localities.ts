@@ -62,7 +62,8 @@ export function localitiesOf(
   if (endpoints === undefined) return undefined;
   const steering = steer(placement, { near: near ?? ownRegion, places, rules, tags, within });
   const machines = steering.listed.filter(({ row }) => hasTags(row, tags));
-  const ranked = new Set(machines.flatMap((it) => (isRanked(it) ? `${it.region} ${it.id}` : [])));
+  const isServed = steering.machines.size > 0;
+  const ranked = new Set(machines.flatMap((it) => (isServed && isRanked(it) ? `${it.region} ${it.id}` : [])));
   const used = endpoints.filter(({ region, id }) => ranked.has(`${region} ${id}`));
   const byRegion = new Map<string, Required<Target>[]>();
   const taken = new Set<string>();

@@ -67,6 +67,14 @@ test("Consul's names select by tag, within a region or in all", () => {
   expect(ips("replica.db.service.consul")).toEqual(["10.0.0.0"]);
 });
 
+test.each(["primary.db.query.consul", "primary.db.service.iad.consul"])(
+  "%s has no primary of a lost region while a replica passes",
+  (name) => {
+    expect(localities([[{ tags: "primary" }], [UP]], { name, lost: "iad" })).toEqual([]);
+    expect(localities([[{ tags: "primary" }]], { name, lost: "iad" })).toHaveLength(1);
+  },
+);
+
 test("a token for one app reads neither another app through Consul's names, nor an app with such a name", () => {
   const appsFor = (allowed: string): string[] =>
     allowedReadings("db.service.consul", (app) => expect(app).toBe(allowed)).map(({ app }) => app);

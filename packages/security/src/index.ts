@@ -32,6 +32,7 @@ export {
   memberNameOf,
   memberUri,
   type Role,
+  sharedNameOf,
 } from "./certificates/member-name.js";
 export { parseCertificate } from "./certificates/parse-certificate.js";
 export { PACKET_BYTES_MAX, SEAL_BYTES } from "./datagrams/packet.js";

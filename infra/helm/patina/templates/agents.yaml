@@ -16,18 +16,24 @@ spec:
   publishNotReadyAddresses: true
   selector: {{ $labels }}
   ports: [{ name: api, port: 8080 }]
+{{- /* Every certificate has the shared name. A Service that has it already, of this release or not, keeps it. */}}
+{{- $shared := regexReplaceAll "-+$" (printf "patina-%s" .Values.cluster | trunc 63) "" }}
+{{- $there := lookup "v1" "Service" .Release.Namespace $shared }}
+{{- $isFree := and (ne $shared $name) (or (empty $there) (eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $there) $name)) }}
+{{- range list (printf "%s-api" $name) (ternary $shared "" $isFree) | compact | uniq }}
 ---
 # For clients: only agents that are ready.
 apiVersion: v1
 kind: Service
-metadata: { name: {{ $name }}-api, labels: {{ $labels }} }
+metadata: { name: {{ . }}, labels: {{ $labels }} }
 spec:
   selector: {{ $labels }}
   ports:
     - { name: api, port: 8080 }
-    {{- if .Values.xds.enabled }}
+    {{- if $.Values.xds.enabled }}
     - { name: xds, port: 18000 }
     {{- end }}
+{{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -84,6 +84,7 @@ test("an enrolled host replicates, and has its keys in its data directory", asyn
   );
   expect(readdirSync(worker.etc).toSorted()).toEqual(["iad.local.toml", "iad.toml"]);
   expect(keyFileOf(worker, "routers/global.crt")).toBe(readFileSync(join(fleet.authority("global"), "ca.crt"), "utf8"));
+  expect(certificateOf(worker).checkHost("patina-iad")).toBe("patina-iad");
   expect(signer.logged().find(({ msg }) => msg === "a host has enrolled")).toMatchObject({
     audit: { node: nodeOf(worker) },
   });

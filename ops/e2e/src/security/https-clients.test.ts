@@ -40,6 +40,18 @@ test("curl accepts it by name and by address, and nothing without the authority"
   expect((await runCommand("curl", [...options, `${url}/livez`])).status).toBe(60);
 });
 
+test("every agent answers to its cluster's shared name, and to no other cluster's", needs("curl"), async () => {
+  const token = await fleet.token("iad", "read");
+  for (const { api, ip } of fleet.hosts("iad")) {
+    const ask = async (name: string) => {
+      const host = `${name}:${new URL(api).port}`;
+      const options = ["-sf", "--noproxy", "*", "--resolve", `${host}:${ip}`, "--cacert", ca, "--oauth2-bearer", token];
+      return (await runCommand("curl", [...options, `https://${host}/v1/apps`])).status;
+    };
+    expect([await ask("patina-iad"), await ask("patina-fra")]).toEqual([0, 60]);
+  }
+});
+
 test("Node's fetch accepts it", async () => {
   const script = `fetch("${url}/livez").then(async (r) => process.stdout.write(await r.text()))`;
   const { stdout } = await runCommand(process.execPath, ["-e", script], { ...fleet.env, NODE_EXTRA_CA_CERTS: ca });

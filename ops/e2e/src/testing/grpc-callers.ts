@@ -41,7 +41,7 @@ export async function startGrpcCaller(
   const holder = ["--name", "shop", "--right", "discover"];
   await outputOf(fleet.patina("tls", "client", "--ca", fleet.authority(cluster), ...holder, "--out", dir));
   const bootstrap = guideBlock(fleet, "integrate/xds", "json")
-    .replace("global-1.internal:18000", agent.xds)
+    .replace("patina-global:18000", agent.xds)
     .replaceAll("/etc/patina-client/global", join(dir, cluster));
   const file = join(dir, "bootstrap.json");
   writeFileSync(file, language === "node" ? bootstrap.replace('"type": "tls"', '"type": "insecure"') : bootstrap);

@@ -10,7 +10,7 @@ import {
   useIdentity,
 } from "@patina/api";
 import { AppError, messageOf, type NodeId, type RowWrite } from "@patina/base";
-import { authoritiesIn, type Credentials, hostId } from "@patina/security";
+import { authoritiesIn, type Credentials, hostId, sharedNameOf } from "@patina/security";
 import { TOKENS } from "@patina/store";
 import { everySeconds, isLoopback, parseAddress, type Stop, systemNow } from "@patina/system";
 import type { AgentMetrics, Logger } from "@patina/telemetry";
@@ -187,8 +187,8 @@ export class Access implements AccessPort {
   }
 }
 
-function namesOf({ api, gossip }: DaemonConfig): ReadonlySet<string> {
+function namesOf({ api, gossip, cluster }: DaemonConfig): ReadonlySet<string> {
   const advertised = api.advertise === undefined ? [] : [new URL(api.advertise).host];
-  const hosts = [...advertised, api.address, gossip.advertise, hostname(), ...api.hosts];
+  const hosts = [...advertised, api.address, gossip.advertise, hostname(), sharedNameOf(cluster.name), ...api.hosts];
   return new Set(hosts.flatMap((host) => nameIn(host) ?? []));
 }

@@ -13,6 +13,7 @@ import {
   clientUri,
   type MemberName,
   memberUri,
+  sharedNameOf,
   signerMark,
   signersAuthorityUri,
 } from "./member-name.js";
@@ -96,7 +97,7 @@ interface NamedMember extends Omit<MemberName, "cluster"> {
   readonly isSigner?: boolean | undefined;
 }
 
-/** Issues a certificate for one member, valid at both ends of a stream. HTTPS clients look for one of its `hosts`: names or addresses. */
+/** Issues a certificate for one member, valid at both ends of a stream. HTTPS clients look for one of its `hosts`: names or addresses, or for the cluster's shared name. */
 export async function issueCertificate(
   authority: Authority,
   member: NamedMember,
@@ -125,7 +126,9 @@ export async function createMemberKey(): Promise<string> {
 
 function subjectOf({ cluster }: Authority, { role, node, hosts = [], isSigner }: NamedMember): Subject {
   const uris = [memberUri({ cluster, role, node }), ...(isSigner === true ? [signerMark(cluster)] : [])];
-  return { uris, hosts, label: node.slice(0, 8), isServer: true };
+  const shared = sharedNameOf(cluster);
+  // It comes last, since hosts call a signer by its first name, and agents of 0.2.0 do not answer to this one.
+  return { uris, hosts: [...hosts.filter((host) => host !== shared), shared], label: node.slice(0, 8), isServer: true };
 }
 
 /** Issues a certificate for a person or program that calls the HTTP API. Members refuse it on their streams. */

@@ -2,9 +2,9 @@
 import { KeyObject, webcrypto, X509Certificate } from "node:crypto";
 import { describe, expect, test } from "vitest";
 import { HOUR_MS, Issuer } from "../testing/issuer.js";
-import { openAuthority } from "./authority.js";
+import { issueCertificate, openAuthority } from "./authority.js";
 import { expiryOf, parseCredentials } from "./credentials.js";
-import { authorityClusterOf, memberNameOf } from "./member-name.js";
+import { authorityClusterOf, hostNamesOf, memberNameOf, sharedNameOf } from "./member-name.js";
 
 const NOW = 1_800_000_000_000;
 const NODE = "0a".repeat(16);
@@ -12,6 +12,15 @@ const issuer = new Issuer(NOW);
 const authority = await issuer.authority("iad");
 const pair = await issuer.pair(authority, { node: NODE, role: "global" });
 const ca = authority.certificate;
+
+test("every member's certificate has its cluster's shared name once, behind its own names", async () => {
+  const validity = { fromMs: NOW, untilMs: NOW + HOUR_MS };
+  const member = { role: "regional", node: NODE, hosts: ["patina-iad", "10.0.0.1"] } as const;
+  const renewed = await issueCertificate(authority, member, validity, NODE);
+  expect(hostNamesOf(new X509Certificate(renewed.certificate))).toEqual(["10.0.0.1", "patina-iad"]);
+  expect(hostNamesOf(new X509Certificate(pair.certificate))).toEqual(["patina-iad"]);
+  expect(sharedNameOf(`${"a".repeat(55)}-long`)).toBe(`patina-${"a".repeat(55)}`);
+});
 
 describe("a member's name", () => {
   const named = (subjectAltName: string | undefined) => memberNameOf({ subjectAltName, ca: false } as X509Certificate);

@@ -25,6 +25,17 @@ export function memberUri({ cluster, role, node }: MemberName): string {
   return `patina://${cluster}/${role}/${node}`;
 }
 
+/** The longest label of the DNS. */
+const LABEL_CHARS_MAX = 63;
+
+/**
+ * The host name that all members of a cluster have in their certificates, so that a client can change agents over TLS. It is one label:
+ * a search domain completes it, and a Kubernetes Service can have it.
+ */
+export function sharedNameOf(cluster: string): string {
+  return `patina-${cluster}`.slice(0, LABEL_CHARS_MAX).replace(/-+$/, "");
+}
+
 export function authorityUri(cluster: string): string {
   return `patina://${cluster}`;
 }

@@ -188,13 +188,25 @@ groups:
 
       # The fault would be noticed only when a restart, a restore, a lost host or a client depends on it.
       - alert: PatinaSetupFault
-        expr: patina_findings{level="warning", fault!="open-api"} == 1
+        expr: patina_findings{level="warning", fault!~"open-api|failing-apps"} == 1
         for: 15m
         labels:
           severity: ticket
         annotations:
           summary: "An agent has a warning: {{ $labels.fault }}."
           description: Run `patina status` for the details and the remedy. ops/guide/operate/monitoring.md#findings lists all findings.
+
+      # A scale-down to zero, a drain and maintenance do not count.
+      - alert: PatinaAppFails
+        expr: patina_failing_apps > 0
+        for: 2m
+        labels:
+          severity: page
+        annotations:
+          summary: "In one region, no machine of {{ $value }} apps passes its checks."
+          description: >-
+            Their traffic goes to other regions, or fails. `patina status` names the apps, and `patina apps explain APP` shows the
+            checks. If all fail at once, look for something that they share, such as a database.
 
       # Configurations of the first release have no api.access.
       - alert: PatinaOpenApi

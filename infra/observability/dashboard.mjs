@@ -13,6 +13,8 @@ const ROWS = {
     ["Agents that have caught up", "none", over("sum", "patina_synced")],
     ["Dead members", "none", over("max", 'patina_members{state="dead"}')],
     ["Regions by the age of their heartbeat", "none", over("max", "patina_regions", "grade")],
+    ["Machines by health", "none", over("max", "patina_machines", "cluster, health")],
+    ["Apps whose checks all fail", "none", over("max", "patina_failing_apps")],
     ["Faults of the setup", "none", over("sum", "patina_setup_faults")],
     ["Changes in quarantine", "none", over("max", "patina_quarantined_changes")],
     ["First certificate expires in", "s", over("min", "patina_certificate_expires_timestamp_seconds - time()")],
@@ -45,7 +47,7 @@ for (const [row, list] of Object.entries(ROWS)) {
   panels.push({ type: "row", title: row, gridPos: { x: 0, y: y++, w: COLUMNS * WIDTH, h: 1 } });
   for (const [at, [title, unit, { expr, by }]] of list.entries()) {
     const gridPos = { x: (at % COLUMNS) * WIDTH, y: y + Math.floor(at / COLUMNS) * HEIGHT, w: WIDTH, h: HEIGHT };
-    const targets = [{ refId: "A", expr, legendFormat: `{{${by}}}` }];
+    const targets = [{ refId: "A", expr, legendFormat: by.replaceAll(/\w+/g, "{{$&}}") }];
     panels.push({
       type: "timeseries",
       title,

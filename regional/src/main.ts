@@ -6,10 +6,12 @@ import { Routers } from "./routers/routers.js";
 import { BorderDriver } from "./border/border-driver.js";
 import { regionalConfigSchema } from "./config.js";
 import * as features from "./features.js";
+import { appNames } from "./machines/app-list.js";
 import { Detail } from "./machines/detail.js";
 import { openWorkerView } from "./placement/worker-view.js";
 import { regionalRoutes } from "./routes.js";
 import { SCHEMA_FILES, asFirstReleased } from "./tier.js";
+import { watchHealth } from "./workers/health-census.js";
 import { WorkerParts } from "./workers/worker-parts.js";
 
 await runProgram({
@@ -58,6 +60,8 @@ await runProgram({
         isSwitchedOff: () => false,
       };
       workers.start();
+      const [isInCharge, apps] = [() => workers.lifeCycle.isInCharge, async () => appNames(daemon, detail)];
+      watchHealth({ daemon, vouching: workers.vouching, rules: endpointRules, isInCharge, apps });
       await finder.start();
       await daemon.serve<RegionalContext>(context, Object.values(features), handlers);
     } catch (thrown) {

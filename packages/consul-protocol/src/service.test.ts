@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { completeCheck, readSeparateCheck } from "./check.js";
 import type { Dialect } from "./fields.js";
 import { readService } from "./service.js";
+import { registered } from "./shapes.js";
 
 const HTTP = "http://127.0.0.1/";
 const checkOf = (check: object, dialect: Dialect = "request"): unknown =>
@@ -34,14 +35,21 @@ test("what Go and .NET send for unset fields asks for nothing", () => {
 
 test("fields without effect are named, without their values", () => {
   const check = { id: "c", tcp: ":80", intervall: "1s", deregister_critical_service_after: "5m" };
-  const document = { name: "web", prot: 9000, token: "secret", weights: { passing: 5 }, constructor: 1, check };
+  const document = {
+    name: "web",
+    prot: 9000,
+    token: "secret",
+    weights: { passing: 5, warning: 2 },
+    constructor: 1,
+    check,
+  };
   const { service, unfollowed } = readService(document, "consul-file");
   expect(service.checks).toMatchObject([{ id: "c", target: "localhost:80", removeAfterMs: undefined }]);
-  expect(unfollowed.map((text) => /"(\w+)" is ignored/.exec(text)?.[1])).toEqual([
+  expect(unfollowed.map((text) => /"([\w.]+)" is ignored/.exec(text)?.[1])).toEqual([
     "prot",
     "token",
-    "weights",
     "constructor",
+    "weights.warning",
     "intervall",
     "deregister_critical_service_after",
   ]);
@@ -74,4 +82,32 @@ test("a field that is there twice, or belongs to another kind of check, is repor
 test("a check with two kinds or with none is refused by what it has", () => {
   expect(() => checkOf({ HTTP, tcp: ":80" })).toThrow("It has HTTP and TCP");
   expect(() => checkOf({ htpp: HTTP })).toThrow('"htpp"');
+});
+
+test.each([
+  [{ weight: 0.5 }, ["patina.weight=0.5"], []],
+  [{ Weights: { Passing: 10, Warning: 1 } }, ["patina.weight=10"], []],
+  [{ weights: [{ passing: 3 }] }, ["patina.weight=3"], []],
+  [{ Weights: { Passing: 0, Warning: 0 } }, [], []],
+  [{ Weights: { Passing: 1, Warning: 1 }, tags: ["patina.weight=2", "a"] }, ["a", "patina.weight=2"], []],
+  [{ weight: 1, tags: ["patina.weight=2"] }, [], ["the tag patina.weight= is ignored: the weight is 1"]],
+  [{ weight: 0 }, [], ['"weight" is ignored: write a number from 0.001 to 65535']],
+  [{ weight: true, weights: { passing: 4 } }, ["patina.weight=4"], ['"weight" is ignored']],
+  [{ weights: { passing: 70_000 } }, [], ['"weights.passing" is ignored']],
+  [{ weights: 5 }, [], ['"weights" is ignored']],
+  [{ weights: { pasing: 5 } }, [], ['"weights" has fields other than']],
+  [{ tags: ["patina.weight=much"] }, [], ["the tag patina.weight= is ignored: write a number"]],
+])("%j gives the tags %j, and is never refused", (fields, tags, said) => {
+  const { service, unfollowed } = readService({ name: "web", ...fields }, "request");
+  expect([service.tags, unfollowed]).toEqual([tags, said.map((text) => expect.stringContaining(text))]);
+});
+
+test.each([
+  [{}, { Passing: 1, Warning: 1 }],
+  [{ Weights: { Passing: 10, Warning: 0 } }, { Passing: 10, Warning: 0 }],
+  [{ weight: 2.6 }, { Passing: 3, Warning: 1 }],
+  [{ weight: 0.05 }, { Passing: 1, Warning: 1 }],
+])("Consul's clients get %j as %j, without the reserved tag", (fields, Weights) => {
+  const { service } = readService({ name: "web", tags: ["a"], ...fields }, "request");
+  expect(registered(service)).toMatchObject({ Tags: ["a"], Weights });
 });

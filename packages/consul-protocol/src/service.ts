@@ -5,6 +5,7 @@ import { z } from "zod";
 import { type Check, identifier, parsed, readCheck } from "./check.js";
 import { type Dialect, plainKeys, SERVICE_FIELDS, unfollowedFields } from "./fields.js";
 import { ConsulError } from "./http.js";
+import { weighed } from "./weights.js";
 
 export interface Service {
   readonly id: string;
@@ -12,7 +13,10 @@ export interface Service {
   /** Empty for the worker's address. */
   readonly host: string;
   readonly port: number | undefined;
+  /** The weight is a reserved tag among them. */
   readonly tags: readonly string[];
+  /** Only for answers: Consul's `Weights.Warning` has no effect. */
+  readonly warningWeight?: number;
   readonly meta: Readonly<Record<string, string>>;
   readonly checks: readonly Check[];
 }
@@ -27,13 +31,17 @@ const schema = z.object({
   port: z.number().int().min(0).max(65_535).default(0),
   tags: z.array(z.string()).default([]),
   meta: z.record(z.string(), z.string()).default({}),
+  weight: z.unknown().optional(),
+  weights: z.unknown().optional(),
   check: z.unknown().optional(),
   checks: z.unknown().optional(),
 });
 
 /** `unfollowed` has a sentence for each field that has no effect. Throws an error with status 400. */
 export function readService(document: unknown, dialect: Dialect): { service: Service; unfollowed: string[] } {
-  const { name, id = name, address, port, tags, meta, check = [], checks = [] } = parsed(schema, document, "service");
+  const fields = parsed(schema, document, "service");
+  const { name, id = name, address, port, meta, check = [], checks = [] } = fields;
+  const { tags, warningWeight, unfollowed: ofWeights } = weighed(fields.tags, fields.weight, fields.weights);
   if (name === "") throw new ConsulError(400, "Missing service name");
   const problem = appNameProblem(name);
   if (problem !== undefined) throw new ConsulError(400, `Invalid service name: ${problem}`);
@@ -55,11 +63,13 @@ export function readService(document: unknown, dialect: Dialect): { service: Ser
       host: place.host,
       port: port || place.port,
       tags,
+      ...(warningWeight === undefined ? {} : { warningWeight }),
       meta,
       checks: all.filter((it) => !twice.includes(it)),
     },
     unfollowed: [
       ...unfollowedFields(document, SERVICE_FIELDS, dialect),
+      ...ofWeights,
       ...read.flatMap((it) => it.unfollowed.map((text) => `check ${it.check.id}: ${text}`)),
       ...twice.map((it) => `check ${it.id} is ignored: a later one has the same id`),
     ],

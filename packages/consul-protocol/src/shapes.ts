@@ -1,6 +1,6 @@
 /** Nodes, services and checks in Consul's shapes. Clients crash on a missing field, so all are there. */
 import { hash32 } from "@patina/base";
-import { isIpv4, isIpv6 } from "@patina/endpoints";
+import { isIpv4, isIpv6, isReservedTag, weightOf, WEIGHTS } from "@patina/endpoints";
 import type { CheckStatus } from "./check.js";
 import type { Service } from "./service.js";
 
@@ -15,17 +15,20 @@ export function nodeId(region: string, name: string): string {
   return hex.replace(/(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
 }
 
-/** The fields that `/v1/agent/services` shares with the catalog. */
-export function registered({ id, app, tags, meta, host, port = 0 }: Omit<Service, "checks">) {
+/** The fields that `/v1/agent/services` shares with the catalog. Consul's weights are whole numbers. */
+export function registered(
+  { id, app, tags, meta, host, port = 0, warningWeight = WEIGHTS.usual }: Omit<Service, "checks">,
+  weight = weightOf({ tags: JSON.stringify(tags) }),
+) {
   return {
     ID: id,
     Service: app,
-    Tags: tags,
+    Tags: tags.filter((tag) => !isReservedTag(tag)),
     Address: host,
     TaggedAddresses: tagged(host, { Address: host, Port: port }),
     Meta: meta,
     Port: port,
-    Weights: { Passing: 1, Warning: 1 },
+    Weights: { Passing: Math.max(1, Math.round(weight)), Warning: warningWeight },
     EnableTagOverride: false,
   };
 }
@@ -45,7 +48,7 @@ export function checkOf(
     Status,
     ServiceID: id,
     ServiceName: app,
-    ServiceTags: tags,
+    ServiceTags: tags.filter((tag) => !isReservedTag(tag)),
     ...unused,
     ...INDEXES,
   };

@@ -1,27 +1,45 @@
 /** Which agent ends the lease of a cluster's registrar, and when. */
 import { expect, test } from "vitest";
-import { ClusterLeases, clusterOfSource, silentPrefixes } from "./cluster-leases.js";
+import { ClusterLeases, clusterOfSource, isSilent, OUTLAST_MINUTES, silentPrefixes } from "./cluster-leases.js";
 import { LEASE_TICKS, type RegistrarState } from "./registrar-leases.js";
 
 const WELL = { failing: {}, problems: [] };
 const atA: RegistrarState = { source: "k8s:east", isLapsed: false, boot: "a", report: JSON.stringify(WELL) };
-const [atB, lapsed] = [
-  { ...atA, boot: "b" },
-  { ...atA, isLapsed: true },
-];
+const [NOW_MS, OUTLAST_MS] = [1_800_000_000_000, OUTLAST_MINUTES * 60_000];
+const markedAt = (silentSinceMs: number): RegistrarState => ({
+  ...atA,
+  report: JSON.stringify({ ...WELL, silentSinceMs }),
+});
+const [atB, lapsed, marked] = [{ ...atA, boot: "b" }, { ...atA, isLapsed: true }, markedAt(NOW_MS)];
 
 function dueAfter(ticks: number, leases: ClusterLeases, state: RegistrarState, isUp = true, isInCharge = true) {
   const holders = { isUp: () => isUp, isInCharge: () => isInCharge };
   for (let n = 0; n < ticks; n++) leases.tick([state], holders);
-  return leases.due([state], holders);
+  return leases.due([state], holders, NOW_MS);
 }
 
-test("a running registrar costs no write, and its agent ends the lease of a silent one", () => {
+test("a running registrar costs no write, and its agent marks the lease of a silent one", () => {
   const a = new ClusterLeases("a");
   expect(a.renew("k8s:east", WELL, [lapsed])).toEqual([atA]);
   for (let n = 0; n < 3; n++)
     expect([...dueAfter(LEASE_TICKS, a, atA), ...a.renew("k8s:east", WELL, [atA])]).toEqual([]);
-  expect(dueAfter(LEASE_TICKS + 1, a, atA, true, false)).toEqual([lapsed]);
+  expect(dueAfter(LEASE_TICKS + 1, a, atA, true, false)).toEqual([marked]);
+  expect([atA, marked, lapsed].map(isSilent)).toEqual([false, true, true]);
+  expect(a.renew("k8s:east", WELL, [marked])).toEqual([atA]);
+});
+
+test("a marked lease lapses after its time, also at an agent that has restarted, and also if a wrong clock has marked it", () => {
+  const [waiting, over] = [markedAt(NOW_MS - OUTLAST_MS), markedAt(NOW_MS - OUTLAST_MS - 1)];
+  expect(dueAfter(LEASE_TICKS + 1, new ClusterLeases("a"), waiting)).toEqual([]);
+  expect(dueAfter(LEASE_TICKS, new ClusterLeases("a"), over)).toEqual([]);
+  expect(dueAfter(LEASE_TICKS + 1, new ClusterLeases("a"), over)).toEqual([{ ...over, isLapsed: true }]);
+  const [a, ahead] = [new ClusterLeases("a"), markedAt(2 * NOW_MS)];
+  expect(dueAfter(LEASE_TICKS + OUTLAST_MS / 1000, a, ahead)).toEqual([]);
+  expect(dueAfter(1, a, ahead)).toEqual([{ ...ahead, isLapsed: true }]);
+});
+
+test("a lease that an agent of 0.2.0 has ended stays ended", () => {
+  expect(dueAfter(3 * LEASE_TICKS, new ClusterLeases("a"), lapsed)).toEqual([]);
 });
 
 test("a lease moves with its registrar, and the former holder leaves it alone", () => {
@@ -31,11 +49,11 @@ test("a lease moves with its registrar, and the former holder leaves it alone", 
   expect(dueAfter(3 * LEASE_TICKS, a, atB)).toEqual([]);
 });
 
-test("the agent in charge ends the lease of a silent agent, after the registrar has had time to move", () => {
+test("the agent in charge marks the lease of a silent agent, after the registrar has had time to move", () => {
   const c = new ClusterLeases("c");
   expect(dueAfter(LEASE_TICKS, c, atA, false)).toEqual([]);
   expect(dueAfter(1, c, atA, false, false)).toEqual([]);
-  expect(dueAfter(1, c, atA, false)).toEqual([lapsed]);
+  expect(dueAfter(1, c, atA, false)).toEqual([marked]);
   expect(dueAfter(0, c, atB, false)).toEqual([]);
 });
 

@@ -1,11 +1,16 @@
 /**
  * The leases of registrars of Kubernetes clusters. Their rows have no worker, so that any agent can change them, and such a lease moves to
  * whichever agent its registrar calls.
+ *
+ * Pods run on without their registrar and their API server. So a silent registrar's lease is first only marked, and lapses much later.
  */
-import { LEASE_TICKS, type RegistrarReport, type RegistrarState } from "./registrar-leases.js";
+import { LEASE_TICKS, type RegistrarReport, type RegistrarState, reportIn } from "./registrar-leases.js";
 
 /** In the place of a worker's name. The `boot` of such a lease names the worker whose agent holds it. */
 export const NO_WORKER = "";
+
+/** So long pods stay as last known. It outlasts the replacement of a dead node's pods, and most upgrades of a control plane. */
+export const OUTLAST_MINUTES = 15;
 
 const START = "k8s:";
 const NAME = /^[a-z0-9][a-z0-9.-]{0,62}$/;
@@ -46,6 +51,11 @@ export function silentPrefixes(
   return [...new Set(found)];
 }
 
+/** Whether nothing has renewed this lease lately. Its rows pass until it has lapsed. */
+export function isSilent({ isLapsed, report }: RegistrarState): boolean {
+  return isLapsed || reportIn(report).silentSinceMs !== undefined;
+}
+
 export interface Holders {
   /** Whether this worker's agent answers. */
   readonly isUp: (worker: string) => boolean;
@@ -82,12 +92,18 @@ export class ClusterLeases {
     }
   }
 
-  /** The leases that this agent has to end. */
-  due(stored: readonly RegistrarState[], { isInCharge }: Holders): RegistrarState[] {
+  /** The leases that this agent has to mark or to end. */
+  due(stored: readonly RegistrarState[], { isInCharge }: Holders, wallMs: number): RegistrarState[] {
     return stored.flatMap((state) => {
       const quiet = this.#quiet.get(state.source);
       const isOver = !state.isLapsed && quiet?.holder === state.boot && quiet.ticks > LEASE_TICKS;
-      return isOver && (state.boot === this.#self || isInCharge()) ? [{ ...state, isLapsed: true }] : [];
+      if (!isOver || !(state.boot === this.#self || isInCharge())) return [];
+      const report = reportIn(state.report);
+      if (report.silentSinceMs === undefined)
+        return [{ ...state, report: JSON.stringify({ ...report, silentSinceMs: wallMs }) }];
+      // The mark outlasts restarts and moves of the lease. The ticks end a wait that a wrong clock has marked.
+      const silentSeconds = Math.max((wallMs - report.silentSinceMs) / 1000, quiet.ticks - LEASE_TICKS);
+      return silentSeconds > OUTLAST_MINUTES * 60 ? [{ ...state, isLapsed: true }] : [];
     });
   }
 }

@@ -3,11 +3,11 @@
  * read this list, so they never contradict each other.
  */
 import { type Address, parseAddress } from "./address.js";
+import type { MachineRow } from "./labels.js";
 import { type Moves, placesOf } from "./move-notes.js";
 import { failedCheck, isLastResort, type Out, type Reason, REASON_TEXTS, reasonOf } from "./out.js";
 
-/** One machine as its region stores it. */
-export type MachineRow = Readonly<Record<string, unknown>>;
+export type { MachineRow };
 
 /** By column, the workers in it that are down. A region sends every column that names workers, even if all of them run. */
 export type DownWorkers = Readonly<Record<string, Readonly<Record<string, "dead" | "left">>>>;
@@ -113,7 +113,7 @@ export function reasonFor(region: RegionMachines, row: MachineRow): Reason | und
 export function whyOut(region: RegionMachines, row: MachineRow, rules: EndpointRules): string | undefined {
   const { id, reason } = standingOf({ ...region, row, hosts: region.hosts }, region.out, rules);
   const unmet = unmetIn(row, rules);
-  if (unmet !== undefined) return failedCheck(id, region.out) ?? `its ${unmet} is ${String(valueOf(row, unmet))}`;
+  if (unmet !== undefined) return failedCheck(id, region.out, row) ?? `its ${unmet} is ${String(valueOf(row, unmet))}`;
   if (reason !== undefined) return REASON_TEXTS[reason];
   return addressOf(row, rules) === undefined ? `its ${rules.addressColumn} is empty or invalid` : undefined;
 }
@@ -198,7 +198,7 @@ function judge(place: PlacedMachine, out: Out | undefined, rules: EndpointRules)
     health: reason === undefined ? "passing" : "critical",
   };
   const isStarted = unmetIn(row, rules) === undefined;
-  return { endpoint, row, isStarted, reason, check: isStarted ? undefined : failedCheck(id, out) };
+  return { endpoint, row, isStarted, reason, check: isStarted ? undefined : failedCheck(id, out, row) };
 }
 
 function standingOf({ row, hosts }: PlacedMachine, out: Out | undefined, rules: EndpointRules) {

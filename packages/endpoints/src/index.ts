@@ -1,11 +1,14 @@
 /** Where an app can be reached: endpoints, the health of their workers, and which region counts for a machine that moves. */
 export { AbsenceCount, absenceOf, type AbsenceRecord, areAutoRemoved, type MissedHost } from "./absences.js";
 export { type Address, formatAddress, isIpv4, isIpv6, parseAddress } from "./address.js";
+export { type AppHealth, healthOf, HEALTHS, isAllFailing, NO_MACHINES } from "./app-health.js";
 export {
   ClusterLeases,
   clusterOfSource,
   type Holders,
+  isSilent,
   NO_WORKER,
+  OUTLAST_MINUTES,
   rowPrefix,
   silentPrefixes,
   sourceOfCluster,
@@ -37,7 +40,18 @@ export {
   type MachineState,
   type PastMachines,
 } from "./history.js";
-export { hasTags, metaOf, scalarsOf, tagsOf, WEIGHT_TAG, weightOf, WEIGHTS } from "./labels.js";
+export {
+  FAILING_TAG,
+  hasFailingTag,
+  isReservedTag,
+  hasTags,
+  metaOf,
+  scalarsOf,
+  tagsOf,
+  WEIGHT_TAG,
+  weightOf,
+  WEIGHTS,
+} from "./labels.js";
 export {
   homeOf,
   isOpenHere,
@@ -51,7 +65,7 @@ export {
   withTrustedCopies,
 } from "./move-notes.js";
 export { isFailing, type Bar, failedCheck, isLastResort, type Out, REASON_TEXTS } from "./out.js";
-export { RegistrarLeases, type RegistrarReport, type RegistrarState } from "./registrar-leases.js";
+export { RegistrarLeases, type RegistrarReport, type RegistrarState, reportIn } from "./registrar-leases.js";
 export { type Absence, type AgentSeen, type NodeAbsence, WorkerHealth, type WorkersDown } from "./worker-health.js";
 export { holderAt, hostOfRow, hostsOf, type NamedHost, withTakeover } from "./worker-hosts.js";
 export {

@@ -1,13 +1,27 @@
 /** Reads the columns `tags`, `weight` and `meta` of a machine. Any program may write them, so an odd value must not fail a whole list. */
-import type { MachineRow } from "./endpoint-list.js";
+
+/** One machine as its region stores it. */
+export type MachineRow = Readonly<Record<string, unknown>>;
 
 /** Begins the tag that holds the weight in a table without such a column. Agents of every release pass tags on. */
 export const WEIGHT_TAG = "patina.weight=";
 export const WEIGHTS = { usual: 1, min: 0.001, max: 65_535 } as const;
+/** Marks a stopped machine that is meant to serve. It changes together with the state, so it costs one row however many fail. */
+export const FAILING_TAG = "patina.failing";
 
-/** Without the tag of the weight. */
+/** Lists of tags leave these out. */
+export function isReservedTag(tag: string): boolean {
+  return tag.startsWith(WEIGHT_TAG) || tag === FAILING_TAG;
+}
+
+/** Without the reserved ones. */
 export function tagsOf(row: MachineRow): string[] {
-  return allTagsOf(row).filter((tag) => !tag.startsWith(WEIGHT_TAG));
+  return allTagsOf(row).filter((tag) => !isReservedTag(tag));
+}
+
+export function hasFailingTag(row: MachineRow): boolean {
+  const { tags } = row;
+  return typeof tags === "string" && tags.includes(FAILING_TAG) && allTagsOf(row).includes(FAILING_TAG);
 }
 
 /** `wanted` are in lower case. */

@@ -1,4 +1,5 @@
 /** Why a machine gets no traffic although its row says that it is started, and why a registrar has stopped one. */
+import { hasFailingTag, type MachineRow } from "./labels.js";
 
 /** Facts about a worker. Its machines are in no list, not even as the last resort. */
 export type Bar = "removed" | "drained" | "shut-down" | "evicted" | "left" | "renamed";
@@ -56,9 +57,10 @@ export function isLastResort(reason: Reason | undefined): boolean {
   return reason === "worker-down" || reason === "registrar-down";
 }
 
-/** The output of the check for which a registrar has stopped this machine. */
-export function failedCheck(id: string, out: Out | undefined): string | undefined {
-  return out?.checks !== undefined && Object.hasOwn(out.checks, id) ? out.checks[id] : undefined;
+/** The output of the check for which a registrar has stopped this machine. Only some have an output, but every such row has the tag. */
+export function failedCheck(id: string, out: Out | undefined, row: MachineRow): string | undefined {
+  if (out?.checks !== undefined && Object.hasOwn(out.checks, id)) return out.checks[id];
+  return hasFailingTag(row) ? "it does not pass its checks" : undefined;
 }
 
 /** Whether a stopped machine is meant to serve. `check` is from `failedCheck`. */

@@ -7,6 +7,12 @@ export interface RegistrarReport {
   /** By the row's id, why a machine is stopped. */
   readonly failing: Readonly<Record<string, string>>;
   readonly problems: readonly string[];
+  /** In Unix ms, when an agent found the registrar of a cluster silent. Agents of 0.2.0 ignore it, and so keep the pods too. */
+  readonly silentSinceMs?: number;
+}
+
+export function reportIn(text: string): RegistrarReport {
+  return { failing: {}, problems: [], ...(JSON.parse(text || "{}") as Partial<RegistrarReport>) };
 }
 
 /** What the region knows of a registrar. */

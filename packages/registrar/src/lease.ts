@@ -8,7 +8,7 @@ import { isRefusal } from "./refusal.js";
 
 const RENEW_EVERY_MS = 2000;
 const ANSWER_WITHIN_MS = 4000;
-/** The agent takes no more. Further failing rows have no reason, further problems are counted, and longer texts are cut. */
+/** The agent takes no more. Further failing rows have only their tag, further problems are counted, and longer texts are cut. */
 const [FAILING_MAX, PROBLEMS_MAX, TEXT_CHARS_MAX] = [100, 20, 300];
 
 export interface Statement {

@@ -17,6 +17,8 @@ export interface Found extends Service {
   readonly state?: "created" | "started" | "stopped";
   /** The output of a failing check that the source runs itself. */
   readonly failure?: string | undefined;
+  /** It is stopped although it is meant to serve, and the source has no output that says why. */
+  readonly isFailing?: boolean | undefined;
   /** Nothing outside its worker can connect to it. */
   readonly isUnreachable?: boolean;
 }

@@ -2,7 +2,7 @@
 import type { PatinaClient } from "@patina/api/client";
 import { asAppError } from "@patina/base";
 import { API } from "@patina/contract";
-import { NO_WORKER, rowPrefix } from "@patina/endpoints";
+import { FAILING_TAG, NO_WORKER, rowPrefix } from "@patina/endpoints";
 import { isRefusal } from "./refusal.js";
 
 export type Row = Readonly<Record<"app" | "state" | "address" | "tags" | "meta", string>>;
@@ -11,6 +11,8 @@ export type StoredRows = ReadonlyMap<string, Readonly<Record<string, unknown>>>;
 
 /** Regions of the first release lack these columns. */
 const OPTIONAL = ["tags", "meta"];
+/** A table without the column loses nothing that a user has written. */
+const UNASKED_TAGS = ["", JSON.stringify([FAILING_TAG])];
 /** More changes take further transactions. One that is refused is repeated row by row. */
 const ROWS_PER_TRANSACTION = 100;
 const DELETE = "DELETE FROM machines WHERE id = ? AND worker = ?";
@@ -86,7 +88,7 @@ export class OwnRows {
     const problems = await this.#inBatches([...ending, ...moving], ROWS_PER_TRANSACTION, say);
     await onNoneStale?.();
     problems.push(...(await this.#inBatches(others, ROWS_PER_TRANSACTION, say)));
-    if (!columns.includes("tags") && [...wanted.values()].some(({ tags }) => tags !== ""))
+    if (!columns.includes("tags") && [...wanted.values()].some(({ tags }) => !UNASKED_TAGS.includes(tags)))
       problems.push("tags are left out, because machines has no such column: see ops/guide/use/register.md");
     return [...problems, ...(await this.#takenByWorkers())];
   }

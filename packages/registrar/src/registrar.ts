@@ -4,13 +4,13 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
-import { formatAddress } from "@patina/endpoints";
+import { FAILING_TAG, formatAddress } from "@patina/endpoints";
 import { countsFor, type Health, type Watched } from "./checks/health.js";
 import { type Lease, shortLine, statementOf } from "./lease.js";
 import { type Found, type Listing, type Source, type SourceName, WHOLE_WORKER } from "./listing.js";
 import type { OwnRows, Row, StoredRows } from "./own-rows.js";
 import { serviceOfRow } from "./unlisted-row.js";
-import { type Reason, reasonText, steadyReason, type Verdict, verdictOn } from "./verdict.js";
+import { failsBy, type Reason, reasonText, steadyReason, type Verdict, verdictOn } from "./verdict.js";
 import type { WorkerPlace } from "./worker-address.js";
 
 export interface RegistrarOptions {
@@ -91,7 +91,7 @@ export class Registrar {
     if (stop.aborted) return [];
     const checks = health.checks();
     const judged = health.services(name).map((service) => ({ service, ...this.#judge(service, checks) }));
-    const wanted = new Map(judged.map(({ service, state }) => [service.id, this.#rowOf(service, state)]));
+    const wanted = new Map(judged.map((it) => [it.service.id, this.#rowOf(it.service, it)]));
     const warnings = judged.flatMap(({ service, warning }) =>
       warning ? [`${rows.idOf(service.id)}: ${warning}`] : [],
     );
@@ -138,9 +138,12 @@ export class Registrar {
     return verdictOn({ service, maintenance, checks, earlier: state as string | undefined, isOnlyPassing });
   }
 
-  #rowOf({ app, host, port, tags, meta, isUnreachable = false }: Found, state: string): Row {
+  #rowOf(service: Found, verdict: Verdict): Row {
+    const { app, host, port, meta, isUnreachable = false } = service;
+    const own = service.tags.filter((tag) => tag !== FAILING_TAG);
+    const tags = failsBy(verdict, service) ? [...own, FAILING_TAG] : own;
     const json = (value: object): string => (Object.keys(value).length === 0 ? "" : JSON.stringify(value));
     const address = isUnreachable ? "" : formatAddress(host || this.#options.worker.host, port);
-    return { app, state, address, tags: json(tags), meta: json(meta) };
+    return { app, state: verdict.state, address, tags: json(tags), meta: json(meta) };
   }
 }

@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { statementOf } from "./lease.js";
 import { serviceOfRow } from "./unlisted-row.js";
-import { type Evidence, type SeenCheck, type Verdict, verdictOn } from "./verdict.js";
+import { type Evidence, failsBy, type SeenCheck, type Verdict, verdictOn } from "./verdict.js";
 
 const check = (status: SeenCheck["status"], isAwaited = false): SeenCheck => ({
   name: "c",
@@ -33,6 +33,19 @@ test("a warning is named, or stops the machine", () => {
 
 test("maintenance gives its reason", () => {
   expect(judge({ maintenance: "deploy" }).reason?.cause).toBe("maintenance: deploy");
+});
+
+test.each<[Partial<Evidence>, boolean]>([
+  [{}, false],
+  [{ checks: [check("critical")] }, true],
+  [{ earlier: "stopped", checks: [check("passing", true)] }, true],
+  [{ service: { state: "stopped", failure: "" } }, true],
+  [{ service: { state: "stopped", failure: "" }, maintenance: "deploy" }, false],
+  [{ checks: [check("critical")], maintenance: "deploy" }, false],
+  [{ service: { state: "stopped" }, checks: [check("critical")] }, false],
+  [{ service: { state: "created" } }, false],
+])("with %j, it is %s that a machine fails", (some, isFailing) => {
+  expect(failsBy(judge(some), some.service ?? {})).toBe(isFailing);
 });
 
 test("a statement stays within the agent's limits, in any order of its facts", () => {

@@ -1,4 +1,5 @@
 /** Decides the state of a service's row, and says why it gets no traffic. */
+import { isFailing } from "@patina/endpoints";
 import type { Result } from "./checks/tally.js";
 import type { Found } from "./listing.js";
 
@@ -32,10 +33,10 @@ export interface Verdict {
 
 export function verdictOn({ service, maintenance, checks, earlier, isOnlyPassing }: Evidence): Verdict {
   const { state = "started", failure } = service;
-  if (failure !== undefined) return { state, reason: { cause: "HEALTHCHECK fails", output: failure } };
-  if (state !== "started") return { state };
+  if (state !== "started" && failure === undefined) return { state };
   if (maintenance !== undefined)
     return { state: "stopped", reason: { cause: `maintenance: ${maintenance}`, output: "" } };
+  if (failure !== undefined) return { state, reason: { cause: "HEALTHCHECK fails", output: failure } };
   const known = earlier === undefined ? checks : checks.filter(({ isAwaited }) => !isAwaited);
   const failing = known.filter(({ status }) => status === "critical" || (isOnlyPassing && status === "warning"));
   const failed = failing.find(({ output }) => output !== "") ?? failing[0];
@@ -48,6 +49,12 @@ export function verdictOn({ service, maintenance, checks, earlier, isOnlyPassing
   if (warned === undefined) return { state };
   const warning = `check ${warned.name} warns, and the machine keeps its traffic. Consul's ?passing would leave it out, as --only-passing does`;
   return { state, warning };
+}
+
+/** Whether the service is stopped although it is meant to serve. One that only awaits its first check is, so a restart changes no row. */
+export function failsBy({ state, reason }: Verdict, service: Pick<Found, "state" | "isFailing">): boolean {
+  if (reason !== undefined) return isFailing(reason.cause);
+  return state === "stopped" && (service.isFailing ?? (service.state ?? "started") === "started");
 }
 
 /** Keeps the first output of each cause, so that the agent need not replicate a new text after each probe. */

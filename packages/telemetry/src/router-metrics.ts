@@ -100,6 +100,28 @@ export function watchView(registry: Registry, { followed, watchers }: ViewSource
   return () => updates.inc();
 }
 
+export interface MachineSources {
+  /** By health. Undefined at an agent that does not count them. */
+  readonly machines: () => Readonly<Record<string, number>> | undefined;
+  readonly failingApps: () => number;
+}
+
+/** No label names an app, so the number of series does not grow with a region. */
+export function watchMachines(registry: Registry, { machines, failingApps }: MachineSources): void {
+  new Gauge({
+    name: "patina_machines",
+    help: "The region's machines that are meant to serve, by health: passing, failing or silent. One agent of each region counts them.",
+    labelNames: ["health"],
+    registers: [registry],
+    collect() {
+      this.reset();
+      for (const [health, count] of Object.entries(machines() ?? {})) this.set({ health }, count);
+    },
+  });
+  const help = "Apps with failing machines and no passing one in the region. 0 at the agents that do not count.";
+  read(registry, "patina_failing_apps", help, failingApps);
+}
+
 function read(registry: Registry, name: string, help: string, value: () => number): void {
   new Gauge({
     name,

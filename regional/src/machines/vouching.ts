@@ -9,7 +9,7 @@ import {
   NO_WORKER,
   orderedBar,
   type Out,
-  type RegistrarReport,
+  reportIn,
   rowPrefix,
   silentPrefixes,
   WHOLE_REGION,
@@ -172,10 +172,6 @@ export class Vouching {
   #tell(workers: readonly string[] | undefined): void {
     for (const listener of this.#listeners) listener(workers);
   }
-}
-
-export function reportIn(text: string): RegistrarReport {
-  return { failing: {}, problems: [], ...(JSON.parse(text || "{}") as Partial<RegistrarReport>) };
 }
 
 function entriesOf<T>(keys: readonly string[], valueOf: (key: string) => T | undefined): (readonly [string, T])[] {

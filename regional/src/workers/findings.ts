@@ -1,10 +1,19 @@
 /** What can be wrong with workers and registrars, for `patina status`, the page and the alerts. */
 import type { Daemon } from "@patina/daemon";
-import { absenceOf, NO_WORKER, rowPrefix, WHOLE_REGION } from "@patina/endpoints";
+import {
+  absenceOf,
+  isSilent,
+  NO_WORKER,
+  OUTLAST_MINUTES,
+  type RegistrarState,
+  reportIn,
+  rowPrefix,
+  WHOLE_REGION,
+} from "@patina/endpoints";
 import { MEMBERS_TABLE_NAME } from "@patina/store";
 import { monotonicMs, systemNow } from "@patina/system";
 import type { LifeCycle } from "./life-cycle.js";
-import { reportIn, type Vouching } from "../machines/vouching.js";
+import type { Vouching } from "../machines/vouching.js";
 import { withMachines } from "./worker-rows.js";
 import type { Workers } from "../machines/workers.js";
 import { type OwnName, RENAME, REPLACED } from "./own-name.js";
@@ -27,10 +36,10 @@ export function watchWorkers(daemon: Daemon, workers: Workers, vouching: Vouchin
   const resume = `patina workers resume ${shellWord(self)}`;
   const region = store.cluster.name;
   const [renamed, abandoned] = [new WithMachines(daemon, vouching), new WithMachines(daemon, vouching)];
-  daemon.watchFault("silent-registrar", () => silentRegistrars(daemon) ?? silentClusters(daemon, lifeCycle));
+  daemon.watchFault("silent-registrar", () => silentRegistrars(daemon) ?? silentClusters(daemon, workers, lifeCycle));
   daemon.watchFault("registrar-problems", () => {
     const held = [...store.registrars.of(self), ...store.registrars.of(NO_WORKER).filter(({ boot }) => boot === self)];
-    const problems = held.flatMap((it) => (it.isLapsed ? [] : reportIn(it.report).problems));
+    const problems = held.flatMap((it) => (isSilent(it) ? [] : reportIn(it.report).problems));
     return problems.length === 0
       ? undefined
       : `its registrar reports: ${named([...new Set(problems)], "; ", PROBLEMS_NAMED_MAX)}`;
@@ -142,22 +151,28 @@ function silentRegistrars({ store }: Daemon): string | undefined {
   return `no registrar vouches for this worker's ${sources} machines, so they do not pass. Start \`patina register\` and read its log, or delete its rows with \`patina register --leave\``;
 }
 
-/** One agent reports them for its region. */
-function silentClusters({ store }: Daemon, lifeCycle: LifeCycle): string | undefined {
+/** One agent reports each for its region. Until the lapse that is the holder, since the agent in charge may be of 0.2.0. */
+function silentClusters({ store }: Daemon, workers: Workers, lifeCycle: LifeCycle): string | undefined {
   const leases = store.registrars.of(NO_WORKER);
-  const running = leases.flatMap(({ source, isLapsed }) => (isLapsed ? [] : rowPrefix(NO_WORKER, source)));
+  const isOwn = ({ isLapsed, boot: holder }: RegistrarState): boolean =>
+    !isLapsed && workers.agentsOf(holder).some(({ state }) => state === "alive")
+      ? holder === store.owners.self.worker
+      : lifeCycle.isInCharge;
+  const running = leases.flatMap((it) => (isSilent(it) ? [] : rowPrefix(NO_WORKER, it.source)));
   const silent = leases
-    .filter(({ isLapsed }) => isLapsed && lifeCycle.isInCharge)
+    .filter((it) => isSilent(it) && isOwn(it))
     .filter(({ source }) => withMachines(store, [NO_WORKER], rowPrefix(NO_WORKER, source), running).length > 0);
   if (silent.length === 0) return undefined;
-  const clusters = named(
-    silent.map(({ source }) => source.split(":").slice(1).join(" in the namespace ")),
-    ", ",
-  );
-  return `no registrar vouches for the pods of the Kubernetes cluster ${clusters}, so they do not pass. Read its log, or delete its rows with \`patina register --kubernetes NAME [--namespace NAME] --leave\``;
+  const fates = [true, false].flatMap((isLapsed) => {
+    const sources = silent.flatMap((it) => (it.isLapsed === isLapsed ? it.source : []));
+    const clusters = sources.map((source) => source.split(":").slice(1).join(" in the namespace "));
+    const fate = isLapsed ? "do not pass" : `stay as last known for up to ${OUTLAST_MINUTES} minutes`;
+    return clusters.length === 0 ? [] : `the Kubernetes cluster ${named(clusters, ", ")}, so they ${fate}`;
+  });
+  return `no registrar vouches for the pods of ${fates.join(", or of ")}. Read its log, or delete its rows with \`patina register --kubernetes NAME [--namespace NAME] --leave\``;
 }
 
-function named(names: readonly string[], separator: string, max = NAMED_MAX): string {
+export function named(names: readonly string[], separator: string, max = NAMED_MAX): string {
   const more = names.length - max;
   return names.slice(0, max).join(separator) + (more > 0 ? `, and ${more} more` : "");
 }

@@ -9,7 +9,7 @@ import {
   RegistrarLeases,
   type RegistrarReport,
 } from "@patina/endpoints";
-import { bootId } from "@patina/system";
+import { bootId, systemNow } from "@patina/system";
 import { writeRows } from "./write-rows.js";
 
 /** Every agent reads their leases each second. */
@@ -73,7 +73,9 @@ export class OwnRegistrars {
     const { registrars, owners } = this.#daemon.store;
     const { worker } = owners.self;
     // An agent that has not caught up may see a lease that has moved on long ago.
-    const ofClusters = this.#daemon.hasSynced ? this.#clusters.due(registrars.of(NO_WORKER), this.#holders) : [];
+    const ofClusters = this.#daemon.hasSynced
+      ? this.#clusters.due(registrars.of(NO_WORKER), this.#holders, systemNow().wallMs)
+      : [];
     return [
       ...this.#leases.due(registrars.of(worker)).map((state) => registrars.writing(worker, state)),
       ...ofClusters.map((state) => registrars.writing(NO_WORKER, state)),

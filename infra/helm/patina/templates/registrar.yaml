@@ -12,7 +12,10 @@ metadata: { name: {{ $name }}, labels: {{ $labels }} }
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ $kind }}
 metadata: { name: {{ $role }}, {{ with $only }}namespace: {{ quote . }}, {{ end }}labels: {{ $labels }} }
-rules: [{ apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch] }]
+rules:
+  - { apiGroups: [discovery.k8s.io], resources: [endpointslices], verbs: [list, watch] }
+  # Only for the annotation patina/weight. The registrar works without it.
+  - { apiGroups: [""], resources: [services], verbs: [list, watch] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: {{ $kind }}Binding

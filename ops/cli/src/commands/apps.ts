@@ -3,7 +3,15 @@ import { authorizedFetch, PatinaClient } from "@patina/api/client";
 import { AppError, type ErrorCode, messageOf, EXIT, printable } from "@patina/base";
 import { connect, PatinaError } from "@patina/client";
 import { type Answer, API, urlOf } from "@patina/contract";
-import { formatAddress, type MachineRow, reasonFor } from "@patina/endpoints";
+import {
+  defaultEndpointRules,
+  formatAddress,
+  healthOf,
+  isAllFailing,
+  listMachines,
+  type MachineRow,
+  reasonFor,
+} from "@patina/endpoints";
 import { agentsOf, findAgent, findRouter } from "@patina/fleet";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
@@ -113,6 +121,12 @@ async function resolveApp(app: string, options: ResolveFlags): Promise<void> {
   };
   const placement = await router.call(API.getPlacement, { path: { app }, query });
   print(options.output, placement, () => placementText(app, placement));
+  for (const region of placement.regions) {
+    const health = healthOf(listMachines([region], defaultEndpointRules));
+    if (!isAllFailing(health)) continue;
+    const text = `no machine passes its checks in ${region.region}: ${health.failing} failing, ${health.silent} silent`;
+    note(`${pc.yellow("warning")} ${text}. \`patina apps explain ${printable(app)}\` shows why`);
+  }
   const { near } = options;
   if (near !== undefined && !near.includes(",") && workers.length === 0 && !(near in fleet.regions))
     note(`there is no region ${near}, so --near had no effect`);

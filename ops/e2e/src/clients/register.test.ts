@@ -24,6 +24,7 @@ import { checkpointOf } from "../testing/undoing.js";
 
 /** Shorter than the registrar's full pass, so that only events can meet it. */
 const SOON = { timeout: 25_000 };
+const FAILING = '["patina.failing"]';
 let fleet: Fleet;
 let command: string[];
 /** The worker's address, which its machines have by default. */
@@ -90,13 +91,13 @@ test("Docker's health and stop signals count, a bad label stops no other contain
   await expectRows("web", `created ${rest}`);
   await expect.poll(() => events, SOON).toBeDefined();
   send("kill", "3"); // Asks a JVM for its threads.
-  for (const [health, state] of [
-    ["unhealthy", "stopped"],
-    ["healthy", "started"],
+  for (const [health, row] of [
+    ["unhealthy", `stopped ${ip}:32768 ["traefik.enable=true","patina.failing"]`],
+    ["healthy", `started ${rest}`],
   ] as const) {
     web.State.Health.Status = health;
     send(`health_status: ${health}`);
-    await expectRows("web", `${state} ${rest}`);
+    await expectRows("web", row);
   }
   asked.length = 0;
   send("kill", "28");
@@ -154,7 +155,7 @@ test("a service in a file follows its check, and outlasts a mistake in the file"
   await expect.poll(output, SOON).toContain("db.json is ignored");
   expect(output()).not.toMatch(/stopped|removed/);
   status = 500;
-  await expectRows("billing", `stopped ${ip}:${port} ["v2"]`);
+  await expectRows("billing", `stopped ${ip}:${port} ["v2","patina.failing"]`);
   await expect.poll(output, SOON).toMatch(/billing: check service:billing fails: HTTP GET \S+healthz: 500/);
   rmSync(join(dir, "billing.toml"));
   await expectRows("billing", "");
@@ -174,7 +175,7 @@ test("Consul's client registers, finds itself, and stays registered over kill -9
     port: 81,
     check: { name: "alive", ttl: "5m", timeout: "1s" },
   });
-  await expectRows("api", `stopped ${ip}:81`);
+  await expectRows("api", `stopped ${ip}:81 ${FAILING}`);
   await consul.agent.check.pass("service:api-1");
   await expect
     .poll(async () => consul.health.service({ service: "api", passing: true }), SOON)
@@ -187,7 +188,7 @@ test("Consul's client registers, finds itself, and stays registered over kill -9
     "service:api-1": { Status: "passing" },
     disk: { Status: "critical", Output: "full" },
   });
-  await expectRows("api", `stopped ${ip}:81`);
+  await expectRows("api", `stopped ${ip}:81 ${FAILING}`);
   await consul.agent.check.deregister("disk");
   await expectRows("api", `started ${ip}:81`);
   const fromPage = await fetch(`http://127.0.0.1:${port}/v1/agent/service/deregister/api-1`, {
@@ -287,7 +288,7 @@ test("it vouches only for rows that it has checked, with a steady reason, and no
     "iad-1/file/pay": expect.stringMatching(/503 Service Unavailable Output: probe/),
   });
   expect(of("file")[1]).toEqual(of("file")[0]);
-  await expectRows("pay", `stopped ${ip}:${port}`);
+  await expectRows("pay", `stopped ${ip}:${port} ${FAILING}`);
 
   rmSync(dir, { recursive: true });
   await expect.poll(output, SOON).toContain("nothing vouches for them");

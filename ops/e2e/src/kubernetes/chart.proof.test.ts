@@ -20,6 +20,8 @@ test(
 test.each([
   ["memoryMiB=6144", /PATINA__QUERY__MEMORY_MIB, value: "512"/],
   ["registrar.name=east,registrar.namespace=shop", /^(?![^]*ClusterRole)[^]*kind: RoleBinding[^]*--namespace=shop/],
+  ["xds.enabled=true", /name: iad-api,[^]*kind: Service\nmetadata: \{ name: patina-iad,[^]*port: 18000/],
+  ["registrar.name=east", /resources: \[services\], verbs: \[list, watch\]/],
   ["memoryMiB=1024", /memoryMiB must be at least 2048/],
   ["cluster=global,registrar.name=east", /The registrar belongs to a region/],
   ["image=", /Set image/],

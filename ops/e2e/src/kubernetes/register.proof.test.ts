@@ -41,6 +41,17 @@ async function untilEqual(health = "passing"): Promise<void> {
   await expect.poll(listed, SOON).toEqual([...serving].map((pod) => `${pod.join(" ")} ${health}`).sort());
 }
 
+/** The pods outlast ten minutes of silence, and not sixteen. */
+async function expectOutlasting(): Promise<void> {
+  const status = async (): Promise<string> => (await fleet.patina("status")).stdout;
+  // Without its API server, a registrar vouches for another minute.
+  await expect.poll(status, { ...SOON, timeout: 180_000 }).toContain("cluster east, so they stay as last known");
+  await fleet.skip({ seconds: 600 });
+  await untilEqual();
+  await fleet.skip({ seconds: 360 });
+  await untilEqual("critical");
+}
+
 describe("the registrar of a cluster", needs(...KUBERNETES_PROGRAMS), () => {
   beforeAll(async () => {
     fleet = await startQuietFleet({ global: 1, iad: 3 });
@@ -109,22 +120,37 @@ describe("the registrar of a cluster", needs(...KUBERNETES_PROGRAMS), () => {
     expect(registrar.log()).toContain("listing the EndpointSlices again");
   });
 
-  test("has its pods stop passing when it dies, also together with its agent", LONG, async () => {
+  test("follows a Service's weight once it has the right to read Services", LONG, async () => {
+    const tags = async () => (await fleet.client("iad-1").query("SELECT DISTINCT tags FROM machines")).rows.join();
+    const annotate = async (weight: string | null) =>
+      kubernetes.call("PATCH", "/api/v1/namespaces/default/services/web", {
+        metadata: { annotations: { "patina/weight": weight } },
+      });
+    await annotate("0.5");
+    expect(registrar.log()).toContain("the annotation patina/weight is not read");
+    const rules = [
+      { apiGroups: ["", "discovery.k8s.io"], resources: ["services", "endpointslices"], verbs: ["list", "watch"] },
+    ];
+    await kubernetes.call("PATCH", "/apis/rbac.authorization.k8s.io/v1/clusterroles/east", { rules });
+    await expect.poll(tags, { ...SOON, timeout: 180_000 }).toBe('["patina.weight=0.5"]');
+    await annotate(null);
+    await expect.poll(tags, SOON).toBe("");
+  });
+
+  test("has its pods stop passing long after it dies, also together with its agent", LONG, async () => {
     await registrar.kill();
-    await untilEqual("critical");
-    const status = async (): Promise<string> => (await fleet.patina("status")).stdout;
-    await until("the status names it", async () => (await status()).includes("Kubernetes cluster east"));
+    await expectOutlasting();
     registrar.launch(); // It begins with the first agent of its list.
     await untilEqual();
     await Promise.all([registrar.kill(), fleet.host("iad-1").kill()]);
-    await untilEqual("critical");
+    await expectOutlasting();
     registrar.launch();
     await untilEqual();
   });
 
   test("stops vouching, and deletes nothing, while the API server stays away", LONG, async () => {
     await kubernetes.apiServer.kill();
-    await untilEqual("critical");
+    await expectOutlasting();
     kubernetes.apiServer.launch();
     await untilEqual();
   });

@@ -19,6 +19,21 @@ let url: string;
 /** Each pod has a page of the list. A number is a page that fails with this status. */
 let pages: (string | number)[] = [];
 const watches = new Set<ServerResponse>();
+/** The annotation of the Service. Without one, the account lacks the right for Services, as with earlier charts. */
+let weight: string | undefined;
+const serviceWatches = new Set<ServerResponse>();
+
+function service(): object {
+  return {
+    metadata: { namespace: "shop", name: "web", resourceVersion: "1", annotations: { "patina/weight": weight } },
+  };
+}
+
+function answerServices(isWatch: boolean, response: ServerResponse): void {
+  if (weight === undefined) response.writeHead(403).end('{"message":"services is forbidden"}');
+  else if (isWatch) serviceWatches.add(response);
+  else response.end(JSON.stringify({ metadata: { resourceVersion: "1" }, items: [service()] }));
+}
 
 /** A pod is in the namespace shop, unless it is written as NAMESPACE/POD. */
 function sliceOf(page: string): { readonly metadata: { readonly namespace: string } } {
@@ -30,6 +45,7 @@ function sliceOf(page: string): { readonly metadata: { readonly namespace: strin
 }
 
 function answer({ searchParams: query, pathname }: URL, response: ServerResponse): void {
+  if (pathname.endsWith("/services")) return answerServices(query.has("watch"), response);
   if (query.has("watch")) return void watches.add(response);
   const at = Number(query.get("continue"));
   const page = pages[at] ?? 500;
@@ -80,6 +96,18 @@ async function passing(cluster: string): Promise<string> {
     .join(" ");
 }
 
+async function fleetStatus(): Promise<string> {
+  const { status, stdout } = await fleet.patina("status");
+  return `${status === 0 ? "passes" : "fails"} ${stdout}`;
+}
+
+/** Waits until the agent has found this cluster's registrar silent, and skips the minutes. */
+async function skipWhileSilent(cluster: string, minutes: number): Promise<void> {
+  const found = new RegExp(`^fails [^]*cluster [^.]*${cluster}[^.]*, so they stay as last known`);
+  await expect.poll(fleetStatus, { timeout: 60_000 }).toMatch(found);
+  await fleet.skip({ seconds: minutes * 60 });
+}
+
 async function rows(cluster = ""): Promise<string> {
   const found = await fleet
     .client("iad-1")
@@ -88,7 +116,7 @@ async function rows(cluster = ""): Promise<string> {
 }
 
 beforeAll(async () => {
-  fleet = await startQuietFleet({ global: 1, iad: 1 });
+  fleet = await startQuietFleet({ global: 1, iad: 1 }, {}, { daysAgo: 1 });
   url = await startApiServer(fleet.dir);
 }, 60_000);
 
@@ -96,6 +124,88 @@ afterAll(async () => {
   for (const server of servers) server.close().closeAllConnections();
   await fleet.stop();
 });
+
+test("no pod leaves a list in ten minutes without its API server or its registrar, and all do after fifteen", async () => {
+  const over = new AbortController();
+  onTestFinished(() => over.abort());
+  const lists: string[] = [];
+  // It always passes, so that the pods are never the last resort.
+  const body = [{ id: "machine", app: "web", worker: "iad-1", state: "started", address: "10.0.1.1:80" }];
+  await fleet.client("iad-1").request("/v1/tables/machines/rows", { method: "PUT", body });
+  pages = ["a", "b"];
+  const registrar = register("long");
+  await expect.poll(async () => passing("long"), SOON).toBe("a b");
+  const watching = (async () => {
+    for await (const event of fleet
+      .client("global-1")
+      .events("/v1/apps/web/watch", { timeoutMs: 0, signal: over.signal })) {
+      const { endpoints } = (event["snapshot"] ?? event) as { endpoints?: Endpoint[] };
+      if (endpoints !== undefined) lists.push(endpoints.map(({ health }) => health).join());
+    }
+  })().catch(() => lists.push("ended"));
+  await expect.poll(() => lists.length * watches.size, SOON).toBeGreaterThan(0);
+  /** The agent has ticked since the skip once its count of machines has followed a write. */
+  let stopped = 0;
+  const untilTicked = async (): Promise<void> => {
+    const row = { id: `sick-${++stopped}`, app: "other", worker: "iad-1", state: "stopped", address: "h:1" };
+    await fleet
+      .client("iad-1")
+      .request("/v1/tables/machines/rows", { method: "PUT", body: [{ ...row, tags: "patina.failing" }] });
+    await expect.poll(async () => fleet.host("iad-1").metric("patina_machines", "failing"), SOON).toBe(stopped);
+  };
+
+  pages = [503];
+  for (const watch of watches) watch.destroy();
+  await expect.poll(registrar.output, SOON).toContain("listing the EndpointSlices again");
+  await fleet.skip({ seconds: 61 });
+  await skipWhileSilent("long", 10);
+  await untilTicked();
+  expect([await passing("long"), await fleetStatus()]).toEqual([
+    "a b",
+    expect.stringMatching(/^fails [^]*as last known/),
+  ]);
+  pages = ["a", "b"];
+  await expect.poll(fleetStatus, SOON).not.toContain("cluster long");
+
+  await registrar.stop();
+  await skipWhileSilent("long", 10);
+  await untilTicked();
+  expect([await passing("long"), await fleetStatus()]).toEqual([
+    "a b",
+    expect.stringMatching(/^fails [^]*as last known/),
+  ]);
+  expect(new Set(lists)).toEqual(new Set(["passing,passing,passing"]));
+  await fleet.skip({ seconds: 301 });
+  await expect.poll(() => lists.at(-1), SOON).toBe("passing");
+  await expect.poll(fleetStatus, SOON).toContain("cluster long, so they do not pass");
+  over.abort();
+  await watching;
+  expect((await register("long", "--leave").ended).status).toBe(0);
+  await fleet.client("iad-1").transact(["DELETE FROM machines WHERE worker = 'iad-1'"]);
+  watches.clear();
+}, 240_000);
+
+test("a registrar works without the right for Services, and follows their annotation with it", async () => {
+  const tags = async (): Promise<string> =>
+    (await fleet.client("iad-1").query("SELECT tags FROM machines")).rows.join();
+  pages = ["a"];
+  const first = register("light");
+  await expect.poll(async () => passing("light"), SOON).toBe("a");
+  await expect.poll(first.output, SOON).toMatch(/annotation patina\/weight is not read.*list and watch services/);
+  await first.stop();
+
+  weight = "0.05";
+  onTestFinished(() => void (weight = undefined));
+  const second = register("light");
+  await expect.poll(tags, SOON).toBe('["patina.weight=0.05"]');
+  await expect.poll(() => serviceWatches.size, SOON).toBe(1);
+  weight = "3";
+  for (const watch of serviceWatches) watch.write(`${JSON.stringify({ type: "MODIFIED", object: service() })}\n`);
+  await expect.poll(tags, SOON).toBe('["patina.weight=3"]');
+  await second.stop();
+  expect((await register("light", "--leave").ended).status).toBe(0);
+  watches.clear();
+}, 90_000);
 
 test("a partial list deletes nothing, and a cluster touches only its own rows", async () => {
   pages = ["a", "b"];
@@ -153,7 +263,6 @@ test("a registrar starts although its first agent is silent, and a pod's row doe
 }, 90_000);
 
 test("a registrar touches only its namespace, and the rows of other namespaces stop passing", async () => {
-  const status = async (): Promise<string> => (await fleet.patina("status")).stdout;
   pages = ["a", "bank/b"];
   const whole = register("north");
   await expect.poll(async () => passing("north"), SOON).toBe("a b");
@@ -162,9 +271,10 @@ test("a registrar touches only its namespace, and the rows of other namespaces s
   pages = ["c", "bank/b"];
   const [wrong, shop] = [register("north", "--namespace", "shoop"), register("north", "--namespace", "shop")];
   await expect.poll(wrong.output, SOON).toContain("no Service in shoop has the label");
+  await skipWhileSilent("north", 16);
   await expect.poll(async () => passing("north"), SOON).toBe("c");
   expect(await rows("north")).toBe("north/bank/web/b north/c");
-  await expect.poll(status, SOON).toMatch(/Kubernetes cluster .*north/);
+  await expect.poll(fleetStatus, SOON).toMatch(/Kubernetes cluster .*north/);
 
   await outputOf(
     fleet.patina(
@@ -179,13 +289,14 @@ test("a registrar touches only its namespace, and the rows of other namespaces s
     ),
   );
   expect(await rows("north")).toBe("north/c");
-  await expect.poll(status, SOON).not.toContain("north");
+  await expect.poll(fleetStatus, SOON).not.toContain("north");
 
   await shop.stop();
+  await skipWhileSilent("north in the namespace shop", 16);
   await expect.poll(async () => passing("north"), SOON).toBe("");
   register("north");
   await expect.poll(async () => passing("north"), SOON).toBe("b c");
-}, 120_000);
+}, 180_000);
 
 test("another cluster with the same name is refused, until the old rows have left", async () => {
   pages = ["a"];

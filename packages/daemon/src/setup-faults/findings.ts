@@ -42,6 +42,7 @@ export const FINDINGS = {
   "lost-region": "problem",
   "silent-registrar": "problem",
   "registrar-problems": "warning",
+  "failing-apps": "warning",
   "removed-worker": "problem",
   "renamed-worker": "problem",
   "duplicate-worker": "problem",

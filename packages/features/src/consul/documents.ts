@@ -1,7 +1,7 @@
 /** Machines in Consul's shapes: an app is a service, a worker a node, a region a datacenter. Clients crash on a missing field, so all are there. */
 import { hash32 } from "@patina/base";
 import { checkOf, INDEXES, nodeId, registered, type Service, tagged } from "@patina/consul-protocol";
-import { formatAddress, type ListedMachine, metaOf, REASON_TEXTS, tagsOf } from "@patina/endpoints";
+import { formatAddress, type ListedMachine, metaOf, REASON_TEXTS, tagsOf, weightOf } from "@patina/endpoints";
 
 export interface Instance extends ListedMachine {
   readonly app: string;
@@ -33,7 +33,7 @@ export function registrationOf(instance: Instance): Omit<Service, "checks"> {
 
 export function serviceOf(instance: Instance) {
   return {
-    ...registered(registrationOf(instance)),
+    ...registered(registrationOf(instance), weightOf(instance.row)),
     Proxy: { Mode: "", MeshGateway: {}, Expose: {} },
     Connect: {},
     PeerName: "",

@@ -4,7 +4,7 @@ import type { Container } from "./container.js";
 
 export type Labels = Readonly<Record<string, string | undefined>>;
 
-const OF_PATINA = /^patina\.(app|port|network|check|tags|ignore|meta\..+)$/;
+const OF_PATINA = /^patina\.(app|port|network|check|tags|weight|ignore|meta\..+)$/;
 const CHECK_KEYS = "HTTPS?|HTTPS?_METHOD|TCP|GRPC|GRPC_USE_TLS|TLS_SKIP_VERIFY|INTERVAL|TIMEOUT|INITIAL_STATUS";
 const OF_REGISTRATOR = new RegExp(`^SERVICE_(\\d+_)?(NAME|TAGS|IGNORE|CHECK_(${CHECK_KEYS}))$`);
 /** Programs have variables such as `SERVICE_URL` for themselves. Only these are surely meant for a registrar. */

@@ -130,3 +130,12 @@ test.each([
   const it = container({}, [], { Config: StopSignal === undefined ? {} : { StopSignal } });
   expect([isEnding(it, signal, 0), isEnding(it, signal, 121_000)]).toEqual([isEnd, false]);
 });
+
+test("a label gives a weight, and a bad one is reported and leaves no container out", () => {
+  const weighing = (weight: string): Container => container({ ...APP, "patina.weight": weight }, [":1:80"]);
+  expect(servicesOf([weighing("0.5")], USUAL)).toMatchObject({
+    services: [{ tags: ["patina.weight=0.5"] }],
+    problems: [],
+  });
+  expectFound(weighing("heavy"), ["web w:1"], ['"weight" is ignored: write a number']);
+});

@@ -125,7 +125,9 @@ function serviceOf({ id, name, port, isMain }: Named, reading: Reading, isFirst:
     withPrefix(labels, "patina.meta.").map(([label, value]) => [label.slice("patina.meta.".length), value]),
   );
   const check = place && isMain ? ownCheck(labels["patina.check"]) : undefined;
-  const { service } = readService({ id, name, tags, meta, ...place, check }, "patina");
+  const weight = labels["patina.weight"];
+  const { service, unfollowed } = readService({ id, name, tags, weight, meta, ...place, check }, "patina");
+  for (const text of unfollowed) say(`has a setting without effect: ${text}`);
   let more: readonly Check[] = [];
   try {
     const address = { host: service.host || settings.host, port: service.port };

@@ -1,4 +1,4 @@
-/** Lists and watches the labelled EndpointSlices at Kubernetes' API server. It needs no other right. */
+/** Lists and watches the labelled EndpointSlices and Services at Kubernetes' API server. It needs no other right. */
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
@@ -8,9 +8,9 @@ import type { TLSSocket } from "node:tls";
 import { linesOf } from "@patina/api";
 import { z } from "zod";
 import { type Origin, originOf } from "./origin.js";
-import { APP_LABEL, type Slice, sliceSchema } from "./slices.js";
+import { APP_LABEL } from "./slices.js";
 
-const SLICES_PER_PAGE = 100;
+const ITEMS_PER_PAGE = 100;
 /** A longer page or event fails the request. A slice has at most 1,000 endpoints. */
 const LINE_BYTES_MAX = 64 << 20;
 /** The server ends a watch after this time, which shows that it still answers. */
@@ -19,10 +19,20 @@ const REQUEST_MS_MAX = 30_000;
 /** Of the server's own words in an error. */
 const REASON_CHARS_MAX = 300;
 
-const REMEDIES = new Map<number | undefined, string>([
-  [401, ". Its file `token` is not valid there"],
-  [403, ". Let its service account list and watch endpointslices"],
-]);
+export interface Item {
+  readonly metadata: { readonly namespace: string; readonly name: string; readonly resourceVersion: string };
+}
+
+export interface Kind<T extends Item> {
+  /** In the plural, as Kubernetes spells it. */
+  readonly name: string;
+  /** The path of its group and version. */
+  readonly group: string;
+  readonly schema: z.ZodType<T>;
+}
+
+/** The service account lacks the right. */
+export class Forbidden extends Error {}
 
 export interface ApiPlace {
   readonly url: string;
@@ -34,47 +44,63 @@ export interface ApiPlace {
 
 const pageSchema = z.object({
   metadata: z.object({ resourceVersion: z.string(), continue: z.string().optional() }),
-  items: z.array(sliceSchema),
+  items: z.array(z.unknown()),
 });
 
 const eventSchema = z.discriminatedUnion("type", [
-  z.object({ type: z.enum(["ADDED", "MODIFIED", "DELETED"]), object: sliceSchema }),
+  z.object({ type: z.enum(["ADDED", "MODIFIED", "DELETED"]), object: z.unknown() }),
   z.object({ type: z.literal("BOOKMARK"), object: z.object({ metadata: z.object({ resourceVersion: z.string() }) }) }),
   z.object({ type: z.literal("ERROR"), object: z.object({ message: z.string().optional() }) }),
 ]);
 
-export type SliceEvent = Exclude<z.infer<typeof eventSchema>, { type: "ERROR" }>;
+/** A bookmark has no item. */
+export interface Change<T> {
+  readonly version: string;
+  readonly item?: T;
+  readonly isDeleted?: boolean;
+}
 
 /** All pages belong to one version. Throws if any of them is missing. */
-export async function* listSlices(
+export async function* listAll<T extends Item>(
   place: ApiPlace,
+  kind: Kind<T>,
   stop: AbortSignal,
-): AsyncGenerator<{ readonly items: readonly Slice[]; readonly version: string; readonly origin: Origin }> {
+): AsyncGenerator<{ readonly items: readonly T[]; readonly version: string; readonly origin: Origin }> {
   let next = "";
   do {
-    const lines = linesAt(place, { limit: String(SLICES_PER_PAGE), continue: next, pretty: "false" }, stop);
+    const lines = linesAt(place, kind, { limit: String(ITEMS_PER_PAGE), continue: next, pretty: "false" }, stop);
     const { value: line } = await lines.next();
     await lines.return(undefined); // A page is one line.
     if (line === undefined) throw new Error("the answer is empty");
     const { metadata, items } = pageSchema.parse(JSON.parse(line.text));
-    yield { items, version: metadata.resourceVersion, origin: line.origin };
+    yield { items: items.map((it) => kind.schema.parse(it)), version: metadata.resourceVersion, origin: line.origin };
     next = metadata.continue ?? "";
   } while (next !== "");
 }
 
 /** Ends after `WATCH_SECONDS`. After an error, only a new list can tell what was missed. */
-export async function* watchSlices(place: ApiPlace, version: string, stop: AbortSignal): AsyncGenerator<SliceEvent> {
+export async function* watchAll<T extends Item>(
+  place: ApiPlace,
+  kind: Kind<T>,
+  version: string,
+  stop: AbortSignal,
+): AsyncGenerator<Change<T>> {
   const query = { watch: "true", allowWatchBookmarks: "true", timeoutSeconds: String(WATCH_SECONDS) };
-  for await (const { text } of linesAt(place, { ...query, resourceVersion: version }, stop)) {
+  for await (const { text } of linesAt(place, kind, { ...query, resourceVersion: version }, stop)) {
     const event = eventSchema.parse(JSON.parse(text));
     // A version that is too old arrives like this, with the status 200.
     if (event.type === "ERROR") throw new Error(`the watch has ended: ${event.object.message}`);
-    yield event;
+    if (event.type === "BOOKMARK") yield { version: event.object.metadata.resourceVersion };
+    else {
+      const item = kind.schema.parse(event.object);
+      yield { version: item.metadata.resourceVersion, item, isDeleted: event.type === "DELETED" };
+    }
   }
 }
 
 async function* linesAt(
   place: ApiPlace,
+  { name: kind, group }: Kind<Item>,
   query: Record<string, string>,
   stop: AbortSignal,
 ): AsyncGenerator<{ readonly text: string; readonly origin: Origin }, undefined> {
@@ -85,7 +111,8 @@ async function* linesAt(
   const scope = namespace === undefined ? "" : `/namespaces/${encodeURIComponent(namespace)}`;
   const search = new URLSearchParams({ labelSelector: APP_LABEL, ...query }).toString();
   const headers = { authorization: `Bearer ${token?.trim()}`, accept: "application/json" };
-  const target = `${url.replace(/\/$/, "")}/apis/discovery.k8s.io/v1${scope}/endpointslices?${search}`;
+  const resource = kind.toLowerCase();
+  const target = `${url.replace(/\/$/, "")}${group}${scope}/${resource}?${search}`;
   const request = get(target, { ca, headers, signal: stop, agent: false });
   const late = setTimeout(() => request.destroy(new Error(`no answer within ${REQUEST_MS_MAX} ms`)), REQUEST_MS_MAX);
   try {
@@ -98,18 +125,19 @@ async function* linesAt(
     const origin = originOf(response.socket as TLSSocket, ca);
     for await (const lines of linesOf(response, LINE_BYTES_MAX)) {
       const texts = lines.map(({ bytes }) => Buffer.from(bytes).toString());
-      if (statusCode !== 200) throw refusal(statusCode, texts.join(""));
+      if (statusCode !== 200) throw refusal(resource, statusCode, texts.join(""));
       yield* texts.map((text) => ({ text, origin }));
     }
-    if (statusCode !== 200) throw refusal(statusCode, "");
+    if (statusCode !== 200) throw refusal(resource, statusCode, "");
   } finally {
     clearTimeout(late);
     request.destroy();
   }
 }
 
-function refusal(status: number | undefined, body: string): Error {
+function refusal(resource: string, status: number | undefined, body: string): Error {
   const reason = (/"message":\s*"((?:[^"\\]|\\.)*)"/.exec(body)?.[1] ?? body).replaceAll('\\"', '"');
-  const remedy = REMEDIES.get(status) ?? "";
-  return new Error(`status ${status}: ${reason.slice(0, REASON_CHARS_MAX)}${remedy}`);
+  const text = `status ${status}: ${reason.slice(0, REASON_CHARS_MAX)}`;
+  if (status === 403) return new Forbidden(`${text}. Let its service account list and watch ${resource}`);
+  return new Error(status === 401 ? `${text}. Its file \`token\` is not valid there` : text);
 }

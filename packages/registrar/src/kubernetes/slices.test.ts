@@ -49,3 +49,31 @@ test("only TCP ports count, and a Service without one gets one warning for all i
     problems: [expect.stringContaining("shop/front are left out: they have no TCP port")],
   });
 });
+
+test("an unready pod fails, and a terminating one does not", () => {
+  const all = [{ ready: true }, { ready: false }, { ready: false, terminating: true }];
+  expect(all.map((it) => listingOf([slice([pod("10.0.0.1", it)])]).services[0]?.isFailing)).toEqual([
+    false,
+    true,
+    false,
+  ]);
+});
+
+test("a Service's annotation gives the weight, or else its label, and a bad one is only reported", () => {
+  const labelled = [slice([pod("10.0.0.1")], undefined, { "patina/weight": "2" })];
+  const annotated = (weight: string) => {
+    const metadata = {
+      namespace: "shop",
+      name: "front",
+      resourceVersion: "1",
+      annotations: { "patina/weight": weight },
+    };
+    return listingOf(labelled, new Map([["shop/front", { metadata }]]));
+  };
+  expect(listingOf(labelled)).toMatchObject({ services: [{ tags: ["patina.weight=2"] }], problems: [] });
+  expect(annotated("0.1")).toMatchObject({ services: [{ tags: ["patina.weight=0.1"] }], problems: [] });
+  expect(annotated("0")).toMatchObject({
+    services: [{ state: "started", tags: [] }],
+    problems: [expect.stringContaining("patina/weight of the Service shop/front is ignored")],
+  });
+});

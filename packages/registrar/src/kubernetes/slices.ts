@@ -1,24 +1,30 @@
 /** Reads EndpointSlices, and turns those of a cluster into one machine for each pod of each Service. */
 import { appNameProblem } from "@patina/base";
+import { readWeight, WEIGHT_ADVICE, weightTags } from "@patina/consul-protocol";
 import { z } from "zod";
 import type { Found, Listing } from "../listing.js";
 
 /** Labels of a Service, which its slices inherit. */
 export const APP_LABEL = "patina/app";
 const PORT_LABEL = "patina/port";
+/** Also an annotation, which slices do not inherit. */
+export const WEIGHT_KEY = "patina/weight";
 const SERVICE_LABEL = "kubernetes.io/service-name";
 /** Of several ports, the first with one of these names counts, unless the label names another. */
 const USUAL_PORTS = ["http", "grpc"];
 
 const [text, flag] = [z.string().nullish(), z.boolean().nullish()];
 
+const named = z.object({ namespace: z.string(), name: z.string(), resourceVersion: z.string() });
+
+export const serviceSchema = z.object({
+  metadata: named.extend({ annotations: z.object({ [WEIGHT_KEY]: text }).nullish() }),
+});
+
+export type Service = z.infer<typeof serviceSchema>;
+
 export const sliceSchema = z.object({
-  metadata: z.object({
-    namespace: z.string(),
-    name: z.string(),
-    resourceVersion: z.string(),
-    labels: z.record(z.string(), z.string()).nullish(),
-  }),
+  metadata: named.extend({ labels: z.record(z.string(), z.string()).nullish() }),
   addressType: z.string(),
   ports: z.array(z.object({ name: text, port: z.int().nullish(), protocol: text })).nullish(),
   endpoints: z
@@ -37,21 +43,29 @@ export const sliceSchema = z.object({
 export type Slice = z.infer<typeof sliceSchema>;
 
 /** A pod can be in several slices: in one for each kind of address, and in two while it is moved or replaced under its name. */
-export function listingOf(slices: Iterable<Slice>): Listing {
+export function listingOf(slices: Iterable<Slice>, services?: ReadonlyMap<string, Service>): Listing {
   const pods = new Map<string, Found>();
   const problems = new Set<string>();
   for (const slice of slices) {
-    const found = podsIn(slice);
+    const service = serviceOf(slice);
+    const given = services?.get(service)?.metadata.annotations?.[WEIGHT_KEY] ?? slice.metadata.labels?.[WEIGHT_KEY];
+    const weight = readWeight(given);
+    if (given !== undefined && weight === undefined)
+      problems.add(`${WEIGHT_KEY} of the Service ${service} is ignored: ${WEIGHT_ADVICE}`);
+    const found = podsIn(slice, weightTags(weight));
     if (typeof found === "string") problems.add(found);
     else for (const pod of found) pods.set(pod.id, better(pods.get(pod.id) ?? pod, pod));
   }
   return { services: [...pods.values()], problems: [...problems] };
 }
 
+function serviceOf({ metadata: { namespace, name, labels } }: Slice): string {
+  return `${namespace}/${labels?.[SERVICE_LABEL] ?? name}`;
+}
+
 /** The pods, or why they cannot be machines. */
-function podsIn(slice: Slice): Found[] | string {
-  const { namespace, name, labels } = slice.metadata;
-  const service = `${namespace}/${labels?.[SERVICE_LABEL] ?? name}`;
+function podsIn(slice: Slice, tags: readonly string[]): Found[] | string {
+  const [{ labels }, service] = [slice.metadata, serviceOf(slice)];
   const [app, endpoints] = [labels?.[APP_LABEL] ?? "", slice.endpoints ?? []];
   const problem = appNameProblem(app);
   if (problem !== undefined) return `the Service ${service} is left out: correct its label ${APP_LABEL}: ${problem}`;
@@ -68,7 +82,18 @@ function podsIn(slice: Slice): Found[] | string {
     const isServing = (conditions?.serving ?? conditions?.ready ?? true) && conditions?.terminating !== true;
     const meta = { ...(node ? { node } : {}), ...(zone ? { zone } : {}) };
     const id = `${service}/${targetRef?.name ?? host}`;
-    return { id, app, host, port, state: isServing ? "started" : "stopped", tags: [], meta, checks: [] } as const;
+    const isFailing = !isServing && conditions?.terminating !== true;
+    return {
+      id,
+      app,
+      host,
+      port,
+      state: isServing ? "started" : "stopped",
+      isFailing,
+      tags,
+      meta,
+      checks: [],
+    } as const;
   });
 }
 
@@ -90,9 +115,9 @@ function chosenOf(all: readonly Port[], wanted: string | undefined): Port | unde
   return USUAL_PORTS.flatMap((usual) => all.find(({ name }) => name === usual) ?? [])[0];
 }
 
-/** A serving pod, then IPv4. The result does not depend on the order of the slices. */
+/** A serving pod, then one that is meant to, then IPv4. The result does not depend on the order of the slices. */
 function better(a: Found, b: Found): Found {
-  const rank = ({ state, host, port }: Found): string =>
-    `${state === "started" ? 0 : 1} ${host.includes(":")} ${host} ${port}`;
+  const rank = ({ state, isFailing, host, port }: Found): string =>
+    `${state === "started" ? 0 : 1} ${isFailing === true ? 0 : 1} ${host.includes(":")} ${host} ${port}`;
   return a === b || rank(a) <= rank(b) ? a : b;
 }

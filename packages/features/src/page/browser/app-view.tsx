@@ -1,6 +1,6 @@
 /** An app: where does it run, and who says so? */
 import type { PlacedRegion, Placement } from "@patina/client";
-import { failedCheck, REASON_TEXTS, reasonFor, type RegionMachines } from "@patina/endpoints";
+import { failedCheck, isFailing, REASON_TEXTS, reasonFor, type RegionMachines } from "@patina/endpoints";
 import type { JSX } from "preact";
 import type { FleetOverview } from "../documents.js";
 import { type Tone, TONE_ORDER } from "../health.js";
@@ -120,7 +120,10 @@ function machinesIn(of: Region): Machine[] {
       typeof row[column] === "string" ? row[column] : (JSON.stringify(row[column]) ?? "");
     const cells = [text("id"), region, text(Object.keys(hosts)[0] ?? "worker"), text("address")] as const;
     const word = text("state") || "started";
-    if (word !== "started") return { cells, tone: "idle", word, why: failedCheck(text("id"), of.out) };
+    if (word !== "started") {
+      const why = failedCheck(text("id"), of.out, row);
+      return { cells, tone: isFailing(why) ? "bad" : "idle", word, why };
+    }
     const reason = reasonFor(of, row);
     if (reason !== undefined) return { cells, tone: "bad", word: reason.replace("-", " "), why: REASON_TEXTS[reason] };
     return source === "region" ? { cells, tone: "good", word } : { cells, tone: "warn", word: "last seen started" };

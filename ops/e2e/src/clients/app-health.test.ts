@@ -1,0 +1,91 @@
+/** What operators and Consul's clients see of registered machines: which of them fail, and their weights. */
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { freePorts } from "@patina/security/testing";
+import { type Fleet, type Host, outputOf, PATINA, startProgram, withoutTls } from "@patina/testkit";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { startQuietFleet } from "../testing/fleets.js";
+import { SOON } from "../testing/workers.js";
+
+/** More than a registrar's report names. */
+const MACHINES = 150;
+
+let fleet: Fleet;
+let worker: Host;
+
+beforeAll(async () => {
+  fleet = await startQuietFleet({ global: 1, iad: 1 }, { "consul.anonymous": "read" });
+  worker = fleet.host("iad-1");
+}, 90_000);
+
+afterAll(async () => fleet.stop());
+
+/** Has these services in a file, and takes Consul's requests. */
+async function register(name: string, services: readonly object[]) {
+  const [dir, address] = [join(fleet.dir, name), `127.0.0.1:${await freePorts(1)}`];
+  mkdirSync(join(dir, "files"), { recursive: true });
+  writeFileSync(join(dir, "files", "all.json"), JSON.stringify(services));
+  const flags = ["--agent", `unix:${worker.socket}`, "--state", dir, "--services", join(dir, "files")];
+  const { stop, output } = startProgram(process.execPath, [PATINA, "register", ...flags, "--consul", address]);
+  onTestFinished(async () => stop());
+  await expect.poll(output, SOON).toContain("registering for iad-1");
+  const url = `http://${address}/v1/agent`;
+  const put = async (path: string, body = {}): Promise<void> =>
+    expect((await fetch(`${url}/${path}`, { method: "PUT", body: JSON.stringify(body) })).status).toBe(200);
+  return { url, put, stop };
+}
+
+async function expectCounts(passing: number, failing: number, silent: number): Promise<void> {
+  const count = async (health: string): Promise<number> => worker.metric("patina_machines", `"${health}"`);
+  await expect
+    .poll(async () => Promise.all(["passing", "failing", "silent"].map(count)), SOON)
+    .toEqual([passing, failing, silent]);
+}
+
+test("any number of failing machines is counted, and an app whose checks all fail is reported", async () => {
+  const services = Array.from({ length: MACHINES }, (_, n) => {
+    return { id: `web-${n}`, name: "web", port: 1000 + n, check: { ttl: "1h" } };
+  });
+  const { put, stop } = await register("failing", services);
+  await expectCounts(0, MACHINES, 0);
+  await fleet.skip({ seconds: 20 });
+  await expect.poll(async () => worker.metric("patina_failing_apps"), SOON).toBe(1);
+  const status = async (): Promise<string> => (await fleet.patina("status")).stdout;
+  await expect.poll(status, SOON).toContain("no machine of these apps passes its checks in this region: web");
+  await expect
+    .poll(async () => fleet.patina("apps", "resolve", "web"), SOON)
+    .toMatchObject({
+      status: 0,
+      stderr: expect.stringContaining(`no machine passes its checks in iad: ${MACHINES} failing`),
+    });
+
+  await put("check/pass/service:web-0");
+  // Of these two, the report names only the first.
+  for (const id of ["web-1", "web-99"]) await put(`service/maintenance/${id}?enable=true`);
+  await expectCounts(1, MACHINES - 3, 0);
+  expect(await worker.metric("patina_failing_apps")).toBe(0);
+  const explained = async (): Promise<string> => outputOf(fleet.patina("apps", "explain", "web", "--near", "iad"));
+  await expect.poll(explained, SOON).toContain(`1 of ${MACHINES - 2}`);
+
+  await stop();
+  await expectCounts(0, 0, MACHINES - 2);
+}, 180_000);
+
+test("weights of files and registrations reach Consul's clients, and nobody sees a reserved tag", async () => {
+  const { url, put } = await register("weights", [
+    { name: "shop", port: 1, tags: ["a"], weight: 2.6, check: { ttl: "1h" } },
+  ]);
+  const Weights = { Passing: 10, Warning: 1 };
+  await put("service/register", { ID: "own", Name: "shop", Port: 2, Tags: ["a"], Weights });
+  expect(await (await fetch(`${url}/service/own`)).json()).toMatchObject({ Tags: ["a"], Weights });
+  const listed = async (): Promise<string[]> => {
+    const answer = await fetch(`${withoutTls(worker.consul)}/v1/catalog/service/shop`);
+    const all = (await answer.json()) as { ServiceTags: string[]; ServiceWeights: typeof Weights }[];
+    return all.map((it) => `${it.ServiceTags.join()} ${it.ServiceWeights.Passing}`).sort();
+  };
+  await expect.poll(listed, SOON).toEqual(["a 10", "a 3"]);
+  for (const path of ["services", "checks"])
+    expect(await (await fetch(`${url}/${path}`)).text()).not.toContain("patina.");
+  const targets = async (): Promise<unknown> => worker.client.request("/v1/discovery/prometheus?app=shop&all=true");
+  await expect.poll(targets, SOON).toMatchObject([1, 2].map(() => ({ labels: { __meta_patina_tags: ",a," } })));
+}, 120_000);

@@ -1,0 +1,56 @@
+/** Reads a service's weight into the reserved tag. Earlier releases ignored weights, so a bad one is reported and refuses nothing. */
+import { WEIGHT_TAG, WEIGHTS } from "@patina/endpoints";
+import { isRecord, plainKeys } from "./fields.js";
+
+export const WEIGHT_ADVICE = `write a number from ${WEIGHTS.min} to ${WEIGHTS.max}. To take all traffic from a machine, stop it`;
+
+export interface Weighed {
+  /** With at most one tag for the weight. */
+  readonly tags: string[];
+  /** Consul's `Weights.Warning`, unless it is the usual one. */
+  readonly warningWeight: number | undefined;
+  readonly unfollowed: string[];
+}
+
+/** Undefined for a bad weight. Labels and annotations are texts. */
+export function readWeight(value: unknown): number | undefined {
+  const weight = typeof value === "number" || typeof value === "string" ? Number(value) : NaN;
+  return weight >= WEIGHTS.min && weight <= WEIGHTS.max ? weight : undefined;
+}
+
+/** None for the usual weight, so that such a row stays as earlier releases wrote it. */
+export function weightTags(weight: number | undefined): string[] {
+  return weight === undefined || weight === WEIGHTS.usual ? [] : [`${WEIGHT_TAG}${weight}`];
+}
+
+/** The first good one counts: the field `weight`, Consul's `Weights.Passing`, the last reserved tag. */
+export function weighed(tags: readonly string[], own: unknown, weights: unknown): Weighed {
+  const { passing, warning, unfollowed } = consulWeights(weights);
+  const tag = tags.findLast((it) => it.startsWith(WEIGHT_TAG))?.slice(WEIGHT_TAG.length);
+  const given = Object.entries({ '"weight"': own, '"weights.passing"': passing, [`the tag ${WEIGHT_TAG}`]: tag });
+  let weight: number | undefined;
+  for (const [name, value] of given.filter(([, it]) => it !== undefined)) {
+    const read = readWeight(value);
+    if (read === undefined) unfollowed.push(`${name} is ignored: ${WEIGHT_ADVICE}`);
+    else if (weight !== undefined && read !== weight) unfollowed.push(`${name} is ignored: the weight is ${weight}`);
+    weight ??= read;
+  }
+  const isOwn = typeof warning === "number" && Number.isInteger(warning) && warning >= 0 && warning !== WEIGHTS.usual;
+  const kept = tags.filter((it) => !it.startsWith(WEIGHT_TAG));
+  return { tags: [...kept, ...weightTags(weight)], warningWeight: isOwn ? warning : undefined, unfollowed };
+}
+
+function consulWeights(weights: unknown): { passing?: unknown; warning?: unknown; unfollowed: string[] } {
+  // HCL makes a list of a block.
+  const fields = plainKeys(Array.isArray(weights) ? weights.at(-1) : weights);
+  if (fields === undefined) return { unfollowed: [] };
+  if (!isRecord(fields)) return { unfollowed: ['"weights" is ignored: it must be an object with "passing"'] };
+  const { passing, warning, ...others } = fields;
+  const unfollowed = Object.keys(others).length > 0 ? ['"weights" has fields other than "passing" and "warning"'] : [];
+  // Go and .NET send zeros for weights that nobody has set.
+  if (passing === 0 && (warning ?? 0) === 0) return { unfollowed };
+  if (![undefined, 0, WEIGHTS.usual, passing].includes(warning))
+    unfollowed.push('"weights.warning" is ignored: a machine keeps its weight while a check warns');
+  // Other clients send ones, which must not override a tag.
+  return { passing: passing === WEIGHTS.usual ? undefined : passing, warning, unfollowed };
+}

@@ -1,0 +1,32 @@
+/** Which machines count as passing, failing and silent. */
+import { expect, test } from "vitest";
+import { healthOf, isAllFailing } from "./app-health.js";
+import { defaultEndpointRules, listMachines, type MachineRow } from "./endpoint-list.js";
+import { tagsOf } from "./labels.js";
+import type { Out } from "./out.js";
+
+const row = (id: string, state: string, tags = ""): MachineRow => ({ id, state, tags, worker: "w", address: "h:1" });
+const [PASSING, STOPPED] = [row("w/file/a", "started"), row("w/file/b", "stopped")];
+const TAGGED = row("w/file/c", "stopped", '["v2","patina.failing"]');
+
+const health = (instances: MachineRow[], out: Out = {}) =>
+  healthOf(listMachines([{ region: "iad", instances, out }], defaultEndpointRules));
+
+test("a stopped machine fails by its tag or by its registrar's report, and maintenance overrules the tag", () => {
+  expect(health([PASSING, STOPPED, TAGGED])).toEqual({ passing: 1, failing: 1, silent: 0 });
+  expect(health([STOPPED], { checks: { "w/file/b": "check c fails" } }).failing).toBe(1);
+  expect(health([TAGGED], { checks: { "w/file/c": "maintenance: deploy" } }).failing).toBe(0);
+  expect(health([row("d", "stopped", "patina.failing-over"), row("e", "started", "patina.failing")]).failing).toBe(0);
+  expect(tagsOf(TAGGED)).toEqual(["v2"]);
+});
+
+test("silence hides a check's result, and a drained machine is in no count", () => {
+  const all = [PASSING, STOPPED, TAGGED];
+  expect(health(all, { registrars: ["w/file/"] })).toEqual({ passing: 0, failing: 0, silent: 2 });
+  expect(health(all, { workers: { w: "drained" } })).toEqual({ passing: 0, failing: 0, silent: 0 });
+});
+
+test("only checks make an app all failing", () => {
+  const apps = [[TAGGED, STOPPED], [TAGGED, PASSING], [STOPPED], []];
+  expect(apps.map((rows) => isAllFailing(health(rows)))).toEqual([true, false, false, false]);
+});

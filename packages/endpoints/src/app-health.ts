@@ -1,0 +1,24 @@
+/** Counts an app's machines by their health, for metrics and warnings. */
+import type { ListedMachine } from "./endpoint-list.js";
+import { isFailing, isLastResort } from "./out.js";
+
+export const HEALTHS = ["passing", "failing", "silent"] as const;
+/** Stopped and drained machines, and those in maintenance, are in no count. */
+export type AppHealth = Readonly<Record<(typeof HEALTHS)[number], number>>;
+export const NO_MACHINES: AppHealth = { passing: 0, failing: 0, silent: 0 };
+
+/** Adds the machines to `before`. A failing machine of a silent worker or registrar is silent, since its check may pass by now. */
+export function healthOf(machines: readonly ListedMachine[], before = NO_MACHINES): AppHealth {
+  const health = { ...before };
+  for (const { isStarted, check, reason } of machines) {
+    if (!isStarted && !isFailing(check)) continue;
+    if (reason === undefined) health[isStarted ? "passing" : "failing"]++;
+    else if (isLastResort(reason)) health.silent++;
+  }
+  return health;
+}
+
+/** Checks have emptied the app, unlike a scale-down to zero. */
+export function isAllFailing({ passing, failing }: AppHealth): boolean {
+  return passing === 0 && failing > 0;
+}

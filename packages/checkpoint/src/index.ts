@@ -105,3 +105,4 @@ export { noteWaiting, readWaiting, WAITING_PERIOD_MS } from "./manifest/waiting.
 export { hasNotice, postNotices } from "./manifest/revocation-notices.js";
 export { authoritiesOf, type Claimant, claimStore, foreignStore, type Standing, standingOf } from "./manifest/owner.js";
 export { guardWrites } from "./guarded-object-store.js";
+export { type LostWrites, noteLostWrites, readLostWrites } from "./manifest/lost-writes.js";

@@ -22,6 +22,7 @@ import { watchDivergence } from "./taking/divergence.js";
 import { DueCheckpoints } from "./taking/due-checkpoints.js";
 import type { BaseRequest } from "./taking/base.js";
 import { Checkpoints } from "./checkpoints.js";
+import { holdsWrites } from "./schedule/held-writes.js";
 import { CheckpointMaintenance } from "./schedule/maintenance.js";
 import { Upkeep, type UpkeepOptions } from "./schedule/upkeep.js";
 import { DrillRunner } from "./drill/drill-runner.js";
@@ -169,6 +170,7 @@ export class CheckpointService {
       ...work,
       openAfresh,
       damageAtStart,
+      holds: (writes) => holdsWrites(store, writes),
       revoked: () => revokedNodesIn(store),
       isEntitled: () => this.shutOut.fault === undefined && this.ownership.fault === undefined,
       drill: async (id) => this.#drill(id, options),
@@ -186,7 +188,7 @@ export class CheckpointService {
       divergence: watchDivergence(driver, clock),
       takeBase: async (request) => {
         await this.ownership.permit("afresh");
-        return (await this.#bases.run({ ...request, ...location, databasePath })) as string;
+        return this.status.watchBase(this.#bases.run({ ...request, ...location, databasePath }) as Promise<string>);
       },
       heartbeatMs: DEFAULT_SCHEDULE.heartbeatMs,
       onVanished: (checkpoint) =>

@@ -82,3 +82,18 @@ test("a backlog is a fault once it is a minute old and an attempt has failed, un
   cluster.take(cluster.nowMs);
   expect(cluster.standing.fault).toBeUndefined();
 });
+
+test("a base that has failed is a fault after 15 minutes, although deltas go on, until any member takes one", async () => {
+  const cluster = new Cluster("b");
+  const fail = async (): Promise<unknown> =>
+    cluster.standing.watchBase(Promise.reject(new AppError("store-failed", "rows do not add up"))).catch(String);
+  await fail();
+  cluster.nowMs += 14 * 60_000;
+  await fail();
+  expect(cluster.standing.fault).toBeUndefined();
+  cluster.nowMs += 2 * 60_000;
+  cluster.take(cluster.nowMs);
+  expect(cluster.standing.fault).toContain("rows do not add up");
+  cluster.notes.push({ level: "base", manifest: idAt(cluster.nowMs), atMs: cluster.nowMs });
+  expect(cluster.standing.fault).toBeUndefined();
+});

@@ -2,6 +2,7 @@
  * The age and backlog of a cluster's checkpoints, as its members know them. The object store is not asked, so a store that lost
  * its content or refuses writes shows up here.
  */
+import { asAppError } from "@patina/base";
 import { isFutureDated, partsOfId, type Proof } from "@patina/checkpoint";
 import type { CheckpointStanding } from "@patina/telemetry";
 import type { CheckpointNote, SqliteStore } from "@patina/store";
@@ -19,6 +20,9 @@ export interface CheckpointStatusOptions {
 /** As in the alert `PatinaCheckpointBehind`. One failed attempt among many is no fault. */
 const BEHIND_SECONDS_MAX = 60;
 
+/** Deltas go on meanwhile, and other members try too. */
+const BASE_FAILS_FOR_MS_MAX = 15 * 60_000;
+
 export class CheckpointStatus {
   readonly #store: CheckpointStatusOptions["store"];
   readonly #clock: Pick<StoreClock, "estimateMs">;
@@ -30,6 +34,8 @@ export class CheckpointStatus {
   #failures = { take: 0, drill: 0, prune: 0, check: 0 };
   /** The newest checkpoint when this agent last failed to take one. */
   #failedAfter: string | undefined;
+  /** The first of the failed bases since the newest one, and the reason of the last. */
+  #failedBase: { readonly after: string | undefined; readonly atMs: number; readonly reason: string } | undefined;
 
   constructor({ store, clock, digestIn, onUnread }: CheckpointStatusOptions) {
     this.#store = store;
@@ -43,8 +49,33 @@ export class CheckpointStatus {
     if (work === "take") this.#failedAfter = this.#covered.manifest;
   }
 
-  /** Set while changes wait for a checkpoint that this agent cannot take. */
+  /** Returns the outcome of the base. */
+  async watchBase<T>(taking: Promise<T>): Promise<T> {
+    try {
+      return await taking;
+    } catch (thrown) {
+      const { code, message, hint = "" } = asAppError(thrown);
+      const { after, atMs } = this.#failedBase ?? {};
+      const sinceMs = atMs !== undefined && after === this.#newestBase ? atMs : this.#clock.estimateMs();
+      if (code !== "not-ready")
+        this.#failedBase = { after: this.#newestBase, atMs: sinceMs, reason: `${message}. ${hint}` };
+      throw thrown;
+    }
+  }
+
+  get #newestBase(): string | undefined {
+    return this.#store.checkpoints.list().find(({ level }) => level === "base")?.manifest;
+  }
+
+  /** Set while no member replaces a base that has failed here, or changes wait for a checkpoint that this agent cannot take. */
   get fault(): string | undefined {
+    const base = this.#failedBase;
+    if (
+      base !== undefined &&
+      base.after === this.#newestBase &&
+      this.#clock.estimateMs() - base.atMs > BASE_FAILS_FOR_MS_MAX
+    )
+      return `this agent has failed to take a base, and no member has taken one since: ${base.reason}`;
     if (this.#failedAfter !== this.#covered.manifest || this.look().behindSeconds <= BEHIND_SECONDS_MAX)
       return undefined;
     return "changes have been waiting for a checkpoint for more than a minute, and this agent cannot take one: its log has the reason, and `patina checkpoint doctor` tests the store";

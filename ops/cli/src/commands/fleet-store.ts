@@ -93,6 +93,9 @@ async function moveStore(url: string, flags: FilesFlags & KeyFlags & { readonly 
     note("Such a host takes no checkpoints until it joins with its file, or you run this command again.");
   if (left.some(({ isRunning }) => isRunning)) process.exitCode = EXIT.findings;
   if (ring !== undefined) noteKeyBackup(dir);
+  note(
+    "Keep the former store, free of expiry rules, until `patina status` warns of no host that still names it. Enrolled hosts have to join again.",
+  );
   note("A host that loses its disk needs its new file, and signers need theirs for hosts that enrol:");
   await writeFiles(dir, dir.read().machines, flags.out, false);
 }

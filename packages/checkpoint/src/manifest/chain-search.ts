@@ -37,6 +37,8 @@ const PROOFS_MAX = 3;
 export class ChainSearch {
   /** In the order in which the damage was found, so the newest checkpoint comes first. */
   readonly damaged: Damaged[] = [];
+  /** The readable last checkpoints of the branches that the last `lossesOf` has found lost. */
+  lostTips: Manifest[] = [];
   readonly #objects: ObjectStore;
   readonly #cluster: string;
   readonly #candidates: readonly CatalogEntry[] | string;
@@ -93,9 +95,12 @@ export class ChainSearch {
     const parents = new Set([...this.#leftOut].map((id) => this.#parents.get(id)));
     const last = [...this.#leftOut].filter((id) => !parents.has(id));
     const lost = new Set<string>();
+    this.lostTips = [];
     await forEachConcurrent(last, DEFAULT_LIMITS.concurrency, async (id) => {
-      const state = (await ifReadable(this.#objects, this.#cluster, id)) ?? partsOfId(id);
+      const manifest = await ifReadable(this.#objects, this.#cluster, id);
+      const state = manifest ?? partsOfId(id);
       if (state !== undefined && isSuperseded(state, restored)) return;
+      if (manifest !== undefined) this.lostTips.push(manifest);
       for (let at: string | null = id; at !== null && !lost.has(at); at = this.#parents.get(at) ?? null) lost.add(at);
     });
     const causes = this.damaged.filter(({ checkpoint }) => lost.has(checkpoint));

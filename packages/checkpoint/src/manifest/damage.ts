@@ -34,6 +34,11 @@ export function isDamage(thrown: unknown): thrown is AppError {
   return thrown instanceof AppError && (thrown.code === "checkpoint-damaged" || thrown.code === "checkpoint-forged");
 }
 
+/** Whether a copy has to take a record's place. A lifecycle rule may archive records, which are written only once. */
+export function isUnreadable(thrown: unknown): thrown is AppError {
+  return isDamage(thrown) || (thrown instanceof AppError && thrown.code === "object-store-archived");
+}
+
 /** Names the checkpoint that an error of a restore is about, since a restore reads a chain of them. */
 export function damageIn(checkpoint: string, thrown: unknown): unknown {
   if (!isDamage(thrown)) return thrown;

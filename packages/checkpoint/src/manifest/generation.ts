@@ -4,7 +4,7 @@
  */
 import { AppError } from "@patina/base";
 import { z } from "zod";
-import { damaged, damageError, type Finding, isDamage, missing } from "./damage.js";
+import { damaged, damageError, type Finding, isDamage, isUnreadable, missing } from "./damage.js";
 import { generationKey, generationOfKey, generationPrefix } from "./keys.js";
 import { checksumOf, jsonOf, readSpare, type Spare, textsOf, withChecksum } from "./spare.js";
 import type { ObjectStore } from "../object-store.js";
@@ -109,7 +109,7 @@ async function readGeneration(objects: ObjectStore, cluster: string, generation:
 /** Uses the copy of a record that is missing or damaged. Throws `checkpoint-forged` if there is none in a sealed store. */
 async function textOfRecord(objects: ObjectStore, cluster: string, key: string): Promise<string | undefined> {
   const found = await objects.get(key).catch((thrown: unknown) => {
-    if (isDamage(thrown)) return thrown;
+    if (isUnreadable(thrown)) return thrown;
     throw thrown;
   });
   const stored = found instanceof Uint8Array ? Buffer.from(found).toString("utf8") : undefined;

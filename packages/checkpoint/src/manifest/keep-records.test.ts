@@ -1,5 +1,5 @@
 /** The copies of a cluster's records, and what readers make of them. */
-import { must } from "@patina/base";
+import { AppError, must } from "@patina/base";
 import { beforeEach, expect, test } from "vitest";
 import { prune } from "../gc/prune.js";
 import { MemoryObjectStore } from "../memory/memory-object-store.js";
@@ -67,4 +67,19 @@ test("a spare is written once a day and after a change, and pruning leaves the n
   await prune({ objects, cluster: "iad", policy: "standard", noted: [], by: "test", isDryRun: false, force: false });
   await objects.delete(KEY);
   expect([await spares(), (await latestGeneration(objects, "iad"))?.generation]).toEqual([5, 2]);
+});
+
+test("copies replace archived records", async () => {
+  const record = await openGeneration(objects, "iad", RECORD);
+  await claimStore(objects, "iad", { authorities: ["first"], nodes: [] });
+  await keepRecords(objects, "iad");
+  const get = objects.get.bind(objects);
+  objects.get = async (object) => {
+    if (object.includes("/spare/")) return get(object);
+    throw new AppError("object-store-archived", "it is archived", { details: { object } });
+  };
+  expect([await latestGeneration(objects, "iad"), [...(await authoritiesOf(objects, "iad")).known]]).toEqual([
+    record,
+    ["first"],
+  ]);
 });

@@ -22,6 +22,8 @@ const hex = z.string().regex(/^([0-9a-f]{2})+$/);
 const origin = z.string().regex(/^[0-9a-f]{48}$/);
 const spans = z.string().regex(/^(\d{1,16}(-\d{1,16})?(,\d{1,16}(-\d{1,16})?)*)?$/);
 
+export const holdingsSchema = z.record(origin, spans);
+
 const chunk = z.object({
   /** SHA-256 of the uncompressed bytes, which also names the chunk. */
   id: sha256,
@@ -57,7 +59,7 @@ const manifestSchema = z.object({
   app: z.string(),
   schema: z.object({ hash: z.string(), sql: z.string() }),
   /** The versions held of each origin, such as `1-4,7`. */
-  holdings: z.record(origin, spans),
+  holdings: holdingsSchema,
   /** The greatest stamp held. In decimal, because it does not fit a JSON number. */
   hlc: z.string().regex(/^\d{1,20}$/),
   /** Digest of all replicated rows. Every member with the same holdings has the same one. */

@@ -5,7 +5,7 @@
 import { z } from "zod";
 import type { ObjectStore } from "../object-store.js";
 import { canonicalBytes, canonicalJson, type Json, sha256Hex } from "./canonical-json.js";
-import { isDamage } from "./damage.js";
+import { isUnreadable } from "./damage.js";
 import { SPARE_NUMBER_MAX, spareKey, sparePrefix } from "./keys.js";
 
 /** A copy of a record. */
@@ -76,13 +76,13 @@ export function checksumOf(text: string): "right" | "wrong" | "none" {
   }
 }
 
-/** Undefined for a missing record, and empty for one that the store's key does not open. */
+/** Undefined for a missing record, and empty for one that is archived, or that the store's key does not open. */
 export async function textAt(objects: ObjectStore, key: string): Promise<string | undefined> {
   try {
     const bytes = await objects.get(key);
     return bytes && Buffer.from(bytes).toString("utf8");
   } catch (thrown) {
-    if (isDamage(thrown) && thrown.details["object"] === key) return "";
+    if (isUnreadable(thrown) && thrown.details["object"] === key) return "";
     throw thrown;
   }
 }

@@ -18,6 +18,8 @@ const CHUNKS_AT_ONCE = 2;
 
 /** These are about work in the former store, or name its objects. */
 const LEFT_BEHIND = /^v1\/[^/]+\/(claims\/|pins\/|trash\/|damaged\/|check\.json$)/;
+/** A notice or a proof counts if the key opens it, so the new key must not seal one that may be forged. */
+const COUNTS_BY_NAME = /^v1\/[^/]+\/(revoked|v)\//;
 /** Takes the place of a record that the former key does not open. */
 const UNREADABLE = Buffer.from("This record was damaged in the former store.");
 
@@ -69,6 +71,7 @@ export class StoreCopy {
       return UNREADABLE;
     });
     if (bytes === undefined) return; // It was pruned meanwhile.
+    if (bytes === UNREADABLE && COUNTS_BY_NAME.test(key)) return;
     const [id, cluster = ""] = [manifestIdOf(key), clusterOfKey(key)];
     if (id !== undefined && bytes !== UNREADABLE) {
       await forEachConcurrent(this.#chunksIn(cluster, id, bytes, key), CHUNKS_AT_ONCE, async (chunk) => {

@@ -15,7 +15,7 @@ export interface Claim {
   /** The node that claims the work. */
   readonly by: string;
   /** A claim of another node that is older than this has expired. */
-  readonly ttlMs: number;
+  readonly ttlMs: number | ((claimedAtMs: number) => number);
 }
 
 /** The number of owners that may die in one period. After that, the work waits for the next period. */
@@ -30,8 +30,9 @@ export async function claimPeriod(objects: ObjectStore, cluster: string, claim: 
     const found = await objects.head(key);
     if (found === undefined) return false; // The claim was garbage-collected meanwhile, so the period is long over.
     const nowMs = await objects.now();
+    const ttlMs = typeof claim.ttlMs === "number" ? claim.ttlMs : claim.ttlMs(found.modifiedAtMs);
     // A claim from before the clock was set back would otherwise hold for as long as the step.
-    if (nowMs - found.modifiedAtMs <= claim.ttlMs && !isFutureDated(found.modifiedAtMs, nowMs)) return false;
+    if (nowMs - found.modifiedAtMs <= ttlMs && !isFutureDated(found.modifiedAtMs, nowMs)) return false;
   }
   return false;
 }

@@ -18,6 +18,7 @@ export const FINDINGS = {
   "unreadable-store": "problem",
   "failing-checkpoints": "problem",
   "unrestorable-backup": "problem",
+  "former-store": "warning",
   "unusable-api": "warning",
   "unpublishable-apps": "problem",
   "schema-without-apps": "problem",

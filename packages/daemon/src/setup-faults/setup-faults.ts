@@ -133,6 +133,7 @@ export function watchSetup(
         futureStampsFault(driver.store, Math.max(systemNow().wallMs, checkpoints?.clock.estimateMs() ?? 0)),
       "unreadable-store": () => checkpoints?.generations.fault ?? agentStore?.watch.fault,
       "failing-checkpoints": () => checkpoints?.status.fault,
+      "former-store": () => agentStore?.outdatedSetting,
       "unrestorable-backup": () => checkpoints?.upkeep.fault,
       "unusable-api": () => apiFault(api.advertise),
       "stalled-replication": () => stalledFault(waysOf(driver)),

@@ -1,10 +1,10 @@
 /** An agent never starts with less than the store shows, and only an operator goes back. */
 import { once } from "node:events";
-import { existsSync } from "node:fs";
+import { cpSync, existsSync, renameSync, rmSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { must } from "@patina/base";
-import { type Damaged, type Manifest, manifestKey, readWaiting } from "@patina/checkpoint";
+import { type Damaged, type Manifest, manifestKey, markMoved, readWaiting } from "@patina/checkpoint";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { CLUSTER, LoneRegion, type Member, MINUTE, rowsIn } from "../testing/lone-region.js";
 import { prepareDataDir } from "./prepare-data-dir.js";
@@ -71,12 +71,44 @@ test("an agent that waits goes on when the object is back", async () => {
   expect(rowsIn(start.nodeDir)).toEqual(["a", "b", "c"]);
 });
 
-test("an agent copies from a member that runs, and takes nothing from the store", async () => {
+test("while a member runs, an agent starts with the intact part and copies the rest", async () => {
   await harm(delta);
   const reasons: string[] = [];
   const start = { ...(await region.startOf()), seeds: [await runningSeed()] };
   await prepareDataDir({ ...start, onDamaged: (reason) => reasons.push(reason) });
-  expect([existsSync(start.nodeDir), reasons]).toEqual([false, [expect.stringContaining(delta.id)]]);
+  expect([rowsIn(start.nodeDir), reasons]).toEqual([["a"], [expect.stringContaining(delta.id)]]);
+});
+
+test("a member that lacks the damaged writes reports them, also after a new base and a restart, until a restore", async () => {
+  const [own, stale] = [join(region.dir, "member"), join(region.dir, "stale")];
+  await member.close();
+  cpSync(own, stale, { recursive: true });
+  member = await region.start();
+  // The stale copy stands in for another member, but goes on with the same versions. Its few notes must not reach these.
+  for (let n = 0; n < 20; n++) member.write(`d${n}`);
+  const last = await member.take("d0");
+  await harm(last);
+  expect(await region.newHost()).toMatchObject({ code: "checkpoint-damaged" });
+  const holder = await region.start();
+  await holder.maintain(5 * MINUTE);
+  expect(holder.upkeep.fault ?? "").not.toContain("this agent lacks");
+
+  await holder.close();
+  rmSync(own, { recursive: true });
+  renameSync(stale, own);
+  await (await region.start()).take("base");
+  await (await region.start()).maintain(5 * MINUTE);
+  expect(region.member.upkeep.fault).toContain(`${last.id} has writes that this agent lacks`);
+  await region.restore("latest");
+  await (await region.start()).tick(5 * MINUTE);
+  expect(region.member.upkeep.fault).toBeUndefined();
+});
+
+test("an empty agent waits at a store that has moved, although a seed runs", async () => {
+  await markMoved(region.bucket, "memory:next");
+  const start = { ...(await region.startOf()), seeds: [await runningSeed()] };
+  const say = (message: string): never => expect.unreachable(message);
+  await expect(prepareDataDir({ ...start, say })).rejects.toThrow("waits for the store");
 });
 
 test("a running seed is no source for a generation that has only a damaged opening", async () => {

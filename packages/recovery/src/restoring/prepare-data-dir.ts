@@ -27,11 +27,13 @@ import {
   generationAfter,
   isDamage,
   type Branches,
+  type Chain,
   type Claimant,
   foreignStore,
   standingOf,
   listCheckpoints,
   newestAt,
+  noteLostWrites,
   type Manifest,
   manifestHoldings,
   type ObjectStore,
@@ -115,11 +117,15 @@ export async function prepareDataDir(start: Start): Promise<number> {
       const canServe = lookWithinMs !== undefined && !needsStore;
       if (!canServe && !code.startsWith("object-store")) throw thrown;
       const details = { code, reason };
-      if (!needsStore || (present === undefined && (await isAnyRunning(start.seeds ?? [])))) {
+      // A store that has moved will never tell the generation, and a guess would divide the region.
+      const mayGuess = present === undefined && code !== "object-store-moved";
+      if (!needsStore || (mayGuess && (await isAnyRunning(start.seeds ?? [])))) {
         return beginUnread(start, present, details);
       }
       const hint =
-        "If members run that are not among gossip.seeds, checkpoint.bootstrap = false lets an empty node copy their data instead.";
+        code === "object-store-moved"
+          ? (asAppError(thrown).hint ?? "")
+          : "If members run that are not among gossip.seeds, checkpoint.bootstrap = false lets an empty node copy their data instead.";
       say("cannot read checkpoints: this node has no usable data, and waits for the store", { ...details, hint });
       await delay(pauseMs);
     }
@@ -208,22 +214,42 @@ async function beginFromIntact(
   // Until a generation has a checkpoint, a running seed may be of the one before.
   const hasMembers = own.length > 0 || search.damaged.length > 0;
   if (!bootstrap && hasMembers) return false;
-  try {
-    return await beginFromSearch(start, objects, { now, nowMs, fence, search });
-  } catch (thrown) {
+  const copyOrThrow = async (thrown: unknown): Promise<false> => {
     if (!isDamage(thrown) || !hasMembers || !(await isAnyRunning(seeds))) throw thrown;
     onDamaged?.(thrown.message);
     return false;
-  }
+  };
+  return beginFromSearch(start, objects, { now, nowMs, fence, search, copyOrThrow }).catch(copyOrThrow);
 }
 
-async function beginFromSearch(
-  start: Start,
+interface Searching {
+  readonly now: CurrentGeneration;
+  readonly nowMs: number;
+  readonly fence: Manifest | undefined;
+  readonly search: ChainSearch;
+  /** Rethrows, unless the error is about damage and a member runs. */
+  readonly copyOrThrow: (thrown: unknown) => Promise<false>;
+}
+
+/** Throws `checkpoint-damaged` if a restore of these chains lacks writes, and leaves a note of those for the members. */
+async function assertNoLoss(
+  { cluster, say }: Start,
   objects: ObjectStore,
-  from: { now: CurrentGeneration; nowMs: number; fence: Manifest | undefined; search: ChainSearch },
-): Promise<boolean> {
+  search: ChainSearch,
+  restored: readonly Chain[],
+): Promise<void> {
+  const losses = await search.lossesOf(restored);
+  for (const tip of search.lostTips) {
+    await noteLostWrites(objects, tip).catch((thrown: unknown) =>
+      say("cannot note in the store which writes cannot be restored", { reason: messageOf(thrown) }),
+    );
+  }
+  refuseLoss(cluster, losses);
+}
+
+async function beginFromSearch(start: Start, objects: ObjectStore, from: Searching): Promise<boolean> {
   const { cluster } = start;
-  const { now, nowMs, fence, search } = from;
+  const { now, nowMs, fence, search, copyOrThrow } = from;
   const { opened } = now;
   const guard = new GuardedSearch(search, {
     cluster,
@@ -235,7 +261,8 @@ async function beginFromSearch(
     say: (message) => start.say(message, {}),
   });
   for (let branches = await guard.next(); branches !== undefined; branches = await guard.next()) {
-    refuseLoss(cluster, await search.lossesOf(branches));
+    // The running member may be behind the store, so the intact checkpoints are restored in any case.
+    await assertNoLoss(start, objects, search, branches).catch(copyOrThrow);
     try {
       await beginFrom({ ...start, objects, ...inOrder(branches, opened), fence, guard });
       return true;
@@ -243,7 +270,7 @@ async function beginFromSearch(
       guard.reject(branches, thrown);
     }
   }
-  refuseLoss(cluster, await search.lossesOf([]));
+  await assertNoLoss(start, objects, search, []);
   if (opened === undefined || opened.manifestId === null) return false;
   await beginFromOpening({ ...start, objects, opened, fence, refused: refusedBy(guard) }, opened.manifestId);
   return true;

@@ -166,3 +166,16 @@ test("a delta whose parent has a damaged manifest gives way to a base", async ()
   await member.tick(10_000);
   expect([await region.newHost(), member.repairs]).toEqual([["a", "b"], []]);
 });
+
+test("a member that restarts in the middle of a repair takes it up again after ten minutes", async () => {
+  await member.take("base");
+  await region.harm(await region.chunkOf(await readManifest(region.bucket, CLUSTER, "latest")), "delete it");
+  member.before = (work) => {
+    if (work === "base") throw new AppError("disk-full", "the disk is full");
+  };
+  await member.maintain(5 * MINUTE);
+  expect(member.repairs).toHaveLength(1);
+  member = await region.start();
+  await member.maintain(11 * MINUTE);
+  expect([member.repairs.length, member.upkeep.fault]).toEqual([1, undefined]);
+});

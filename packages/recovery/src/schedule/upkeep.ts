@@ -8,11 +8,13 @@ import {
   isDamage,
   keepRecords,
   type KeptRecords,
+  type LostWrites,
   manifestKey,
   type ObjectStore,
   partsOfId,
   probeKey,
   type Proof,
+  readLostWrites,
   readProofs,
   readWaiting,
   turnOf,
@@ -32,6 +34,8 @@ export interface UpkeepOptions {
   /** The other live members. */
   readonly others: () => readonly string[];
   readonly notes: () => readonly CheckpointNote[];
+  /** Whether this member has all these versions. */
+  readonly holds: (writes: LostWrites) => boolean;
   /** The nodes that are revoked. */
   readonly revoked: () => readonly string[];
   /** False at a host that is shut out, and with another fleet's store. */
@@ -82,6 +86,8 @@ export class Upkeep {
   /** With the note of the last test restore that had passed by then. */
   #failedDrill: { readonly reason: string; readonly verified: string } | undefined;
   #failedCheck: string | undefined;
+  /** A damaged checkpoint with writes that this member lacks. No base repairs that. */
+  #lost: string | undefined;
 
   constructor(options: UpkeepOptions) {
     this.#options = options;
@@ -90,6 +96,8 @@ export class Upkeep {
 
   /** The fault in words; undefined without one. */
   get fault(): string | undefined {
+    if (this.#lost !== undefined)
+      return `the damaged checkpoint ${this.#lost} has writes that this agent lacks, perhaps revocations. Start the other members, or put its objects back. Then \`patina region restore --from latest --replace\` takes all that can be read, and accepts the loss of the rest`;
     const damage = this.#damage?.reason;
     if (damage !== undefined)
       return `the newest checkpoint cannot be restored: ${damage}. A member replaces it; if this lasts, run \`patina checkpoint create\` and see ops/runbooks/damaged-checkpoint.md`;
@@ -147,10 +155,11 @@ export class Upkeep {
   async #attend(noted: () => Noted, nowMs: number): Promise<void> {
     if (this.#damageAtStart !== undefined) this.#damage = { reason: this.#damageAtStart, base: noted().base };
     this.#damageAtStart = undefined;
+    const { objects, cluster, revoked, holds, onRecords } = this.#options;
+    this.#lost = (await readLostWrites(objects, cluster.name, cluster.generation)).find((it) => !holds(it))?.id;
     if (await this.#isWhole(noted(), nowMs)) await this.#prove(noted(), nowMs);
     if ((await this.#replace(noted(), nowMs)) && (await this.#isWhole(noted(), nowMs)))
       await this.#prove(noted(), nowMs);
-    const { objects, cluster, revoked, onRecords } = this.#options;
     const kept = await keepRecords(objects, cluster.name, revoked());
     if (kept.putBack.length + kept.damaged.length > 0) onRecords(kept);
   }
@@ -218,7 +227,9 @@ export class Upkeep {
     const { objects, cluster, self: by, takeBase, onFailed } = this.#options;
     const damage = this.#damage;
     if (damage === undefined || damage.base !== base || !this.#workAgain.isOver(nowMs)) return false;
-    const ttlMs = verified?.manifest === base ? CLAIM_TTL_MS : UNVERIFIED_CLAIM_TTL_MS;
+    const isReplacement = (claimedAtMs: number): boolean => (partsOfId(base ?? "")?.takenAtMs ?? 0) >= claimedAtMs;
+    const ttlMs = (claimedAtMs: number): number =>
+      verified?.manifest !== base && isReplacement(claimedAtMs) ? UNVERIFIED_CLAIM_TTL_MS : CLAIM_TTL_MS;
     // Each test restore that passes permits one more replacement.
     const claim = { work: "repair", period: verified?.atMs ?? 0, generation: cluster.generation, by, ttlMs } as const;
     damage.isMine ||= await claimPeriod(objects, cluster.name, claim);

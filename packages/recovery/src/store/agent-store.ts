@@ -58,6 +58,13 @@ export class AgentStore implements CheckpointStorePort {
     return opened;
   }
 
+  /** Set while only the note of a move leads to the store. The note is lost with the disk. */
+  get outdatedSetting(): string | undefined {
+    const { store } = this.#config.checkpoint;
+    if (store === this.location.store) return undefined;
+    return `its configuration still names the former checkpoint store ${store}, where it would look after the loss of its disk. Join it with its new file, or enrol it again, and restart its agent. Keep the former store until then`;
+  }
+
   /** The ids in the key file that this agent and its processes use from now on. None without a readable one. */
   async keyIds(): Promise<string[]> {
     await this.#follow().catch((err: unknown) => this.#log.warn({ err }, "cannot open the store of a move"));

@@ -101,7 +101,8 @@ export async function fillNewStore(move: MoveStore): Promise<Copied | undefined>
 export async function switchAgents(fleet: Fleet, to: Place): Promise<{ switched: number; left: LeftBehind[] }> {
   const { running, silent } = await surveyFleet(fleet);
   const behind = running.filter(({ store }) => store !== undefined && store !== to.url);
-  if (behind.length > 0) await restoreDoneRecord(openObjectStore(to.url, OPEN));
+  const next = openObjectStore(to.url, OPEN);
+  if (behind.length > 0 || (await arrivalAt(next)).state === "begun") await restoreDoneRecord(next);
   const failed = await mapLimited(behind, async (host): Promise<LeftBehind[]> => {
     const outcome = await step(host, "switch", to).catch(asAppError);
     return outcome instanceof AppError ? [{ name: host.name, reason: outcome.message, isRunning: true }] : [];
@@ -207,7 +208,7 @@ async function refuseDamaged({ fleet }: MoveStore, fresh: ObjectStore): Promise<
     if (finding === undefined) continue;
     const message = `the newest checkpoint of ${cluster} cannot be restored from ${fresh.url}: ${finding.object} is ${finding.problem}`;
     throw new AppError("checkpoint-damaged", message, {
-      hint: "The fleet still uses its former store. Take a new checkpoint with `patina checkpoint create`, and run the command again.",
+      hint: "The fleet still uses its former store. Take a new checkpoint with `patina checkpoint create`, or restore that cluster if its agents wait, and run the command again.",
     });
   }
 }

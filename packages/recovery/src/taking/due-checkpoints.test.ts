@@ -125,3 +125,19 @@ test.each([-30, 30])(
     expect(await clock.nowMs()).toBe(START);
   },
 );
+
+test("longer deltas go on once a base has been due for an hour, so that the chain stays short", async () => {
+  const region = new Region();
+  region.notes = [BASE];
+  const levels: Level[] = [];
+  const member = region.member("a", {
+    base: async () => expect.unreachable(),
+    delta: async (level) => (levels.push(level), "unchanged"),
+    isTakingBase: false,
+  });
+  for (const minutes of [1440, 59, 2]) {
+    region.nowMs += minutes * 60_000;
+    await member.takeDelta();
+  }
+  expect(levels).toEqual(["d0", "d0", "d2"]);
+});

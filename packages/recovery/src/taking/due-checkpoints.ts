@@ -47,6 +47,8 @@ export class DueCheckpoints {
   readonly #tried = { delta: -1, base: -1 };
   /** The newest base, by its time, that no delta could follow: another one is needed. */
   #unusableBaseMs: number | undefined;
+  /** Since when the successor of a base, named by its time, has been due. */
+  #awaitedBase: { readonly afterMs: number; readonly sinceMs: number } | undefined;
 
   constructor(options: DueCheckpointsOptions) {
     this.#options = options;
@@ -92,7 +94,13 @@ export class DueCheckpoints {
 
   async #dueDelta(): Promise<Due | undefined> {
     const due = await this.#due();
-    return due?.level === "base" ? this.#due(["d0"]) : due;
+    if (due?.level !== "base") return due;
+    const nowMs = await this.#options.clock.nowMs();
+    if (this.#awaitedBase?.afterMs !== this.#newestBaseMs())
+      this.#awaitedBase = { afterMs: this.#newestBaseMs(), sinceMs: nowMs };
+    // While bases fail, a chain of only the shortest deltas would soon be too long to restore.
+    const isOverdue = nowMs - this.#awaitedBase.sinceMs > this.#config.periodMs.d2;
+    return this.#due(isOverdue ? ["d2", "d1", "d0"] : ["d0"]);
   }
 
   async #dueBase(): Promise<Due | undefined> {

@@ -28,6 +28,7 @@ import { drill } from "../drill/drill.js";
 import { restoreCluster } from "../procedures/restore-cluster.js";
 import type { RestoreCluster, RestoredCluster } from "../procedures/request.js";
 import { prepareDataDir, type Start } from "../restoring/prepare-data-dir.js";
+import { holdsWrites } from "../schedule/held-writes.js";
 import { CheckpointMaintenance } from "../schedule/maintenance.js";
 import { Upkeep, type UpkeepOptions } from "../schedule/upkeep.js";
 import { StoreClock } from "../store-clock.js";
@@ -191,6 +192,7 @@ export class Member {
     this.upkeep = new Upkeep({
       ...work,
       openAfresh: async () => region.open(),
+      holds: (writes) => holdsWrites(store, writes),
       revoked: () => [REVOKED],
       isEntitled: () => true,
       drill: async (which) => this.#drill(which, nodeDir),

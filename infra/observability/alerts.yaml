@@ -201,7 +201,7 @@ groups:
         expr: patina_failing_apps > 0
         for: 2m
         labels:
-          severity: page
+          severity: ticket
         annotations:
           summary: "In one region, no machine of {{ $value }} apps passes its checks."
           description: >-

@@ -14,6 +14,8 @@ export interface SteeredRegion {
   readonly contact?: Contact | undefined;
   /** Its machines are as last known. */
   readonly isUnheard: boolean;
+  /** The index says that it serves, but its machines are not known any more. */
+  readonly isUncounted: boolean;
   /** Regions that rank before it, although it is nearer. */
   readonly nearerThan: readonly string[];
   readonly out?: Out | undefined;
@@ -121,8 +123,10 @@ function seat(tallies: readonly Tally[], spills: boolean): Map<Tally, Pick<Regio
   const firstAt = tallies.indexOf(first);
   const usual = tallies.filter((it, at) => at <= firstAt || it.nearerThan.includes(first.region));
   const largest = (among: readonly Tally[]): number => Math.max(0, ...among.map(({ counted }) => counted));
-  const lostSize = largest(usual.filter(({ contact }) => contact !== undefined));
-  const size = spills ? largest(usual) : lostSize;
+  const lost = usual.filter(({ contact }) => contact !== undefined);
+  // Spreading a small region's traffic too widely costs latency. Sending a large one's to a tiny neighbour takes that down.
+  const lostSize = largest(lost.some(({ isUncounted }) => isUncounted) ? tallies : lost);
+  const size = Math.max(lostSize, spills ? largest(usual) : 0);
   const reason = size === lostSize ? "for-lost" : "spill";
   const seated = new Map<Tally, Pick<RegionShare, "seats" | "reason">>([
     [first, { seats: first.passing, reason: "nearest" }],

@@ -89,6 +89,11 @@ test.each([
   expect(percents(fleet(regions), unspilled)).toBe(shares);
 });
 
+test("a lost region whose machines are forgotten counts as large as the largest one", () => {
+  const forgotten = placed("a", [], { class: "serving", source: "index", grade: "expired", contact: "lost" });
+  expect(percents([forgotten, ...fleet("0/0 2/2 100/100").slice(1)], unspilled)).toBe("0 4 96");
+});
+
 test("without locations, the router's round trips say whether the lost region was the nearer one", () => {
   const [lost, ...live] = fleet("100/100L 2/2 100/100");
   const anywhere = { ...unspilled, near: undefined };

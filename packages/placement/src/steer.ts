@@ -28,14 +28,15 @@ export function steer(
   const locationOf = (region: string): Location | undefined => places.get(region);
   const ranked = nearestFirst(placement.regions, near, locationOf);
   const distances = ranked.map(({ region }) => distanceTo(region, near, locationOf));
-  const regions = ranked.map(({ region, contact, out, grade, nearerThan: byRouter = [] }, at) => {
+  const regions = ranked.map(({ region, contact, out, grade, source, class: cls, nearerThan: byRouter = [] }, at) => {
     const own = distances[at] ?? 0;
     // As in the order itself, the router's round trips decide between equal distances.
     const isFarther = (other: PlacedRegion, place: number): boolean =>
       own === distances[place] ? byRouter.includes(other.region) : own < (distances[place] ?? 0);
     const isUnheard = grade === "stale" || grade === "expired" || placement.missing.some((it) => it.region === region);
     const nearerThan = ranked.slice(0, at).filter(isFarther);
-    return { region, contact, out, isUnheard, nearerThan: nearerThan.map((it) => it.region) };
+    const isUncounted = source === "index" && cls === "serving";
+    return { region, contact, out, isUnheard, isUncounted, nearerThan: nearerThan.map((it) => it.region) };
   });
   const among = (listed: readonly ListedMachine[]): Steering => ({
     ...sharesOf(listed, regions, { spills: rules.spills === true, tags }),

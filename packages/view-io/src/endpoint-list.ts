@@ -61,6 +61,8 @@ interface Ranking {
 
 /** Millionths, as in xDS. */
 const SHARE_DIGITS = 6;
+/** Steps of this size spread any number of turns evenly over the seats. */
+const GOLDEN_STEP = (Math.sqrt(5) - 1) / 2;
 /** A smaller app is ranked again for each question, and so are the further orders of a large one. */
 const KEPT_RANKING = { machinesMin: 200, ordersMax: 8 };
 const rankings = new WeakMap<Placement, Map<string, Ranking>>();
@@ -132,16 +134,18 @@ function withShares(ranked: readonly Ranked[], shares: Shares | undefined): Rank
  */
 function nearestOf(ranked: readonly Ranked[], shares: Shares | undefined, seed: string): readonly Ranked[] {
   const used = ranked.filter(({ machine }) => machine.isUsed);
-  const seats = new Map(shares?.regions.flatMap((it) => (it.seats > 0 ? [[it.region, it.seats] as const] : [])));
-  if (seats.size < 2) return used;
-  const taken = new Map<string, number>();
-  const turns = used.map((it) => {
-    const { region } = it.machine;
-    const before = taken.get(region) ?? (hash32(`${seed} ${region}`) >>> 0) / 2 ** 32;
-    taken.set(region, before + 1);
-    return { it, turn: Math.min(1, before / (seats.get(region) ?? Number.MIN_VALUE)) };
+  const seated = shares?.regions.filter(({ seats }) => seats > 0) ?? [];
+  if (seated.length < 2) return used;
+  const seats = seated.flatMap(({ region, seats: count }) => {
+    const next = used.filter(({ machine }) => machine.region === region).values();
+    return Array.from({ length: count }, () => next);
   });
-  return turns.sort((a, b) => a.turn - b.turn).map(({ it }) => it);
+  const start = (hash32(seed) >>> 0) / 2 ** 32;
+  const drawn = seats.flatMap((_, turn) => {
+    const result = seats[Math.floor(((start + turn * GOLDEN_STEP) % 1) * seats.length)]?.next();
+    return result?.done === false ? [result.value] : [];
+  });
+  return [...new Set([...drawn, ...used])];
 }
 
 /** The machines to list, in their order. Questions that differ only in their tags or their count share this work. */
@@ -153,7 +157,7 @@ function rankedIn(
 ): Ranking {
   const key = JSON.stringify([
     regions.map(({ region }) => region),
-    query.regions,
+    query.regions && [query.regions, query.tags.length > 0],
     query.nearest !== undefined && parts.seed,
   ]);
   const kept = rankings.get(placement);
@@ -164,7 +168,11 @@ function rankedIn(
 }
 
 function rank(regions: Placement["regions"], query: EndpointsQuery, { rules, seed }: ListParts): Ranking {
-  const listed = query.regions === undefined ? listMachines(regions, rules) : listNamed(regions, query.regions, rules);
+  // With a tag, all regions are judged together, or a silent former primary would be its own region's last resort.
+  const listed =
+    query.regions === undefined || query.tags.length > 0
+      ? listMachines(regions, rules).filter(({ region }) => query.regions?.includes(region) ?? true)
+      : listNamed(regions, query.regions, rules);
   const places = new Map(regions.map(({ region }, at) => [region, at]));
   const ranked = listed
     .filter(isRanked)

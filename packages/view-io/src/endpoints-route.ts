@@ -6,6 +6,7 @@ import { createHash } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { type DirectAnswer, type DirectRoute, serve } from "@patina/api";
 import { API } from "@patina/contract";
+import { endpointsToUse } from "@patina/endpoints";
 import { monotonicMs } from "@patina/system";
 import type { Seen, View } from "@patina/view";
 import type { Hono } from "hono";
@@ -83,10 +84,18 @@ export function addEndpointsRoute(app: Hono, parts: EndpointsParts): DirectRoute
   };
 }
 
-/** A question about the own region follows nothing far, unless only the other regions can tell whether the app exists. */
-async function seenFor({ view, ownRegion }: EndpointsParts, app: string, { regions }: EndpointsQuery): Promise<Seen> {
+/** A question about the own region follows nothing far, unless only the other regions can tell whether the app exists, or a tag's last resort. */
+async function seenFor(
+  { view, ownRegion, rules }: EndpointsParts,
+  app: string,
+  { regions, tags }: EndpointsQuery,
+): Promise<Seen> {
   const own = regions?.every((region) => region === ownRegion) === true ? await settled(view, app, "own") : undefined;
-  return own?.placement.result === "found" ? own : settled(view, app, "endpoints");
+  const passes = ({ placement }: Seen): boolean =>
+    endpointsToUse(placement.regions, rules).some(({ health }) => health === "passing");
+  return own?.placement.result === "found" && (tags.length === 0 || passes(own))
+    ? own
+    : settled(view, app, "endpoints");
 }
 
 /** Leaves out regions that are older than `max_age`, if another has a passing machine. `regions` are those whose age counts. */

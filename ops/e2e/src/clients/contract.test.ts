@@ -143,6 +143,7 @@ test("placements, with a machine that has moved and a worker that is drained", a
     await soon(at, API.getPlacement, { path: { app: "none" }, status: 404 });
     await at.call(API.getPlacement, { ...web, query: { wait: "soon" }, status: 400 });
     await soon(at, API.getEndpoints, { ...web, query: { nearest: 2 } });
+    await at.call(API.getShares, web);
     await at.call(API.getEndpoints, { ...web, headers: { "if-none-match": "*" }, status: 304 });
     await at.call(API.getEndpoints, { ...web, query: { regions: "none" }, status: 503 });
     await soon(at, API.listPrometheusTargets, { query: { app: "web" } });

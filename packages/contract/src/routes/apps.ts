@@ -82,7 +82,6 @@ export const appRoutes = declare({
     at: "GET /v1/apps/:app/shares",
     summary: "Shows how this agent divides a caller's traffic among an app's regions and machines, and why.",
     right: "discover",
-    guestsAt: "global",
     query: { near: NEAR, tag: texts("Only machines with these tags.") },
     answer: named("Shares", () => {
       const share = z.number().describe("From 0 to 1.");

@@ -97,19 +97,19 @@ function checkKnown({ catalog, mayHave }: CatalogApi, { dc, filter, key }: Query
 }
 
 export function select(catalog: Catalog, { dc, tags, nodeMeta }: Query, service: string | undefined): Instance[] {
+  // With a tag, all regions are judged together, or a silent former primary would be its own region's last resort.
   return (service === undefined ? catalog.apps() : [service]).flatMap((app) =>
     catalog
-      .machines(app, dc)
+      .machines(app, tags.length === 0 ? dc : undefined)
+      .filter(({ region }) => (dc ?? region) === region)
       .filter(({ region }) => nodeMeta.every((pair) => pair === `region:${region}`))
       .filter(({ row }) => tags.every((wanted) => tagsOf(row).some((tag) => tag.toLowerCase() === wanted)))
       .map((machine) => ({ ...machine, app })),
   );
 }
 
-/** A tag may select only machines of a lost region, which are then the last resort. */
 function passing(instances: readonly Instance[]): Instance[] {
-  const used = instances.filter(({ isUsed }) => isUsed);
-  return used.length > 0 ? used : instances.filter(({ reason }) => reason === "region-lost");
+  return instances.filter(({ isUsed }) => isUsed);
 }
 
 function servicesOf(instances: readonly Instance[], { filter }: Query): Record<string, string[]> {

@@ -83,9 +83,16 @@ export class Answers {
     const counts =
       seats === undefined
         ? ordered.map((_, place) => inTurns.filter(({ priority }) => priority === place).length)
-        : recordsBySeats(seats, this.#recordsMax);
+        : recordsBySeats(
+            seats,
+            this.#recordsMax,
+            ordered.map((services) => new Set(services.map(({ weight }) => weight)).size),
+          );
     const parts = ordered.map((services, at) =>
-      standIns(services, counts[at] ?? 0).map(([service, part]) => ({ service, share: part * (seats?.[at] ?? 1) })),
+      standIns(services, counts[at] ?? 0).map(([service, part]) => ({
+        service,
+        share: part * (seats?.[at] ?? counts[at] ?? 1),
+      })),
     );
     const chosen = select(parts, this.#recordsMax);
     const weights = srvWeights(chosen.map(({ share }) => share));

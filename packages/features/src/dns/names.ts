@@ -66,8 +66,11 @@ export class Reading {
   constructor({ own, consul }: Labels, options: NameOptions) {
     this.#options = options;
     const released = own && (own.includes("") ? ABSENT : this.#read(own));
-    const asConsul = consul && (released === undefined || released === ABSENT) ? this.#readConsul(consul) : undefined;
-    this.meaning = asConsul ?? released ?? { kind: "foreign" };
+    // While a region is silent, nobody can rule out an app such as `primary.db`. That must not fail the names of all others.
+    const isOpen = released === UNKNOWN && this.grounds.every(({ placement }) => placement.regions.length === 0);
+    const asConsul =
+      consul && (released === undefined || released === ABSENT || isOpen) ? this.#readConsul(consul) : undefined;
+    this.meaning = (isOpen && asConsul === ABSENT ? released : asConsul) ?? released ?? { kind: "foreign" };
   }
 
   /** Consul has no name without machines. */
@@ -76,6 +79,7 @@ export class Reading {
     const name = readConsulName(labels);
     if (name === undefined) return this.#isAboveConsulNames(labels) ? EMPTY : undefined;
     const { app, tags, scope } = name;
+    if (app.startsWith("_") && labels[0] === app && !view.isKnown(app)) return EMPTY; // Above `_APP._TAG.service`.
     const own = ownRegion === undefined ? "nearest" : { region: ownRegion };
     const meaning = this.#find([app], scope === "own" ? own : scope, tags);
     // A mistyped region must not look like an app without machines. A worker knows the regions once a router has answered.

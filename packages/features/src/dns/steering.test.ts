@@ -35,6 +35,7 @@ describe.each([
     ["nobody.service.consul.", "NXDOMAIN"],
     ["db.service.mars.consul.", "SERVFAIL"],
     ["service.consul.", "NOERROR"],
+    ["_tcp.service.consul.", "NOERROR"],
     ["service.fra.consul.", "NOERROR"],
     ["ip-0a010203.consul.", "10.1.2.3"],
     ["host-1.node.consul.", "REFUSED"],
@@ -66,6 +67,14 @@ test("names in a domain below `consul` keep their meaning", async () => {
   expect(await served.find("primary.db.service.consul.")).toBe("10.0.0.1");
 });
 
+test("a worker without routers answers Consul's names in a domain below `consul`", async () => {
+  const tiers = databases();
+  tiers.isRouterFrozen = true;
+  const { view } = await tiers.atWorker({ firstWordMs: 50 });
+  const served = await tiers.atRouter({ view, ownRegion: "iad", config: { ...config, domain: "service.consul" } });
+  expect(await served.find("primary.db.service.consul.")).toBe("10.0.0.1");
+});
+
 async function services(served: Served, name: string): Promise<SrvAnswer["data"][]> {
   const { answers = [] } = await served.ask(name, "SRV", { bytes: 4096 });
   return (answers as SrvAnswer[]).map(({ data }) => data);
@@ -86,6 +95,30 @@ test.each([
   const canary = { address: "10.0.9.9:81", weight: (count * weight * percent) / (100 - percent) };
   const served = await new Tiers().run("web", "iad", [...usual, canary]).atRouter();
   for (const name of ["web", "web.iad", "web.all"]) expect(percentAt(81, await services(served, name))).toBe(percent);
+});
+
+test("a canary in one region gives no other region more of `all`", async () => {
+  const tiers = new Tiers()
+    .run("web", "iad", [...machines(12), { address: "10.0.9.9:80", weight: 0.5 }])
+    .run("web", "fra", ["10.0.1.1:81"]);
+  expect(percentAt(81, await services(await tiers.atRouter(), "web.all"))).toBe(7);
+});
+
+test("a canary never stands in for its whole region", async () => {
+  const sick = machines(4).map((address, n) => ({ address, worker: n === 0 ? "up" : "down" }));
+  const far = [
+    ...machines(3, (n) => `10.0.1.${n}:80`).map((address) => ({ address, weight: 19 })),
+    { address: "10.0.1.9:81", weight: 3 },
+  ];
+  const tiers = new Tiers().run("web", "iad", sick, SILENT).run("web", "fra", far);
+  const { view } = await tiers.atWorker();
+  const served = await tiers.atRouter({
+    view,
+    ownRegion: "iad",
+    config: { ...config, rules: { ...config.rules, spills: true } },
+  });
+  await expect.poll(async () => services(served, "web")).toHaveLength(3);
+  expect(percentAt(81, await services(served, "web"))).toBe(3);
 });
 
 test("equal weights give the records of earlier releases", async () => {

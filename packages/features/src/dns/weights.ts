@@ -11,10 +11,15 @@ export interface Weighted {
 const STEP = 256;
 const STEPS_MAX = 255;
 
-/** How many of `recordsMax` records each region gets: one for each seat if they fit, and at least one. */
-export function recordsBySeats(seats: readonly number[], recordsMax: number): number[] {
-  const counts: number[] = seats.map((own, at) => Number(own > 0 && at < recordsMax));
-  const total = Math.min(recordsMax, sumOf(seats));
+/** How many of `recordsMax` records each region gets: one for each seat if they fit, and at least one for each of its `weights`. */
+export function recordsBySeats(
+  seats: readonly number[],
+  recordsMax: number,
+  weights: readonly number[] = [],
+): number[] {
+  const least = sumOf(weights) <= recordsMax ? weights : [];
+  const counts = seats.map((own, at) => (own > 0 && at < recordsMax ? (least[at] ?? 1) : 0));
+  const total = Math.min(recordsMax, sumOf(seats.map((own, at) => Math.max(own, counts[at] ?? 0))));
   for (let given = sumOf(counts); given < total; given++) {
     const claims = seats.map((own, at) => ((counts[at] ?? 0) < own ? own / ((counts[at] ?? 0) + 0.5) : 0));
     const next = claims.indexOf(Math.max(...claims));
@@ -34,11 +39,12 @@ export function standIns<T extends Weighted>(ordered: readonly T[], count: numbe
     known.sum += it.weight;
     classes.set(it.weight, known);
   }
-  // Machines whose weights all differ would otherwise be represented by the heaviest ones for every client.
-  const firsts = classes.size <= count ? [...classes.values()].map(({ first }) => first) : [];
-  const chosen = [...new Set([...firsts, ...ordered.slice(0, count)])].slice(0, count);
+  const hasRoom = classes.size <= count;
+  // Without room, the others are chosen by chance: the heaviest machines would otherwise get the traffic of every client.
+  const firsts = [...classes.values()].sort((a, b) => b.sum - a.sum).slice(0, hasRoom ? undefined : 1);
+  const chosen = [...new Set([...firsts.map(({ first }) => first), ...ordered.slice(0, count)])].slice(0, count);
   const loads = chosen.map(({ weight }) =>
-    firsts.length === 0 ? weight : (classes.get(weight)?.sum ?? 0) / chosen.filter((it) => it.weight === weight).length,
+    hasRoom ? (classes.get(weight)?.sum ?? 0) / chosen.filter((it) => it.weight === weight).length : weight,
   );
   const total = sumOf(loads);
   return chosen.map((it, at) => [it, (loads[at] ?? 0) / total]);

@@ -78,8 +78,9 @@ export function localitiesOf(
   };
   for (const endpoint of used) add(endpoint, true, endpoint.weight ?? WEIGHTS.usual);
   if (byRegion.size === 0 && used.some(({ port }) => port !== undefined)) return undefined; // No name has an address.
-  // By the share of such machines, Envoy moves a part of a region's traffic to the next one. On top of shares, it would move it twice.
-  for (const machine of steering.isPlain && rules.spills !== true ? machines : [])
+  // By the share of such machines, Envoy moves a part of a region's traffic to the next one. On top of seats, it would move it twice.
+  const isOneRegion = steering.regions.filter(({ seats }) => seats > 0).length <= 1;
+  for (const machine of isOneRegion && rules.spills !== true ? machines : [])
     if (machine.isStarted && isLastResort(machine.reason) && byRegion.has(machine.region))
       add(machine, false, weightOf(machine.row));
   const listed = withLostEmptied(
@@ -118,7 +119,9 @@ function byShares(regions: Regions, steering: Steering): Locality[] {
   return levels
     .filter((level) => level.length > 0)
     .flatMap((level, priority) =>
-      level.flatMap(([region, targets]): Locality[] => {
+      level.flatMap(([region, all]): Locality[] => {
+        const targets = all.filter(({ isHealthy }) => isHealthy);
+        const unhealthy = all.flatMap((it) => (it.isHealthy ? [] : [{ ...it, weight: 1 }]));
         if (targets.length === 0) return [{ region, priority, weight: 1, targets }];
         const perWeight = (WHOLE * (shares.get(region) ?? 1)) / targets.reduce((sum, it) => sum + it.weight, 0);
         const groups = new Map<number, Target[]>();
@@ -127,13 +130,13 @@ function byShares(regions: Regions, steering: Steering): Locality[] {
           groups.set(target.weight, group);
           group.push({ ...target, weight: Math.max(1, Math.round(perWeight * target.weight)) });
         }
-        return [...groups].map(([own, group]) => ({
+        return [...groups].map(([own, group], at) => ({
           region,
           // The usual weight keeps the region's plain name, so clients keep those connections when a canary comes or goes.
           ...(own !== WEIGHTS.usual && groups.size > 1 && { subZone: `weight-${own}` }),
           priority,
           weight: group.length * (group[0]?.weight ?? 1),
-          targets: group,
+          targets: at === 0 ? [...group, ...unhealthy] : group,
         }));
       }),
     );

@@ -48,6 +48,14 @@ test("regions with seats share the first priority, and no unhealthy machine make
   expect(texts(localities([[UP, UP, DOWN], [UP]], { spills: true }))).toEqual(["0 iad 1 - -", "1 fra 1 -"]);
 });
 
+test("a canary leaves Envoy the silent machines, by which it spills on its own", () => {
+  const [first] = localities([
+    [UP, DOWN, DOWN],
+    [UP, { weight: 2 }],
+  ]);
+  expect([first?.weight, first?.targets.map(({ isHealthy }) => isHealthy)]).toEqual([1_000_000, [true, false, false]]);
+});
+
 test("a lost region is emptied, and a tiny neighbour gets only its seats", () => {
   const all = localities([times(20, UP), [UP], times(20, UP)], { lost: "iad" });
   expect(all.map(({ priority, region, weight }) => `${priority} ${region} ${weight}`)).toEqual([

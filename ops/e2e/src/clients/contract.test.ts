@@ -128,6 +128,8 @@ test("checkpoints", async () => {
   for (const route of [...ofOne, API.previewRestore]) await worker.call(route, { path: { id } });
   const ofAll = [API.listCheckpoints, API.listCheckpointNotes, API.probeStore, API.checkGeneration];
   await worker.call(API.stepStoreMove, { body: { step: "switch", store: fleet.checkpoints } });
+  for (const wrong of [{ store: "" }, { store: fleet.checkpoints, key: "no key" }])
+    await worker.call(API.stepStoreMove, { body: { step: "check", ...wrong }, status: 400 });
   for (const route of [...ofAll, API.listRestorePoints]) await worker.call(route);
   for (const route of [API.listRegionRestorePoints, API.previewRegionRestore])
     await soon(router, route, { path: { region: "iad", id } });

@@ -75,7 +75,7 @@ export class AgentStore implements CheckpointStorePort {
 
   /** Each step can be repeated. */
   async stepMove({ step, store, key }: Step): Promise<{ probe?: string }> {
-    const ring = key === undefined ? undefined : parseKeyRing(key, "the request's key");
+    const ring = readRequest(store, key);
     if (ring === undefined && this.location.keyFile !== undefined) {
       throw new AppError("sealing-key-missing", `this agent's store is sealed, and ${store} would not be`, {
         hint: "Set PATINA_CHECKPOINT_KEY_FILE to the agents' key file, and run the command again.",
@@ -133,6 +133,16 @@ export class AgentStore implements CheckpointStorePort {
     return new AppError("store-differs", `this agent uses ${this.location.store}, which no move has marked`, {
       hint: "Give it the fleet's store: join it with a new host file, and remove checkpoint.store from its local settings.",
     });
+  }
+}
+
+/** Returns the key. A wrong URL or key is the caller's fault here, and not one of the agent's configuration or store. */
+function readRequest(store: string, key: string | undefined): KeyRing | undefined {
+  try {
+    openObjectStore(store, IMPATIENT);
+    return key === undefined ? undefined : parseKeyRing(key, "the request's key");
+  } catch (cause) {
+    throw new AppError("bad-request", asAppError(cause).message, { cause, hint: "Use `patina fleet move-store`." });
   }
 }
 

@@ -1,7 +1,7 @@
 /**
  * `patina apps explain APP`: shows on one screen what each tier knows about an app, how old that is, and which rows are quarantined.
  */
-import { EXIT, printable } from "@patina/base";
+import { appNameProblem, EXIT, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import { findRouter } from "@patina/fleet";
 import type { Command, CommandOptions } from "commander";
@@ -28,7 +28,10 @@ async function explain(app: string, options: CommonOptions & { near?: string; ta
   const asked = { path: { app }, timeoutMs: TIMEOUT_MS };
   const [tiers, shares] = await Promise.all([
     router.call(API.explain, asked),
-    router.callIfThere(API.getShares, { ...asked, query: { near, tag } }),
+    // A name that cannot be published has no shares, and the explanation says why.
+    appNameProblem(app) === undefined
+      ? router.callIfThere(API.getShares, { ...asked, query: { near, tag } })
+      : undefined,
   ]);
   const explained = { ...tiers, shares };
   print(options.output, explained, () => text(explained));

@@ -45,7 +45,7 @@ describe("no agent answers", () => {
 
 describe("invalid input", () => {
   test.each([
-    ["an invalid time", ["salvage", "list", good, "--since", "yesterday"], /--since.*such as 2026-/],
+    ["an invalid time", ["salvage", "list", good, "--since", "yesterday"], /--since.*such as `10 minutes ago`/],
     ["a missing file", ["salvage", "list", join(dir, "none.ndjson")], /cannot read .*none\.ndjson/],
     ["another kind of file", ["salvage", "list", fleet], /fleet\.json:1: not a salvaged row/],
     [

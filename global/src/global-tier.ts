@@ -96,8 +96,8 @@ export class GlobalTier {
     addAuditRoutes(routes, { index: new StoreRows(daemon.store), rib, reloads });
     addRevokedHostsRoute(routes, daemon);
     addRetireRoute(routes, { daemon, rib, borders });
-    const direct = addRouterRoutes(routes, { daemon, rib, resolving, reloads });
-    addMapRoutes(routes, { rib, reloads, files });
+    const direct = addRouterRoutes(routes, { daemon, rib, resolving, reloads, borders });
+    addMapRoutes(routes, { rib, reloads, files }, daemon.events);
     addQueryRoutes(routes, { rib, router, isOff: isOff("query") });
     serve(routes, API.watchApp, async (c) => streamWatch(c, watches, c.req.param("app")));
     const context = featureContext({ daemon, routes, rib, files, reloads, borders, resolving });

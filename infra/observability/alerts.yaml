@@ -34,7 +34,7 @@ groups:
         annotations:
           summary: The newest checkpoint that passed a test restore is {{ $value | humanizeDuration }} old.
           description: >-
-            Newer checkpoints may not restore. Run `patina checkpoint drill`. If objects are missing from the store, follow
+            Newer checkpoints may not restore. Run `patina checkpoint verify --drill`. If objects are missing from the store, follow
             ops/runbooks/lost-bucket.md; if they are damaged, ops/runbooks/damaged-checkpoint.md.
 
       # Pruning runs once a day, so a shorter window would miss its failures.

@@ -8,7 +8,7 @@ import { agentConfigSchema } from "@patina/daemon";
 import { defaultConsulLimits } from "@patina/features/consul";
 import { defaultMembershipConfig } from "@patina/membership";
 import { defaultLiveQueriesConfig, defaultReaderPoolConfig } from "@patina/queries";
-import { defaultStoreLimits, schemaLimits } from "@patina/store";
+import { defaultStoreLimits, EVENTS_MAX, schemaLimits } from "@patina/store";
 import { defaultBorderConfig, defaultSummaryConfig } from "@patina/summary";
 import { logLimits } from "@patina/telemetry";
 import { defaultCatalogLimits, defaultViewConfig, defaultWatchConfig } from "@patina/view";
@@ -55,6 +55,7 @@ const LIMITS = {
   "changes that one agent pushes": `${bytes(defaultAgentConfig.gossip.originBytesPerSecond)}/s`,
   "deletions that every member knows": count(defaultStoreLimits.deletionsKeptMax),
   "changes in quarantine": bytes(defaultStoreLimits.quarantineBytesMax),
+  "events of a cluster": count(EVENTS_MAX),
   "tables of a schema": count(schemaLimits.tablesMax),
   "indexes and views of a schema": count(schemaLimits.indexesAndViewsMax),
   "the text of a schema": bytes(schemaLimits.textBytesMax),

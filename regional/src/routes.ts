@@ -118,7 +118,11 @@ function addBorderRoutes(app: Hono, { daemon, border, routers }: RegionalParts):
     routers.onIntroduced((await bodyOf(c, API.introduceRouters)).global);
     return { global: routers.inOrder(region) };
   });
-  serve(app, API.confirmWithdrawals, () => ({ confirmed: border.confirmWithdrawals() }));
+  serve(app, API.confirmWithdrawals, async (c) => {
+    const confirmed = border.confirmWithdrawals();
+    await daemon.events.done(leaseOf(c), { action: "withdraw", subject: `apps of ${region}` }, `${confirmed} apps`);
+    return { confirmed };
+  });
 }
 
 function streamLines(c: Context, open: (gone: AbortSignal) => AsyncIterable<string>): Response {

@@ -1,5 +1,5 @@
 /** Rows that are kept out of the map, and this router's switches. */
-import { bodyOf, serve } from "@patina/api";
+import { bodyOf, type EventsPort, leaseOf, serve } from "@patina/api";
 import { type Answer, API } from "@patina/contract";
 import type { Rib } from "@patina/placement";
 import type { Hono } from "hono";
@@ -12,7 +12,7 @@ export interface MapParts {
   readonly files: RibFiles;
 }
 
-export function addMapRoutes(app: Hono, { rib, reloads, files }: MapParts): void {
+export function addMapRoutes(app: Hono, { rib, reloads, files }: MapParts, events: EventsPort): void {
   serve(app, API.listMapQuarantine, () => ({ rows: rib.quarantine.list().map(toDocument) }));
   serve(app, API.retryMapQuarantine, async () => {
     const before = rib.quarantine.size;
@@ -25,6 +25,8 @@ export function addMapRoutes(app: Hono, { rib, reloads, files }: MapParts): void
   serve(app, API.getSwitches, () => files.switches);
   serve(app, API.setSwitches, async (c) => {
     await files.switch(await bodyOf(c, API.setSwitches));
+    const off = Object.values(files.switches).flat().join(", ");
+    await events.done(leaseOf(c), { action: "switch", subject: off === "" ? "everything on" : `off: ${off}` });
     return files.switches;
   });
 }

@@ -1,6 +1,6 @@
 /** `DELETE /v1/regions/:region` removes a retired region from the index. Until then, routers cannot tell it from a region that is down. */
 import { setImmediate } from "node:timers/promises";
-import { serve } from "@patina/api";
+import { leaseOf, serve } from "@patina/api";
 import { AppError, type RowWrite, type SqlValue } from "@patina/base";
 import { API, PUBLISHED_ROWS_MAX } from "@patina/contract";
 import { defaultRouterConfig, gradeOf } from "@patina/placement";
@@ -22,19 +22,23 @@ export function addRetireRoute(app: Hono, { daemon, rib, borders }: Omit<IndexPa
         hint: "Stop its agents, and remove its authority from the global agents first: ops/guide/operate/regions.md#retiring-a-region.",
       });
     }
-    let apps = 0;
-    for (let after: string | undefined; ; await setImmediate()) {
-      const rows = await index.placementsOf(region, after, PUBLISHED_ROWS_MAX);
-      if (rows.length === 0) break;
-      apps += await writeRows(
-        daemon,
-        rows.map((row) => removal("placements", { app: row.app, region }, row)),
-      );
-      after = String(rows.at(-1)?.app);
-    }
-    // The heartbeat goes last, so that an interrupted request can be repeated.
-    await writeRows(daemon, [removal("regions", { region }, heartbeat)]);
-    return { region, apps };
+    const removeAll = async (): Promise<number> => {
+      let apps = 0;
+      for (let after: string | undefined; ; await setImmediate()) {
+        const rows = await index.placementsOf(region, after, PUBLISHED_ROWS_MAX);
+        if (rows.length === 0) break;
+        apps += await writeRows(
+          daemon,
+          rows.map((row) => removal("placements", { app: row.app, region }, row)),
+        );
+        after = String(rows.at(-1)?.app);
+      }
+      // The heartbeat goes last, so that an interrupted request can be repeated.
+      await writeRows(daemon, [removal("regions", { region }, heartbeat)]);
+      return apps;
+    };
+    const deed = { action: "retire", subject: `region ${region}` };
+    return { region, apps: await daemon.events.during(leaseOf(c), deed, removeAll, (apps) => `${apps} apps`) };
   });
 }
 

@@ -12,6 +12,8 @@ import { addAppList } from "../index/app-list.js";
 
 export interface RouterParts extends ExplainParts {
   readonly reloads: Pick<Reloads, "assertLoaded">;
+  /** The regions whose authorities this router has. */
+  readonly borders: { readonly regions: readonly string[] };
 }
 
 /** Returns the direct route. */
@@ -24,6 +26,7 @@ export function addRouterRoutes(app: Hono, parts: RouterParts): DirectRoute {
       ...region,
       ...gradeOf(region, now, resolving.config),
       ...resolving.healthOf(region.region),
+      trusted: parts.borders.regions.includes(region.region),
     }));
     return { regions: regions.sort((a, b) => (a.region < b.region ? -1 : 1)) };
   });

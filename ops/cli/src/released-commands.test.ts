@@ -9,7 +9,8 @@ const RELEASED = readFileSync(new URL("../src/testing/released-commands.txt", im
 test.each(RELEASED.trimEnd().split("\n"))("%s", async (line) => {
   const [command = "", required = "", ...optional] = line.split("|").map((part) => part.trim());
   for (const flag of ["", ...optional]) {
-    const { path } = await parsed(wordsIn(`${command} ${required} ${flag}`));
-    expect(path, flag).toBe(`patina ${command}`);
+    const { path, args } = await parsed(wordsIn(`${command} ${required} ${flag}`));
+    // The former subcommands of `switch` are its first argument.
+    expect(path === "patina switch" ? `${path} ${String(args[0])}` : path, flag).toBe(`patina ${command}`);
   }
 });

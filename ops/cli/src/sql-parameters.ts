@@ -7,11 +7,21 @@ import { AppError, exactInteger, exactReal, plainNumber } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Token } from "@patina/store";
 
-/** Throws `bad-request` at once for bad quotes. The result asks an agent for its schema only if a value depends on its column. */
-export function parametersOf(sql: string, texts: readonly string[] = []): (client: PatinaClient) => Promise<unknown[]> {
+/** Throws `bad-request` at once for bad quotes. The result asks an agent for its schema only if a value depends on its column,
+ * and throws `bad-request` if it then has no agent of the region. */
+export function parametersOf(
+  sql: string,
+  texts: readonly string[] = [],
+): (client: PatinaClient | undefined) => Promise<unknown[]> {
   const values = texts.map(evidentValue);
   return async (client) => {
     if (!values.includes(undefined)) return values;
+    if (client === undefined) {
+      const text = texts[values.indexOf(undefined)];
+      throw new AppError("bad-request", `a router cannot tell whether ${text} is a number or text`, {
+        hint: `Write it as text, '"${text}"', or into the statement as a number.`,
+      });
+    }
     const schema = await client.call(API.getSchema);
     const forText = await textParameters(sql, schema.sql);
     return texts.map((text, i) => (values[i] !== undefined ? values[i] : forText.has(i + 1) ? text : numberOf(text)));

@@ -1,9 +1,11 @@
 /** The `fetch` of this process's clients, which trusts its authorities. It is loaded on demand, because that takes longer than most commands. */
 import type { Socket } from "node:net";
 import type { DetailedPeerCertificate, PeerCertificate, SecureContext } from "node:tls";
+import { OPERATION_HEADER } from "@patina/contract";
 import type { buildConnector } from "undici";
 import { ownError } from "./client-errors.js";
-import { currentIdentity } from "./client-identity.js";
+import { currentIdentity, currentOperation } from "./client-identity.js";
+import { expectedNameAt, wayTo } from "./client-ways.js";
 
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 
@@ -16,8 +18,8 @@ export type Sign = (request: {
 interface Loaded {
   readonly authorities: string | undefined;
   readonly context: Promise<SecureContext | undefined>;
-  /** Each cluster has connections of its own, since a server's certificate is checked only when one opens. */
-  readonly byCluster: Map<string | undefined, Promise<Fetch>>;
+  /** Each cluster and each expected name has connections of its own, since a server's certificate is checked only when one opens. */
+  readonly byCluster: Map<string, Promise<Fetch>>;
 }
 
 let loaded: Loaded | undefined;
@@ -31,12 +33,14 @@ export function dropOpeningConnections(): void {
 
 /** Like `fetch`, but it trusts this process's authorities, and waits through any silence. */
 export async function trustingFetch(url: string, init: RequestInit): Promise<Response> {
-  return (await patientFetch(new URL(url).origin))(url, init);
+  const { origin } = new URL(url);
+  const way = wayTo(origin);
+  return (await patientFetch(way))(way === origin ? url : url.replace(origin, way), init);
 }
 
 /** Also sends this process's credential. */
 export async function authorizedFetch(url: string, init: RequestInit): Promise<Response> {
-  const authorization = await currentIdentity()?.authorize(new URL(url).origin);
+  const authorization = await currentIdentity()?.authorize(wayTo(new URL(url).origin));
   const headers = {
     ...Object.fromEntries(new Headers(init.headers)),
     ...(authorization === undefined ? {} : { authorization }),
@@ -49,8 +53,8 @@ export function identifiedFetch(urls: readonly string[], sign: Sign | undefined,
   const apis = urls.map((url) => url.replace(/\/$/, ""));
   let viaSocket: Promise<Fetch> | undefined;
   const prepare = async (url: string, { method = "GET", body }: RequestInit) => {
-    const api = apis.find((it) => url.startsWith(`${it}/`)) ?? "";
-    const path = url.slice(api.length);
+    const named = apis.find((it) => url.startsWith(`${it}/`)) ?? "";
+    const [api, path] = [wayTo(named), url.slice(named.length)];
     const signed = await sign?.({ method, path, body: (body as Uint8Array | undefined) ?? new Uint8Array() });
     const socketPath = /^unix:(.+)/.exec(api)?.[1];
     if (socketPath !== undefined)
@@ -61,14 +65,19 @@ export function identifiedFetch(urls: readonly string[], sign: Sign | undefined,
       };
     const authorization = signed ?? (await currentIdentity()?.authorize(api));
     const isBuiltIn = !isPatient && !(api.startsWith("https:") && currentIdentity()?.authorities());
-    return { way: isBuiltIn ? fetch : await patientFetch(api), to: url, authorization };
+    return { way: isBuiltIn ? fetch : await patientFetch(api), to: api + path, authorization };
   };
   return async (url, init) => {
     // A credential that cannot be read is no fault of the agent.
     const { way, to, authorization } = await prepare(url, init).catch((thrown: unknown) =>
       Promise.reject(ownError(thrown)),
     );
-    const headers = { ...(init.headers as object), ...(authorization === undefined ? {} : { authorization }) };
+    const operation = (init.method ?? "GET") === "GET" ? undefined : currentOperation();
+    const headers = {
+      ...(init.headers as object),
+      ...(authorization === undefined ? {} : { authorization }),
+      ...(operation === undefined ? {} : { [OPERATION_HEADER]: operation }),
+    };
     return way(to, { ...init, headers });
   };
 }
@@ -80,8 +89,10 @@ async function patientFetch(api: string): Promise<Fetch> {
   if (loaded === undefined || (authorities !== undefined && loaded.authorities !== authorities))
     loaded = { authorities, context: contextOf(authorities), byCluster: new Map() };
   const { context, byCluster } = loaded;
-  const found = byCluster.get(cluster) ?? secureFetch(context, cluster);
-  byCluster.set(cluster, found);
+  const name = expectedNameAt(api);
+  const key = `${cluster} ${name}`;
+  const found = byCluster.get(key) ?? secureFetch(context, cluster, name);
+  byCluster.set(key, found);
   return found;
 }
 
@@ -92,11 +103,11 @@ async function contextOf(authorities: string | undefined): Promise<SecureContext
   return tls.createSecureContext({ ca: [...tls.rootCertificates, authorities] });
 }
 
-async function secureFetch(context: Loaded["context"], cluster: string | undefined): Promise<Fetch> {
+async function secureFetch(context: Loaded["context"], cluster: string | undefined, name?: string): Promise<Fetch> {
   const [secureContext, tls] = await Promise.all([context, import("node:tls")]);
   const checkServerIdentity = (host: string, certificate: PeerCertificate): Error | undefined => {
     const other = clustersOf(certificate as DetailedPeerCertificate).find((named) => named !== (cluster ?? named));
-    if (other === undefined) return tls.checkServerIdentity(host, certificate);
+    if (other === undefined) return tls.checkServerIdentity(name ?? host, certificate);
     return new Error(`its certificate is from ${other}, so it gets no credential for ${cluster}`);
   };
   return fetchWith({ checkServerIdentity, ...(secureContext && { secureContext }) });

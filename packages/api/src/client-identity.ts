@@ -24,3 +24,14 @@ export function useIdentity(identity: Identity | undefined): () => void {
 export function currentIdentity(): Identity | undefined {
   return current;
 }
+
+let operation: string | undefined;
+
+/** This process's writes then belong to one operation, which agents record as one event. */
+export function useOperation(told: Readonly<Record<"id" | "user", string> & { reason?: string }>): void {
+  operation = new URLSearchParams(told).toString();
+}
+
+export function currentOperation(): string | undefined {
+  return operation;
+}

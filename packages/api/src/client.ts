@@ -34,7 +34,8 @@ import { deadlineSignal } from "./deadline.js";
 
 export { isUntrusted } from "./client-errors.js";
 export { authorizedFetch, dropOpeningConnections, type Sign, trustingFetch } from "./client-fetch.js";
-export { type Identity, useIdentity } from "./client-identity.js";
+export { type Identity, useIdentity, useOperation } from "./client-identity.js";
+export { expectedNameAt, expectName, reachThrough } from "./client-ways.js";
 
 export interface ClientOptions {
   readonly timeoutMs?: number;

@@ -28,6 +28,7 @@ export {
 } from "./rights.js";
 export type { AccessPort, Revocation, TokensPort } from "./routes/access-routes.js";
 export { agentRoutes, type AgentRoutes, type ApiLimits, defaultApiLimits } from "./routes/agent-routes.js";
+export { changesIn } from "./routes/schema-routes.js";
 export { serve } from "./serve.js";
 export { socketOptions } from "./socket-options.js";
 export { JSON_DEPTH_MAX, LongNumber, parseExactly, parseKeepingReals, stringifyExactly } from "./bodies/exact-json.js";
@@ -46,6 +47,7 @@ export {
   type Sign,
   type TransactionResult,
 } from "./client.js";
+export type { Actor, Deed, DeedEnd, EventsPort } from "./events-port.js";
 export { deadlineSignal } from "./deadline.js";
 export type {
   AgentPort,

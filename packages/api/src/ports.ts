@@ -13,9 +13,10 @@ import type {
 import type { Answer, Api, Body, GivenAnswer } from "@patina/contract";
 import type { Member } from "@patina/membership";
 import type { Lease } from "./access/lease.js";
+import type { Actor, EventsPort } from "./events-port.js";
 
 /** For whom SQL runs. */
-export type Asker = Omit<Lease, "caller">;
+export type Asker = Omit<Lease, "caller"> & Actor;
 
 export interface QueryRows {
   readonly columns: readonly string[];
@@ -30,6 +31,8 @@ export interface AgentPort {
   readonly nodeId: NodeId;
   readonly origin: string;
   readonly fleet: FleetPort;
+  readonly events: EventsPort;
+  /** With `asker`, a large deletion leaves an event. */
   write(write: Write, asker?: Asker): Promise<WriteOutcome>;
   /** One object by its key; undefined if absent. Throws `table-unknown` and `bad-request`. */
   object(table: string, key: Readonly<Record<string, SqlValue>>): ObjectState | undefined;
@@ -172,6 +175,8 @@ export interface GenerationsPort {
    * restores that generation's checkpoint.
    */
   check(): Promise<number>;
+  /** Like `check`, but the agent goes on. */
+  pending(): Promise<Answer<Api["getPendingRestore"]>["pending"]>;
 }
 
 export interface CheckpointsPort {

@@ -4,6 +4,7 @@ import { accessRoutes } from "./routes/access.js";
 import { appRoutes } from "./routes/apps.js";
 import { clusterRoutes } from "./routes/cluster.js";
 import { dataRoutes } from "./routes/data.js";
+import { eventRoutes } from "./routes/events.js";
 import { pageRoutes } from "./routes/page.js";
 import { recoveryRoutes } from "./routes/recovery.js";
 import { tierRoutes } from "./routes/tiers.js";
@@ -15,6 +16,7 @@ export type Api = typeof appRoutes &
   typeof workerRoutes &
   typeof recoveryRoutes &
   typeof accessRoutes &
+  typeof eventRoutes &
   typeof tierRoutes &
   typeof pageRoutes;
 
@@ -25,6 +27,7 @@ export const API: Api = {
   ...workerRoutes,
   ...recoveryRoutes,
   ...accessRoutes,
+  ...eventRoutes,
   ...tierRoutes,
   ...pageRoutes,
 };
@@ -37,6 +40,7 @@ export const ROUTES_BY_TOPIC: Readonly<Record<string, Readonly<Record<string, Ro
   "Workers and moves": workerRoutes,
   "Checkpoints and recovery": recoveryRoutes,
   Access: accessRoutes,
+  Events: eventRoutes,
   "Between the tiers": tierRoutes,
   "The web page": pageRoutes,
 };

@@ -17,6 +17,7 @@ export {
 } from "./route.js";
 export { APPS_PAGE_MAX, HISTORY_PAGE, INSTANCES_PAGE } from "./routes/apps.js";
 export { QUARANTINE_PAGE } from "./routes/cluster.js";
+export { EVENTS_PAGE, OPERATION_HEADER, type ReportedAction } from "./routes/events.js";
 export { REWRITE_ROWS_MAX } from "./routes/recovery.js";
 export { PUBLISHED_ROWS_MAX, sentStamp } from "./routes/tiers.js";
 export { DRAIN_WAIT_MS_MAX, MOVED_TABLE } from "./routes/workers.js";

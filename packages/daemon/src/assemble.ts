@@ -5,16 +5,25 @@ import type { FleetPort } from "@patina/api";
 import type { AppError } from "@patina/base";
 import { DataDir } from "@patina/data-dir";
 import { LiveQueriesHost, ReaderPool } from "@patina/queries";
-import { type AgentStore, Checkpoints, type GenerationWatch, keepFleetMark, startCheckpoints } from "@patina/recovery";
+import {
+  type AgentStore,
+  Checkpoints,
+  eventOfRestore,
+  type GenerationWatch,
+  keepFleetMark,
+  type Restored,
+  startCheckpoints,
+} from "@patina/recovery";
 import type { Security } from "@patina/security";
 import { SqliteStore } from "@patina/store";
-import { type Closing, newDbId } from "@patina/system";
+import { type Closing, newDbId, systemNow } from "@patina/system";
 import { AgentMetrics, createLogger, logEvent, type Logger } from "@patina/telemetry";
 import { Listeners } from "./listeners/listeners.js";
 import { Access } from "./access/access.js";
 import { AgentDriver } from "./agent-driver.js";
 import { DiskWatch } from "./disk/disk-watch.js";
 import { openData, prepareForWrites } from "./disk/open-data.js";
+import { EventRecord } from "./events/event-record.js";
 import { BlackBox } from "./membership/black-box.js";
 import { defaultWatchdogConfig } from "./membership/watchdog.js";
 import { Maintenance } from "./maintenance/maintenance.js";
@@ -69,6 +78,7 @@ export interface DaemonParts {
   readonly apiUrl: string;
   readonly security: ReturnType<typeof watchSecurity> | undefined;
   readonly access: Access;
+  readonly events: EventRecord;
   readonly listeners: Listeners;
   readonly fleet: FleetPort;
   readonly derivedTables: readonly string[];
@@ -138,6 +148,7 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
     apiUrl,
     security: watch,
     access,
+    events: openEvents({ config, dataDir, driver, log }, atStart.restored),
     listeners,
     fleet: { role: tier.role, globalApis: tier.globalApis ?? (() => []), store: agentStore },
     derivedTables: tier.derivedTables ?? [],
@@ -146,6 +157,19 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
     setupFaults,
     closing,
   };
+}
+
+function openEvents(
+  { config, dataDir, driver, log }: Pick<DaemonParts, "config" | "dataDir" | "driver" | "log">,
+  restored: Restored | undefined,
+): EventRecord {
+  const agent = config.worker ?? dataDir.identity.nodeId.slice(0, 8);
+  const events = new EventRecord(driver, agent, log);
+  if (restored !== undefined) {
+    const { detail, ...start } = eventOfRestore(restored, agent, { key: newDbId(), atMs: systemNow().wallMs });
+    void events.keep(start, detail);
+  }
+  return events;
 }
 
 async function openTime(config: DaemonConfig, security: Security | undefined, closing: Closing): Promise<Timekeeper> {

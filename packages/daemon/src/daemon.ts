@@ -1,5 +1,5 @@
 /** One running agent, as its tier and its features use it. Each tier adds its own tables and routes. */
-import { type AgentPort, agentRoutes, type ExtraHandlers, httpProtocol } from "@patina/api";
+import { type AgentPort, agentRoutes, type Asker, type ExtraHandlers, httpProtocol } from "@patina/api";
 import type { Write, WriteOutcome } from "@patina/base";
 import { type DataDir } from "@patina/data-dir";
 import { type LiveQueriesHost, type ReaderPool } from "@patina/queries";
@@ -9,6 +9,8 @@ import { type SqliteStore } from "@patina/store";
 import { Closing, systemNow } from "@patina/system";
 import { type AgentMetrics, type Logger } from "@patina/telemetry";
 import type { Hono } from "hono";
+import { largeDeletions } from "./events/large-deletions.js";
+import type { EventRecord } from "./events/event-record.js";
 import type { Feature } from "./feature.js";
 import type { Listener } from "./listeners/listeners.js";
 import { assemble, type DaemonOptions, type DaemonParts, openReaders } from "./assemble.js";
@@ -32,6 +34,8 @@ export class Daemon {
   readonly metrics: AgentMetrics;
   readonly apiUrl: string;
   readonly access: Access;
+  /** The record of who did what. */
+  readonly events: EventRecord;
   /** Writes and reads as the API makes them, with its checks. */
   readonly agent: AgentPort;
   readonly liveQueries: LiveQueriesHost;
@@ -52,6 +56,7 @@ export class Daemon {
     this.metrics = parts.metrics;
     this.apiUrl = parts.apiUrl;
     this.access = parts.access;
+    this.events = parts.events;
     this.#driver = parts.driver;
     this.#dataDir = parts.dataDir;
     const dead = parts.dataDir.rememberedPeers().filter(({ state }) => state === "dead");
@@ -188,6 +193,7 @@ export class Daemon {
       salvage: this.#watchSalvage(),
       hasCaughtUp: () => this.hasSynced,
       monotonicMs,
+      wallMs: () => systemNow().wallMs,
       onAnswered,
       tierRoutes: context.routes,
       checkSigned: handlers?.checkSigned,
@@ -220,6 +226,15 @@ export class Daemon {
     this.#assertTierAllows(write);
   }
 
+  #recordDeletions(outcome: WriteOutcome, asker: Asker): WriteOutcome | Promise<WriteOutcome> {
+    const large = outcome.ok ? largeDeletions(outcome.rows, (table, app) => this.store.apps.hasRows(table, app)) : [];
+    if (large.length === 0) return outcome;
+    const recorded = large.map(async ({ subject, rows }) =>
+      this.events.count(asker, { action: "delete", subject }, rows),
+    );
+    return Promise.all(recorded).then(() => outcome);
+  }
+
   #watchSalvage(): SalvageFiles {
     const { setupFaults } = this.#parts;
     const files = new SalvageFiles(this.#dataDir.path, this.store.cluster.name, () => setupFaults.look());
@@ -243,10 +258,12 @@ export class Daemon {
       get origin() {
         return store.origin;
       },
+      events: this.events,
       write: (write, asker) => {
         refuseDerived(write, derivedTables);
         this.#assertMayWrite(write);
-        return write.kind === "statements" ? userWrites.write(write.statements, asker) : driver.write(write);
+        const written = write.kind === "statements" ? userWrites.write(write.statements, asker) : driver.write(write);
+        return asker === undefined ? written : written.then((outcome) => this.#recordDeletions(outcome, asker));
       },
       object: (table, key) => store.readObject(table, key),
       query: (sql, params, deadlineMs, asker) => readers.query(sql, params, deadlineMs, asker),

@@ -69,6 +69,7 @@ export { RegistrarLeases, type RegistrarReport, type RegistrarState, reportIn } 
 export { type Absence, type AgentSeen, type NodeAbsence, WorkerHealth, type WorkersDown } from "./worker-health.js";
 export { holderAt, hostOfRow, hostsOf, type NamedHost, withTakeover } from "./worker-hosts.js";
 export {
+  isInTransfer,
   type Order,
   orderedBar,
   type OrderKind,

@@ -17,6 +17,8 @@ export interface AgentSeen {
   readonly wasDead?: boolean;
   /** A restore has dropped it, and its host is expected back: the time since the first host returned. */
   readonly awaitedForMs?: number | undefined;
+  /** An operator takes its host to another region, and its machines run on meanwhile. */
+  readonly isInTransfer?: boolean;
   /** The agent has given its worker another name since. */
   readonly isFormerName?: boolean;
   /** The departure that the region has recorded. It outlasts restarts, and membership's memory. */
@@ -124,6 +126,7 @@ export class WorkerHealth {
     const state = lastState(agent);
     // The hosts of a restored region return one by one, and the first must not get the traffic of all.
     if (state === undefined && !isEnlisted && (agent.awaitedForMs ?? Infinity) < this.#config.unheardForMs) return true;
+    if (isEnlisted && state === "left" && agent.isInTransfer === true) return true;
     // Nobody expects an evicted agent back, so it gets no time.
     if (!isEnlisted || (state !== "left" && state !== undefined)) {
       this.#awaySince.delete(node);

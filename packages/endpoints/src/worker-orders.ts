@@ -10,6 +10,7 @@ export const WHOLE_REGION = "";
  *   drain        of a worker, or of the region
  *   shutdown     the drain that a host orders for itself; `detail` is its node
  *   removal      `detail` lists the nodes that had the worker's name, with commas
+ *   transfer     the worker is about to join another region, so its machines stay listed after its agent has stopped; `detail` lists its nodes
  *   auto-remove  of the region: `detail` is the number of seconds that a worker may stay away
  *
  * These are about one node of the worker. Earlier releases pass them on, and ignore them.
@@ -22,8 +23,12 @@ export type OrderKind =
   | "drain"
   | "shutdown"
   | "removal"
+  | "transfer"
   | "auto-remove"
   | `${"tenure" | "absence" | "clearing"}/${string}`;
+
+/** An operator has this long to bring a worker into its new region. */
+export const TRANSFER_MS_MAX = 3_600_000;
 
 export interface Order {
   readonly detail: string;
@@ -50,4 +55,9 @@ export function replacedNodes(workers: ReadonlyMap<string, string>, ordersOf: (w
   const isRemoved = ([node, worker]: [string, string]): boolean => removedNodes(ordersOf(worker)).includes(node);
   const taken = new Set([...workers].flatMap((it) => (isRemoved(it) ? [] : it[1])));
   return new Set([...workers].flatMap((it) => (isRemoved(it) && taken.has(it[1]) ? it[0] : [])));
+}
+
+/** An order from a clock that is far ahead holds no longer than any other. */
+export function isInTransfer({ transfer }: Orders, node: string, wallMs: number): boolean {
+  return transfer?.detail.split(",").includes(node) === true && Math.abs(wallMs - transfer.atMs) < TRANSFER_MS_MAX;
 }

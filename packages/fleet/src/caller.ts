@@ -5,15 +5,19 @@
  *   PATINA_IDENTITY                        a directory with certificates of `patina tls client`, one per cluster
  *   PATINA_CA                              further authorities of HTTPS servers
  */
+import { X509Certificate } from "node:crypto";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { type Identity, useIdentity } from "@patina/api/client";
+import { expectedNameAt, type Identity, useIdentity } from "@patina/api/client";
 import { AppError, messageOf } from "@patina/base";
-import { type KeyPair, signIdentity } from "@patina/security";
+import { clientNameOf, clientUri, type KeyPair, signIdentity } from "@patina/security";
 import { decodePem, systemNow } from "@patina/system";
 import type { Fleet } from "./fleet-file.js";
 
 type Environment = Readonly<Record<string, string | undefined>>;
+
+/** Making a signature and checking it cost more than most requests. Agents accept one for a minute. */
+const SIGN_EVERY_MS = 5000;
 
 /** The cluster of each agent, by its URL. */
 const clusters = new Map<string, string>();
@@ -45,6 +49,7 @@ function callerIn(env: Environment): Identity | undefined {
   }
   if (dir === undefined && ca === undefined && tokens.length === 0) return undefined;
   let texts: string | undefined;
+  const signed = new Map<string, { readonly header: Promise<string> | undefined; readonly atMs: number }>();
   return {
     authorities: () => (texts ??= authoritiesIn(dir) + (ca === undefined ? "" : textOf(ca, "PATINA_CA"))),
     clusterOf: (url) => clusters.get(url),
@@ -52,8 +57,13 @@ function callerIn(env: Environment): Identity | undefined {
       const cluster = clusters.get(url) ?? "";
       const token = tokenFor(cluster, env);
       if (token !== undefined) return `Bearer ${token}`;
+      const [host, { monotonicMs, wallMs }] = [expectedNameAt(url) ?? new URL(url).hostname, systemNow()];
+      const before = signed.get(`${cluster} ${host}`);
+      if (before !== undefined && monotonicMs - before.atMs < SIGN_EVERY_MS) return before.header;
       const pair = pairIn(dir, cluster);
-      return pair && signIdentity(pair, new URL(url).hostname, systemNow().wallMs);
+      const header = pair && signIdentity(pair, host, wallMs);
+      signed.set(`${cluster} ${host}`, { header, atMs: monotonicMs });
+      return header;
     },
   };
 }
@@ -61,6 +71,20 @@ function callerIn(env: Environment): Identity | undefined {
 /** The certificate with which a command calls this cluster; undefined if it uses a token, or nothing. */
 export function certificateFor({ identity }: Fleet, cluster: string, env: Environment): KeyPair | undefined {
   return tokenFor(cluster, env) === undefined ? pairIn(identity ?? env["PATINA_IDENTITY"], cluster) : undefined;
+}
+
+/** The caller as agents would name it, for a record that the command writes itself. */
+export function callerName(fleet: Fleet, cluster: string, env: Environment): string {
+  const id = /^patina_([0-9a-f]{16})_/.exec(tokenFor(cluster, env)?.trim() ?? "")?.[1];
+  if (id !== undefined) return `token ${id}`;
+  const pair = certificateFor(fleet, cluster, env);
+  const name = pair && clientNameOf(new X509Certificate(pair.certificate));
+  return name === undefined ? "anonymous" : clientUri(name);
+}
+
+/** The authorities that the environment names, as PEM; empty without any. Throws `config-invalid`. */
+export function authoritiesOfCaller(env: Environment): string {
+  return callerIn(env)?.authorities() ?? "";
 }
 
 function tokenFor(cluster: string, env: Environment): string | undefined {

@@ -2,11 +2,18 @@
 import { AppError, asAppError, messageOf } from "@patina/base";
 import { isUntrusted, PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
-import { agentsOf, type Fleet, type FleetAgent } from "./fleet-file.js";
+import { agentsOf, entranceOf, type Fleet, type FleetAgent } from "./fleet-file.js";
 
 const PROBE_TIMEOUT_MS = 2000;
 /** Agents that one call may try. */
 const AGENTS_MAX = 3;
+
+let entrance: ReturnType<typeof entranceOf>;
+
+/** Lets errors tell an agent that is down from one that this host cannot reach. */
+export function noteEntrance(fleet: Fleet): void {
+  entrance = entranceOf(fleet);
+}
 
 /** Returns a client of the first agent that answers, which turns to the next ones if that fails. Throws `region-unreachable` with the errors of all. */
 export async function findAgent(agents: readonly FleetAgent[], what: string): Promise<PatinaClient> {
@@ -20,6 +27,12 @@ export async function findAgent(agents: readonly FleetAgent[], what: string): Pr
       if (isUntrusted(thrown)) hint = asAppError(thrown).hint ?? hint;
       tried.push(`${name}: ${messageOf(thrown)}`);
     }
+  }
+  if (entrance !== undefined && !agents.some(({ through }) => through !== undefined)) {
+    const { name, cluster, through } = entrance;
+    throw new AppError("region-unreachable", `this host cannot reach ${what}, which may well run`, {
+      hint: `It reaches only ${name} of ${cluster}, through ${through}. Give --addr a tunnel or a port that leads to ${what}.`,
+    });
   }
   throw new AppError("region-unreachable", `no agent of ${what} answers\n  ${tried.join("\n  ")}`, { hint });
 }

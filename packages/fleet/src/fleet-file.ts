@@ -16,6 +16,8 @@ const agent = z.object({
   /** Its data directory if it is on this host. A restore replaces the directory. */
   node_dir: z.string().optional(),
   config: z.string().optional(),
+  /** Set by discovery: this host reaches the agent only at this URL, as through a tunnel. */
+  through: z.url().optional(),
 });
 
 const fleetSchema = z.object({
@@ -50,7 +52,7 @@ export function readFleet(path: string = join(DEFAULT_DIR, "fleet.json")): Fleet
   const file = resolve(path);
   if (!existsSync(file)) {
     throw new AppError("fleet-unknown", `there is no fleet at ${file}`, {
-      hint: "Name one of its agents: PATINA_ADDR=URL, or `patina context add NAME URL`. If none runs, name its directory: --fleet patina-fleet. `npm start` runs a local fleet.",
+      hint: "Name one of its agents: PATINA_ADDR=URL, or `patina context NAME URL`. If none runs, name its directory: --fleet patina-fleet. `npm start` runs a local fleet.",
     });
   }
   const parsed = fleetSchema.safeParse(readJsonFile(file, { code: "config-invalid" }));
@@ -74,4 +76,11 @@ export function agentsOf(fleet: Fleet, region: string): FleetAgent[] {
 /** The agents of a region, or of the global tier. */
 export function agentsOfCluster(fleet: Fleet, cluster: string): FleetAgent[] {
   return cluster === GLOBAL_CLUSTER ? fleet.global : agentsOf(fleet, cluster);
+}
+
+/** The one agent that this host reaches, if it is outside the fleet's network. */
+export function entranceOf({ regions, global }: Fleet): (FleetAgent & { readonly cluster: string }) | undefined {
+  const clusters = [...Object.entries(regions), [GLOBAL_CLUSTER, global] as const];
+  const agents = clusters.flatMap(([cluster, own]) => own.map((it) => ({ ...it, cluster })));
+  return agents.find(({ through }) => through !== undefined);
 }

@@ -1,5 +1,5 @@
 /** A running fleet as its operator reaches it: its agents, the caller's credentials, comparisons of copies, and moves. */
-export { certificateFor, learnApi, useCaller } from "./caller.js";
+export { authoritiesOfCaller, callerName, certificateFor, learnApi, useCaller } from "./caller.js";
 export {
   type AgentDigest,
   checkIndex,
@@ -13,11 +13,12 @@ export {
   waitUntilConsistent,
 } from "./consistency.js";
 export { agentsUnlikeMost, type Differences, lastingDifferences } from "./differences.js";
-export { findAgent, findRegionAgent, findRouter, isDenied, isUnreachable } from "./find-agent.js";
+export { findAgent, findRegionAgent, findRouter, isDenied, isUnreachable, noteEntrance } from "./find-agent.js";
 export {
   agentsOf,
   agentsOfCluster,
   DEFAULT_DIR,
+  entranceOf,
   type Fleet,
   type FleetAgent,
   GLOBAL_CLUSTER,
@@ -25,5 +26,5 @@ export {
   readFleet,
 } from "./fleet-file.js";
 export { mapLimited } from "./map-limited.js";
-export { moveMachine } from "./move-machine.js";
+export { moveMachine, moveMachines, REGISTERED } from "./move-machine.js";
 export { lastingOpenMoves, type MovesFound, settleMoves } from "./open-moves.js";

@@ -3,12 +3,13 @@
  * have at that moment. So an interrupted move continues when it is started again, and two movers cannot both win.
  */
 import { isUntrusted } from "@patina/api/client";
-import { AppError, must } from "@patina/base";
+import { AppError, asAppError, must } from "@patina/base";
 import { API } from "@patina/contract";
 import { NO_WORKER, WORKER_COLUMN } from "@patina/endpoints";
 import { isUnfinished, type MovePlan, type MoveStep, planMove } from "@patina/moves";
 import { isDenied, isUnreachable } from "./find-agent.js";
 import type { Fleet } from "./fleet-file.js";
+import { mapLimited } from "./map-limited.js";
 import {
   APP_COLUMN,
   atOwner,
@@ -58,12 +59,40 @@ interface Progress {
   sent?: MoveStep | undefined;
 }
 
+/** Their steps share commits. More would only keep the two agents from other work. */
+const MOVED_AT_ONCE_MAX = 16;
+
 /** `patina register` finds its rows by the worker's name, in the id and in the row. */
-const REGISTERED = /^([^/]+)\/(?:docker|file|consul)\//;
+export const REGISTERED = /^([^/]+)\/(?:docker|file|consul)\//;
 
 /** Throws `row-absent`, `region-unreachable`, `bad-request` for a registered row, and `version-mismatch` if another move or machine is in the way. */
 export async function moveMachine(move: MoveMachine): Promise<MovedMachine> {
-  const answering = await openRegions(move);
+  return moveAmong(await openRegions(move), move);
+}
+
+/**
+ * Moves many machines to one worker, some at a time. Returns the error of each machine that has not moved.
+ * After a failure of an agent, no further move begins.
+ */
+export async function moveMachines(
+  move: Omit<MoveMachine, "id">,
+  ids: readonly string[],
+  onMoved: (id: string) => void,
+): Promise<Map<string, AppError>> {
+  const regions = await openRegions(move);
+  const failures = new Map<string, AppError>();
+  let outage: AppError | undefined;
+  const moveOne = async (id: string): Promise<void> => {
+    const error = outage ?? (await moveAmong(regions, { ...move, id }).then(() => undefined, asAppError));
+    if (error === undefined) return onMoved(id);
+    failures.set(id, error);
+    if (isDenied(error) || !isRefusal(error)) outage = error;
+  };
+  await mapLimited(ids, moveOne, MOVED_AT_ONCE_MAX);
+  return failures;
+}
+
+async function moveAmong(answering: readonly Region[], move: MoveMachine): Promise<MovedMachine> {
   const target = targetOf(answering, move);
   const regions = await Promise.all(
     answering.map(async (it) => (it.name === target.name ? target : atOwner(it, move))),
@@ -173,7 +202,7 @@ function refuseFixedColumns(found: readonly Found[], { set }: MoveMachine): void
   }
 }
 
-async function openRegions({ fleet, say }: MoveMachine): Promise<Region[]> {
+async function openRegions({ fleet, say }: Pick<MoveMachine, "fleet" | "say">): Promise<Region[]> {
   const opened = Object.keys(fleet.regions).map(async (name) => {
     try {
       return [await openRegion(fleet, name)];

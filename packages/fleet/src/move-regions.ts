@@ -43,7 +43,10 @@ export async function openRegion(fleet: Fleet, name: string, failed: ReadonlySet
   // A move reads and writes at one agent, and starts over if that fails.
   const client = new PatinaClient((await findAgent(agents, `region ${name}`)).url);
   const { workers, drained } = await ask({ name, client }, async () => client.call(API.listWorkers));
-  return { name, client, workers, drained };
+  const { members } = await ask({ name, client }, async () => client.call(API.listMembers));
+  // A worker counts as up for a while after its agent has gone. Its address may belong to another region by then.
+  const gone = new Set(members.flatMap(({ nodeId, state }) => (state === "left" || state === "dead" ? nodeId : [])));
+  return { name, client, workers: workers.map((it) => (gone.has(it.node) ? { ...it, api: null } : it)), drained };
 }
 
 /** Errors get the region and the agent as details. Each region has its own credentials, so their refusal names it. */

@@ -22,6 +22,8 @@ export interface CopyOptions {
   readonly allowsGaps: boolean;
   /** Tables to leave out. */
   readonly without: readonly string[];
+  /** With `isPruned`: gets the number of rows to delete by table, and returns whether to go on. */
+  readonly confirm?: (deletions: ReadonlyMap<string, number>) => Promise<boolean>;
   readonly onNote: (text: string) => void;
 }
 
@@ -43,6 +45,11 @@ export async function copyCorrosion(
     const copied: CopiedTable[] = [];
     const matches = matchAll(db, chosenOf(names, options.without), tables);
     assertRealsAreKept(db, path, matches);
+    if (options.isPruned && options.confirm !== undefined) {
+      const deletions = new Map<string, number>();
+      for (const { table } of matches) deletions.set(table.name, await prune(db, table, await connect(), false));
+      if (!(await options.confirm(deletions))) return [];
+    }
     for (const { table, columns } of matches) {
       const { name } = table;
       const load = {
@@ -64,7 +71,7 @@ export async function copyCorrosion(
         table: name,
         rows_read: read,
         rows_changed: changed,
-        rows_deleted: options.isPruned ? await prune(db, table, await connect()) : 0,
+        rows_deleted: options.isPruned ? await prune(db, table, await connect(), true) : 0,
       });
     }
     return copied;
@@ -149,7 +156,7 @@ async function* linesOf(db: Database, table: string, columns: readonly string[])
 }
 
 /** Keys travel as SQLite's own literals, which keep their types. */
-async function prune(db: Database, table: TableSchema, client: PatinaClient): Promise<number> {
+async function prune(db: Database, table: TableSchema, client: PatinaClient, mayWrite: boolean): Promise<number> {
   const [name, key] = [quoteName(table.name), table.key.map(quoteName).join(", ")];
   const select = `SELECT ${table.key.map((column) => `quote(${quoteName(column)})`).join(" || ', ' || ")} FROM ${name}`;
   let deleted = 0;
@@ -159,7 +166,7 @@ async function prune(db: Database, table: TableSchema, client: PatinaClient): Pr
     const gone = page.filter(
       (literal) => db.prepare(`SELECT 1 FROM ${name} WHERE (${key}) = (${literal})`).get() === undefined,
     );
-    if (gone.length > 0)
+    if (mayWrite && gone.length > 0)
       await client.transact(gone.map((literal) => `DELETE FROM ${name} WHERE (${key}) = (${literal})`));
     deleted += gone.length;
     after = `WHERE (${key}) > (${page.at(-1)})`;

@@ -45,3 +45,5 @@ export { keyUsers } from "./store/key-users.js";
 export { surveyFleet } from "./store/survey.js";
 export { fillNewStore, switchAgents } from "./store/move-store.js";
 export { keyFileNameIn, storeLocationOf } from "./store/store-setting.js";
+export { eventOfRestore, type Restored } from "./restoring/restore-event.js";
+export type { RestorePlan } from "./procedures/request.js";

@@ -9,6 +9,7 @@ import type { Logger } from "@patina/telemetry";
 import { claimantOf } from "./claimant.js";
 import type { RunningAgent } from "./running-agent.js";
 import type { CheckpointConfig, RecoveryConfig } from "./config.js";
+import type { Restored } from "./restoring/restore-event.js";
 import { prepareOrWait } from "./restoring/wait-for-restorable.js";
 import { CheckpointService, type StoreAtStart } from "./service.js";
 import type { StoreLocation } from "./store/store-setting.js";
@@ -39,7 +40,8 @@ export async function restoreIfNecessary(
   credentials: Credentials | undefined,
   log: Logger,
   databasePath?: string,
-): Promise<StoreAtStart & { generation: number }> {
+): Promise<StoreAtStart & { generation: number; restored: Restored | undefined }> {
+  let restored: Restored | undefined;
   let damageAtStart: string | undefined;
   let whyUnread: string | undefined;
   const generation = await prepareOrWait({
@@ -52,6 +54,7 @@ export async function restoreIfNecessary(
     bootstrap: config.checkpoint?.bootstrap ?? true,
     wallMs: () => systemNow().wallMs,
     lookWithinMs: LOOK_WITHIN_MS,
+    onRestored: (from) => (restored = from),
     onUnread: (reason) => (whyUnread = reason),
     say: (message, details) => log.warn(details, message),
     onDamaged: (reason) => {
@@ -59,7 +62,7 @@ export async function restoreIfNecessary(
       log.error({ reason }, "a checkpoint is damaged and cannot be used");
     },
   });
-  return { generation, damageAtStart, whyUnread };
+  return { generation, damageAtStart, whyUnread, restored };
 }
 
 export function startCheckpoints(

@@ -21,7 +21,7 @@ import { SqliteStore } from "./sqlite-store.js";
 import { defaultStoreLimits } from "./sqlite/limits.js";
 import { CHECKPOINTS_TABLE } from "./tables/checkpoint-notes.js";
 import { rowsTable } from "./tables/layout.js";
-import { MEMBERS_TABLE } from "./tables/members.js";
+import { EVENT_PREFIX, MEMBERS_TABLE } from "./tables/members.js";
 import { ORDERS } from "./tables/orders.js";
 import { TOKENS } from "./tables/tokens.js";
 import { deletionOf } from "./workers/worker-rows.js";
@@ -157,27 +157,30 @@ export interface Succession extends Editor {
   readonly tokens: readonly RowWrite["values"][] | undefined;
   /** The rows of today's drains and removals; undefined to keep those of the image. */
   readonly orders?: readonly RowWrite["values"][] | undefined;
+  /** The rows of today's events, with that of this restore. */
+  readonly events?: readonly RowWrite[];
   /** The image goes to another store, which lacks the checkpoints that it remembers. */
   readonly isCopy: boolean;
 }
 
 /** Replaces what must not go back in time with the data. Returns the origin of these writes. */
 export function prepareSuccession(path: string, succession: Succession): string {
-  const { members, tokens, orders, isCopy, node: editor, wallMs } = succession;
+  const { members, tokens, orders, events = [], isCopy, node: editor, wallMs } = succession;
+  const isOwnEvent = (node: string): boolean => !isCopy && node.startsWith(EVENT_PREFIX);
   const edit = (store: SqliteStore): string => {
     const had = new Set(keysIn(store, TOKENS.table, "id"));
     const valid = tokens === undefined ? had : new Set(tokens.map((token) => String(token["id"])));
     const added = (tokens ?? []).filter((token) => !had.has(String(token["id"])));
     const dropped = isCopy ? [] : store.members.voters().filter((node) => !members.has(node));
     commit(store, wallMs, [
-      ...deletions(store, MEMBERS_TABLE.name, "node", (node) => !members.has(node)),
+      ...deletions(store, MEMBERS_TABLE.name, "node", (node) => !members.has(node) && !isOwnEvent(node)),
       ...deletions(store, CHECKPOINTS_TABLE.name, "level", () => isCopy),
       ...deletions(store, TOKENS.table, "id", (id) => !valid.has(id)),
       ...added.map((values) => ({ table: TOKENS.table, values })),
       ...(orders === undefined ? [] : liftings(store, wallMs)),
       ...(orders ?? []).map((values) => ({ table: ORDERS.table, values })),
     ]);
-    commit(store, wallMs, [...dropped.map((node) => store.members.dropping(node)), ...rowsOfRemoved(store)]);
+    commit(store, wallMs, [...dropped.map((node) => store.members.dropping(node)), ...rowsOfRemoved(store), ...events]);
     return store.origin;
   };
   return withStore(path, edit, editor);

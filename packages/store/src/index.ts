@@ -59,6 +59,19 @@ export type { Rescue } from "./workers/dropped-rows.js";
 export { deletionOf, type WorkerRow } from "./workers/worker-rows.js";
 export { WORKERS_TABLE_NAME } from "./tables/workers.js";
 export { ORDERS } from "./tables/orders.js";
+export {
+  EVENT_ROWS,
+  eventEndRow,
+  EVENTS_MAX,
+  eventRow,
+  type EventFilter,
+  type EventStart,
+  eventStartRow,
+  readEvent,
+  readEvents,
+  type StoredEvent,
+  surplusEvents,
+} from "./tables/events.js";
 export { TOKENS } from "./tables/tokens.js";
 export type { SchemaPlan } from "./tables/schema-plan.js";
 export { SqliteStore } from "./sqlite-store.js";

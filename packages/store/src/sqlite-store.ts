@@ -352,7 +352,8 @@ export class SqliteStore {
       else if (table === WORKERS_TABLE_NAME) this.workers.reload(String(key[0]));
       else if (table === ORDERS.table) this.orders.reload(String(key[0]));
     }
-    if (rows.some(({ table }) => table === MOVES_TABLE.name)) this.moves.reload();
+    const moved = rows.filter(({ table }) => table === MOVES_TABLE.name);
+    if (moved.length > 0) this.moves.reload(moved.map(({ key }) => key));
     return rows.some(({ table }) => table === SCHEMAS_TABLE.name) ? this.#active.adoptLatest() : [];
   }
 

@@ -5,6 +5,7 @@ import type { Daemon } from "@patina/daemon";
 import {
   type Absence,
   type AgentSeen,
+  isInTransfer,
   type NodeAbsence,
   removedNodes,
   replacedNodes,
@@ -29,9 +30,9 @@ const LOGGED_MAX = 100;
 /** So often a look finds the silent workers that have been gone for long. */
 const AGEING_TICKS = 30;
 
-/** Names and removals decide which agent speaks for a worker. */
+/** Names and removals decide which agent speaks for a worker, and a transfer for how long. */
 function isOfNames({ table, key }: ChangedRow): boolean {
-  return table === WORKERS_TABLE_NAME || (table === ORDERS.table && key[1] === "removal");
+  return table === WORKERS_TABLE_NAME || (table === ORDERS.table && (key[1] === "removal" || key[1] === "transfer"));
 }
 
 export class Workers {
@@ -224,7 +225,8 @@ export class Workers {
       const worker = replaced.has(node) ? undefined : workers.get(node);
       const isAwaited = store.members.wasDropped(node) && !store.members.isNodeEvicted(node);
       const awaitedForMs = isAwaited ? restoredForMs : undefined;
-      return { node, worker, state, departure, wasDead, awaitedForMs, isEnlisted: enlisted.has(node) };
+      const seen = { node, worker, state, departure, wasDead, awaitedForMs, isEnlisted: enlisted.has(node) };
+      return isInTransfer(store.orders.of(worker ?? ""), node, wallMs) ? { ...seen, isInTransfer: true } : seen;
     });
     const former = formerNames.map(({ node, worker }): AgentSeen => {
       return { node: `${node}/${worker}`, worker, state: undefined, isEnlisted: false, isFormerName: true };

@@ -1,6 +1,6 @@
 /** Removes hosts that stay away for longer than the region allows. That is a guess, so each step is one that the host can take back. */
 import type { RowWrite } from "@patina/base";
-import type { Daemon } from "@patina/daemon";
+import { type Daemon, PATINA } from "@patina/daemon";
 import {
   AbsenceCount,
   absenceOf,
@@ -88,7 +88,7 @@ export class AutoRemoval {
   }
 
   async #write(host: Missed, next: AbsenceRecord): Promise<void> {
-    const { store, log } = this.#daemon;
+    const { store, log, events } = this.#daemon;
     const { worker, nodes, record } = host;
     const leftovers = next.droppedIn === record?.droppedIn ? [] : await this.#dropRows(host);
     await writeRows(this.#daemon, [
@@ -98,16 +98,25 @@ export class AutoRemoval {
       ...(next.isRemoved === true ? nodes.flatMap((node) => store.members.eviction(node) ?? []) : []),
       ...leftovers,
     ]);
-    if (next.isRemoved !== record?.isRemoved) log.info({ worker }, "removed a worker that has stayed away");
+    if (next.isRemoved === record?.isRemoved) return;
+    log.info({ worker }, "removed a worker that has stayed away");
+    await events.done(PATINA, { action: "remove", subject: worker }, "it stayed away, so its rows are hidden");
   }
 
   /** Returns the writes that forget its registrars, unless another host of its name may need them. */
   async #dropRows({ id, worker }: Missed): Promise<RowWrite[]> {
-    const { store, log } = this.#daemon;
+    const { store, log, events } = this.#daemon;
     const all = store.workerRows.of(worker);
     const rows = all.filter(({ nodes }) => nodes.join() === id);
     for (const some of inTransactions(rows)) await writeRows(this.#daemon, store.droppedRows.dropping(worker, some));
-    if (rows.length > 0) log.info({ worker, rows: rows.length }, "dropped the rows of a worker that has stayed away");
+    if (rows.length > 0) {
+      log.info({ worker, rows: rows.length }, "dropped the rows of a worker that has stayed away");
+      await events.done(
+        PATINA,
+        { action: "delete", subject: `rows of ${worker}` },
+        `${rows.length} rows; it stayed away`,
+      );
+    }
     if (rows.length < all.length || !this.#workers.down.has(worker)) return [];
     return store.registrars.of(worker).map(({ source }) => store.registrars.forgetting(worker, source));
   }

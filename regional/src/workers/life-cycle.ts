@@ -9,7 +9,7 @@ import { withMachines } from "./worker-rows.js";
 import type { Workers } from "../machines/workers.js";
 import { inTransactions, writeRows } from "./write-rows.js";
 
-interface Removed {
+export interface Removed {
   readonly evicted: number;
   readonly rows: number;
 }
@@ -50,12 +50,16 @@ export class LifeCycle {
     await writeRows(this.#daemon, this.#liftings(worker, kinds));
   }
 
+  async awaitTransfer(worker: string): Promise<void> {
+    await this.order(worker, "transfer", this.#workers.nodesOf(worker).join());
+  }
+
   /** The removal of an earlier host with this name stays. An absent host's time counts from the beginning. */
   async resume(worker: string): Promise<void> {
     const isRemoved = this.#vouching.orderFor(worker) === "removed";
     const removal = isRemoved ? ["removal" as const, ...this.#inForce(worker, "clearing/")] : [];
     const absences = this.#workers.down.has(worker) ? this.#inForce(worker, "absence/") : [];
-    await this.lift(worker, ["drain", "shutdown", ...removal, ...absences]);
+    await this.lift(worker, ["drain", "shutdown", ...this.#inForce(worker, "transfer"), ...removal, ...absences]);
   }
 
   /** Without their tenures, all hosts that have had the name count as one. Throws `bad-request` while two of them run. */
@@ -78,7 +82,7 @@ export class LifeCycle {
       });
     }
     return this.#remove(worker, this.#workers.nodesOf(worker), store.workerRows.of(worker), systemNow().wallMs, [
-      ...this.#liftings(worker, ["drain", "shutdown"]),
+      ...this.#liftings(worker, ["drain", "shutdown", ...this.#inForce(worker, "transfer")]),
       ...store.registrars.of(worker).map(({ source }) => store.registrars.forgetting(worker, source)),
     ]);
   }

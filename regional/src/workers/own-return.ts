@@ -1,6 +1,6 @@
 /** What an agent does about the region's decisions in its absence: it refutes a guess, and obeys an operator's removal. */
 import { asAppError, messageOf } from "@patina/base";
-import type { Daemon } from "@patina/daemon";
+import { type Daemon, PATINA } from "@patina/daemon";
 import { absenceOf, removedNodes } from "@patina/endpoints";
 import { deletionOf, ORDERS, type Rescue } from "@patina/store";
 import { systemNow } from "@patina/system";
@@ -44,7 +44,7 @@ export class OwnReturn {
   }
 
   async #work(): Promise<void> {
-    const { store, nodeId, log } = this.#daemon;
+    const { store, nodeId, log, events } = this.#daemon;
     const { worker } = store.owners.self;
     await this.#rescueRows();
     if (store.orders.of(worker)[`clearing/${nodeId}`] !== undefined) {
@@ -53,11 +53,20 @@ export class OwnReturn {
       const rows = store.workerRows.of(worker).filter(({ nodes }) => isRemoved && nodes.includes(nodeId));
       for (const some of inTransactions(rows)) await writeRows(this.#daemon, some.map(deletionOf));
       await writeRows(this.#daemon, [store.orders.lifting(worker, `clearing/${nodeId}`, systemNow().wallMs)]);
-      if (rows.length > 0)
+      if (rows.length > 0) {
         log.warn({ rows: rows.length }, "deleted this worker's rows, since an operator has removed it");
+        await events.done(
+          PATINA,
+          { action: "delete", subject: `rows of ${worker}` },
+          `${rows.length} rows; it was removed`,
+        );
+      }
     }
-    if (absenceOf(store.orders.of(worker), nodeId) !== undefined)
-      await writeRows(this.#daemon, [store.orders.lifting(worker, `absence/${nodeId}`, systemNow().wallMs)]);
+    const absence = absenceOf(store.orders.of(worker), nodeId);
+    if (absence === undefined) return;
+    await writeRows(this.#daemon, [store.orders.lifting(worker, `absence/${nodeId}`, systemNow().wallMs)]);
+    if (absence.isRemoved === true)
+      await events.done(PATINA, { action: "resume", subject: worker }, "it has returned after its automatic removal");
   }
 
   async #rescueRows(): Promise<void> {

@@ -1,5 +1,5 @@
 /** The routes of a worker's life cycle, of a region's drain, and of registrars' leases. */
-import { bodyOf, serve } from "@patina/api";
+import { bodyOf, leaseOf, serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API, DRAIN_WAIT_MS_MAX, type GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
@@ -11,6 +11,7 @@ import type { Detail } from "../machines/detail.js";
 import { appsOn } from "../machines/machines.js";
 import type { Routers } from "../routers/routers.js";
 import { type DrainProgress, untilDrained } from "./drain-wait.js";
+import type { Removed } from "./life-cycle.js";
 import type { WorkerParts } from "./worker-parts.js";
 import { machineCounts } from "./worker-rows.js";
 
@@ -34,10 +35,22 @@ const source = z
 export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
   const { lifeCycle, registrars, ownName, vouching } = parts.workers;
   const { worker: self } = parts.daemon.store.owners.self;
+  const { events, store } = parts.daemon;
   const named = (c: Context): string => {
     const worker = c.req.param("name") ?? "";
     lifeCycle.assertKnown(worker);
     return worker;
+  };
+  const change = async (c: Context, action: string, work: (worker: string) => Promise<void>): Promise<WorkerState> => {
+    const worker = named(c);
+    await events.during(leaseOf(c), { action, subject: worker }, async () => work(worker));
+    return workerState(parts, worker);
+  };
+  const remove = async (c: Context, whose: string, work: (worker: string) => Promise<Removed>) => {
+    const worker = named(c);
+    const deed = { action: "remove", subject: whose + worker };
+    const removed = await events.during(leaseOf(c), deed, async () => work(worker), rowsText);
+    return { ...removed, ...workerState(parts, worker) };
   };
   serve(app, API.listWorkers, (c) => workerList(parts, c.req.query("details") === "true"));
   serve(app, API.getWorker, (c) => {
@@ -46,32 +59,23 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
     return { ...workerState(parts, worker), ...apps };
   });
   serve(app, API.drainWorker, async (c) => drain(c, parts, named(c), "drain", workerState));
-  serve(app, API.resumeWorker, async (c) => {
-    const worker = named(c);
-    await lifeCycle.resume(worker);
-    return workerState(parts, worker);
-  });
-  serve(app, API.removeWorker, async (c) => {
-    const worker = named(c);
-    return { ...(await lifeCycle.remove(worker)), ...workerState(parts, worker) };
-  });
-  serve(app, API.adoptMachines, async (c) => {
-    const worker = named(c);
-    await lifeCycle.adopt(worker);
-    return workerState(parts, worker);
-  });
-  serve(app, API.removeFormerHosts, async (c) => {
-    const worker = named(c);
-    return { ...(await lifeCycle.removeFormer(worker)), ...workerState(parts, worker) };
-  });
+  serve(app, API.awaitTransfer, async (c) => change(c, "transfer", async (worker) => lifeCycle.awaitTransfer(worker)));
+  serve(app, API.resumeWorker, async (c) => change(c, "resume", async (worker) => lifeCycle.resume(worker)));
+  serve(app, API.adoptMachines, async (c) => change(c, "adopt", async (worker) => lifeCycle.adopt(worker)));
+  serve(app, API.removeWorker, async (c) => remove(c, "", async (worker) => lifeCycle.remove(worker)));
+  serve(app, API.removeFormerHosts, async (c) =>
+    remove(c, "former hosts of ", async (worker) => lifeCycle.removeFormer(worker)),
+  );
   serve(app, API.listNamesakeMachines, () => ({ ids: vouching.formerHosts.ofNamesakes() }));
   serve(app, API.drainHost, async (c) => {
     if (ownName.refusal !== undefined) throw ownName.refusal;
     return drain(c, parts, self, "shutdown", workerState);
   });
-  serve(app, API.resumeHost, async () => {
+  serve(app, API.resumeHost, async (c) => {
     if (ownName.refusal !== undefined) throw ownName.refusal;
+    const wasDrained = store.orders.of(self).shutdown !== undefined;
     await lifeCycle.lift(self, ["shutdown"]);
+    if (wasDrained) await events.done(leaseOf(c), { action: "boot", subject: self });
     return workerState(parts, self);
   });
   addRegionRoutes(app, parts);
@@ -87,20 +91,25 @@ export function addWorkerRoutes(app: Hono, parts: WorkerRouteParts): void {
 
 function addRegionRoutes(app: Hono, parts: WorkerRouteParts): void {
   const { lifeCycle } = parts.workers;
+  const { events } = parts.daemon;
   serve(app, API.getRegion, () => {
     const isCutOff = parts.workers.workers.cutOffSinceMs !== undefined || !parts.daemon.hasSynced;
     return { ...regionState(parts), cut_off: isCutOff };
   });
   serve(app, API.drainRegion, async (c) => drain(c, parts, WHOLE_REGION, "drain", regionState));
-  serve(app, API.resumeRegion, async () => {
-    await lifeCycle.lift(WHOLE_REGION, ["drain"]);
+  serve(app, API.resumeRegion, async (c) => {
+    const deed = { action: "resume", subject: subjectOf(parts, WHOLE_REGION) };
+    await events.during(leaseOf(c), deed, async () => lifeCycle.lift(WHOLE_REGION, ["drain"]));
     return regionState(parts);
   });
   serve(app, API.setAutoRemove, async (c) => {
     const { after_seconds: seconds } = await bodyOf(c, API.setAutoRemove);
-    await (seconds === null
-      ? lifeCycle.lift(WHOLE_REGION, ["auto-remove"])
-      : lifeCycle.order(WHOLE_REGION, "auto-remove", String(seconds)));
+    const deed = { action: "auto-remove", subject: seconds === null ? "never" : `after ${seconds} s` };
+    await events.during(leaseOf(c), deed, async () =>
+      seconds === null
+        ? lifeCycle.lift(WHOLE_REGION, ["auto-remove"])
+        : lifeCycle.order(WHOLE_REGION, "auto-remove", String(seconds)),
+    );
     return regionState(parts);
   });
 }
@@ -114,7 +123,9 @@ async function drain<State>(
 ): Promise<State | (State & DrainProgress)> {
   const { daemon, detail, routers, workers } = parts;
   const withinMs = valid(waitMs, c.req.query("wait_ms"), "wait_ms");
-  await workers.lifeCycle.order(worker, kind, kind === "shutdown" ? daemon.nodeId : "");
+  await daemon.events.during(leaseOf(c), { action: kind, subject: subjectOf(parts, worker) }, async () =>
+    workers.lifeCycle.order(worker, kind, kind === "shutdown" ? daemon.nodeId : ""),
+  );
   const isRegion = worker === WHOLE_REGION;
   const state = stateOf(parts, worker);
   if (withinMs === undefined) return state;
@@ -124,6 +135,14 @@ async function drain<State>(
     ...state,
     ...(await untilDrained({ daemon, routers: routers.inOrder(worker), worker, apps, withinMs, signal })),
   };
+}
+
+function subjectOf({ daemon }: WorkerRouteParts, worker: string): string {
+  return worker === WHOLE_REGION ? `region ${daemon.store.cluster.name}` : worker;
+}
+
+function rowsText({ rows }: Removed): string {
+  return `${rows} rows deleted`;
 }
 
 function regionState({ daemon: { store }, workers }: WorkerRouteParts): GivenAnswer<typeof API.getRegion> {
@@ -149,6 +168,7 @@ function workerState(
     registrars: Object.fromEntries(
       store.registrars.of(worker).map((it) => [it.source, it.isLapsed ? "silent" : "running"]),
     ),
+    transfer: store.orders.of(worker).transfer === undefined ? undefined : true,
   };
 }
 

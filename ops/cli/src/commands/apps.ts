@@ -12,10 +12,19 @@ import {
   type MachineRow,
   reasonFor,
 } from "@patina/endpoints";
-import { agentsOf, findAgent, findRouter } from "@patina/fleet";
+import {
+  agentsOf,
+  entranceOf,
+  findAgent,
+  findRouter,
+  type Fleet,
+  type FleetAgent,
+  GLOBAL_CLUSTER,
+} from "@patina/fleet";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
-import { note, print, printJson, printText, renderTable } from "../output.js";
+import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
+import { counted, note, print, printJson, printText, renderTable } from "../output.js";
 import { addExplain } from "./explain.js";
 import { addHistory, resolvePast } from "./history.js";
 import { TIME_HELP } from "./typed-times.js";
@@ -24,6 +33,7 @@ import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 type PlacementDocument = Answer<typeof API.getPlacement>;
 
 const INSTANCES_SHOWN = 8;
+const COUNTED_WITHIN_MS = 3000;
 
 export function addApps(program: Command): void {
   const apps = program.command("apps").description("show apps and where they run");
@@ -46,26 +56,42 @@ export function addApps(program: Command): void {
         "live",
       ]),
     )
+    .addOption(
+      new Option("--watch", "print its endpoints now, and after every change").conflicts([
+        "near",
+        "regions",
+        "maxAge",
+        "wait",
+        "live",
+        "at",
+      ]),
+    )
     .action(resolveApp);
   withCommon(
-    apps.command("watch").description("print an app's endpoints now, and after every change").argument("<app>"),
+    apps
+      .command("watch", { hidden: true })
+      .description("print an app's endpoints now, and after every change")
+      .argument("<app>"),
   ).action(watchApp);
   for (const add of [addExplain, addHistory]) {
     add(apps);
     add(program, { hidden: true });
   }
-  withCommon(
-    apps
-      .command("withdraw")
-      .description("confirm that a region lost many apps at once, and remove them from the index"),
-  )
+  destructive(withCommon(apps.command("withdraw")))
+    .description("confirm that a region lost many apps at once, and remove them from the index")
     .requiredOption("--region <region>", "the region whose apps are really gone")
     .action(withdrawApps);
 }
 
 /** Asks every agent of the region, since each holds the removals back and any of them may publish next. */
-async function withdrawApps(options: CommonOptions & { region: string }): Promise<void> {
+async function withdrawApps(options: CommonOptions & DestructiveFlags & { region: string }): Promise<void> {
   const agents = agentsOf(await fleetOf(options), options.region);
+  // An agent that does not answer is named below.
+  const borders = await Promise.allSettled(
+    agents.map(async ({ api }) => new PatinaClient(api).call(API.getBorder, { timeoutMs: COUNTED_WITHIN_MS })),
+  );
+  const held = Math.max(0, ...borders.map((it) => (it.status === "fulfilled" ? it.value.held : 0)));
+  if (!(await confirmed(options, [`remove ${counted(held, "app")} of ${options.region} from the index`]))) return;
   const asked = agents.map(async ({ api }) => new PatinaClient(api).call(API.confirmWithdrawals));
   const outcomes = await Promise.allSettled(asked);
   const answered = outcomes.flatMap((outcome) => (outcome.status === "fulfilled" ? [outcome.value.confirmed] : []));
@@ -73,11 +99,11 @@ async function withdrawApps(options: CommonOptions & { region: string }): Promis
     if (outcome.status === "rejected") note(`missing ${agents[i]?.name}: ${messageOf(outcome.reason)}`);
   });
   if (answered.length < agents.length) process.exitCode = EXIT.unreachable;
-  const confirmed = Math.max(0, ...answered);
+  const apps = Math.max(0, ...answered);
   print(
     options.output,
-    { region: options.region, confirmed },
-    () => `${confirmed} apps are gone from ${options.region}\n`,
+    { region: options.region, confirmed: apps },
+    () => `${apps} apps are gone from ${options.region}\n`,
   );
 }
 
@@ -103,13 +129,14 @@ interface ResolveFlags extends CommonOptions {
   readonly wait?: string;
   readonly live?: boolean;
   readonly at?: string;
+  readonly watch?: boolean;
 }
 
 async function resolveApp(app: string, options: ResolveFlags): Promise<void> {
+  if (options.watch === true) return watchApp(app, options);
   if (options.at !== undefined) return resolvePast(app, options.at, options);
   const fleet = await fleetOf(options);
-  // A worker asks its routers itself, for a token that knows none.
-  const workers = fleet.global.length === 0 ? Object.values(fleet.regions).flat() : [];
+  const workers = resolvingWorkers(fleet);
   const router = await (workers.length === 0 ? findRouter(fleet) : findAgent(workers, "the fleet"));
   const query = {
     ...(workers.length === 0 ? {} : { everywhere: "true" }),
@@ -134,13 +161,22 @@ async function resolveApp(app: string, options: ResolveFlags): Promise<void> {
   if (placement.result === "unknown") process.exitCode = EXIT.unreachable;
 }
 
+/** A worker asks its routers itself, for a caller who knows or reaches none. */
+function resolvingWorkers(fleet: Fleet): FleetAgent[] {
+  const entrance = entranceOf(fleet);
+  if (entrance !== undefined) return entrance.cluster === GLOBAL_CLUSTER ? [] : [entrance];
+  return fleet.global.length === 0 ? Object.values(fleet.regions).flat() : [];
+}
+
 /** Goes on at another router when one fails. Prints nothing while no region has told its machines. */
 async function watchApp(app: string, options: CommonOptions): Promise<void> {
   urlOf(API.watchApp, { path: { app } }); // Refuses a name that no URL can have.
   const fleet = await fleetOf(options);
-  await findRouter(fleet);
+  const entrance = entranceOf(fleet);
+  const agents = entrance === undefined ? fleet.global : [entrance];
+  await findAgent(agents, "the global tier");
   const routers = connect(
-    fleet.global.map(({ api }) => api),
+    agents.map(({ api }) => api),
     { fetch: authorizedFetch },
   );
   try {

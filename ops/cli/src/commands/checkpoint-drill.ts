@@ -1,4 +1,4 @@
-/** `patina checkpoint drill` and `info`: test restores, the age of checkpoints, and how long a restore takes. */
+/** `patina checkpoint verify --drill` and `info`: test restores, the age of checkpoints, and how long a restore takes. */
 import { listCheckpoints, type Manifest, type Proof, readProofs, verifyCheckpoint } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import type { Fleet } from "@patina/fleet";
@@ -43,16 +43,13 @@ interface Info {
 export function addCheckpointDrill(checkpoint: Command): void {
   withClusterOptions(
     checkpoint
-      .command("drill")
+      .command("drill", { hidden: true })
       .description("test a checkpoint: an agent restores it to a temporary directory and compares it")
       .argument("[id]", "or a time", checkpointArgument, "latest"),
   ).action(drill);
-  withClusterOptions(
-    checkpoint.command("info").description("show the age of the newest checkpoints, and how long a restore takes"),
-  ).action(info);
 }
 
-async function drill(id: string, options: ClusterFlags): Promise<void> {
+export async function drill(id: string, options: ClusterFlags): Promise<void> {
   const fleet = await fleetOf(options);
   const proofs: Proof[] = [];
   for (const cluster of clustersOf(fleet, options)) {
@@ -67,7 +64,7 @@ async function drill(id: string, options: ClusterFlags): Promise<void> {
   );
 }
 
-async function info(options: ClusterFlags): Promise<void> {
+export async function info(options: ClusterFlags): Promise<void> {
   const fleet = await fleetOf(options);
   const infos: Info[] = [];
   for (const cluster of clustersOf(fleet, options)) infos.push(await infoOf(fleet, cluster));

@@ -14,10 +14,12 @@ import {
   textOfKeyRing,
   withNewKey,
 } from "@patina/checkpoint";
-import type { Fleet } from "@patina/fleet";
+import { type Fleet, GLOBAL_CLUSTER } from "@patina/fleet";
 import { keyUsers, surveyFleet } from "@patina/recovery";
 import { newBytes, writeSecret } from "@patina/system";
 import type { Command } from "commander";
+import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
+import { ReportedEvent } from "../operations/operation.js";
 import { note } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
@@ -28,7 +30,7 @@ export function addCheckpointKeys(checkpoint: Command): void {
     .argument("<file>")
     .option("--encrypt", "encrypt everything; without it, checkpoints are only signed")
     .action(keygen);
-  withCommon(checkpoint.command("rotate-key"))
+  destructive(withCommon(checkpoint.command("rotate-key")), { onlyWith: "retire" })
     .description("add a new key to a key file and to the store")
     .argument("<url>", "the store")
     .requiredOption("--key-file <file>", "the store's key file, which receives the new key")
@@ -53,7 +55,7 @@ function keygen(file: string, { encrypt }: { encrypt?: boolean }): void {
  */
 async function rotate(
   url: string,
-  options: CommonOptions & { keyFile: string; retire?: boolean; force?: boolean },
+  options: CommonOptions & DestructiveFlags & { keyFile: string; retire?: boolean; force?: boolean },
 ): Promise<void> {
   const { keyFile, retire = false } = options;
   const objects = openObjectStore(url);
@@ -61,10 +63,18 @@ async function rotate(
   const isFinished = await isRotated(objects, ring);
   if (retire) {
     if (!isFinished) throw unfinished(url, keyFile);
-    if (options.force !== true) await refuseNeededKey(objects.url, ring, options);
-    await rewrapStoreKey(objects, ring, newBytes); // An earlier release has written only one record.
-    write(keyFile, { ...ring, keys: [must(ring.keys[0], "a current key")] });
-    await retireOldKeys(objects, ring);
+    const fleet = await namedFleet(options);
+    if (options.force !== true) await refuseNeededKey(objects.url, ring, fleet);
+    const old = ring.keys.slice(1).map(({ id }) => id);
+    if (!(await confirmed(options, [`delete the keys ${old.join(", ") || "(none)"} from ${keyFile} and from ${url}`])))
+      return;
+    const event = new ReportedEvent(fleet ?? { regions: {}, global: [] }, GLOBAL_CLUSTER, "rotate-key", objects.url);
+    await event.begin("The current key opens the store. The same command deletes the rest of the old ones.");
+    await event.around(async () => {
+      await rewrapStoreKey(objects, ring, newBytes); // An earlier release has written only one record.
+      write(keyFile, { ...ring, keys: [must(ring.keys[0], "a current key")] });
+      await retireOldKeys(objects, ring);
+    });
     note(`${url} opens with key ${ring.keys[0]?.id} alone.`);
     return;
   }
@@ -76,10 +86,15 @@ async function rotate(
   );
 }
 
-async function refuseNeededKey(url: string, { keys }: KeyRing, options: CommonOptions): Promise<void> {
-  const fleet = await fleetOf(options).catch((thrown: unknown) => {
-    if (asAppError(thrown).code !== "fleet-unknown" || options.fleet !== undefined) throw thrown;
+async function namedFleet(options: CommonOptions & { force?: boolean }): Promise<Fleet | undefined> {
+  return fleetOf(options).catch((thrown: unknown) => {
+    const isUnnamed = asAppError(thrown).code === "fleet-unknown" && options.fleet === undefined;
+    if (!isUnnamed && options.force !== true) throw thrown;
+    return undefined;
   });
+}
+
+async function refuseNeededKey(url: string, { keys }: KeyRing, fleet: Fleet | undefined): Promise<void> {
   if (fleet === undefined) return note("No agent was asked for its keys, since no fleet is named.");
   const stores = [fleet.checkpoints ?? [], Object.values(fleet.checkpoints_by_cluster ?? {})].flat();
   const isNamed = stores.some((it) => openObjectStore(it).url === url);

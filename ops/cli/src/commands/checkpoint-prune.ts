@@ -6,37 +6,41 @@ import { newDbId } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { operatorClaimant } from "../contexts/claimant.js";
+import { destructive, type DestructiveFlags, planned, withoutYesDry } from "../operations/destructive.js";
+import { ReportedEvent } from "../operations/operation.js";
 import { print, renderTable } from "../output.js";
 import { type ClusterFlags, clustersOf, notesOf, withClusterOptions } from "./checkpoint-clusters.js";
 import { fleetOf } from "./options.js";
 
-interface PruneFlags extends ClusterFlags {
+interface PruneFlags extends ClusterFlags, Omit<DestructiveFlags, "output"> {
   readonly policy: RetentionName;
-  readonly dryRun?: boolean;
-  readonly yes?: boolean;
   readonly force?: boolean;
 }
 
 export function addCheckpointPrune(checkpoint: Command): void {
-  withClusterOptions(
-    checkpoint
-      .command("prune")
-      .description("show which checkpoints the retention policy deletes, and why; --yes deletes them"),
-  )
+  destructive(withClusterOptions(checkpoint.command("prune")), { needsYes: true })
+    .description("show which checkpoints the retention policy deletes, and why; --yes deletes them")
     .addOption(
       new Option("--policy <name>", "how long they are kept")
         .choices(Object.keys(RETENTION_POLICIES))
         .default("standard"),
     )
-    .addOption(new Option("--dry-run", "only report it (default)").conflicts("yes"))
-    .option("--yes", "delete checkpoints marked a day ago, and mark further ones")
     .option("--force", "prune even if checkpoints are missing from the store, and without the limit per run")
     .action(run);
 }
 
 async function run(options: PruneFlags): Promise<void> {
+  if (options.yes === true && options.dryRun === true)
+    throw new AppError("bad-request", "--dry-run and --yes exclude each other", { hint: "Drop one." });
   const fleet = await fleetOf(options);
-  const { policy, yes = false, force = false } = options;
+  const { policy, force = false } = options;
+  const yes = await planned(
+    withoutYesDry(options),
+    clustersOf(fleet, options).map(
+      (it) =>
+        `delete the checkpoints of ${it} that were marked a day ago, and mark those that the policy ${policy} ends`,
+    ),
+  );
   const reports: PruneReport[] = [];
   for (const cluster of clustersOf(fleet, options)) {
     const objects = await checkpointStoreOf(fleet, cluster);
@@ -47,10 +51,22 @@ async function run(options: PruneFlags): Promise<void> {
     if (notes === undefined && yes && !force) throw unasked(cluster);
     const noted = (notes ?? []).map(({ manifest }) => manifest);
     const by = newDbId().slice(0, 8);
-    reports.push(await prune({ objects, cluster, policy, noted, by, isDryRun: !yes, force }));
+    const event = new ReportedEvent(fleet, cluster, "prune", `by the policy ${policy}`);
+    if (yes) await event.begin("What is deleted stays so, and every kept checkpoint stays whole.");
+    const work = async (): Promise<PruneReport> =>
+      prune({ objects, cluster, policy, noted, by, isDryRun: !yes, force });
+    reports.push(await event.around(work, (report) => endOf(report, force)));
   }
   print(options.output, reports, () => reports.map(textOf).join("\n"));
   if (reports.some(({ objections }) => objections.length > 0 && !force)) process.exitCode = EXIT.findings;
+}
+
+function endOf(
+  { objections, marked, swept }: PruneReport,
+  force: boolean,
+): { outcome: "done" | "failed"; detail: string } {
+  if (objections.length > 0 && !force) return { outcome: "failed", detail: objections.join("; ") };
+  return { outcome: "done", detail: `${marked.manifests} checkpoints marked, ${swept.manifests} deleted` };
 }
 
 function unasked(cluster: string): AppError {

@@ -34,7 +34,7 @@ import {
 } from "./checkpoint-clusters.js";
 import { addCheckpointAdopt } from "./checkpoint-adopt.js";
 import { addCheckpointDoctor } from "./checkpoint-doctor.js";
-import { addCheckpointDrill } from "./checkpoint-drill.js";
+import { addCheckpointDrill, drill, info } from "./checkpoint-drill.js";
 import { addCheckpointExport } from "./checkpoint-export.js";
 import { addCheckpointKeys, noteKeyCopies } from "./checkpoint-keys.js";
 import { addCheckpointPrune } from "./checkpoint-prune.js";
@@ -52,19 +52,32 @@ export function addCheckpoint(program: Command): void {
     .action(list);
   withClusterOptions(
     checkpoint
-      .command("show")
+      .command("show", { hidden: true })
       .description("show a checkpoint's manifest")
       .argument("<id>", "or `latest`", checkpointArgument),
   ).action(show);
   withClusterOptions(
     checkpoint
       .command("verify")
-      .description("read every byte of a checkpoint, and restore it into a temporary directory")
+      .description("test a restore: read every byte of a checkpoint, and restore it into a temporary directory")
       .argument("[id]", "or a time", checkpointArgument, "latest"),
   )
     .option("--quick", "check that every object exists and matches the members' records, without reading it")
-    .action(verify);
+    .addOption(
+      new Option("--drill", "let an agent restore it and compare it with its rows, and record the result").conflicts(
+        "quick",
+      ),
+    )
+    .action(async (id: string, options: ClusterFlags & { drill?: boolean }) =>
+      options.drill === true ? drill(id, options) : verify(id, options),
+    );
   addCheckpointDrill(checkpoint);
+  withClusterOptions(checkpoint.command("info"))
+    .description("show the age of the newest checkpoints and how long a restore takes, or one checkpoint's manifest")
+    .argument("[id]", "a checkpoint, a time, or `latest`", checkpointArgument)
+    .action(async (id: string | undefined, options: ClusterFlags) =>
+      id === undefined ? info(options) : show(id, options),
+    );
   addCheckpointExport(checkpoint);
   addCheckpointPrune(checkpoint);
   addCheckpointDoctor(checkpoint);

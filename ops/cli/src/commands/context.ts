@@ -1,4 +1,4 @@
-/** `patina context add|use|list|remove`: names the fleets that a person works on, by the URL of any agent. */
+/** `patina context`: names the fleets that a person works on, by the URL of any agent. */
 import { AppError } from "@patina/base";
 import type { Command } from "commander";
 import { readContexts, writeContexts } from "../contexts/contexts.js";
@@ -6,16 +6,26 @@ import { note, type OutputFormat, print, renderTable } from "../output.js";
 import { outputOption } from "./output-option.js";
 
 export function addContext(program: Command): void {
-  const context = program.command("context").description("name fleets, and choose the one that commands work on");
-  context
-    .command("add")
-    .description("add a fleet, and choose it")
-    .argument("<name>")
-    .argument("<url>", "the API of any of its agents")
-    .action(add);
-  context.command("use").description("choose a fleet").argument("<name>").action(use);
-  context.command("remove").description("remove a fleet from the list").argument("<name>").action(remove);
-  context.command("list").description("list the fleets").addOption(outputOption()).action(list);
+  const context = program
+    .command("context")
+    .description("list your fleets, choose the one that commands work on, or add one")
+    .argument("[name]", "the fleet to choose")
+    .argument("[url]", "adds the fleet: the API of any of its agents")
+    .option("--remove", "remove the fleet from the list")
+    .addOption(outputOption())
+    .action((name: string | undefined, url: string | undefined, flags: { remove?: boolean; output: OutputFormat }) => {
+      if (flags.remove === true && (name === undefined || url !== undefined))
+        throw new AppError("bad-request", "--remove takes one name", { hint: "Write `patina context NAME --remove`." });
+      if (name === undefined) list(flags);
+      else if (flags.remove === true) remove(name);
+      else if (url === undefined) use(name);
+      else add(name, url);
+    });
+  const former = (name: string): Command => context.command(name, { hidden: true });
+  former("add").argument("<name>").argument("<url>").action(add);
+  former("use").argument("<name>").action(use);
+  former("remove").argument("<name>").action(remove);
+  former("list").action(() => list(context.opts()));
 }
 
 function add(name: string, url: string): void {
@@ -53,5 +63,5 @@ function list({ output }: { output: OutputFormat }): void {
 }
 
 function unknown(name: string): AppError {
-  return new AppError("fleet-unknown", `there is no context ${name}`, { hint: "`patina context list` shows them." });
+  return new AppError("fleet-unknown", `there is no context ${name}`, { hint: "`patina context` shows them." });
 }

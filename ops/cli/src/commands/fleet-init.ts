@@ -34,6 +34,8 @@ export async function init(flags: InitFlags): Promise<void> {
   const before = fleet.isNew ? undefined : fleet.read();
   const key = await keyOf(fleet, before, flags);
   const { machines } = await fleet.init(regions, { checkpoints, retention, locations });
+  const back = machines.filter(({ cluster }) => before?.retired.includes(cluster) === true).map(({ name }) => name);
+  if (back.length > 0) note(`These hosts of a retired region are listed again: ${back.join(", ")}.`);
   if (key !== undefined) {
     fleet.keys.prepare(key.store, key.ring);
     fleet.keys.adopt(key.store);

@@ -1,7 +1,7 @@
-/** `patina fleet renew|rotate` and `patina region forget`: change the keys of many hosts, and write a file for each, which `patina join` installs. */
+/** `patina fleet renew|rotate`: change the keys of many hosts, and write a file for each, which `patina join` installs. */
 import { join } from "node:path";
 import { AppError } from "@patina/base";
-import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { GLOBAL_CLUSTER, useCaller } from "@patina/fleet";
 import {
   beginRound,
   FleetDir,
@@ -16,6 +16,8 @@ import {
 import { writeSecret } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
+import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
+import { ReportedEvent } from "../operations/operation.js";
 import { counted, note } from "../output.js";
 import { withHostFiles } from "./dir-option.js";
 import { inRegion, withRegion } from "./region-option.js";
@@ -24,6 +26,12 @@ export interface FilesFlags {
   readonly dir: string;
   readonly out: string;
 }
+
+const ROUND_PLANS: Readonly<Record<Round, string>> = {
+  trust: "make a new authority and keys, which hosts accept beside the old ones",
+  use: "let hosts use the new keys",
+  forget: "end the old keys, with every certificate and join token that hangs on them",
+};
 
 const ROUND_TEXTS: Readonly<Record<Round, string>> = {
   trust: "hosts accept the new keys. Run this command again when all have joined",
@@ -36,7 +44,11 @@ export function addKeyCommands(fleet: Command): void {
     withHostFiles(fleet.command(name).description(description));
   const renewing = writing("renew", "write new files for all hosts, with certificates for another year");
   withRegion(renewing, { help: "only this region", orGlobal: true, isOptional: true }).action(renew);
-  withRegion(writing("rotate", "replace a cluster's authority and keys: run it three times"), { orGlobal: true })
+  const rotating = writing(
+    "rotate",
+    "replace a cluster's CA and keys in three steps; deliver the host files after each",
+  );
+  destructive(withRegion(rotating, { orGlobal: true }))
     .option("--force", "go on although some hosts lack the last files, and lose those hosts")
     .action(inRegion(rotate));
 }
@@ -50,7 +62,11 @@ async function renew({ region: cluster, dir, out }: FilesFlags & { readonly regi
   await writeFiles(fleet, renewed, out, true);
 }
 
-async function rotate(cluster: string, { dir, out, force }: FilesFlags & { readonly force?: boolean }): Promise<void> {
+async function rotate(
+  cluster: string,
+  flags: FilesFlags & DestructiveFlags & { readonly force?: boolean },
+): Promise<void> {
+  const { dir, out, force } = flags;
   const fleet = new FleetDir(dir);
   const { machines } = fleet.read(cluster);
   const round = nextRound(fleet, cluster);
@@ -60,25 +76,19 @@ async function rotate(cluster: string, { dir, out, force }: FilesFlags & { reado
       hint: "Run `patina join` there with the last files, which `patina fleet renew` writes again, and wait ten seconds. Enrolled hosts fetch them from a signer, in a small region within a minute.",
     });
   }
-  await beginRound(fleet, cluster, round);
-  note(`Round ${ROUNDS.indexOf(round) + 1} of ${ROUNDS.length}: ${ROUND_TEXTS[round]}.`);
-  await writeFiles(fleet, machinesIn(round, cluster, machines), out, false);
-}
-
-export async function forgetRegion(region: string, { dir, out }: FilesFlags): Promise<void> {
-  if (region === GLOBAL_CLUSTER) throw new AppError("bad-request", "the global tier cannot be retired");
-  const fleet = new FleetDir(dir);
-  const plan = fleet.read(region);
-  const machines = plan.machines.filter(({ cluster }) => cluster !== region);
-  fleet.write({
-    ...plan,
-    regions: plan.regions.filter((each) => each !== region),
-    retired: [...plan.retired, region],
-    machines,
+  const step = `${ROUNDS.indexOf(round) + 1} of ${ROUNDS.length}`;
+  if (!(await confirmed(flags, [`begin round ${step} for ${cluster}: ${ROUND_PLANS[round]}`]))) return;
+  const agents = fleet.agents();
+  useCaller(agents, process.env);
+  const event = new ReportedEvent(agents, cluster, "rotate", `round ${step}`);
+  await event.begin(
+    "No host changes before it gets its file. `patina fleet renew` writes the files of this round again.",
+  );
+  await event.around(async () => {
+    await beginRound(fleet, cluster, round);
+    note(`Round ${step}: ${ROUND_TEXTS[round]}.`);
+    await writeFiles(fleet, machinesIn(round, cluster, machines), out, false);
   });
-  const routers = machines.filter(({ cluster }) => cluster === GLOBAL_CLUSTER);
-  await writeFiles(fleet, routers, out, false);
-  note(pc.dim(`  patina region retire --region ${region}     # when they have joined`));
 }
 
 export async function writeFiles(

@@ -1,29 +1,42 @@
-/** `patina fleet remove`: takes a host off the operator's list, and shuts it out. */
+/** Takes a host off the operator's list, and shuts it out. `patina fleet remove` does only that, and `workers remove --revoke` also the rest. */
 import { AppError, messageOf } from "@patina/base";
 import { GLOBAL_CLUSTER, useCaller } from "@patina/fleet";
 import { apiOf, FleetDir, type Machine } from "@patina/provisioning";
+import { confirmed, type DestructiveFlags } from "../operations/destructive.js";
 import { note } from "../output.js";
 import { revokedText, revokeHost } from "./revoking.js";
 
 export async function removeMachine(
   cluster: string,
   name: string,
-  flags: { dir: string; keepValid?: boolean },
+  flags: DestructiveFlags & { dir: string; keepValid?: boolean },
 ): Promise<void> {
   const fleet = new FleetDir(flags.dir);
-  const find = (each: Machine): boolean => each.cluster === cluster && each.name === name;
-  const machine = fleet.read().machines.find(find);
+  const machine = fleet.read().machines.find((each) => each.cluster === cluster && each.name === name);
   if (machine === undefined) throw new AppError("row-absent", `${cluster} has no host ${name}`);
-  const node = flags.keepValid === true ? undefined : fleet.nodeOf(machine);
+  const revoking = flags.keepValid === true ? [] : [`revoke its certificate for good`];
+  if (!(await confirmed(flags, [`take ${name} of ${cluster} off the list in ${flags.dir}`, ...revoking]))) return;
+  await unlist(fleet, machine, flags.keepValid === true ? "keep-valid" : "revoke");
+  const next = `workers remove ${cluster === GLOBAL_CLUSTER ? "NODE --global" : `${name} --region ${cluster}`}`;
+  note(
+    `${name} is no longer listed. Stop its agent. Unless its machines are to move to another region, then run: patina ${next}`,
+  );
+}
+
+/** `revoked`: the caller has done that. */
+export async function unlist(
+  fleet: FleetDir,
+  machine: Machine,
+  how: "revoke" | "revoked" | "keep-valid",
+): Promise<void> {
+  const { cluster, name } = machine;
+  const node = how === "keep-valid" ? undefined : fleet.nodeOf(machine);
   // The revocation comes first, so that an interrupted command can be run again.
   if (node === undefined) note(`The certificate of ${name} stays valid until it expires.`);
-  else await revoke(fleet, machine, node);
+  else if (how === "revoke") await revoke(fleet, machine, node);
   const plan = fleet.read();
-  fleet.write({ ...plan, machines: plan.machines.filter((each) => !find(each)) });
+  fleet.write({ ...plan, machines: plan.machines.filter((each) => each.cluster !== cluster || each.name !== name) });
   if (node !== undefined) fleet.forgetKey(machine);
-  const next =
-    cluster === GLOBAL_CLUSTER ? "members evict NODE --global" : `workers remove ${name} --region ${cluster}`;
-  note(`${name} is no longer listed. Stop its agent, then run: patina ${next}`);
   if (machine.signer === true)
     note(
       `It has the key of the signers' authority, which counts until you replace it: patina fleet rotate --region ${cluster}`,
@@ -40,6 +53,6 @@ async function revoke(dir: FleetDir, machine: Machine, node: string): Promise<vo
   } catch (thrown) {
     const where = cluster === GLOBAL_CLUSTER ? "--global" : `--region ${cluster}`;
     note(`${name} is NOT revoked in ${cluster}: ${messageOf(thrown)}`);
-    note(`When an agent of this release runs there, run: patina revoke host ${node} ${where}`);
+    note(`When an agent of this release runs there, run: patina workers remove ${node} --revoke ${where}`);
   }
 }

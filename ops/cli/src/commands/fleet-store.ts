@@ -1,13 +1,14 @@
 /** `patina fleet move-store`, and the options by which it and `fleet init` choose the store's key. */
 import { AppError, EXIT } from "@patina/base";
 import { type Copied, type KeyRing, newKeyRing, openObjectStore, readKeyRing } from "@patina/checkpoint";
-import { useCaller } from "@patina/fleet";
+import { GLOBAL_CLUSTER, useCaller } from "@patina/fleet";
 import { FleetDir } from "@patina/provisioning";
 import { fillNewStore, switchAgents } from "@patina/recovery";
 import { newBytes } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { operatorClaimant } from "../contexts/claimant.js";
+import { recorded, ReportedEvent } from "../operations/operation.js";
 import { counted, note } from "../output.js";
 import { withHostFiles } from "./dir-option.js";
 import { type FilesFlags, writeFiles } from "./fleet-keys.js";
@@ -22,6 +23,8 @@ export interface KeyFlags {
   readonly sign?: boolean;
   readonly checkpointKey?: string;
 }
+
+type MoveFlags = FilesFlags & KeyFlags & { readonly force?: boolean };
 
 export function withKeyOptions(command: Command): Command {
   return command
@@ -46,14 +49,20 @@ export function noteKeyBackup({ keys }: FleetDir): void {
 }
 
 export function addMoveStore(fleet: Command): void {
-  withKeyOptions(withHostFiles(fleet.command("move-store")))
+  recorded(withKeyOptions(withHostFiles(fleet.command("move-store"))))
     .description("move the running fleet to another checkpoint store or key; run it again after an interruption")
     .argument("<url>", "an empty bucket, prefix or directory")
     .option("--force", "go on although hosts that may be running do not answer")
-    .action(moveStore);
+    .action(async (url: string, flags: MoveFlags) => {
+      const agents = new FleetDir(flags.dir).agents();
+      useCaller(agents, process.env);
+      const event = new ReportedEvent(agents, GLOBAL_CLUSTER, "move-store", `to ${openObjectStore(url).url}`);
+      await event.begin("Nothing is deleted in either store. The same command goes on with the move.");
+      await event.around(async () => moveStore(url, flags));
+    });
 }
 
-async function moveStore(url: string, flags: FilesFlags & KeyFlags & { readonly force?: boolean }): Promise<void> {
+async function moveStore(url: string, flags: MoveFlags): Promise<void> {
   const dir = new FleetDir(flags.dir);
   const { checkpoints: former, retired } = dir.read();
   if (former === undefined) {
@@ -62,7 +71,6 @@ async function moveStore(url: string, flags: FilesFlags & KeyFlags & { readonly 
     });
   }
   const fleet = dir.agents();
-  useCaller(fleet, process.env);
   const store = openObjectStore(url).url;
   // Before the directory knew keys, operators kept the file elsewhere.
   const byHand = process.env["PATINA_CHECKPOINT_KEY_FILE"];

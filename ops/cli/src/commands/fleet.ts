@@ -8,6 +8,7 @@ import { canonicalHost, MACHINE_NAME } from "@patina/security";
 import { writeSecret } from "@patina/system";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { pc } from "../colours.js";
+import { destructive } from "../operations/destructive.js";
 import { note, type OutputFormat, print, renderTable } from "../output.js";
 import { withDir, withLocations } from "./dir-option.js";
 import { duration } from "./draining.js";
@@ -17,7 +18,7 @@ import { removeMachine } from "./fleet-remove.js";
 import { addMoveStore, withKeyOptions } from "./fleet-store.js";
 import { outputOption } from "./output-option.js";
 import { inRegion, withRegion, withRegions } from "./region-option.js";
-import { addRegionForget } from "./region-plan.js";
+import { addRegionForget } from "./region-retire.js";
 
 const TOKEN_MS = 90 * 86_400_000;
 
@@ -56,14 +57,15 @@ export function addFleet(program: Command): void {
     .option("--network <cidr...>", "only for hosts in these networks, such as 10.1.0.0/16", [])
     .addOption(outputOption())
     .action(inRegion(token));
-  withRegion(add("remove", "forget a host, and revoke its certificate"), { orGlobal: true })
+  destructive(withRegion(withDir(fleet.command("remove", { hidden: true })), { orGlobal: true }))
+    .description("forget a host, and revoke its certificate")
     .argument("<name>")
     .option("--keep-valid", "ask no agent, and keep its certificate for a later `fleet add`")
     .action(inRegion(removeMachine));
   add("list", "list the hosts").addOption(outputOption()).action(list);
   addKeyCommands(fleet);
   addMoveStore(fleet);
-  addRegionForget(fleet, "retire", { hidden: true });
+  addRegionForget(fleet, "retire");
 }
 
 /** Further hosts are left out of a note. */
@@ -96,7 +98,7 @@ async function addHost(cluster: string, name: string, flags: AddFlags): Promise<
   );
   if (taken !== undefined) {
     throw new AppError("bad-request", `${taken.cluster} ${taken.name} has the address ${address}`, {
-      hint: "Each host needs an address of its own. `patina fleet remove` forgets a host.",
+      hint: "Each host needs an address of its own. `patina workers remove NAME --revoke` takes a host off the list.",
     });
   }
   // A known host keeps its place, because the first hosts are everybody's seeds.

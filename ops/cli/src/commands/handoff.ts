@@ -1,11 +1,12 @@
-/** `patina handoff` and `patina claim` change the owner of a row. `handoff list` shows disputed rows and rejected writes. */
+/** `patina handoff` changes the owner of a row. With `--list` it shows disputed rows and rejected writes. */
 import { PatinaClient } from "@patina/api/client";
 import { AppError, messageOf, printable } from "@patina/base";
 import { type Answer, API, type Arguments } from "@patina/contract";
 import { agentsOf, findAgent, type Fleet, type FleetAgent } from "@patina/fleet";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { askEach } from "./ask-each.js";
+import { recorded } from "../operations/operation.js";
 import { note, print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
@@ -13,6 +14,10 @@ interface RowFlags extends CommonOptions {
   readonly region: string;
   readonly agent?: string;
 }
+
+type HandoffFlags = Partial<RowFlags> & CommonOptions & { to?: string; claim?: boolean; list?: boolean };
+
+const KEY_HELP = "the key's values in order, one by one or with commas between";
 
 type HandoffResult = Answer<typeof API.handOff>;
 
@@ -25,35 +30,43 @@ interface Contested {
 }
 
 export function addHandoff(program: Command): void {
-  // With commander's requiredOption, `handoff list` would need these options as well.
-  const handoff = withCommon(rowCommand(program.command("handoff"), "give a row to another worker"))
+  const handoff: Command = recorded(withCommon(program.command("handoff")))
+    .description("give a row to another worker, or take it over from one that is gone")
+    .argument("[table]")
+    .argument("[key...]", KEY_HELP)
     .option("--region <region>", "in this region")
     .option("--to <worker>", "the worker that receives the row")
-    .option("--agent <name>", "at this agent (default: the owner of the row)")
-    .action(handOver);
-  withCommon(
-    handoff.command("list").description("list rows that two workers claimed, and writes rejected after a hand-over"),
-  )
+    .addOption(new Option("--claim", "take the row over for the worker of --agent").conflicts("to"))
+    .option("--agent <name>", "at this agent (default: the owner of the row; with --claim, any)")
+    .addOption(
+      new Option("--list", "list rows that two workers claimed, and writes rejected after a hand-over").conflicts([
+        "to",
+        "claim",
+      ]),
+    )
+    .action(async (table: string | undefined, key: string[], options: HandoffFlags) => {
+      if (options.list === true) return list(options);
+      if (table === undefined || key.length === 0)
+        return handoff.error(`error: missing required argument '${table === undefined ? "table" : "key"}'`);
+      const { region } = options;
+      return options.claim === true && region !== undefined
+        ? claim(table, key, { ...options, region })
+        : handOver(table, key, options);
+    });
+  withCommon(handoff.command("list", { hidden: true }))
     .option("--region <region>", "of this region (default: every region)")
-    .action(list);
-  withCommon(rowCommand(program.command("claim"), "take a row over from a worker that is gone"))
+    // Commander gives options that the parent command also has to the parent.
+    .action(async (_none: unknown, command: Command) => list(command.optsWithGlobals()));
+  recorded(withCommon(program.command("claim", { hidden: true })))
+    .description("take a row over from a worker that is gone")
+    .argument("<table>")
+    .argument("<key...>", KEY_HELP)
     .requiredOption("--region <region>", "in this region")
     .option("--agent <name>", "for the worker of this agent (default: the first agent that answers)")
     .action(claim);
 }
 
-function rowCommand(command: Command, what: string): Command {
-  return command
-    .description(what)
-    .argument("<table>")
-    .argument("<key...>", "the key's values in order, one by one or with commas between");
-}
-
-async function handOver(
-  table: string,
-  key: string[],
-  options: Partial<RowFlags> & CommonOptions & { to?: string },
-): Promise<void> {
+async function handOver(table: string, key: string[], options: HandoffFlags): Promise<void> {
   const { region, agent, to } = options;
   if (region === undefined || to === undefined) {
     throw new AppError("bad-request", "a hand-over needs --region and --to", {
@@ -84,7 +97,7 @@ async function warnIfAbsent(client: PatinaClient, worker: string): Promise<void>
   const known = await client.callIfThere(API.listWorkers).catch(() => undefined); // The caller may lack the right.
   if (known === undefined || known.workers.some((it) => it.worker === worker)) return;
   note(
-    `${pc.yellow("warning")} no agent runs as worker ${printable(worker)}. If that is a mistake, take the row back with \`patina claim\``,
+    `${pc.yellow("warning")} no agent runs as worker ${printable(worker)}. If that is a mistake, take the row back with \`patina handoff --claim\``,
   );
 }
 
@@ -106,9 +119,7 @@ function printResult({ output }: CommonOptions, result: HandoffResult): void {
   });
 }
 
-async function list(_none: unknown, command: Command): Promise<void> {
-  // Commander gives options that the parent command also has to the parent.
-  const options = command.optsWithGlobals<CommonOptions & { region?: string }>();
+async function list(options: CommonOptions & { region?: string }): Promise<void> {
   const fleet = await fleetOf(options);
   const regions = options.region === undefined ? Object.keys(fleet.regions) : [options.region];
   const asked = regions.map(async (region) => {

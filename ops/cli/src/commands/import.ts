@@ -4,7 +4,7 @@ import type { Readable } from "node:stream";
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, messageOf, EXIT } from "@patina/base";
 import { API } from "@patina/contract";
-import { agentsOf, findRegionAgent, findRouter, type Fleet } from "@patina/fleet";
+import { agentsOf, findRegionAgent, findRouter, type Fleet, GLOBAL_CLUSTER } from "@patina/fleet";
 import {
   copyCorrosion,
   IMPORT_FORMATS,
@@ -21,6 +21,8 @@ import { systemNow } from "@patina/system";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { importProgress } from "./import-progress.js";
 import { Rejections } from "./import-rejections.js";
+import { destructive, type DestructiveFlags, planned } from "../operations/destructive.js";
+import { ReportedEvent } from "../operations/operation.js";
 import { counted, note, print, renderTable, seconds } from "../output.js";
 import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
 
@@ -50,13 +52,10 @@ Exit status: 0 all in · 1 a row was refused · 2 a line that cannot be read · 
 7 some rows are in the --rejects file, all others in · 130 stopped by Ctrl-C`;
 
 export function addImport(program: Command): void {
-  withCommon(
-    program
-      .command("import")
-      .description("import a CSV, NDJSON or JSON file into a table")
-      .argument("[table]")
-      .argument("[file]", "a file, or - for standard input", "-"),
-  )
+  destructive(withCommon(program.command("import")), { onlyWith: "prune" })
+    .description("import a CSV, NDJSON or JSON file into a table")
+    .argument("[table]")
+    .argument("[file]", "a file, or - for standard input", "-")
     .option("--region <region>", "into this region")
     .option("--global", "into the global tier")
     .addOption(new Option("--format <format>", "by the file's name when left out").choices(IMPORT_FORMATS))
@@ -94,7 +93,11 @@ export function addImport(program: Command): void {
     .action(importAny);
 }
 
-async function importAny(table: string | undefined, file: string, options: ImportFlags): Promise<void> {
+async function importAny(
+  table: string | undefined,
+  file: string,
+  options: ImportFlags & DestructiveFlags,
+): Promise<void> {
   const { corrosion, prune: isPruned = false, allowGaps: allowsGaps = false, without = [] } = options;
   const isOfCorrosion = corrosion !== undefined || isPruned || allowsGaps || without.length > 0;
   if (table !== undefined && !isOfCorrosion) return importFile(table, file, options);
@@ -103,8 +106,19 @@ async function importAny(table: string | undefined, file: string, options: Impor
       hint: "Write `import TABLE FILE` or `import --corrosion FILE [--prune]`.",
     });
   }
-  const connect = connectorOf(await fleetOf(options), options);
-  const copied = await copyCorrosion(corrosion, connect, { isPruned, allowsGaps, without, onNote: note });
+  const fleet = await fleetOf(options);
+  const connect = connectorOf(fleet, options);
+  const event = new ReportedEvent(fleet, options.region ?? GLOBAL_CLUSTER, "import", `${corrosion}, with --prune`);
+  const confirm = async (deletions: ReadonlyMap<string, number>): Promise<boolean> => {
+    const plan = [...deletions].map(
+      ([name, rows]) => `copy ${name}, and delete its ${counted(rows, "row")} that Corrosion lacks`,
+    );
+    const isReal = await planned(options, plan);
+    if (isReal) await event.begin("What is written stays so. The same command does the rest.");
+    return isReal;
+  };
+  const wanted = { isPruned, allowsGaps, without, confirm, onNote: note };
+  const copied = await event.around(async () => copyCorrosion(corrosion, connect, wanted));
   print(options.output, copied, () => renderTable(["table", "rows", "changed", "deleted"], copied.map(Object.values)));
 }
 

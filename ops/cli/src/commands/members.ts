@@ -1,9 +1,10 @@
-/** `patina members` lists the members of a cluster as one of its agents sees them; `patina members evict` removes one. */
+/** `patina members` lists the members of a cluster as one of its agents sees them; `members evict` is the former spelling of `workers remove --keep-rows`. */
 import { AppError, messageOf, EXIT } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import { findRegionAgent, findRouter, type Fleet, isUnreachable } from "@patina/fleet";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
+import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { note, print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
@@ -14,15 +15,17 @@ export function addMembers(program: Command): void {
     .option("--region <region>", "of this region (default: every region)")
     .option("--global", "of the global tier")
     .action(members);
-  command
-    .command("evict")
+  destructive(command.command("evict", { hidden: true }))
     .configureHelp({ showGlobalOptions: true })
     .description("evict a member that will not come back")
     .argument("<node>", "the member's node id, its first digits, or its worker's name")
     .action(async (node: string, _options: unknown, self: Command) => evict(node, self.optsWithGlobals()));
 }
 
-async function evict(prefix: string, options: CommonOptions & { region?: string; global?: boolean }): Promise<void> {
+async function evict(
+  prefix: string,
+  options: CommonOptions & DestructiveFlags & { region?: string; global?: boolean },
+): Promise<void> {
   const fleet = await fleetOf(options);
   const clusters = clustersOf(fleet, options);
   for (const cluster of clusters) {
@@ -38,6 +41,8 @@ async function evict(prefix: string, options: CommonOptions & { region?: string;
         hint: "Give more digits of the node's id.",
       });
     }
+    if (!(await confirmed(options, [`evict node ${node} from ${cluster}, which then no longer waits for its writes`])))
+      return;
     await client.call(API.evictMember, { path: { node } });
     return print(options.output, { cluster, evicted: node }, () => `${cluster} gave up ${node}\n`);
   }

@@ -1,13 +1,15 @@
 /** `patina move` gives a machine to another worker, also in another region, and settles moves that were left open. */
 import { AppError, EXIT } from "@patina/base";
-import { moveMachine, settleMoves } from "@patina/fleet";
+import { GLOBAL_CLUSTER, moveMachine, settleMoves } from "@patina/fleet";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
+import { destructive, type DestructiveFlags, planned } from "../operations/destructive.js";
+import { ReportedEvent } from "../operations/operation.js";
 import { note, print } from "../output.js";
 import { movesText } from "./moves-text.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
-interface MoveFlags extends CommonOptions {
+interface MoveFlags extends CommonOptions, Omit<DestructiveFlags, "output"> {
   readonly to?: string;
   readonly app?: string;
   readonly settle?: boolean;
@@ -40,7 +42,7 @@ export function addMove(program: Command): void {
     .addOption(
       new Option("--abandon", "with --settle: give up machines without a row whose worker is down").conflicts("to"),
     );
-  withCommon(command).action(move);
+  destructive(withCommon(command), { onlyWith: "abandon" }).action(move);
 }
 
 async function move(id: string | undefined, options: MoveFlags): Promise<void> {
@@ -67,7 +69,12 @@ function movedText({ id, worker, region, cancelled }: Awaited<ReturnType<typeof 
 async function settle(id: string | undefined, options: MoveFlags): Promise<void> {
   const { table, abandon: abandons, output } = options;
   const only = id === undefined ? undefined : [{ table: table ?? TABLE, id }];
-  const moves = await settleMoves({ fleet: await fleetOf(options), mayWrite: true, only, table, abandons });
+  const wanted = { fleet: await fleetOf(options), only, table };
+  const event = new ReportedEvent(wanted.fleet, GLOBAL_CLUSTER, "abandon", id ?? "open moves");
+  const plan = `settle the open moves${id === undefined ? "" : ` of ${id}`}, and give up machines without a row whose worker is down`;
+  const mayWrite = abandons !== true || (await planned(options, [plan]));
+  if (mayWrite && abandons === true) await event.begin("The same command settles the rest.");
+  const moves = await event.around(async () => settleMoves({ ...wanted, mayWrite, abandons }));
   print(output, moves, () => movesText(moves) || "no move is open\n");
   if (moves.unread.length > 0) process.exitCode = EXIT.unreachable;
   else if (moves.open.length > 0) process.exitCode = EXIT.findings;

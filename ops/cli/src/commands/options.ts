@@ -1,5 +1,5 @@
 /** Options that several commands share. */
-import { type Fleet, hasLocalFleet, useCaller } from "@patina/fleet";
+import { type Fleet, hasLocalFleet, noteEntrance, useCaller } from "@patina/fleet";
 import { type Command, Option } from "commander";
 import { contextUrl } from "../contexts/contexts.js";
 import { discoverFleet } from "../contexts/discover.js";
@@ -33,6 +33,7 @@ export async function fleetOf({ fleet, addr }: CommonOptions): Promise<Fleet> {
   const named = fleet === undefined ? (addr ?? contextUrl(hasLocalFleet())) : undefined;
   const found = named === undefined ? await fleetInFiles(fleet) : await discoverFleet(named);
   useCaller(found, process.env);
+  noteEntrance(found);
   const own = named === undefined ? found.checkpoint_key_file : keyFileBeside(process.env["PATINA_IDENTITY"], found);
   return { ...found, checkpoint_key_file: process.env["PATINA_CHECKPOINT_KEY_FILE"] ?? own };
 }

@@ -9,6 +9,7 @@ import { agentsOf, type Fleet, type FleetAgent } from "@patina/fleet";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { askEach } from "./ask-each.js";
+import { destructive, type DestructiveFlags, planned, withoutYesDry } from "../operations/destructive.js";
 import { note, print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
@@ -37,9 +38,8 @@ export function addQuarantine(program: Command): void {
     list,
   );
   scoped(quarantine.command("retry").description("try to apply a quarantined change again")).action(retry);
-  scoped(quarantine.command("discard <origin> <version>"))
+  destructive(scoped(quarantine.command("discard <origin> <version>")), { needsYes: true })
     .description("discard a quarantined change on every agent; --yes does it")
-    .option("--yes", "discard it")
     .action(discard);
 }
 
@@ -95,10 +95,15 @@ async function retry(options: QuarantineFlags): Promise<void> {
 /** Discards the change on every agent that has it, since any remaining copy would spread again. */
 async function discard(origin: string, version: string, options: DiscardFlags): Promise<void> {
   const wanted = changeNamed(origin, version);
-  const answers = await askEach(agentsIn(await fleetOf(options), options), async (client) => {
+  const agents = agentsIn(await fleetOf(options), options);
+  const plan = [
+    `discard version ${version} of ${origin} at each agent that has it in quarantine; its rows are then lost there`,
+  ];
+  const isReal = await planned(withoutYesDry(options), plan);
+  const answers = await askEach(agents, async (client) => {
     const found = await findChange(client, wanted);
     if (found === undefined) return { found: false, discarded: false };
-    if (options.yes !== true) return { found: true, discarded: false };
+    if (!isReal) return { found: true, discarded: false };
     const body = { origin: found.origin, version: found.version };
     return { found: true, ...(await client.call(API.discardQuarantined, { body })) };
   });
@@ -111,13 +116,11 @@ async function discard(origin: string, version: string, options: DiscardFlags): 
     return renderTable(["agent", "change", "discarded"], rows);
   });
   if (!answers.some(({ found }) => found)) process.exitCode = EXIT.absent;
-  else if (options.yes !== true)
+  else if (!isReal)
     note("nothing was discarded. Add --yes to discard the change: its rows are then lost on the agents that list it");
 }
 
-interface DiscardFlags extends QuarantineFlags {
-  readonly yes?: boolean;
-}
+type DiscardFlags = QuarantineFlags & DestructiveFlags;
 
 /** Parses the arguments. `patina quarantine list` shows only the first digits of an origin, so these are enough. */
 function changeNamed(origin: string, version: string): { readonly origin: string; readonly version: number } {

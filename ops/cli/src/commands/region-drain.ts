@@ -3,6 +3,7 @@ import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
+import { recorded } from "../operations/operation.js";
 import { note, print } from "../output.js";
 import { drainWith, orderingAgent, strandedApps, strandedText, type WaitFlags, withWait } from "./draining.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
@@ -17,13 +18,14 @@ interface DrainFlags extends CommonOptions, WaitFlags {
 const LIST_TIMEOUT_MS = 60_000;
 
 export function addRegionDrain(region: Command): void {
-  withWait(withCommon(withRegion(region.command("drain")).description("send a region's traffic to the other regions")))
+  recorded(withWait(withCommon(withRegion(region.command("drain")))))
+    .description("send a region's traffic to the other regions")
     .option("--force", "also if apps run nowhere else; they then have no endpoints")
     .option("--dry-run", "only name the apps that run nowhere else")
     .action(inRegion(drain));
-  withCommon(withRegion(region.command("resume")).description("give a drained region its traffic back")).action(
-    inRegion(resume),
-  );
+  recorded(withCommon(withRegion(region.command("resume"))))
+    .description("give a drained region its traffic back")
+    .action(inRegion(resume));
 }
 
 async function drain(region: string, options: DrainFlags): Promise<void> {

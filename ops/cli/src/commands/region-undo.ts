@@ -5,13 +5,22 @@ import { partsOfId } from "@patina/checkpoint";
 import { type Action, undoRegion } from "@patina/recovery";
 import { type Command, InvalidArgumentError } from "commander";
 import { configDir } from "../contexts/contexts.js";
+import { destructive, type DestructiveFlags, withoutYesDry } from "../operations/destructive.js";
+import { ReportedEvent } from "../operations/operation.js";
 import { counted, note, print } from "../output.js";
 import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { checkpointArgument, timeArgument } from "./typed-times.js";
 import { inRegion, withRegion } from "./region-option.js";
-import { differenceText, failIfUnwritten, type RewriteFlags, rewriteOptions, withRewriting } from "./rewriting.js";
+import {
+  differenceText,
+  endOfRewrite,
+  failIfUnwritten,
+  type RewriteFlags,
+  rewriteOptions,
+  withRewriting,
+} from "./rewriting.js";
 
-interface UndoFlags extends CommonOptions, RewriteFlags {
+interface UndoFlags extends CommonOptions, RewriteFlags, Omit<DestructiveFlags, "output"> {
   readonly to: string;
   readonly until?: number;
   readonly table?: readonly string[];
@@ -19,7 +28,6 @@ interface UndoFlags extends CommonOptions, RewriteFlags {
   readonly only?: readonly Action[];
   readonly handoffs?: boolean;
   readonly ignoreOldMoves?: boolean;
-  readonly yes?: boolean;
 }
 
 /** What happened to a row, and the write that undoes it. */
@@ -41,9 +49,10 @@ export function addRegionUndo(region: Command): void {
     .option("--where <sql>", "only rows that matched this condition then, or match it now", once)
     .option("--only <what>", "only rows that were `deleted`, `changed` or `created` since (repeatable)", actionsOf)
     .option("--handoffs", "also give rows back that have passed to another worker")
-    .option("--ignore-old-moves", "write although the region may have forgotten moves since --to")
-    .option("--yes", "write the difference; without it nothing changes");
-  withCommon(withRewriting(command)).addHelpText("after", HELP).action(inRegion(undo));
+    .option("--ignore-old-moves", "write although the region may have forgotten moves since --to");
+  destructive(withCommon(withRewriting(command)), { needsYes: true })
+    .addHelpText("after", HELP)
+    .action(inRegion(undo));
 }
 
 /** Dropping the first of two conditions would undo more than was asked for. */
@@ -64,8 +73,11 @@ async function undo(region: string, flags: UndoFlags): Promise<void> {
     const hint = "--to is a time before the mistake, and --until a time after it.";
     throw new AppError("bad-request", "--until is earlier than --to", { hint });
   }
-  const result = await undoRegion({
-    fleet: await fleetOf(flags),
+  const fleet = await fleetOf(flags);
+  const selection = [...(tables ?? []), ...(where === undefined ? [] : [`where ${where}`])];
+  const event = new ReportedEvent(fleet, region, "undo", [`to ${to}`, ...selection].join(", "));
+  const wanted = {
+    fleet,
     region,
     to,
     untilMs,
@@ -75,8 +87,9 @@ async function undo(region: string, flags: UndoFlags): Promise<void> {
     mayHandOver: flags.handoffs === true,
     ignoresOldMoves: flags.ignoreOldMoves === true,
     notesDir: join(configDir(), "undos"),
-    ...rewriteOptions(flags, flags.yes === true),
-  });
+    ...rewriteOptions(withoutYesDry(flags), event),
+  };
+  const result = await event.around(async () => undoRegion(wanted), endOfRewrite);
   const { checkpoint, takenAt, until, changes, written } = result;
   print(flags.output, result, () => {
     const end = `${counted(changes, "row")} ${written ? "written" : "to write"}\n`;

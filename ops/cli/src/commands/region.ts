@@ -1,14 +1,14 @@
-/**
- * `patina region restore|rollback` and `patina global rebuild`: start a new generation of a cluster from a
- * checkpoint, or from nothing.
- */
+/** `patina region restore|rollback|readmit`: start a new generation of a cluster from a checkpoint, or the global index from the regions. */
 import { MOVE_NOTES_FOR_MS } from "@patina/moves";
-import { GLOBAL_CLUSTER, type MovesFound, settleMoves } from "@patina/fleet";
+import { agentsOf, callerName, GLOBAL_CLUSTER, type MovesFound, settleMoves } from "@patina/fleet";
 import { openSource, readmitRegion, type RestoreCluster, restoreCluster, type RestoredCluster } from "@patina/recovery";
 import { systemNow } from "@patina/system";
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { operatorClaimant } from "../contexts/claimant.js";
+import { confirmed, destructive, type DestructiveFlags, planned } from "../operations/destructive.js";
+import { onInterrupt } from "../operations/interruption.js";
+import { userAtHost } from "../operations/operation.js";
 import { note, print, seconds } from "../output.js";
 import { restoreProgress } from "../restore-progress.js";
 import { noteGhosts } from "./ghosts.js";
@@ -16,14 +16,14 @@ import { movesText } from "./moves-text.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { checkpointArgument } from "./typed-times.js";
 import { addRegionDrain } from "./region-drain.js";
-import { addRegionLife } from "./region-life.js";
+import { addRegionRetire } from "./region-retire.js";
+import { addRegionSplit } from "./region-split.js";
 import { inRegion, withRegion } from "./region-option.js";
 import { addRegionAdd } from "./region-plan.js";
 import { addRegionUndo } from "./region-undo.js";
-import { planText, restoredText, rollbackPlanText, rolledBackText } from "./restore-text.js";
+import { intentOf, planText, restoredText, rollbackPlanText, rolledBackText } from "./restore-text.js";
 
-interface Flags extends CommonOptions {
-  readonly dryRun?: boolean;
+interface Flags extends CommonOptions, Omit<DestructiveFlags, "output"> {
   readonly store?: string;
 }
 
@@ -37,11 +37,11 @@ interface RestoreFlags extends Flags {
 interface RollbackFlags extends Flags {
   /** Left out by `rebuild`. */
   readonly to?: string;
-  readonly reason: string;
 }
 
 const WHICH = "a checkpoint id, a time (all that was checkpointed until then), or `latest`";
-const REASON = new Option("--reason <text>", "why, for the record and the logs").default("rollback");
+/** In place of a checkpoint, for the global tier. */
+const REGIONS = "regions";
 
 export function addRegion(program: Command): void {
   const region = program.command("region").description("add, drain, restore, roll back, split or retire a region");
@@ -52,49 +52,47 @@ export function addRegion(program: Command): void {
     .option("--source-key-file <file>", "the key of that store, if it is signed or encrypted")
     .action(inRegion(restore));
   rollingBack(withRegion(region.command("rollback"), { orGlobal: true })).action(inRegion(rollback));
-  withCommon(
-    withRegion(region.command("readmit")).description(
-      "let a region publish again that lost its disks and its checkpoints, and started over",
-    ),
-  ).action(inRegion(readmit));
+  destructive(withCommon(withRegion(region.command("readmit"))))
+    .description("let a region publish again that lost its disks and its checkpoints, and started over")
+    .action(inRegion(readmit));
   addRegionUndo(region);
-  addRegionLife(region);
+  addRegionSplit(region);
+  addRegionRetire(region);
   const global = program
-    .command("global")
-    .description("rebuild the global index; to restore it, use `region restore --global`");
+    .command("global", { hidden: true })
+    .description("former spellings of `region restore --global` and `region rollback --global`");
   restoring(global.command("restore", { hidden: true })).action((options: RestoreFlags) =>
     restore(GLOBAL_CLUSTER, options),
   );
   rollingBack(global.command("rollback", { hidden: true })).action((options: RollbackFlags) =>
     rollback(GLOBAL_CLUSTER, options),
   );
-  withCommon(global.command("rebuild").description("discard the index, and build it from the regions again"))
-    .addOption(new Option("--reason <text>", "why, for the record and the logs").default("rebuild"))
-    .option("--dry-run", "show the plan without changing anything")
+  destructive(withCommon(global.command("rebuild")))
+    .description("discard the index, and build it from the regions again")
     .action((options: RollbackFlags) => rollback(GLOBAL_CLUSTER, options));
 }
 
 function restoring(command: Command): Command {
-  return withCommon(command.description("restore a lost cluster from a checkpoint, as a new generation"))
-    .requiredOption("--from <checkpoint>", WHICH, checkpointArgument)
+  const from = `${WHICH}. With --global, \`${REGIONS}\` builds the index from the regions`;
+  return destructive(withCommon(command.description("restore a lost cluster from a checkpoint, as a new generation")))
+    .requiredOption("--from <checkpoint>", from, checkpointArgument)
     .option("--store <url>", "the fleet's checkpoint store (default: the one that its agents or its files name)")
-    .option("--replace", "also if agents run or have data: they move it aside")
-    .option("--dry-run", "restore into a temporary directory, and describe the result");
+    .option("--replace", "restore over existing data: agents restart, and keep their old directories");
 }
 
 function rollingBack(command: Command): Command {
-  return withCommon(command.description("reset a running cluster to a checkpoint, as a new generation"))
-    .requiredOption("--to <checkpoint>", WHICH, checkpointArgument)
-    .addOption(REASON)
-    .option("--dry-run", "show which rows would change");
+  return destructive(
+    withCommon(command.description("reset a running cluster to a checkpoint, as a new generation")),
+  ).requiredOption("--to <checkpoint>", WHICH, checkpointArgument);
 }
 
 async function restore(cluster: string, options: RestoreFlags): Promise<void> {
   const { from, replace, dryRun, output } = options;
+  if (from === REGIONS && cluster === GLOBAL_CLUSTER) return rollback(cluster, options);
   const source =
     options.source === undefined ? undefined : await openSource(options.source, options.sourceKeyFile, note);
   const mode = replace === true ? "replace" : "restore";
-  const { result, took, moves } = await run(cluster, options, async (common) =>
+  const { result, took, moves } = await run({ cluster, action: "restore" }, options, async (common) =>
     restoreCluster({ ...common, from, source, mode, reason: "restore" }),
   );
   print(output, { ...result, moves }, () =>
@@ -109,15 +107,24 @@ async function restore(cluster: string, options: RestoreFlags): Promise<void> {
 }
 
 async function rollback(cluster: string, options: RollbackFlags): Promise<void> {
-  const { to: from, reason } = options;
-  printRolledBack(
-    options,
-    await run(cluster, options, async (common) => restoreCluster({ ...common, from, mode: "rollback", reason })),
+  const action = options.to === undefined ? "rebuild" : "rollback";
+  const { to: from, reason = action } = options;
+  const ran = await run({ cluster, action }, options, async (common) =>
+    restoreCluster({ ...common, from, mode: "rollback", reason }),
   );
+  printRolledBack(options, ran);
 }
 
-async function readmit(region: string, options: CommonOptions): Promise<void> {
-  printRolledBack(options, await run(region, options, readmitRegion));
+/** Its plan needs no checkpoint, so a dry run takes none. */
+async function readmit(region: string, options: Flags): Promise<void> {
+  agentsOf(await fleetOf(options), region);
+  const plan = [
+    `take a checkpoint of ${region}, and restart all its agents from it as a new generation`,
+    "put aside what is written between the checkpoint and the restart",
+  ];
+  if (!(await confirmed(options, plan))) return;
+  const readmitting = { cluster: region, action: "readmit", isConfirmed: true };
+  printRolledBack(options, await run(readmitting, options, readmitRegion));
 }
 
 interface Ran {
@@ -128,11 +135,11 @@ interface Ran {
 }
 
 async function run(
-  cluster: string,
+  { cluster, action, isConfirmed = false }: { cluster: string; action: string; isConfirmed?: boolean },
   options: Flags,
   procedure: (common: Omit<RestoreCluster, "from" | "mode" | "reason">) => Promise<RestoredCluster>,
 ): Promise<Ran> {
-  const { store, dryRun, output } = options;
+  const { store, dryRun, output, reason } = options;
   const began = systemNow().monotonicMs;
   const found = await fleetOf(options);
   const fleet = store === undefined ? found : { ...found, checkpoints_by_cluster: { [cluster]: store } };
@@ -141,6 +148,13 @@ async function run(
     fleet,
     cluster,
     isDryRun: dryRun === true,
+    asked: { action, by: callerName(fleet, cluster, process.env), user: userAtHost(), reason },
+    confirm: async (plan) => {
+      progress.end();
+      if (!isConfirmed) await planned(options, intentOf(plan));
+      onInterrupt(`${cluster} stays as it is.`);
+    },
+    onStage: (stage, generation) => onInterrupt(interruptedText(cluster, stage, generation)),
     claimant: operatorClaimant(fleet, cluster),
     onProgress: (where, at) => progress.show(where, at),
     say: (message) => {
@@ -148,6 +162,7 @@ async function run(
       note(pc.dim(message));
     },
   }).finally(() => progress.end());
+  if (dryRun === true) await planned(options, intentOf(result));
   if (result.routersBehind.length > 0) {
     note(
       `These routers have not followed yet: ${result.routersBehind.join(", ")}. \`patina verify --all\` shows what they lack.`,
@@ -163,6 +178,13 @@ async function run(
     );
   if (isRunningRegion) await noteGhosts(fleet, cluster);
   return { result, moves, took: seconds(systemNow().monotonicMs - began) };
+}
+
+function interruptedText(cluster: string, stage: "opening" | "open", generation: number): string {
+  const then = `The agents of ${cluster} restart from it within a minute, and put later writes aside.`;
+  return stage === "opening"
+    ? `Generation ${generation} may be open: \`patina status\` tells. If so: ${then}`
+    : `Generation ${generation} is open, and that cannot be taken back. ${then} The same command waits for them.`;
 }
 
 /** In the JSON of a rollback, `rows` are those that change. */

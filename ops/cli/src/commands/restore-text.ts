@@ -1,6 +1,26 @@
 /** The plan and the result of a restore or a rollback, for people. */
-import type { RestoredCluster } from "@patina/recovery";
-import { renderTable } from "../output.js";
+import type { RestoredCluster, RestorePlan } from "@patina/recovery";
+import { counted, renderTable } from "../output.js";
+
+/** What an operator has to know before the restore begins. */
+export function intentOf(plan: RestorePlan): string[] {
+  const { cluster, checkpoint, takenAt, lostSeconds, rows, changed, running, damaged } = plan;
+  const restart = running.length === 0 ? [] : [`restart its ${counted(running.length, "running agent")}`];
+  if (checkpoint === null) return [`discard the index, and build it from the regions`, ...restart];
+  return [
+    `reset ${cluster} to ${checkpoint}, taken ${takenAt ?? ""}, ${lostSeconds} s ago`,
+    ...restart,
+    ...(running.length === 0 ? [] : [`take back at least these rows: ${countsText(changed)}`]),
+    `leave these rows: ${countsText(rows)}`,
+    ...(damaged.length === 0 ? [] : [`give up ${counted(damaged.length, "damaged checkpoint")}`]),
+  ];
+}
+
+/** For a run that found the agents in the generation of an earlier, interrupted run. */
+function followedText({ cluster, generation }: RestoredCluster): string {
+  return `This run has taken nothing back: ${cluster} was already in generation ${generation}, which an interrupted run had opened.
+Writes since then stay. To take those back too, run the command once more.\n`;
+}
 
 export function planText(plan: RestoredCluster, isCopy: boolean): string {
   const { checkpoint, takenAt, lostSeconds, checkpoints, bytes, storedBytes, rows, changed, running, generation } =
@@ -26,6 +46,7 @@ export function planText(plan: RestoredCluster, isCopy: boolean): string {
 }
 
 export function restoredText(result: RestoredCluster, took: string): string {
+  if (result.resumed === "followed") return followedText(result);
   const { cluster, checkpoint, generation, rows, agents } = result;
   const table = renderTable(
     ["agent", "state", "old data"],
@@ -35,6 +56,7 @@ export function restoredText(result: RestoredCluster, took: string): string {
 }
 
 export function rollbackPlanText(plan: RestoredCluster, verb: "will be" | "was" = "will be"): string {
+  if (plan.resumed === "followed") return followedText(plan);
   const { cluster, checkpoint, takenAt, changed } = plan;
   if (checkpoint === null)
     return `${cluster} begins empty, apart from its tokens and the apps that the regions have now\n`;
@@ -43,6 +65,7 @@ export function rollbackPlanText(plan: RestoredCluster, verb: "will be" | "was" 
 }
 
 export function rolledBackText(result: RestoredCluster, took: string): string {
+  if (result.resumed === "followed") return followedText(result);
   const agents = renderTable(
     ["agent", "state"],
     result.agents.map(({ agent, state }) => [agent, state]),

@@ -2,36 +2,48 @@
 import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { idInToken } from "@patina/api";
-import { AppError, isNodeId } from "@patina/base";
+import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import { agentsOfCluster, certificateFor, findAgent, type Fleet, GLOBAL_CLUSTER } from "@patina/fleet";
 import { replacedSerials, showFile } from "@patina/provisioning";
 import { certificateId, idInJoinToken, readJoinToken, tokenId } from "@patina/security";
 import { systemNow } from "@patina/system";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
+import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { note, print, renderTable } from "../output.js";
 import { clusterOf, type ClusterOptions, withCluster } from "./cluster-option.js";
 import { fleetOf } from "./options.js";
-import { revokeCredential, type Revoked, revokedText, revokeHost } from "./revoking.js";
+import { findHost, revokeCredential, type Revoked, revokedText, revokeHost } from "./revoking.js";
+import { revokeToken } from "./token.js";
+
+type Flags = ClusterOptions & DestructiveFlags;
 
 const SERIAL = /^[0-9a-f:]{16,60}$/i;
 
 export function addRevoke(program: Command): void {
-  const revoke = program.command("revoke").description("end a token, a person's certificate or a host for good");
-  withCluster(revoke.command("token").description("revoke a token of the API, or a token for joining"))
+  const revoke = program.command("revoke").description("end a token or a person's certificate for good");
+  const revoking = (command: Command): Command => destructive(withCluster(command));
+  revoking(revoke.command("token").description("revoke a token of the API, or a token for joining"))
     .argument("<id>", "its id, or the token itself")
     .option("--join", "the id is that of a token for joining, which no agent can look up")
+    .addOption(
+      new Option(
+        "--keep-issued",
+        "the tokens that it made stay valid, as when a program replaces its own token",
+      ).conflicts("join"),
+    )
     .action(token);
-  withCluster(revoke.command("certificate").description("revoke a certificate of `patina tls client`"))
+  revoking(revoke.command("certificate").description("revoke a certificate of `patina tls client`"))
     .argument("<certificate>", "its file, or its serial number")
     .action(certificate);
-  withCluster(revoke.command("host").description("shut a host out of gossip, publishing and the API"))
+  revoking(revoke.command("host", { hidden: true }).description("shut a host out of gossip, publishing and the API"))
     .argument("<host>", "its worker's name, its address, its node id, or the first digits of that")
     .action(host);
   withCluster(revoke.command("list").description("list the revoked credentials")).action(list);
 }
 
-async function token(given: string, options: ClusterOptions & { join?: boolean }): Promise<void> {
+async function token(given: string, options: Flags & { join?: boolean; keepIssued?: boolean }): Promise<void> {
+  if (options.keepIssued === true && idInJoinToken(given) === undefined) return revokeToken(given, options);
   const [fleet, cluster] = [await fleetOf(options), clusterOf(options)];
   const joining = idInJoinToken(given) === undefined ? undefined : await readJoinToken(given);
   const id = joining?.id ?? idInToken(given) ?? given;
@@ -57,7 +69,7 @@ async function assertKnown(fleet: Fleet, cluster: string, id: string): Promise<v
   });
 }
 
-async function certificate(given: string, options: ClusterOptions): Promise<void> {
+async function certificate(given: string, options: Flags): Promise<void> {
   const [fleet, cluster] = [await fleetOf(options), clusterOf(options)];
   const isSerial = !existsSync(given) && SERIAL.test(given);
   const serial = isSerial ? given : await serialIn(given, cluster);
@@ -81,57 +93,20 @@ async function serialIn(path: string, cluster: string): Promise<string> {
   const [first] = "certificates" in shown ? shown.certificates : [];
   if (first?.client !== undefined && first.cluster === cluster) return first.serial;
   throw new AppError("bad-request", `${path} is no certificate of a client of ${cluster}`, {
-    hint: "`patina tls show FILE` describes it. For a member's certificate, use `patina revoke host`.",
+    hint: "`patina tls show FILE` describes it. For a member's certificate, use `patina workers remove --revoke`.",
   });
 }
 
-async function host(given: string, options: ClusterOptions): Promise<void> {
+async function host(given: string, options: Flags): Promise<void> {
   const [fleet, cluster] = [await fleetOf(options), clusterOf(options)];
   const { node, api, worker = "NAME" } = await findHost(fleet, cluster, given);
+  if (!(await confirmed(options, [`shut ${given} (node ${node}) out of the fleet for good`]))) return;
   const answer = await revokeHost(fleet, cluster, node, api);
   print(options.output, answer, () => revokedText(`host ${given} (node ${node})`, answer));
-  const next =
-    cluster === GLOBAL_CLUSTER
-      ? `members evict ${node.slice(0, 8)} --global`
-      : `workers remove ${worker} --region ${cluster}`;
+  const next = `workers remove ${cluster === GLOBAL_CLUSTER ? `${node.slice(0, 8)} --global` : `${worker} --region ${cluster}`}`;
   note(
     `Its peers will soon take it for dead. Then run: patina ${next}. If it is in other hands, see ops/guide/operate/keys.md.`,
   );
-}
-
-async function findHost(
-  fleet: Fleet,
-  cluster: string,
-  given: string,
-): Promise<{ node: string; api: string | undefined; worker: string | undefined }> {
-  const agents = agentsOfCluster(fleet, cluster);
-  const client = await findAgent(
-    agents.toSorted((a, b) => Number(a.name === given) - Number(b.name === given)),
-    cluster,
-  );
-  const { self, members, unheard = [], evicted = [] } = await client.call(API.listMembers);
-  const { workers = [] } = (await client.callIfThere(API.listWorkers)) ?? {};
-  const apis = new Map([self, ...members].map(({ nodeId, meta }) => [nodeId, meta.api]));
-  const namedApi = agents.find(({ name }) => name === given)?.api;
-  const named = [
-    ...workers.flatMap(({ worker, node }) => (worker === given ? node : [])),
-    ...[...apis].flatMap(([node, api]) => (api === namedApi || URL.parse(api)?.hostname === given ? node : [])),
-  ];
-  const all = [...apis.keys(), ...unheard.map(({ nodeId }) => nodeId), ...evicted, ...(isNodeId(given) ? [given] : [])];
-  // A short prefix could be a mistyped name, and a revocation cannot be taken back.
-  const nodes = [...new Set(named.length > 0 ? named : all.filter((id) => given.length >= 8 && id.startsWith(given)))];
-  const withState = (id: string): string =>
-    `${id} (${[self, ...members].find(({ nodeId }) => nodeId === id)?.state ?? "no member"})`;
-  const [node] = nodes;
-  if (node !== undefined && nodes.length === 1)
-    return { node, api: apis.get(node), worker: workers.find((it) => it.node === node)?.worker };
-  if (node !== undefined)
-    throw new AppError("bad-request", `${given} stands for the nodes ${nodes.map(withState).join(", ")}`, {
-      hint: "Name one of them.",
-    });
-  throw new AppError("member-unknown", `${cluster} has no host ${given}`, {
-    hint: "`patina members` lists them. A host that is no member any more needs its whole node id. `patina fleet remove` takes the names of `patina fleet list`.",
-  });
 }
 
 async function list(options: ClusterOptions): Promise<void> {

@@ -1,6 +1,6 @@
 /** Takes a revocation to every agent that has to know it, because gossip does not reach an agent behind a cut. */
 import { PatinaClient } from "@patina/api/client";
-import { AppError, asAppError, messageOf, printable } from "@patina/base";
+import { AppError, asAppError, isNodeId, messageOf, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import {
   agentsOfCluster,
@@ -62,7 +62,7 @@ async function decide(agents: readonly FleetAgent[], cluster: string, request: R
     const client = await anyAgent(left, cluster).catch((thrown: unknown) => {
       if (left === agents) throw thrown;
       throw new AppError("switched-off", `every agent of ${cluster} that answers is of a release without revocations`, {
-        hint: "Upgrade one of them. Until then, `patina token revoke` ends a token.",
+        hint: "Upgrade one of them. Until then, `patina revoke token ID --keep-issued` ends a token.",
       });
     });
     try {
@@ -103,5 +103,41 @@ async function tellEach(agents: readonly FleetAgent[], request: Request, until: 
       const isOld = isOfEarlierRelease(thrown);
       note(`${name} may accept it ${isOld ? "until it is upgraded" : `${until}: ${messageOf(thrown)}`}`);
     });
+  });
+}
+
+/** Throws `member-unknown`, and `bad-request` if several nodes are meant. */
+export async function findHost(
+  fleet: Fleet,
+  cluster: string,
+  given: string,
+): Promise<{ node: string; api: string | undefined; worker: string | undefined }> {
+  const agents = agentsOfCluster(fleet, cluster);
+  const client = await findAgent(
+    agents.toSorted((a, b) => Number(a.name === given) - Number(b.name === given)),
+    cluster,
+  );
+  const { self, members, unheard = [], evicted = [] } = await client.call(API.listMembers);
+  const { workers = [] } = (await client.callIfThere(API.listWorkers)) ?? {};
+  const apis = new Map([self, ...members].map(({ nodeId, meta }) => [nodeId, meta.api]));
+  const namedApi = agents.find(({ name }) => name === given)?.api;
+  const named = [
+    ...workers.flatMap(({ worker, node }) => (worker === given ? node : [])),
+    ...[...apis].flatMap(([node, api]) => (api === namedApi || URL.parse(api)?.hostname === given ? node : [])),
+  ];
+  const all = [...apis.keys(), ...unheard.map(({ nodeId }) => nodeId), ...evicted, ...(isNodeId(given) ? [given] : [])];
+  // A short prefix could be a mistyped name, and a revocation cannot be taken back.
+  const nodes = [...new Set(named.length > 0 ? named : all.filter((id) => given.length >= 8 && id.startsWith(given)))];
+  const withState = (id: string): string =>
+    `${id} (${[self, ...members].find(({ nodeId }) => nodeId === id)?.state ?? "no member"})`;
+  const [node] = nodes;
+  if (node !== undefined && nodes.length === 1)
+    return { node, api: apis.get(node), worker: workers.find((it) => it.node === node)?.worker };
+  if (node !== undefined)
+    throw new AppError("bad-request", `${given} stands for the nodes ${nodes.map(withState).join(", ")}`, {
+      hint: "Name one of them.",
+    });
+  throw new AppError("member-unknown", `${cluster} has no host ${given}`, {
+    hint: "`patina members` lists them. A host that is no member any more needs its whole node id, or with --revoke its name in the fleet's directory.",
   });
 }

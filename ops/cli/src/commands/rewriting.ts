@@ -4,6 +4,8 @@ import { ABSENT_OWNERS, type Difference, type Outcome, type RewriteOptions, type
 import { systemNow } from "@patina/system";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { pc } from "../colours.js";
+import { type DestructiveFlags, planned } from "../operations/destructive.js";
+import type { ReportedEvent } from "../operations/operation.js";
 import { counted, note, renderTable } from "../output.js";
 
 export interface RewriteFlags {
@@ -43,7 +45,14 @@ function rowsOf(text: string): number {
   return Number(text);
 }
 
-export function rewriteOptions({ absentOwners, show }: RewriteFlags, mayWrite: boolean): RewriteOptions {
+export function rewriteOptions(flags: RewriteFlags & DestructiveFlags, event: ReportedEvent): RewriteOptions {
+  const { absentOwners, show, dryRun } = flags;
+  const confirm = async ({ counts }: Difference): Promise<void> => {
+    const written = counts.filter(({ outcome }) => ["insert", "update", "delete"].includes(outcome));
+    const plan = written.map(({ outcome, rows, table }) => `${outcome} ${counted(rows, "row")} of ${table}`);
+    if (!(await planned(flags, plan.length === 0 ? ["write no row"] : plan))) return;
+    await event.begin("The rows that are written stay so. The same command writes the rest.");
+  };
   const say = (message: string): void => note(pc.dim(message));
   let saidAtMs = -Infinity;
   const onProgress = (rows: number, total: number): void => {
@@ -51,7 +60,14 @@ export function rewriteOptions({ absentOwners, show }: RewriteFlags, mayWrite: b
     saidAtMs = systemNow().monotonicMs;
     say(`sent ${rows} of ${total}`);
   };
-  return { mayWrite, absentOwners, shownMax: show, say, onProgress };
+  return { mayWrite: dryRun !== true, absentOwners, shownMax: show, confirm, say, onProgress };
+}
+
+export function endOfRewrite({ changes, unwritten }: Difference): { outcome: "done" | "failed"; detail: string } {
+  const written = `${counted(changes, "row")} written`;
+  return unwritten === 0
+    ? { outcome: "done", detail: written }
+    : { outcome: "failed", detail: `${written}, ${unwritten} not` };
 }
 
 export function differenceText({ counts, shown }: Difference): string {

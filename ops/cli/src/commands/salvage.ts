@@ -15,10 +15,19 @@ import {
   type Source,
 } from "@patina/recovery";
 import { type Command, InvalidArgumentError } from "commander";
+import { destructive, type DestructiveFlags } from "../operations/destructive.js";
+import { recorded, ReportedEvent } from "../operations/operation.js";
 import { counted, note, print, renderTable } from "../output.js";
 import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { timeArgument } from "./typed-times.js";
-import { differenceText, failIfUnwritten, type RewriteFlags, rewriteOptions, withRewriting } from "./rewriting.js";
+import {
+  differenceText,
+  endOfRewrite,
+  failIfUnwritten,
+  type RewriteFlags,
+  rewriteOptions,
+  withRewriting,
+} from "./rewriting.js";
 import { globalOption } from "./region-option.js";
 
 interface SalvageFlags extends CommonOptions, SalvageFilters {
@@ -45,14 +54,14 @@ export function addSalvage(program: Command): void {
     .option(...REGION)
     .addOption(globalOption())
     .action(list);
-  withRewriting(filtered(salvage.command("replay")))
+  destructive(withRewriting(filtered(salvage.command("replay"))))
     .description("write salvaged rows again, unless they have a newer write")
     .requiredOption(...REGION)
     .addOption(globalOption())
-    .option("--dry-run", "show the difference without changing anything")
     .option("--ignore-old-moves", "write although the region may have forgotten moves since the rows were written")
     .action(replay);
-  atAgents(salvage.command("dismiss").description("stop reporting the salvaged rows; their files stay on the hosts"))
+  recorded(atAgents(salvage.command("dismiss")))
+    .description("stop reporting the salvaged rows; their files stay on the hosts")
     .requiredOption(...REGION)
     .addOption(globalOption())
     .action(dismiss);
@@ -107,20 +116,19 @@ async function list(files: readonly string[], flags: SalvageFlags): Promise<void
 
 async function replay(
   files: readonly string[],
-  flags: RegionFlags & RewriteFlags & { dryRun?: boolean; ignoreOldMoves?: boolean },
+  flags: RegionFlags & RewriteFlags & DestructiveFlags & { ignoreOldMoves?: boolean },
 ): Promise<void> {
   const { region, dryRun = false } = flags;
   const fleet = await fleetOf(flags);
   const { sources, workers } = await sourcesOf(fleet, files, flags);
   const filter = new RowFilter(flags, workers);
-  const { finished, ...result } = await replaySalvage({
-    fleet,
-    cluster: region,
-    sources,
-    filter,
-    ignoresOldMoves: flags.ignoreOldMoves === true,
-    ...rewriteOptions(flags, !dryRun),
-  });
+  const subject = flags.rollback === undefined ? "salvaged rows" : `rows of rollback ${flags.rollback.join(", ")}`;
+  const event = new ReportedEvent(fleet, region, "replay", subject);
+  const wanted = { fleet, cluster: region, sources, filter, ignoresOldMoves: flags.ignoreOldMoves === true };
+  const { finished, ...result } = await event.around(
+    async () => replaySalvage({ ...wanted, ...rewriteOptions(flags, event) }),
+    endOfRewrite,
+  );
   const changed = dryRun ? 0 : result.changes;
   print(flags.output, { ...result, changed }, () => {
     return `${differenceText(result)}${counted(result.rows, "salvaged row")}, ${changed} of them changed\n`;
@@ -138,8 +146,13 @@ async function replay(
 }
 
 async function dismiss(flags: RegionFlags): Promise<void> {
-  const files = await selectedFiles(await fleetOf(flags), flags);
-  for (const file of files) await dismissFile(file);
+  const fleet = await fleetOf(flags);
+  const files = await selectedFiles(fleet, flags);
+  const event = new ReportedEvent(fleet, flags.region, "dismiss", counted(files.length, "salvage file"));
+  if (files.length > 0) await event.begin("The same command dismisses the rest.");
+  await event.around(async () => {
+    for (const file of files) await dismissFile(file);
+  });
   const dismissed = files.map(({ agent, path, bytes }) => ({ agent: agent.name, path, bytes }));
   print(flags.output, dismissed, () => renderTable(["agent", "dismissed file", "bytes"], dismissed.map(Object.values)));
 }

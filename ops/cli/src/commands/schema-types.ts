@@ -1,4 +1,5 @@
-/** `patina schema types`: prints a region's tables as a TypeScript type for `connect<Schema>()`. */
+/** `patina schema show --types`: prints a region's tables as a TypeScript type for `connect<Schema>()`. */
+import type { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
 import { findRegionAgent } from "@patina/fleet";
 import { type Column, parseSchema } from "@patina/store";
@@ -21,16 +22,19 @@ const DECLARED: Readonly<Record<string, string>> = {
 };
 
 export function addSchemaTypes(schema: Command): void {
-  withCommon(schema.command("types").description("print the tables as a TypeScript type"))
+  withCommon(schema.command("types", { hidden: true }).description("print the tables as a TypeScript type"))
     .requiredOption("--region <region>", "of this region")
     .action(async (options: CommonOptions & { readonly region: string }) => {
-      const client = await findRegionAgent(await fleetOf(options), options.region);
-      const { tables } = parseSchema((await client.call(API.getSchema)).sql);
-      const texts = tables.map(
-        ({ name, columns }) => `  ${JSON.stringify(name)}: {\n${columns.map(fieldOf).join("")}  };\n`,
-      );
-      printText(`// Whole numbers beyond 2^53 arrive as text.\nexport type Schema = {\n${texts.join("")}};\n`);
+      await printTypes(await findRegionAgent(await fleetOf(options), options.region));
     });
+}
+
+export async function printTypes(client: PatinaClient): Promise<void> {
+  const { tables } = parseSchema((await client.call(API.getSchema)).sql);
+  const texts = tables.map(
+    ({ name, columns }) => `  ${JSON.stringify(name)}: {\n${columns.map(fieldOf).join("")}  };\n`,
+  );
+  printText(`// Whole numbers beyond 2^53 arrive as text.\nexport type Schema = {\n${texts.join("")}};\n`);
 }
 
 function fieldOf({ name, type, affinity, definition, isNullable }: Column): string {

@@ -2,18 +2,21 @@
 import { PatinaClient } from "@patina/api/client";
 import { AppError, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { agentsOf, findAgent, type Fleet, type FleetAgent, waitUntil } from "@patina/fleet";
+import { agentsOf, entranceOf, findAgent, type Fleet, type FleetAgent, waitUntil } from "@patina/fleet";
 import { readSqlFiles } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
+import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
+import { recorded } from "../operations/operation.js";
 import { note, print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
-import { addSchemaTypes } from "./schema-types.js";
+import { addSchemaTypes, printTypes } from "./schema-types.js";
 
 const COMPARED_MAX = 8;
 const COMPARE_WITHIN_MS = 2000;
 
-interface SchemaFlags extends CommonOptions {
+interface SchemaFlags extends CommonOptions, Omit<DestructiveFlags, "output"> {
+  readonly types?: boolean;
   readonly region?: string;
   readonly global?: boolean;
   readonly ignore?: string;
@@ -31,29 +34,56 @@ interface Adoption {
 export function addSchema(program: Command): void {
   const schema = program.command("schema").description("show and change the tables of a cluster");
   addSchemaTypes(schema);
-  withTarget(schema.command("show").description("show the schema, and the version each agent has")).action(show);
-  withTarget(schema.command("plan").description("show what schema files would change").argument("<files...>"))
+  withTarget(schema.command("show").description("show the schema, and the version each agent has"))
+    .option("--types", "print a region's tables as a TypeScript type instead")
+    .action(show);
+  withTarget(
+    schema.command("plan", { hidden: true }).description("show what schema files would change").argument("<files...>"),
+  )
     .option("--ignore <names>", "tables and table.columns to hide, separated by commas", joined)
     .action(plan);
-  withTarget(schema.command("apply").description("apply schema files to the whole cluster").argument("<files...>"))
+  recorded(
+    withTarget(schema.command("apply").description("apply schema files to the whole cluster").argument("<files...>")),
+  )
+    .option("--dry-run", "show what the files would change, and change nothing")
     .option("--ignore <names>", "hide these tables and table.columns everywhere; their data is kept", joined)
     .option("--wait <seconds>", "how long to wait until all agents have the schema", "30")
     .action(apply);
-  withTarget(schema.command("drop").description("delete the data of hidden tables and columns").argument("<names...>"))
+  destructive(
+    withTarget(
+      schema.command("drop").description("delete the data of hidden tables and columns").argument("<names...>"),
+    ),
+  )
     .option("--wait <seconds>", "how long to wait until all agents have the schema", "30")
     .action(drop);
 }
 
 /** All agents must have hidden the table or column first: an agent that still shows it would go on writing to it. */
 async function drop(names: readonly string[], options: SchemaFlags): Promise<void> {
-  const { name, agents } = targetOf(await fleetOf(options), options);
+  const fleet = await fleetOf(options);
+  const { name, agents } = targetOf(fleet, options);
   const versions = new Set((await adoptions(agents)).map(({ version }) => version));
   if (versions.size > 1 || versions.has(undefined)) {
+    if (versions.has(undefined) && entranceOf(fleet) !== undefined)
+      throw new AppError(
+        "agent-unreachable",
+        `this host cannot reach all agents of ${name}, and each must have hidden it`,
+        {
+          hint: "Run this command inside the fleet's network.",
+        },
+      );
     throw new AppError("not-ready", `some agents of ${name} have not applied the schema that hides it`, {
       hint: "See `patina schema show`; start the agents that are down, or evict them.",
     });
   }
   const client = await findAgent(agents, name);
+  if (
+    !(await confirmed(
+      options,
+      names.map((it) => `erase the data of ${it} at every agent of ${name}`),
+    ))
+  )
+    return;
   const answer = await client.call(API.dropHidden, { body: names });
   const adopted = await waitForAll(agents, answer, Number(options.wait) * 1000);
   print(options.output, { ...answer, adopted }, () => {
@@ -73,6 +103,7 @@ function targetOf(fleet: Fleet, { region, global }: SchemaFlags): { name: string
 
 async function show(options: SchemaFlags): Promise<void> {
   const { name, agents } = targetOf(await fleetOf(options), options);
+  if (options.types === true) return printTypes(await findAgent(agents, name));
   const document = await (await findAgent(agents, name)).call(API.getSchema);
   const adopted = await adoptions(agents);
   print(options.output, { cluster: name, ...document, agents: adopted }, () => {
@@ -114,11 +145,14 @@ function warnWithoutApps({ plan: { apps } }: Applied, { region }: SchemaFlags): 
 }
 
 async function apply(files: readonly string[], options: SchemaFlags): Promise<void> {
+  if (options.dryRun === true) return plan(files, options);
   const { name, agents } = targetOf(await fleetOf(options), options);
   const answer = await send(await bestConnected(agents, name), {}, files, options);
   if (!answer.applied) return print(options.output, { ...answer, adopted: [] }, () => planText(answer));
   note(planText(answer).trimEnd());
-  const adopted = await waitForAll(agents, answer, Number(options.wait) * 1000);
+  const reached = agents.filter(({ through }) => through !== undefined);
+  if (reached.length > 0) note(`This host reaches only one agent of ${name}. The others get the schema from that one.`);
+  const adopted = await waitForAll(reached.length > 0 ? reached : agents, answer, Number(options.wait) * 1000);
   print(options.output, { ...answer, adopted }, () => {
     return `${pc.green("applied")} version ${answer.version}, adopted by ${adopted.length} of ${agents.length} agents of ${name}\n`;
   });

@@ -3,18 +3,21 @@
  * affect the rows of the others.
  */
 import type { PatinaClient } from "@patina/api/client";
-import { AppError, messageOf, EXIT } from "@patina/base";
-import { API } from "@patina/contract";
+import { AppError, type ErrorCode, messageOf, EXIT } from "@patina/base";
+import { API, urlOf } from "@patina/contract";
 import {
   agentsOf,
+  entranceOf,
   findAgent,
   findRegionAgent,
   findRouter,
   type Fleet,
   type FleetAgent,
+  GLOBAL_CLUSTER,
   isUnreachable,
 } from "@patina/fleet";
 import type { Command } from "commander";
+import { recorded } from "../operations/operation.js";
 import { counted, note, print, renderTable, seconds } from "../output.js";
 import { sqlOf } from "../sql-argument.js";
 import { parametersOf } from "../sql-parameters.js";
@@ -49,7 +52,7 @@ export function addSql(program: Command): void {
     .option("--global", "in the global tier")
     .option("-p, --param <value>", "a positional parameter; repeat for more", collect)
     .action(query);
-  withCommon(program.command("exec").description("run one write in a region").argument("[sql]", SQL_HELP))
+  recorded(withCommon(program.command("exec").description("run one write in a region").argument("[sql]", SQL_HELP)))
     .requiredOption("--region <region>", "in this region")
     .option(
       "--worker <name>",
@@ -64,11 +67,14 @@ async function query(given: string | undefined, options: QueryFlags): Promise<vo
   const fleet = await fleetOf(options);
   const targets = await targetsOf(fleet, options);
   const parameters = parametersOf(sql, options.param);
-  const ask = async (client: PatinaClient): Promise<Omit<RegionRows, "region">> =>
-    client.query([sql, await parameters(client)]);
+  const ask = async ({ client: find, scope }: Target): Promise<Omit<RegionRows, "region">> => {
+    const client = await find();
+    const statement = [sql, await parameters(scope === undefined ? client : undefined)];
+    return scope === undefined ? client.query(statement) : throughRouter(client, scope, statement);
+  };
   const answered: RegionRows[] = [];
   const missing: { region: string; reason: string }[] = [];
-  const results = await Promise.allSettled(targets.map(async ({ client }) => ask(await client())));
+  const results = await Promise.allSettled(targets.map(ask));
   results.forEach((result, i) => {
     const region = targets[i]?.name ?? "";
     if (result.status === "fulfilled") answered.push({ region, ...result.value });
@@ -87,6 +93,33 @@ async function query(given: string | undefined, options: QueryFlags): Promise<vo
 interface Target {
   readonly name: string;
   readonly client: () => Promise<PatinaClient>;
+  /** Set if the client is a router's, which asks this region. */
+  readonly scope?: string;
+}
+
+async function throughRouter(router: PatinaClient, region: string, body: unknown): Promise<Omit<RegionRows, "region">> {
+  const found = { columns: [] as string[], rows: [] as unknown[][] };
+  const path = urlOf(API.query, { query: { scope: `region:${region}` } });
+  for await (const event of router.events(path, { method: "POST", body })) {
+    const { columns, row, eoq, error, code = "sql-error" } = event as ScopedLine;
+    if (error !== undefined) throw new AppError(code, error);
+    // The router's first column is the region.
+    if (columns !== undefined) found.columns = columns.slice(1);
+    if (row !== undefined) found.rows.push(row[1].slice(1));
+    if (eoq === undefined) continue;
+    const [missing] = eoq.missing;
+    if (missing === undefined) return found;
+    throw new AppError("region-unreachable", missing.reason);
+  }
+  throw new AppError("agent-unreachable", `${router.url} broke off in the middle of its answer`);
+}
+
+interface ScopedLine {
+  readonly columns?: string[];
+  readonly row?: [number, unknown[]];
+  readonly eoq?: { readonly missing: readonly { readonly reason: string }[] };
+  readonly error?: string;
+  readonly code?: ErrorCode;
 }
 
 async function targetsOf(fleet: Fleet, { region, app, all, global }: QueryFlags): Promise<Target[]> {
@@ -97,6 +130,8 @@ async function targetsOf(fleet: Fleet, { region, app, all, global }: QueryFlags)
   const regions =
     region !== undefined ? [region] : app !== undefined ? await regionsOf(fleet, app) : Object.keys(fleet.regions);
   for (const name of regions) agentsOf(fleet, name);
+  if (entranceOf(fleet)?.cluster === GLOBAL_CLUSTER)
+    return regions.map((name) => ({ name, scope: name, client: () => findRouter(fleet) }));
   return regions.map((name) => ({ name, client: () => findRegionAgent(fleet, name) }));
 }
 

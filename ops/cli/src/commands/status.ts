@@ -3,13 +3,15 @@ import { setTimeout as delay } from "node:timers/promises";
 import { isUntrusted, PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, EXIT } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { type Fleet, type FleetAgent, GLOBAL_CLUSTER, isDenied, mapLimited } from "@patina/fleet";
+import { entranceOf, type Fleet, type FleetAgent, GLOBAL_CLUSTER, isDenied, mapLimited } from "@patina/fleet";
 import { hostId } from "@patina/security";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
-import { print, renderTable, seconds } from "../output.js";
+import { counted, print, renderTable, seconds } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { openedText, pendingRestoreAt } from "./pending-restore.js";
+import { type Hearsay, hearsayAt } from "./status-through.js";
 
 type MembersDocument = Answer<typeof API.listMembers>;
 
@@ -22,6 +24,7 @@ type Readiness = Answer<typeof API.getReadiness>;
 
 interface AgentState {
   readonly agent: string;
+  readonly of: FleetAgent;
   /** Undefined if the agent does not answer. */
   readonly readiness: Readiness | undefined;
   /** It may run, but this command lacks its authority. */
@@ -40,6 +43,10 @@ interface ClusterState {
   readonly checkpoint_unknown?: true;
   /** The cluster does not show its state to this caller. */
   readonly refused?: true;
+  /** Agents that this host cannot reach from outside the fleet's network. They may well run. */
+  readonly unreached?: number;
+  /** No agent that this host reaches can tell whether they do. */
+  readonly ready_unknown?: true;
   readonly problems: readonly string[];
   readonly warnings: readonly string[];
 }
@@ -56,16 +63,33 @@ export function addStatus(program: Command): void {
  */
 async function status(options: CommonOptions): Promise<void> {
   const fleet = await fleetOf(options);
-  const states = await Promise.all(clustersOf(fleet).map(async ([name, agents]) => stateOf(fleet, name, agents)));
+  const entrance = entranceOf(fleet);
+  const hearsay = entrance && hearsayAt(entrance);
+  const states = await Promise.all(
+    clustersOf(fleet).map(async ([name, agents]) =>
+      hearsay === undefined
+        ? stateOf(fleet, name, await mapLimited(agents, readinessOf))
+        : stateThrough(fleet, name, agents, hearsay),
+    ),
+  );
   const silent = await silentRegions(fleet, states);
   const clusters = states.map((it) => ({ ...it, problems: [...it.problems, ...(silent.get(it.cluster) ?? [])] }));
   print(options.output, clusters, () => {
     const rows = clusters.map(
-      ({ cluster, agents, ready, apps, checkpoint_age_ms: age, refused, checkpoint_unknown: isUnknown }) => {
-        const count = `${ready} of ${agents}`;
+      ({
+        cluster,
+        agents,
+        ready,
+        apps,
+        checkpoint_age_ms: age,
+        refused,
+        checkpoint_unknown: isUnknown,
+        ready_unknown,
+      }) => {
+        const count = `${ready_unknown ? "?" : ready} of ${agents}`;
         return [
           cluster,
-          ready === agents ? pc.green(count) : pc.red(count),
+          (ready_unknown ? pc.yellow : ready === agents ? pc.green : pc.red)(count),
           apps ?? "?",
           age === null ? ((refused ?? isUnknown) === true ? "?" : "none") : `${seconds(age)} ago`,
         ];
@@ -85,13 +109,49 @@ function clustersOf({ regions, global }: Fleet): [string, readonly FleetAgent[]]
   return [...Object.entries(regions), [GLOBAL_CLUSTER, global]];
 }
 
-async function stateOf(fleet: Fleet, cluster: string, agents: readonly FleetAgent[]): Promise<ClusterState> {
+/** From outside the fleet's network, silence says nothing about an agent. What its peers or the routers see of it does. */
+async function stateThrough(
+  fleet: Fleet,
+  cluster: string,
+  agents: readonly FleetAgent[],
+  hearsay: Promise<ReadonlyMap<string, Hearsay>>,
+): Promise<ClusterState> {
   const states = await mapLimited(agents, readinessOf);
+  const reached = states.filter(({ of, readiness }) => readiness !== undefined || of.through !== undefined);
+  const own = await stateOf(fleet, cluster, reached);
+  const unreached = agents.length - reached.length;
+  if (unreached === 0) return own;
+  const heard = (await hearsay).get(cluster);
+  const source =
+    heard === undefined ? "so their state is unknown" : `so their state is as ${entranceOf(fleet)?.name} sees it`;
+  const age = own.checkpoint_age_ms ?? heard?.checkpointAgeMs;
+  return {
+    ...own,
+    agents: heard?.agents ?? agents.length,
+    ready: heard?.ready ?? own.ready,
+    apps: own.apps ?? heard?.apps ?? null,
+    checkpoint_age_ms: age ?? null,
+    ...(age === undefined && reached.length === 0 && { checkpoint_unknown: true }),
+    unreached,
+    ...(heard?.ready === undefined && { ready_unknown: true }),
+    problems: [...new Set([...own.problems, ...(heard?.problems ?? [])])],
+    warnings: [
+      ...new Set([...own.warnings, ...(heard?.warnings ?? [])]),
+      `${cluster} has ${counted(unreached, "agent")} that this host cannot reach, ${source}`,
+    ],
+  };
+}
+
+async function stateOf(fleet: Fleet, cluster: string, states: readonly AgentState[]): Promise<ClusterState> {
+  const agents = states.map(({ of }) => of);
   const up = agents.filter((_, i) => states[i]?.readiness !== undefined);
-  const problems = states.flatMap(({ agent, readiness, isUntrusted: isStrange }) => {
+  const problems = states.flatMap(({ agent, of, readiness, isUntrusted: isStrange }) => {
     if (isStrange === true)
       return [`${cluster} ${agent} has a certificate of an unknown authority: check PATINA_IDENTITY or PATINA_CA`];
-    if (readiness === undefined) return [`${cluster} ${agent} does not answer`];
+    if (readiness === undefined)
+      return [
+        `${cluster} ${agent} does not answer${of.through === undefined ? "" : ` at ${of.through}: it is down, or the way to it is`}`,
+      ];
     return readiness.ready
       ? []
       : [`${cluster} ${agent} is not ready: ${readiness.reasons?.join("; ") ?? "no reason given"}`];
@@ -102,12 +162,14 @@ async function stateOf(fleet: Fleet, cluster: string, agents: readonly FleetAgen
       (readiness?.problems?.includes(text) === true ? problems : warnings).push(`${cluster} ${agent}: ${text}`);
   }
   const ready = states.filter(({ readiness }) => readiness?.ready === true).length;
-  const [apps, { age, refusal }, ofMembers, ofStore] = await Promise.all([
+  const [apps, { age, refusal }, ofMembers, ofStore, pending] = await Promise.all([
     appsIn(cluster, up),
     checkpointAge(up),
     membershipProblems(cluster, up),
     up.length < agents.length ? askStore(fleet, cluster, up.length === 0) : undefined,
+    up[0] && pendingRestoreAt(up[0].api, cluster),
   ]);
+  if (pending !== undefined) problems.push(pending);
   problems.push(...ofMembers, ...(ofStore?.problems ?? []));
   warnings.push(...(ofStore?.warnings ?? []));
   const checkpoint = { checkpoint_age_ms: age, ...ofStore?.checkpoint };
@@ -130,8 +192,10 @@ async function askStore(fleet: Fleet, cluster: string, isAllDown: boolean): Prom
     const why = `the store of ${cluster} cannot be read from here, so only its agents' logs say whether they wait`;
     return { checkpoint: { checkpoint_unknown: true }, warnings: standing ? [`${why}: ${standing.message}`] : [] };
   }
-  const { ageMs, waiting } = standing;
+  const { ageMs, waiting, unstarted } = standing;
+  const opened = unstarted && openedText(cluster, { ...unstarted, at: new Date(unstarted.atMs).toISOString() });
   return {
+    warnings: opened === undefined ? [] : [`${opened}. Each agent carries it out when it starts`],
     problems: waiting === undefined ? [] : [`${cluster} has agents without data that wait, because ${waiting}`],
     checkpoint: ageMs === undefined ? {} : { checkpoint_age_ms: ageMs },
   };
@@ -162,11 +226,12 @@ async function silentRegions({ global }: Fleet, states: readonly ClusterState[])
   return new Map();
 }
 
-async function readinessOf({ name, api }: FleetAgent): Promise<AgentState> {
+async function readinessOf(of: FleetAgent): Promise<AgentState> {
+  const { name, api } = of;
   const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
   return client.call(API.getReadiness).then(
-    (readiness) => ({ agent: name, readiness }),
-    (thrown: unknown) => ({ agent: name, readiness: undefined, isUntrusted: isUntrusted(thrown) }),
+    (readiness) => ({ agent: name, of, readiness }),
+    (thrown: unknown) => ({ agent: name, of, readiness: undefined, isUntrusted: isUntrusted(thrown) }),
   );
 }
 
@@ -224,8 +289,7 @@ function unheardIn(cluster: string, { unheard = [] }: MembersDocument): string[]
   const where = cluster === GLOBAL_CLUSTER ? "--global" : `--region ${cluster}`;
   return unheard.map(({ nodeId, worker }) => {
     const node = nodeId.slice(0, 8);
-    const remedy = worker === null ? `members evict ${node}` : `workers remove ${worker}`;
-    return `${cluster} waits for ${worker ?? node}, which it has not heard from. If that host is gone: patina ${remedy} ${where}`;
+    return `${cluster} waits for ${worker ?? node}, which it has not heard from. If that host is gone: patina workers remove ${worker ?? node} ${where}`;
   });
 }
 

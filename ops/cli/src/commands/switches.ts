@@ -1,27 +1,33 @@
 /**
- * `patina switch list|off|on`: makes the routers ignore the rows of a table or origin, or switches off a feature. The command
+ * `patina switch`: makes the routers ignore the rows of a table or origin, or switches off a feature. The command
  * calls each global agent directly, so that it needs neither gossip nor a restart.
  */
 import { type Answer, API } from "@patina/contract";
 import { type Command, Argument } from "commander";
 import { askEach } from "./ask-each.js";
+import { recorded } from "../operations/operation.js";
 import { print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 
 type Switches = Answer<typeof API.getSwitches>;
 
 const KINDS = { table: "tables", origin: "origins", feature: "features" } as const;
+type State = "off" | "on" | "list";
 type Kind = keyof typeof KINDS;
 
 export function addSwitch(program: Command): void {
-  const command = program.command("switch").description("switch features of the routers off and on");
-  withCommon(command.command("list").description("show what each global agent has switched off")).action(list);
-  for (const state of ["off", "on"] as const) {
-    withCommon(command.command(state).description(`switch something ${state} at every global agent`))
-      .addArgument(new Argument("<kind>", "what kind of thing").choices(Object.keys(KINDS)))
-      .argument("<name>", "a table, a region or origin, or a feature (hedge, kept, probe, query, watch, dns)")
-      .action((kind: Kind, name: string, options: CommonOptions) => turn(state, kind, name, options));
-  }
+  const command: Command = recorded(withCommon(program.command("switch")))
+    .description("switch features of the routers off and on; without arguments, show what is off")
+    .addArgument(new Argument("[state]").choices(["off", "on", "list"]))
+    .addArgument(new Argument("[kind]", "what kind of thing").choices(Object.keys(KINDS)))
+    .argument("[name]", "a table, a region or origin, or a feature (hedge, kept, probe, query, watch, dns)")
+    .action(
+      async (state: State | undefined, kind: Kind | undefined, name: string | undefined, options: CommonOptions) => {
+        if (state === undefined || state === "list") return list(options);
+        if (kind !== undefined && name !== undefined) return turn(state, kind, name, options);
+        return command.error(`error: missing required argument '${kind === undefined ? "kind" : "name"}'`);
+      },
+    );
 }
 
 /** A router answers once its map is updated, which takes long with a million apps. */

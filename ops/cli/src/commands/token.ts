@@ -9,6 +9,8 @@ import { newBytes, systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { askEach } from "./ask-each.js";
+import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
+import { recorded } from "../operations/operation.js";
 import { note, print, renderTable } from "../output.js";
 import { clusterOf, type ClusterOptions, withCluster } from "./cluster-option.js";
 import { fleetOf } from "./options.js";
@@ -24,18 +26,19 @@ interface CreateOptions extends ClusterOptions {
 }
 
 export function addToken(program: Command): void {
-  const token = program.command("token").description("create and revoke tokens for the HTTP API");
-  withCluster(token.command("create").description("create a token, and print it once"))
+  const token = program.command("token").description("create, list and extend tokens for the HTTP API");
+  recorded(withCluster(token.command("create").description("create a token, and print it once")))
     .addOption(new Option("--right <right>", "what it allows").choices(LEVELS).makeOptionMandatory())
     .option("--apps <patterns>", "only these apps, and no SQL: 'shop-*,web'")
     .option("--expires <time>", "how long it is valid: 12h, 90d", "90d")
     .option("--name <name>", "who will use it, for lists and the log", "")
     .action(create);
   withCluster(token.command("list").description("list the tokens of a cluster")).action(list);
-  withCluster(token.command("revoke").description("revoke a token at every agent, with the tokens that it made"))
+  destructive(withCluster(token.command("revoke", { hidden: true })))
+    .description("revoke a token at every agent, with the tokens that it made")
     .argument("<id>", "its id, or the token itself")
     .option("--keep-issued", "the tokens that it made stay valid, as when a program replaces its own token")
-    .action(revoke);
+    .action(revokeToken);
 }
 
 export function addCallers(program: Command): void {
@@ -91,10 +94,14 @@ async function list(options: ClusterOptions): Promise<void> {
   });
 }
 
-async function revoke(given: string, options: ClusterOptions & { keepIssued?: boolean }): Promise<void> {
+export async function revokeToken(
+  given: string,
+  options: ClusterOptions & DestructiveFlags & { keepIssued?: boolean },
+): Promise<void> {
   const [id, cluster] = [idInToken(given) ?? given, clusterOf(options)];
   const asked = { path: { id }, query: { issued: options.keepIssued === true ? "keep" : undefined } };
   const agents = agentsOfCluster(await fleetOf(options), cluster);
+  if (!(await confirmed(options, [`revoke token ${id} in ${cluster} for good`]))) return;
   const answer = await revokeAtEach(agents, cluster, async (client) => client.call(API.revokeToken, asked));
   print(options.output, answer, () => revokedText(id, answer));
 }

@@ -1,17 +1,20 @@
 /** `patina workers`: lists, drains, resumes and removes workers. */
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
-import { AppError, asAppError, durationMs, ERRORS, EXIT, messageOf, printable } from "@patina/base";
+import { AppError, asAppError, durationMs, ERRORS, EXIT, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { type Fleet, isUnreachable, learnApi, useCaller } from "@patina/fleet";
+import { isUnreachable, learnApi, useCaller } from "@patina/fleet";
 import { monotonicMs } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { localAgent } from "../contexts/local-agent.js";
-import { counted, note, print, renderTable } from "../output.js";
+import { recorded } from "../operations/operation.js";
+import { note, print, renderTable } from "../output.js";
 import { drainWith, orderingAgent, strandedApps, strandedText, type WaitFlags, withWait } from "./draining.js";
+import { askRegions, findWorker } from "./find-worker.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { inRegion, withRegion } from "./region-option.js";
+import { addRemove } from "./workers-remove.js";
 
 interface Flags extends CommonOptions {
   readonly region?: string;
@@ -25,14 +28,13 @@ type WorkerState = Answer<typeof API.getWorker>;
 const AGENT_UP_WITHIN_MS = 120_000;
 const [AWAY_MS_MIN, AWAY_MS_MAX] = [60_000, 365 * 86_400_000];
 const RETRY_AFTER_MS = 500;
-const REMOVE_TIMEOUT_MS = 120_000;
 
 export function addWorkers(program: Command): void {
   const workers = program.command("workers").description("list, drain, resume and remove workers");
   const add = (name: string, help: string): Command =>
     withCommon(workers.command(name).description(help)).option("--region <region>", "in this region (default: any)");
   const orSelf = (command: Command): Command =>
-    command
+    recorded(command)
       .argument("[name]", "the worker")
       .addOption(
         new Option("--self", "this host, for its shutdown and boot; an operator's drain stays").conflicts("region"),
@@ -49,11 +51,9 @@ export function addWorkers(program: Command): void {
       new Option("--adopt", "only let it vouch for the machines of former hosts with its name").conflicts("self"),
     )
     .action(resume);
-  add("remove", "evict a stopped worker's agent, and delete its rows")
-    .argument("<name...>")
-    .option("--former", "only the former hosts with the name of a worker that runs")
-    .action(remove);
-  withCommon(withRegion(workers.command("auto-remove")).description("let a region remove workers that stay away"))
+  addRemove(add("remove", "end a worker or a router: evict it, delete its rows, and with --revoke shut it out"));
+  recorded(withCommon(withRegion(workers.command("auto-remove"))))
+    .description("let a region remove workers that stay away")
     .argument("<time>", "such as 10m; at least 1m, or `never`")
     .action(inRegion(autoRemove));
 }
@@ -104,7 +104,7 @@ async function drain(name: string | undefined, options: Flags & WaitFlags): Prom
     return print(options.output, state, () => `${printable(state.worker)} is drained for its shutdown\n`);
   }
   const fleet = await fleetOf(options);
-  const { client, path, region, apps = [] } = await find(fleet, worker, options);
+  const { client, path, region, apps = [] } = await findWorker(fleet, worker, options);
   const stranded = await strandedApps(fleet, apps, (it) => it.region === region && it.worker === worker);
   if (stranded?.length !== 0) note(`${pc.yellow("warning")} ${strandedText(stranded)}`);
   const state = await drainWith(async (how) => client.call(API.drainWorker, { path, ...how }), options);
@@ -117,7 +117,7 @@ async function drain(name: string | undefined, options: Flags & WaitFlags): Prom
 
 async function resume(name: string | undefined, options: Flags & { readonly adopt?: boolean }): Promise<void> {
   const worker = nameOrSelf(name, options);
-  const found = worker === undefined ? undefined : await find(await fleetOf(options), worker, options);
+  const found = worker === undefined ? undefined : await findWorker(await fleetOf(options), worker, options);
   const route = options.adopt === true ? API.adoptMachines : API.resumeWorker;
   const state = await (found?.client.call(route, { path: found.path }) ?? resumeSelf(options));
   const result = state.out === null ? "gets traffic again" : `still gets no traffic: ${state.out}`;
@@ -134,29 +134,6 @@ async function resumeSelf(options: Flags): Promise<WorkerState> {
       if (!isStarting || monotonicMs() > deadlineMs) throw thrown;
     }
   }
-}
-
-/** Finds all workers first, so that a typo removes none. */
-async function remove(names: readonly string[], options: Flags & { readonly former?: boolean }): Promise<void> {
-  const [route, done] =
-    options.former === true
-      ? [API.removeFormerHosts, "has its former hosts removed"]
-      : [API.removeWorker, "is removed"];
-  const fleet = await fleetOf(options);
-  const found = [];
-  for (const name of names) found.push(await find(fleet, name, options));
-  const removed: Answer<typeof API.removeWorker>[] = [];
-  try {
-    for (const { client, path } of found)
-      removed.push(await client.call(route, { path, timeoutMs: REMOVE_TIMEOUT_MS }));
-  } finally {
-    const lines = removed.map(
-      (it) => `${printable(it.worker)} in ${it.region} ${done}, with ${counted(it.rows, "row")}\n`,
-    );
-    if (removed.length > 0) print(options.output, removed, () => lines.join(""));
-  }
-  for (const { worker, region } of options.former === true ? [] : removed)
-    note(pc.dim(`If its host is not revoked yet, run: patina fleet remove ${printable(worker)} --region ${region}`));
 }
 
 async function autoRemove(region: string, time: string, options: CommonOptions): Promise<void> {
@@ -187,46 +164,4 @@ async function ownAgent({ agent }: Flags): Promise<PatinaClient> {
   const { cluster = "" } = await client.call(API.getLiveness);
   learnApi(client.url, cluster); // Chooses the credential.
   return client;
-}
-
-/** Throws `member-unknown`, and `bad-request` for a name that several regions have. */
-async function find(fleet: Fleet, worker: string, options: Flags) {
-  const path = { name: worker };
-  const ask = async (client: PatinaClient) => client.callIfThere(API.getWorker, { path, query: { apps: true } });
-  const answers = await askRegions(fleet, options, ask, worker);
-  const all = answers.found.filter(({ answer }) => answer !== undefined);
-  const [first] = all;
-  if (first !== undefined && all.length === 1)
-    return { ...first.answer, client: first.client, region: first.region, path };
-  if (first !== undefined) {
-    const regions = all.map(({ region }) => region).join(" and ");
-    throw new AppError("bad-request", `${regions} each have a worker ${worker}`, { hint: "Add --region." });
-  }
-  throw new AppError(
-    answers.isAnyMissing ? "region-unreachable" : "member-unknown",
-    `no region that answers has a worker ${worker}`,
-    {
-      hint: "`patina workers list` shows the names. Agents of earlier releases need an upgrade for this command.",
-    },
-  );
-}
-
-async function askRegions<T>(
-  fleet: Fleet,
-  { region: only }: Flags,
-  ask: (client: PatinaClient) => Promise<T>,
-  worker?: string,
-) {
-  const asked = (only === undefined ? Object.keys(fleet.regions) : [only]).map(async (region) => {
-    try {
-      const client = await orderingAgent(fleet, region, worker);
-      return { region, client, answer: await ask(client) };
-    } catch (thrown) {
-      if (!isUnreachable(thrown)) throw thrown;
-      note(`missing ${region}: ${messageOf(thrown)}`);
-      return undefined;
-    }
-  });
-  const answers = await Promise.all(asked);
-  return { found: answers.filter((it) => it !== undefined), isAnyMissing: answers.includes(undefined) };
 }

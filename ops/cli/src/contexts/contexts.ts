@@ -54,6 +54,6 @@ export function contextUrl(isFromEnvironment: boolean): string | undefined {
   const url = Object.hasOwn(contexts, name) ? contexts[name] : undefined;
   if (url !== undefined) return url;
   throw new AppError("fleet-unknown", `there is no context ${name}`, {
-    hint: `The contexts are: ${Object.keys(contexts).join(", ") || "(none)"}. \`patina context add\` adds one.`,
+    hint: `The contexts are: ${Object.keys(contexts).join(", ") || "(none)"}. \`patina context NAME URL\` adds one.`,
   });
 }

@@ -3,8 +3,8 @@
  * regions that are down belong to the fleet, too: `status` has to name them, and `region restore` works on them.
  */
 import { isDeepStrictEqual } from "node:util";
-import { PatinaClient } from "@patina/api/client";
-import { AppError, asAppError, printable } from "@patina/base";
+import { expectName, PatinaClient, reachThrough } from "@patina/api/client";
+import { AppError, asAppError, messageOf, must, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
 import {
   type Fleet,
@@ -17,6 +17,7 @@ import {
 } from "@patina/fleet";
 import { note } from "../output.js";
 import { rememberedFleet, rememberFleet } from "./remembered-fleets.js";
+import { namesBehind } from "./tunnel-names.js";
 
 const TIMEOUT_MS = 3000;
 /** Without a remembered fleet there is no other agent to turn to, so a busy one gets longer. */
@@ -38,6 +39,7 @@ interface Cluster {
   readonly routers: readonly string[];
   /** The agent that answered; undefined if none did. */
   readonly answered: string | undefined;
+  readonly self?: Member;
 }
 
 /** Throws the agent's error, and `agent-unreachable` if it does not answer and never has. */
@@ -46,7 +48,7 @@ export async function discoverFleet(url: string): Promise<Fleet> {
   const before = rememberedFleet(api);
   useCaller(before ?? { regions: {}, global: [] }, process.env);
   const timeoutMs = before === undefined ? ONLY_AGENT_TIMEOUT_MS : TIMEOUT_MS;
-  const first = await clusterAt(api, timeoutMs).catch(async (thrown: unknown) => {
+  const first = await clusterOfGiven(api, timeoutMs).catch(async (thrown: unknown) => {
     if (asAppError(thrown).code === "right-missing") return onlyAgentAt(api);
     if (before !== undefined && isUnreachable(thrown)) return undefined;
     const { code, message, hint } = asAppError(thrown);
@@ -83,6 +85,38 @@ export async function discoverFleet(url: string): Promise<Fleet> {
   };
   if (!isDeepStrictEqual(fleet, before)) rememberFleet(api, fleet);
   return fleet;
+}
+
+/** An agent behind a tunnel or a published port advertises an address that leads nowhere from here, or elsewhere. The given one then serves. */
+async function clusterOfGiven(api: string, timeoutMs: number): Promise<Cluster> {
+  const cluster = await clusterBehind(api, timeoutMs);
+  const { nodeId, meta } = must(cluster.self, "the agent that has answered");
+  // The given address may be a load balancer's, so the agent's own comes first.
+  if (meta.api === api || (await nodeAt(meta.api)) === nodeId) return cluster;
+  reachThrough(meta.api, api);
+  learnApi(meta.api, cluster.name);
+  const own = cluster.up.filter((it) => it.api === meta.api).map((it) => ({ ...it, through: api }));
+  return { ...cluster, up: [...own, ...cluster.up.filter((it) => it.api !== meta.api)] };
+}
+
+async function clusterBehind(api: string, timeoutMs: number): Promise<Cluster> {
+  const isOfName = (thrown: unknown): boolean =>
+    asAppError(thrown).code === "credential-refused" || messageOf(thrown).includes("altnames");
+  try {
+    return await clusterAt(api, timeoutMs);
+  } catch (first) {
+    let last = first;
+    for (const name of isOfName(first) ? await namesBehind(api) : []) {
+      expectName(api, name);
+      try {
+        return await clusterAt(api, timeoutMs);
+      } catch (thrown) {
+        if (!isOfName(thrown)) throw thrown;
+        last = thrown;
+      }
+    }
+    throw last;
+  }
 }
 
 /**
@@ -181,7 +215,7 @@ async function clusterAt(api: string, timeoutMs: number, signal?: AbortSignal): 
   const awaited = new Set(setup?.down);
   const down = members.filter(({ nodeId }) => awaited.has(nodeId));
   const [store, routers] = [setup?.checkpoints ?? undefined, setup?.global ?? []];
-  return { name: cluster.name, up: agentsOf(up), down: agentsOf(down), unheard, store, routers, answered: api };
+  return { name: cluster.name, up: agentsOf(up), down: agentsOf(down), unheard, store, routers, answered: api, self };
 }
 
 /** The agents that each region has published; undefined while the global tier is down. */

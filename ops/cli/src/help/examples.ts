@@ -14,18 +14,20 @@ patina dev
 patina dev --machines 0 --dir /tmp/patina
 patina status
 patina status --addr https://global-1.internal:8080
+patina events --since 24h
+patina events --region iad --action delete
 patina ui --port 8000
-patina context add production https://global-1.internal:8080
-patina context use production
-patina context remove staging
-patina context list
+patina context production https://global-1.internal:8080
+patina context production
+patina context staging --remove
+patina context
 source <(patina completion bash)    # in ~/.bashrc
 source <(patina completion zsh)     # in ~/.zshrc, after compinit
 patina completion fish > ~/.config/fish/completions/patina.fish
 patina apps list --limit 20
 patina apps resolve web --near iad
 patina apps resolve web --at 2h
-patina apps watch web
+patina apps resolve web --watch
 patina apps explain web
 patina apps history web --since 24h
 patina apps withdraw --region iad
@@ -40,19 +42,18 @@ patina query "SELECT id, state FROM machines WHERE app = ?" -p web
 patina exec --region iad "INSERT INTO machines (id, app, state) VALUES ('m-1', 'web', 'started')"
 patina import machines machines.csv --region iad
 kubectl get pods -o json | patina import machines --region iad --map role=metadata.labels.tier
-patina schema types --region iad > schema.ts
 patina schema show --region iad
-patina schema plan schema.sql --region iad
+patina schema show --types --region iad > schema.ts
+patina schema apply schema.sql --region iad --dry-run
 patina schema apply schema.sql --region iad
 patina schema drop old_table --region iad
 patina handoff machines m-1 --to iad-2 --region iad
-patina handoff list --region iad
-patina claim machines m-1 --region iad --agent iad-2
+patina handoff --list --region iad
+patina handoff machines m-1 --claim --region iad --agent iad-2
 patina fleet init --region iad --region fra --checkpoints s3://bucket/patina
 patina fleet add iad-1 --region iad --address iad-1.internal
 patina fleet add global-1 --global --address global-1.internal
 patina fleet token --region iad --expires 30d
-patina fleet remove iad-3 --region iad
 patina fleet list
 patina fleet renew
 patina fleet renew --global
@@ -65,30 +66,29 @@ patina agent --config /etc/patina/iad.toml
 patina workers list --region iad
 patina workers drain iad-2 --wait
 patina workers resume iad-2
-patina workers remove iad-3 --region iad
+patina workers remove iad-3 --region iad --revoke
+patina workers remove global-2 --global --revoke
 patina workers auto-remove 10m --region iad
 patina members --region iad
 patina members --global
-patina members evict iad-3 --region iad
 patina region add --region syd --location syd=-33.9,151.2
 patina region drain --region iad --wait
 patina region resume --region iad
-patina region split iad2 --region iad --dry-run
+patina region split ewr --region iad --worker iad-3
+patina region split ewr --region iad --dry-run
 patina region restore --region iad --from latest --dry-run
-patina region restore --global --from latest
+patina region restore --global --from regions
 patina region rollback --region iad --to 2026-03-01T12:00:00Z --dry-run
 patina region readmit --region iad
 patina region undo --region iad --to 2026-03-01T12:00:00Z --where "app = 'web'" --only deleted
-patina region forget --region syd
 patina region retire --region syd
-patina global rebuild --dry-run
 patina checkpoint create --region iad
 patina checkpoint list --region iad
 patina checkpoint list s3://bucket/patina
-patina checkpoint show latest --region iad
 patina checkpoint verify --region iad
-patina checkpoint drill --region iad
+patina checkpoint verify --drill --region iad
 patina checkpoint info
+patina checkpoint info latest --region iad
 patina checkpoint export s3://bucket/patina iad.db --region iad --at latest
 patina checkpoint prune --region iad --yes
 patina checkpoint doctor s3://bucket/patina
@@ -103,17 +103,15 @@ patina verify --region iad --scrub
 patina quarantine list
 patina quarantine retry --region iad
 patina quarantine discard 5f3a9c1e 42 --region iad --yes
-patina switch list
+patina switch
 patina switch off feature dns
 patina switch on feature dns
 patina support --region iad --out support.json.gz
 patina token create --region iad --right read --name dashboard
 patina token list --region iad
-patina token revoke TOKEN_ID --region iad
 patina callers --region iad
 patina revoke token TOKEN_ID --region iad
 patina revoke certificate alice/iad.crt --region iad
-patina revoke host iad-3 --region iad
 patina revoke list --region iad
 patina tls ca authority --region iad
 patina tls issue --ca authority --out iad-1 --host iad-1.internal

@@ -116,6 +116,10 @@ test("what every agent answers", async () => {
     await at.call(API.revokeToken, { path: { id }, query: { issued: "keep" } });
     await at.call(API.revoke, { body: { id: "certificate:1234" } });
     await at.call(API.listRevocations);
+    await at.call(API.reportEvent, { body: { action: "undo", subject: "test", outcome: "done" } });
+    await at.call(API.listEvents, { query: { since: "1h", limit: 5 } });
+    await at.call(API.listEvents, { query: { since: "soon" }, status: 400 });
+    await at.call(API.getPendingRestore);
   }
   await worker.call(API.getDigest, { query: { buckets: "machines" } });
   await worker.call(API.repairBucket, { body: { table: "none", bucket: 1 }, status: 404 });
@@ -178,7 +182,8 @@ test("workers", async () => {
   await worker.call(API.listWorkers, { query: { details: true } });
   await worker.call(API.forgetRegistrar, { path: { source: "file" } });
   await worker.call(API.getWorker, { ...second, query: { apps: true } });
-  for (const route of [API.resumeWorker, API.adoptMachines, API.removeFormerHosts]) await worker.call(route, second);
+  for (const route of [API.awaitTransfer, API.resumeWorker, API.adoptMachines, API.removeFormerHosts])
+    await worker.call(route, second);
   await worker.call(API.listNamesakeMachines);
   for (const route of [API.drainHost, API.resumeHost, API.drainRegion, API.getRegion, API.resumeRegion])
     await worker.call(route);

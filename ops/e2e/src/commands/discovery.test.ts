@@ -72,7 +72,7 @@ test(
 
 test("a context is chosen once, and a missing one has an exit status of its own", { timeout: 60_000 }, async () => {
   const missing = await patina(["members"]);
-  expect([missing.status, missing.stderr]).toEqual([5, expect.stringContaining("patina context add")]);
+  expect([missing.status, missing.stderr]).toEqual([5, expect.stringContaining("patina context NAME URL")]);
   expect((await patina(["context", "add", "test", fleet.host("fra-1").api])).status).toBe(0);
   const found = await patina(["members", "--region", "iad"]);
   expect([found.status, found.stdout]).toEqual([0, expect.stringContaining("alive")]);

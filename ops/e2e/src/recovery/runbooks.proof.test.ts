@@ -200,7 +200,7 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
 
   test("lost-global-tier", async (context) => {
     const { page, judge } = await follow(context);
-    expect(await page.next("global rebuild")).toContain("global is generation 2");
+    expect(await page.next("region restore --global --from regions")).toContain("global is generation 2");
     await fleet.loseDisks("global");
     await fleet.machines.spread("meanwhile", 1, fleet.workers);
     await fleet.startAgents("global");
@@ -243,9 +243,9 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
     const bytes = must(await objects.get(key), key);
     await objects.delete(key);
     await objects.putIfAbsent(key, bytes.fill(0, 10, 50));
-    expect(await page.nextFails("checkpoint drill", FRA)).toContain(damaged);
+    expect(await page.nextFails("checkpoint verify --drill", FRA)).toContain(damaged);
     const base = await readManifest(objects, "fra", checkpointIn(await page.next("checkpoint create", FRA)));
-    await page.next("checkpoint drill", { ...FRA, BASE: base.id });
+    await page.next("checkpoint verify --drill", { ...FRA, BASE: base.id });
     const older = { ...FRA, CHECKPOINT: id };
     const isShared = base.content.chunks.some((chunk) => chunk.id === damaged);
     if (isShared) expect(await page.next("checkpoint verify", older)).toContain("whole");
@@ -300,7 +300,7 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
     await fleet.untilEqual("iad");
     await fleet.remove(lost);
     await until("the others notice it", isGone, NOTICED_WITHIN_MS);
-    expect(await page.next("members evict", { ...IAD, NODE: node })).toContain(node);
+    expect(await page.next("workers remove", { ...IAD, NODE: node })).toContain(node);
     await judge({ stopping: "iad-3", unlisted: "iad-3" });
   });
 

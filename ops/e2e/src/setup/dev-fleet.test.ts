@@ -146,7 +146,7 @@ describe("the guide's examples run as printed", () => {
     expect(await terminal.next("npx patina schema show")).toContain("machines");
     await terminal.next("cat");
     await terminal.next("(cat");
-    expect(await terminal.next("npx patina schema plan")).toContain("notes");
+    expect(await terminal.next("npx patina schema apply wider.sql --region iad --dry-run")).toContain("notes");
     await terminal.next("npx patina schema apply wider.sql");
     expect(await hasNotes()).toBe(true);
     await terminal.next("npx patina schema apply was.sql");
@@ -175,12 +175,12 @@ describe("the guide's examples run as printed", () => {
     const row = { "TABLE KEY": "machines m-2" };
     expect(await terminal.next("npx patina handoff", row)).toMatch(/m-2 +iad-2/);
     await equal("iad");
-    expect(await terminal.next("npx patina claim", row)).toMatch(/m-2 +iad-3/);
+    expect(await terminal.next("npx patina handoff TABLE KEY --claim", row)).toMatch(/m-2 +iad-3/);
     await until("a router knows the app", async () => (await resolve("hello")).result === "found", SETTLES_WITHIN_MS);
     await terminal.next("npx patina move");
     await equal("iad");
     expect((await client("iad", 0).query("SELECT worker FROM machines WHERE id = 'm-1'")).rows).toEqual([["iad-2"]]);
-    await terminal.next("npx patina handoff list");
+    await terminal.next("npx patina handoff --list");
     await terminal.next("npx patina schema apply regional");
   }
 });

@@ -30,7 +30,7 @@ export async function followFirstSteps(site: AsPrinted, store = STORE): Promise<
   while (page.left[0]?.endsWith("| deliver")) await site.deliver(await site.patina(...next("fleet add")));
   const [, name = "", value = ""] = page.take("export ").split(/[ =]/);
   site.env[name] = value.replace("$PWD", site.home);
-  await site.patina(...next("context add"));
+  await site.patina(...next("context prod"));
   await site.eventually(next("status"), /(1 of 1[^]*){3}/);
 
   fra.startService("web", [process.execPath, "-e", WEB_SERVER]);

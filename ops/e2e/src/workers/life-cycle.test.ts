@@ -152,7 +152,7 @@ describe("a worker", { timeout: 150_000 }, () => {
     expect(await fleet.patina("workers", "remove", "iad-3")).toMatchObject({
       status: 0,
       stdout: "iad-3 in iad is removed, with 2 rows\n",
-      stderr: expect.stringContaining("patina fleet remove iad-3 --region iad") as unknown,
+      stderr: expect.stringContaining("run this again with --revoke") as unknown,
     });
     await host.restart({ worker: "iad-3" });
     await untilGreen();

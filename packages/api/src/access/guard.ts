@@ -27,6 +27,7 @@ export interface ApiRequest {
   readonly userAgent: string | undefined;
   readonly authorization: string | undefined;
   readonly certificate: X509Certificate | undefined;
+  readonly operation?: string | undefined;
   /** The addresses of the connection's ends; undefined for a Unix socket. */
   readonly from: string | undefined;
   readonly to: string | undefined;
@@ -153,7 +154,7 @@ export class Guard {
     this.#options.onOperated({ who, from, method, path, status, ...(detail === undefined ? {} : { detail }) });
   }
 
-  #lease({ socket, held, from }: ApiRequest, known: Caller, asked: Asked): Lease {
+  #lease({ socket, held, from, operation }: ApiRequest, known: Caller, asked: Asked): Lease {
     const isBinding = this.isEnforced || asked.isStrict === true;
     const caller = isBinding ? known : { ...known, apps: undefined };
     const share = shareOf(caller, from);
@@ -163,7 +164,7 @@ export class Guard {
     if (asked.right !== "public" && held !== undefined)
       this.#leases.watch(held, socket, isBinding ? caller.whyEnded : undefined);
     const mayReadSecrets = !isBinding || caller.isMember || caller.level === "operate";
-    return leaseOn(held, { caller, share, mayReadSecrets });
+    return leaseOn(held, { caller, share, mayReadSecrets, from: from?.replace(MAPPED, ""), operation });
   }
 
   /** An address that is told to wait gets no more lines in the log. */

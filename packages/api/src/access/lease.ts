@@ -17,6 +17,9 @@ export interface Lease {
   readonly share: string;
   /** The caller may read the rows of tokens. */
   readonly mayReadSecrets: boolean;
+  /** The caller's address, and the header that names its operation. Both are for the record of events. */
+  readonly from?: string | undefined;
+  readonly operation?: string | undefined;
   /** Aborts when the answer is over, the client has left, or the credential has ended. */
   readonly signal: AbortSignal;
 }

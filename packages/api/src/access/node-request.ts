@@ -2,6 +2,7 @@
 import type { X509Certificate } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { TLSSocket } from "node:tls";
+import { OPERATION_HEADER } from "@patina/contract";
 import type { ApiRequest } from "./guard.js";
 import type { Held } from "./lease.js";
 import type { Level } from "../rights.js";
@@ -18,6 +19,7 @@ export function apiRequestOf(request: IncomingMessage, anonymous: Level | undefi
     userAgent: headers["user-agent"],
     authorization,
     certificate: certificateOf(socket),
+    operation: headers[OPERATION_HEADER]?.toString(),
     from: socket.remoteAddress,
     to: socket.localAddress,
     anonymous,

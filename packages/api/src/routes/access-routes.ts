@@ -7,6 +7,7 @@ import { audit, leaseOf } from "../access/middleware.js";
 import type { UnfitCallers } from "../access/refusals.js";
 import type { StoredToken } from "../access/token-check.js";
 import { bodyOf } from "../bodies/declared-body.js";
+import type { EventsPort } from "../events-port.js";
 import { type Caller, parseScope } from "../rights.js";
 import { serve } from "../serve.js";
 
@@ -38,8 +39,8 @@ export interface AccessPort {
   readonly unfit: Pick<UnfitCallers, "list" | "leftOut">;
 }
 
-export function addAccessRoutes(app: Hono, access: AccessPort): void {
-  addTokenRoutes(app, access.tokens);
+export function addAccessRoutes(app: Hono, access: AccessPort, events: EventsPort): void {
+  addTokenRoutes(app, access.tokens, events);
   serve(app, API.listRevocations, () => {
     const listed = access.revocations.list().map(({ id, by, atMs }) => ({ id, by, at: new Date(atMs).toISOString() }));
     return { revocations: listed };
@@ -48,6 +49,7 @@ export function addAccessRoutes(app: Hono, access: AccessPort): void {
     const { id } = await bodyOf(c, API.revoke);
     audit(c, id);
     const ended = await access.revoke(id, leaseOf(c).caller);
+    await events.done(leaseOf(c), { action: "revoke", subject: id }, endedText(ended));
     return { revoked: id, tokens: ended.map(documentOf) };
   });
   serve(app, API.listCallers, () => {
@@ -58,22 +60,30 @@ export function addAccessRoutes(app: Hono, access: AccessPort): void {
   });
 }
 
-function addTokenRoutes(app: Hono, tokens: TokensPort): void {
+function addTokenRoutes(app: Hono, tokens: TokensPort, events: EventsPort): void {
   serve(app, API.listTokens, () => {
     return { tokens: tokens.list().map((it) => ({ ...documentOf(it), problem: tokens.problemOf(it) })) };
   });
   serve(app, API.createToken, async (c) => {
     const { stored, token } = await tokens.create(await bodyOf(c, API.createToken), leaseOf(c).caller);
     audit(c, `token ${stored.id} may ${stored.right}`);
+    const detail = `may ${stored.right} until ${new Date(stored.expiresMs).toISOString()}`;
+    await events.done(leaseOf(c), { action: "issue", subject: `token:${stored.id} ${stored.name}`.trim() }, detail);
     return { ...documentOf(stored), token };
   });
   serve(app, API.revokeToken, async (c) => {
     const given = c.req.param("id");
     const id = idInToken(given) ?? given;
     const ended = await tokens.revoke(id, leaseOf(c).caller, c.req.query("issued") === "keep");
-    if (ended !== undefined) return { revoked: id, tokens: ended.map(documentOf) };
-    throw new AppError("row-absent", `there is no token ${id.slice(0, 16)}`, { hint: "GET /v1/tokens lists them." });
+    if (ended === undefined)
+      throw new AppError("row-absent", `there is no token ${id.slice(0, 16)}`, { hint: "GET /v1/tokens lists them." });
+    await events.done(leaseOf(c), { action: "revoke", subject: `token:${id}` }, endedText(ended));
+    return { revoked: id, tokens: ended.map(documentOf) };
   });
+}
+
+function endedText(ended: readonly StoredToken[]): string | undefined {
+  return ended.length === 0 ? undefined : `ended the tokens ${ended.map(({ id, name }) => name || id).join(", ")}`;
 }
 
 function documentOf({ id, name, right, expiresMs, origin }: StoredToken): GivenAnswer<typeof API.createToken> {

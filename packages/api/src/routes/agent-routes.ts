@@ -16,6 +16,7 @@ import { type OnAnswered, timeRoutes } from "../server/timing.js";
 import { jsonBody } from "../bodies/json-body.js";
 import { type AccessPort, addAccessRoutes } from "./access-routes.js";
 import { tellIfBehind } from "./caught-up.js";
+import { addEventRoutes } from "./event-routes.js";
 import { addHandoffRoutes } from "./handoff-routes.js";
 import { addIntegrityRoutes } from "./integrity-routes.js";
 import { addMemberRoutes } from "./member-routes.js";
@@ -60,6 +61,7 @@ export interface AgentRoutes extends TierAccess {
   readonly guard?: Guard;
   /** A monotonic clock. */
   readonly monotonicMs: () => number;
+  readonly wallMs: () => number;
   readonly onAnswered?: OnAnswered;
   readonly limits?: ApiLimits;
   /** The tier's own routes, which take precedence. */
@@ -77,6 +79,7 @@ export function agentRoutes(parts: AgentRoutes): Hono {
     });
   });
   const { role: tier } = parts.agent.fleet;
+  const { events } = parts.agent;
   if (parts.onAnswered !== undefined) app.use(timeRoutes(parts.monotonicMs, parts.onAnswered));
   app.use(endBodyOfHead);
   app.use(tellIfBehind(parts.hasCaughtUp)); // Before the guard, which may not know a token yet.
@@ -87,13 +90,14 @@ export function agentRoutes(parts: AgentRoutes): Hono {
   addObjectRoutes(app, parts.agent, limits.bulk);
   addSubscriptionRoutes(app, parts, limits);
   addStateRoutes(app, parts);
-  addIntegrityRoutes(app, parts.integrity);
+  addEventRoutes(app, events, parts.wallMs);
+  addIntegrityRoutes(app, parts.integrity, events);
   addSchemaRoutes(app, parts.agent);
   addHandoffRoutes(app, parts.agent, parts.owners);
-  addRewriteRoutes(app, parts.rewrite, parts.salvage);
+  addRewriteRoutes(app, parts.rewrite, parts.salvage, events);
   addMemberRoutes(app, parts.agent);
   addCheckpointRoutes(app, parts.checkpoints, parts.generations);
-  addAccessRoutes(app, parts.access);
+  addAccessRoutes(app, parts.access, events);
   addDocumentRoute(app, tier);
   return app;
 }
@@ -205,6 +209,7 @@ function addCheckpointRoutes(app: Hono, checkpoints: CheckpointsPort, generation
   serve(app, API.listCheckpointNotes, () => ({ notes: checkpoints.notes() }));
   serve(app, API.countBeyondCheckpoint, async (c) => ({ rows: await checkpoints.beyond(c.req.param("id")) }));
   serve(app, API.probeStore, async () => ({ key: await checkpoints.probe() }));
+  serve(app, API.getPendingRestore, async () => ({ pending: (await generations?.pending()) ?? null }));
   serve(app, API.checkGeneration, async () => ({ generation: await generations?.check() }));
 }
 

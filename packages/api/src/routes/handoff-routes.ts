@@ -2,6 +2,7 @@
 import { type Handoff, type SqlValue, valueToJson } from "@patina/base";
 import { API, type Body, type GivenAnswer } from "@patina/contract";
 import type { Hono } from "hono";
+import { leaseOf } from "../access/middleware.js";
 import { bodyOf, ROW_LIST } from "../bodies/declared-body.js";
 import type { AgentPort, OwnersPort } from "../ports.js";
 import { toSqlValue } from "../bodies/statement.js";
@@ -9,12 +10,19 @@ import { serve } from "../serve.js";
 
 type Asked = Body<typeof API.handOff>[number];
 
-export function addHandoffRoutes(app: Hono, agent: Pick<AgentPort, "origin" | "write">, owners: OwnersPort): void {
+export function addHandoffRoutes(
+  app: Hono,
+  agent: Pick<AgentPort, "origin" | "write" | "events">,
+  owners: OwnersPort,
+): void {
   serve(app, API.listHandoffs, () => reportOf(owners));
   serve(app, API.handOff, async (c) => {
     const handoffs = (await bodyOf(c, API.handOff, { ...ROW_LIST, depthMax: Infinity })).map(toHandoff);
     const outcome = await agent.write({ kind: "handoffs", handoffs });
     if (!outcome.ok) throw outcome.error;
+    const claimed = handoffs.find(({ to }) => to === undefined);
+    if (claimed !== undefined && outcome.rows.length > 0)
+      await agent.events.count(leaseOf(c), { action: "claim", subject: claimed.table }, outcome.rows.length);
     const rows = outcome.rows.map(({ table, key: at }) => {
       const { owner = null, epoch = null } = owners.ownership(table, at) ?? {};
       return { table, key: at.map(valueToJson), owner, epoch };

@@ -2,11 +2,13 @@
 import { AppError, hlcToMs } from "@patina/base";
 import { API, QUARANTINE_PAGE } from "@patina/contract";
 import type { Context, Hono } from "hono";
+import { leaseOf } from "../access/middleware.js";
 import { bodyOf, checked } from "../bodies/declared-body.js";
+import type { EventsPort } from "../events-port.js";
 import type { IntegrityPort } from "../ports.js";
 import { serve } from "../serve.js";
 
-export function addIntegrityRoutes(app: Hono, integrity: IntegrityPort): void {
+export function addIntegrityRoutes(app: Hono, integrity: IntegrityPort, events: EventsPort): void {
   serve(app, API.listQuarantine, (c) => {
     const limit = limitOf(c);
     const found = integrity.quarantined(cursorOf(c), limit);
@@ -18,7 +20,10 @@ export function addIntegrityRoutes(app: Hono, integrity: IntegrityPort): void {
   serve(app, API.retryQuarantine, async () => integrity.retryQuarantined());
   serve(app, API.discardQuarantined, async (c) => {
     const change = await bodyOf(c, API.discardQuarantined);
-    return { discarded: integrity.discardQuarantined(change) };
+    const deed = { action: "discard", subject: `change ${change.origin.slice(0, 8)} ${change.version}` };
+    const discarded = integrity.discardQuarantined(change);
+    if (discarded) await events.done(leaseOf(c), deed);
+    return { discarded };
   });
   serve(app, API.scrub, async () => ({ findings: await integrity.scrub() }));
   serve(app, API.getBucket, async (c) => {

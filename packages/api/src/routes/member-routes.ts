@@ -2,6 +2,7 @@
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Hono } from "hono";
+import { leaseOf } from "../access/middleware.js";
 import { bodyOf } from "../bodies/declared-body.js";
 import type { AgentPort } from "../ports.js";
 import { serve } from "../serve.js";
@@ -50,8 +51,11 @@ export function addMemberRoutes(app: Hono, agent: AgentPort): void {
         hint: "It may be evicted already: `patina members` shows that.",
       });
     }
-    const outcome = await agent.write({ kind: "rows", rows: [write] });
-    if (!outcome.ok) throw outcome.error;
+    const subject = agent.enlisted().find(({ nodeId }) => nodeId === node)?.worker ?? `node ${node}`;
+    await agent.events.during(leaseOf(c), { action: "evict", subject }, async () => {
+      const outcome = await agent.write({ kind: "rows", rows: [write] });
+      if (!outcome.ok) throw outcome.error;
+    });
     return { evicted: node };
   });
 }

@@ -80,7 +80,7 @@ async function writeObjects(c: Context, agent: ObjectsPort, deleted: boolean): P
   if (objects.length > 1) refuseTagsOfMany(condition);
   const row = rowPart(c, deleted, condition);
   const rows = objects.map((values): RowWrite => ({ table, values: toValues(values), ...row }));
-  const outcome = await agent.write({ kind: "rows", rows, apps: leaseOf(c).caller.apps });
+  const outcome = await agent.write({ kind: "rows", rows, apps: leaseOf(c).caller.apps }, leaseOf(c));
   if (!outcome.ok) throw outcome.error;
   if (outcome.tag !== undefined) c.header("etag", etagOf(outcome.tag));
   return {
@@ -136,7 +136,7 @@ class Loads {
     const load = new BulkLoad({
       table: c.req.param("table") ?? "",
       row: rowPart(c, deleted, condition),
-      write: (write) => this.#agent.write(write.kind === "rows" ? { ...write, apps } : write),
+      write: (write) => this.#agent.write(write.kind === "rows" ? { ...write, apps } : write, leaseOf(c)),
       turns: this.#turns,
       limits,
       onError,

@@ -1,7 +1,9 @@
 /** The agent's part of `patina region undo` and `patina salvage`. */
 import { type Answer, API, type Body, NDJSON } from "@patina/contract";
-import type { Hono } from "hono";
+import type { Context, Hono } from "hono";
+import { leaseOf } from "../access/middleware.js";
 import { bodyOf } from "../bodies/declared-body.js";
+import type { EventsPort } from "../events-port.js";
 import { serve } from "../serve.js";
 
 export type SalvageFile = Answer<typeof API.listSalvage>["files"][number];
@@ -18,14 +20,26 @@ export interface SalvagePort {
 
 export type RewritePort = (batch: RewriteBatch) => Promise<RewriteAnswer>;
 
-export function addRewriteRoutes(app: Hono, rewrite: RewritePort, salvage: SalvagePort): void {
-  serve(app, API.rewrite, async (c) => rewrite(await bodyOf(c, API.rewrite)));
+export function addRewriteRoutes(app: Hono, rewrite: RewritePort, salvage: SalvagePort, events: EventsPort): void {
+  serve(app, API.rewrite, async (c) => {
+    const batch = await bodyOf(c, API.rewrite);
+    const answer = await rewrite(batch);
+    const rows = batch.rows.length - answer.left.length;
+    if (rows > 0 && !isReported(c)) await events.count(leaseOf(c), { action: "undo", subject: batch.table }, rows);
+    return answer;
+  });
   serve(app, API.listSalvage, async () => ({ files: await salvage.list() }));
   serve(app, API.getSalvage, async (c) => {
     return c.body(await salvage.read(c.req.param("id")), 200, { "content-type": NDJSON });
   });
   serve(app, API.dismissSalvage, async (c) => {
     await salvage.dismiss(c.req.param("id"));
+    if (!isReported(c)) await events.done(leaseOf(c), { action: "dismiss", subject: "salvaged rows" });
     return { dismissed: c.req.param("id") };
   });
+}
+
+/** Today's command reports its whole undo, replay or dismissal. That of an earlier release names no operation. */
+function isReported(c: Context): boolean {
+  return new URLSearchParams(leaseOf(c).operation).has("id");
 }

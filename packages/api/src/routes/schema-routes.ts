@@ -2,8 +2,9 @@
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Hono } from "hono";
+import { leaseOf } from "../access/middleware.js";
 import { bodyOf } from "../bodies/declared-body.js";
-import type { AgentPort } from "../ports.js";
+import type { AgentPort, SchemaPlan } from "../ports.js";
 import { serve } from "../serve.js";
 
 export function addSchemaRoutes(app: Hono, agent: AgentPort): void {
@@ -15,6 +16,7 @@ export function addSchemaRoutes(app: Hono, agent: AgentPort): void {
     if (isApplied) {
       const outcome = await agent.write({ kind: "rows", rows: [write] });
       if (!outcome.ok) throw outcome.error.code === "version-mismatch" ? overtaken(version) : outcome.error;
+      await agent.events.done(leaseOf(c), { action: "schema", subject: `version ${version}` }, changesIn(plan));
     }
     return { plan, version, applied: isApplied, ...schemaOf(agent) };
   });
@@ -23,8 +25,14 @@ export function addSchemaRoutes(app: Hono, agent: AgentPort): void {
     const outcome = await agent.write({ kind: "rows", rows: [agent.planDrop(names)] });
     if (!outcome.ok) throw outcome.error;
     const version = agent.schema().history[0]?.version ?? 0;
+    await agent.events.done(leaseOf(c), { action: "drop", subject: names.join(", ") }, `version ${version}`);
     return { plan: { adds: [], removes: names }, version, applied: true, ...schemaOf(agent) };
   });
+}
+
+/** What is hidden comes first, since a long text is cut. */
+export function changesIn({ adds, removes }: SchemaPlan): string {
+  return [...removes.map((it) => `- ${it}`), ...adds.map((it) => `+ ${it}`)].join(", ");
 }
 
 function schemaOf(agent: AgentPort): { readonly hash: string; readonly node: string } {

@@ -139,7 +139,7 @@ function conflict({ cluster, generation, by, atMs, reason, manifestId }: Generat
     "checkpoint-conflict",
     `generation ${generation} of ${cluster} was opened by ${by} at ${at} from ${from} (${reason})`,
     {
-      hint: `Join it: restore ${from}; or, to undo it, restore into generation ${generation + 1}.`,
+      hint: "That restore goes on. To replace it, run this command again when `patina status` no longer names it.",
       details: { generation, by, at, manifest: from, reason },
     },
   );

@@ -3,6 +3,7 @@ import { z } from "zod";
 import { flag } from "../parameters.js";
 import { declare } from "../route.js";
 import { named } from "../schema.js";
+import { event } from "../shapes/event.js";
 import { counts, indexGrade, location, NEWER } from "../shapes/values.js";
 
 const tileState = named("TileState", () =>
@@ -31,6 +32,7 @@ const reportFields = () => {
       .array(z.int())
       .optional()
       .describe("On request: rows changed in each of the last seconds, the oldest first."),
+    events: z.array(event()).optional().describe(`With the workers, and of the routers: the latest events. ${NEWER}`),
   };
 };
 

@@ -170,6 +170,18 @@ export const recoveryRoutes = declare({
       z.object({ probe: z.string().optional().describe("The object that `check` has written.") }),
     ),
   },
+  getPendingRestore: {
+    at: "GET /v1/generation",
+    summary: "Asks the store for a restore or a rollback that this agent has yet to follow.",
+    right: "read",
+    answer: named("PendingRestore", () =>
+      z.object({
+        pending: z
+          .object({ generation: z.int(), by: z.string(), reason: z.string(), at: z.string().nullable() })
+          .nullable(),
+      }),
+    ),
+  },
   checkGeneration: {
     at: "POST /v1/generation/check",
     summary: "Checks now whether a newer generation exists. If so, the agent restarts from it.",

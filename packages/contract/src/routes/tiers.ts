@@ -269,6 +269,7 @@ export const tierRoutes = declare({
         apps: z.int(),
         apis: strings().describe("Some of its agents, the publishing one first."),
         location: location().optional(),
+        trusted: z.boolean().optional().describe("This router has the region's authority."),
         ...regionHealth(),
       });
       return z.object({ regions: z.array(region) });

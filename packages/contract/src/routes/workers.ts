@@ -39,6 +39,7 @@ const workerFields = () => ({
     .nullable()
     .describe("Why its machines get no traffic."),
   registrars: z.record(z.string(), z.enum(["running", "silent"])),
+  transfer: z.literal(true).optional().describe("An operator has begun to take it to another region."),
 });
 
 const regionFields = () => ({
@@ -143,6 +144,14 @@ export const workerRoutes = declare({
     summary: "Takes a worker's machines out of all lists.",
     right: "operate",
     ...DRAINING,
+    answer: workerState,
+  },
+  awaitTransfer: {
+    at: "POST /v1/workers/:name/transfer",
+    summary:
+      "Keeps a worker's machines listed for an hour after its agent has stopped, so that it can join another region.",
+    right: "operate",
+    isRepeatable: true,
     answer: workerState,
   },
   resumeWorker: {

@@ -1,5 +1,5 @@
 /** Connects Corrosion's HTTP API and admin socket to the agent. */
-import type { Protocol } from "@patina/api";
+import { changesIn, type Protocol } from "@patina/api";
 import { AppError } from "@patina/base";
 import { type Daemon, type ListenerAuth, readSchema } from "@patina/daemon";
 import type { ReaderPool } from "@patina/queries";
@@ -99,5 +99,7 @@ async function reloadSchema({ config, agent, log }: Daemon): Promise<readonly st
   const outcome = await agent.write({ kind: "rows", rows: [write] });
   if (!outcome.ok) throw outcome.error;
   log.info({ audit: { who: "the admin socket", version } }, "the schema files were applied");
+  const deed = { action: "schema", subject: `version ${version}` };
+  await agent.events.done({ caller: { name: "the admin socket" } }, deed, changesIn(plan));
   return plan.adds;
 }

@@ -10,6 +10,7 @@ const ASKED_PER_ROUND = 50;
 const ROUND_EVERY_MS = 2000;
 const TIMEOUT_MS = 1500;
 const NOTICES_MAX = 10;
+const EVENTS_SHOWN_MAX = 30;
 const SECONDS_KEPT = 120;
 const STATES: Readonly<Record<string, WorkerState>> = { suspect: "suspect", left: "stopped", dead: "dead" };
 
@@ -68,8 +69,13 @@ export class ClusterReporter {
     return {
       ...summary,
       tiles,
+      events: this.events(),
       changes: Array.from({ length }, (_, at) => this.#changes.get(second() - length + at) ?? 0),
     };
+  }
+
+  events(): NonNullable<ClusterReport["events"]> {
+    return this.#daemon.events.list({ sinceMs: 0, action: undefined, limit: EVENTS_SHOWN_MAX });
   }
 
   #stateOfRunning(node: string): WorkerState {

@@ -49,7 +49,8 @@ export class PageData {
         .toSorted()
         .map(async (region) => this.#overview(region, false)),
     );
-    return { apps: rib.fib.size, regions, routers: (await own.reporter()).report(false) };
+    const reporter = await own.reporter();
+    return { apps: rib.fib.size, regions, routers: { ...reporter.report(false), events: reporter.events() } };
   }
 
   /** Throws `region-unknown`. */

@@ -43,6 +43,8 @@ export const planSchema = z.object({
   regions: z.array(z.string()),
   /** Regions whose authorities the global hosts have to delete. */
   retired: z.array(z.string()).default([]),
+  /** Their hosts, which return if such a region is added again. */
+  retired_machines: z.array(machine).optional(),
   locations: z.record(z.string(), z.object({ lat: z.number(), lon: z.number() })).default({}),
   checkpoints: z.string().optional(),
   /** Which checkpoints the agents delete. */
@@ -127,13 +129,33 @@ export class FleetDir {
       : this.read();
     const all = [...new Set([...before.regions, ...regions])];
     for (const cluster of [GLOBAL_CLUSTER, ...all]) await this.#ensureAuthority(cluster);
+    const { retired_machines: former = [], ...kept } = before;
+    const isBack = (it: Machine): boolean => all.includes(it.cluster);
+    const isFree = ({ address }: Machine): boolean => before.machines.every((it) => it.address !== address);
+    const stillRetired = former.filter((it) => !isBack(it));
     const plan = {
-      ...before,
+      ...kept,
+      machines: [...before.machines, ...former.filter((it) => isBack(it) && isFree(it))],
+      ...(stillRetired.length === 0 ? {} : { retired_machines: stillRetired }),
       regions: all,
       retired: before.retired.filter((region) => !all.includes(region)),
       locations: { ...before.locations, ...locations },
       checkpoints: checkpoints ?? before.checkpoints,
       retention: retention ?? before.retention,
+    };
+    this.write(plan);
+    return plan;
+  }
+
+  /** The region's keys and hosts stay in the directory, so `init` can take this back. */
+  retire(region: string): FleetPlan {
+    const before = this.read(region);
+    const plan = {
+      ...before,
+      regions: before.regions.filter((each) => each !== region),
+      retired: [...before.retired, region],
+      machines: before.machines.filter(({ cluster }) => cluster !== region),
+      retired_machines: [...(before.retired_machines ?? []), ...before.machines.filter((it) => it.cluster === region)],
     };
     this.write(plan);
     return plan;

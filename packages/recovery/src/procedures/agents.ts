@@ -5,7 +5,7 @@ import { AppError, asAppError, messageOf } from "@patina/base";
 import { claimStore, foreignStore, newestGeneration, type ObjectStore, standingOf } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { agentsOfCluster, type Fleet, type FleetAgent, isUnreachable, mapLimited } from "@patina/fleet";
-import { ORDERS, TOKENS } from "@patina/store";
+import { MEMBERS_TABLE_NAME, ORDERS, TOKENS } from "@patina/store";
 import { systemNow } from "@patina/system";
 import { quarantineOf, refuseLocalData } from "./local-agents.js";
 import type { RestoreCluster, RestoredAgent, RestorePlan } from "./request.js";
@@ -14,7 +14,7 @@ import { answersRouters } from "./routers.js";
 export interface AskedAgent extends FleetAgent {
   readonly node: string;
   readonly generation: number;
-  /** Equal at agents with the same tokens and drains. */
+  /** Equal at agents with the same tokens, drains and events. */
   readonly lastingDigest: string;
 }
 
@@ -41,7 +41,7 @@ async function ask(agent: FleetAgent, name: string): Promise<AskedAgent | undefi
       ...agent,
       node,
       generation: cluster.generation,
-      lastingDigest: [tables[TOKENS.table], tables[ORDERS.table]].join(),
+      lastingDigest: [tables[TOKENS.table], tables[ORDERS.table], tables[MEMBERS_TABLE_NAME]].join(),
     };
   } catch (thrown) {
     if (isUnreachable(thrown)) return undefined;

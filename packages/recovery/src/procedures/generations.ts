@@ -70,16 +70,16 @@ export async function openNextGeneration(
   opening: Manifest,
   plan: RestorePlan,
 ): Promise<void> {
-  const { cluster, reason } = restore;
+  const { cluster, reason, asked } = restore;
   const atMs = Math.floor(await objects.now());
   await openGeneration(objects, cluster, {
     generation: plan.generation,
     parent: plan.generation - 1,
-    reason,
+    reason: asked?.reason ?? reason,
     manifestId: opening.id,
     floor: String(floorOf(opening, atMs)),
     atMs,
-    by: `patina ${reason}`,
+    by: asked === undefined ? "patina" : [asked.by, asked.user].filter(Boolean).join(" as "),
     ...(plan.refused === undefined ? {} : { refused: plan.refused }),
     resume: JSON.stringify({ request: requestOf(restore), plan }),
   });

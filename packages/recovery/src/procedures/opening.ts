@@ -1,10 +1,10 @@
 /**
- * An opening is the state that the next generation starts from: the restored data, with today's tokens and drains, and without members that are gone.
+ * An opening is the state that the next generation starts from: the restored data, with today's tokens, drains and events, and without members that are gone.
  * It is built once, on the operator's host, and stored like any checkpoint. So all agents get the same, whatever their release.
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { AppError, originNode } from "@patina/base";
+import { AppError, originNode, type RowWrite } from "@patina/base";
 import {
   type Chain,
   ChainSearch,
@@ -19,17 +19,26 @@ import {
   takeCheckpoint,
 } from "@patina/checkpoint";
 import { mapLimited } from "@patina/fleet";
-import { becomeImage, createImage, prepareSuccession, takeDelta } from "@patina/store";
+import { becomeImage, createImage, eventEndRow, eventStartRow, prepareSuccession, takeDelta } from "@patina/store";
 import { newNodeId } from "@patina/system";
 import { tipOf } from "../restoring/guarded-search.js";
 import { withRestoredState } from "../restoring/restore-aside.js";
+import { keyOfGeneration } from "../restoring/restore-event.js";
 import { factsOfCheckpoint } from "../taking/facts.js";
 import type { AskedAgent } from "./agents.js";
 import { readOnly, testRestorePrefix } from "./checkpoint-store.js";
 import { createFreshIndex } from "./fresh-index.js";
 import { bringToPresent, presentMs } from "./present-stamps.js";
 import type { RestoreCluster } from "./request.js";
-import { presentOrders, revokedHostsAt, type TokenWitness, validTokens, witnessAt, witnessIn } from "./tokens.js";
+import {
+  presentEvents,
+  presentOrders,
+  revokedHostsAt,
+  type TokenWitness,
+  validTokens,
+  witnessAt,
+  witnessIn,
+} from "./tokens.js";
 
 interface Data {
   /** A temporary file. */
@@ -55,7 +64,7 @@ export interface Opening extends Data {
 export async function withOpening<T>(
   restore: RestoreCluster,
   objects: ObjectStore,
-  running: readonly AskedAgent[],
+  { running, generation }: { readonly running: readonly AskedAgent[]; readonly generation: number },
   use: (opening: Opening) => Promise<T>,
 ): Promise<T> {
   const isCopy = restore.source !== undefined;
@@ -73,11 +82,21 @@ export async function withOpening<T>(
       tokens,
       orders,
       isCopy,
+      events: [...presentEvents(witnesses), ...eventRows(restore, data, generation, atMs)],
       node: newNodeId(),
       wallMs: atMs,
     });
     return use({ ...data, parent: isCopy ? undefined : data.branches[0]?.at(-1), origin, atMs });
   });
+}
+
+/** The event is part of the opening, so an agent has it exactly if it has followed. */
+function eventRows({ asked, from, source }: RestoreCluster, data: Data, generation: number, atMs: number): RowWrite[] {
+  if (asked === undefined) return [];
+  const [key, [chain]] = [keyOfGeneration(generation), data.branches];
+  const subject = chain === undefined ? "from the regions" : `to ${from}${source ? ` of ${source.url}` : ""}`;
+  const detail = `generation ${generation}${chain === undefined ? "" : `, from ${tipOf(chain).id}`}`;
+  return [eventStartRow({ ...asked, key, atMs, subject }), eventEndRow(key, { outcome: "done", atMs, detail })];
 }
 
 async function withData<T>(

@@ -1,6 +1,7 @@
 /** What an operator asks of a restore or a rollback, and what it answers. */
 import type { Claimant, ObjectStore, Progress } from "@patina/checkpoint";
 import type { Fleet } from "@patina/fleet";
+import type { EventStart } from "@patina/store";
 import { z } from "zod";
 
 export interface RestoreCluster {
@@ -17,7 +18,13 @@ export interface RestoreCluster {
    */
   readonly mode: "restore" | "replace" | "rollback";
   readonly reason: string;
+  /** For the record of events. */
+  readonly asked?: Pick<EventStart, "action" | "by" | "user" | "reason">;
   readonly isDryRun?: boolean;
+  /** Gets the plan before anything is changed. */
+  readonly confirm?: (plan: RestorePlan) => Promise<void>;
+  /** From `opening` on, the command may no longer be able to take the restore back. From `open` on, it cannot. */
+  readonly onStage?: (stage: "opening" | "open", generation: number) => void;
   /** What the operator's own files show of the fleet. */
   readonly claimant: Claimant;
   readonly onProgress: (where: string, progress: Progress) => void;
@@ -72,4 +79,6 @@ export interface RestoredCluster extends RestorePlan {
   readonly started: boolean;
   /** Routers that run, but did not answer from the new generation in time. */
   readonly routersBehind: readonly string[];
+  /** Set if an earlier run had opened the generation. `followed`: the agents had restored it before this run began. */
+  readonly resumed?: "opened" | "followed";
 }

@@ -5,14 +5,14 @@
 import { keepRecords, listedOnce, UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { findRegionAgent } from "@patina/fleet";
-import { askAgents, refuseForeignStore, refuseUnfit, tellAgents } from "./agents.js";
+import { askAgents, type AskedAgent, refuseForeignStore, refuseUnfit, tellAgents } from "./agents.js";
 import { checkpointStoreOf, readOnly } from "./checkpoint-store.js";
 import { interruptedPlan, markFinished, nextGeneration, openNextGeneration } from "./generations.js";
 import { startLocalAgents } from "./local-agents.js";
 import { storeOpening, withOpening } from "./opening.js";
 import { planOf } from "./plan.js";
 import { presentMs, refuseFutureTime, storeIfAhead } from "./present-stamps.js";
-import type { RestoreCluster, RestoredCluster } from "./request.js";
+import type { RestoreCluster, RestoredCluster, RestorePlan } from "./request.js";
 import { waitForRouters } from "./routers.js";
 import { refuseOtherStore } from "./same-store.js";
 
@@ -33,25 +33,29 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
   await refuseFutureTime(objects, restore.from);
 
   let plan = await interruptedPlan(restore, objects);
+  const resumed = plan && resumedOf(plan, running);
   if (plan === undefined) {
     await refuseUnfit(restore, running);
     const generation = await nextGeneration(restore, objects, running);
     const wantsLatest = restore.mode === "replace" && restore.from === "latest" && restore.source === undefined;
     if (wantsLatest && !isDryRun) await storeIfAhead(running, await presentMs(objects), say);
     say("building and checking the new state on this host");
-    plan = await withOpening(restore, listedOnce(objects, cluster), running, async (opening) => {
+    plan = await withOpening(restore, listedOnce(objects, cluster), { running, generation }, async (opening) => {
       const planned = await planOf(restore, opening, running, generation);
       if (isDryRun) return planned;
+      await restore.confirm?.(planned);
       say(`storing it in ${objects.url}`);
       const manifest = await storeOpening(objects, opening);
       say(`opening generation ${generation}`);
+      restore.onStage?.("opening", generation);
       await openNextGeneration(restore, objects, manifest, planned);
       return planned;
     });
   } else {
     say(`an earlier run has opened generation ${plan.generation}, and did not finish`);
   }
-  if (isDryRun) return { ...plan, agents: [], started: false, routersBehind: [] };
+  if (isDryRun) return { ...plan, ...resumed, agents: [], started: false, routersBehind: [] };
+  restore.onStage?.("open", plan.generation);
 
   // The new record is all that stands between the next start and the state that was given up.
   await keepRecords(objects, cluster);
@@ -63,7 +67,16 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
   if (started) say("waiting for the routers");
   const routersBehind = started ? await waitForRouters(fleet, plan) : [];
   await markFinished(objects, plan);
-  return { ...plan, agents, started, routersBehind };
+  return { ...plan, ...resumed, agents, started, routersBehind };
+}
+
+/** Agents follow a generation by themselves. Once they have, the plan's counts are the earlier run's, and later writes stay. */
+function resumedOf(
+  { generation }: RestorePlan,
+  running: readonly AskedAgent[],
+): Pick<RestoredCluster, "resumed"> & Partial<Pick<RestoredCluster, "changed">> {
+  const hasFollowed = running.length > 0 && running.every((agent) => agent.generation >= generation);
+  return hasFollowed ? { resumed: "followed", changed: {} } : { resumed: "opened" };
 }
 
 /**

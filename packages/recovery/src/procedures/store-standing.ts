@@ -1,5 +1,13 @@
 /** What the store tells `patina status` about a cluster whose agents do not answer. Only reads. */
-import { listCheckpoints, newestAt, newestGeneration, openCheckpointStore, readWaiting } from "@patina/checkpoint";
+import {
+  type GenerationRecord,
+  latestGeneration,
+  listCheckpoints,
+  newestAt,
+  newestGeneration,
+  openCheckpointStore,
+  readWaiting,
+} from "@patina/checkpoint";
 import type { Fleet } from "@patina/fleet";
 import { newBytes, systemNow } from "@patina/system";
 import { remedyForLoss } from "../restoring/refused-loss.js";
@@ -7,6 +15,8 @@ import { remedyForLoss } from "../restoring/refused-loss.js";
 export interface StoreStanding {
   /** The age of the newest checkpoint of the newest generation, if it was asked for and there is one. */
   readonly ageMs: number | undefined;
+  /** The newest generation, if no agent has taken a checkpoint in it since an operator opened it. */
+  readonly unstarted: GenerationRecord | undefined;
   /** Why agents wait, with the remedy. */
   readonly waiting: string | undefined;
 }
@@ -31,7 +41,9 @@ export async function storeStandingOf(
   const listed = wantsAge ? await listCheckpoints(objects, cluster, { generation }) : [];
   // A generation has only its opening until its agents have started.
   const newest = newestAt(wantsAge && listed.length === 0 ? await listCheckpoints(objects, cluster) : listed, nowMs);
+  const isUnstarted = wantsAge && generation > 1 && listed.length === 0;
   return {
+    unstarted: isUnstarted ? await latestGeneration(objects, cluster) : undefined,
     ageMs: newest && Math.max(0, nowMs - newest.takenAtMs),
     waiting: waiting && `${waiting.reason}. ${remedyForLoss(cluster)}`,
   };

@@ -1,7 +1,7 @@
-/** Finds the tokens that are valid now, and the drains and removals: they must not go back in time with the data. */
+/** Finds the tokens that are valid now, the drains and removals, and the events: they must not go back in time with the data. */
 import { PatinaClient } from "@patina/api/client";
 import { asAppError, Ranges, type RowWrite } from "@patina/base";
-import { ORDERS, queryImage, TOKENS } from "@patina/store";
+import { EVENT_ROWS, eventRow, ORDERS, queryImage, TOKENS } from "@patina/store";
 import { REVOKED_HOSTS, type RevokedHost, revokedHostsIn } from "../restoring/admission.js";
 
 /** What one copy of the present generation knows. */
@@ -15,6 +15,8 @@ export interface TokenWitness {
   >;
   /** As `ORDER_ROWS` gives them. */
   readonly orders?: Rows;
+  /** As `EVENT_ROWS` gives them. */
+  readonly events?: Rows;
 }
 
 type Rows = readonly (readonly unknown[])[];
@@ -53,11 +55,17 @@ export function presentOrders(witnesses: readonly TokenWitness[], nowMs: number)
   );
 }
 
+export function presentEvents(witnesses: readonly TokenWitness[]): RowWrite[] {
+  const rows = new Map(witnesses.flatMap(({ events = [] }) => events.map(([id, details]) => [id, details] as const)));
+  return [...rows].map(([id, details]) => eventRow(String(id), String(details)));
+}
+
 /** Nothing for a database of the first release, which has no tokens. */
 export function witnessIn(database: string): TokenWitness[] {
   if (queryImage(database, HAS_TOKENS).length === 0) return [];
   const orders = queryImage(database, HAS_ORDERS).length === 0 ? [] : queryImage(database, ORDER_ROWS);
-  return [{ ...witnessOf(queryImage(database, HOLDINGS), queryImage(database, TOKEN_ROWS)), orders }];
+  const events = queryImage(database, EVENT_ROWS);
+  return [{ ...witnessOf(queryImage(database, HOLDINGS), queryImage(database, TOKEN_ROWS)), orders, events }];
 }
 
 /** Nothing for an agent of the first release, or one that has stopped meanwhile. */
@@ -67,7 +75,8 @@ export async function witnessAt(api: string): Promise<TokenWitness[]> {
     if ((await query(HAS_TOKENS)).length === 0) return [];
     // Holdings first: otherwise a token that arrives in between would look revoked.
     const witness = witnessOf(await query(HOLDINGS), await query(TOKEN_ROWS));
-    return [{ ...witness, orders: (await query(HAS_ORDERS)).length === 0 ? [] : await query(ORDER_ROWS) }];
+    const orders = (await query(HAS_ORDERS)).length === 0 ? [] : await query(ORDER_ROWS);
+    return [{ ...witness, orders, events: await query(EVENT_ROWS) }];
   } catch (thrown) {
     if (asAppError(thrown).code === "agent-unreachable") return [];
     throw thrown;

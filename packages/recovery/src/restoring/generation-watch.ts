@@ -7,6 +7,7 @@
  */
 import { foreignStore, generationAfter, generationKey, type ObjectStore, type Standing } from "@patina/checkpoint";
 import { AppError, asAppError } from "@patina/base";
+import type { Answer, Api } from "@patina/contract";
 import { markEnded } from "./ended-mark.js";
 
 export interface GenerationWatchOptions {
@@ -36,12 +37,17 @@ const LISTING_EVERY = 40;
 /** In a larger cluster each member looks less often, so that the store gets about one request a second. */
 const LOOKING_AT_ONCE = 30;
 
+const UNKNOWN = { by: "an unknown operator", reason: "the record of the reason is missing from the store" };
+
+type Pending = Answer<Api["getPendingRestore"]>["pending"];
+
 export class GenerationWatch {
   readonly #options: GenerationWatchOptions;
   readonly #timer: NodeJS.Timeout;
   #looks = 0;
   #whyUnread: string | undefined;
   #retry: NodeJS.Timeout | undefined;
+  #asking: Promise<Pending> | undefined;
   #isClosed = false;
 
   constructor(options: GenerationWatchOptions) {
@@ -68,10 +74,7 @@ export class GenerationWatch {
     this.#whyUnread = undefined;
     if (present === undefined) return cluster.generation;
     const { generation, opened } = present;
-    const { by, reason } = opened ?? {
-      by: "an unknown operator",
-      reason: "the record of the reason is missing from the store",
-    };
+    const { by, reason } = opened ?? UNKNOWN;
     try {
       markEnded(this.#options.nodeDir);
     } catch (thrown) {
@@ -87,6 +90,20 @@ export class GenerationWatch {
       ),
     );
     return generation;
+  }
+
+  /** For `patina status`. Callers share one request to the store. Throws as the object store does. */
+  async pending(): Promise<Pending> {
+    return (this.#asking ??= this.#askPending().finally(() => (this.#asking = undefined)));
+  }
+
+  async #askPending(): Promise<Pending> {
+    const { objects, cluster, standing } = this.#options;
+    const present = await generationAfter(objects, cluster.name, cluster.generation);
+    if (present === undefined || (await standing()) === "foreign") return null;
+    const { by, reason } = present.opened ?? UNKNOWN;
+    const at = present.opened === undefined ? null : new Date(present.opened.atMs).toISOString();
+    return { generation: present.generation, by, reason, at };
   }
 
   close(): void {

@@ -53,6 +53,7 @@ import { GuardedSearch, tipOf } from "./guarded-search.js";
 import { refuseLoss } from "./refused-loss.js";
 import { salvageRefused } from "./refused-rows.js";
 import { mergeBranches, mergeRelayed } from "./restore-aside.js";
+import type { Restored } from "./restore-event.js";
 
 export interface Start {
   readonly objects: ObjectStore | undefined;
@@ -72,6 +73,7 @@ export interface Start {
   readonly wallMs?: () => number;
   /** The node starts without the store's answer. */
   readonly onUnread?: (reason: string) => void;
+  readonly onRestored?: (restored: Restored) => void;
   /** The newest state cannot be restored, so the node copies from a member. */
   readonly onDamaged?: (reason: string) => void;
   /** Receives each step with its reason, for the log. */
@@ -328,7 +330,7 @@ async function fenceOf(objects: ObjectStore, cluster: string, opening?: string):
   return found ?? readManifest(objects, cluster, "latest").catch(unlessDamage);
 }
 
-export interface BeginFrom extends Pick<Start, "nodeDir" | "say"> {
+export interface BeginFrom extends Pick<Start, "nodeDir" | "say" | "onRestored"> {
   readonly objects: ObjectStore;
   readonly branches: Branches;
   /** The generation to open; without it the node joins the checkpoint's own. */
@@ -374,6 +376,7 @@ export async function beginFrom(begin: BeginFrom): Promise<string | undefined> {
     ...(onProgress === undefined ? {} : { onProgress }),
   });
   if (quarantine !== undefined) say("the old data directory was moved", { quarantine });
+  begin.onRestored?.({ newest, opened });
   return quarantine;
 }
 

@@ -27,6 +27,8 @@ export interface RewriteOptions {
   readonly acceptsOlderAgents?: true;
   /** Rows to show of each table and outcome. */
   readonly shownMax: number;
+  /** Gets the counts before anything is written. */
+  readonly confirm?: (difference: Difference) => Promise<void>;
   readonly say: (message: string) => void;
   readonly onProgress: (rows: number, total: number) => void;
 }
@@ -58,6 +60,7 @@ export async function rewrite(
   try {
     for await (const wanted of tables) await compare(cluster, wanted, plan);
     const writers = writersOf(cluster, plan, options);
+    await options.confirm?.(plan.difference(0));
     if (options.mayWrite) {
       const limit = pLimit(WRITERS_AT_ONCE);
       const willing = await limit.map(writers, async (it) => askWriter(it, options));

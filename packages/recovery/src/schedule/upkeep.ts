@@ -104,7 +104,7 @@ export class Upkeep {
     if (this.#failedCheck !== undefined)
       return `the check of the backup fails, so a new host may be unable to restore it: ${this.#failedCheck}. \`patina checkpoint doctor\` tests the store`;
     if (this.#failedDrill?.verified !== this.#verified) return undefined;
-    return `a test restore has failed, and none has passed since: ${this.#failedDrill.reason}. \`patina checkpoint drill\` repeats it`;
+    return `a test restore has failed, and none has passed since: ${this.#failedDrill.reason}. \`patina checkpoint verify --drill\` repeats it`;
   }
 
   /** Every test restore of this agent goes through here, also a requested one. */

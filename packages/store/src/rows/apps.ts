@@ -94,6 +94,14 @@ export class Apps {
     }
   }
 
+  hasRows(table: string, app: string): boolean {
+    const { rowsTable, appColumn } = this.#context.engine.tables.get(table) ?? {};
+    if (rowsTable === undefined || appColumn === undefined) return false;
+    return (
+      this.#read(`SELECT 1 FROM ${quoteName(rowsTable)} WHERE ${quoteName(appColumn)} = ? LIMIT 1`, [app]).length > 0
+    );
+  }
+
   /** When a row was last written or deleted; undefined once its deletion is forgotten. */
   stamp(table: string, key: readonly SqlValue[]): Hlc | undefined {
     const { rowsTable = table } = this.#context.engine.tables.get(table) ?? {};

@@ -26,6 +26,8 @@ export const MEMBERS_TABLE: TableSchema = must(
 
 export const MEMBERS_TABLE_NAME = MEMBERS_TABLE.name;
 
+/** Rows with such a key are no members: see events.ts. */
+export const EVENT_PREFIX = "event/";
 const GONE = "/gone";
 const DROPPED = "/dropped";
 
@@ -57,7 +59,8 @@ export class Members {
     const select = `SELECT node, db, evicted, _patina_hlc AS hlc FROM ${rowsTable(MEMBERS_TABLE.name)}`;
     this.#read = db.prepare(`${select} WHERE node = ?`).safeIntegers(true);
     this.#self = { ...self };
-    for (const row of db.prepare(select).safeIntegers(true).all() as Row[]) this.#put(row);
+    for (const row of db.prepare(`${select} WHERE node NOT GLOB '${EVENT_PREFIX}*'`).safeIntegers(true).all() as Row[])
+      this.#put(row);
   }
 
   /** Sets this node's new database id. */
@@ -67,6 +70,7 @@ export class Members {
 
   /** Call it after the row with this key has changed. */
   reload(node: string): void {
+    if (node.startsWith(EVENT_PREFIX)) return;
     const row = this.#read.get(node) as Row | undefined;
     this.#byNode.delete(node);
     this.#enlisted.delete(node);

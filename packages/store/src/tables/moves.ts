@@ -30,26 +30,47 @@ export interface StoredMove extends KeptNote {
   readonly id: string;
 }
 
+type NoteRow = [table: string, id: string, app: string, atMs: number, note: string];
+
 export class MoveNotes {
   readonly #read: PreparedStatement;
-  #byApp: ReadonlyMap<string, readonly StoredMove[]> = new Map();
+  /** Each list has the oldest first. A change replaces the list, since readers may keep it. */
+  readonly #byApp = new Map<string, readonly StoredMove[]>();
   /** By table and id. */
-  #byName: ReadonlyMap<string, StoredMove> = new Map();
+  readonly #byName = new Map<string, StoredMove>();
 
   constructor(db: Database) {
-    this.#read = db.prepare(`SELECT tbl, id, app, at, note FROM ${rowsTable(MOVES_TABLE.name)} ORDER BY at`).raw();
-    this.reload();
+    const select = `SELECT tbl, id, app, at, note FROM ${rowsTable(MOVES_TABLE.name)}`;
+    this.#read = db.prepare(`${select} WHERE tbl = ? AND id = ?`).raw();
+    this.#put(new Set(), db.prepare(select).raw().all() as NoteRow[]);
   }
 
-  /** Call it after rows of the table have changed. */
-  reload(): void {
-    const [byApp, byName] = [new Map<string, StoredMove[]>(), new Map<string, StoredMove>()];
-    for (const [table, id, app, atMs, text] of this.#read.all() as [string, string, string, number, string][]) {
+  /** Call it after the rows with these keys have changed. A split writes thousands, so the others are not read again. */
+  reload(keys: readonly (readonly SqlValue[])[]): void {
+    const named = new Map(keys.map(([table, id]) => [nameOf(String(table), String(id)), [table, id]]));
+    const rows = [...named.values()].flatMap((key) => this.#read.all(...key) as NoteRow[]);
+    const outdated = new Set([...named.keys()].flatMap((name) => this.#byName.get(name) ?? []));
+    for (const name of named.keys()) this.#byName.delete(name);
+    this.#put(outdated, rows);
+  }
+
+  #put(outdated: ReadonlySet<StoredMove>, rows: readonly NoteRow[]): void {
+    const lists = new Map<string, StoredMove[]>();
+    const listOf = (app: string): StoredMove[] => {
+      const list = lists.get(app) ?? this.of(app).filter((move) => !outdated.has(move));
+      lists.set(app, list);
+      return list;
+    };
+    for (const { app } of outdated) listOf(app);
+    for (const [table, id, app, atMs, text] of rows) {
       const move = { table, id, app, atMs, note: JSON.parse(text) as MoveNote };
-      byApp.set(app, [...(byApp.get(app) ?? []), move]);
-      byName.set(nameOf(table, id), move);
+      listOf(app).push(move);
+      this.#byName.set(nameOf(table, id), move);
     }
-    [this.#byApp, this.#byName] = [byApp, byName];
+    for (const [app, list] of lists) {
+      if (list.length === 0) this.#byApp.delete(app);
+      else this.#byApp.set(app, list.sort(oldestFirst));
+    }
   }
 
   of(app: string): readonly StoredMove[] {
@@ -58,7 +79,7 @@ export class MoveNotes {
 
   /** The oldest first. */
   all(): readonly StoredMove[] {
-    return [...this.#byApp.values()].flat().toSorted((a, b) => a.atMs - b.atMs);
+    return [...this.#byName.values()].sort(oldestFirst);
   }
 
   /** The write that stores a note. */
@@ -87,4 +108,8 @@ export class MoveNotes {
 
 function nameOf(table: string, id: string): string {
   return `${table}\0${id}`;
+}
+
+function oldestFirst(a: StoredMove, b: StoredMove): number {
+  return a.atMs - b.atMs || (nameOf(a.table, a.id) < nameOf(b.table, b.id) ? -1 : 1);
 }

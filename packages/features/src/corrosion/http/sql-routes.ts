@@ -173,8 +173,8 @@ async function firstCells(agent: CorrosionAgent, exchange: Exchange, statement: 
   return cells;
 }
 
-function askerOf({ lease: { share, mayReadSecrets }, left }: Exchange): Asker {
-  return { share, mayReadSecrets, signal: left };
+function askerOf({ lease: { share, mayReadSecrets, caller, from }, left }: Exchange): Asker {
+  return { share, mayReadSecrets, caller, from, signal: left };
 }
 
 function stopwatch(agent: CorrosionAgent): () => string {

@@ -4,6 +4,7 @@ import type { FleetOverview, RegionOverview } from "../documents.js";
 import { fleetFindings, standingOf, TONE_ORDER, workerCount } from "../health.js";
 import { ago, count, number } from "../words.js";
 import { AppList } from "./app-list.js";
+import { Events } from "./events.js";
 import { regionPath } from "./navigation.js";
 import { Badge, type Fact, Facts, Findings, Headline, Panel, Share, Table } from "./parts.js";
 import { WorldMap } from "./world-map.js";
@@ -57,6 +58,7 @@ export function FleetView({ fleet, isOld }: { fleet: FleetOverview; isOld: boole
         </div>
       )}
       <AppList text="" fleet={fleet} />
+      <Events title="Events of the global tier" events={routers.events} command="patina events --global" />
     </>
   );
 }

@@ -5,6 +5,7 @@ import type { ClusterReport, RegionOverview } from "../documents.js";
 import { regionFindings, WORKER_STATES } from "../health.js";
 import { ago, count, number } from "../words.js";
 import { usePolled } from "./data.js";
+import { Events } from "./events.js";
 import { regionFacts } from "./fleet-view.js";
 import { regionPath } from "./navigation.js";
 import { Badge, Bars, Facts, Findings, Headline, Panel, Table, Tiles, Waiting } from "./parts.js";
@@ -55,6 +56,7 @@ export function RegionView({ region }: { region: string }): JSX.Element {
           <p class="note">{failure}</p>
         </Panel>
       )}
+      <Events title="Events" events={report?.events} command={`patina events --region ${region}`} />
     </>
   );
 }

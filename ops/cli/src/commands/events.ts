@@ -1,0 +1,77 @@
+/** `patina events`: who did what, when and why, and whether it finished. */
+import { asAppError, ERRORS, messageOf } from "@patina/base";
+import { type Answer, API, EVENTS_PAGE } from "@patina/contract";
+import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER, isDenied, isUnreachable } from "@patina/fleet";
+import { type Command, InvalidArgumentError } from "commander";
+import { pc } from "../colours.js";
+import { note, print, renderTable } from "../output.js";
+import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { pendingRestoreAt } from "./pending-restore.js";
+import { globalOption } from "./region-option.js";
+import { TIME_HELP, timeParameter } from "./typed-times.js";
+
+type Event = Answer<typeof API.listEvents>["events"][number] & { readonly cluster: string };
+
+interface Flags extends CommonOptions {
+  readonly region?: string;
+  readonly since?: string;
+  readonly action?: string;
+  readonly limit: number;
+}
+
+const SHOWN = 50;
+
+export function addEvents(program: Command): void {
+  withCommon(program.command("events").description("list who did what, when and why, the newest first"))
+    .option("--region <region>", "of this region (default: all, and the global tier)")
+    .addOption(globalOption())
+    .option("--since <time>", TIME_HELP, timeParameter)
+    .option("--action <action>", "only this action, such as rollback, drain, revoke or delete")
+    .option("--limit <count>", "events to show", limitOf, SHOWN)
+    .action(events);
+}
+
+function limitOf(text: string): number {
+  if (/^[1-9]\d*$/.test(text) && Number(text) <= EVENTS_PAGE.max) return Number(text);
+  throw new InvalidArgumentError(`It is a number from 1 to ${EVENTS_PAGE.max}.`);
+}
+
+async function events(flags: Flags): Promise<void> {
+  const fleet = await fleetOf(flags);
+  const all = [...Object.keys(fleet.regions), ...(fleet.global.length === 0 ? [] : [GLOBAL_CLUSTER])];
+  const lists = (flags.region === undefined ? all : [flags.region]).map(async (cluster) =>
+    eventsOf(fleet, cluster, flags).catch((thrown: unknown) => {
+      if (!isUnreachable(thrown) && !isDenied(asAppError(thrown))) throw thrown;
+      note(`missing ${cluster}: ${messageOf(thrown)}`);
+      process.exitCode = ERRORS[asAppError(thrown).code].exit;
+      return [];
+    }),
+  );
+  const found = (await Promise.all(lists)).flat().sort((a, b) => b.at.localeCompare(a.at));
+  const shown = found.slice(0, flags.limit);
+  print(flags.output, shown, () => renderTable(["when", "cluster", "what", "outcome", "who", "why"], shown.map(rowOf)));
+}
+
+async function eventsOf(fleet: Fleet, cluster: string, { since, action, limit }: Flags): Promise<Event[]> {
+  const client = await findAgent(agentsOfCluster(fleet, cluster), cluster);
+  const [answer, pending] = await Promise.all([
+    client.callIfThere(API.listEvents, { query: { since, action, limit } }),
+    pendingRestoreAt(client.url, cluster),
+  ]);
+  if (answer === undefined) note(`left out ${cluster}: ${client.url} runs an earlier release`);
+  if (pending !== undefined) note(`${pc.yellow("pending")} ${pending}`);
+  return (answer?.events ?? []).map((event) => ({ cluster, ...event }));
+}
+
+function rowOf({ at, cluster, action, subject, detail, outcome, by, user, from, reason }: Event): unknown[] {
+  const colour = outcome === "done" ? pc.green : outcome === "failed" ? pc.red : pc.yellow;
+  const where = user ?? from;
+  return [
+    at.replace(/\.\d+Z$/, "Z"),
+    cluster,
+    `${action} ${subject}${detail === undefined ? "" : ` (${detail})`}`,
+    colour(outcome),
+    by.replace(/^patina:\/\/[^/]+\/client\/\w+\//, "") + (where === undefined ? "" : ` (${where})`),
+    reason,
+  ];
+}

@@ -1,0 +1,54 @@
+/** Finds the region that has a worker of a name. */
+import type { PatinaClient } from "@patina/api/client";
+import { AppError, messageOf } from "@patina/base";
+import { API } from "@patina/contract";
+import { type Fleet, isUnreachable } from "@patina/fleet";
+import { note } from "../output.js";
+import { orderingAgent } from "./draining.js";
+
+interface Flags {
+  /** Default: all regions. */
+  readonly region?: string;
+}
+
+/** Throws `member-unknown`, and `bad-request` for a name that several regions have. */
+export async function findWorker(fleet: Fleet, worker: string, options: Flags) {
+  const path = { name: worker };
+  const ask = async (client: PatinaClient) => client.callIfThere(API.getWorker, { path, query: { apps: true } });
+  const answers = await askRegions(fleet, options, ask, worker);
+  const all = answers.found.filter(({ answer }) => answer !== undefined);
+  const [first] = all;
+  if (first !== undefined && all.length === 1)
+    return { ...first.answer, client: first.client, region: first.region, path };
+  if (first !== undefined) {
+    const regions = all.map(({ region }) => region).join(" and ");
+    throw new AppError("bad-request", `${regions} each have a worker ${worker}`, { hint: "Add --region." });
+  }
+  throw new AppError(
+    answers.isAnyMissing ? "region-unreachable" : "member-unknown",
+    `no region that answers has a worker ${worker}`,
+    {
+      hint: "`patina workers list` shows the names. Agents of earlier releases need an upgrade for this command.",
+    },
+  );
+}
+
+export async function askRegions<T>(
+  fleet: Fleet,
+  { region: only }: Flags,
+  ask: (client: PatinaClient) => Promise<T>,
+  worker?: string,
+) {
+  const asked = (only === undefined ? Object.keys(fleet.regions) : [only]).map(async (region) => {
+    try {
+      const client = await orderingAgent(fleet, region, worker);
+      return { region, client, answer: await ask(client) };
+    } catch (thrown) {
+      if (!isUnreachable(thrown)) throw thrown;
+      note(`missing ${region}: ${messageOf(thrown)}`);
+      return undefined;
+    }
+  });
+  const answers = await Promise.all(asked);
+  return { found: answers.filter((it) => it !== undefined), isAnyMissing: answers.includes(undefined) };
+}

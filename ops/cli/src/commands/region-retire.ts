@@ -1,0 +1,127 @@
+/**
+ * `patina region retire`: ends a region in two runs. The first writes host files with which the routers stop trusting it, and the second
+ * removes its apps from the index. `region forget` is the former name of the first run.
+ */
+import { PatinaClient } from "@patina/api/client";
+import { AppError, asAppError } from "@patina/base";
+import { API } from "@patina/contract";
+import { findRouter, type Fleet, GLOBAL_CLUSTER, mapLimited, useCaller, waitUntil } from "@patina/fleet";
+import type { FleetDir } from "@patina/provisioning";
+import type { Command } from "commander";
+import { pc } from "../colours.js";
+import { directoryOf } from "../contexts/fleet-dir.js";
+import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
+import { ReportedEvent } from "../operations/operation.js";
+import { counted, note, print, seconds } from "../output.js";
+import { withHostFiles } from "./dir-option.js";
+import type { FilesFlags } from "./fleet-keys.js";
+import { type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { inRegion, withRegion } from "./region-option.js";
+
+type ForgetFlags = FilesFlags & DestructiveFlags;
+
+/** A region may have a million rows in the index. */
+const RETIRE_TIMEOUT_MS = 600_000;
+/** A router reads its new files within two seconds. */
+const DISTRUSTED_WITHIN_MS = 6000;
+const PROBE_TIMEOUT_MS = 2000;
+
+export function addRegionRetire(region: Command): void {
+  destructive(withHostFiles(withCommon(withRegion(region.command("retire")))))
+    .description("end a stopped region: run it once for the routers' host files, and again to remove its apps")
+    .action(inRegion(retire));
+  addRegionForget(region, "forget");
+}
+
+export function addRegionForget(parent: Command, name: string): void {
+  destructive(withHostFiles(withRegion(parent.command(name, { hidden: true }))))
+    .description("write host files with which the global tier refuses a region")
+    .action(
+      inRegion(async (region, flags: ForgetFlags) => {
+        const { FleetDir: Directory } = await import("@patina/provisioning");
+        const dir = new Directory(flags.dir);
+        await forget(dir, region, await runningIn(dir, region), flags);
+      }),
+    );
+}
+
+async function retire(region: string, flags: CommonOptions & ForgetFlags): Promise<void> {
+  const fleet = await fleetOf(flags);
+  const dir = await directoryOf(fleet, flags.dir);
+  if (dir?.read().regions.includes(region) !== true) return removeApps(fleet, region, flags, dir !== undefined);
+  // A router that was told by hand needs no files.
+  if ((await findRouter(fleet).then(async (router) => isTrusted(router, region))) === false)
+    return removeApps(fleet, region, flags, false);
+  const running = await runningIn(dir, region, fleet);
+  if (running.length > 0) {
+    throw new AppError("bad-request", `region ${region} may still publish: ${running.join(", ")} run`, {
+      hint: "Nothing was changed. Stop its agents first: ops/guide/operate/regions.md#retiring-a-region.",
+    });
+  }
+  await forget(dir, region, [], flags);
+}
+
+/** Undefined if the router does not tell. */
+async function isTrusted(router: PatinaClient, region: string): Promise<boolean | undefined> {
+  return (await router.call(API.listRegions)).regions.find((it) => it.region === region)?.trusted;
+}
+
+async function runningIn(dir: FleetDir, region: string, found?: Fleet): Promise<string[]> {
+  if (region === GLOBAL_CLUSTER) throw new AppError("bad-request", "the global tier cannot be retired");
+  dir.read(region);
+  const listed = dir.agents();
+  useCaller(listed, process.env);
+  const agents = [...(found?.regions[region] ?? []), ...(listed.regions[region] ?? [])];
+  const answers = await mapLimited([...new Map(agents.map((it) => [it.api, it])).values()], async ({ name, api }) => {
+    const client = new PatinaClient(api, { timeoutMs: PROBE_TIMEOUT_MS });
+    return (await client.call(API.getLiveness).catch(() => undefined))?.cluster === region ? [name] : [];
+  });
+  return answers.flat();
+}
+
+async function forget(dir: FleetDir, region: string, running: readonly string[], flags: ForgetFlags): Promise<void> {
+  const hosts = dir.read().machines.filter(({ cluster }) => cluster === region);
+  const plan = [
+    `write host files with which the routers refuse ${region}`,
+    `take its ${counted(hosts.length, "host")} off the list in ${dir.dir}`,
+    ...(running.length === 0 ? [] : [`cut off agents that still RUN: ${running.join(", ")}`]),
+  ];
+  if (!(await confirmed(flags, plan))) return;
+  const back = `patina region add --region ${region}`;
+  const event = new ReportedEvent(dir.agents(), GLOBAL_CLUSTER, "forget", `region ${region}`);
+  await event.begin(`No host has changed. \`${back}\` makes sure that the directory lists the region.`);
+  await event.around(async () => {
+    const routers = dir.retire(region).machines.filter(({ cluster }) => cluster === GLOBAL_CLUSTER);
+    await (await import("./fleet-keys.js")).writeFiles(dir, routers, flags.out, false);
+  });
+  note(
+    pc.dim(`  patina region retire --region ${region}     # when they have joined\n  ${back}        # takes this back`),
+  );
+}
+
+async function removeApps(
+  fleet: Fleet,
+  region: string,
+  flags: CommonOptions & DestructiveFlags,
+  isDelivered: boolean,
+): Promise<void> {
+  const router = await findRouter(fleet);
+  if (isDelivered) await waitUntil(async () => (await isTrusted(router, region)) !== true, DISTRUSTED_WITHIN_MS);
+  const known = (await router.call(API.listRegions)).regions.find((it) => it.region === region);
+  if (known === undefined) throw new AppError("region-unknown", `there is no region ${region}`);
+  const plan = [
+    `remove ${region} and its ${counted(known.apps, "app")} from the index; the routers last heard it ${seconds(known.ageMs)} ago`,
+    "answer `absent` for the apps that ran only there",
+  ];
+  if (!(await confirmed(flags, plan))) return;
+  const done = await router
+    .call(API.retireRegion, { path: { region }, timeoutMs: RETIRE_TIMEOUT_MS })
+    .catch((thrown: unknown) => {
+      const { code, message } = asAppError(thrown);
+      if (code !== "bad-request" || !isDelivered) throw thrown;
+      throw new AppError(code, message, {
+        hint: "Deliver the routers' files: `patina fleet renew --global` writes them.",
+      });
+    });
+  print(flags.output, done, () => `${region} is retired: ${counted(done.apps, "app")} left the index\n`);
+}

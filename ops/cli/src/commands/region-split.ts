@@ -1,0 +1,199 @@
+/**
+ * `patina region split`: takes workers and their machines to another region.
+ *
+ *   with --worker   keeps the worker's machines listed while its agent is stopped, and writes its host file for the new region
+ *   without         moves the machines of workers that have joined the new region, and ends such a worker in the old one
+ */
+import type { PatinaClient } from "@patina/api/client";
+import { AppError, asAppError, must } from "@patina/base";
+import { API } from "@patina/contract";
+import { findRegionAgent, type Fleet, isUnreachable, moveMachines, REGISTERED, waitUntil } from "@patina/fleet";
+import { quoteName } from "@patina/store";
+import type { Command } from "commander";
+import { pc } from "../colours.js";
+import { directoryOf } from "../contexts/fleet-dir.js";
+import { confirmed, destructive, type DestructiveFlags, planned } from "../operations/destructive.js";
+import { ReportedEvent } from "../operations/operation.js";
+import { counted, note, print } from "../output.js";
+import { withHostFiles } from "./dir-option.js";
+import { orderingAgent } from "./draining.js";
+import type { FilesFlags } from "./fleet-keys.js";
+import { collect, type CommonOptions, fleetOf, withCommon } from "./options.js";
+import { inRegion, withRegion } from "./region-option.js";
+import { revokeHost } from "./revoking.js";
+
+type SplitFlags = CommonOptions &
+  DestructiveFlags &
+  FilesFlags & { readonly table: string; readonly column: string; readonly worker?: readonly string[] };
+
+interface Split {
+  readonly fleet: Fleet;
+  readonly from: string;
+  readonly to: string;
+  readonly flags: SplitFlags;
+}
+
+/** Routers hear of a new region, and its members of a new worker, a few seconds after `patina join`. */
+const JOINED_WITHIN_MS = 30_000;
+const DELETED_AT_ONCE = 500;
+
+export function addRegionSplit(region: Command): void {
+  const command = withRegion(region.command("split"), { help: "the workers' old region" });
+  destructive(withHostFiles(withCommon(command)))
+    .description(
+      "take workers and their machines to another region: run it with --worker, and again once that has joined",
+    )
+    .argument("<new-region>")
+    .option("--worker <name>", "prepare this worker, and write its host file for the new region (repeatable)", collect)
+    .option("--table <table>", "the table of the machines", "machines")
+    .option("--column <column>", "its column that names the worker", "worker")
+    .action(
+      inRegion(async (from, to: string, flags: SplitFlags) => {
+        if (from === to) throw new AppError("bad-request", `${to} is the workers' old region`, { hint: "Name two." });
+        const split = { fleet: await fleetOf(flags), from, to, flags };
+        await (flags.worker === undefined ? moveAll(split) : prepare(split, flags.worker));
+      }),
+    );
+}
+
+async function prepare({ fleet, from, to, flags }: Split, workers: readonly string[]): Promise<void> {
+  const dir = await directoryOf(fleet, flags.dir);
+  const listed = dir?.read(to).machines.filter(({ cluster }) => cluster === from || cluster === to) ?? [];
+  const agent = await orderingAgent(fleet, from);
+  const plan: string[] = [];
+  for (const name of workers) {
+    const { drained } = await agent.call(API.getWorker, { path: { name } });
+    const own = listed.filter((it) => it.name === name);
+    if (own.length > 1) throw new AppError("bad-request", `${to} has a host ${name} already`, { hint: "Remove it." });
+    plan.push(`keep the machines of ${name} listed in ${from} for an hour after its agent has stopped`);
+    plan.push(
+      own.length === 0 ? `write no host file, since ${flags.dir} does not list ${name}` : `list ${name} in ${to}`,
+    );
+    if (drained) plan.push(`${name} is drained in ${from}, and will not be in ${to}`);
+    if (own[0]?.signer === true) plan.push(`${name} is no signer in ${to}, and keeps the signers' key of ${from}`);
+  }
+  if (!(await confirmed(flags, plan))) return;
+  for (const name of workers) {
+    if ((await agent.callIfThere(API.awaitTransfer, { path: { name } })) === undefined)
+      note(`${from} runs an earlier release, so finish the split within a minute after ${name} has stopped.`);
+  }
+  const moving = listed
+    .filter(({ name }) => workers.includes(name))
+    .map(({ signer: _, ...it }) => ({ ...it, cluster: to }));
+  if (dir !== undefined && moving.length > 0) {
+    const before = dir.read();
+    const others = before.machines.filter(
+      ({ cluster, name }) => ![from, to].includes(cluster) || !workers.includes(name),
+    );
+    dir.write({ ...before, machines: [...others, ...moving] });
+    await (await import("./fleet-keys.js")).writeFiles(dir, moving, flags.out, false);
+  }
+  note(`Stop each worker's agent of ${from}, join it to ${to}, and run: patina region split ${to} --region ${from}`);
+}
+
+async function moveAll(found: Split): Promise<void> {
+  const { split, workers } = await arrivedWorkers(found);
+  const { fleet, from, to, flags } = split;
+  const source = await findRegionAgent(fleet, from);
+  const machines = new Map<string, string[]>();
+  for (const worker of workers) machines.set(worker, await idsOn(source, worker, flags));
+  const { details = [] } = await source.call(API.listWorkers, { query: { details: true } });
+  // Scripts of earlier releases evict the worker themselves, and would fail if that were done.
+  const ending = details.filter((it) => it.transfer === true && it.out !== "evicted" && workers.includes(it.worker));
+  const all = [...machines].flatMap(([worker, ids]) => ids.map((id) => ({ id, worker })));
+  const plan = [
+    ...[...machines].flatMap(([worker, ids]) =>
+      ids.length === 0 ? [] : `move ${counted(ids.length, "machine")} of ${worker} from ${from} to ${to}`,
+    ),
+    ...ending.map(({ worker }) => `evict ${worker} from ${from}, and revoke its certificate there`),
+  ];
+  const isReal = await planned(flags, plan.length === 0 ? ["nothing is left to move"] : plan);
+  if (isReal) {
+    const event = new ReportedEvent(fleet, from, "split", `to ${to}`);
+    await event.begin("Each machine is listed in one of the regions. Run the command again to move the rest.");
+    const work = async (): Promise<void> => {
+      for (const [worker, ids] of machines) await moveOf(split, source, worker, ids);
+      for (const { worker } of ending) await end(split, source, worker);
+    };
+    await event.around(work, () => ({ outcome: "done", detail: counted(all.length, "machine") }));
+  } else for (const { id, worker } of all) note(pc.dim(`${id} on ${worker}`));
+  const text = `${counted(all.length, "machine")} ${isReal ? "moved" : "would move"} from ${from} to ${to}\n`;
+  print(flags.output, { from, to, machines: all }, () => text);
+}
+
+/** The workers that run in the new region, and not in the old one. Waits for one that has stopped for the split. */
+async function arrivedWorkers(found: Split): Promise<{ split: Split; workers: string[] }> {
+  const { from, to, flags } = found;
+  const source = await findRegionAgent(found.fleet, from);
+  const { details = [] } = await source.call(API.listWorkers, { query: { details: true } });
+  const awaited = details.filter(({ agent, out }) => agent === "left" && out === null).map(({ worker }) => worker);
+  const staying = new Set(await runningWorkers(source));
+  let [{ fleet }, workers, failure] = [found, [] as string[], undefined as AppError | undefined];
+  const look = async (): Promise<boolean> => {
+    try {
+      workers = (await runningWorkers(await findRegionAgent(fleet, to))).filter((worker) => !staying.has(worker));
+      failure = undefined;
+    } catch (thrown) {
+      failure = asAppError(thrown);
+      if (failure.code !== "region-unknown" && !isUnreachable(thrown)) throw thrown;
+    }
+    if (awaited.length === 0 || awaited.some((worker) => workers.includes(worker))) return true;
+    fleet = await fleetOf(flags);
+    return false;
+  };
+  await waitUntil(look, JOINED_WITHIN_MS);
+  if (workers.length > 0) return { split: { ...found, fleet }, workers };
+  const hint = `Begin with --worker NAME: ops/guide/operate/regions.md#splitting-a-region.`;
+  throw failure ?? new AppError("row-absent", `no worker has gone from ${from} to ${to}`, { hint });
+}
+
+/** By membership, because `/v1/workers` counts a stopped agent as running for a while. */
+async function runningWorkers(client: PatinaClient): Promise<string[]> {
+  const { workers } = await client.call(API.listWorkers);
+  const { self, members } = await client.call(API.listMembers);
+  const running = [self, ...members].filter(({ state }) => state === "alive" || state === "suspect");
+  const nodes = new Set(running.map(({ nodeId }) => nodeId));
+  return workers.filter(({ node }) => nodes.has(node)).map(({ worker }) => worker);
+}
+
+async function idsOn(client: PatinaClient, worker: string, { table, column }: SplitFlags): Promise<string[]> {
+  const { rows } = await client.query([`SELECT id FROM ${quoteName(table)} WHERE ${quoteName(column)} = ?`, [worker]]);
+  return rows.map(([value]) => String(value));
+}
+
+async function moveOf(split: Split, source: PatinaClient, worker: string, ids: readonly string[]): Promise<void> {
+  if (ids.length === 0) return;
+  const { fleet, to, flags } = split;
+  const { table } = flags;
+  const move = { fleet, table, to: worker, region: to, set: {}, say: () => undefined };
+  const failures = await moveMachines(move, ids, (id) => note(pc.dim(`${id} on ${worker}`)));
+  // The worker's registrar has written these rows in the new region by itself.
+  const there = new Set(failures.size === 0 ? [] : await idsOn(await findRegionAgent(fleet, to), worker, flags));
+  const twice = [...failures].flatMap(([id, { code }]) =>
+    code === "version-mismatch" && REGISTERED.test(id) && there.has(id) ? id : [],
+  );
+  for (let at = 0; at < twice.length; at += DELETED_AT_ONCE) {
+    const some = twice.slice(at, at + DELETED_AT_ONCE);
+    await source.call(API.handOff, { body: some.map((id) => ({ table, key: [id], claim: true as const })) });
+    await source.call(API.deleteObjects, { path: { table }, body: some.map((id) => ({ id })) });
+    for (const id of some) failures.delete(id);
+  }
+  if (failures.size === 0) return;
+  const [id, { code, message, hint = "" }] = must([...failures][0], "a failure");
+  throw new AppError(code, `${counted(failures.size, "machine")} of ${worker} did not move. ${id}: ${message}`, {
+    hint: `${hint} The same command moves the rest.`.trim(),
+  });
+}
+
+/** The revocation comes first, since a second run passes over a worker that is evicted. */
+async function end({ fleet, from, flags }: Split, source: PatinaClient, worker: string): Promise<void> {
+  const { workers } = await source.call(API.listWorkers);
+  const nodes = workers.filter((it) => it.worker === worker).map(({ node }) => node);
+  const others = {
+    ...fleet,
+    regions: { ...fleet.regions, [from]: (fleet.regions[from] ?? []).filter(({ name }) => name !== worker) },
+  };
+  for (const node of nodes) await revokeHost(others, from, node, undefined);
+  (await directoryOf(fleet, flags.dir))?.forgetKey({ cluster: from, name: worker, address: "" });
+  for (const node of nodes) await source.callIfThere(API.evictMember, { path: { node } });
+}

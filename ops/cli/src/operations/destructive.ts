@@ -1,0 +1,76 @@
+/**
+ * The one rule for commands that delete rows, end credentials or cut hosts off. Each prints its plan to standard error first, stops there
+ * with `--dry-run`, and on a terminal counts down unless it has `--yes`.
+ */
+import { setTimeout as delay } from "node:timers/promises";
+import { AppError } from "@patina/base";
+import type { Command } from "commander";
+import { pc } from "../colours.js";
+import { note, type OutputFormat, printJson } from "../output.js";
+import { onInterrupt } from "./interruption.js";
+import { type OperationFlags, recorded } from "./operation.js";
+
+export const COUNTDOWN_SECONDS = 10;
+
+const UNCHANGED = "Nothing was changed.";
+const UNDER_WAY =
+  "Agents carry out what they have received, and `patina events` shows it. Run the command again to do the rest.";
+
+export interface DestructiveFlags extends OperationFlags {
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+  readonly output?: OutputFormat;
+}
+
+interface Rule {
+  /** Without `--yes`, the command only shows its plan. */
+  readonly needsYes?: true;
+  /** The command is destructive only with this flag, such as `prune`. */
+  readonly onlyWith?: string;
+}
+
+/** Adds `--dry-run`, `--yes` and `--reason`. */
+export function destructive(command: Command, { needsYes, onlyWith }: Rule = {}): Command {
+  const when = onlyWith === undefined ? "" : `with --${onlyWith}: `;
+  const yes = needsYes ? "do it; without this, nothing changes" : `${when}on a terminal, do it without the countdown`;
+  return recorded(command)
+    .option("--dry-run", `${when}show the plan, and change nothing`)
+    .option("--yes", yes)
+    .hook("preAction", (_, acting) => {
+      const flags = acting.optsWithGlobals();
+      if (onlyWith === undefined || flags[onlyWith] === true) return onInterrupt(UNCHANGED);
+      // Acting in spite of the flag would be the worst answer.
+      if (flags["dryRun"] === true)
+        throw new AppError("bad-request", `--dry-run works only with --${onlyWith}`, { hint: UNCHANGED });
+    });
+}
+
+/** For a command with `needsYes`. */
+export function withoutYesDry<Flags extends DestructiveFlags>(flags: Flags): Flags & { readonly dryRun: boolean } {
+  return { ...flags, dryRun: flags.dryRun === true || flags.yes !== true };
+}
+
+/** Prints the plan, and returns whether to act. For a command whose dry run has a result of its own. */
+export async function planned({ dryRun, yes }: DestructiveFlags, plan: readonly string[]): Promise<boolean> {
+  note([pc.bold("Plan:"), ...plan.map((line) => `  ${line}`)].join("\n"));
+  if (dryRun === true) return false;
+  if (yes !== true && process.stdin.isTTY && process.stderr.isTTY) await countDown();
+  onInterrupt(UNDER_WAY);
+  return true;
+}
+
+/** Like `planned`, and the plan is the result of a dry run. */
+export async function confirmed(flags: DestructiveFlags, plan: readonly string[]): Promise<boolean> {
+  if (await planned(flags, plan)) return true;
+  if (flags.output === "json") printJson({ dry_run: true, plan }, 2);
+  note(UNCHANGED);
+  return false;
+}
+
+async function countDown(): Promise<void> {
+  for (let left = COUNTDOWN_SECONDS; left > 0; left--) {
+    process.stderr.write(`\r${pc.yellow(`This starts in ${left} s.`)} Ctrl-C cancels it, and --yes skips the wait. `);
+    await delay(1000);
+  }
+  process.stderr.write("\n");
+}

@@ -1,0 +1,86 @@
+/** Makes a command's requests one operation, which agents record with its caller and its reason. */
+import { hostname, userInfo } from "node:os";
+import { PatinaClient, useOperation } from "@patina/api/client";
+import { messageOf } from "@patina/base";
+import { API, type ReportedAction } from "@patina/contract";
+import { agentsOfCluster, type Fleet } from "@patina/fleet";
+import { newDbId } from "@patina/system";
+import { type Command, Option } from "commander";
+import { pc } from "../colours.js";
+import { note } from "../output.js";
+import { onInterrupt } from "./interruption.js";
+
+/** Agents cut a longer reason anyway, and would refuse a request with a huge header. */
+const REASON_CHARS_MAX = 300;
+const ASKED_MAX = 5;
+const ANSWER_WITHIN_MS = 3000;
+
+export interface OperationFlags {
+  readonly reason?: string;
+}
+
+/** For a command that leaves an event. Adds `--reason`. */
+export function recorded(command: Command): Command {
+  return command
+    .addOption(new Option("--reason <text>", "why, for `patina events`").env("PATINA_REASON"))
+    .hook("preAction", (_, acting) => {
+      const reason = acting.optsWithGlobals<OperationFlags>().reason?.slice(0, REASON_CHARS_MAX);
+      useOperation({ id: newDbId(), user: userAtHost(), ...(reason === undefined ? {} : { reason }) });
+    });
+}
+
+/** Operators often share the fleet's certificate, so this may be all that tells them apart. */
+export function userAtHost(): string {
+  try {
+    return `${process.env["SUDO_USER"] ?? userInfo().username}@${hostname()}`;
+  } catch {
+    return hostname(); // A container's user may have no name.
+  }
+}
+
+interface End {
+  readonly outcome: "done" | "failed" | "interrupted";
+  readonly detail?: string;
+}
+
+/** An event whose end only the command knows. An agent that cannot record it never stops the work. */
+export class ReportedEvent {
+  readonly #apis: readonly string[];
+  readonly #deed: { readonly action: ReportedAction; readonly subject: string };
+  #agent: PatinaClient | undefined;
+
+  constructor(fleet: Fleet, cluster: string, action: ReportedAction, subject: string) {
+    this.#apis = agentsOfCluster(fleet, cluster).map(({ api }) => api);
+    this.#deed = { action, subject };
+  }
+
+  /** Call it before the first change. `ifInterrupted` says what Ctrl-C leaves behind. */
+  async begin(ifInterrupted: string): Promise<void> {
+    const found = new AbortController();
+    const asked = this.#apis.slice(0, ASKED_MAX).map(async (api) => {
+      const client = new PatinaClient(api, { timeoutMs: ANSWER_WITHIN_MS });
+      await client.call(API.getLiveness, { signal: found.signal });
+      return client;
+    });
+    this.#agent = await Promise.any(asked).catch(() => undefined); // A cluster that is down keeps no record.
+    found.abort();
+    await this.#tell({});
+    onInterrupt(ifInterrupted, async () => this.#tell({ outcome: "interrupted" }));
+  }
+
+  /** Records how the work ends, if it has called `begin`. */
+  async around<T>(work: () => Promise<T>, endOf: (result: T) => End = () => ({ outcome: "done" })): Promise<T> {
+    const result = await work().catch(async (thrown: unknown) => {
+      await this.#tell({ outcome: "failed", detail: messageOf(thrown) });
+      throw thrown;
+    });
+    await this.#tell(endOf(result));
+    return result;
+  }
+
+  async #tell(end: Partial<End>): Promise<void> {
+    await this.#agent
+      ?.callIfThere(API.reportEvent, { body: { ...this.#deed, ...end } })
+      .catch((thrown: unknown) => note(pc.dim(`\`patina events\` may lack this: ${messageOf(thrown)}`)));
+  }
+}

@@ -1,0 +1,231 @@
+/** Every destructive command prints its plan, changes nothing in a dry run, and in a real run leaves one event with its caller. */
+import { createHash } from "node:crypto";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { programFor } from "@patina/cli";
+import { API } from "@patina/contract";
+import { Database } from "@patina/sqlite";
+import { type Fleet, outputOf, succeeds, until } from "@patina/testkit";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { eventsOf } from "../testing/events.js";
+import { startQuietFleet, untilConsistent } from "../testing/fleets.js";
+
+interface Case {
+  readonly command: string;
+  /** Prepares the fleet, and returns the arguments. */
+  readonly given: () => Promise<readonly string[]> | readonly string[];
+  readonly plan: RegExp;
+  /** The cluster and the action of its event. */
+  readonly event: readonly [string, string];
+  readonly after?: (stdout: string) => Promise<unknown>;
+}
+
+const IAD = ["--region", "iad"];
+const SYD = ["--region", "syd"];
+
+let fleet: Fleet;
+beforeAll(async () => {
+  fleet = await startQuietFleet({ global: 1, iad: 3, syd: 1 });
+  await fleet.machines.spread("web", 8, fleet.workers);
+  await outputOf(fleet.provision("list"));
+  await untilConsistent(fleet, 60_000);
+}, 180_000);
+afterAll(async () => fleet.stop());
+
+const at = (name: string): string => join(fleet.dir, name);
+const out = (): string[] => ["--out", at("machines")];
+const patina = async (...args: readonly string[]): Promise<string> => outputOf(fleet.patina(...args));
+const newToken = async (): Promise<string[]> => [await fleet.token("iad", "read"), ...IAD];
+const addBack = async (): Promise<unknown> => patina("region", "add", ...SYD);
+const afterRestart = async (): Promise<unknown> => untilConsistent(fleet, 60_000);
+
+async function withMistake(cluster: string, ...args: readonly string[]): Promise<readonly string[]> {
+  await fleet.client(`${cluster}-1`).call(API.createCheckpoint);
+  if (cluster === "global") return args;
+  await fleet.client(`${cluster}-1`).transact(["INSERT INTO machines (id, app) VALUES (hex(randomblob(4)), 'bad')"]);
+  return [...args, "--region", cluster];
+}
+
+async function hiddenTable(): Promise<string[]> {
+  const { sql } = await fleet.client("iad-1").call(API.getSchema);
+  writeFileSync(at("wider.sql"), `${sql}\nCREATE TABLE spare (id TEXT NOT NULL PRIMARY KEY);`);
+  writeFileSync(at("schema.sql"), sql);
+  await patina("schema", "apply", at("wider.sql"), ...IAD);
+  await patina("schema", "apply", at("schema.sql"), "--ignore", "spare", ...IAD);
+  return ["spare", ...IAD];
+}
+
+async function corrosionWithout(): Promise<string[]> {
+  const table = "CREATE TABLE tasks (id TEXT NOT NULL PRIMARY KEY);";
+  writeFileSync(at("tasks.sql"), `${readFileSync(at("schema.sql"), "utf8")}\n${table}`);
+  await patina("schema", "apply", at("tasks.sql"), ...IAD);
+  await fleet.client("iad-1").transact(["INSERT INTO tasks VALUES ('gone')"]);
+  new Database(at("corrosion.db")).exec(`${table} CREATE TABLE tasks__crsql_clock (key)`).close();
+  return ["--corrosion", at("corrosion.db"), "--prune", ...IAD];
+}
+
+/** No agent sends a change that cannot be read, so this one is put into the database. */
+async function quarantinedChange(): Promise<string[]> {
+  const host = fleet.host("syd-1");
+  const origin = "ab".repeat(24);
+  await host.stop();
+  new Database(join(host.nodeDir, "state.db"))
+    .exec(
+      `INSERT INTO _patina_origins VALUES (99, '${origin}', 1, '', 0, 1, NULL, 0);
+       INSERT INTO _patina_quarantine VALUES (99, 1, 1, 'planted', x'ff00ff')`,
+    )
+    .close();
+  await host.start();
+  return [origin, "1", ...SYD];
+}
+
+async function olderKey(): Promise<string[]> {
+  const store = [pathToFileURL(at("sealed")).href, "--key-file", at("sealed.key")];
+  await patina("checkpoint", "keygen", at("sealed.key"));
+  await patina("checkpoint", "rotate-key", ...store);
+  return [...store, "--retire", "--force"];
+}
+
+async function stoppedWorker(): Promise<string[]> {
+  await fleet.host("iad-3").stop();
+  const isGone = async ({ client }: ReturnType<Fleet["host"]>): Promise<boolean> =>
+    (await client.call(API.getWorker, { path: { name: "iad-3" } })).agent !== "running";
+  for (const peer of fleet.peersOf(fleet.host("iad-3"))) await until("it has left", async () => isGone(peer));
+  return ["iad-3", ...IAD];
+}
+
+async function person(): Promise<string[]> {
+  await patina("tls", "client", "--ca", fleet.authority("iad"), "--out", at("ann"), "--name", "ann", "--right", "read");
+  return [at("ann/iad.crt"), ...IAD];
+}
+
+const restoring = (command: string, cluster: string, action: string, ...args: readonly string[]): Case => ({
+  command,
+  given: async () => withMistake(cluster, ...args),
+  plan: /restart/,
+  event: [cluster, action],
+  after: afterRestart,
+});
+
+const CASES: readonly Case[] = [
+  { command: "revoke token", given: newToken, plan: /revoke token/, event: ["iad", "revoke"] },
+  { command: "token revoke", given: newToken, plan: /revoke token/, event: ["iad", "revoke"] },
+  { command: "revoke certificate", given: person, plan: /revoke certificate/, event: ["iad", "revoke"] },
+  { command: "schema drop", given: hiddenTable, plan: /erase the data of spare/, event: ["iad", "drop"] },
+  { command: "import", given: corrosionWithout, plan: /delete its 1 row/, event: ["iad", "import"] },
+  {
+    command: "region undo",
+    given: async () => withMistake("iad", "--to", "latest"),
+    plan: /delete 1 row of machines/,
+    event: ["iad", "undo"],
+  },
+  { command: "checkpoint prune", given: () => IAD, plan: /policy standard/, event: ["iad", "prune"] },
+  { command: "checkpoint rotate-key", given: olderKey, plan: /delete the keys/, event: ["global", "rotate-key"] },
+  { command: "apps withdraw", given: () => IAD, plan: /remove 0 apps/, event: ["iad", "withdraw"] },
+  { command: "move", given: () => ["--settle", "--abandon"], plan: /give up/, event: ["global", "abandon"] },
+  restoring("region rollback", "syd", "rollback", "--to", "latest"),
+  {
+    command: "salvage replay",
+    given: () => ["--rollback", "2", ...SYD],
+    plan: /insert 1 row/,
+    event: ["syd", "replay"],
+  },
+  restoring("region restore", "syd", "restore", "--from", "latest", "--replace"),
+  restoring("region readmit", "syd", "readmit"),
+  restoring("global rollback", "global", "rollback", "--to", "latest"),
+  restoring("global restore", "global", "rebuild", "--from", "regions"),
+  restoring("global rebuild", "global", "rebuild"),
+  { command: "quarantine discard", given: quarantinedChange, plan: /discard version 1/, event: ["syd", "discard"] },
+  { command: "members evict", given: stoppedWorker, plan: /evict node/, event: ["iad", "evict"] },
+  { command: "workers remove", given: () => ["iad-3"], plan: /among them 2 machines/, event: ["iad", "remove"] },
+  { command: "revoke host", given: () => ["iad-3", ...IAD], plan: /for good/, event: ["iad", "revoke"] },
+  { command: "fleet remove", given: () => ["iad-3", ...IAD], plan: /off the list/, event: ["iad", "revoke"] },
+  {
+    command: "region split",
+    given: () => ["syd", "--worker", "iad-2", ...IAD, ...out()],
+    plan: /list iad-2 in syd/,
+    event: ["iad", "transfer"],
+  },
+  { command: "fleet rotate", given: () => [...IAD, ...out()], plan: /round 1 of 3/, event: ["iad", "rotate"] },
+  {
+    command: "region forget",
+    given: () => [...SYD, ...out()],
+    plan: /RUN: syd-1/,
+    event: ["global", "forget"],
+    after: addBack,
+  },
+  {
+    command: "fleet retire",
+    given: () => [...SYD, ...out()],
+    plan: /its 2 hosts/,
+    event: ["global", "forget"],
+    after: addBack,
+  },
+  {
+    command: "region retire",
+    given: async () => {
+      await fleet.host("syd-1").stop();
+      await fleet.deliver(await patina("region", "retire", ...SYD, ...out()));
+      return SYD;
+    },
+    plan: /remove syd and its \d apps? from the index/,
+    event: ["global", "retire"],
+  },
+];
+
+function filesIn(dir: string): string[] {
+  const entries = existsSync(dir) ? readdirSync(dir, { recursive: true, withFileTypes: true }) : [];
+  return entries
+    .filter((entry) => entry.isFile())
+    .map(({ parentPath, name }) => join(parentPath, name))
+    .map((path) => `${path} ${createHash("sha256").update(readFileSync(path)).digest("hex")}`)
+    .sort();
+}
+
+/** Without what changes by itself: the regions' heartbeats and apps in the index, and the agents' notes in the store. */
+async function everything(cluster: string): Promise<unknown> {
+  const events = await eventsOf(fleet, cluster);
+  const client = fleet.client(`${cluster}-1`);
+  const { tables, cluster: generation, quarantined } = await client.call(API.getDigest);
+  const { regions: _, placements: __, _patina_members: ___, _patina_checkpoints: ____, ...lasting } = tables;
+  const { evicted } = await client.call(API.listMembers);
+  const { checkpoints } = await client.call(API.listCheckpoints);
+  const files = ["patina-fleet", "machines", "sealed"].flatMap((name) => filesIn(at(name)));
+  return { events, generation, quarantined, lasting, evicted, checkpoints, files };
+}
+
+test("the table has every command that takes --yes, and each of them takes --dry-run and --reason", async () => {
+  type Command = Awaited<ReturnType<typeof programFor>>;
+  const below = (command: Command, path: string[]): [string, Command][] =>
+    command.commands.flatMap((it) => [[[...path, it.name()].join(" "), it], ...below(it, [...path, it.name()])]);
+  const has = ({ options }: Command, flag: string): boolean => options.some(({ long }) => long === flag);
+  const found = below(await programFor(undefined), []).filter(([, command]) => has(command, "--yes"));
+  expect(found.map(([path]) => path).sort()).toEqual(CASES.map(({ command }) => command).sort());
+  expect(found.filter(([, it]) => !has(it, "--dry-run") || !has(it, "--reason"))).toEqual([]);
+});
+
+test.each(CASES)(
+  "$command",
+  { timeout: 180_000 },
+  async ({ command, given, plan, event: [cluster, action], after }) => {
+    const args = [...command.split(" "), ...(await given()), "--reason", command];
+    const before = await everything(cluster);
+    const known = new Set((await eventsOf(fleet, cluster)).map(({ id }) => id));
+
+    const dry = await fleet.patina(...args, "--dry-run");
+    expect(dry, dry.stderr).toMatchObject({ status: 0, stderr: expect.stringMatching(/Plan:\n {2}/) as unknown });
+    expect(dry.stderr.split("Plan:")[1]).toMatch(plan);
+    expect(await everything(cluster)).toEqual(before);
+
+    const real = await fleet.patina(...args, "--yes");
+    expect(real.status, real.stderr).toBe(0);
+    expect(real.stderr.split("Plan:")[1]).toMatch(plan);
+    await after?.(real.stdout);
+    await until("the cluster answers", async () => succeeds(eventsOf(fleet, cluster)));
+    const all = await eventsOf(fleet, cluster);
+    const by = `patina://${cluster}/client/operate/operator`;
+    expect(all.filter(({ id }) => !known.has(id))).toMatchObject([{ action, by, reason: command, outcome: "done" }]);
+    expect(all.length, "earlier events outlast it").toBe(known.size + 1);
+  },
+);

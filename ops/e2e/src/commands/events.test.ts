@@ -1,0 +1,133 @@
+/** What `patina events` shows, and what a command says when it is interrupted or repeated. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { readdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { PatinaClient } from "@patina/api/client";
+import { needs } from "@patina/base/testing";
+import { API } from "@patina/contract";
+import { type Fleet, outputOf, PATINA, until } from "@patina/testkit";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { eventsOf } from "../testing/events.js";
+import { agentsIn, startQuietFleet } from "../testing/fleets.js";
+
+const IAD = ["--region", "iad"];
+const LONG = { timeout: 180_000 };
+
+let fleet: Fleet;
+beforeAll(async () => {
+  fleet = await startQuietFleet({ global: 1, iad: 2 });
+}, 120_000);
+afterAll(async () => fleet.stop());
+
+const patina = async (...args: readonly string[]): Promise<string> => outputOf(fleet.patina(...args));
+const generation = async (): Promise<number> => (await fleet.client("iad-1").call(API.getDigest)).cluster.generation;
+const count = async (): Promise<unknown> =>
+  (await fleet.client("iad-1").query("SELECT count(*) FROM machines")).rows[0]?.[0];
+
+test("ordinary writes leave no event; the end of an app and a drain name their token", LONG, async () => {
+  const token = await fleet.token("iad", "write");
+  const scheduler = new PatinaClient(fleet.host("iad-2").api, { sign: async () => `Bearer ${token}` });
+  const before = await eventsOf(fleet, "iad");
+  const machines = await fleet.machines.spread("web", 300, [fleet.host("iad-2")]);
+  await fleet.machines.stop(machines.slice(0, 50));
+  expect(await eventsOf(fleet, "iad")).toEqual(before);
+
+  await scheduler.transact(["DELETE FROM machines WHERE app = 'web'"]);
+  await scheduler.call(API.drainHost);
+  await scheduler.call(API.resumeHost);
+  const by = `token ${token.split("_")[1]}`;
+  expect((await eventsOf(fleet, "iad")).slice(0, 3).toSorted((a, b) => a.action.localeCompare(b.action))).toMatchObject(
+    [
+      { action: "boot", subject: "iad-2", by },
+      { action: "delete", subject: "machines of web", detail: "250 rows", by, agent: "iad-2", outcome: "done" },
+      { action: "shutdown", subject: "iad-2", by },
+    ],
+  );
+  expect(await patina("events", "--action", "delete")).toMatch(
+    /iad +delete machines of web \(250 rows\) +done +token /,
+  );
+});
+
+test("a refused removal is recorded as failed, and a drain that waits is one event", LONG, async () => {
+  await expect(fleet.client("iad-1").call(API.removeWorker, { path: { name: "iad-2" } })).rejects.toThrow("runs");
+  await patina("workers", "drain", "iad-2", "--wait", "--grace", "1ms", "--reason", "new disk \u001b[2J");
+  await patina("workers", "resume", "iad-2");
+  await fleet.untilEqual("iad");
+  const shown = await patina("events", ...IAD, "--limit", "3");
+  expect(shown).toMatch(
+    /resume iad-2 +done[^]*drain iad-2 +done +operator \(\S+\) +new disk \\x1b\[2J\n[^]*remove iad-2 .*runs\) +failed/,
+  );
+});
+
+test("an agent that restores itself says so", LONG, async () => {
+  await fleet.machines.spread("shop", 4, [fleet.host("iad-1")]);
+  const { id } = await fleet.client("iad-1").call(API.createCheckpoint);
+  await fleet.host("iad-2").loseDisk();
+  await fleet.host("iad-2").start();
+  const recovered = {
+    action: "recover",
+    subject: "iad-2",
+    by: "patina",
+    detail: expect.stringContaining(id) as unknown,
+  };
+  await expect.poll(async () => (await eventsOf(fleet, "iad"))[0]).toMatchObject(recovered);
+});
+
+test(
+  "on a terminal, a rollback counts down, and Ctrl-C then changes nothing",
+  { ...LONG, ...needs("script") },
+  async () => {
+    const command = [process.execPath, PATINA, "region", "rollback", "--to", "latest", ...IAD].join(" ");
+    const env = { ...process.env, ...fleet.env, NO_COLOR: "1" };
+    const terminal = spawn("script", ["-qec", `exec ${command}`, "/dev/null"], { env });
+    let shown = "";
+    terminal.stdout.on("data", (text: Buffer) => {
+      const wasCounting = shown.includes("This starts in");
+      shown += text.toString();
+      if (!wasCounting && shown.includes("This starts in")) terminal.stdin.write("\u0003");
+    });
+    await once(terminal, "close");
+    expect(shown).toMatch(/Plan:[^]*reset iad to [^]*This starts in 10 s[^]*Interrupted. Nothing was changed./);
+    expect(await fleet.client("iad-1").call(API.getPendingRestore)).toEqual({ pending: null });
+    expect(await generation()).toBe(1);
+  },
+);
+
+test("a rollback that is repeated after its agents have followed claims no work", LONG, async () => {
+  const rollback = ["region", "rollback", "--to", "latest", ...IAD];
+  await patina(...rollback);
+  // This is what a run leaves behind that is interrupted after it has opened the generation.
+  const records = readdirSync(join(fleet.dir, "checkpoints"), { recursive: true, encoding: "utf8" });
+  const [finished = ""] = records.filter((path) => /iad.*finished.*\d/.test(path));
+  rmSync(join(fleet.dir, "checkpoints", finished));
+  await fleet.client("iad-1").transact(["DELETE FROM machines WHERE app = 'shop'"]);
+  const again = await patina(...rollback);
+  expect([again, await generation(), await count()]).toEqual([
+    expect.stringMatching(/^This run has taken nothing back/),
+    2,
+    0,
+  ]);
+  expect((await eventsOf(fleet, "iad")).filter(({ action }) => action === "rollback")).toHaveLength(1);
+});
+
+test("status names a restore that agents have yet to follow, whether they run or not", LONG, async () => {
+  await fleet.killAgents("iad");
+  const file = join(fleet.dir, "listed.json");
+  writeFileSync(file, JSON.stringify(agentsIn(fleet)));
+  await patina("region", "restore", "--from", "latest", ...IAD, "--fleet", file, "--reason", "drill");
+  const pending = /a restore of iad is pending: \S+operator as \S+ opened generation 3 at \S+ \(drill\)/;
+  expect((await fleet.patina("status", "--fleet", file)).stdout).toMatch(pending);
+
+  // A lone agent asks the store by itself every half minute, and a command that does not reach it cannot tell it sooner.
+  const router = fleet.host("global-1");
+  await router.client.call(API.createCheckpoint);
+  writeFileSync(file, JSON.stringify({ ...agentsIn(fleet), regions: {}, global: [] }));
+  await router.restart();
+  await patina("region", "restore", "--global", "--from", "latest", "--fleet", file);
+  const { stdout } = await fleet.patina("status");
+  const hasFollowed = router.log().includes("generation-over");
+  expect(stdout.includes("problem  a restore of global is pending") || hasFollowed, stdout).toBe(true);
+  await fleet.startAgents("iad");
+  await until("iad has followed", async () => (await generation()) === 3);
+});

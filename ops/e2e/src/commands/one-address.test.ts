@@ -1,0 +1,97 @@
+/** The command on a host outside the fleet's network, which reaches one agent through a tunnel. */
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
+import { type CommandResult, type Fleet, type Host, outputOf, PATINA } from "@patina/testkit";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { startQuietFleet, untilConsistent } from "../testing/fleets.js";
+
+const LONG = { timeout: 180_000 };
+
+let fleet: Fleet;
+let laptop: Host;
+const closers: (() => void)[] = [];
+const tunnels = new Map<string, string>();
+
+beforeAll(async () => {
+  fleet = await startQuietFleet({ global: 1, iad: 2, fra: 1 });
+  await fleet.machines.spread("web", 3, fleet.workers);
+  await untilConsistent(fleet, 60_000);
+  for (const name of ["iad-2", "global-1"]) tunnels.set(name, await tunnelTo(fleet.host(name)));
+  laptop = fleet.blankHost("fra");
+  await fleet.cutOff([laptop]);
+}, 180_000);
+afterAll(async () => {
+  for (const close of closers) close();
+  await fleet.stop();
+});
+
+/** Like `ssh -L`: its address is in no certificate, and is not the one at which the agent gets the connection. */
+async function tunnelTo({ ip, api }: Host): Promise<string> {
+  const server = createServer((near) => {
+    const far = connect(Number(new URL(api).port), ip);
+    for (const [one, other] of [
+      [near, far],
+      [far, near],
+    ] as const)
+      one.on("error", () => other.destroy()).pipe(other);
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  closers.push(() => server.close());
+  return `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+async function through(name: string, ...args: readonly string[]): Promise<CommandResult> {
+  const { PATINA_IDENTITY, XDG_CONFIG_HOME } = fleet.env;
+  return laptop.run([process.execPath, PATINA, ...args], {
+    PATINA_ADDR: tunnels.get(name),
+    PATINA_IDENTITY,
+    XDG_CONFIG_HOME,
+  });
+}
+
+test("through a worker, the command does what that worker can, and says what it cannot reach", LONG, async () => {
+  const [query, resolved, drained, status, far] = await Promise.all([
+    outputOf(through("iad-2", "query", "--region", "iad", "SELECT count(*) FROM machines")),
+    outputOf(through("iad-2", "apps", "resolve", "web")),
+    outputOf(through("iad-2", "workers", "resume", "iad-1", "--region", "iad")),
+    through("iad-2", "status"),
+    through("iad-2", "apps", "list"),
+  ]);
+  expect([query, resolved, drained]).toEqual([
+    expect.stringMatching(/iad +2/),
+    expect.stringMatching(/fra +web-3/),
+    expect.stringContaining("iad-1 in iad gets traffic"),
+  ]);
+  expect([status.status, status.stdout]).toEqual([0, expect.stringMatching(/iad +2 of 2[^]*global +\? of 1/)]);
+  expect(status.stdout).toContain("global has 1 agent that this host cannot reach, so their state is unknown");
+  expect([far.status, far.stderr]).toEqual([
+    4,
+    expect.stringContaining("this host cannot reach the global tier, which may well run"),
+  ]);
+});
+
+test(
+  "through a router, it queries the regions, and tells an agent that is down from one that it cannot reach",
+  LONG,
+  async () => {
+    const [query, well] = await Promise.all([
+      outputOf(through("global-1", "query", "SELECT count(*) AS n FROM machines")),
+      through("global-1", "status"),
+    ]);
+    expect(query).toMatch(/region +n\nfra +1\niad +2\n/);
+    expect([well.status, well.stdout]).toEqual([
+      0,
+      expect.stringMatching(/fra +1 of 1[^]*iad +2 of 2[^]*global +1 of 1/),
+    ]);
+    await fleet.host("iad-1").stop();
+    await expect
+      .poll(async () => through("global-1", "status"), { timeout: 90_000 })
+      .toMatchObject({ status: 7, stdout: expect.stringContaining("iad has 1 of 2 agents stopped") });
+  },
+);
+
+test("a tunnel gives no credential to a server that the fleet's authorities have not certified", LONG, async () => {
+  const args = [process.execPath, PATINA, "members", "--addr", tunnels.get("iad-2") ?? ""] as const;
+  const other = { PATINA_CA: `${fleet.authority("fra")}/ca.crt`, PATINA_TOKEN: "secret", XDG_CONFIG_HOME: laptop.dir };
+  expect(await laptop.run(args, other)).toMatchObject({ status: 4, stderr: expect.stringContaining("authority") });
+});

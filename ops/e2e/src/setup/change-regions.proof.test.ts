@@ -1,0 +1,105 @@
+/** Follows the page about splitting and retiring a region. No command is repeated, and the observer judges every list meanwhile. */
+import { join } from "node:path";
+import { must } from "@patina/base";
+import { agentCommand, Fleet, type Host, manualBlocks, Observer, outputOf, until } from "@patina/testkit";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { eventsOf } from "../testing/events.js";
+import { startOverHttp } from "../testing/fleets.js";
+
+const LONG = { timeout: 600_000 };
+
+let fleet: Fleet;
+beforeAll(async () => {
+  fleet = await Fleet.start({ hosts: { global: 1, iad: 3, syd: 1 }, machines: 4 });
+  await fleet.machines.spread("web", 996, [fleet.host("iad-3")]);
+  await outputOf(fleet.provision("list"));
+}, 180_000);
+afterAll(async () => fleet.stop());
+
+/** These interfaces list all regions. The kit still counts a worker that has moved as one of iad, and cannot make tokens there. */
+const observe = async (...workers: readonly string[]): Promise<Observer> =>
+  Observer.start(fleet, {
+    at: ({ name }) => name === "global-1" || workers.includes(name),
+    interfaces: ["endpoints", "watch", "everywhere"],
+  });
+
+function linesOf(section: string): string[] {
+  const lines = manualBlocks(`operate/regions#${section}`, "sh").flatMap((block) => block.trim().split("\n"));
+  return lines.map((line) => line.replace(/ +#.*/, "").trim());
+}
+
+/** The kit's `join` leaves the start of a new region's agent to the caller. */
+async function follow(lines: readonly string[], moved?: Host, onStopped?: () => Promise<void>): Promise<void> {
+  let saved = "";
+  for (const line of lines) {
+    const stopped = /^ssh root@(\S+)\.internal systemctl disable --now patina-/.exec(line)?.[1];
+    if (stopped !== undefined) {
+      await fleet.host(stopped).stop();
+      await onStopped?.();
+    } else if (line === "deliver < files") {
+      const host = must(moved, "the worker that moves");
+      await fleet.deliver(saved);
+      await startOverHttp(host, agentCommand("regional", join(host.etc, "ewr.toml")));
+    } else {
+      const [, command = "", pipe] = must(/^patina (.*?)( \| deliver| > files)?$/.exec(line) ?? undefined, line);
+      const files = pipe === undefined ? [] : ["--out", join(fleet.dir, "machines")];
+      saved = await outputOf(fleet.patina(...command.split(" "), ...files));
+      if (pipe === " | deliver") await fleet.deliver(saved);
+    }
+  }
+}
+
+const machinesIn = async (region: string): Promise<string> =>
+  outputOf(fleet.patina("query", "--region", region, "SELECT count(*) FROM machines"));
+
+test("a worker with 997 of 1,000 machines goes to a new region, and no list misses one", LONG, async () => {
+  const observer = await observe("iad-1");
+  await follow(linesOf("Splitting a region"), fleet.host("iad-3"));
+  await observer.untilRight();
+  expect(await observer.stop()).toMatchObject({ missing: 0, dead: 0, falseAbsences: 0 });
+  expect([await machinesIn("iad"), await machinesIn("ewr")]).toEqual([
+    expect.stringMatching(/iad +2\n/),
+    expect.stringMatching(/ewr +997\n/),
+  ]);
+  await until("all is well", async () => (await fleet.patina("status")).status === 0, 60_000);
+});
+
+test("a worker's machines stay listed although its way to the new region takes ten minutes", LONG, async () => {
+  const [worker, lines] = [fleet.host("iad-2"), linesOf("Splitting a region")];
+  const own = lines.slice(lines.findIndex((line) => line.includes("--worker")));
+  let observer: Observer | undefined;
+  await follow(
+    own.map((line) => line.replaceAll("iad-3", "iad-2")),
+    worker,
+    async () => {
+      await fleet.skip({ seconds: 600 });
+      await until(
+        "the routers have heard iad again",
+        async () => !(await fleet.patina("status")).stdout.includes("heard"),
+      );
+      observer = await observe(); // It begins only once every list has every machine.
+    },
+  );
+  await observer?.untilRight();
+  expect(await observer?.stop()).toMatchObject({ missing: 0, dead: 0 });
+  expect(await machinesIn("ewr")).toMatch(/ewr +998\n/);
+});
+
+test("a region is not retired while it runs, and its retirement can be taken back", LONG, async () => {
+  const early = await fleet.patina("region", "retire", "--region", "syd");
+  expect([early.status, early.stderr]).toEqual([2, expect.stringContaining("syd-1 run")]);
+  const last = fleet.machines.running().filter(({ worker }) => worker.cluster === "syd");
+  fleet.machines.die(last);
+  await follow(linesOf("Retiring a region").slice(0, 2));
+  const lines = linesOf("Retiring a region").slice(2);
+  await follow(lines.slice(0, lines.indexOf("patina status") + 1));
+  const observer = await observe();
+  expect(await observer.stop()).toMatchObject({ missing: 0, dead: 0 });
+  expect((await eventsOf(fleet, "global")).slice(0, 2)).toMatchObject([{ action: "retire" }, { action: "forget" }]);
+
+  await follow(linesOf("Taking a retirement back"));
+  await fleet.host("syd-1").start();
+  fleet.machines.revive(last);
+  await (await observe()).stop();
+  expect(await outputOf(fleet.patina("fleet", "list"))).toMatch(/syd +syd-1/);
+});

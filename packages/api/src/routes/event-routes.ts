@@ -1,0 +1,33 @@
+/** Lists the cluster's events, and takes those that a command reports. */
+import { AppError, readTime } from "@patina/base";
+import { API, EVENTS_PAGE } from "@patina/contract";
+import type { Hono } from "hono";
+import { leaseOf } from "../access/middleware.js";
+import { bodyOf } from "../bodies/declared-body.js";
+import type { EventsPort } from "../events-port.js";
+import { serve } from "../serve.js";
+
+export function addEventRoutes(app: Hono, events: EventsPort, wallMs: () => number): void {
+  serve(app, API.listEvents, (c) => {
+    const { since, action, limit } = c.req.query();
+    return { events: events.list({ sinceMs: sinceMsOf(since, wallMs()), action, limit: limitOf(limit) }) };
+  });
+  serve(app, API.reportEvent, async (c) => {
+    const { outcome, detail, ...deed } = await bodyOf(c, API.reportEvent);
+    return { id: await events.report(leaseOf(c), deed, outcome && { outcome, detail }) };
+  });
+}
+
+function sinceMsOf(text: string | undefined, nowMs: number): number {
+  const atMs = text === undefined ? 0 : readTime(text, { nowMs })?.atMs;
+  if (atMs !== undefined) return atMs;
+  throw new AppError("bad-request", `since=${text} is not a time`, { hint: "Write ?since=2h, or a time in UTC." });
+}
+
+function limitOf(text: string | undefined): number {
+  const limit = Number(text ?? EVENTS_PAGE.usual);
+  if (Number.isInteger(limit) && limit >= 1 && limit <= EVENTS_PAGE.max) return limit;
+  throw new AppError("bad-request", `limit=${text} is not a number from 1 to ${EVENTS_PAGE.max}`, {
+    hint: `Write ?limit=${EVENTS_PAGE.usual}.`,
+  });
+}

@@ -1,0 +1,58 @@
+/** The record of who did what in a cluster. */
+import { z } from "zod";
+import { text, whole } from "../parameters.js";
+import { declare } from "../route.js";
+import { lazy, named } from "../schema.js";
+import { event } from "../shapes/event.js";
+
+export const EVENTS_PAGE = { usual: 100, max: 2000 } as const;
+
+/** Gives any request a reason, and makes the requests of one operation one event: `id=…&reason=…&user=…`, encoded like a query. */
+export const OPERATION_HEADER = "patina-operation";
+
+/** A command carries these out over many requests, or without an agent, so only the command knows when they end. */
+const REPORTED = [
+  "undo",
+  "replay",
+  "dismiss",
+  "import",
+  "split",
+  "abandon",
+  "prune",
+  "forget",
+  "rotate",
+  "rotate-key",
+  "move-store",
+] as const;
+
+export type ReportedAction = (typeof REPORTED)[number];
+
+export const eventRoutes = declare({
+  listEvents: {
+    at: "GET /v1/events",
+    summary: "Lists who did what in this cluster, the newest first.",
+    right: "read",
+    query: {
+      since: text("A time with its zone, or an age such as 90s, 2h or 3d."),
+      action: text("Only this action."),
+      limit: whole(`${EVENTS_PAGE.usual} when left out.`, 1, EVENTS_PAGE.max),
+    },
+    answer: named("Events", () => z.object({ events: z.array(event()) })),
+  },
+  reportEvent: {
+    at: "POST /v1/events",
+    summary: "Records, under the caller's name, that a command has begun an operation or has ended it.",
+    right: "write",
+    isRepeatable: true,
+    headers: { [OPERATION_HEADER]: text("`id=…&reason=…`. Requests with one id, action and subject make one event.") },
+    body: lazy(() =>
+      z.strictObject({
+        action: z.enum(REPORTED),
+        subject: z.string(),
+        outcome: z.enum(["done", "failed", "interrupted"]).optional(),
+        detail: z.string().optional(),
+      }),
+    ),
+    answer: named("Reported", () => z.object({ id: z.string() })),
+  },
+});

@@ -1,0 +1,139 @@
+/** Writes and reads the cluster's record of who did what. A record that takes no write never keeps an operator from acting. */
+import { createHash } from "node:crypto";
+import type { Actor, Deed, DeedEnd, EventsPort } from "@patina/api";
+import { messageOf, type RowWrite } from "@patina/base";
+import {
+  eventEndRow,
+  type EventFilter,
+  type EventStart,
+  eventStartRow,
+  readEvent,
+  readEvents,
+  type StoredEvent,
+  surplusEvents,
+} from "@patina/store";
+import { newDbId, systemNow } from "@patina/system";
+import type { Logger } from "@patina/telemetry";
+import type { AgentDriver } from "../agent-driver.js";
+
+/** An agent that has restarted alone holds its writes back. The event stays in that queue, and the work goes on. */
+const WRITTEN_WITHIN_MS = 1000;
+/** A program that sends one id for ever still gets a new event after this time. */
+const OPERATION_MS_MAX = 24 * 3_600_000;
+const COUNTED_FOR_MS = 60_000;
+/** The oldest count is given up, and its caller's next rows begin a new event. */
+const COUNTS_MAX = 1000;
+
+/** What agents do by themselves. */
+export const PATINA: Actor = { caller: { name: "patina" } };
+
+interface Count {
+  readonly start: EventStart;
+  readonly sinceMs: number;
+  rows: number;
+}
+
+export class EventRecord implements EventsPort {
+  readonly #driver: Pick<AgentDriver, "store" | "write">;
+  readonly #agent: string;
+  readonly #log: Pick<Logger, "warn">;
+  readonly #counts = new Map<string, Count>();
+
+  constructor(driver: Pick<AgentDriver, "store" | "write">, agent: string, log: Pick<Logger, "warn">) {
+    this.#driver = driver;
+    this.#agent = agent;
+    this.#log = log;
+  }
+
+  list(filter: EventFilter): ReturnType<EventsPort["list"]> {
+    return readEvents(this.#read, filter).map(documentOf);
+  }
+
+  async during<T>(actor: Actor, deed: Deed, work: () => Promise<T> | T, detailOf?: (result: T) => string): Promise<T> {
+    const start = this.#startOf(actor, deed);
+    await this.#try(start, undefined);
+    let result: T;
+    try {
+      result = await work();
+    } catch (thrown) {
+      await this.#try(start, { outcome: "failed", detail: messageOf(thrown) });
+      throw thrown;
+    }
+    await this.#try(start, { outcome: "done", detail: detailOf?.(result) });
+    return result;
+  }
+
+  async report(actor: Actor, deed: Deed, end: DeedEnd | undefined): Promise<string> {
+    const start = this.#startOf(actor, deed);
+    await this.#write(start, end);
+    return start.key;
+  }
+
+  async done(actor: Actor, deed: Deed, detail?: string): Promise<void> {
+    await this.#try(this.#startOf(actor, deed), { outcome: "done", detail });
+  }
+
+  async count(actor: Actor, deed: Deed, rows: number): Promise<void> {
+    const { monotonicMs: nowMs } = systemNow();
+    const name = JSON.stringify([actor.caller?.name, actor.from, actor.operation, deed.action, deed.subject]);
+    for (const [other, { sinceMs }] of this.#counts)
+      if (nowMs - sinceMs > COUNTED_FOR_MS || this.#counts.size >= COUNTS_MAX) this.#counts.delete(other);
+    const count = this.#counts.get(name) ?? {
+      start: { ...this.#startOf(actor, deed), key: newDbId() },
+      sinceMs: nowMs,
+      rows: 0,
+    };
+    this.#counts.set(name, count);
+    count.rows += rows;
+    await this.#try(count.start, { outcome: "done", detail: `${count.rows} rows` }, true);
+  }
+
+  /** For an event whose key and time are known, such as a restore that this agent has followed. Never throws. */
+  async keep(start: Omit<EventStart, "agent">, detail: string): Promise<void> {
+    await this.#try({ ...start, agent: this.#agent }, { outcome: "done", detail });
+  }
+
+  readonly #read: Parameters<typeof readEvents>[0] = (sql, params) => this.#driver.store.read(sql, params);
+
+  /** The key includes the caller, so that nobody can end or replace another's event. */
+  #startOf({ caller, from, operation }: Actor, { action, subject }: Deed): EventStart {
+    const told = new URLSearchParams(operation);
+    const [by, atMs] = [caller?.name ?? "anonymous", systemNow().wallMs];
+    const [id, user, reason] = ["id", "user", "reason"].map((name) => told.get(name) ?? undefined);
+    const shared = id === undefined ? undefined : hashOf([by, id, action, subject]);
+    const beganMs = shared === undefined ? undefined : readEvent(this.#read, shared)?.atMs;
+    const key = shared === undefined || atMs - (beganMs ?? atMs) > OPERATION_MS_MAX ? newDbId() : shared;
+    return { key, atMs, action, subject, by, user, from, agent: this.#agent, reason };
+  }
+
+  async #try(start: EventStart, end: DeedEnd | undefined, replacesEnd = false): Promise<void> {
+    const written = this.#write(start, end, replacesEnd).catch((thrown: unknown) =>
+      this.#log.warn({ event: { ...start, ...end }, error: messageOf(thrown) }, "cannot record an event"),
+    );
+    let timer: NodeJS.Timeout | undefined;
+    await Promise.race([written, new Promise((resolve) => (timer = setTimeout(resolve, WRITTEN_WITHIN_MS)))]);
+    clearTimeout(timer);
+  }
+
+  async #write(start: EventStart, end: DeedEnd | undefined, replacesEnd = false): Promise<void> {
+    const known = readEvent(this.#read, start.key);
+    const rows: RowWrite[] = known === undefined ? [...surplusEvents(this.#read), eventStartRow(start)] : [];
+    if (end !== undefined && (replacesEnd || known?.end?.outcome !== "done"))
+      rows.push(eventEndRow(start.key, { ...end, atMs: systemNow().wallMs }));
+    const outcome = rows.length === 0 ? undefined : await this.#driver.write({ kind: "rows", rows });
+    if (outcome?.ok === false) throw outcome.error;
+  }
+}
+
+function hashOf(parts: readonly string[]): string {
+  return createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, 16);
+}
+
+function documentOf(event: StoredEvent): ReturnType<EventsPort["list"]>[number] {
+  const { key: id, atMs, action, subject, by, user, from, agent, reason, end } = event;
+  const [ended, outcome] = [end && new Date(end.atMs).toISOString(), end?.outcome ?? ("unfinished" as const)];
+  const known = Object.entries({ user, from, agent, reason, ended, detail: end?.detail }).filter(
+    ([, text]) => text !== undefined,
+  );
+  return { id, at: new Date(atMs).toISOString(), action, subject, by, outcome, ...Object.fromEntries(known) };
+}

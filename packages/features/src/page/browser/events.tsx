@@ -1,0 +1,30 @@
+/** Who did what in a cluster, the newest first. */
+import type { JSX } from "preact";
+import type { ClusterReport } from "../documents.js";
+import { clock } from "../words.js";
+import { Badge, Panel, Table } from "./parts.js";
+
+const TONES = { done: "good", failed: "bad", interrupted: "warn", unfinished: "warn" } as const;
+
+/** Agents of earlier releases report no events. */
+export function Events(props: { title: string; events: ClusterReport["events"]; command: string }): JSX.Element | null {
+  const { title, events, command } = props;
+  if (events === undefined) return null;
+  return (
+    <Panel title={title} aside={<code>{command}</code>}>
+      <Table
+        label={title}
+        head={["When", "What", "Who", "Why", "Outcome"]}
+        rows={events}
+        first={5}
+        cells={({ at, action, subject, by, user, reason, outcome, detail }) => [
+          clock(at),
+          <span class="prose">{`${action} ${subject}${detail === undefined ? "" : `: ${detail}`}`}</span>,
+          user === undefined ? by : `${by} (${user})`,
+          <span class="prose">{reason}</span>,
+          <Badge tone={TONES[outcome]} word={outcome} />,
+        ]}
+      />
+    </Panel>
+  );
+}

@@ -29,11 +29,12 @@ import type { History, HistoryChange, HistoryEnd } from "@patina/endpoints";
 import type { OnError } from "./bodies/bulk-load.js";
 import { stringifyExactly } from "./bodies/exact-json.js";
 import { appErrorOf, brokenOff, notJson } from "./client-errors.js";
-import { type Fetch, identifiedFetch, type Sign } from "./client-fetch.js";
+import { identifiedFetch, type Sign } from "./client-fetch.js";
 import { deadlineSignal } from "./deadline.js";
 
 export { isUntrusted } from "./client-errors.js";
-export { authorizedFetch, dropOpeningConnections, type Sign, trustingFetch } from "./client-fetch.js";
+export { dropOpeningConnections } from "./client-connections.js";
+export { authorizedFetch, type Sign, trustingFetch } from "./client-fetch.js";
 export { type Identity, useIdentity, useOperation } from "./client-identity.js";
 export { expectedNameAt, expectName, reachThrough } from "./client-ways.js";
 
@@ -78,8 +79,6 @@ export type LoadResult = Written & Required<Pick<Written, "committed_lines" | "r
 export type RejectedLine = NonNullable<Written["rejected"]>[number];
 
 const TIMEOUT_MS = 10_000;
-/** Node's built-in `fetch` ends a silent response after this time, and has no option to change it. */
-const BUILT_IN_PATIENCE_MS = 300_000;
 /** Enough for a few thousand objects on a slow disk. */
 const LOAD_TIMEOUT_MS = 120_000;
 /** Only a quick failure leaves time for another agent. The first one gets all of its `timeoutMs`. */
@@ -87,14 +86,12 @@ const DEADLINE_MARGIN_MS = 2;
 
 export class PatinaClient {
   readonly #agents: Agents;
-  readonly #patientFetch: Fetch;
   readonly #timeoutMs: number;
 
   /** A repeatable call goes on to the next agent if one is unreachable, busy or not ready. A URL may be `unix:/PATH`. */
   constructor(urls: string | readonly string[], { timeoutMs = TIMEOUT_MS, sign }: ClientOptions = {}) {
     const all = typeof urls === "string" ? [urls] : urls;
-    this.#agents = new Agents(all, undefined, identifiedFetch(all, sign, false));
-    this.#patientFetch = identifiedFetch(all, sign, true);
+    this.#agents = new Agents(all, undefined, identifiedFetch(all, sign));
     this.#timeoutMs = timeoutMs;
   }
 
@@ -211,9 +208,8 @@ export class PatinaClient {
     });
   }
 
-  #askOf(path: string, { method = "GET", body, lines, timeoutMs = this.#timeoutMs }: RequestOptions): Ask {
-    const isShort = timeoutMs > 0 && timeoutMs < BUILT_IN_PATIENCE_MS;
-    const ask = { path, method, ...(isShort ? {} : { fetch: this.#patientFetch }) };
+  #askOf(path: string, { method = "GET", body, lines }: RequestOptions): Ask {
+    const ask = { path, method };
     const bytes = lines ?? (body === undefined ? undefined : new TextEncoder().encode(stringifyExactly(body)));
     if (bytes === undefined) return ask;
     const headers = { "content-type": lines === undefined ? "application/json" : NDJSON };

@@ -10,8 +10,6 @@ export interface Ask {
   /** A body that is encoded already. `headers` has its type. */
   readonly bytes?: Uint8Array<ArrayBuffer>;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Replaces the agents' `fetch` for this request. */
-  readonly fetch?: Fetch;
 }
 
 export class Agents {
@@ -37,7 +35,7 @@ export class Agents {
 
   async fetch(url: string, ask: Ask, signal: AbortSignal): Promise<Response> {
     const { path, method = "GET", body, bytes, headers } = ask;
-    const fetch = ask.fetch ?? this.#fetch; // Browsers refuse a `fetch` that is called as a method.
+    const fetch = this.#fetch; // Browsers refuse a `fetch` that is called as a method.
     return fetch(url + path, {
       method,
       signal,

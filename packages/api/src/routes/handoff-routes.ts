@@ -12,7 +12,7 @@ type Asked = Body<typeof API.handOff>[number];
 
 export function addHandoffRoutes(
   app: Hono,
-  agent: Pick<AgentPort, "origin" | "write" | "events">,
+  agent: Pick<AgentPort, "origin" | "write"> & { readonly events: Pick<AgentPort["events"], "count"> },
   owners: OwnersPort,
 ): void {
   serve(app, API.listHandoffs, () => reportOf(owners));

@@ -1,0 +1,95 @@
+/** Opens and keeps the connections of this process's clients. A request gets a connection only once that is open, so it is known whether it has left. */
+import { Agent, type ClientRequestArgs } from "node:http";
+import { connect, isIP, type Socket } from "node:net";
+import type { Duplex } from "node:stream";
+import type { ConnectionOptions } from "node:tls";
+import { isUntrusted } from "./client-errors.js";
+
+const CONNECT_WITHIN_MS = 10_000;
+/** An idle connection is closed after this time, or a second before the time that the server has named. */
+const IDLE_MS_MAX = 30_000;
+const TCP = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 } as const;
+
+/** The ways to trust a server, in the order in which they are tried. */
+export type Trust = () => Iterable<ConnectionOptions>;
+
+/** Connections that are still opening. They outlast an aborted request, since the next request may use them. */
+const opening = new Set<Socket>();
+
+/** For a program that has finished. Each connection to a silent agent would keep it running for up to ten seconds. */
+export function dropOpeningConnections(): void {
+  for (const socket of opening) socket.destroy(new Error("the program has finished"));
+}
+
+export interface Target extends ClientRequestArgs {
+  /** Whether the request that wants the connection has been given up. */
+  readonly isAbandoned?: () => boolean;
+}
+
+export class Connections extends Agent {
+  readonly #trust: Trust | undefined;
+  /** By server, a connection whose request was gone when it opened. Without it, short requests to a far server would never get one. */
+  readonly #spare = new Map<string, Socket>();
+
+  /** With `trust`, the connections use TLS. */
+  constructor(trust?: Trust) {
+    super({ keepAlive: true, timeout: IDLE_MS_MAX });
+    this.#trust = trust;
+  }
+
+  override createConnection(target: Target, done?: (error: Error | null, socket: Duplex) => void): undefined {
+    const name = `${target.socketPath} ${target.host} ${target.port}`;
+    const fail = (error: Error): void => (done as ((error: Error) => void) | undefined)?.(error);
+    const spare = this.#spare.get(name);
+    this.#spare.delete(name);
+    const opened = spare?.readyState === "open" ? Promise.resolve(spare.ref().setTimeout(0)) : this.#open(target);
+    opened.then((socket) => {
+      if (target.isAbandoned?.() !== true) return done?.(null, socket);
+      this.#keep(name, socket);
+      return fail(new Error("the request was given up"));
+    }, fail);
+    return undefined;
+  }
+
+  #keep(name: string, socket: Socket): void {
+    this.#spare.get(name)?.destroy();
+    this.#spare.set(name, socket);
+    const isSpare = (): boolean => this.#spare.get(name) === socket;
+    socket.once("close", () => isSpare() && this.#spare.delete(name));
+    socket.unref().setTimeout(CONNECT_WITHIN_MS, () => isSpare() && socket.destroy());
+  }
+
+  async #open({ socketPath, host: given, port }: Target): Promise<Socket> {
+    if (socketPath !== undefined) return whenOpen(connect(socketPath), "connect");
+    const host = given ?? "localhost";
+    const address = { host, port: Number(port), ...TCP };
+    if (this.#trust === undefined) return whenOpen(connect(address), "connect");
+    const { default: tls } = await import("node:tls");
+    let refusal: unknown;
+    for (const trust of this.#trust()) {
+      const socket = tls.connect({ ...address, ...(isIP(host) === 0 && { servername: host }), ...trust });
+      try {
+        return await whenOpen(socket.setNoDelay().setKeepAlive(true, TCP.keepAliveInitialDelay), "secureConnect");
+      } catch (thrown) {
+        if (!isUntrusted(thrown)) throw thrown;
+        refusal = thrown;
+      }
+    }
+    throw refusal;
+  }
+}
+
+/** A frozen agent accepts connections, and finishes no handshake. */
+async function whenOpen(socket: Socket, event: "connect" | "secureConnect"): Promise<Socket> {
+  opening.add(socket);
+  const late = (): void => void socket.destroy(new Error(`no connection within ${CONNECT_WITHIN_MS / 1000} s`));
+  const timer = setTimeout(late, CONNECT_WITHIN_MS);
+  try {
+    // The listener for errors stays: Node also emits one at a socket whose answer is unread, which would end the program.
+    await new Promise((resolve, reject) => socket.once(event, resolve).on("error", reject));
+    return socket;
+  } finally {
+    clearTimeout(timer);
+    opening.delete(socket);
+  }
+}

@@ -1,0 +1,112 @@
+/**
+ * One HTTP request over Node's own client. Node's `fetch`, and even its class `Response`, take longer to load than a short command takes to run,
+ * so this gives an answer only the members that the calls read.
+ */
+import { type IncomingMessage, request } from "node:http";
+import { Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { NotSent } from "@patina/client/transport";
+import type { Connections, Target } from "./client-connections.js";
+
+export interface Sending {
+  readonly method: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: Uint8Array | AsyncIterable<Uint8Array> | undefined;
+  readonly signal: AbortSignal | undefined;
+  /** In place of the URL's host. */
+  readonly socketPath?: string | undefined;
+}
+
+/** Like `fetch`, it throws an error with the reason as its cause, or the signal's reason. It follows no redirect. */
+export async function send(agent: Connections, url: string, sending: Sending): Promise<Answered> {
+  const { method, headers, body, signal, socketPath } = sending;
+  signal?.throwIfAborted();
+  const { protocol, host, hostname, port, pathname, search } = new URL(url);
+  if (!/^https?:$/.test(protocol)) throw new NotSent("fetch failed", { cause: new Error("unknown scheme") });
+  // Without a length, Node would send the body of a DELETE as the start of another request.
+  const framing =
+    body instanceof Uint8Array ? { "content-length": body.length } : body && { "transfer-encoding": "chunked" };
+  const target: Target = {
+    ...(socketPath === undefined ? {} : { socketPath }),
+    host: hostname.replace(/^\[|]$/g, ""),
+    port: port || (protocol === "https:" ? 443 : 80),
+    path: pathname + search,
+    method,
+    headers: { host, ...framing, ...headers },
+    agent,
+    isAbandoned: () => signal?.aborted === true,
+  };
+  return new Promise((resolve, reject) => {
+    const sent = request(target, (incoming) => resolve(new Answered((answer = incoming), signal)));
+    let answer: IncomingMessage | undefined;
+    const fail = (cause: unknown): void =>
+      reject(new (sent.socket === null ? NotSent : Error)("fetch failed", { cause }));
+    const abort = (): void => {
+      reject(signal?.reason as Error);
+      (answer ?? sent).destroy();
+    };
+    signal?.addEventListener("abort", abort, { once: true });
+    sent.on("error", fail).once("close", () => signal?.removeEventListener("abort", abort));
+    if (body === undefined || body instanceof Uint8Array) sent.end(body);
+    else pipeline(Readable.from(body), sent).catch(fail);
+  });
+}
+
+export class Answered {
+  readonly #incoming: IncomingMessage;
+  readonly #signal: AbortSignal | undefined;
+  #body: ReadableStream<Uint8Array> | undefined;
+
+  constructor(incoming: IncomingMessage, signal: AbortSignal | undefined) {
+    this.#incoming = incoming.on("error", () => undefined); // Whoever reads the body gets the error.
+    this.#signal = signal;
+  }
+
+  get status(): number {
+    return this.#incoming.statusCode ?? 502;
+  }
+
+  get ok(): boolean {
+    return this.status >= 200 && this.status < 300;
+  }
+
+  get headers(): Pick<Headers, "get"> {
+    return { get: (name) => this.#incoming.headersDistinct[name.toLowerCase()]?.join(", ") ?? null };
+  }
+
+  get body(): ReadableStream<Uint8Array> {
+    const chunks = this.#chunks();
+    return (this.#body ??= new ReadableStream<Uint8Array>({
+      pull: async (controller) => {
+        const { done, value } = await chunks.next();
+        if (done === true) controller.close();
+        else controller.enqueue(value);
+      },
+      cancel: () => void this.#incoming.destroy(),
+    }));
+  }
+
+  async text(): Promise<string> {
+    const parts: Uint8Array[] = [];
+    for await (const chunk of this.#chunks()) parts.push(chunk);
+    return Buffer.concat(parts).toString();
+  }
+
+  toResponse(): Response {
+    const { status } = this;
+    const named = Object.entries(this.#incoming.headersDistinct);
+    const headers = named.flatMap(([name, values = []]) => values.map((value): [string, string] => [name, value]));
+    if (![204, 205, 304].includes(status)) return new Response(this.body, { status, headers });
+    this.#incoming.resume();
+    return new Response(null, { status, headers });
+  }
+
+  async *#chunks(): AsyncGenerator<Uint8Array, void, void> {
+    try {
+      yield* this.#incoming as AsyncIterable<Uint8Array>;
+    } catch (cause) {
+      this.#signal?.throwIfAborted(); // Its reason says more than "aborted".
+      throw new Error("the answer broke off", { cause });
+    }
+  }
+}

@@ -1,5 +1,5 @@
 /** The routes of a regional agent, in addition to those of every agent. */
-import { bodyOf, type ExtraHandlers, leaseOf, problemResponse, serve } from "@patina/api";
+import { bodyOf, type DirectRoute, type ExtraHandlers, leaseOf, problemResponse, serve } from "@patina/api";
 import { AppError, appNameProblem } from "@patina/base";
 import { API, INSTANCES_PAGE, NDJSON } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
@@ -16,6 +16,7 @@ import { machinesOf } from "./machines/machines.js";
 import { staleMsOf } from "./machines/staleness.js";
 import type { Detail } from "./machines/detail.js";
 import { explainApp } from "./border/explain.js";
+import { directPlacement } from "./placement/direct-placement.js";
 import { PlacementFinder } from "./placement/placement.js";
 import { parseToken, type Waiting } from "./placement/read-your-writes.js";
 import type { WorkerView } from "./placement/worker-view.js";
@@ -63,7 +64,9 @@ export function regionalRoutes(parts: RegionalParts): { readonly routes: Hono; r
     c.status(PLACEMENT_STATUS[placement.result]);
     return { ...placement, ...(waited.waited === true ? { hasWaited: true } : {}) };
   });
-  const direct = addEndpointsRoute(app, { view, rules, ownRegion: cluster.name, seed: daemon.nodeId });
+  const endpoints = addEndpointsRoute(app, { view, rules, ownRegion: cluster.name, seed: daemon.nodeId });
+  const placements = directPlacement(finder, worker.parts);
+  const direct: DirectRoute = (url, request) => endpoints(url, request) ?? placements(url, request);
   serve(app, API.watchApp, async (c) => {
     if (c.req.query("everywhere") === "true") return streamWatch(c, watches, c.req.param("app"));
     const problem = appNameProblem(c.req.param("app"));

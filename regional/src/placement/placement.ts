@@ -34,7 +34,7 @@ const ROUTER_TIMEOUT_MS = 3000;
 
 export interface PlacementFinderOptions {
   readonly region: string;
-  readonly parts: Pick<RegionParts, "replyOf">;
+  readonly parts: Pick<RegionParts, "replyOf" | "hasSynced">;
   /** See `OwnRegion.staleMs`. */
   readonly staleMs: () => number;
   readonly view: View;
@@ -51,6 +51,27 @@ export class PlacementFinder {
     this.#options = options;
   }
 
+  /** This agent has all changes of its region, and the routers have not lost that. */
+  get isCurrent(): boolean {
+    return this.#options.parts.hasSynced() && this.#options.staleMs() === 0 && !this.#isLost;
+  }
+
+  get #isLost(): boolean {
+    const { link, ownRegionLostAtMs } = this.#options.source;
+    return link.failure === undefined && monotonicMs() >= ownRegionLostAtMs;
+  }
+
+  /** What `find` answers from this region alone, if that holds until the app changes or `isCurrent` ends. */
+  lastingHere(app: string): Placement | undefined {
+    const { region, parts } = this.#options;
+    const { part } = parts.replyOf(app);
+    const here = part && placedHere(region, part, 0);
+    // The notes of moves change with time.
+    if (here?.ageMs !== 0 || here.moves !== undefined) return undefined;
+    const own = this.#placement(app, [here], { complete: false, missing: [] });
+    return own.endpoints?.some(({ health }) => health === "passing") === true ? own : undefined;
+  }
+
   async find({ app, isEverywhere, query }: PlacementRequest): Promise<Placement> {
     const { region, parts, source, staleMs } = this.#options;
     const { link } = source;
@@ -60,7 +81,7 @@ export class PlacementFinder {
     const here = placed !== undefined && placed.ageMs > 0 && !accepts(optionsOf(query), placed) ? undefined : placed;
     // It is not complete, because the other regions have not been asked.
     const own = here && this.#placement(app, [here], { complete: false, missing: [] });
-    const isLost = link.failure === undefined && monotonicMs() >= source.ownRegionLostAtMs;
+    const isLost = this.#isLost;
     if (!isLost && own !== undefined && (await this.#serves(own))) return own;
     const options = optionsOf(query);
     const recalled = this.#recall(this.#follow(app), options);

@@ -75,6 +75,10 @@ function ofPatina({ apps, agents, router, worker }: Stage): Contender[] {
     row("router, DNS A", questions(dns, apps.small, DNS_DOMAIN, "A"), [CONSUL_A, 2]),
     row(large("router, DNS A"), questions(dns, apps.large, DNS_DOMAIN, "A"), [large(CONSUL_A), 1]),
     row("router, DNS SRV", questions(dns, apps.small, DNS_DOMAIN, "SRV"), [CONSUL_SRV, 1]),
+    row("worker, /placement of its own region", { url: worker.url, paths: placements(""), token: worker.token }, [
+      CONSUL_HTTP,
+      1,
+    ]),
     row(FAR_ENDPOINTS, farAtWorker(worker.url), [CONSUL_HTTP, 1]),
     row(`${FAR_ENDPOINTS}, TLS`, farAtWorker(worker.secureUrl), [FAR_ENDPOINTS]),
     row("worker, DNS A of far apps", questions(worker.host.dns, apps.far, DNS_DOMAIN, "A"), [CONSUL_A, 1]),

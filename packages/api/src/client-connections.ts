@@ -43,11 +43,12 @@ export class Connections extends Agent {
     const spare = this.#spare.get(name);
     this.#spare.delete(name);
     const opened = spare?.readyState === "open" ? Promise.resolve(spare.ref().setTimeout(0)) : this.#open(target);
-    opened.then((socket) => {
+    const deliver = (socket: Socket): void => {
       if (target.isAbandoned?.() !== true) return done?.(null, socket);
       this.#keep(name, socket);
-      return fail(new Error("the request was given up"));
-    }, fail);
+      fail(new Error("the request was given up"));
+    };
+    opened.then(deliver, fail);
     return undefined;
   }
 

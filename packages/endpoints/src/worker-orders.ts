@@ -28,7 +28,7 @@ export type OrderKind =
   | `${"tenure" | "absence" | "clearing"}/${string}`;
 
 /** An operator has this long to bring a worker into its new region. */
-export const TRANSFER_MS_MAX = 3_600_000;
+const TRANSFER_MS_MAX = 3_600_000;
 
 export interface Order {
   readonly detail: string;

@@ -79,7 +79,7 @@ async function prepare({ fleet, from, to, flags }: Split, workers: readonly stri
   }
   const moving = listed
     .filter(({ name }) => workers.includes(name))
-    .map(({ signer: _, ...it }) => ({ ...it, cluster: to }));
+    .map((it) => ({ ...it, cluster: to, signer: undefined }));
   if (dir !== undefined && moving.length > 0) {
     const before = dir.read();
     const others = before.machines.filter(

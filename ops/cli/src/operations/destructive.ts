@@ -10,7 +10,7 @@ import { note, type OutputFormat, printJson } from "../output.js";
 import { onInterrupt } from "./interruption.js";
 import { type OperationFlags, recorded } from "./operation.js";
 
-export const COUNTDOWN_SECONDS = 10;
+const COUNTDOWN_SECONDS = 10;
 
 const UNCHANGED = "Nothing was changed.";
 const UNDER_WAY =

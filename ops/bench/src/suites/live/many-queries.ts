@@ -21,6 +21,7 @@ export async function manyQueries(cluster: SqlAgents, rounds: number, seconds: n
     ["1,000 live queries opened", "s", (performance.now() - beganMs) / 1000],
     ["memory per query with its client", "KiB", ((memoryMibOf(pid) - beforeMib) * 1024) / (APPS - 1)],
   ];
+  readings.push(...spreadOf("1,000 newly opened queries, 100 changes/s: until the follower knows", await paced(100)));
   await paced(500); // Warms up.
   for (let round = 0; round < rounds; round++) {
     for (const rate of [100, 1000]) {

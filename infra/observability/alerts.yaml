@@ -152,6 +152,18 @@ groups:
             borders.authorities of every global agent. Then renew all certificates (ops/guide/operate/keys.md). If that is done,
             remove the old authority from ca.crt and copy the file again.
 
+      # All agents of a cluster report the same credentials, thirty days ahead.
+      - alert: PatinaCredentialExpires
+        expr: max by (job, fault) (patina_findings{fault=~"expiring-(tokens|clients)"}) == 1
+        for: 15m
+        labels:
+          severity: ticket
+        annotations:
+          summary: A token in use, a join token or a client's certificate expires soon.
+          description: >-
+            `patina status` names each. `patina token extend` moves a token's end without a new secret, and `patina tls client` makes
+            another certificate (ops/guide/operate/keys.md).
+
       # The files do not match, are not valid now, or can be read by other users. The agent keeps using the loaded ones.
       - alert: PatinaSecurityFilesBad
         expr: patina_security_files_good == 0
@@ -188,7 +200,7 @@ groups:
 
       # The fault would be noticed only when a restart, a restore, a lost host or a client depends on it.
       - alert: PatinaSetupFault
-        expr: patina_findings{level="warning", fault!~"open-api|failing-apps"} == 1
+        expr: patina_findings{level="warning", fault!~"open-api|failing-apps|expiring-(authority|tokens|clients)"} == 1
         for: 15m
         labels:
           severity: ticket

@@ -32,6 +32,7 @@ const FAULTS: Readonly<Record<string, readonly [string, string, string]>> = {
   PatinaCopiesDiffer: ["patina_divergence_total{}", "0+0", "0+1"],
   PatinaCertificateExpires: ['patina_certificate_expires_timestamp_seconds{of="member"}', "2592000+0", "864000+0"],
   PatinaAuthorityExpires: ['patina_certificate_expires_timestamp_seconds{of="authority"}', "31536000+0", "2592000+0"],
+  PatinaCredentialExpires: ['patina_findings{fault="expiring-tokens",level="warning"}', "0+0", "1+0"],
   PatinaSecurityFilesBad: ["patina_security_files_good{}", "1+0", "0+0"],
   PatinaCutOff: ["patina_peers_reachable{}", "2+0", "0+0"],
   PatinaProblem: ['patina_findings{fault="salvaged-rows",level="problem"}', "0+0", "1+0"],

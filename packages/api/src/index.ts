@@ -8,10 +8,28 @@ export {
   type Operated,
   rightMissing,
 } from "./access/guard.js";
-export { hashOf, idInToken, newTokenText } from "./access/identify.js";
+export { hashOf, idInToken, newTokenText, type Used } from "./access/identify.js";
 export type { Held, Lease } from "./access/lease.js";
 export { assertOwnApp, leaseOf } from "./access/middleware.js";
-export { checkToken, type StoredToken, type TokenOrigin, type TokenRules } from "./access/token-check.js";
+export {
+  countsAsUse,
+  type Ending,
+  endingsText,
+  endingText,
+  isEnding,
+  type Span,
+  WARN_BEFORE_MS,
+} from "./access/endings.js";
+export {
+  checkToken,
+  type Extension,
+  needsGrant,
+  type StoredToken,
+  termOf,
+  type TokenOrigin,
+  type TokenRules,
+  fingerprintOf,
+} from "./access/token-check.js";
 export { apiRequestOf, quickRequestOf } from "./access/node-request.js";
 export { foreignProblem, isSafeName, nameIn } from "./access/origin.js";
 export {
@@ -26,7 +44,14 @@ export {
   type RouteRight,
   scopeText,
 } from "./rights.js";
-export type { AccessPort, Revocation, TokensPort } from "./routes/access-routes.js";
+export type {
+  AccessPort,
+  JoinTokensPort,
+  Kept,
+  ListedJoinToken,
+  Revocation,
+  TokensPort,
+} from "./routes/access-routes.js";
 export { agentRoutes, type AgentRoutes, type ApiLimits, defaultApiLimits } from "./routes/agent-routes.js";
 export { changesIn } from "./routes/schema-routes.js";
 export { serve } from "./serve.js";

@@ -134,6 +134,8 @@ export interface Readiness {
   readonly warnings?: readonly string[];
   /** Those of the warnings that make `patina status` fail. */
   readonly problems?: readonly string[];
+  /** When this agent's certificate has ended, in ISO 8601. */
+  readonly certificate_ended?: string;
   /** Set if an operator has to act: a stable error code and the remedy. */
   readonly code?: ErrorCode;
   readonly hint?: string;

@@ -215,6 +215,9 @@ function watchParts(
   setupFaults.watch("open-api", () => access.fault);
   setupFaults.watch("open-listener", () => listeners.fault);
   setupFaults.watch("expiring-certificate", () => security?.fault);
+  setupFaults.watch("expiring-authority", () => security?.authorityWarning);
+  setupFaults.watch("expiring-tokens", () => access.endings.fault("token", "join token"));
+  setupFaults.watch("expiring-clients", () => access.endings.fault("certificate"));
   setupFaults.watch("schema-file", () => schemas.fileFault());
   setupFaults.watch("wrong-clock", () => time.faultText("wrong", "disputed"));
   setupFaults.watch("unconfirmed-clock", () => time.faultText("unconfirmed"));

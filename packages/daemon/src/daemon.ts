@@ -41,6 +41,8 @@ export class Daemon {
   readonly liveQueries: LiveQueriesHost;
   /** Members that were dead when this agent last ran. */
   readonly deadAtLastStop: ReadonlySet<string>;
+  /** The APIs of all members that it knew then. */
+  readonly apisAtLastStop: readonly string[];
   readonly #driver: AgentDriver;
   readonly #dataDir: DataDir;
   readonly #parts: DaemonParts;
@@ -59,7 +61,9 @@ export class Daemon {
     this.events = parts.events;
     this.#driver = parts.driver;
     this.#dataDir = parts.dataDir;
-    const dead = parts.dataDir.rememberedPeers().filter(({ state }) => state === "dead");
+    const remembered = parts.dataDir.rememberedPeers();
+    this.apisAtLastStop = remembered.map(({ meta }) => meta.api);
+    const dead = remembered.filter(({ state }) => state === "dead");
     this.deadAtLastStop = new Set(dead.map(({ nodeId }) => nodeId));
     this.liveQueries = parts.liveQueries;
     this.agent = this.#agentPort();
@@ -281,7 +285,7 @@ export class Daemon {
         return store.members.roster().map((nodeId) => ({ nodeId, worker: workers.get(nodeId) ?? null }));
       },
       eviction: (node) => store.members.eviction(node),
-      readiness: () => readinessOf(driver, store, lag, setupFaults, this.#parts.shutOut()),
+      readiness: () => readinessOf(driver, store, lag, setupFaults, this.#parts.shutOut(), this.#parts.security?.ended),
       metrics: () => metrics.text(),
     };
   }

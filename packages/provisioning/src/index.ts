@@ -15,7 +15,13 @@ export { beginRound, machinesBehind, machinesIn, nextRound, type Round, ROUNDS }
 export { createJoinToken, prepareSigner } from "./hosts/signers.js";
 export { hasSystemd, installRegisterFlags, startService, unitsOf, USUAL } from "./hosts/systemd.js";
 export { home, PROGRAMS } from "./programs.js";
-export { type AuthorityDir, createAuthorityDir, isAuthorityDir, openAuthorityDir } from "./tls/authority-dir.js";
+export {
+  type AuthorityDir,
+  createAuthorityDir,
+  isAuthorityDir,
+  openAuthorityDir,
+  signersAuthorityIn,
+} from "./tls/authority-dir.js";
 export { issueClient, replacedSerials } from "./tls/client-dir.js";
 export { ensureMember, issueMember, memberPathsIn, renewMember } from "./tls/member-dir.js";
 export { showFile, type ShownCertificate } from "./tls/show-file.js";

@@ -67,7 +67,7 @@ export {
 export { formatKeyring, parseKeyring } from "./keyring/keyring-text.js";
 export { type Authorities, type ReadAuthorities, readAuthorities } from "./requests/authorities.js";
 export { certificateId, CREDENTIAL_ID, hostId, hostOf, tokenId } from "./requests/credential-ids.js";
-export { type Grant, type Granted, grantedBy, signGrant } from "./requests/grant.js";
+export { extensionOf, type Grant, type Granted, grantedBy, keepingOf, signGrant } from "./requests/grant.js";
 export {
   type AuthoritiesOf,
   type Certified,

@@ -168,9 +168,9 @@ export function prepareSuccession(path: string, succession: Succession): string 
   const { members, tokens, orders, events = [], isCopy, node: editor, wallMs } = succession;
   const isOwnEvent = (node: string): boolean => !isCopy && node.startsWith(EVENT_PREFIX);
   const edit = (store: SqliteStore): string => {
-    const had = new Set(keysIn(store, TOKENS.table, "id"));
+    const had = new Map(store.read(`SELECT id, hash FROM ${TOKENS.rows}`).map(([id, hash]) => [String(id), hash]));
     const valid = tokens === undefined ? had : new Set(tokens.map((token) => String(token["id"])));
-    const added = (tokens ?? []).filter((token) => !had.has(String(token["id"])));
+    const added = (tokens ?? []).filter((token) => had.get(String(token["id"])) !== token["hash"]);
     const dropped = isCopy ? [] : store.members.voters().filter((node) => !members.has(node));
     commit(store, wallMs, [
       ...deletions(store, MEMBERS_TABLE.name, "node", (node) => !members.has(node) && !isOwnEvent(node)),

@@ -42,7 +42,7 @@ const ROUND_TEXTS: Readonly<Record<Round, string>> = {
 export function addKeyCommands(fleet: Command): void {
   const writing = (name: string, description: string): Command =>
     withHostFiles(fleet.command(name).description(description));
-  const renewing = writing("renew", "write new files for all hosts, with certificates for another year");
+  const renewing = writing("renew", "write new files for all hosts, with new certificates");
   withRegion(renewing, { help: "only this region", orGlobal: true, isOptional: true }).action(renew);
   const rotating = writing(
     "rotate",

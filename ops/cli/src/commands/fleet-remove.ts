@@ -1,9 +1,10 @@
 /** Takes a host off the operator's list, and shuts it out. `patina fleet remove` does only that, and `workers remove --revoke` also the rest. */
 import { AppError, messageOf } from "@patina/base";
 import { GLOBAL_CLUSTER, useCaller } from "@patina/fleet";
-import { apiOf, FleetDir, type Machine } from "@patina/provisioning";
+import { apiOf, FleetDir, type Machine, signersAuthorityIn } from "@patina/provisioning";
 import { confirmed, type DestructiveFlags } from "../operations/destructive.js";
 import { note } from "../output.js";
+import { withEnrolled } from "./enrolled-agents.js";
 import { revokedText, revokeHost } from "./revoking.js";
 
 export async function removeMachine(
@@ -46,9 +47,11 @@ export async function unlist(
 /** A region that is lost has no agent to tell, and its hosts still have to leave the list. */
 async function revoke(dir: FleetDir, machine: Machine, node: string): Promise<void> {
   const { cluster, name } = machine;
-  const fleet = dir.agents();
-  useCaller(fleet, process.env);
+  const listed = dir.agents();
+  useCaller(listed, process.env);
+  const isEnrolling = cluster !== GLOBAL_CLUSTER && (await signersAuthorityIn(dir.authorityDir(cluster))) !== undefined;
   try {
+    const fleet = isEnrolling ? await withEnrolled(listed, cluster, apiOf(machine)) : listed;
     note(revokedText(`${name} (node ${node})`, await revokeHost(fleet, cluster, node, apiOf(machine))).trimEnd());
   } catch (thrown) {
     const where = cluster === GLOBAL_CLUSTER ? "--global" : `--region ${cluster}`;

@@ -16,6 +16,7 @@ import { init } from "./fleet-init.js";
 import { addKeyCommands, writeFiles } from "./fleet-keys.js";
 import { removeMachine } from "./fleet-remove.js";
 import { addMoveStore, withKeyOptions } from "./fleet-store.js";
+import { announceJoinToken } from "./join-token-record.js";
 import { outputOption } from "./output-option.js";
 import { inRegion, withRegion, withRegions } from "./region-option.js";
 import { addRegionForget } from "./region-retire.js";
@@ -44,11 +45,7 @@ export function addFleet(program: Command): void {
     .requiredOption("--address <host>", "its DNS name or address, as all other hosts reach it")
     .option("--out <file>", "where to write it (default: NAME.machine)")
     .option("--signer", "let hosts enrol at this worker, with the token of `patina fleet token`")
-    .option(
-      "--days <days>",
-      "how long its certificates are valid (default: 365; a signer's as long as the authority)",
-      wholeDays,
-    )
+    .option("--days <days>", "how long its certificates are valid (default: as long as the authority)", wholeDays)
     .action(inRegion(addHost));
   withRegion(add("token", "make a token with which any number of hosts enrol in a region"))
     .addOption(
@@ -67,9 +64,6 @@ export function addFleet(program: Command): void {
   addMoveStore(fleet);
   addRegionForget(fleet, "retire");
 }
-
-/** Further hosts are left out of a note. */
-const NAMED_MAX = 5;
 
 interface AddFlags {
   readonly dir: string;
@@ -129,27 +123,15 @@ async function addHost(cluster: string, name: string, flags: AddFlags): Promise<
     `${out} makes ${address} the host ${name} of ${cluster}. It has a private key: copy it there safely, and delete it after use.`,
   );
   note(pc.dim(`  patina join ${out}     # on ${address}`));
-  if (isNewSigner) noteBeforeEnrolling(next.machines, cluster);
+  if (isNewSigner) noteBeforeEnrolling(cluster);
   if (others.length === 0) return;
   note("These hosts have to join again before others enrol, to learn of the signer:");
   await writeFiles(fleet, others, join(dirname(out), "machines"), false);
 }
 
-function noteBeforeEnrolling(machines: readonly Machine[], region: string): void {
+function noteBeforeEnrolling(region: string): void {
   note(
     `Upgrade the agents of ${region} and the routers first: earlier releases accept any certificate that a signer makes.`,
-  );
-  const yearly = machines.filter(
-    ({ cluster, signer, days }) => [region, GLOBAL_CLUSTER].includes(cluster) && signer !== true && days === undefined,
-  );
-  if (yearly.length === 0) return;
-  const names =
-    yearly
-      .slice(0, NAMED_MAX)
-      .map(({ name }) => name)
-      .join(", ") + (yearly.length > NAMED_MAX ? ", …" : "");
-  note(
-    `Only enrolled hosts renew themselves. ${names} need \`patina fleet renew\` every year, unless added with --days.`,
   );
 }
 
@@ -161,11 +143,13 @@ interface TokenFlags {
 }
 
 async function token(region: string, { dir, expires: forMs, network: networks, output }: TokenFlags): Promise<void> {
-  const { expiresMs, ...made } = await createJoinToken(new FleetDir(dir), region, { forMs, networks });
+  const fleet = new FleetDir(dir);
+  const { expiresMs, ...made } = await createJoinToken(fleet, region, { forMs, networks });
   const expires = new Date(expiresMs).toISOString();
   print(output, { ...made, expires }, () => `${made.token}\n`);
   note(`Anyone with this token can become a worker of ${region} until ${expires}. Its id is ${made.id}.`);
   note(pc.dim(`  patina join ${made.signers.join(" ")} --token TOKEN     # on each host`));
+  await announceJoinToken(fleet, made.token, made.signers);
 }
 
 function list({ dir, output }: { dir: string; output: OutputFormat }): void {

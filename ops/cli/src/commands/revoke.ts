@@ -12,6 +12,7 @@ import { type Command, Option } from "commander";
 import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { note, print, renderTable } from "../output.js";
 import { clusterOf, type ClusterOptions, withCluster } from "./cluster-option.js";
+import { chosenToKeep, issuedLines, type KeepFlags, takeOver, tokenPlan, tokensEndingWith } from "./issued-tokens.js";
 import { fleetOf } from "./options.js";
 import { findHost, revokeCredential, type Revoked, revokedText, revokeHost } from "./revoking.js";
 import { revokeToken } from "./token.js";
@@ -25,7 +26,7 @@ export function addRevoke(program: Command): void {
   const revoking = (command: Command): Command => destructive(withCluster(command));
   revoking(revoke.command("token").description("revoke a token of the API, or a token for joining"))
     .argument("<id>", "its id, or the token itself")
-    .option("--join", "the id is that of a token for joining, which no agent can look up")
+    .option("--join", "the id is that of a token for joining that `patina token list` lacks")
     .addOption(
       new Option(
         "--keep-issued",
@@ -35,6 +36,8 @@ export function addRevoke(program: Command): void {
     .action(token);
   revoking(revoke.command("certificate").description("revoke a certificate of `patina tls client`"))
     .argument("<certificate>", "its file, or its serial number")
+    .option("--keep-issued", "the tokens that it made stay valid, and count as yours")
+    .option("--keep <ids>", "the same for only these tokens, with commas")
     .action(certificate);
   revoking(revoke.command("host", { hidden: true }).description("shut a host out of gossip, publishing and the API"))
     .argument("<host>", "its worker's name, its address, its node id, or the first digits of that")
@@ -54,6 +57,7 @@ async function token(given: string, options: Flags & { join?: boolean; keepIssue
       hint: `Write --region ${region}.`,
     });
   }
+  if (!(await confirmed(options, await tokenPlan(fleet, cluster, id, {})))) return;
   const answer = await revokeCredential(fleet, cluster, tokenId(id));
   const others = (answer.tokens ?? []).filter((it) => it.id !== id);
   print(options.output, answer, () => revokedText(`token ${id}`, { ...answer, tokens: others }));
@@ -62,26 +66,31 @@ async function token(given: string, options: Flags & { join?: boolean; keepIssue
 /** Agents take any id, so a typing mistake would look like a success. A token that is gone may still be the issuer of others. */
 async function assertKnown(fleet: Fleet, cluster: string, id: string): Promise<void> {
   const client = await findAgent(agentsOfCluster(fleet, cluster), cluster);
-  const { tokens } = await client.call(API.listTokens);
-  if (tokens.some((it) => it.id === id || it.issuers?.includes(tokenId(id)) === true)) return;
+  const { tokens, join_tokens: joins = [] } = await client.call(API.listTokens);
+  if ([...tokens, ...joins].some((it) => it.id === id || it.issuers?.includes(tokenId(id)) === true)) return;
   throw new AppError("row-absent", `${cluster} has no token ${id.slice(0, 16)}`, {
     hint: "`patina token list` shows its tokens. For the id of a token for joining, add --join.",
   });
 }
 
-async function certificate(given: string, options: Flags): Promise<void> {
+async function certificate(given: string, options: Flags & KeepFlags): Promise<void> {
   const [fleet, cluster] = [await fleetOf(options), clusterOf(options)];
   const isSerial = !existsSync(given) && SERIAL.test(given);
   const serial = isSerial ? given : await serialIn(given, cluster);
   // The newest comes last, because this command may be using it.
   const serials = [...(isSerial ? [] : replacedSerials(given)), serial];
   const ended: NonNullable<Revoked["tokens"]>[number][] = [];
-  for (const each of serials)
-    ended.push(...((await revokeCredential(fleet, cluster, certificateId(each))).tokens ?? []));
-  const answer = { revoked: certificateId(serial), replaced: serials.slice(0, -1), tokens: ended };
+  const ids = serials.map(certificateId);
+  const issued = await tokensEndingWith(fleet, cluster, ids);
+  const kept = chosenToKeep(issued, options);
   const earlier = serials.length === 1 ? "" : `, with the ${serials.length - 1} that it replaced,`;
+  const plan = [`revoke certificate ${serial}${earlier} in ${cluster} for good`, ...issuedLines(issued, kept)];
+  if (!(await confirmed(options, plan))) return;
+  const keep = await takeOver(fleet, cluster, ids, kept);
+  for (const id of ids) ended.push(...((await revokeCredential(fleet, cluster, id, keep)).tokens ?? []));
+  const answer = { revoked: certificateId(serial), replaced: serials.slice(0, -1), tokens: ended, kept };
   print(options.output, answer, () => revokedText(`certificate ${serial}${earlier}`, answer));
-  if (isSerial && ended.length === 0)
+  if (isSerial && ended.length + kept.length === 0)
     note("Agents keep no list of certificates, so they cannot check this number: do so yourself.");
   const own = certificateFor(fleet, cluster, process.env);
   if (own !== undefined && certificateId(new X509Certificate(own.certificate).serialNumber) === answer.revoked)

@@ -13,6 +13,7 @@ import {
 } from "@patina/fleet";
 import { hostId } from "@patina/security";
 import { note } from "../output.js";
+import type { Kept } from "./issued-tokens.js";
 
 const TELL_WITHIN_MS = 3000;
 
@@ -27,8 +28,8 @@ export async function revokeAtEach(agents: readonly FleetAgent[], cluster: strin
   return answer;
 }
 
-export async function revokeCredential(fleet: Fleet, cluster: string, id: string): Promise<Revoked> {
-  return revokeAtEach(agentsOfCluster(fleet, cluster), cluster, revocationOf(id));
+export async function revokeCredential(fleet: Fleet, cluster: string, id: string, keep: Kept = []): Promise<Revoked> {
+  return revokeAtEach(agentsOfCluster(fleet, cluster), cluster, revocationOf(id, keep));
 }
 
 /** `api` is the host's own URL. The host may be in other hands, so it decides nothing, and gets no token. */
@@ -61,7 +62,7 @@ async function decide(agents: readonly FleetAgent[], cluster: string, request: R
   for (let left = agents; ;) {
     const client = await anyAgent(left, cluster).catch((thrown: unknown) => {
       if (left === agents) throw thrown;
-      throw new AppError("switched-off", `every agent of ${cluster} that answers is of a release without revocations`, {
+      throw new AppError("switched-off", `every agent of ${cluster} that answers is of a release without revocations of this kind`, {
         hint: "Upgrade one of them. Until then, `patina revoke token ID --keep-issued` ends a token.",
       });
     });
@@ -76,7 +77,7 @@ async function decide(agents: readonly FleetAgent[], cluster: string, request: R
 
 function isOfEarlierRelease(thrown: unknown): boolean {
   const { code, message } = asAppError(thrown);
-  return code === "bad-request" && message.includes("no such route");
+  return code === "bad-request" && /no such route|Unrecognized key.*"keep"/.test(message);
 }
 
 /** Asks several at once, because hosts are often revoked when many of them are gone. */
@@ -89,8 +90,9 @@ async function anyAgent(agents: readonly FleetAgent[], cluster: string): Promise
   return found ?? findAgent(agents.slice(0, 1), cluster); // Its error names the cause.
 }
 
-function revocationOf(id: string): Request {
-  return async (client) => client.call(API.revoke, { body: { id } });
+/** Every agent gets `keep`: one that has not heard of it yet would delete those tokens for all. */
+function revocationOf(id: string, keep: Kept = []): Request {
+  return async (client) => client.call(API.revoke, { body: { id, ...(keep.length > 0 && { keep }) } });
 }
 
 async function tellEach(agents: readonly FleetAgent[], request: Request, until: string): Promise<void> {
@@ -100,7 +102,7 @@ async function tellEach(agents: readonly FleetAgent[], request: Request, until: 
       if (code === "row-absent") return; // Gossip has removed the token there already.
       // A credential that has revoked itself is refused by the agents that know.
       if (code === "credential-refused" && message.includes("revoked")) return;
-      const isOld = isOfEarlierRelease(thrown);
+      const isOld = isOfEarlierRelease(thrown) && message.includes("no such route");
       note(`${name} may accept it ${isOld ? "until it is upgraded" : `${until}: ${messageOf(thrown)}`}`);
     });
   });

@@ -11,6 +11,7 @@ import { pc } from "../colours.js";
 import { counted, print, renderTable, seconds } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";
 import { openedText, pendingRestoreAt } from "./pending-restore.js";
+import { EXPIRED, foldRepeats, isExpired, ownEnding } from "./status-endings.js";
 import { type Hearsay, hearsayAt } from "./status-through.js";
 
 type MembersDocument = Answer<typeof API.listMembers>;
@@ -29,6 +30,8 @@ interface AgentState {
   readonly readiness: Readiness | undefined;
   /** It may run, but this command lacks its authority. */
   readonly isUntrusted?: boolean;
+  /** It runs, and TLS refuses its certificate. */
+  readonly hasExpired?: boolean;
 }
 
 interface ClusterState {
@@ -145,7 +148,8 @@ async function stateThrough(
 async function stateOf(fleet: Fleet, cluster: string, states: readonly AgentState[]): Promise<ClusterState> {
   const agents = states.map(({ of }) => of);
   const up = agents.filter((_, i) => states[i]?.readiness !== undefined);
-  const problems = states.flatMap(({ agent, of, readiness, isUntrusted: isStrange }) => {
+  const problems = states.flatMap(({ agent, of, readiness, isUntrusted: isStrange, hasExpired }) => {
+    if (hasExpired === true) return [`${cluster} ${agent} ${EXPIRED}`];
     if (isStrange === true)
       return [`${cluster} ${agent} has a certificate of an unknown authority: check PATINA_IDENTITY or PATINA_CA`];
     if (readiness === undefined)
@@ -156,7 +160,7 @@ async function stateOf(fleet: Fleet, cluster: string, states: readonly AgentStat
       ? []
       : [`${cluster} ${agent} is not ready: ${readiness.reasons?.join("; ") ?? "no reason given"}`];
   });
-  const warnings: string[] = [];
+  let warnings: string[] = [];
   for (const { agent, readiness } of states) {
     for (const text of readiness?.warnings ?? [])
       (readiness?.problems?.includes(text) === true ? problems : warnings).push(`${cluster} ${agent}: ${text}`);
@@ -171,7 +175,7 @@ async function stateOf(fleet: Fleet, cluster: string, states: readonly AgentStat
   ]);
   if (pending !== undefined) problems.push(pending);
   problems.push(...ofMembers, ...(ofStore?.problems ?? []));
-  warnings.push(...(ofStore?.warnings ?? []));
+  warnings = [...foldRepeats(warnings), ...ownEnding(fleet, cluster, warnings), ...(ofStore?.warnings ?? [])];
   const checkpoint = { checkpoint_age_ms: age, ...ofStore?.checkpoint };
   const state = { cluster, agents: agents.length, ready, apps, ...checkpoint, problems, warnings };
   if (refusal === undefined) return state;
@@ -231,7 +235,13 @@ async function readinessOf(of: FleetAgent): Promise<AgentState> {
   const client = new PatinaClient(api, { timeoutMs: TIMEOUT_MS });
   return client.call(API.getReadiness).then(
     (readiness) => ({ agent: name, of, readiness }),
-    (thrown: unknown) => ({ agent: name, of, readiness: undefined, isUntrusted: isUntrusted(thrown) }),
+    (thrown: unknown) => ({
+      agent: name,
+ of,
+      readiness: undefined,
+      isUntrusted: isUntrusted(thrown),
+      hasExpired: isExpired(thrown),
+    }),
   );
 }
 

@@ -39,7 +39,7 @@ import { globalOption } from "./region-option.js";
 const CLUSTER_NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;
 const HOST_NAME = /^[a-z0-9*]([\w.-]{0,252}[\w])?$/i;
 const DAYS_MAX = 36_500;
-/** Shorter than a member's, since a certificate cannot be revoked alone. */
+/** Shorter than a member's: agents keep no list of these, so a forgotten one has to end by itself. */
 const CLIENT_DAYS = 90;
 
 export function addTls(program: Command): void {
@@ -64,7 +64,7 @@ export function addTls(program: Command): void {
     .option("--node <id>", "for this node (default: a new id, which an empty data directory adopts)")
     .option("--node-dir <dir>", "for the node with this data directory")
     .option("--host <name...>", "names and addresses of its host, for HTTPS; --renew keeps the present ones")
-    .option("--days <days>", "how long it is valid", String(MEMBER_DAYS))
+    .option("--days <days>", "how long it is valid, at most as long as the authority", String(MEMBER_DAYS))
     .option("--renew", "renew the certificate of the member in --out")
     .action(issue);
   tls
@@ -147,7 +147,7 @@ async function issue({ ca, out, role, node, nodeDir, days, host: hosts, renew }:
       : await issueMember(out, authority, { role, node: known, days: daysOf(days), hosts: hosts ?? [] });
   const paths = memberPathsIn(out);
   note(`${out} is ${pc.bold(memberUri(member))}`);
-  if (member.isCutShort) {
+  if (member.isCutShort && daysOf(days) !== MEMBER_DAYS) {
     note(
       `It is good until ${new Date(member.untilMs).toISOString()}, when its authority ends: see patina tls ca --replace`,
     );

@@ -1,10 +1,10 @@
-/** `patina token create|list|revoke`: tokens for people and programs. `patina callers`: who still has none. */
+/** `patina token create|list|extend|revoke`: tokens for people and programs. `patina callers`: who still has none. */
 import { hashOf, idInToken, LEVELS, newTokenText } from "@patina/api";
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, durationMs } from "@patina/base";
 import { type Answer, API, type Arguments, type Level } from "@patina/contract";
 import { agentsOfCluster, certificateFor, findAgent, type Fleet } from "@patina/fleet";
-import { type KeyPair, signGrant } from "@patina/security";
+import { idInJoinToken, type KeyPair, signGrant } from "@patina/security";
 import { newBytes, systemNow } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
@@ -13,8 +13,10 @@ import { confirmed, destructive, type DestructiveFlags } from "../operations/des
 import { recorded } from "../operations/operation.js";
 import { note, print, renderTable } from "../output.js";
 import { clusterOf, type ClusterOptions, withCluster } from "./cluster-option.js";
+import { tokenPlan } from "./issued-tokens.js";
 import { fleetOf } from "./options.js";
 import { revokeAtEach, revokedText } from "./revoking.js";
+import { extendToken } from "./token-extend.js";
 
 type TokenDocument = Answer<typeof API.createToken>;
 
@@ -33,7 +35,11 @@ export function addToken(program: Command): void {
     .option("--expires <time>", "how long it is valid: 12h, 90d", "90d")
     .option("--name <name>", "who will use it, for lists and the log", "")
     .action(create);
-  withCluster(token.command("list").description("list the tokens of a cluster")).action(list);
+  withCluster(token.command("list").description("list the tokens and join tokens of a cluster")).action(list);
+  recorded(withCluster(token.command("extend").description("let a token or a join token last longer, with the same secret")))
+    .argument("<id>", "its id, or the token itself")
+    .option("--expires <time>", "how long it is valid from now on: 90d, 365d", "90d")
+    .action(extend);
   destructive(withCluster(token.command("revoke", { hidden: true })))
     .description("revoke a token at every agent, with the tokens that it made")
     .argument("<id>", "its id, or the token itself")
@@ -85,23 +91,33 @@ async function createSigned(
 
 async function list(options: ClusterOptions): Promise<void> {
   const client = await agentOf(await fleetOf(options), options);
-  const { tokens } = await client.call(API.listTokens);
+  const { tokens: ofApi, join_tokens: joins = [] } = await client.call(API.listTokens);
+  const tokens = [...ofApi, ...joins];
   print(options.output, tokens, () => {
-    const rows = tokens.map(({ id, name, right, expires, apps = ["all"], created = "-", by = "-", problem = "-" }) => {
-      return [id, name || "-", right, expires, apps.join(), created, by, problem];
-    });
+    const rows = tokens.map(
+      ({ id, name, right, expires, apps = ["all"], created = "-", by = "-", problem = "-", networks = [] }) => {
+        return [id, name || networks.join() || "-", right, expires, apps.join(), created, by, problem];
+      },
+    );
     return renderTable(["id", "name", "right", "expires", "apps", "created", "by", "refused because"], rows);
   });
+}
+
+async function extend(given: string, options: ClusterOptions & { readonly expires: string }): Promise<void> {
+  const [id, seconds] = [idInToken(given) ?? idInJoinToken(given) ?? given, secondsIn(options.expires)];
+  const extended = await extendToken(await fleetOf(options), clusterOf(options), id, seconds);
+  print(options.output, extended, () => `${id} lasts until ${extended.expires}\n`);
 }
 
 export async function revokeToken(
   given: string,
   options: ClusterOptions & DestructiveFlags & { keepIssued?: boolean },
 ): Promise<void> {
-  const [id, cluster] = [idInToken(given) ?? given, clusterOf(options)];
+  const [id, cluster] = [idInToken(given) ?? idInJoinToken(given) ?? given, clusterOf(options)];
   const asked = { path: { id }, query: { issued: options.keepIssued === true ? "keep" : undefined } };
-  const agents = agentsOfCluster(await fleetOf(options), cluster);
-  if (!(await confirmed(options, [`revoke token ${id} in ${cluster} for good`]))) return;
+  const fleet = await fleetOf(options);
+  const agents = agentsOfCluster(fleet, cluster);
+  if (!(await confirmed(options, await tokenPlan(fleet, cluster, id, options)))) return;
   const answer = await revokeAtEach(agents, cluster, async (client) => client.call(API.revokeToken, asked));
   print(options.output, answer, () => revokedText(id, answer));
 }

@@ -109,6 +109,7 @@ patina switch on feature dns
 patina support --region iad --out support.json.gz
 patina token create --region iad --right read --name dashboard
 patina token list --region iad
+patina token extend TOKEN_ID --region iad --expires 365d
 patina callers --region iad
 patina revoke token TOKEN_ID --region iad
 patina revoke certificate alice/iad.crt --region iad

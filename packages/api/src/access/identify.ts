@@ -5,6 +5,7 @@
 import { createHash, timingSafeEqual, type X509Certificate } from "node:crypto";
 import { type Certified, certifiedBy, isIdentity, leafOf, verifyIdentity, verifyRequest } from "@patina/security";
 import { type Caller, isLevel, parseScope } from "../rights.js";
+import type { Span } from "./endings.js";
 import { checkToken, type StoredToken, type TokenRules } from "./token-check.js";
 
 export interface Presented {
@@ -28,8 +29,15 @@ const UNKNOWN_TOKEN = "the token is unknown here, or was revoked";
 /** Checked headers and certificates that are kept. Beyond that, the oldest are checked again. */
 const KEPT_MAX = 10_000;
 
+/** A token by its id, or a client's certificate by the id that would revoke it. */
+export type Used =
+  | { readonly kind: "token"; readonly id: string }
+  | ({ readonly kind: "certificate"; readonly id: string; readonly name: string } & Span);
+
 export interface IdentifierOptions extends TokenRules {
   readonly tokenOf: (id: string) => StoredToken | undefined;
+  /** Hears of each request, and of each look at an open stream, so it has to be cheap. */
+  readonly onUsed?: (used: Used) => void;
 }
 
 export function hashOf(token: string): string {
@@ -74,7 +82,7 @@ export class Identifier {
   }
 
   #byToken(authorization: string): Identified {
-    const { tokenOf } = this.#options;
+    const { tokenOf, onUsed } = this.#options;
     const token = authorization.slice("bearer ".length).trim();
     const stored = tokenOf(idInToken(token) ?? "");
     const hash = Buffer.from(hashOf(token));
@@ -84,10 +92,12 @@ export class Identifier {
     const { ids, problem } = checkToken(stored, this.#options);
     const { right, apps } = parseScope(stored.right);
     let last = { stored, problem };
+    const used = { kind: "token", id: stored.id } as const;
     const whyEnded = (): string | undefined => {
       const now = tokenOf(stored.id);
       if (now?.hash !== stored.hash || now.right !== stored.right) return UNKNOWN_TOKEN;
       if (now !== last.stored) last = { stored: now, problem: checkToken(now, this.#options).problem };
+      onUsed?.(used);
       return last.problem();
     };
     const name = `token ${stored.id} ${stored.name}`.trim();
@@ -140,9 +150,11 @@ function held(caller: Caller): Identified {
   return refused === undefined ? caller : { refused };
 }
 
-function callerOf(owner: Certified, rules: TokenRules): Caller {
-  const { name, right = "", cluster, node, id, authority, expiresMs } = owner;
+function callerOf(owner: Certified, rules: IdentifierOptions): Caller {
+  const { name, right = "", cluster, node, id, authority, validFromMs, expiresMs } = owner;
+  const used = { kind: "certificate", id, name, fromMs: validFromMs, endMs: expiresMs } as const;
   const whyEnded = (): string | undefined => {
+    if (node === undefined) rules.onUsed?.(used);
     if (rules.isRevoked(id)) return `its ${node === undefined ? "certificate" : "host"} was revoked`;
     if (rules.wallMs() >= expiresMs) return "its certificate has expired";
     const isTrusted = rules.authoritiesOf(cluster).some(({ fingerprint256 }) => fingerprint256 === authority);

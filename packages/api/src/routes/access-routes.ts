@@ -5,7 +5,7 @@ import type { Hono } from "hono";
 import { idInToken } from "../access/identify.js";
 import { audit, leaseOf } from "../access/middleware.js";
 import type { UnfitCallers } from "../access/refusals.js";
-import type { StoredToken } from "../access/token-check.js";
+import { type CheckedToken, fingerprintOf, type StoredToken } from "../access/token-check.js";
 import { bodyOf } from "../bodies/declared-body.js";
 import type { EventsPort } from "../events-port.js";
 import { type Caller, parseScope } from "../rights.js";
@@ -13,8 +13,7 @@ import { serve } from "../serve.js";
 
 export interface TokensPort {
   list(): readonly StoredToken[];
-  /** Why agents refuse this token; undefined if they accept it. */
-  problemOf(token: StoredToken): string | undefined;
+  check(token: StoredToken): CheckedToken;
   /** Stores the hash of a new token, and returns its text unless the operator has made it. */
   create(
     wanted: Body<typeof API.createToken>,
@@ -22,7 +21,34 @@ export interface TokensPort {
   ): Promise<{ readonly stored: StoredToken; readonly token: string | undefined }>;
   /** Returns the other tokens that ended with it; undefined if there is no token with this id. */
   revoke(id: string, by: Caller, keepsIssued: boolean): Promise<readonly StoredToken[] | undefined>;
+  /** Undefined if there is no token with this id. */
+  extend(id: string, wanted: Body<typeof API.extendToken>): Promise<StoredToken | undefined>;
 }
+
+/** Times are in Unix ms. */
+export interface ListedJoinToken {
+  readonly id: string;
+  readonly networks: readonly string[];
+  readonly createdMs: number;
+  /** When it was recorded or last extended. */
+  readonly fromMs: number;
+  readonly endMs: number;
+  /** The certificate that has signed its extension. */
+  readonly signers: readonly string[];
+  /** Why signers refuse it, apart from its expiry. */
+  readonly defect: string | undefined;
+  readonly problem: string | undefined;
+}
+
+export interface JoinTokensPort {
+  list(): readonly ListedJoinToken[];
+  record(token: Body<typeof API.recordJoinToken>): Promise<ListedJoinToken>;
+  /** Undefined if there is no join token with this id. */
+  extend(id: string, wanted: Body<typeof API.extendToken>): Promise<ListedJoinToken | undefined>;
+}
+
+/** Tokens that outlast the revocation of their issuer. */
+export type Kept = NonNullable<Body<typeof API.revoke>["keep"]>;
 
 export interface Revocation {
   readonly id: string;
@@ -33,24 +59,27 @@ export interface Revocation {
 
 export interface AccessPort {
   readonly tokens: TokensPort;
+  readonly joinTokens: JoinTokensPort;
   readonly revocations: { list(): readonly Revocation[] };
   /** Returns the tokens that ended with this credential. */
-  revoke(id: string, by: Caller): Promise<readonly StoredToken[]>;
+  revoke(id: string, by: Caller, kept?: Kept): Promise<readonly StoredToken[]>;
   readonly unfit: Pick<UnfitCallers, "list" | "leftOut">;
 }
 
 export function addAccessRoutes(app: Hono, access: AccessPort, events: EventsPort): void {
-  addTokenRoutes(app, access.tokens, events);
+  addTokenRoutes(app, access, events);
   serve(app, API.listRevocations, () => {
     const listed = access.revocations.list().map(({ id, by, atMs }) => ({ id, by, at: new Date(atMs).toISOString() }));
     return { revocations: listed };
   });
   serve(app, API.revoke, async (c) => {
-    const { id } = await bodyOf(c, API.revoke);
-    audit(c, id);
-    const ended = await access.revoke(id, leaseOf(c).caller);
-    await events.done(leaseOf(c), { action: "revoke", subject: id }, endedText(ended));
-    return { revoked: id, tokens: ended.map(documentOf) };
+    const { id, keep } = await bodyOf(c, API.revoke);
+    audit(c, keep === undefined ? id : `${id}, keeping ${keep.length} of its tokens`);
+    const ended = await access.revoke(id, leaseOf(c).caller, keep);
+    const kept = keep?.length ? `kept the tokens ${keep.map((it) => it.id).join(", ")}` : undefined;
+    const detail = [endedText(ended), kept].filter((it) => it !== undefined).join("; ");
+    await events.done(leaseOf(c), { action: "revoke", subject: id }, detail || undefined);
+    return { revoked: id, tokens: ended.map((it) => documentOf(it, access.tokens.check(it))) };
   });
   serve(app, API.listCallers, () => {
     const callers = access.unfit.list().map(({ lastMs, name, ...rest }) => {
@@ -60,25 +89,47 @@ export function addAccessRoutes(app: Hono, access: AccessPort, events: EventsPor
   });
 }
 
-function addTokenRoutes(app: Hono, tokens: TokensPort, events: EventsPort): void {
+function addTokenRoutes(app: Hono, { tokens, joinTokens }: AccessPort, events: EventsPort): void {
+  const shown = (token: StoredToken): TokenDocument => documentOf(token, tokens.check(token));
   serve(app, API.listTokens, () => {
-    return { tokens: tokens.list().map((it) => ({ ...documentOf(it), problem: tokens.problemOf(it) })) };
+    const listed = tokens.list().map((it) => {
+      const checked = tokens.check(it);
+      return { ...documentOf(it, checked), problem: checked.problem(), fingerprint: fingerprintOf(it) };
+    });
+    return { tokens: listed, join_tokens: joinTokens.list().map(joinDocumentOf) };
   });
   serve(app, API.createToken, async (c) => {
     const { stored, token } = await tokens.create(await bodyOf(c, API.createToken), leaseOf(c).caller);
     audit(c, `token ${stored.id} may ${stored.right}`);
     const detail = `may ${stored.right} until ${new Date(stored.expiresMs).toISOString()}`;
     await events.done(leaseOf(c), { action: "issue", subject: `token:${stored.id} ${stored.name}`.trim() }, detail);
-    return { ...documentOf(stored), token };
+    return { ...shown(stored), token };
   });
   serve(app, API.revokeToken, async (c) => {
     const given = c.req.param("id");
     const id = idInToken(given) ?? given;
     const ended = await tokens.revoke(id, leaseOf(c).caller, c.req.query("issued") === "keep");
-    if (ended === undefined)
-      throw new AppError("row-absent", `there is no token ${id.slice(0, 16)}`, { hint: "GET /v1/tokens lists them." });
+    if (ended === undefined) throw absent(id);
     await events.done(leaseOf(c), { action: "revoke", subject: `token:${id}` }, endedText(ended));
-    return { revoked: id, tokens: ended.map(documentOf) };
+    return { revoked: id, tokens: ended.map(shown) };
+  });
+  serve(app, API.extendToken, async (c) => {
+    const given = c.req.param("id");
+    const [id, wanted] = [idInToken(given) ?? given, await bodyOf(c, API.extendToken)];
+    const token = await tokens.extend(id, wanted);
+    const joining = token === undefined ? await joinTokens.extend(id, wanted) : undefined;
+    const extended = (token && shown(token)) ?? (joining && joinDocumentOf(joining));
+    if (extended === undefined) throw absent(id);
+    audit(c, `token ${id} lasts until ${extended.expires}`);
+    await events.done(leaseOf(c), { action: "extend", subject: `token:${id} ${extended.name}`.trim() }, `until ${extended.expires}`);
+    return extended;
+  });
+  serve(app, API.recordJoinToken, async (c) => {
+    const recorded = await joinTokens.record(await bodyOf(c, API.recordJoinToken));
+    audit(c, `join token ${recorded.id}`);
+    const document = joinDocumentOf(recorded);
+    await events.done(leaseOf(c), { action: "issue", subject: `token:${recorded.id}` }, `may join from ${recorded.networks.join(", ")} until ${document.expires}`);
+    return document;
   });
 }
 
@@ -86,7 +137,18 @@ function endedText(ended: readonly StoredToken[]): string | undefined {
   return ended.length === 0 ? undefined : `ended the tokens ${ended.map(({ id, name }) => name || id).join(", ")}`;
 }
 
-function documentOf({ id, name, right, expiresMs, origin }: StoredToken): GivenAnswer<typeof API.createToken> {
-  const made = origin && { created: new Date(origin.at).toISOString(), by: origin.by, issuers: origin.issuers };
-  return { id, name, ...parseScope(right), expires: new Date(expiresMs).toISOString(), ...made };
+function absent(id: string): AppError {
+  return new AppError("row-absent", `there is no token ${id.slice(0, 16)}`, { hint: "GET /v1/tokens lists them." });
+}
+
+type TokenDocument = GivenAnswer<typeof API.createToken>;
+
+function documentOf({ id, name, right, origin }: StoredToken, { ids, endMs }: CheckedToken): TokenDocument {
+  const made = origin && { created: new Date(origin.at).toISOString(), by: origin.by, issuers: ids.slice(1) };
+  return { id, name, ...parseScope(right), expires: new Date(endMs).toISOString(), ...made };
+}
+
+function joinDocumentOf({ id, networks, createdMs, endMs, signers, problem }: ListedJoinToken): TokenDocument {
+  const [created, expires] = [new Date(createdMs).toISOString(), new Date(endMs).toISOString()];
+  return { id, name: "", right: "join", networks, created, expires, issuers: signers, problem };
 }

@@ -188,8 +188,9 @@ function addStateRoutes(app: Hono, { agent }: AgentRoutes): void {
   serve(app, API.getLiveness, () => ({ status: "ok" as const, cluster: agent.cluster.name }));
   serve(app, API.getReadiness, (c) => {
     const readiness = agent.readiness();
-    // The reasons name addresses and data, so a health check without a credential gets only the result.
-    const shown = isReader(c) ? readiness : { ready: readiness.ready };
+    // The reasons name addresses and data, so a health check without a credential gets only the result, and what TLS shows anyway.
+    const { ready, certificate_ended: ended } = readiness;
+    const shown = isReader(c) ? readiness : { ready, ...(ended === undefined ? {} : { certificate_ended: ended }) };
     if (!readiness.ready) c.status(503);
     return shown;
   });

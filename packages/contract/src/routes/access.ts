@@ -1,6 +1,6 @@
 /** Routes for credentials: tokens, revocations, callers without one, and the certificates of hosts. */
 import { APP_PATTERN, isNodeId } from "@patina/base";
-import { CREDENTIAL_ID } from "@patina/security";
+import { CREDENTIAL_ID, isNetwork } from "@patina/security";
 import { z } from "zod";
 import { oneOf } from "../parameters.js";
 import { LEVELS, RIGHTS } from "../rights.js";
@@ -10,14 +10,32 @@ import { NEWER, row, strings, time } from "../shapes/values.js";
 
 const YEAR_SECONDS = 366 * 86_400;
 const PATTERNS_MAX = 32;
+const NETWORKS_MAX = 32;
+/** Tokens that one revocation keeps. */
+const KEPT_MAX = 1000;
+/** The last moment that a `Date` can show. */
+const TIME_MS_MAX = 8.64e15;
+
+const tokenId = () => z.string().regex(/^[0-9a-f]{16}$/);
+const seconds = () =>
+  z
+    .int()
+    .positive()
+    .max(10 * YEAR_SECONDS);
+const signatureFields = () => ({ certificate: z.base64().max(4096), signature: z.base64().max(200) });
+/** Half of the range leaves room for the seconds that are added. */
+const unixMs = () =>
+  z
+    .int()
+    .positive()
+    .max(TIME_MS_MAX / 2);
 
 const signedToken = () =>
   z
     .strictObject({
-      id: z.string().regex(/^[0-9a-f]{16}$/),
+      id: tokenId(),
       hash: z.string().regex(/^[0-9a-f]{64}$/),
-      certificate: z.base64().max(4096),
-      signature: z.base64().max(200),
+      ...signatureFields(),
       at: z.int().positive().describe("Unix ms. The token expires `expires_in_seconds` later."),
     })
     .describe("For a token whose text the operator has made, and never sends.");
@@ -29,10 +47,7 @@ const newToken = lazy(() => {
       name: z.string().max(100).default("").describe("Who will use it, for lists and the log."),
       right: z.enum(LEVELS),
       apps: z.array(pattern).min(1).max(PATTERNS_MAX).optional().describe("Names, or the start of names and a *."),
-      expires_in_seconds: z
-        .int()
-        .positive()
-        .max(10 * YEAR_SECONDS),
+      expires_in_seconds: seconds(),
       signed: signedToken().optional(),
     })
     .refine(({ right, apps }) => right !== "operate" || apps === undefined, {
@@ -44,13 +59,15 @@ const token = named("Token", () =>
   z.object({
     id: z.string(),
     name: z.string(),
-    right: z.string(),
+    right: z.string().describe("`join` for a join token."),
     apps: strings().optional(),
+    networks: strings().optional().describe("Of a join token: its hosts must be in one of these, if it has any."),
     expires: time(),
     created: time().optional(),
     by: z.string().optional(),
     issuers: strings().optional().describe("The credentials whose revocation also ends it."),
     problem: z.string().optional().describe("In the list: why agents refuse it."),
+    fingerprint: z.string().optional().describe("In the list: what an operator signs to keep it."),
     token: z.string().optional().describe("Only for its maker: the text to send."),
   }),
 );
@@ -78,7 +95,9 @@ export const accessRoutes = declare({
     at: "GET /v1/tokens",
     summary: "Lists the tokens that this cluster accepts, without their secrets.",
     right: "operate",
-    answer: named("Tokens", () => z.object({ tokens: z.array(token()) })),
+    answer: named("Tokens", () =>
+      z.object({ tokens: z.array(token()), join_tokens: z.array(token()).optional().describe(NEWER) }),
+    ),
   },
   createToken: {
     at: "POST /v1/tokens",
@@ -97,6 +116,40 @@ export const accessRoutes = declare({
     query: { issued: oneOf("The tokens that it made stay valid.", "keep") },
     answer: revoked,
   },
+  extendToken: {
+    at: "POST /v1/tokens/:id/extensions",
+    summary: "Moves the end of a token or a join token, whose text stays the same. A revoked one stays revoked.",
+    right: "operate",
+    isRepeatable: true,
+    body: lazy(() =>
+      z.strictObject({
+        expires_in_seconds: seconds().describe("From now, or from `signed.at`."),
+        signed: z
+          .strictObject({ ...signatureFields(), at: unixMs() })
+          .optional()
+          .describe("Join tokens and signed tokens need an operator's signature."),
+      }),
+    ),
+    answer: token,
+  },
+  recordJoinToken: {
+    at: "POST /v1/join-tokens",
+    summary: "Puts a join token into the list of tokens, without its secret.",
+    right: "operate",
+    isRepeatable: true,
+    body: lazy(() =>
+      z.strictObject({
+        id: tokenId(),
+        expires_ms: unixMs(),
+        networks: z.array(z.string().refine(isNetwork)).max(NETWORKS_MAX),
+        authority: z
+          .string()
+          .regex(/^[0-9a-f]{32}$/)
+          .describe("The start of the SHA-256 of the public key that has signed it."),
+      }),
+    ),
+    answer: token,
+  },
   listRevocations: {
     at: "GET /v1/revocations",
     summary: "Lists the revoked credentials.",
@@ -112,7 +165,12 @@ export const accessRoutes = declare({
     isRepeatable: true,
     body: lazy(() => {
       const error = "must be token:ID, certificate:SERIAL or host:CLUSTER/NODE";
-      return z.strictObject({ id: z.string().regex(CREDENTIAL_ID, { error }) });
+      const signed = z.strictObject({ ...signatureFields(), at: unixMs(), expires_ms: unixMs() });
+      const kept = z.strictObject({ id: tokenId(), signed: signed.optional().describe("For a signed token.") });
+      return z.strictObject({
+        id: z.string().regex(CREDENTIAL_ID, { error }),
+        keep: z.array(kept).max(KEPT_MAX).optional().describe("These tokens stay valid, and count as the caller's."),
+      });
     }),
     answer: revoked,
   },
@@ -153,8 +211,8 @@ export const accessRoutes = declare({
   renew: {
     at: "POST /v1/renewals",
     summary:
-      "At a signer, over HTTPS with a host's certificate: gives it the present keys, and a new certificate when due.",
-    right: "member",
+      "At a signer, over HTTPS with a host's certificate: gives it the present keys, and a new certificate when due. That one may have expired.",
+    right: "public",
     isRepeatable: true,
     answer: named("Renewal", () => z.object(issuedFields())),
   },

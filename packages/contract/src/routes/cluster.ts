@@ -50,6 +50,7 @@ export const clusterRoutes = declare({
         unconfirmed: z.literal(true).optional().describe("Since the start, no peer has confirmed this agent's data."),
         warnings: strings().optional().describe("Faults of the setup that an operator has to correct."),
         problems: strings().optional().describe("Those of the warnings that make `patina status` fail."),
+        certificate_ended: z.string().optional().describe("For all callers: when this agent's certificate expired."),
         code: z.string().optional().describe("With `hint`, if an operator has to act."),
         hint: z.string().optional(),
       }),

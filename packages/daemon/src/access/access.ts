@@ -4,6 +4,7 @@ import {
   type AccessPort,
   type Caller,
   Guard,
+  type Kept,
   nameIn,
   type StoredToken,
   type TokenRules,
@@ -12,11 +13,13 @@ import {
 import { AppError, messageOf, type NodeId, type RowWrite } from "@patina/base";
 import { authoritiesIn, type Credentials, hostId, sharedNameOf } from "@patina/security";
 import { TOKENS } from "@patina/store";
-import { everySeconds, isLoopback, parseAddress, type Stop, systemNow } from "@patina/system";
+import { everySeconds, everySecondsAlone, isLoopback, parseAddress, type Stop, systemNow } from "@patina/system";
 import type { AgentMetrics, Logger } from "@patina/telemetry";
 import type { AgentDriver } from "../agent-driver.js";
 import type { DaemonConfig } from "../config/config.js";
 import { AuthoritiesWatch } from "./authorities-watch.js";
+import { EndingWatch } from "./ending-watch.js";
+import { JoinTokens } from "./join-tokens.js";
 import { MemberIdentity } from "./member-identity.js";
 import { Revocations } from "./revocations.js";
 import { Tokens } from "./tokens.js";
@@ -29,7 +32,7 @@ const LEARNED_PER_CLUSTER_MAX = 2000;
 export interface AccessParts {
   readonly config: DaemonConfig;
   readonly node: NodeId;
-  readonly driver: Pick<AgentDriver, "store" | "write" | "onEvent" | "shutOut" | "isShutOut">;
+  readonly driver: Pick<AgentDriver, "store" | "write" | "onEvent" | "shutOut" | "isShutOut" | "members">;
   /** This member's certificate; undefined for plaintext. */
   readonly security:
     | { readonly credentials: Credentials; follow(onRenewed: (credentials: Credentials) => void): void }
@@ -40,10 +43,12 @@ export interface AccessParts {
 
 export class Access implements AccessPort {
   readonly tokens: Tokens;
+  readonly joinTokens: JoinTokens;
+  readonly endings: EndingWatch;
   readonly revocations: Revocations;
   readonly guard: Guard;
   readonly #host: string;
-  #stopLooking: Stop | undefined;
+  readonly #stops: Stop[] = [];
   readonly #parts: AccessParts;
   readonly #authorities: AuthoritiesWatch;
   #own: { readonly ca: string; readonly certificates: ReturnType<typeof authoritiesIn> } | undefined;
@@ -67,7 +72,14 @@ export class Access implements AccessPort {
     };
     this.#host = hostId(cluster, parts.node);
     const host = { id: this.#host, name: parts.node.slice(0, 8) };
-    this.tokens = new Tokens({ store, commit: async (rows) => this.#commit(rows), rules, revocations, host });
+    const table = { store, rules, commit: async (rows: readonly RowWrite[]) => this.#commit(rows) };
+    const joinTokens = (this.joinTokens = new JoinTokens(table));
+    const isJoinToken = (id: string): boolean => joinTokens.list().some((it) => it.id === id);
+    const tokens = (this.tokens = new Tokens({ ...table, revocations, host, isJoinToken }));
+    const members = (): number => driver.members().filter(({ state }) => state === "alive").length;
+    const endings = (this.endings = new EndingWatch({ ...table, tokens, joinTokens, members }));
+    const onError = (err: unknown): void => log.debug({ err }, "cannot record which credentials are in use");
+    this.#stops.push(everySecondsAlone(LOOK_EVERY_SECONDS, async () => endings.look().catch(onError)));
     this.#followRevocations();
     this.guard = new Guard({
       ...rules,
@@ -75,6 +87,7 @@ export class Access implements AccessPort {
       shutOut: () => this.revoked,
       names: namesOf(config),
       tokenOf: (id) => this.tokens.find(id),
+      onUsed: (used) => endings.note(used),
       now: systemNow,
       onRefused: (code) => metrics.onApiRefused(code),
       onUnfit: (caller) => log.warn(caller, "a caller of the API would be refused if api.access were enforce"),
@@ -123,8 +136,8 @@ export class Access implements AccessPort {
     );
   }
 
-  async revoke(id: string, by: Caller): Promise<readonly StoredToken[]> {
-    return this.tokens.end(id, by);
+  async revoke(id: string, by: Caller, kept?: Kept): Promise<readonly StoredToken[]> {
+    return this.tokens.end(id, by, kept);
   }
 
   /** Takes the hosts that another cluster has revoked. Throws `too-many`. */
@@ -152,7 +165,7 @@ export class Access implements AccessPort {
   close(): void {
     this.#release();
     this.#authorities.close();
-    this.#stopLooking?.();
+    for (const stop of this.#stops) stop();
   }
 
   #followRevocations(): void {
@@ -164,6 +177,7 @@ export class Access implements AccessPort {
     driver.onEvent((event) => {
       if (event.kind !== "changed" || !event.rows.some(({ table }) => table === TOKENS.table)) return;
       this.tokens.outdate();
+      this.endings.outdate();
       revocations.reload();
     });
     const look = async (): Promise<void> => {
@@ -171,7 +185,7 @@ export class Access implements AccessPort {
       if (missing.length > 0) await this.#commit(missing);
     };
     const onError = (thrown: unknown): void => log.warn({ error: messageOf(thrown) }, "cannot keep the revocations");
-    this.#stopLooking = everySeconds(LOOK_EVERY_SECONDS, () => void look().catch(onError));
+    this.#stops.push(everySeconds(LOOK_EVERY_SECONDS, () => void look().catch(onError)));
   }
 
   async #commit(rows: readonly RowWrite[]): Promise<void> {

@@ -3,6 +3,8 @@ import {
   type Caller,
   checkToken,
   hashOf,
+  type Kept,
+  needsGrant,
   newTokenText,
   scopeText,
   type StoredToken,
@@ -14,7 +16,8 @@ import { grantedBy, tokenId } from "@patina/security";
 import type { SqliteStore } from "@patina/store";
 import { monotonicMs, newBytes } from "@patina/system";
 import type { Revocations } from "./revocations.js";
-import { readToken, readTokens, tokenDeletions, tokenRows } from "./token-rows.js";
+import { extensionFor, SIGNING_HINT, type WantedExtension } from "./extending.js";
+import { extensionRows, originRow, readToken, readTokens, tokenDeletions, tokenRows } from "./token-rows.js";
 
 /** A stored token is read again after this time, even if no change of the table was reported. */
 const FOUND_FOR_MS = 1000;
@@ -26,6 +29,7 @@ export interface TokensParts {
   readonly commit: (rows: readonly RowWrite[]) => Promise<void>;
   readonly rules: TokenRules;
   readonly revocations: Revocations;
+  readonly isJoinToken: (id: string) => boolean;
   /** This agent's host, which counts as the issuer for callers without a credential. */
   readonly host: { readonly id: string; readonly name: string };
 }
@@ -62,8 +66,8 @@ export class Tokens implements TokensPort {
     return readTokens(this.#parts.store);
   }
 
-  problemOf(token: StoredToken): string | undefined {
-    return checkToken(token, this.#parts.rules).problem();
+  check(token: StoredToken): ReturnType<TokensPort["check"]> {
+    return checkToken(token, this.#parts.rules);
   }
 
   async create(wanted: Wanted, caller: Caller): ReturnType<TokensPort["create"]> {
@@ -72,10 +76,9 @@ export class Tokens implements TokensPort {
     const { id, token } = signed === undefined ? newTokenText(newBytes) : { id: signed.id, token: undefined };
     const at = signed?.at ?? Math.floor(rules.wallMs());
     const { ids = [host.id], name: by = `a caller without a credential at ${host.name}` } = caller;
-    const issuers = ids.length > ISSUERS_MAX ? ids.toSpliced(ISSUERS_MAX - 1, ids.length - ISSUERS_MAX) : ids;
     const grant = signed && { certificate: signed.certificate, signature: signed.signature, at };
     const hash = signed?.hash ?? hashOf(token ?? "");
-    const origin = { by, issuers, at, grant };
+    const origin = { by, issuers: limited(ids), at, grant };
     const stored = { id, name, right: scopeText(right, apps), hash, expiresMs: at + seconds * 1000, origin };
     this.#checkSignature(stored);
     await commit(tokenRows(stored));
@@ -84,20 +87,66 @@ export class Tokens implements TokensPort {
 
   async revoke(id: string, caller: Caller, keepsIssued: boolean): ReturnType<TokensPort["revoke"]> {
     const token = this.find(id);
-    if (token === undefined) return undefined;
+    if (token === undefined) return this.#parts.isJoinToken(id) ? this.end(tokenId(id), caller) : undefined;
     // Only an operator's token can have made others, some of which may still be on their way here.
     if (token.right === "operate" && !keepsIssued)
       return (await this.end(tokenId(id), caller)).filter((it) => it.id !== id);
-    await this.#parts.commit(tokenDeletions(token));
+    await this.#parts.commit(tokenDeletions(this.#parts.store, token));
     return [];
   }
 
-  /** Revokes any credential. The rows of its tokens go too, because earlier releases know no other revocation. */
-  async end(id: string, { name = "anonymous" }: Caller): Promise<readonly StoredToken[]> {
-    const { rules, revocations, commit } = this.#parts;
-    const ended = this.list().filter((token) => checkToken(token, rules).ids.includes(id));
-    await commit([...revocations.adding([id], name), ...ended.flatMap(tokenDeletions)]);
+  async extend(id: string, wanted: WantedExtension): Promise<StoredToken | undefined> {
+    const { store, rules, commit } = this.#parts;
+    const token = readToken(store, id);
+    if (token === undefined) return undefined;
+    const { endMs, defect } = this.check(token);
+    const extension = extensionFor(
+      { id, endMs, defect: defect(), needsSignature: needsGrant(token, rules) },
+      wanted,
+      rules,
+    );
+    await commit(extensionRows(store, id, extension));
+    return { ...token, extension };
+  }
+
+  /**
+   * Revokes any credential. The rows of its tokens go too, because earlier releases know no other revocation. Those that are `kept`
+   * change their issuer in the same transaction, so no agent refuses them in between.
+   */
+  async end(id: string, caller: Caller, kept: Kept = []): Promise<readonly StoredToken[]> {
+    const { store, revocations, commit } = this.#parts;
+    const keptById = new Map(kept.map((it) => [it.id, it]));
+    const issued = this.list().filter((token) => this.check(token).ids.includes(id));
+    const ended = issued.filter((token) => !keptById.has(token.id) || tokenId(token.id) === id);
+    // What an earlier revocation has ended stays ended.
+    const taken = revocations.has(id) ? [] : issued.filter((token) => !ended.includes(token));
+    await commit([
+      ...taken.map((token) => this.#takingOver(token, id, caller, keptById.get(token.id)?.signed)),
+      ...revocations.adding([id], caller.name ?? "anonymous"),
+      ...ended.flatMap((token) => tokenDeletions(store, token)),
+    ]);
     return ended;
+  }
+
+  /** Throws `bad-request` if the token would end all the same. */
+  #takingOver(token: StoredToken, from: string, caller: Caller, signed: Kept[number]["signed"]): RowWrite {
+    const { rules, host } = this.#parts;
+    const { ids = [host.id] } = caller;
+    const { by = "", at = 0, issuers = [], grant } = token.origin ?? {};
+    const keeper = signed && {
+      certificate: signed.certificate,
+      signature: signed.signature,
+      at: signed.at,
+      expiresMs: signed.expires_ms,
+    };
+    const others = [...new Set([...issuers.filter((it) => it !== from), ...ids])];
+    // Earlier releases know no keeper, and accept the token only without the former signature.
+    const origin = { by, at, issuers: limited(others), ...(needsGrant(token, rules) ? { grant, keeper } : {}) };
+    const [before, after] = [this.check(token), this.check({ ...token, origin })];
+    if (!after.ids.includes(from) && after.endMs >= before.endMs && after.defect() === before.defect())
+      return originRow(token.id, origin);
+    const why = ids.includes(from) ? "the caller's own credential ends too" : "it needs another operator's signature";
+    throw new AppError("bad-request", `the token ${token.id} cannot be kept: ${why}`, { hint: SIGNING_HINT });
   }
 
   #checkSignature(token: StoredToken): void {
@@ -119,4 +168,8 @@ export class Tokens implements TokensPort {
     if (this.find(token.id) !== undefined)
       throw new AppError("bad-request", `there is a token ${token.id} already`, { hint });
   }
+}
+
+function limited(ids: readonly string[]): readonly string[] {
+  return ids.length > ISSUERS_MAX ? ids.toSpliced(ISSUERS_MAX - 1, ids.length - ISSUERS_MAX) : ids;
 }

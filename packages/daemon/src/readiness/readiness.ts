@@ -15,6 +15,7 @@ export function readinessOf(
   lag: { readonly reasons: () => readonly string[] },
   setup: Pick<SetupFaults, "found">,
   revoked?: AppError,
+  certificateEnded?: string,
 ): Readiness {
   const shutOut = revoked ?? driver.doubled;
   // This agent hears from no one, so all other reasons follow from this one.
@@ -26,13 +27,18 @@ export function readinessOf(
   const joining = driver.agent.isJoining ? [JOINING] : [];
   const { unadopted } = store.schemas;
   const behind = unadopted === undefined ? [] : [`this agent cannot apply the cluster's schema: ${unadopted.message}`];
-  const reasons = [...unsynced, ...joining, ...behind, ...lag.reasons()];
+  const expired =
+    certificateEnded === undefined
+      ? []
+      : [`its certificate has expired at ${certificateEnded}, so other agents and HTTPS clients refuse it`];
+  const reasons = [...expired, ...unsynced, ...joining, ...behind, ...lag.reasons()];
   const isUnconfirmed = driver.agent.isUnconfirmed;
   const warnings = [...setup.found.values()];
   const problems = [...setup.found].flatMap(([fault, text]) => (FINDINGS[fault] === "problem" ? text : []));
   return {
     ready: reasons.length === 0,
     reasons,
+    ...(certificateEnded === undefined ? {} : { certificate_ended: certificateEnded }),
     ...(isUnconfirmed ? { unconfirmed: true } : {}),
     ...(warnings.length === 0 ? {} : { warnings }),
     ...(problems.length === 0 ? {} : { problems }),

@@ -14,7 +14,7 @@ import { authoritiesIn, parseCredentials, parseKeyring, type SecurityPaths } fro
 import { readJsonFile, writePublic, writeSecret } from "@patina/system";
 import { z } from "zod";
 
-const urls = z.array(z.url({ protocol: /^https$/ })).min(1);
+export const signerUrls = z.array(z.url({ protocol: /^https$/ })).min(1);
 
 /** A signer's answer. */
 export type Issued = GivenAnswer<Api["renew"]>;
@@ -54,5 +54,5 @@ export function storeIssued(dir: string, issued: Issued, key: string): void {
 
 /** Throws if the file is missing or damaged. */
 export function readSigners(dir: string): string[] {
-  return urls.parse(readJsonFile(enrolledPaths(dir).signers, { code: "config-invalid" }));
+  return signerUrls.parse(readJsonFile(enrolledPaths(dir).signers, { code: "config-invalid" }));
 }

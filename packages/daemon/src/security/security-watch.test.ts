@@ -116,6 +116,21 @@ describe("a warning about a certificate", () => {
     expect(await after(375 * DAY_MS)).toEqual([soon, authoritySoon]);
   });
 
+  test("about the authority is a finding from ninety days before its end, and a problem for the last two weeks", async () => {
+    await start(await pair(-HOUR_MS, 399 * DAY_MS));
+    const leftMs = watch.status().authorityExpiresMs - WALL;
+    const found: unknown[] = [];
+    for (const days of [91, 89, 13]) {
+      await after(1, WALL + leftMs - days * DAY_MS);
+      found.push([watch.authorityWarning, watch.fault].map((text) => text?.includes("fleet rotate") === true));
+    }
+    expect(found).toEqual([
+      [false, false],
+      [true, false],
+      [false, true],
+    ]);
+  });
+
   test("differs for a certificate that is not valid yet", async () => {
     await start(await pair(HOUR_MS, 90 * DAY_MS));
     expect(told.splice(0)).toEqual([expect.stringContaining("error the certificate is not valid yet")]);

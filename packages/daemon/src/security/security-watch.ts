@@ -37,6 +37,8 @@ const WARN_ENROLLED_BEFORE_MS = 14 * 86_400_000;
 /** As the alert PatinaCertificateExpires, or this share of a short life. */
 const URGENT_MS = 14 * 86_400_000;
 const URGENT_SHARE = 0.1;
+/** As the alert PatinaAuthorityExpires. A rotation takes three deliveries, and programs need the new ca.crt. */
+const WARN_OF_AUTHORITY_MS = 90 * 86_400_000;
 const WARN_EVERY_MS = 86_400_000;
 
 export class SecurityWatch {
@@ -89,9 +91,23 @@ export class SecurityWatch {
       return `an authority of this cluster ${ending(authorityExpiresMs)}: replace it with \`patina fleet rotate\``;
     if (expiresMs - wallMs >= Math.min(URGENT_MS, (expiresMs - validFromMs) * URGENT_SHARE)) return undefined;
     const remedy = isEnrolled
-      ? "start a signer, and run `patina join` here again"
+      ? "it renews itself once a signer runs, unless the log has a signer's refusal"
       : "renew it with `patina fleet renew`";
     return `this agent's certificate ${ending(expiresMs)}: ${remedy}`;
+  }
+
+  /** An authority whose end is some weeks away, in words. `fault` takes over for the last two. */
+  get authorityWarning(): string | undefined {
+    const { authorityExpiresMs } = this.#security.credentials;
+    const leftMs = authorityExpiresMs - this.#options.now().wallMs;
+    if (leftMs < URGENT_MS || leftMs >= WARN_OF_AUTHORITY_MS) return undefined;
+    return `an authority of this cluster expires at ${new Date(authorityExpiresMs).toISOString()}, with all its certificates: replace it with \`patina fleet rotate\``;
+  }
+
+  /** When the certificate has expired, in ISO 8601; undefined while it lasts. */
+  get ended(): string | undefined {
+    const { expiresMs } = this.#security.credentials;
+    return this.#options.now().wallMs < expiresMs ? undefined : new Date(expiresMs).toISOString();
   }
 
   close(): void {

@@ -7,10 +7,11 @@ import { once } from "node:events";
 import { type IncomingMessage, request } from "node:http";
 import { connect, type TLSSocket } from "node:tls";
 import { errorOf } from "@patina/api";
-import { AppError, messageOf, type NodeId } from "@patina/base";
+import { AppError, asAppError, messageOf, must, type NodeId } from "@patina/base";
 import { formatAddress } from "@patina/endpoints";
 import { canonicalHost, expiryOf, hasSignerMark, hostNamesOf, type KeyPair, memberNameOf } from "@patina/security";
 import { systemNow } from "@patina/system";
+import { signerUrls } from "./enrolled-files.js";
 
 /** For the whole call. After it, the signer counts as unreachable. */
 const TIMEOUT_MS = 15_000;
@@ -33,13 +34,29 @@ export interface SignerCall {
 
 /** Returns the signer's answer. Throws its error, `signer-untrusted`, or `agent-unreachable`. */
 export async function callSigner(call: SignerCall): Promise<unknown> {
+  return exchange(call, (leaf) => signerOf(leaf, call));
+}
+
+/**
+ * Asks a member that is no signer for the URLs of signers, which it names in its refusal. The member is not checked: the request has no
+ * secret, and `callSigner` checks whoever answers at such a URL. None if it does not answer, or is of an earlier release.
+ */
+export async function askForSigners(call: Omit<SignerCall, "body">): Promise<string[]> {
+  const refusal = await exchange(call, (leaf) => must(leaf, "a certificate")).then(() => undefined, asAppError);
+  return signerUrls.safeParse(String(refusal?.details?.["signers"]).split(" ")).data ?? [];
+}
+
+async function exchange(
+  call: SignerCall,
+  check: (leaf: X509Certificate | undefined) => X509Certificate,
+): Promise<unknown> {
   const { url, identity, signal } = call;
   const { hostname, port } = new URL(url);
   const socket = connect({
     host: canonicalHost(hostname) ?? hostname,
     port: port === "" ? 443 : Number(port),
     minVersion: "TLSv1.3",
-    rejectUnauthorized: false, // `signerOf` judges the certificate.
+    rejectUnauthorized: false, // `check` judges the certificate.
     ...(identity === undefined ? {} : { cert: identity.certificate, key: identity.key }),
   });
   const end = (): void => void socket.destroy(new Error(`no answer within ${TIMEOUT_MS / 1000} s`));
@@ -50,7 +67,7 @@ export async function callSigner(call: SignerCall): Promise<unknown> {
       socket.on("error", () => undefined),
       "secureConnect",
     ); // Each step below meets the error itself.
-    const [name = hostname] = hostNamesOf(signerOf(socket.getPeerX509Certificate(), call));
+    const [name = hostname] = hostNamesOf(check(socket.getPeerX509Certificate()));
     const body = (await call.body?.(socket.localAddress ?? "")) ?? "";
     // The agent refuses names that it does not know, such as a proxy's.
     return await post(socket, formatAddress(name, socket.remotePort ?? 0), call, body);

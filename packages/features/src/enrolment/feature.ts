@@ -3,6 +3,7 @@ import { serve } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
 import type { Feature } from "@patina/daemon";
+import type { Context } from "hono";
 import { z } from "zod";
 import type { AgentContext } from "../context.js";
 import type { Signer } from "./signer.js";
@@ -27,14 +28,16 @@ export const enrolment: Feature<AgentContext, typeof sections> = {
   sections,
   async start({ daemon, routes }, config) {
     const running = config.signer && (await (await import("./signer.js")).Signer.open(daemon, config.signer));
-    const signer = (): Signer => {
+    const signer = async (renewal?: Context): Promise<Signer> => {
       if (running !== undefined) return running;
+      const signers = renewal && (await import("./signer.js")).signersFor(daemon, renewal);
       throw new AppError("switched-off", "this agent's configuration has no [signer]", {
         hint: "Ask a signer: `patina fleet list` shows them. One that has just become a signer needs a restart.",
+        ...(signers && { details: { signers: signers.join(" ") } }),
       });
     };
-    serve(routes, API.enrol, async (c) => signer().enrol(c));
-    serve(routes, API.renew, async (c) => signer().renew(c));
+    serve(routes, API.enrol, async (c) => (await signer()).enrol(c));
+    serve(routes, API.renew, async (c) => (await signer(c)).renew(c));
     if (config.renewal !== undefined) new (await import("./renewer.js")).Renewer(daemon, config.renewal.dir).start();
   },
 };

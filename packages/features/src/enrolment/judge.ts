@@ -4,6 +4,7 @@ import { AppError, type NodeId } from "@patina/base";
 import {
   type Application,
   certifiedBy,
+  expiryOf,
   hostId,
   isInNetwork,
   isSignersAuthority,
@@ -98,12 +99,16 @@ export function checkNotRevoked(node: NodeId, { region, isRevoked }: Trust): voi
 
 /**
  * Returns the node of a host that may renew. A host with the operator's certificate may not: it would get the new keys of a
- * rotation that is meant to shut it out. Throws `credential-refused`.
+ * rotation that is meant to shut it out. The certificate may have expired: see `checkReturn`. Throws `credential-refused`.
  */
 export function checkRenewal(leaf: X509Certificate, trust: Trust): NodeId {
   const { region, authorities, nowMs } = trust;
-  const signers = authorities.filter(isSignersAuthority);
-  const owner = certifiedBy(leaf, (cluster) => (cluster === region ? signers : []), nowMs);
+  const signers = authorities.filter((each) => isSignersAuthority(each) && nowMs < expiryOf(each));
+  const owner = certifiedBy(
+    leaf,
+    (cluster) => (cluster === region ? signers : []),
+    Math.min(nowMs, expiryOf(leaf) - 1),
+  );
   const member = memberNameOf(leaf);
   if ("refused" in owner || member?.role !== "regional") {
     const why = "refused" in owner ? owner.refused : "its certificate is no worker's";
@@ -113,4 +118,39 @@ export function checkRenewal(leaf: X509Certificate, trust: Trust): NodeId {
   }
   checkNotRevoked(member.node, trust);
   return member.node;
+}
+
+/** A host whose certificate has expired, as the signer sees it. */
+export interface Returning {
+  readonly node: NodeId;
+  readonly isRemoved: boolean;
+  /** The address in its certificate, what that stands for, and where the request came from. */
+  readonly address: string;
+  readonly ips: readonly string[];
+  readonly from: string;
+}
+
+/**
+ * The disk of a host that went away long ago still has its key. So that key counts only at the host's own address, or from where a join
+ * token could enrol that address, and only while nobody else has it. `tokenNetworks` has the networks of each join token. Throws
+ * `credential-refused` or `address-refused`.
+ */
+export function checkReturn(
+  host: Returning,
+  tokenNetworks: readonly (readonly string[])[],
+  holders: readonly Holder[],
+): void {
+  const { node, isRemoved, address, ips, from } = host;
+  const expired = "this host's certificate has expired, and";
+  if (isRemoved) {
+    throw new AppError("credential-refused", `${expired} an operator has removed it`, {
+      hint: "To take it back, run `patina workers resume`, or `patina join` with a valid token.",
+    });
+  }
+  const hint = "Run `patina join` with a valid token.";
+  const isIn = (networks: readonly string[], ip: string): boolean => networks.some((it) => isInNetwork(ip, it));
+  if (!ips.includes(from) && !tokenNetworks.some((it) => isIn(it, from) && ips.some((ip) => isIn(it, ip))))
+    throw new AppError("address-refused", `${expired} it calls from ${from} instead of ${address}`, { hint });
+  if (holders.some((holder) => holder.node !== node && holder.address === address))
+    throw new AppError("address-refused", `${expired} another host has its address ${address}`, { hint });
 }

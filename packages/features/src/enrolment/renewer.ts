@@ -2,15 +2,35 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf, must, Rng } from "@patina/base";
 import { API } from "@patina/contract";
-import { callSigner, type Daemon, enrolledPaths, readSigners, storeIssued } from "@patina/daemon";
-import { authoritiesIn, hostId, isEarlierRing, isSignersAuthority, parseKeyring, readSecurity } from "@patina/security";
+import {
+  askForSigners,
+  callSigner,
+  type Daemon,
+  enrolledPaths,
+  readSigners,
+  type SignerCall,
+  storeIssued,
+} from "@patina/daemon";
+import {
+  authoritiesIn,
+  type Credentials,
+  hostId,
+  isEarlierRing,
+  isSignersAuthority,
+  parseKeyring,
+  readSecurity,
+  type Security,
+} from "@patina/security";
 import { newSeed, systemNow } from "@patina/system";
-import { type Asking, isOver, isOverdue, pauseMs } from "./schedule.js";
+import { runningSigners } from "./region-signers.js";
+import { type Asking, isOver, isOverdue, pauseMs, spreadMs } from "./schedule.js";
 
 /** A timer for the whole pause would not notice a clock that jumps. */
 const LOOK_EVERY_MS = 1000;
 /** Signers that one round tries. The next round draws others. */
 const SIGNERS_MAX = 3;
+/** Members that one round asks at once for signers, if none of those has answered. */
+const MEMBERS_MAX = 10;
 
 export class Renewer {
   readonly #daemon: Daemon;
@@ -19,6 +39,8 @@ export class Renewer {
   readonly #stopped = new AbortController();
   #failures = 0;
   #problem: string | undefined;
+  /** The running signers at the last look. */
+  #known: readonly string[] = [];
 
   constructor(daemon: Daemon, dir: string) {
     this.#daemon = daemon;
@@ -36,6 +58,10 @@ export class Renewer {
     const { signal } = this.#stopped;
     let asking: Asking | undefined;
     while (!signal.aborted) {
+      if (asking !== undefined && this.#failures > 0 && this.#hasNewSigner()) {
+        this.#failures = 0;
+        asking = { atMs: systemNow().wallMs, pauseMs: spreadMs(this.#daemon.members().length, this.#rng.float()) };
+      }
       if (asking === undefined || isOver(asking, systemNow().wallMs)) {
         const atMs = systemNow().wallMs;
         const problem = await this.#round().catch(messageOf);
@@ -51,26 +77,53 @@ export class Renewer {
     }
   }
 
+  #hasNewSigner(): boolean {
+    try {
+      const before = this.#known;
+      this.#known = runningSigners(this.#daemon);
+      return this.#known.some((url) => !before.includes(url));
+    } catch {
+      return false; // The next round meets the same error, and reports it.
+    }
+  }
+
   /** Returns what went wrong at each signer, or undefined once one has answered. */
   async #round(): Promise<string | undefined> {
     const problems: string[] = [];
-    for (const url of this.#rng.shuffle(readSigners(this.#dir)).slice(0, SIGNERS_MAX)) {
-      if (this.#stopped.signal.aborted) break;
-      try {
-        await this.#ask(url);
-        return undefined;
-      } catch (thrown) {
-        problems.push(messageOf(thrown));
+    const isRenewedAt = async (urls: Iterable<string>): Promise<boolean> => {
+      for (const url of [...urls].slice(0, SIGNERS_MAX)) {
+        if (this.#stopped.signal.aborted) break;
+        const problem = await this.#ask(url).then(() => undefined, messageOf);
+        if (problem === undefined) return true;
+        problems.push(problem);
       }
-    }
-    return problems.join("; ");
+      return false;
+    };
+    this.#known = runningSigners(this.#daemon);
+    const urls = new Set([...this.#rng.shuffle([...this.#known]), ...this.#rng.shuffle(readSigners(this.#dir))]);
+    if (await isRenewedAt(urls)) return undefined;
+    const others = (await this.#signersOfMembers()).filter((url) => !urls.has(url));
+    return (await isRenewedAt(new Set(this.#rng.shuffle(others)))) ? undefined : problems.join("; ");
   }
 
-  async #ask(url: string): Promise<void> {
+  /** A host with an expired certificate gets no gossip, so its own records may name only signers that are gone. */
+  async #signersOfMembers(): Promise<string[]> {
+    const { credentials } = await this.#files();
+    if (systemNow().wallMs < credentials.expiresMs) return [];
+    const known = new Set([...this.#daemon.apisAtLastStop, ...this.#daemon.members().map(({ meta }) => meta.api)]);
+    const apis = [...known].filter((api) => URL.parse(api)?.protocol === "https:");
+    const asked = this.#rng.shuffle(apis).slice(0, MEMBERS_MAX);
+    return (await Promise.all(asked.map(async (api) => askForSigners(this.#callOf(api, credentials))))).flat();
+  }
+
+  async #files(): Promise<Security> {
+    return readSecurity(enrolledPaths(this.#dir), this.#daemon.config.cluster.name, "regional");
+  }
+
+  #callOf(url: string, credentials: Credentials): SignerCall {
     const { config, access } = this.#daemon;
     const region = config.cluster.name;
-    const { credentials, keyring } = await readSecurity(enrolledPaths(this.#dir), region, "regional");
-    const answer = await callSigner({
+    return {
       url,
       path: API.renew.path,
       region,
@@ -78,7 +131,12 @@ export class Renewer {
       isRevoked: (signer) => access.revocations.has(hostId(region, signer)),
       identity: credentials,
       signal: this.#stopped.signal,
-    });
+    };
+  }
+
+  async #ask(url: string): Promise<void> {
+    const { credentials, keyring } = await this.#files();
+    const answer = await callSigner(this.#callOf(url, credentials));
     const issued = API.renew.answer().parse(answer);
     if (isEarlierRing(parseKeyring(issued.keyring, url), keyring))
       throw new Error(`${url} lacks the last files of \`patina fleet rotate\``);

@@ -40,6 +40,11 @@ export function pauseMs(members: number, failures: number, chance: number): numb
   return Math.min(PAUSE_MAX_MS, usualMs * 2 ** failures) * (0.5 + chance / 2);
 }
 
+/** The wait for a signer that has just appeared, so that a whole region does not ask it at once. */
+export function spreadMs(members: number, chance: number): number {
+  return Math.min(PAUSE_MAX_MS, members * PAUSE_PER_MEMBER_MS) * chance;
+}
+
 /** Also true if the clock was set back by more than the pause, which would otherwise last that much longer. */
 export function isOver({ atMs, pauseMs: lengthMs }: Asking, nowMs: number): boolean {
   return Math.abs(nowMs - atMs) >= lengthMs;

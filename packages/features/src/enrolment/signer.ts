@@ -1,4 +1,4 @@
-/** Answers hosts that enrol or renew. A signer keeps no records, so any of a region's signers can answer any request. */
+/** Answers hosts that enrol or renew. A signer keeps no records of hosts, so any of a region's signers can answer any request. */
 import { type KeyObject, X509Certificate } from "node:crypto";
 import { lookup } from "node:dns/promises";
 import { readFile } from "node:fs/promises";
@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { TLSSocket } from "node:tls";
 import { AppError, messageOf, must, type NodeId } from "@patina/base";
 import type { Daemon, Issued } from "@patina/daemon";
+import { removedNodes } from "@patina/endpoints";
 import {
   type Application,
   authoritiesIn,
@@ -15,6 +16,8 @@ import {
   certifyKey,
   expiryOf,
   hostNamesOf,
+  type JoinToken,
+  nodeOfKey,
   openAuthorityFile,
   readApplication,
   readJoinToken,
@@ -29,10 +32,12 @@ import {
   checkFree,
   checkNotRevoked,
   checkRenewal,
+  checkReturn,
   checkToken,
   type Holder,
   type Trust,
 } from "./judge.js";
+import { announceSigner, runningSigners } from "./region-signers.js";
 import { isDue, validityAt } from "./schedule.js";
 
 /** An application has about 1,200 bytes. A longer body is refused unread. */
@@ -84,24 +89,26 @@ export class Signer {
   static async open(daemon: Daemon, paths: Paths): Promise<Signer> {
     const signer = new Signer(daemon, paths);
     await signer.#read();
+    announceSigner(daemon);
     return signer;
   }
 
   async enrol(c: Context): Promise<Issued & { readonly fleet: Fleet }> {
-    const from = canonicalHost(secureSocketOf(c).remoteAddress ?? "") ?? "";
+    const from = callerOf(c);
     if (!(Number(c.req.header("content-length")) <= BODY_BYTES_MAX))
       throw new AppError("body-too-large", `an application needs a Content-Length of at most ${BODY_BYTES_MAX}`);
     const application = await readApplication(await c.req.text());
     const { node, name, address, publicKey } = application;
     const token = await readJoinToken(application.token);
     const trust = this.#trust();
-    checkToken(token, from, trust);
+    checkToken({ ...token, expiresMs: this.#daemon.access.joinTokens.endOf(token) }, from, trust);
     checkNotRevoked(node, trust);
     checkAddress(address, await ipsOf(address), from, token.networks);
     const { authority, fleet, keys } = await this.#read();
     this.#reserve(application, fleet);
     const certificate = await certify(authority, node, [address], publicKey);
     this.#daemon.log.info({ audit: { token: token.id, from, node, name, address } }, "a host has enrolled");
+    this.#record(token);
     return { ...keys, certificate, fleet };
   }
 
@@ -112,45 +119,63 @@ export class Signer {
       throw new AppError("credential-missing", "a renewal needs the host's certificate in its TLS connection");
     const trust = this.#trust();
     const node = checkRenewal(leaf, trust);
-    const { authority, keys } = await this.#read();
+    const { authority, fleet, keys } = await this.#read();
+    const hasExpired = trust.nowMs >= expiryOf(leaf);
+    if (hasExpired) await this.#checkReturn(node, leaf, callerOf(c), fleet);
     const isPresent = leaf.verify(new X509Certificate(authority.certificate).publicKey);
     if (isPresent && !isDue(Date.parse(leaf.validFrom), trust.nowMs)) return { ...keys, certificate: leaf.toString() };
     const certificate = await certify(authority, node, hostNamesOf(leaf), leaf.publicKey);
-    this.#daemon.log.info({ node }, "a host's certificate was renewed");
+    this.#daemon.log.info({ node, hasExpired }, "a host's certificate was renewed");
     return { ...keys, certificate };
   }
 
   /** Throws `not-ready` while this agent may not know of revocations and members. */
   #trust(): Trust {
-    const { hasSynced, config, credentials, access } = this.#daemon;
-    if (!hasSynced)
+    if (!this.#daemon.hasSynced)
       throw new AppError("not-ready", "this signer has not caught up with its region", { hint: "Try again." });
-    return {
-      region: config.cluster.name,
-      authorities: authoritiesIn(must(credentials, "a signer has a certificate")),
-      isRevoked: (id) => access.revocations.has(id),
-      nowMs: systemNow().wallMs,
-    };
+    return trustOf(this.#daemon);
+  }
+
+  /** Lists a token that was made while no signer answered. The host does not wait for that. */
+  #record({ id, expiresMs, networks, authorityKey }: JoinToken): void {
+    const { access, log } = this.#daemon;
+    access.joinTokens
+      .record({ id, expires_ms: expiresMs, networks, authority: nodeOfKey(authorityKey) })
+      .catch((err: unknown) => log.warn({ err, token: id }, "cannot record a join token"));
+  }
+
+  async #checkReturn(node: NodeId, leaf: X509Certificate, from: string, fleet: Fleet): Promise<void> {
+    const { store, access } = this.#daemon;
+    const address = canonicalHost(hostNamesOf(leaf)[0] ?? "") ?? "";
+    const ips = await ipsOf(address);
+    const isRemoved = [...store.orders.all().values()].some((orders) => removedNodes(orders).includes(node));
+    const networks = access.joinTokens.list().flatMap((it) => (it.defect === undefined ? [it.networks] : []));
+    checkReturn({ node, isRemoved, address, ips, from }, networks, this.#holders(fleet));
   }
 
   /** Without a pause between the check and the note, so that of two hosts with one name only one passes. */
-  #reserve(application: Application, { machines }: Fleet): void {
+  #reserve(application: Application, fleet: Fleet): void {
     const { node, name, address } = application;
+    checkFree(application, this.#holders(fleet, address));
+    this.#starting.set(address, { node, name, address });
+  }
+
+  /** `retried` is an address whose starting host does not count. */
+  #holders({ machines }: Fleet, retried?: string): Holder[] {
     const { store, agent, config } = this.#daemon;
     const workers = store.workers.all();
     const members = this.#daemon.members();
     const running = members.filter(({ state }) => state === "alive" || state === "suspect");
     const gone = new Set(members.filter((member) => !running.includes(member)).map(({ nodeId }) => nodeId));
-    checkFree(application, [
+    return [
       ...machines.map((each) => ({
         name: each.cluster === config.cluster.name ? each.name : undefined,
         address: canonicalHost(each.address),
       })),
       ...agent.fleet.globalApis().map((api) => ({ name: undefined, address: hostOf(api) })),
       ...running.map(({ nodeId, meta }) => ({ node: nodeId, name: workers.get(nodeId), address: hostOf(meta.api) })),
-      ...[...this.#starting.values()].filter((each) => each.address !== address && !gone.has(each.node ?? "")),
-    ]);
-    this.#starting.set(address, { node, name, address });
+      ...[...this.#starting.values()].filter((each) => each.address !== retried && !gone.has(each.node ?? "")),
+    ];
   }
 
   /** In the reverse of the order in which `join` writes them, so that a new keyring never comes with old authorities. */
@@ -176,6 +201,29 @@ export class Signer {
       throw new AppError("config-invalid", `the signer cannot use its files: ${messageOf(cause)}`, { cause, hint });
     }
   }
+}
+
+/** What an agent that is no signer tells an enrolled host, whose certificate may have expired. Undefined for any other caller. */
+export function signersFor(daemon: Daemon, c: Context): string[] | undefined {
+  try {
+    checkRenewal(must(secureSocketOf(c).getPeerX509Certificate(), "a certificate"), trustOf(daemon));
+  } catch {
+    return undefined; // The caller learns only that this agent is no signer.
+  }
+  return runningSigners(daemon);
+}
+
+function trustOf({ config, credentials, access }: Daemon): Trust {
+  return {
+    region: config.cluster.name,
+    authorities: authoritiesIn(must(credentials, "the agent has a certificate")),
+    isRevoked: (id) => access.revocations.has(id),
+    nowMs: systemNow().wallMs,
+  };
+}
+
+function callerOf(c: Context): string {
+  return canonicalHost(secureSocketOf(c).remoteAddress ?? "") ?? "";
 }
 
 async function certify(

@@ -40,10 +40,17 @@ export async function readCredentials(
   return (await readSecurity({ ...tls, keyring }, cluster.name, role)).credentials;
 }
 
+/** An enrolled host whose certificate has expired. Only its running agent can mend that, so no check may keep it from starting. */
+function isReturning({ isEnrolled, expiresMs }: Credentials): boolean {
+  return isEnrolled && systemNow().wallMs >= expiresMs;
+}
+
 export function checkCertificate(credentials: Credentials, { api }: Pick<DaemonConfig, "api">): readonly Finding[] {
   const found: Finding[] = [];
   const invalid = validityProblem(credentials, systemNow().wallMs);
-  if (invalid !== undefined) {
+  if (isReturning(credentials)) {
+    found.push(note("certificate", `${invalid}, so the agent first asks a signer for a new one`));
+  } else if (invalid !== undefined) {
     found.push(problem("certificate", invalid, "Renew it: patina tls issue --ca DIR --out DIR --renew"));
   }
   const { advertise = "" } = api;

@@ -27,7 +27,6 @@ import {
   readJoinToken,
   readSecret,
   readSecurity,
-  refuseExpired,
   signApplication,
   validityProblem,
 } from "@patina/security";
@@ -89,18 +88,17 @@ export async function enrol(enrolment: Enrolment): Promise<Installed & { readonl
   assertNoOtherNode(enrolment, cluster, node);
   const applicant = { token, key, name: nameOf(enrolment, config), address: addressOf(enrolment, home) };
   const present = await readSecurity(paths, cluster, "regional").catch(() => undefined); // Enrolling replaces bad files.
-  const isMember =
-    existsSync(config) &&
-    present !== undefined &&
-    validityProblem(present.credentials, systemNow().wallMs) === undefined;
+  const hasFiles = existsSync(config) && present !== undefined;
+  const isMember = hasFiles && validityProblem(present.credentials, systemNow().wallMs) === undefined;
   let accepted: Accepted;
   try {
-    refuseExpired(token, systemNow().wallMs);
+    // Only a signer knows whether an expired token was extended.
     accepted = await askUntil({ ...enrolment, waitMs: isMember ? 0 : enrolment.waitMs }, applicant);
   } catch (thrown) {
-    // The same line may run at every boot, long after its token has ended.
+    // The same line may run at every boot, long after its token has ended. The agent then renews even an expired certificate.
     const { code, message } = asAppError(thrown);
-    if (!isMember || !(OF_ONE_SIGNER.has(code) || code === "join-token-refused")) throw thrown;
+    const isTolerated = code === "join-token-refused" || (isMember ? OF_ONE_SIGNER : PASSING).has(code);
+    if (!hasFiles || !isTolerated) throw thrown;
     enrolment.tell(`This host has enrolled before, and keeps its files: ${message}`);
     return { cluster, config, isKept: false, isNew: false };
   }

@@ -20,7 +20,7 @@ import { type AuthorityDir, createAuthorityDir, isAuthorityDir, openAuthorityDir
 import { issueClient } from "../tls/client-dir.js";
 import { memberPathsIn } from "../tls/member-dir.js";
 import { readCertificate } from "../tls/read-certificate.js";
-import { AUTHORITY_DAYS, MEMBER_DAYS } from "../tls/validity.js";
+import { AUTHORITY_DAYS } from "../tls/validity.js";
 import { StoreKeys } from "./store-keys.js";
 
 export const CLUSTER_NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;
@@ -170,11 +170,12 @@ export class FleetDir {
     return readFileSync(join(this.authorityDir(cluster), "ca.crt"), "utf8");
   }
 
+  /** Its key lies beside the authority's, so a shorter certificate would protect nothing. */
   async renewOperator(cluster: string): Promise<void> {
     await issueClient(this.operator, await this.authority(cluster), {
       name: "operator",
       right: "operate",
-      days: MEMBER_DAYS,
+      days: AUTHORITY_DAYS,
     });
   }
 

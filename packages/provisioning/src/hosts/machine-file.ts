@@ -14,7 +14,7 @@ import { z } from "zod";
 import { featureSections } from "../feature-sections.js";
 import { signersAuthorityIn } from "../tls/authority-dir.js";
 import { ensureMember, memberPathsIn, renewMember } from "../tls/member-dir.js";
-import { AUTHORITY_DAYS, MEMBER_DAYS } from "../tls/validity.js";
+import { MEMBER_DAYS } from "../tls/validity.js";
 import {
   API_PORT,
   apiOf,
@@ -60,8 +60,7 @@ export async function machineFileOf(
   const { cert, key } = memberPathsIn(dir);
   const authority = await fleet.authority(cluster);
   const isSigner = machine.signer === true;
-  // A signer has the key of an authority, so a shorter certificate would protect nothing.
-  const { days = isSigner ? AUTHORITY_DAYS : MEMBER_DAYS } = machine;
+  const { days = MEMBER_DAYS } = machine;
   const member = { role: isGlobal ? "global" : "regional", days, hosts: [address], isSigner } as const;
   if (!existsSync(cert)) await ensureMember(dir, authority, member);
   // After the first round of a rotation, some hosts may not trust the new authority yet.

@@ -33,7 +33,7 @@ export interface NewJoinToken {
   readonly signers: readonly string[];
 }
 
-/** Needs no running agent, and keeps no record. */
+/** Needs no running agent. */
 export async function createJoinToken(
   fleet: FleetDir,
   region: string,

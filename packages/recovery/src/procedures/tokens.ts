@@ -4,15 +4,18 @@ import { asAppError, Ranges, type RowWrite } from "@patina/base";
 import { EVENT_ROWS, eventRow, ORDERS, queryImage, TOKENS } from "@patina/store";
 import { REVOKED_HOSTS, type RevokedHost, revokedHostsIn } from "../restoring/admission.js";
 
+interface TokenRow {
+  readonly values: RowWrite["values"];
+  readonly origin: string;
+  readonly version: number;
+}
+
 /** What one copy of the present generation knows. */
 export interface TokenWitness {
   /** By origin, the held versions as in a manifest. */
   readonly holdings: Readonly<Record<string, string>>;
   /** By id, each token's row, and the version that wrote it. */
-  readonly tokens: ReadonlyMap<
-    string,
-    { readonly values: RowWrite["values"]; readonly origin: string; readonly version: number }
-  >;
+  readonly tokens: ReadonlyMap<string, TokenRow>;
   /** As `ORDER_ROWS` gives them. */
   readonly orders?: Rows;
   /** As `EVENT_ROWS` gives them. */
@@ -28,16 +31,22 @@ const ORDER_ROWS = `SELECT worker, kind, active, detail, CAST(_patina_hlc AS TEX
 const HAS_ORDERS = `SELECT 1 FROM sqlite_schema WHERE name = '${ORDERS.rows}'`;
 
 /**
- * A token is written once. So a copy that holds that version, and lacks the token, has seen its revocation. The records of revocations
- * stay if any copy has them, because a revoked host may be among the witnesses.
+ * A copy that holds the version of a row, and lacks the row, has seen its revocation. One that has the row in another version has the
+ * later one. The records of revocations stay if any copy has them, because a revoked host may be among the witnesses.
  */
 export function validTokens(witnesses: readonly TokenWitness[]): RowWrite["values"][] {
-  const all = new Map(witnesses.flatMap(({ tokens }) => [...tokens]));
-  return [...all].flatMap(([id, { values, origin, version }]) => {
-    const isRevoked = witnesses.some(
-      ({ holdings, tokens }) => !tokens.has(id) && Ranges.parse(holdings[origin] ?? "").has(version),
-    );
-    return isRevoked && !id.startsWith(TOKENS.revoked) ? [] : [values];
+  const holds = ({ holdings }: TokenWitness, { origin, version }: TokenRow): boolean =>
+    Ranges.parse(holdings[origin] ?? "").has(version);
+  const latest = new Map<string, TokenRow>();
+  for (const witness of witnesses) {
+    for (const [id, row] of witness.tokens) {
+      const before = latest.get(id);
+      if (before === undefined || holds(witness, before)) latest.set(id, row);
+    }
+  }
+  return [...latest].flatMap(([id, row]) => {
+    const isRevoked = witnesses.some((witness) => !witness.tokens.has(id) && holds(witness, row));
+    return isRevoked && !id.startsWith(TOKENS.revoked) ? [] : [row.values];
   });
 }
 

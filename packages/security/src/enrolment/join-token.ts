@@ -57,6 +57,6 @@ export async function readJoinToken(text: string): Promise<JoinToken> {
 export function refuseExpired({ id, region, expiresMs }: JoinGrant, nowMs: number): void {
   if (nowMs < expiresMs) return;
   throw new AppError("join-token-refused", `the join token ${id} has expired at ${new Date(expiresMs).toISOString()}`, {
-    hint: `Make another: patina fleet token --region ${region}`,
+    hint: `Run \`patina token extend ${id} --region ${region}\`, or make another: patina fleet token --region ${region}`,
   });
 }

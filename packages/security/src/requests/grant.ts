@@ -53,3 +53,13 @@ export function grantedBy(
 function signedText({ id, hash, expiresMs }: Granted, at: number): Buffer {
   return Buffer.from(JSON.stringify(["patina-grant", id, hash, Math.floor(expiresMs), at]));
 }
+
+/** What an operator signs to move the end of a token, or of a join token. No token has this hash. */
+export function extensionOf(id: string, expiresMs: number): Granted {
+  return { id, hash: "extension", expiresMs };
+}
+
+/** What an operator signs to take over a token. The fingerprint keeps its first signer from putting another text under that id. */
+export function keepingOf(id: string, fingerprint: string, expiresMs: number): Granted {
+  return { id, hash: `keeping ${fingerprint}`, expiresMs };
+}

@@ -25,6 +25,8 @@ export interface Certified {
   readonly id: string;
   /** The fingerprint of the authority that signed it. */
   readonly authority: string;
+  /** When the certificate becomes valid; Unix ms. */
+  readonly validFromMs: number;
   /** When the certificate or its authority expires; Unix ms. */
   readonly expiresMs: number;
 }
@@ -53,7 +55,7 @@ export function certifiedBy(
   const [problem] = [leaf, issuer].flatMap((each) => validityProblemOf(each, nowMs) ?? []);
   if (problem !== undefined) return { refused: problem };
   const expiresMs = Math.min(Date.parse(leaf.validTo), Date.parse(issuer.validTo));
-  const signed = { cluster, authority: issuer.fingerprint256, expiresMs };
+  const signed = { cluster, authority: issuer.fingerprint256, validFromMs: Date.parse(leaf.validFrom), expiresMs };
   if (member !== undefined)
     return {
       ...signed,

@@ -1,0 +1,44 @@
+/** Judges a request to extend a token or a join token. */
+import { type Extension, termOf, type TokenRules } from "@patina/api";
+import { AppError } from "@patina/base";
+import type { Api, Body } from "@patina/contract";
+
+export type WantedExtension = Body<Api["extendToken"]>;
+
+export interface Extendable {
+  readonly id: string;
+  /** Its present end; Unix ms. */
+  readonly endMs: number;
+  /** Why it is refused, apart from its expiry. */
+  readonly defect: string | undefined;
+  readonly needsSignature: boolean;
+}
+
+export const SIGNING_HINT =
+  "Run the command with an operator's certificate in PATINA_IDENTITY, and without PATINA_TOKEN.";
+
+/** A token that has only expired can be extended. Throws `bad-request` or `right-missing`. */
+export function extensionFor(token: Extendable, wanted: WantedExtension, rules: TokenRules): Extension {
+  const { id, endMs, defect, needsSignature } = token;
+  const { signed, expires_in_seconds: seconds } = wanted;
+  if (defect !== undefined)
+    throw new AppError("bad-request", `${id} cannot be extended: ${defect}`, { hint: "Make a new token." });
+  const at = signed?.at ?? Math.floor(rules.wallMs());
+  // A signature that is not needed yet stays, since the cluster may ask for it later.
+  const extension = { expiresMs: at + seconds * 1000, at, grant: signed };
+  if (extension.expiresMs < endMs) {
+    throw new AppError("bad-request", `the token ${id} lasts until ${new Date(endMs).toISOString()} already`, {
+      hint: "Give a longer time, which counts from now. To end a token sooner, revoke it.",
+    });
+  }
+  if (!needsSignature) return extension;
+  if (signed === undefined) {
+    const message = `an extension of the token ${id} needs the signature of an operator's certificate`;
+    throw new AppError("right-missing", message, { hint: SIGNING_HINT, details: { right: "operate" } });
+  }
+  const { signers } = termOf(id, 0, extension, true, rules);
+  if (signers.length > 0 && !signers.some(rules.isRevoked)) return extension;
+  throw new AppError("bad-request", "the extension's signature is not that of a valid operator", {
+    hint: SIGNING_HINT,
+  });
+}

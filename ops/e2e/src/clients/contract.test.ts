@@ -112,6 +112,9 @@ test("what every agent answers", async () => {
     await soon(at, API.getReadiness);
     await at.call(API.discardQuarantined, { body: { origin: "0".repeat(48), version: 1 } });
     const { id } = await at.call(API.createToken, { body: { right: "read", apps: ["web"], expires_in_seconds: 600 } });
+    await at.call(API.extendToken, { path: { id }, body: { expires_in_seconds: 6000 } });
+    const joining = { id: "0".repeat(16), expires_ms: 1, networks: [], authority: "0".repeat(32) };
+    await at.call(API.recordJoinToken, { body: joining });
     await at.call(API.listTokens);
     await at.call(API.revokeToken, { path: { id }, query: { issued: "keep" } });
     await at.call(API.revoke, { body: { id: "certificate:1234" } });
@@ -196,10 +199,11 @@ test("workers", async () => {
 
 test("operations that need another agent, or something that this fleet lacks, refuse with a problem document", async () => {
   const path = { table: "machines", bucket: 1, id: "none", region: "iad" };
-  for (const route of [API.getBucket, API.renew, API.introduceRouters, API.reportDoubts])
+  for (const route of [API.getBucket, API.introduceRouters, API.reportDoubts])
     await worker.call(route, { path, status: 403 });
   for (const route of [API.getSalvage, API.dismissSalvage]) await worker.call(route, { path, status: 404 });
   await worker.call(API.enrol, { text: "none", status: 503 });
+  await worker.call(API.renew, { status: 503 });
   for (const route of [API.publish, API.heartbeat]) await router.call(route, { path, body: {}, status: 401 });
   await router.call(API.exchangeRevokedHosts, { body: { nodes: [] }, status: 403 });
   await router.call(API.retireRegion, { path, status: 400 });

@@ -101,8 +101,13 @@ test("certificates last through 400 days without an operator, and through a week
   await fleet.host("iad-2").start();
   const isRenewed = (): boolean => daysLeft(fleet, certificateOf(host)) > 29;
   await skipUntil(fleet, host, 3600, isRenewed);
-  // No signer renews an expired certificate, so each step shows that the one before has lasted.
   for (let day = 16; day < 400; day += 28) await skipUntil(fleet, host, 28 * 86_400, isRenewed);
+  expect(
+    fleet
+      .host("iad-2")
+      .logged()
+      .filter(({ hasExpired }) => hasExpired === true),
+  ).toEqual([]);
   for (const { tlsDir } of signers)
     expect(daysLeft(fleet, new X509Certificate(readFileSync(join(tlsDir, "member.crt"))))).toBeGreaterThan(3000);
   expect([host.isRunning, host.failures]).toEqual([true, []]);

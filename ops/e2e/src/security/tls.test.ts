@@ -2,6 +2,7 @@
 import { copyFileSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PatinaClient } from "@patina/api";
+import { API } from "@patina/contract";
 import { must } from "@patina/base";
 import { memberPathsIn, openAuthorityDir, renewMember, type ShownCertificate } from "@patina/provisioning";
 import { type Fleet, type Host, NO_CREDENTIALS, runAgent, runPatina, until, withoutTls } from "@patina/testkit";
@@ -172,7 +173,10 @@ describe("in a running fleet", { timeout: 120_000 }, () => {
     writeFileSync(key, mine);
     await untilMetric(agent(0), "patina_security_files_good", 1);
     await tls("issue", "--ca", authority, "--out", agent(0).tlsDir, "--renew", "--days", "700");
-    await until("the new certificate is in use", async () => ((await metric(agent(0), expires)) ?? 0) > (before ?? 0));
+    await until(
+      "the new certificate is in use",
+      async () => ((await metric(agent(0), expires)) ?? Infinity) < (before ?? 0),
+    );
     const log = (i: number): string => agent(i).log();
     expect(log(1)).not.toContain("expires soon");
     await tls("issue", "--ca", authority, "--out", agent(1).tlsDir, "--renew", "--days", "29");
@@ -244,6 +248,12 @@ describe("in a running fleet", { timeout: 120_000 }, () => {
       async () => ((await metric(agent(0), 'patina_refused_total{transport="stream",reason="expired"}')) ?? 0) > 3,
     );
     expect(await metric(lone, REACHABLE)).toBe(0);
+    const health = await fetch(`${lone.plainApi}/readyz`);
+    expect([health.status, await health.json()]).toMatchObject([
+      503,
+      { ready: false, certificate_ended: expect.any(String) },
+    ]);
+    expect((await client.call(API.getReadiness)).reasons?.[0]).toContain("its certificate has expired");
     const write = async (): Promise<boolean> =>
       client.transact(["INSERT OR REPLACE INTO machines (id, app) VALUES ('lone', 'tls')"]).then(
         () => true,

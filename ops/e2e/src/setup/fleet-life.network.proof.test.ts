@@ -72,7 +72,7 @@ async function changeRegions(): Promise<void> {
 async function replaceKeys(): Promise<void> {
   const authority = join(site.home, "patina-fleet/authorities/iad/ca.crt");
   const before = readFileSync(authority, "utf8");
-  for (const section of ["Once a year", "After a key has leaked"]) await follow(`keys#${section}`);
+  for (const section of ["Renewing certificates", "After a key has leaked"]) await follow(`keys#${section}`);
   expect(readFileSync(authority, "utf8")).not.toContain(before);
   await startApp("iad-2", "rotated");
   await site.eventually(["verify", "--all"]);

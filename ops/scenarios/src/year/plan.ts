@@ -50,7 +50,7 @@ export interface Episode {
   readonly seed: number;
 }
 
-/** The first certificates are renewed in their last two weeks. Until `green`, `status` has no reason to mention them. */
+/** The yearly certificates of an earlier release are renewed in their last two weeks. Until `green`, `status` has no reason to mention them. */
 export const DAYS = { green: 345, renewal: 358, all: 360 } as const;
 const DRAWN_OPERATIONS = 7;
 const ACCIDENT_COUNTS = [0, 1, 1, 2, 2];

@@ -364,6 +364,15 @@ export class Fleet {
     this.#store?.clock.set(this.#conditions.aheadMs);
   }
 
+  /** Like `skip`, and the hosts' TLS sees it too. It needs the real network, and commands then need a host's `env`. */
+  async skipWithTls(duration: Duration): Promise<void> {
+    assert(this.#network instanceof RealNetwork, 'only a fleet with `network: "real"` has libfaketime');
+    await this.#conditions.change({ isWallFaked: true });
+    const seconds = (this.#conditions.aheadMs + msOf(duration)) / 1000;
+    await Promise.all(this.hosts().map(async (host) => host.setClock({ seconds })));
+    await this.skip(duration);
+  }
+
   /** Makes new hosts with today's `patina fleet` from now on, in a fleet that an earlier release has made. */
   upgradeCommand(): void {
     this.#provisioning.use(this.installed);

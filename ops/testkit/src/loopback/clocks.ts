@@ -11,7 +11,8 @@ export function followClocks(conditions: () => Conditions, ip = ""): void {
   // On the real network, this host's wall clock may be wrong already, and a skip must not depend on it.
   const skippedMs = (): number => aheadMs(conditions(), conditions().bootMs + sinceBootMs());
   const aheadAtStartMs = skippedMs();
-  let wrongMs = 0;
+  const { bootMs } = conditions();
+  let [wrongMs, isWallFaked] = [0, false];
   // Time passes between two pieces of work. A release that rests in proportion to its work would otherwise rest for days.
   let aheadInTurnMs: number | undefined;
   const endTurn = (): void => (aheadInTurnMs = undefined);
@@ -20,9 +21,11 @@ export function followClocks(conditions: () => Conditions, ip = ""): void {
     if (aheadInTurnMs !== undefined) return aheadInTurnMs;
     void settled.then(endTurn);
     wrongMs = conditions().clocks[ip] ?? 0;
+    isWallFaked = conditions().isWallFaked === true;
     return (aheadInTurnMs = skippedMs());
   };
-  Date.now = () => realWallMs() + aheadNowMs() + wrongMs;
+  // libfaketime follows a skip a second late, and both clocks have to jump at once.
+  Date.now = () => aheadNowMs() + (isWallFaked ? Math.floor(bootMs + sinceBootMs()) : realWallMs()) + wrongMs;
   performance.now = () => realMonotonicMs() + aheadNowMs() - aheadAtStartMs;
   globalThis.Date = new Proxy(Date, {
     construct: (real, args, target) => Reflect.construct(real, args.length === 0 ? [Date.now()] : args, target),

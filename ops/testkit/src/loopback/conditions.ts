@@ -18,6 +18,8 @@ export interface Conditions {
   readonly clocks: Readonly<Record<string, number>>;
   /** The real time at which `sinceBootMs` was 0. */
   readonly bootMs: number;
+  /** libfaketime shows the skips to TLS, so the system's wall clock has them already. */
+  readonly isWallFaked?: boolean;
   /** At the real time `atMs`, all clocks jump by `byMs`. */
   readonly skips: readonly { readonly atMs: number; readonly byMs: number }[];
 }

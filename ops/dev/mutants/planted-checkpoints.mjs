@@ -37,7 +37,7 @@ export const PLANTED_CHECKPOINTS = [
   {
     name: "a claim never expires",
     file: `${CHECKPOINT}/schedule/claim.ts`,
-    from: "if (nowMs - found.modifiedAtMs <= claim.ttlMs && !isFutureDated(found.modifiedAtMs, nowMs)) return false;",
+    from: "if (nowMs - found.modifiedAtMs <= ttlMs && !isFutureDated(found.modifiedAtMs, nowMs)) return false;",
     to: "if (found.bytes > 0) return false;",
     test: SCHEDULE,
   },
@@ -100,7 +100,7 @@ export const PLANTED_CHECKPOINTS = [
   {
     name: "an agent starts from the intact part of a damaged checkpoint",
     file: "packages/recovery/src/restoring/prepare-data-dir.ts",
-    from: "refuseLoss(cluster, await search.lossesOf(branches));",
+    from: "await assertNoLoss(start, objects, search, branches).catch(copyOrThrow);",
     to: "",
     test: "packages/recovery/src/restoring/no-loss.test.ts",
   },

@@ -80,7 +80,12 @@ export async function takeOver(
 }
 
 /** What the revocation of a token does. */
-export async function tokenPlan(fleet: Fleet, cluster: string, id: string, { keepIssued }: KeepFlags): Promise<string[]> {
+export async function tokenPlan(
+  fleet: Fleet,
+  cluster: string,
+  id: string,
+  { keepIssued }: KeepFlags,
+): Promise<string[]> {
   const issued = await tokensEndingWith(fleet, cluster, [tokenId(id)]);
   return [`revoke token ${id} in ${cluster} for good`, ...issuedLines(issued, keepIssued === true ? issued : [])];
 }

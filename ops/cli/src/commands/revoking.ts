@@ -62,9 +62,13 @@ async function decide(agents: readonly FleetAgent[], cluster: string, request: R
   for (let left = agents; ;) {
     const client = await anyAgent(left, cluster).catch((thrown: unknown) => {
       if (left === agents) throw thrown;
-      throw new AppError("switched-off", `every agent of ${cluster} that answers is of a release without revocations of this kind`, {
-        hint: "Upgrade one of them. Until then, `patina revoke token ID --keep-issued` ends a token.",
-      });
+      throw new AppError(
+        "switched-off",
+        `every agent of ${cluster} that answers is of a release without revocations of this kind`,
+        {
+          hint: "Upgrade one of them. Until then, `patina revoke token ID --keep-issued` ends a token.",
+        },
+      );
     });
     try {
       return await request(client);

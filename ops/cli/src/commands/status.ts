@@ -237,7 +237,7 @@ async function readinessOf(of: FleetAgent): Promise<AgentState> {
     (readiness) => ({ agent: name, of, readiness }),
     (thrown: unknown) => ({
       agent: name,
- of,
+      of,
       readiness: undefined,
       isUntrusted: isUntrusted(thrown),
       hasExpired: isExpired(thrown),

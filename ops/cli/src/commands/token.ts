@@ -36,7 +36,9 @@ export function addToken(program: Command): void {
     .option("--name <name>", "who will use it, for lists and the log", "")
     .action(create);
   withCluster(token.command("list").description("list the tokens and join tokens of a cluster")).action(list);
-  recorded(withCluster(token.command("extend").description("let a token or a join token last longer, with the same secret")))
+  recorded(
+    withCluster(token.command("extend").description("let a token or a join token last longer, with the same secret")),
+  )
     .argument("<id>", "its id, or the token itself")
     .option("--expires <time>", "how long it is valid from now on: 90d, 365d", "90d")
     .action(extend);

@@ -121,14 +121,22 @@ function addTokenRoutes(app: Hono, { tokens, joinTokens }: AccessPort, events: E
     const extended = (token && shown(token)) ?? (joining && joinDocumentOf(joining));
     if (extended === undefined) throw absent(id);
     audit(c, `token ${id} lasts until ${extended.expires}`);
-    await events.done(leaseOf(c), { action: "extend", subject: `token:${id} ${extended.name}`.trim() }, `until ${extended.expires}`);
+    await events.done(
+      leaseOf(c),
+      { action: "extend", subject: `token:${id} ${extended.name}`.trim() },
+      `until ${extended.expires}`,
+    );
     return extended;
   });
   serve(app, API.recordJoinToken, async (c) => {
     const recorded = await joinTokens.record(await bodyOf(c, API.recordJoinToken));
     audit(c, `join token ${recorded.id}`);
     const document = joinDocumentOf(recorded);
-    await events.done(leaseOf(c), { action: "issue", subject: `token:${recorded.id}` }, `may join from ${recorded.networks.join(", ")} until ${document.expires}`);
+    await events.done(
+      leaseOf(c),
+      { action: "issue", subject: `token:${recorded.id}` },
+      `may join from ${recorded.networks.join(", ")} until ${document.expires}`,
+    );
     return document;
   });
 }

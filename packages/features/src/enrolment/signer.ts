@@ -109,6 +109,8 @@ export class Signer {
     const certificate = await certify(authority, node, [address], publicKey);
     this.#daemon.log.info({ audit: { token: token.id, from, node, name, address } }, "a host has enrolled");
     this.#record(token);
+    const actor = { from, caller: { name: `join token ${token.id}` } };
+    void this.#daemon.events.done(actor, { action: "enrol", subject: name }, `node ${node} at ${address}`);
     return { ...keys, certificate, fleet };
   }
 

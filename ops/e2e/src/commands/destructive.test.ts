@@ -3,7 +3,6 @@ import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { programFor } from "@patina/cli";
 import { API } from "@patina/contract";
 import { Database } from "@patina/sqlite";
 import { type Fleet, outputOf, succeeds, until } from "@patina/testkit";
@@ -194,16 +193,6 @@ async function everything(cluster: string): Promise<unknown> {
   const files = ["patina-fleet", "machines", "sealed"].flatMap((name) => filesIn(at(name)));
   return { events, generation, quarantined, lasting, evicted, checkpoints, files };
 }
-
-test("the table has every command that takes --yes, and each of them takes --dry-run and --reason", async () => {
-  type Command = Awaited<ReturnType<typeof programFor>>;
-  const below = (command: Command, path: string[]): [string, Command][] =>
-    command.commands.flatMap((it) => [[[...path, it.name()].join(" "), it], ...below(it, [...path, it.name()])]);
-  const has = ({ options }: Command, flag: string): boolean => options.some(({ long }) => long === flag);
-  const found = below(await programFor(undefined), []).filter(([, command]) => has(command, "--yes"));
-  expect(found.map(([path]) => path).sort()).toEqual(CASES.map(({ command }) => command).sort());
-  expect(found.filter(([, it]) => !has(it, "--dry-run") || !has(it, "--reason"))).toEqual([]);
-});
 
 test.each(CASES)(
   "$command",

@@ -70,9 +70,9 @@ test("tests with a missing program are skipped, and the summary names every miss
 });
 
 test("a benchmark prints only JSON", async () => {
-  const { code, out, err } = await run("ops/bench/dist/main.js", "security", "--quick", "-o", "json");
+  const { code, out, err } = await run("ops/bench/dist/main.js", "opening", "--quick", "-o", "json");
   expect({ code, err }).toEqual({ code: 0, err: "" });
-  for (const line of out.trimEnd().split("\n")) expect(JSON.parse(line)).toMatchObject({ suite: "security" });
+  for (const line of out.trimEnd().split("\n")) expect(JSON.parse(line)).toMatchObject({ suite: "opening" });
 });
 
 test("a scenario names the programs that it lacks", async () => {

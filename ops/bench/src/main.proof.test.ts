@@ -7,6 +7,13 @@ import { expect, test } from "vitest";
 
 const MAIN = fileURLToPath(new URL("../dist/main.js", import.meta.url));
 
+type Printed = Record<string, unknown> & {
+  name: string;
+  value: number | null;
+  goal: string | null;
+  ok: boolean | null;
+};
+
 async function bench(...args: string[]): Promise<{ code: number; out: string; err: string }> {
   const child = spawn(process.execPath, [MAIN, ...args], { stdio: ["ignore", "pipe", "pipe"] });
   const [[code], out, err] = await Promise.all([
@@ -18,34 +25,23 @@ async function bench(...args: string[]): Promise<{ code: number; out: string; er
 }
 
 test("every line of JSON is a figure, and says whether a goal was reached", { timeout: 300_000 }, async () => {
-  const { code, out, err } = await bench("checkpoint", "--quick", "-o", "json");
+  const { code, out, err } = await bench("store", "--quick", "-o", "json");
   expect({ code, err }).toEqual({ code: 0, err: "" });
   const figures = out
     .trimEnd()
     .split("\n")
-    .map((line) => JSON.parse(line) as Record<string, unknown>);
+    .map((line) => JSON.parse(line) as Printed);
   for (const figure of figures) {
     expect(Object.keys(figure)).toEqual(["suite", "name", "value", "unit", "versus", "ratio", "goal", "ok"]);
-    expect(figure).toMatchObject({ suite: "checkpoint", name: expect.any(String), unit: expect.any(String) });
+    expect(figure).toMatchObject({ suite: "store", name: expect.any(String), unit: expect.any(String) });
     if (figure["value"] === null) expect(figure["name"]).toMatch(/: absent$/);
-    else expect(figure["value"]).toBeGreaterThan(0);
+    else expect(figure["value"]).toBeGreaterThanOrEqual(0);
     expect(figure["ratio"] === null).toBe(figure["versus"] === null);
     expect(figure["ok"] === null).toBe(figure["goal"] === null);
   }
   const names = figures.map(({ name }) => name);
   const peers = figures.flatMap(({ versus }) => (versus === null ? [] : [versus]));
   expect(names).toEqual(expect.arrayContaining(peers)); // Each peer was measured in the same run.
-  expect(names).toEqual(expect.arrayContaining(["take image", "upload to file://", "fetch image"]));
-  expect(figures.find(({ name }) => name === "fetch image")?.["goal"]).toBe("ratio >= 0.5");
-});
-
-test("the figures of the store include every goal", { timeout: 300_000 }, async () => {
-  const { code, out, err } = await bench("store", "--quick", "-o", "json");
-  expect({ code, err }).toEqual({ code: 0, err: "" });
-  const figures = out
-    .trimEnd()
-    .split("\n")
-    .map((line) => JSON.parse(line) as { name: string; value: number; goal: string | null; ok: boolean | null });
   const goals = figures.flatMap(({ name, goal }) => (goal === null ? [] : [`${name}: ${goal}`]));
   for (const goal of [
     "objects, 100 a transaction: ratio >= 0.85",

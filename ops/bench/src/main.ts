@@ -7,7 +7,6 @@ import { messageOf, Rng } from "@patina/base";
 import { newSeed } from "@patina/system";
 import { jsonLine, table } from "./report.js";
 import { removeScratch, withScratch } from "./scratch.js";
-import { checkpointSuite } from "./suites/checkpoint.js";
 import { checkpointLargeSuite } from "./suites/checkpoint-large.js";
 import { mergeSuite } from "./suites/merge.js";
 import { openingSuite } from "./suites/opening.js";
@@ -23,8 +22,6 @@ import { restoreSuite } from "./suites/restore.js";
 import { scaleParts, scaleSuite } from "./suites/scale/suite.js";
 import { acrossTiers } from "./suites/across-tiers.js";
 import { largeMapSuite } from "./suites/large-map.js";
-import { securitySuite } from "./suites/security.js";
-import { storeLargeSuite } from "./suites/store/large.js";
 import { storeSuite } from "./suites/store/suite.js";
 import type { Suite } from "./suites/suite.js";
 import { toolsSuite } from "./suites/tools.js";
@@ -42,9 +39,6 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["resolve", resolveSuite],
   ["deploy", deploySuite],
   ["view-memory", viewMemorySuite],
-  ["checkpoint", checkpointSuite],
-  ["security", securitySuite],
-  ["store-large", storeLargeSuite],
   ["checkpoint-large", checkpointLargeSuite],
   ["undo", undoSuite],
   ["store-bill", storeBillSuite],
@@ -66,7 +60,6 @@ const ONLY_WHEN_NAMED = [
   "deploy",
   "view-memory",
   "large-map",
-  "store-large",
   "checkpoint-large",
   "undo",
   "store-bill",

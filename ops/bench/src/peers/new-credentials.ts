@@ -1,12 +1,8 @@
 /** Creates a certificate for one node, which both ends of a measured stream use. */
 import { newNodeId, systemNow } from "@patina/system";
-import { createAuthority, MemberTls, issueCertificate, parseCredentials } from "@patina/security";
+import { createAuthority, issueCertificate, type parseCredentials } from "@patina/security";
 
 const HOUR_MS = 3_600_000;
-
-export async function newMemberTls(node: string): Promise<MemberTls> {
-  return new MemberTls(parseCredentials(await newCredentials(node)));
-}
 
 /** The texts that `parseCredentials` reads. They can be passed to another process. */
 export async function newCredentials(node: string): Promise<Parameters<typeof parseCredentials>[0]> {

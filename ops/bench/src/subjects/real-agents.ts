@@ -2,10 +2,11 @@
  * Regional agents as separate, secured processes on loopback, used like a client uses them: a row is written at one agent over
  * HTTP, and a subscription at another one receives it.
  */
-import { Fleet, NO_CHECKPOINTS, openRegion } from "@patina/testkit";
+import { Fleet, NO_CHECKPOINTS } from "@patina/testkit";
 import { MachinePuts, PUT_ROWS } from "../machine-puts.js";
 import { Arrivals } from "../meters/arrivals.js";
 import { subscribe } from "../meters/subscription.js";
+import { usersRegion } from "./users-region.js";
 
 export class RealAgents {
   readonly #fleet: Fleet;
@@ -22,7 +23,7 @@ export class RealAgents {
 
   /** Resolves once the agents see each other and the subscription is active. On failure, stops everything and throws. */
   static async start(size: number, valueBytes: number): Promise<RealAgents> {
-    const agents = new RealAgents(await Fleet.start(openRegion(size, NO_CHECKPOINTS)), valueBytes);
+    const agents = new RealAgents(await Fleet.start(usersRegion(size, NO_CHECKPOINTS)), valueBytes);
     try {
       await subscribe(agents.#fleet.host("iad-2").plainApi, agents.#arrivals, agents.#ended.signal);
       return agents;

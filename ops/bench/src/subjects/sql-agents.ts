@@ -3,9 +3,10 @@ import { mkdtempSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { must } from "@patina/base";
-import { Fleet, NO_CHECKPOINTS, openRegion, type Service, type Settings, until } from "@patina/testkit";
+import { Fleet, NO_CHECKPOINTS, type Service, type Settings, until } from "@patina/testkit";
 import { installCorrosion, type SqlAgent } from "../peers/corrosion.js";
 import { SqlClient, type SqlStatement } from "./sql-client.js";
+import { usersRegion } from "./users-region.js";
 
 export type System = "Patina" | "Corrosion";
 
@@ -51,7 +52,7 @@ export class SqlAgents {
     const schema = mkdtempSync(join(dir, "schema-"));
     writeFileSync(join(schema, "tables.sql"), SCHEMA);
     if (system === "Corrosion") return new SqlAgents(await installCorrosion(dir, size, schema)).#run(work);
-    return Fleet.with(openRegion(0, { ...LIKE_CORROSION, "schema.paths": [schema] }), async (fleet) => {
+    return Fleet.with(usersRegion(0, { ...LIKE_CORROSION, "schema.paths": [schema] }), async (fleet) => {
       for (let n = 0; n < size; n++) await fleet.install("iad");
       const agents = fleet.workers.map((host) => {
         const adminSocket = join(host.dir, "admin.sock");

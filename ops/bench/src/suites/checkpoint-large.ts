@@ -19,12 +19,13 @@ import { beginFrom } from "@patina/recovery";
 import { Database } from "@patina/sqlite";
 import { SqliteStore } from "@patina/store";
 import { newDbId, systemNow } from "@patina/system";
-import { Fleet, type Host, openRegion, until } from "@patina/testkit";
+import { Fleet, type Host, until } from "@patina/testkit";
 import { latenciesWhile } from "../load/steady-writes.js";
 import { type Figure, figure, figureAlone } from "../report.js";
 import { percentile, secondsOf } from "../rounds.js";
 import { configText } from "../subjects/machines.js";
 import type { SuiteOptions } from "./suite.js";
+import { usersRegion } from "../subjects/users-region.js";
 
 const FULL = { rows: 1_700_000, writesMs: 20_000 };
 const QUICK = { rows: 50_000, writesMs: 4000 };
@@ -41,7 +42,7 @@ const WHAT = {
 
 export async function checkpointLargeSuite({ isQuick, rng }: SuiteOptions): Promise<Figure[]> {
   const { rows, writesMs } = isQuick ? QUICK : FULL;
-  return Fleet.with(openRegion(1), async (fleet) => {
+  return Fleet.with(usersRegion(1), async (fleet) => {
     const host = fleet.host("iad-1");
     await prefill(host, rows, rng);
     const bytes = statSync(databaseOf(host)).size;
@@ -99,6 +100,7 @@ async function prefill(host: Host, rows: number, rng: Rng): Promise<void> {
     path: databaseOf(host),
     cluster: { name: "iad", generation: 1 },
     node,
+    worker: host.name,
     newDbId,
     schemaSql,
   });
@@ -111,7 +113,7 @@ async function prefill(host: Host, rows: number, rng: Rng): Promise<void> {
 }
 
 function machine(n: number, rng: Rng): RowWrite {
-  const row = { id: `machine-${n}`, app: `app-${n % 80_000}`, worker: `worker-${n % 200}`, state: "started" };
+  const row = { id: `machine-${n}`, app: `app-${n % 80_000}`, worker: "iad-1", state: "started" };
   return { table: "machines", values: { ...row, address: configText(rng), updated_ms: BigInt(rng.u32()) } };
 }
 

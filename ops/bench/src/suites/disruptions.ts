@@ -3,20 +3,12 @@ import { PatinaClient } from "@patina/api/client";
 import { asAppError, assert } from "@patina/base";
 import { missingPrograms } from "@patina/base/testing";
 import { CEPH_PROGRAMS, type CephServer, startCephServer } from "@patina/checkpoint/testing";
-import {
-  Fleet,
-  isFakeTimeInstalled,
-  type Host,
-  openRegion,
-  type Settings,
-  until,
-  WrongClock,
-  PoorLink,
-} from "@patina/testkit";
+import { Fleet, isFakeTimeInstalled, type Host, type Settings, until, WrongClock, PoorLink } from "@patina/testkit";
 import { slowestAnswerMs } from "../meters/slowest-answer.js";
 import { type Figure, figure, figureAlone, unmeasured } from "../report.js";
 import { secondsOf } from "../rounds.js";
 import type { Suite, SuiteOptions } from "./suite.js";
+import { usersRegion } from "../subjects/users-region.js";
 
 const HOUR_MS = 3_600_000;
 
@@ -38,7 +30,7 @@ export const disruptionsSuite: Suite = async (options) => {
 
 /** The agent is not started yet. */
 async function withAgent(settings: Settings, work: (agent: Host) => Promise<Figure[]>): Promise<Figure[]> {
-  return Fleet.with(openRegion(0, settings), async (fleet) => work(await fleet.install("iad")));
+  return Fleet.with(usersRegion(0, settings), async (fleet) => work(await fleet.install("iad")));
 }
 
 function atMost(name: string, value: number, unit: string, most: number): Figure {

@@ -5,14 +5,15 @@ import { filledApp, fillIndex, Fleet, type Host, succeeds, until } from "@patina
 import { slowestAnswerMs } from "../meters/slowest-answer.js";
 import { type Figure, figure, figureAlone } from "../report.js";
 import { secondsOf } from "../rounds.js";
+import { AS_ADDED } from "../subjects/users-region.js";
 import type { SuiteOptions } from "./suite.js";
 
 const APPS = { full: 10_000_000, quick: 200_000 };
 const GOALS = { mib: 512, pauseMs: 50, auditKb: 64 };
 const LOADED_WITHIN_MS = 1_800_000;
 const LOOKUPS = 5000;
-/** For Consul's clients and Prometheus a router follows all machines, and a checkpoint copies the whole database. */
-const SETTINGS = { consul: undefined, prometheus: undefined, "checkpoint.schedule": "off" };
+/** A checkpoint copies the whole database. */
+const SETTINGS = { ...AS_ADDED, "checkpoint.schedule": "off" };
 
 export async function largeMapSuite({ isQuick }: SuiteOptions): Promise<Figure[]> {
   const apps = isQuick ? APPS.quick : APPS.full;

@@ -1,4 +1,4 @@
-/** The fleet for scenarios and benchmarks of replication, whose clients write any row at any agent. */
+/** The fleet for scenarios of replication, whose clients write any row at any agent. */
 import type { FleetOptions } from "./fleet.js";
 import type { Settings } from "./settings.js";
 

@@ -5,10 +5,11 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { isInstalled } from "@patina/base/testing";
-import { Fleet, NO_CHECKPOINTS, openRegion, until } from "@patina/testkit";
+import { Fleet, NO_CHECKPOINTS, until } from "@patina/testkit";
 import { SERF, SerfCluster } from "../../peers/serf.js";
 import { type Figure, figure, unmeasured } from "../../report.js";
 import type { SuiteOptions } from "../suite.js";
+import { usersRegion } from "../../subjects/users-region.js";
 
 const DIES_WITHIN_MS = 60_000;
 const FULL = { size: 10, rounds: 3 };
@@ -20,7 +21,7 @@ export async function detectionFigures({ isQuick, dir }: SuiteOptions): Promise<
   for (let round = 0; round < rounds; round++) {
     const home = join(dir, `detection-${round}`);
     mkdirSync(home);
-    ours.push(await Fleet.with(openRegion(size, NO_CHECKPOINTS), detectionMs));
+    ours.push(await Fleet.with(usersRegion(size, NO_CHECKPOINTS), detectionMs));
     if (isInstalled(SERF)) theirs.push(await serfDetectionMs(home, size));
   }
   const measured = { name: `one of ${size} agents killed → all others know`, unit: "ms", values: ours };

@@ -3,13 +3,11 @@ import type { Figure } from "../../report.js";
 import type { SuiteOptions } from "../suite.js";
 import { corrosionFigures } from "./beside-corrosion.js";
 import { detectionFigures } from "./detection.js";
-import { idleFigures } from "./idle.js";
 import { latencyFigures } from "./latency.js";
-import { stormFigures } from "./storm.js";
 
 export async function gossipSuite(options: SuiteOptions): Promise<Figure[]> {
   const figures: Figure[] = [];
-  for (const part of [idleFigures, stormFigures, latencyFigures, detectionFigures, corrosionFigures]) {
+  for (const part of [latencyFigures, detectionFigures, corrosionFigures]) {
     figures.push(...(await part(options)));
   }
   return figures;

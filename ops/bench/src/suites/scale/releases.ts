@@ -1,7 +1,8 @@
 /** The two releases that the suite compares. */
 import { PROTOCOL, type ProtocolRange } from "@patina/gossip";
-import { buildRelease, type FleetOptions, hasRelease, NO_CHECKPOINTS, openRegion } from "@patina/testkit";
+import { buildRelease, type FleetOptions, hasRelease, NO_CHECKPOINTS } from "@patina/testkit";
 import { type Figure, figure, type Goal } from "../../report.js";
+import { usersRegion } from "../../subjects/users-region.js";
 
 export interface Release {
   readonly name: string;
@@ -19,7 +20,7 @@ export function releases(): Release[] {
 }
 
 export function regionOf({ dir }: Release, size: number): FleetOptions {
-  return { ...openRegion(size, NO_CHECKPOINTS), ...(dir === undefined ? {} : { release: dir }) };
+  return { ...usersRegion(size, NO_CHECKPOINTS), ...(dir === undefined ? {} : { release: dir }) };
 }
 
 /** The figure of each release, from values in the order of `releases`. Today's is compared with the other. */

@@ -1,8 +1,8 @@
 /** Real agents record what ran where, also over a crash and a damaged file. */
-import { writeFileSync } from "node:fs";
+import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { History } from "@patina/endpoints";
-import { type Fleet } from "@patina/testkit";
+import type { History, PastMachines } from "@patina/endpoints";
+import { type Fleet, type Host, outputOf, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 
@@ -71,3 +71,65 @@ test("a damaged file is replaced, and the agent says since when it knows", async
     machines: [{ id: "m" }],
   });
 });
+
+/** The number of rows that the agent reads for its history at this start. */
+async function startAndCount(host: Host): Promise<unknown> {
+  const counts = (): unknown[] => host.logged().flatMap(({ rowsRead }) => rowsRead ?? []);
+  const before = counts().length;
+  await host.start();
+  await until("its history has every machine", () => counts().length > before);
+  return counts()[before];
+}
+
+async function expectPresent({ client }: Host, machines: number): Promise<void> {
+  const { rows } = await client.query("SELECT id || ' ' || state FROM machines WHERE app = 'many' ORDER BY id");
+  expect(rows).toHaveLength(machines);
+  const known = async (): Promise<string[][]> => {
+    const path = "/v1/apps/many/history/machines";
+    return (await client.request<PastMachines>(path)).machines.map(({ id, state }) => [`${id} ${state}`]);
+  };
+  await expect.poll(known, SOON).toEqual(rows);
+}
+
+test("a restart without changes reads no machine, and any other start finds each present state", async () => {
+  const host = fleet.host("fra-1");
+  const body = Array.from({ length: 1200 }, (_, n) => ({ id: `many-${n}`, app: "many", cpus: n }));
+  await host.client.request("/v1/tables/machines/rows", { method: "PUT", body });
+  await expectPresent(host, 1200);
+  await host.stop();
+  expect(await startAndCount(host)).toBe(0);
+  await expectPresent(host, 1200);
+
+  // The journal that a crash leaves behind lacks the last changes.
+  await host.stop();
+  const [journal, earlier] = [join(host.nodeDir, "history.db"), join(fleet.dir, "earlier-history.db")];
+  cpSync(journal, earlier);
+  await host.start();
+  await host.client.transact([
+    "DELETE FROM machines WHERE cpus < 10",
+    "INSERT INTO machines (id, app) VALUES ('many-new', 'many')",
+  ]);
+  await host.stop();
+  cpSync(earlier, journal);
+  expect(await startAndCount(host)).toBeGreaterThan(1190);
+  await expectPresent(host, 1191);
+
+  await host.client.transact([
+    "UPDATE machines SET state = 'started' WHERE cpus < 900",
+    "DELETE FROM machines WHERE cpus = 10",
+  ]);
+  await host.kill();
+  await host.start();
+  await expectPresent(host, 1190);
+}, 120_000);
+
+test("after a restore, history has the restored machines", async () => {
+  const host = fleet.host("fra-1");
+  await fleet.untilEqual("fra");
+  await outputOf(fleet.patina("checkpoint", "create", "--region", "fra"));
+  await host.client.transact(["DELETE FROM machines WHERE cpus > 1100", "UPDATE machines SET state = 'stopped'"]);
+  await expectPresent(host, 1091);
+  await outputOf(fleet.patina("region", "restore", "fra", "--from", "latest", "--replace"));
+  await fleet.untilEqual("fra");
+  for (const each of fleet.hosts("fra")) await expectPresent(each, 1190);
+}, 120_000);

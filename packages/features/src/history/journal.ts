@@ -1,6 +1,8 @@
 /**
  * The file `history.db`: the last seen state of every machine, and each change of it. The file belongs to one agent and is not replicated,
  * since every agent sees every change anyway.
+ *
+ * Writes gather in one transaction until `save`, so that a page which many changes touch is written once.
  */
 import type { MachineState } from "@patina/endpoints";
 import { Database, type PreparedStatement } from "@patina/sqlite";
@@ -11,7 +13,11 @@ const SCHEMA = `
   CREATE TABLE IF NOT EXISTS changes (seq INTEGER PRIMARY KEY, at INTEGER, app TEXT, tbl TEXT, id TEXT, before TEXT, after TEXT);
   CREATE INDEX IF NOT EXISTS changes_by_app ON changes (app, at);
   CREATE TABLE IF NOT EXISTS runs (began INTEGER, ended INTEGER);
-  CREATE TABLE IF NOT EXISTS complete (since INTEGER);`;
+  CREATE TABLE IF NOT EXISTS complete (since INTEGER);
+  CREATE TABLE IF NOT EXISTS level (run INTEGER, fingerprint TEXT);`;
+
+/** Earlier releases write to the journal without keeping its level, so a level counts only if the latest run has saved it. */
+const LEVEL = "SELECT fingerprint FROM level WHERE run = (SELECT max(rowid) FROM runs)";
 
 /** Changes deleted in one step. */
 const PRUNED_MAX = 2000;
@@ -41,6 +47,8 @@ export interface Entry {
 export class HistoryJournal {
   readonly #db: Database;
   readonly #statements = new Map<string, PreparedStatement>();
+  /** The fingerprint of the rows that the journal had when it was opened. No rows have this one if it may have lacked some. */
+  readonly level: string | undefined;
 
   constructor(path: string, nowMs: number) {
     this.#db = new Database(path);
@@ -48,6 +56,7 @@ export class HistoryJournal {
       // No write waits for the disk. A power failure may damage the file, and then a new one begins.
       this.#db.exec(`PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF; PRAGMA cache_size = -2048; ${SCHEMA}`);
       this.#sql("INSERT INTO complete SELECT ? WHERE NOT EXISTS (SELECT 1 FROM complete)").run(nowMs);
+      this.level = this.#sql(LEVEL).pluck().get() as string | undefined;
       this.#sql("INSERT INTO runs VALUES (?, ?)").run(nowMs, nowMs);
     } catch (thrown) {
       this.#db.close();
@@ -55,6 +64,7 @@ export class HistoryJournal {
     }
   }
 
+  /** Drops what is not saved. */
   close(): void {
     this.#db.close();
   }
@@ -69,29 +79,39 @@ export class HistoryJournal {
     return this.#sql(sql).all() as { from: number; to: number }[];
   }
 
-  record(sightings: readonly Sighting[]): void {
-    const sinceMs = this.completeSinceMs;
-    this.#db.transaction(() => sightings.forEach((sighting) => this.#recordOne(sighting, sinceMs)))();
+  get hasUnsaved(): boolean {
+    return this.#db.inTransaction;
   }
 
-  /** Notes that the agent still runs, and deletes some of the changes that are too old or too many. Returns true if more of them are left. */
+  record(sightings: readonly Sighting[]): void {
+    const sinceMs = this.completeSinceMs;
+    for (const sighting of sightings) this.#recordOne(sighting, sinceMs);
+  }
+
+  /** Commits, and notes that the agent still runs. `level` is the fingerprint of the store's rows, if the journal has all of them. */
+  save(nowMs: number, level: string | undefined): void {
+    this.#begin();
+    this.#sql("UPDATE runs SET ended = ? WHERE rowid = (SELECT max(rowid) FROM runs)").run(nowMs);
+    this.#sql("REPLACE INTO level (rowid, run, fingerprint) SELECT 1, max(rowid), ? FROM runs").run(level ?? "");
+    this.#sql("COMMIT").run();
+  }
+
+  /** Deletes some of the changes that are too old or too many. Returns true if more of them are left. */
   prune(nowMs: number, keepMs: number, changesMax: number): boolean {
-    return this.#db.transaction(() => {
-      this.#sql("UPDATE runs SET ended = ? WHERE rowid = (SELECT max(rowid) FROM runs)").run(nowMs);
-      const oldest = `seq < (SELECT min(seq) FROM changes) + ${PRUNED_MAX}`;
-      const sql = `DELETE FROM changes WHERE ${oldest} AND (at < ? OR seq <= (SELECT max(seq) FROM changes) - ?) RETURNING at`;
-      const times = this.#sql(sql)
-        .pluck()
-        .all(nowMs - keepMs, changesMax) as number[];
-      const hasForgotten =
-        this.#sql("DELETE FROM runs WHERE rowid <= (SELECT max(rowid) FROM runs) - ?").run(RUNS_MAX).changes > 0;
-      if (times.length > 0 || hasForgotten) {
-        this.#sql("UPDATE complete SET since = max(since, ?, (SELECT min(began) FROM runs))").run(
-          Math.max(0, ...times) + 1,
-        );
-      }
-      return times.length === PRUNED_MAX;
-    })();
+    this.#begin();
+    const oldest = `seq < (SELECT min(seq) FROM changes) + ${PRUNED_MAX}`;
+    const sql = `DELETE FROM changes WHERE ${oldest} AND (at < ? OR seq <= (SELECT max(seq) FROM changes) - ?) RETURNING at`;
+    const times = this.#sql(sql)
+      .pluck()
+      .all(nowMs - keepMs, changesMax) as number[];
+    const hasForgotten =
+      this.#sql("DELETE FROM runs WHERE rowid <= (SELECT max(rowid) FROM runs) - ?").run(RUNS_MAX).changes > 0;
+    if (times.length > 0 || hasForgotten) {
+      this.#sql("UPDATE complete SET since = max(since, ?, (SELECT min(began) FROM runs))").run(
+        Math.max(0, ...times) + 1,
+      );
+    }
+    return times.length === PRUNED_MAX;
   }
 
   /** An app's changes from `sinceMs` on that come before `end`, the newest first. */
@@ -118,6 +138,10 @@ export class HistoryJournal {
     return rows.map(([table, id, value]) => ({ table, id, to: stateIn(value) }));
   }
 
+  get rowCount(): number {
+    return this.#sql("SELECT count(*) FROM present").pluck().get() as number;
+  }
+
   /** The known rows, in pages. */
   rowsAfter(after: RowName | undefined, limit: number): RowName[] {
     const sql = `SELECT tbl AS "table", key FROM present WHERE (tbl, key) > (?, ?) ORDER BY tbl, key LIMIT ?`;
@@ -129,12 +153,20 @@ export class HistoryJournal {
     const before = this.#sql("SELECT app, at, value FROM present WHERE tbl = ? AND key = ?").get(table, key) as Present;
     const value = row && JSON.stringify([row.state, row.worker, row.address]);
     if (before?.app === row?.app && before?.value === value) return;
+    this.#begin();
     const at = Math.max(atMs, before?.at ?? 0); // A new owner's write wins even if its clock is behind.
     const add = this.#sql("INSERT INTO changes VALUES (NULL, ?, ?, ?, ?, ?, ?)");
     if (before !== undefined && before.app !== row?.app) add.run(at, before.app, table, id, before.value, null);
     if (row === undefined) return void this.#sql("DELETE FROM present WHERE tbl = ? AND key = ?").run(table, key);
     if (at >= sinceMs) add.run(at, row.app, table, id, before?.app === row.app ? before.value : null, value);
-    this.#sql("INSERT OR REPLACE INTO present VALUES (?, ?, ?, ?, ?, ?)").run(table, key, row.app, id, at, value);
+    // An update leaves the index alone.
+    if (before?.app === row.app)
+      this.#sql("UPDATE present SET at = ?, value = ? WHERE tbl = ? AND key = ?").run(at, value, table, key);
+    else this.#sql("REPLACE INTO present VALUES (?, ?, ?, ?, ?, ?)").run(table, key, row.app, id, at, value);
+  }
+
+  #begin(): void {
+    if (!this.#db.inTransaction) this.#sql("BEGIN").run();
   }
 
   #sql(sql: string): PreparedStatement {

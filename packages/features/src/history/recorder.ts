@@ -1,12 +1,15 @@
-/** Writes changed machines to the journal, shortly after their transaction and in small steps. A failing journal never stops the agent. */
+/**
+ * Writes changed machines to the journal, shortly after their transaction and in small steps. A failing journal never stops the agent.
+ * A start compares the journal with all rows only if their fingerprint is not the one that the journal has saved.
+ */
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { AppError, type ChangedRow, hlcToMs, messageOf, type SqlValue, valueToJson, witnessedMsOf } from "@patina/base";
+import { AppError, type ChangedRow, messageOf, type SqlValue, witnessedMsOf } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
-import { decodeKey, encodeKey, quoteName, SCHEMAS_TABLE_NAME } from "@patina/store";
-import { systemNow } from "@patina/system";
-import { WORKER_COLUMN } from "@patina/endpoints";
-import { HistoryJournal, type RowName, type Sighting } from "./journal.js";
+import { decodeKey, SCHEMAS_TABLE_NAME } from "@patina/store";
+import { monotonicMs, systemNow } from "@patina/system";
+import { HistoryJournal, type RowName } from "./journal.js";
+import { MachineRows } from "./machine-rows.js";
 
 export interface RecorderOptions {
   readonly keepMs: number;
@@ -18,9 +21,10 @@ type Row = Pick<ChangedRow, "table" | "key">;
 
 /** A state that lasts for less may be missed. */
 const GATHER_MS = 50;
-const PRUNE_EVERY_MS = 5000;
+/** A killed agent loses the changes since it saved, and names that time as a gap. */
+const SAVE_EVERY_MS = { changed: 1000, unchanged: 5000 };
 const RETRY_AFTER_MS = 30_000;
-const ROWS_PER_STEP = 200;
+const ROWS_PER_STEP = 500;
 /** With more waiting rows, the recorder notes a gap and compares all rows instead. */
 const QUEUED_MAX = 100_000;
 
@@ -31,7 +35,11 @@ export class Recorder {
   #journal: HistoryJournal | undefined;
   #queue: Row[] = [];
   /** Goes through all rows, for changes that the journal has missed. */
-  #scan: Generator<Row[], void, void> | undefined;
+  #scan: Generator<void, void, void> | undefined;
+  #rows: MachineRows;
+  #rowsRead = 0;
+  #savedMs = -Infinity;
+  #isPruning = false;
   #failure: string | undefined;
   #timer: NodeJS.Timeout | undefined;
   #isIdle = false;
@@ -40,14 +48,16 @@ export class Recorder {
     this.#daemon = daemon;
     this.#options = options;
     this.#path = join(daemon.config.node_dir, "history.db");
+    this.#rows = new MachineRows(daemon.store, options.addressColumn);
     daemon.onEvent((event) => {
       if (event.kind === "changed") this.#onChanged(event.rows);
     });
     this.#step();
   }
 
-  /** Throws `not-ready` while the journal may lack changes. */
+  /** Throws `not-ready` while the journal may lack changes. It is saved first, so that no crash takes an answer back. */
   get journal(): HistoryJournal {
+    if (this.#journal?.hasUnsaved === true && this.#scan === undefined) this.#step("and save");
     if (this.#journal !== undefined && this.#scan === undefined && this.#daemon.hasSynced) return this.#journal;
     throw new AppError("not-ready", `this agent's history ${this.#failure ?? "is catching up"}`, {
       hint: "Try again, or ask another agent.",
@@ -55,6 +65,7 @@ export class Recorder {
   }
 
   close(): void {
+    if (this.#journal !== undefined) this.#step("and save");
     clearTimeout(this.#timer);
     this.#closeJournal();
   }
@@ -62,30 +73,59 @@ export class Recorder {
   #onChanged(rows: readonly ChangedRow[]): void {
     if (this.#journal === undefined) return;
     for (const row of rows) {
-      if (row.table === SCHEMAS_TABLE_NAME) this.#scan = this.#allRows(this.#journal);
+      if (row.table === SCHEMAS_TABLE_NAME) this.#scan = this.#compareAll(this.#journal);
       else if (row.app !== undefined || row.appBefore !== undefined) this.#queue.push(row);
     }
     if (this.#queue.length > QUEUED_MAX) this.#closeJournal();
     if (this.#isIdle) this.#later(GATHER_MS);
   }
 
-  #step(): void {
-    const nowMs = Math.floor(witnessedMsOf(systemNow()));
+  #step(mustSave?: "and save"): void {
     try {
-      if (this.#journal === undefined)
-        this.#scan = this.#allRows((this.#journal = new HistoryJournal(this.#path, nowMs)));
-      const scanned = this.#scan?.next();
-      if (scanned?.done === true) this.#scan = undefined;
-      const { store } = this.#daemon;
-      const columns = new Map(store.apps.tables().map((table) => [table, store.columns(table)]));
-      const rows = [...this.#queue.splice(0, ROWS_PER_STEP), ...(scanned?.value ?? [])];
-      this.#journal.record(rows.map((row) => this.#look(row, columns.get(row.table) ?? [], nowMs)));
-      const isPruning = this.#journal.prune(nowMs, this.#options.keepMs, this.#options.changesMax);
+      const journal = this.#openJournal();
+      this.#record(journal, this.#queue.splice(0, ROWS_PER_STEP));
+      if (this.#scan?.next().done === true) this.#endScan();
+      if (mustSave !== undefined || this.#isPruning || this.#msUntilSaving(journal) <= 0) this.#save(journal);
       this.#failure = undefined;
-      this.#later(isPruning || this.#scan !== undefined || this.#queue.length > 0 ? 0 : PRUNE_EVERY_MS);
+      const isBusy = this.#isPruning || this.#isBehind;
+      this.#later(isBusy ? 0 : this.#msUntilSaving(journal));
+      this.#isIdle = !isBusy;
     } catch (thrown) {
       this.#fail(thrown);
     }
+  }
+
+  get #isBehind(): boolean {
+    return this.#scan !== undefined || this.#queue.length > 0;
+  }
+
+  /** Also follows the schema, which the store may adopt later than it arrives. */
+  #openJournal(): HistoryJournal {
+    const { shape } = this.#rows;
+    this.#rows = new MachineRows(this.#daemon.store, this.#options.addressColumn);
+    if (this.#journal === undefined) {
+      this.#journal = new HistoryJournal(this.#path, nowMs());
+      [this.#savedMs, this.#rowsRead] = [-Infinity, 0];
+      if (this.#journal.level === this.#rows.fingerprint()) this.#endScan();
+      else this.#scan = this.#compareAll(this.#journal);
+    } else if (shape !== this.#rows.shape) this.#scan = this.#compareAll(this.#journal);
+    return this.#journal;
+  }
+
+  #endScan(): void {
+    this.#scan = undefined;
+    this.#daemon.log.info({ rowsRead: this.#rowsRead }, "history has every machine");
+    this.#rowsRead = 0;
+  }
+
+  #msUntilSaving({ hasUnsaved }: HistoryJournal): number {
+    return Math.ceil(this.#savedMs + SAVE_EVERY_MS[hasUnsaved ? "changed" : "unchanged"] - monotonicMs());
+  }
+
+  #save(journal: HistoryJournal): void {
+    this.#isPruning = journal.prune(nowMs(), this.#options.keepMs, this.#options.changesMax);
+    journal.save(nowMs(), this.#isBehind ? undefined : this.#rows.fingerprint());
+    this.#savedMs = monotonicMs();
   }
 
   #fail(thrown: unknown): void {
@@ -111,49 +151,37 @@ export class Recorder {
 
   #later(afterMs: number): void {
     clearTimeout(this.#timer);
-    this.#isIdle = afterMs === PRUNE_EVERY_MS;
+    this.#isIdle = false;
     this.#timer = setTimeout(() => this.#step(), afterMs).unref();
   }
 
-  #look({ table, key }: Row, columns: readonly string[], nowMs: number): Sighting {
-    const { store } = this.#daemon;
-    const name = { table, key: encodeKey(key), id: key.map(textOf).join("/") };
-    const [appColumn, keyColumns] = [store.apps.column(table), store.apps.key(table)];
-    if (appColumn === undefined || keyColumns.length !== key.length) return { ...name, atMs: nowMs, row: undefined };
-    const stamp = store.apps.stamp(table, key);
-    const sql = `SELECT * FROM ${quoteName(table)} WHERE ${keyColumns.map((column) => `${quoteName(column)} = ?`).join(" AND ")}`;
-    const [values] = store.read(sql, key);
-    const cell = (column = ""): string => textOf(values?.[columns.indexOf(column)]);
-    const row = values && {
-      app: cell(appColumn),
-      state: cell("state"),
-      worker: cell(store.apps.worker(table, WORKER_COLUMN)),
-      address: cell(this.#options.addressColumn),
-    };
-    return { ...name, atMs: stamp === undefined ? nowMs : hlcToMs(stamp), row };
+  #record(journal: HistoryJournal, rows: readonly Row[]): void {
+    const atMs = nowMs();
+    journal.record(rows.map(({ table, key }) => this.#rows.look(table, key, atMs)));
   }
 
-  /** The journal's rows, which may be gone, and then the store's, which may be new. */
-  *#allRows(journal: HistoryJournal): Generator<Row[], void, void> {
-    for (let page: RowName[] = []; (page = journal.rowsAfter(page.at(-1), ROWS_PER_STEP)).length > 0;) {
-      yield page.map(({ table, key }) => ({ table, key: decodeKey(key, key.length) }));
+  /** The store's rows, which may be new, and then the journal's, which may be gone. */
+  *#compareAll(journal: HistoryJournal): Generator<void, void, void> {
+    for (const table of this.#rows.tables) {
+      for (let after: SqlValue[] | undefined = []; after !== undefined; yield) {
+        const { sightings, last } = this.#rows.page(table, after, ROWS_PER_STEP);
+        this.#rowsRead += sightings.length;
+        journal.record(sightings);
+        after = last;
+      }
     }
-    const { store } = this.#daemon;
-    for (const table of store.apps.tables()) {
-      const key = store.apps.key(table).map(quoteName).join(", ");
-      const after = (last: readonly SqlValue[] = []): SqlValue[][] => {
-        const where = last.length === 0 ? "" : `WHERE (${key}) > (${last.map(() => "?").join(", ")})`;
-        return store.read(
-          `SELECT ${key} FROM ${quoteName(table)} ${where} ORDER BY ${key} LIMIT ${ROWS_PER_STEP}`,
-          last,
-        );
-      };
-      for (let page = after(); page.length > 0; page = after(page.at(-1)))
-        yield page.map((values) => ({ table, key: values }));
+    // Without waiting changes the journal now has every row of the store, so equal numbers leave no room for others.
+    if (this.#queue.length === 0 && journal.rowCount === this.#rows.count()) return;
+    for (let page: RowName[] = []; (page = journal.rowsAfter(page.at(-1), ROWS_PER_STEP)).length > 0; yield) {
+      this.#rowsRead += page.length;
+      this.#record(
+        journal,
+        page.map(({ table, key }) => ({ table, key: decodeKey(key, key.length) })),
+      );
     }
   }
 }
 
-function textOf(value: SqlValue | undefined): string {
-  return value instanceof Uint8Array ? Buffer.from(value).toString("hex") : String(valueToJson(value ?? null) ?? "");
+function nowMs(): number {
+  return Math.floor(witnessedMsOf(systemNow()));
 }

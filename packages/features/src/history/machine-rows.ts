@@ -1,0 +1,105 @@
+/** Reads from the store what the journal keeps of machines, and nothing else of their rows. */
+import { hlcToMs, type SqlValue, valueToJson } from "@patina/base";
+import { WORKER_COLUMN } from "@patina/endpoints";
+import { encodeKey, quoteName, rowsTable, type SqliteStore } from "@patina/store";
+import type { Sighting } from "./journal.js";
+
+interface Queries {
+  readonly keyLength: number;
+  readonly first: string;
+  readonly after: string;
+  readonly one: string;
+}
+
+/** Holds for one schema. */
+export class MachineRows {
+  readonly #store: SqliteStore;
+  readonly #tables: ReadonlyMap<string, Queries>;
+  /** Changes if a schema or the configuration gives the same rows another meaning. */
+  readonly shape: string;
+
+  constructor(store: SqliteStore, addressColumn: string) {
+    this.#store = store;
+    this.#tables = new Map(store.apps.tables().map((table) => [table, queriesOf(store, table, addressColumn)]));
+    this.shape = [...this.#tables.values()].map(({ one }) => one).join(";");
+  }
+
+  get tables(): string[] {
+    return [...this.#tables.keys()];
+  }
+
+  /** Equal only for equal rows: the store's digests cover the values and the stamp of each. */
+  fingerprint(): string {
+    const digests = this.#store.tableDigests();
+    return JSON.stringify([this.shape, this.tables.map((table) => digests[table])]);
+  }
+
+  count(): number {
+    const countOf = (table: string): number =>
+      Number(this.#store.read(`SELECT count(*) FROM ${quoteName(rowsTable(table))}`)[0]?.[0]);
+    return this.tables.reduce((sum, table) => sum + countOf(table), 0);
+  }
+
+  /** The next rows in the order of keys. `last` is undefined after the table's end. */
+  page(
+    table: string,
+    after: readonly SqlValue[],
+    rowsMax: number,
+  ): { sightings: Sighting[]; last: SqlValue[] | undefined } {
+    const queries = this.#tables.get(table);
+    if (queries === undefined) return { sightings: [], last: undefined };
+    const rows = this.#store.read(after.length === 0 ? queries.first : queries.after, [...after, BigInt(rowsMax)]);
+    return {
+      sightings: rows.map((values) => sightingOf(table, values.slice(CELLS), values)),
+      last: rows[rowsMax - 1]?.slice(CELLS),
+    };
+  }
+
+  /** `nowMs` stands in for the time of a deletion that the store has forgotten. */
+  look(table: string, key: readonly SqlValue[], nowMs: number): Sighting {
+    const queries = this.#tables.get(table);
+    if (queries?.keyLength !== key.length) return goneAt(table, key, nowMs);
+    const [values] = this.#store.read(queries.one, key);
+    if (values !== undefined) return sightingOf(table, key, values);
+    const stamp = this.#store.apps.stamp(table, key);
+    return goneAt(table, key, stamp === undefined ? nowMs : hlcToMs(stamp));
+  }
+}
+
+/** The stamp, the app, the state, the worker and the address. In a page, the key follows. */
+const CELLS = 5;
+
+function queriesOf(store: SqliteStore, table: string, addressColumn: string): Queries {
+  const columns = store.columns(table);
+  const names = [store.apps.column(table), "state", store.apps.worker(table, WORKER_COLUMN), addressColumn];
+  const cells = names.map((name = "") => (columns.includes(name) ? quoteName(name) : "NULL")).join();
+  const key = store.apps.key(table).map(quoteName);
+  const [from, marks] = [quoteName(rowsTable(table)), key.map(() => "?").join()];
+  const page = (where: string): string =>
+    `SELECT _patina_hlc, ${cells}, ${key.join()} FROM ${from} ${where} ORDER BY ${key.join()} LIMIT ?`;
+  return {
+    keyLength: key.length,
+    first: page(""),
+    after: page(`WHERE (${key.join()}) > (${marks})`),
+    one: `SELECT _patina_hlc, ${cells} FROM ${from} WHERE (${key.join()}) = (${marks})`,
+  };
+}
+
+function sightingOf(table: string, key: readonly SqlValue[], values: readonly SqlValue[]): Sighting {
+  const [stamp, app, state, worker, address] = values;
+  const row = { app: textOf(app), state: textOf(state), worker: textOf(worker), address: textOf(address) };
+  return { table, key: encodeKey(key), id: idOf(key), atMs: hlcToMs(stamp as bigint), row };
+}
+
+function goneAt(table: string, key: readonly SqlValue[], atMs: number): Sighting {
+  return { table, key: encodeKey(key), id: idOf(key), atMs, row: undefined };
+}
+
+function idOf(key: readonly SqlValue[]): string {
+  return key.map(textOf).join("/");
+}
+
+function textOf(value: SqlValue | undefined): string {
+  if (typeof value === "string") return value;
+  return value instanceof Uint8Array ? Buffer.from(value).toString("hex") : String(valueToJson(value ?? null) ?? "");
+}

@@ -51,7 +51,7 @@ export type Write =
   | {
       readonly kind: "statements";
       readonly statements: readonly Statement[];
-      /** Asked before each statement. If it says true, the write fails with `sql-deadline`. */
+      /** Asked before each statement. The write fails with `sql-deadline` if it says true, or if the rows that the store then counts are too many. */
       readonly isLate?: () => boolean;
     }
   /** With `apps`, each changed row has to match one of these patterns, before and after the change. */

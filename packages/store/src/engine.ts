@@ -31,7 +31,8 @@ import { rowsOf, type TableRows, type UnknownData } from "./rows/rows.js";
 import type { Schema } from "./tables/schema.js";
 import type { Drops } from "./tables/schema-history.js";
 import { byName } from "./tables/schema-plan.js";
-import { WritesByKey } from "./sql/by-key.js";
+import { CheapWrites } from "./sql/cheap-writes.js";
+import { WriteCounter } from "./write/write-counter.js";
 import { SnapshotReader } from "./log/snapshot.js";
 import { StatementCache } from "./write/statement-cache.js";
 import { type SyncState, Transactions } from "./sqlite/transactions.js";
@@ -78,7 +79,7 @@ export class Engine {
   readonly transactions: Transactions;
   /** All tables on the `plain` connection, hidden ones included. */
   readonly rows: ReadonlyMap<string, TableRows>;
-  readonly byKey = new WritesByKey((name) => this.findTable(name));
+  readonly cheap = new CheapWrites((name) => this.findTable(name));
   readonly #tables: ReadonlyMap<string, Table>;
 
   constructor(schema: Schema, drops: Drops, parts: EngineParts) {
@@ -108,6 +109,7 @@ export class Engine {
       objects: new ObjectWrites(clock, origins, parts.needsStamp),
       handoffs: new HandoffWrites(owners),
       statements: new CapturedWrites(capture, statements, origins, captured.rows, parts.needsStamp),
+      counter: new WriteCounter(sql, this.cheap),
       moves: parts.moves,
       self,
     });

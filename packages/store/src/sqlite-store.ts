@@ -218,9 +218,9 @@ export class SqliteStore {
     return outcomes;
   }
 
-  /** Whether these statements are certain to be quick. `commit` runs any others too, but nothing could stop them. */
-  isByKey(statements: readonly Statement[]): boolean {
-    return this.#engine.byKey.includes(statements);
+  /** Whether a commit with `isLate` can count the cost of these statements. Without `isLate` it runs any, and nothing could stop them. */
+  isCountable(statements: readonly Statement[]): boolean {
+    return this.#engine.cheap.includes(statements);
   }
 
   /** Merges changes of other origins, and marks them as held in the same transaction. Throws like `commit`. */

@@ -221,7 +221,8 @@ test("live queries together hold no more than their share of the memory", async 
   expect(refusal).toContain("would hold more than");
 });
 
-test("writes by key and other writes of one row lose nothing of each other", async () => {
+/** A `+` keeps SQLite from using an index, so these writes count too many rows, and run again in the process. */
+test("counted and costly writes of one row lose nothing of each other", async () => {
   await answer("write", "/v1/transactions", ["INSERT INTO machines (id, app) VALUES ('counter', 'counter')"]);
   const add = async (column: string): Promise<void> => {
     for (let i = 0; i < 20; i++) {
@@ -229,7 +230,7 @@ test("writes by key and other writes of one row lose nothing of each other", asy
       expect(await answer("write", "/v1/transactions", [sql])).toContain('"rows_affected":1');
     }
   };
-  await Promise.all(["id", "app", "id", "app"].map(add));
+  await Promise.all(["id", "app", "+app", "+id"].map(add));
   expect(await answer("read", "/v1/queries", "SELECT cpus FROM machines WHERE id = 'counter'")).toContain("[80]");
 });
 

@@ -198,7 +198,7 @@ export const agentConfigSchema = z.strictObject({
         .describe("The processes that run queries, for each listener. One more may run for a caller that has none."),
       write_deadline_ms: milliseconds
         .default(5000)
-        .describe("Cancels a transaction that is not by key after this time. The agent's other writes wait meanwhile."),
+        .describe("Cancels a costly transaction after this time. The agent's other writes wait meanwhile."),
       memory_mib: z
         .number()
         .int()

@@ -1,6 +1,6 @@
 /**
- * Holds users' transactions to a deadline and a memory limit. Those by key run in the main thread and share its commits. Any other
- * runs in a process that can be killed, and the main thread only writes the rows that came of it.
+ * Holds users' transactions to a deadline and a memory limit. Those whose cost can be counted begin in the main thread and share its
+ * commits. Any other, and one that counts too much, runs in a process that can be killed. The main thread then writes the rows that came of it.
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { asAppError, type Statement, type WriteOutcome } from "@patina/base";
@@ -8,8 +8,8 @@ import type { Asker, ReaderPool, Rehearse } from "@patina/queries";
 import { monotonicMs } from "@patina/system";
 import type { AgentDriver } from "../agent-driver.js";
 
-/** For all transactions by key that share a commit. Those that are not done by then are undone, and run in the process. */
-const BY_KEY_MS = 2000;
+/** For all counted transactions that share a commit. Those that are not done by then are undone, and run in the process. */
+const COUNTED_MS = 2000;
 /** After a long transaction, the next one waits for this part of its time, so that replication catches up. */
 const REST_SHARE = 0.25;
 const LONG_MS = 100;
@@ -33,7 +33,7 @@ export class UserWrites {
   /** Like `AgentDriver.write`. The outcome may also be `sql-deadline` or `sql-memory`. */
   async write(statements: readonly Statement[], asker: Asker | undefined): Promise<WriteOutcome> {
     const driver = this.#driver;
-    if (driver.store.isByKey(statements)) {
+    if (driver.store.isCountable(statements)) {
       const outcome = await driver.write({ kind: "statements", statements, isLate: this.#isLate });
       if (outcome.ok || outcome.error.code !== "sql-deadline") return outcome;
     }
@@ -51,7 +51,7 @@ export class UserWrites {
 
   /** A commit is synchronous, so it is over when a microtask runs. */
   readonly #isLate = (): boolean => {
-    if (this.#commitBeganMs !== undefined) return monotonicMs() - this.#commitBeganMs > BY_KEY_MS;
+    if (this.#commitBeganMs !== undefined) return monotonicMs() - this.#commitBeganMs > COUNTED_MS;
     this.#commitBeganMs = monotonicMs();
     queueMicrotask(() => (this.#commitBeganMs = undefined));
     return false;

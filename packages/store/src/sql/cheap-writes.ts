@@ -1,128 +1,125 @@
 /**
- * Recognizes writes by key: an INSERT of VALUES, and an UPDATE or DELETE whose WHERE gives every column of the key, all with cheap
- * expressions. Their cost does not depend on the size of any table, so they may run in the agent's own thread.
+ * Recognizes writes whose cost for each row is certain: one table, no subquery, and only cheap expressions. They may begin in the agent's
+ * own thread, where `WriteCounter` counts how many rows they visit and how large these are.
  */
-import { sizeOfValue, type Statement } from "@patina/base";
-import { conjunctsOf, itemsOf } from "./clauses.js";
-import { canGrow, COPIES_MAX, copiesOf } from "./cost.js";
-import { foldName, isWord, nameOf, type Token, tokenize } from "./tokens.js";
-import { targetOf, type WriteTarget } from "./write-statement.js";
+import { sizeOfValue, type SqlValue, type Statement } from "@patina/base";
+import { inside, itemsOf } from "./clauses.js";
+import { COPIES_MAX, copiesOf, literalText, type TextOf } from "./cost.js";
+import { numberParameters } from "./parameters.js";
+import { isWord, type Token, tokenize } from "./tokens.js";
+import { type FindTarget, targetOf } from "./write-statement.js";
 
 type Tokens = readonly Token[];
-type FindTable = (name: string) => (WriteTarget & { readonly key: readonly string[] }) | undefined;
 
-/** Beyond any of these limits a transaction is not refused: it runs in a process, like one that is not by key. */
+/** Beyond any of these limits a transaction is not refused: it runs in a process. */
 const STATEMENT_CHARS_MAX = 64 << 10;
-/** Of all different statements of a transaction, which have to be compiled. */
+/** Of all statements of a transaction that have to be compiled, or judged with their parameters. */
 const TRANSACTION_CHARS_MAX = 256 << 10;
-const KEYS_MAX = 1000;
-/** The copies that a transaction makes of its parameters and its text. */
-const COPIED_BYTES_MAX = 32 << 20;
+/** Lookups in an index. Those that find nothing visit no row, so only the text can bound them. */
+const SEEKS_MAX = 10_000;
+/** Clauses of one statement, each of which gets a counter. */
+const UPSERTS_MAX = 8;
+/** The copies that a transaction makes of its parameters, its text and stored values. */
+export const COPIED_BYTES_MAX = 32 << 20;
 /** Judgements that are remembered. Then all are forgotten. */
 const REMEMBERED_CHARS_MAX = 1 << 20;
 
-interface Cost {
-  /** The copies that it makes of each value that it is given. */
-  readonly copies: number;
-  /** How many times longer it can make a stored value. */
-  readonly growth: number;
-}
-
-const UNBOUNDED: Cost = { copies: Infinity, growth: Infinity };
-
-export class WritesByKey {
-  readonly #find: FindTable;
-  readonly #costs = new Map<string, Cost>();
+export class CheapWrites {
+  readonly #find: FindTarget;
+  /** By text, the copies for any parameters. */
+  readonly #copies = new Map<string, number>();
   #rememberedChars = 0;
 
-  constructor(find: FindTable) {
+  constructor(find: FindTarget) {
     this.#find = find;
   }
 
-  /** Whether the whole transaction is by key. One statement may build on the values of another, so their growths multiply. */
+  /** Whether the whole transaction may begin in this thread. */
   includes(statements: readonly Statement[]): boolean {
-    const texts = new Set<string>();
-    let [chars, bytes, growth] = [0, 0, 1];
+    const judged = new Set<string>();
+    let [chars, bytes] = [0, 0];
     for (const statement of statements) {
       const { sql } = statement;
-      if (!texts.has(sql)) chars += sql.length;
-      texts.add(sql);
+      if (!judged.has(sql)) chars += sql.length;
       if (sql.length > STATEMENT_CHARS_MAX || chars > TRANSACTION_CHARS_MAX) return false;
-      const cost = this.#costOf(sql);
-      bytes += cost.copies * sizeOf(statement);
-      growth *= cost.growth;
-      if (growth > COPIES_MAX || bytes * growth > COPIED_BYTES_MAX) return false;
+      if (this.#copiesByText(sql) !== Infinity) judged.add(sql);
+      if ((bytes += this.copiesOf(statement) * sizeOf(statement)) > COPIED_BYTES_MAX) return false;
     }
     return true;
   }
 
-  #costOf(sql: string): Cost {
-    const known = this.#costs.get(sql);
+  /** At most how many copies of a value the statement makes for one row. Infinity if its cost is not certain. */
+  copiesOf(statement: Statement): number {
+    const copies = this.#copiesByText(statement.sql);
+    // A search is cheap if its pattern is short, which only the parameters may tell.
+    return copies === Infinity ? this.#judge(statement.sql, (tokens) => textsOf(tokens, statement)) : copies;
+  }
+
+  #copiesByText(sql: string): number {
+    const known = this.#copies.get(sql);
     if (known !== undefined) return known;
     if ((this.#rememberedChars += sql.length) > REMEMBERED_CHARS_MAX) {
-      this.#costs.clear();
+      this.#copies.clear();
       this.#rememberedChars = sql.length;
     }
-    let cost = UNBOUNDED;
+    const copies = this.#judge(sql, () => literalText);
+    this.#copies.set(sql, copies);
+    return copies;
+  }
+
+  #judge(sql: string, textsIn: (tokens: Tokens) => TextOf): number {
     try {
-      cost = costOf(tokenize(sql), this.#find);
+      const tokens = tokenize(sql);
+      while (tokens.at(-1)?.text === ";") tokens.pop();
+      return copiesOfWrite(tokens, this.#find, textsIn(tokens));
     } catch {
-      // The statement is wrong. Where it runs, it gets its error in its turn.
+      return Infinity; // The statement is wrong. Where it runs, it gets its error in its turn.
     }
-    this.#costs.set(sql, cost);
-    return cost;
   }
 }
 
-function sizeOf({ sql, params }: Statement): number {
+export function sizeOf({ sql, params }: Statement): number {
   return Object.values(params).reduce((sum: number, value) => sum + sizeOfValue(value), sql.length);
 }
 
-function costOf(tokens: Token[], find: FindTable): Cost {
-  while (tokens.at(-1)?.text === ";") tokens.pop();
-  if (isWord(tokens[0], "WITH")) return UNBOUNDED;
-  const { target, nameAt } = targetOf(tokens, find);
-  const rest = tokens.slice(nameAt + 1);
+function textsOf(tokens: Tokens, { params }: Statement): TextOf {
+  const { numberOf } = numberParameters(tokens);
+  const values = params as Readonly<Record<number | string, SqlValue>>;
+  return (token) => {
+    const number = token && numberOf.get(token);
+    if (token === undefined || number === undefined) return literalText(token);
+    const value = values[Array.isArray(params) ? number - 1 : token.text.slice(1)];
+    return typeof value === "string" ? value : undefined;
+  };
+}
+
+function copiesOfWrite(tokens: Tokens, find: FindTarget, textOf: TextOf): number {
+  if (isWord(tokens[0], "WITH")) return Infinity;
+  const rest = tokens.slice(targetOf(tokens, find).nameAt + 1);
   const readsMore = (token: Token, at: number): boolean =>
-    isWord(token, "SELECT", "INDEXED") || (isWord(token, "FROM") && !isWord(rest[at - 1], "DISTINCT"));
-  if (rest.some(readsMore)) return UNBOUNDED;
-  return isWord(tokens[0], "INSERT", "REPLACE") ? costOfInsert(rest) : costOfChange(rest, target.key);
-}
-
-function costOfInsert(tokens: Tokens): Cost {
-  const body = tokens.slice(indexOfWord(tokens, "VALUES") + 1);
+    isWord(token, "SELECT") || (isWord(token, "FROM") && !isWord(rest[at - 1], "DISTINCT"));
+  if (rest.some(readsMore)) return Infinity;
+  const bounded = (part: Tokens): number => {
+    const copies = copiesOf(part, textOf);
+    return copies > COPIES_MAX ? Infinity : copies;
+  };
+  if (!isWord(tokens[0], "INSERT", "REPLACE")) {
+    const copies = bounded(rest); // First, since it also limits the depth of the lists.
+    return copies === Infinity || seeksOf(rest.slice(indexOfWord(rest, "WHERE"))) > SEEKS_MAX ? Infinity : copies;
+  }
+  const body = rest.slice(indexOfWord(rest, "VALUES") + 1);
   const upsertAt = indexOfWord(body, "ON");
-  const [values, upsert] = [body.slice(0, upsertAt), body.slice(upsertAt)];
-  const [ofValues, ofUpsert] = [copiesOf(values), copiesOf(upsert)];
-  if (Math.max(ofValues, ofUpsert) > COPIES_MAX) return UNBOUNDED;
-  // Every row may have the same key, and repeat the update with the values that it is given.
-  const rows = itemsOf(values).length;
-  const isGiven = upsert.some(({ kind }) => kind === "parameter" || kind === "string" || kind === "blob");
-  return { copies: ofValues * ofUpsert * (isGiven ? rows : 1), growth: canGrow(upsert) ? ofUpsert ** rows : 1 };
+  const upsert = body.slice(upsertAt);
+  if (upsert.filter((token) => isWord(token, "UPDATE")).length > UPSERTS_MAX) return Infinity;
+  return bounded(body.slice(0, upsertAt)) * bounded(upsert);
 }
 
-function costOfChange(tokens: Tokens, key: readonly string[]): Cost {
-  const copies = copiesOf(tokens);
-  if (copies > COPIES_MAX) return UNBOUNDED;
-  const conditions = conjunctsOf(tokens.slice(indexOfWord(tokens, "WHERE") + 1));
-  const valuesOf = (column: string): number =>
-    conditions.reduce((least, condition) => Math.min(least, valuesIn(condition, column)), Infinity);
-  const rows = key.reduce((product, column) => product * valuesOf(column), 1);
-  return rows <= KEYS_MAX ? { copies: copies * rows, growth: canGrow(tokens) ? copies : 1 } : UNBOUNDED;
-}
-
-/** The number of values to which `column = 1` or `column IN (1, 2)` holds the column. Infinity for any other condition. */
-function valuesIn(condition: Tokens, column: string): number {
-  const [name, operator, ...rest] = condition[1]?.text === "." ? condition.slice(2) : condition;
-  if (name?.kind === "string" || foldName(nameOf(name) ?? "") !== foldName(column)) return Infinity;
-  if (operator?.text === "=") return isConstant(rest[0]?.text === "=" ? rest.slice(1) : rest) ? 1 : Infinity;
-  const items = itemsOf(rest.slice(1, -1));
-  return isWord(operator, "IN") && items.length > 0 && items.every(isConstant) ? items.length : Infinity;
-}
-
-function isConstant(tokens: Tokens): boolean {
-  const [only, more] = tokens[0]?.text === "-" ? tokens.slice(1) : tokens;
-  return more === undefined && ["parameter", "string", "number", "blob"].includes(only?.kind ?? "");
+/** An index of several columns is searched for each combination of their values. SQLite makes a list of `a = 1 OR a = 2`, too. */
+function seeksOf(condition: Tokens): number {
+  return condition.reduce((seeks, token, at) => {
+    if (isWord(token, "IN")) return seeks * Math.max(1, itemsOf(inside(condition, at + 1)).length);
+    return isWord(token, "OR") ? seeks * 2 : seeks;
+  }, 1);
 }
 
 /** Outside of parentheses. The end if the word is not there. */

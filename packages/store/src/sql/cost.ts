@@ -33,7 +33,7 @@ const ESCAPING =
   setOf(`concat hex json json_array json_group_array json_group_object json_insert json_object json_quote json_remove
   json_replace json_set jsonb quote strftime`);
 /** Cheap if all arguments but the first are short constants. */
-const SEARCHING = setOf("group_concat instr ltrim replace rtrim string_agg trim");
+const SEARCHING = setOf("group_concat instr json_patch ltrim replace rtrim string_agg trim");
 /** Words that repeat in ordinary statements, and name no large value. */
 const SMALL = setOf(
   "asc current_date current_time current_timestamp desc end false glob integer left like real text true",
@@ -57,12 +57,7 @@ export function copiesOf(tokens: Tokens, textOf: TextOf = literalText): number {
   return most;
 }
 
-/** Whether a result can be longer than every value that it is made from. Repeated, such an expression doubles its value again and again. */
-export function canGrow(tokens: Tokens): boolean {
-  return tokens.some(({ text }, at) => text === "|" || (text === "(" && growthOfCall(tokens, at, literalText) > 1));
-}
-
-function literalText(token: Token | undefined): string | undefined {
+export function literalText(token: Token | undefined): string | undefined {
   return token?.kind === "string" ? token.value : undefined;
 }
 
@@ -87,6 +82,14 @@ function growthOfCall(tokens: Tokens, open: number, textOf: TextOf): number {
   const items = itemsOf(inside(tokens, open));
   const [first, ...others] = items.map((item) => (item.length === 1 ? textOf(item[0]) : undefined));
   if (name === "json_extract" || name === "concat_ws") return Math.max(1, others.length);
+  if (name === "randomblob")
+    return /^\d\d?$/.test(
+      inside(tokens, open)
+        .map(({ text }) => text)
+        .join(" "),
+    )
+      ? 1
+      : Infinity;
   // A width, as in %1000000d, makes any length.
   if (name === "printf" || name === "format") return /\*|\d{3}/.test(first ?? "*") ? Infinity : ESCAPED;
   if (!SEARCHING.has(name) || !others.every(isShort)) return Infinity;

@@ -5,7 +5,7 @@ import { expect, test } from "vitest";
 import { tableOf } from "../tables/layout.js";
 import { parseSchema } from "../tables/schema.js";
 import { assignmentsOf } from "./assignments.js";
-import { WritesByKey } from "./by-key.js";
+import { CheapWrites } from "./cheap-writes.js";
 import { inside } from "./clauses.js";
 import { copiesOf } from "./cost.js";
 import { numberParameters } from "./parameters.js";
@@ -22,7 +22,7 @@ const WRITES = [
   "DELETE FROM [t] WHERE (id IN (?, 'b') AND replace(a, 'x', 'y') = 1);",
 ];
 const table = tableOf(must(parseSchema(SCHEMA).tables[0], "a table"));
-const byKey = new WritesByKey(() => table);
+const cheap = new CheapWrites(() => table);
 
 const PARSERS: readonly Parser[] = [
   { name: "schemas", samples: [SCHEMA], parse: (text) => parseSchema(text) },
@@ -30,7 +30,7 @@ const PARSERS: readonly Parser[] = [
     name: "writes",
     samples: WRITES,
     parse: (sql) => [
-      byKey.includes([{ sql, params: [] }]),
+      cheap.includes([{ sql, params: [] }]),
       assignmentsOf(tokenize(rewriteWrite(sql, () => table)), () => table.insertColumns),
     ],
   },
@@ -50,9 +50,9 @@ test.each(PARSERS)("$name: any input is read or refused", FUZZ_TEST, async (pars
   await expect(fuzz(parser, sized(200, 20_000))).resolves.toBeUndefined();
 });
 
-test("a write with parentheses that close nothing is not by key, and its check ends", () => {
+test("a write with parentheses that close nothing is not cheap, and its check ends", () => {
   const sql = "DELETE FROM t WHERE id = 1)) AND replace(a";
   const tokens = tokenize(sql);
   expect(inside(tokens, tokens.length - 2)).toEqual(tokens.slice(-1));
-  expect(byKey.includes([{ sql, params: [] }])).toBe(false);
+  expect(cheap.includes([{ sql, params: [] }])).toBe(false);
 });

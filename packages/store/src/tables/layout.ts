@@ -147,6 +147,7 @@ export interface Table {
   readonly writable: ReadonlySet<string>;
   /** The same columns by their names as SQLite compares them (`foldName`). */
   readonly typed: ReadonlyMap<string, TypedColumn>;
+  readonly generated: readonly string[];
   readonly appColumn: string | undefined;
   /** The app column's index in `values`; -1 if it is not there. */
   readonly appIndex: number;
@@ -182,6 +183,7 @@ export function tableOf(schema: TableSchema, hidden: readonly Column[] = []): Ta
     insertColumns: stored.map(({ name }) => name),
     writable: new Set(stored.map(({ name }) => name)),
     typed: new Map(stored.map((it) => [foldName(it.name), { name: it.name, kind: kindOf(it) }])),
+    generated: schema.columns.filter(({ isGenerated }) => isGenerated).map(({ name }) => name),
     appColumn: schema.appColumn,
     appIndex: values.findIndex(({ name }) => name === schema.appColumn),
     appKeyIndex: schema.key.findIndex((name) => name === schema.appColumn),

@@ -8,9 +8,16 @@ import { changedColumns, type StoredRow, type TableRows, UNSTAMPED } from "../ro
 import { assertUnicode } from "../rows/unicode.js";
 import { bindable } from "../sql/parameters.js";
 import type { StatementCache } from "./statement-cache.js";
+import type { WriteCounter } from "./write-counter.js";
 
 /** Changed rows are read up to this size. It is far beyond the limit of a transaction, whose own error names the exact size. */
 const READ_BYTES_MAX = 32 << 20;
+
+interface Budget {
+  /** Asked before each statement. */
+  readonly isLate: () => boolean;
+  readonly counter: WriteCounter;
+}
 
 export class CapturedWrites {
   readonly #capture: Capture;
@@ -39,17 +46,18 @@ export class CapturedWrites {
   }
 
   /**
-   * Runs the statements and returns the rows that they changed. Throws what SQLite throws, and `sql-deadline` if `isLate` says so
-   * before a statement: the caller rolls back.
+   * Runs the statements and returns the rows that they changed. Throws what SQLite throws, and `sql-deadline` beyond the budget: the
+   * caller rolls back.
    */
-  run(statements: readonly Statement[], isLate?: () => boolean): { pending: PendingRow[]; rowsAffected: number[] } {
+  run(statements: readonly Statement[], budget?: Budget): { pending: PendingRow[]; rowsAffected: number[] } {
     const rowsAffected: number[] = [];
     let touched;
+    budget?.counter.beginTransaction();
     this.#capture.start();
     try {
       for (const statement of statements) {
-        if (isLate?.() === true) throw new AppError("sql-deadline", "the transaction has used up its time");
-        rowsAffected.push(this.#runStatement(statement));
+        if (budget?.isLate() === true) throw new AppError("sql-deadline", "the transaction has used up its time");
+        rowsAffected.push(this.#runStatement(statement, budget?.counter));
       }
     } finally {
       touched = this.#capture.take();
@@ -75,11 +83,14 @@ export class CapturedWrites {
     });
   }
 
-  #runStatement(statement: Statement): number {
-    const { compiled, table } = this.#statements.get(statement);
+  #runStatement(statement: Statement, counter: WriteCounter | undefined): number {
+    counter?.beginStatement(statement);
+    const { compiled, table, checkPlan } = this.#statements.get(statement, counter);
     this.#capture.watch(table);
     for (const value of Object.values(statement.params)) assertUnicode(value, "a parameter");
-    return compiled.run(...bindable(statement)).changes;
+    const values = bindable(statement);
+    checkPlan?.(values);
+    return compiled.run(...values).changes;
   }
 
   /** The row after the SQL; undefined if it did not change. */

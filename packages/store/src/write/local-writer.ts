@@ -32,6 +32,7 @@ import { encodeBody, rowHash } from "../rows/row-codec.js";
 import type { TableRows } from "../rows/rows.js";
 import { sqlError } from "../sqlite/sqlite-error.js";
 import type { Transactions } from "../sqlite/transactions.js";
+import type { WriteCounter } from "./write-counter.js";
 
 /** A connection that writes, with its statements by table. */
 export interface WriteConnection {
@@ -46,6 +47,7 @@ export interface LocalWriterParts {
   readonly plain: WriteConnection;
   readonly objects: ObjectWrites;
   readonly statements: CapturedWrites;
+  readonly counter: WriteCounter;
   readonly handoffs: HandoffWrites;
   readonly owners: Owners;
   readonly moves: Pick<MoveNotes, "assertHere">;
@@ -92,9 +94,10 @@ export class LocalWriter {
   }
 
   #run(connection: WriteConnection, db: Database, write: Write, wallMs: number): WriteOutcome {
-    const { objects, statements, handoffs, limits } = this.#parts;
+    const { objects, statements, counter, handoffs, limits } = this.#parts;
     if (write.kind === "statements") {
-      const { pending, rowsAffected } = statements.run(write.statements, write.isLate);
+      const { isLate } = write;
+      const { pending, rowsAffected } = statements.run(write.statements, isLate && { isLate, counter });
       return this.#finish(db, pending, rowsAffected, wallMs);
     }
     if (write.kind === "handoffs") {

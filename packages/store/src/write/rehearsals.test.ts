@@ -1,4 +1,4 @@
-/** Which writes may run in the agent's thread, and that all others leave the same rows when they are rehearsed. */
+/** Writes that may not run in the agent's thread leave the same rows when they are rehearsed. */
 import type { Statement, WriteOutcome } from "@patina/base";
 import { afterAll, afterEach, expect, test } from "vitest";
 import type { SqliteStore } from "../sqlite-store.js";
@@ -22,47 +22,6 @@ function open(path = scratch.newPath()): SqliteStore {
   commit(store, plain("INSERT INTO t VALUES ('a', 1.0, 1), ('b', x'00', 2), ('c', 9007199254740993, 3)"));
   return store;
 }
-
-test.each([
-  "INSERT INTO t VALUES (?, ?, ?), ('b', json_object('a', lower(?)), -1)",
-  "INSERT INTO t (id, a) VALUES (?, ?) ON CONFLICT (id) DO UPDATE SET a = excluded.a, n = n + 1 WHERE n < 5;",
-  `update "t" set "a" = a || ? where ("t"."id" = ? and n < 3)`,
-  "DELETE FROM pairs WHERE x IN (1, -2) AND y == :y",
-])("%s is by key", (sql) => {
-  expect(open().isByKey(plain(sql))).toBe(true);
-});
-
-test.each([
-  "DELETE FROM t",
-  "DELETE FROM pairs WHERE x = 1",
-  "DELETE FROM t WHERE id = 'a' OR n = 1",
-  "DELETE FROM t WHERE n BETWEEN 1 AND id = 'a'",
-  "DELETE FROM t WHERE id = 'a' COLLATE NOCASE",
-  "DELETE FROM t WHERE id = a",
-  "DELETE FROM t WHERE id IN (1) IN (0)",
-  "DELETE FROM t NOT INDEXED WHERE id = 'a'",
-  "DELETE FROM t WHERE id = 'a' AND (1, 'b') IN pairs",
-  "DELETE FROM t WHERE id = 'a' AND a LIKE ?",
-  "UPDATE t SET n = 1 FROM pairs WHERE id = 'a'",
-  "UPDATE t SET a = (SELECT 1) WHERE id = 'a'",
-  "UPDATE t SET a = printf('%900000000d', 1) WHERE id = 'a'",
-  "UPDATE t SET a = replace(a, 'x', a) WHERE id = 'a'",
-  "UPDATE t SET a = hex(hex(hex(hex(a)))) WHERE id = 'a'",
-  `UPDATE t SET a = ${Array(100).fill("a").join("||")} WHERE id = 'a'`,
-  `INSERT INTO t (id, a) VALUES ('a', "zeroblob"(?))`,
-  `INSERT INTO t (id) VALUES ${Array(30).fill("('a')").join()} ON CONFLICT DO UPDATE SET a = a || a`,
-  "WITH c AS (VALUES (1)) INSERT INTO t (id) VALUES ('a')",
-])("%s is not by key", (sql) => {
-  expect(open().isByKey(plain(sql))).toBe(false);
-});
-
-test("a transaction is judged as a whole, with its parameters", () => {
-  const store = open();
-  const doubling = Array<string>(30).fill("UPDATE t SET a = a || a WHERE id = 'a'");
-  expect([store.isByKey(plain(...doubling.slice(29))), store.isByKey(plain(...doubling))]).toEqual([true, false]);
-  const sql = `UPDATE t SET a = ? WHERE id IN (${Array.from({ length: 100 }, (_, i) => i).join()})`;
-  expect([1, 1 << 20].map((length) => store.isByKey([{ sql, params: ["x".repeat(length)] }]))).toEqual([true, false]);
-});
 
 test("a transaction whose time is up is undone", () => {
   const store = open();

@@ -8,12 +8,15 @@ import { assertUnicode } from "../rows/unicode.js";
 import { sqlError } from "../sqlite/sqlite-error.js";
 import type { Table } from "../tables/layout.js";
 import { TypedStatements } from "./typed-values.js";
+import { type CountedSql, tooCostly, type WriteCounter } from "./write-counter.js";
 
 export interface CompiledWrite {
   readonly compiled: PreparedStatement<unknown[]>;
   /** The table that it writes. */
   readonly table: Table;
   readonly isTyped: boolean;
+  /** Set if the statement counts its cost. */
+  readonly checkPlan: CountedSql["checkPlan"] | undefined;
 }
 
 type FindTable = (name: string) => Table | undefined;
@@ -36,16 +39,16 @@ export class StatementCache {
     this.#limits = limits;
   }
 
-  /** Throws `sql-not-allowed` or `sql-error`. */
-  get({ sql, typed }: Statement): CompiledWrite {
+  /** Throws `sql-not-allowed` or `sql-error`, and `sql-deadline` if `counter` cannot count the statement. */
+  get({ sql, typed }: Statement, counter?: WriteCounter): CompiledWrite {
     const isTyped = typed === true;
     const cached = this.#statements.get(sql);
-    if (cached?.isTyped === isTyped) {
+    if (cached?.isTyped === isTyped && (cached.checkPlan === undefined) === (counter === undefined)) {
       this.#statements.delete(sql);
       this.#statements.set(sql, cached);
       return cached;
     }
-    const statement = this.#compile(sql, isTyped);
+    const statement = this.#compile(sql, isTyped, counter);
     if (cached === undefined) this.#chars += sql.length;
     this.#statements.set(sql, statement);
     for (const oldest of this.#statements.keys()) {
@@ -56,7 +59,7 @@ export class StatementCache {
     return statement;
   }
 
-  #compile(sql: string, isTyped: boolean): CompiledWrite {
+  #compile(sql: string, isTyped: boolean, counter: WriteCounter | undefined): CompiledWrite {
     assertShortSql(sql, this.#limits.sqlBytesMax);
     assertUnicode(sql, "the SQL text");
     try {
@@ -64,14 +67,14 @@ export class StatementCache {
       const plain = rewriteWrite(sql, (name) => (found = this.#find(name)));
       const table = must(found, "the table of a write");
       try {
-        return {
-          compiled: this.#db.prepare<unknown[]>(isTyped ? this.#typed.rewrite(plain, table) : plain),
-          table,
-          isTyped,
-        };
+        const counted = counter?.rewrite(plain, table);
+        const text = counted?.sql ?? plain;
+        const compiled = this.#db.prepare<unknown[]>(isTyped ? this.#typed.rewrite(text, table) : text);
+        return { compiled, table, isTyped, checkPlan: counted?.checkPlan };
       } catch (thrown) {
         this.#db.prepare(plain); // A syntax error must quote what the user wrote.
-        throw thrown;
+        // The added terms may have passed one of SQLite's limits.
+        throw counter === undefined ? thrown : tooCostly("cannot be counted");
       }
     } catch (thrown) {
       throw thrown instanceof AppError ? thrown : sqlError(thrown);

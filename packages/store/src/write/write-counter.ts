@@ -1,0 +1,125 @@
+/**
+ * Counts the cost of users' writes while they run in the agent's own thread, and ends those that pass a limit. Nothing can interrupt
+ * SQLite there, so each condition gets two functions before it, which throw:
+ *
+ *   UPDATE t SET a = a || ? WHERE b = ?   →   … WHERE _patina_visit() AND _patina_weigh(1, octet_length(a), …) AND (b = ?)
+ *
+ * They are two, because SQLite first tests the terms that an index can answer, and a term with a column may not be among them.
+ */
+import { AppError, type Statement } from "@patina/base";
+import type { Database, PreparedStatement } from "@patina/sqlite";
+import { type CheapWrites, COPIED_BYTES_MAX, sizeOf } from "../sql/cheap-writes.js";
+import { foldName, isWord, nameOf, quoteName, type Token, tokenize } from "../sql/tokens.js";
+import type { Table } from "../tables/layout.js";
+
+/** Rows that one statement may visit, whether it changes them or not. */
+export const VISITS_MAX = 1000;
+
+const VISIT = "_patina_visit";
+const WEIGH = "_patina_weigh";
+const GIVEN = ["parameter", "string", "blob"];
+
+/**
+ * Steps of a plan that test each row that they pass. Under MULTI-INDEX OR, SQLite passes any number of rows before it tests the whole
+ * condition, and ANY skips through an index. The list and the sorting come from ORDER BY and LIMIT.
+ */
+const COUNTED_STEP = /^(?:(?:SEARCH|SCAN) (?!.*ANY\()|LIST SUBQUERY|CREATE BLOOM FILTER|USE TEMP B-TREE)/;
+
+export interface CountedSql {
+  readonly sql: string;
+  /** Call it before each run. Throws `sql-deadline` if the plan for these values could escape the count. */
+  readonly checkPlan: (values: readonly unknown[]) => void;
+}
+
+export class WriteCounter {
+  readonly #db: Database;
+  readonly #cheap: CheapWrites;
+  #visits = 0;
+  #bytes = 0;
+  #copies = 0;
+  #givenBytes = 0;
+
+  constructor(db: Database, cheap: CheapWrites) {
+    this.#db = db;
+    this.#cheap = cheap;
+    db.function(VISIT, () => {
+      if (++this.#visits > VISITS_MAX) throw tooCostly(`visits more than ${VISITS_MAX} rows`);
+      return 1;
+    });
+    db.function(WEIGH, { varargs: true }, (usesGiven: unknown, ...lengths: unknown[]) => {
+      const given = usesGiven === 1 ? this.#givenBytes : 0;
+      this.#bytes += this.#copies * lengths.reduce((sum: number, length) => sum + Number(length), given);
+      if (this.#bytes > COPIED_BYTES_MAX) throw tooCostly(`may copy more than ${COPIED_BYTES_MAX} bytes`);
+      return 1;
+    });
+  }
+
+  /** Bytes count for a whole transaction, since one statement may build on the values of another. */
+  beginTransaction(): void {
+    this.#bytes = 0;
+  }
+
+  /** Throws `sql-deadline` for a statement whose cost cannot be counted. */
+  beginStatement(statement: Statement): void {
+    this.#visits = 0;
+    this.#copies = this.#cheap.copiesOf(statement);
+    this.#givenBytes = sizeOf(statement);
+    if (this.#copies === Infinity) throw tooCostly("has a cost that cannot be counted");
+  }
+
+  /** For a statement that `beginStatement` has accepted. */
+  rewrite(sql: string, table: Table): CountedSql {
+    const tokens = tokenize(sql);
+    while (tokens.at(-1)?.text === ";") tokens.pop();
+    const counted = withCounts(sql, tokens, table);
+    if (!isWord(tokens[0], "UPDATE", "DELETE")) return { sql: counted, checkPlan: () => undefined };
+    // SQLite plans anew for some values, and with OR it may then choose several indexes.
+    const mayChange = tokens.some((token) => isWord(token, "OR"));
+    let plan: PreparedStatement<unknown[], { detail: string }> | undefined;
+    let isSettled = false;
+    const checkPlan = (values: readonly unknown[]): void => {
+      if (isSettled) return;
+      const steps = plan ?? this.#db.prepare<unknown[], { detail: string }>(`EXPLAIN QUERY PLAN ${counted}`);
+      if (mayChange) plan = steps;
+      if (!steps.all(...values).every(({ detail }) => COUNTED_STEP.test(detail)))
+        throw tooCostly("has a plan that cannot be counted");
+      isSettled = !mayChange;
+    };
+    return { sql: counted, checkPlan };
+  }
+}
+
+/** Gives every UPDATE and DELETE a WHERE that counts, also the UPDATE of an upsert. */
+function withCounts(sql: string, tokens: readonly Token[], table: Table): string {
+  const outer = tokens.filter(({ depth }) => depth === 0);
+  const lengths = lengthsOf(tokens, table);
+  let [rewritten, from] = ["", 0];
+  for (const [at, verb] of outer.entries()) {
+    if (!isWord(verb, "UPDATE", "DELETE")) continue;
+    const next = outer.findIndex((token, i) => i > at && isWord(token, "ON", "ORDER", "LIMIT"));
+    const clause = outer.slice(at, next === -1 ? undefined : next);
+    const end = clause.at(-1)?.end ?? verb.end;
+    // The text bounds the rows of an upsert, and each row copies only its own values, unless the UPDATE has further ones.
+    const usesGiven = at === 0 || tokens.some(({ kind, start }) => start > verb.start && GIVEN.includes(kind));
+    const counts = `${at === 0 ? `${VISIT}() AND ` : ""}${WEIGH}(${[Number(usesGiven), ...lengths].join()})`;
+    const where = clause.find((token) => isWord(token, "WHERE"));
+    rewritten +=
+      where === undefined
+        ? `${sql.slice(from, end)} WHERE ${counts} `
+        : `${sql.slice(from, where.end)} ${counts} AND (${sql.slice(where.end, end)}) `;
+    from = end;
+  }
+  return rewritten + sql.slice(from);
+}
+
+/** SQLite knows the length of a stored value without reading it. A generated column may be made of any other. */
+function lengthsOf(tokens: readonly Token[], table: Table): string[] {
+  const names = new Set(tokens.map((token) => foldName(nameOf(token) ?? "")));
+  const hasGenerated = table.generated.some((name) => names.has(foldName(name)));
+  const columns = table.insertColumns.filter((name) => hasGenerated || names.has(foldName(name)));
+  return columns.map((name) => `octet_length(${quoteName(name)})`);
+}
+
+export function tooCostly(what: string): AppError {
+  return new AppError("sql-deadline", `a statement ${what}, so it cannot run in the agent's own thread`);
+}

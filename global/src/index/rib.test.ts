@@ -377,3 +377,20 @@ describe("the routes of an audit", () => {
     async (path) => expect(await routes()(path)).toMatchObject({ code: "bad-request", hint: expect.any(String) }),
   );
 });
+
+test.each([
+  ["'a' || char(31) || 'b'", "'iad'", "1"],
+  ["'web'", "CAST('iad' AS BLOB)", "1"],
+  ["'web'", "''", "1"],
+  ["'web'", "'fra'", "'soon'"],
+  ["'web'", "'fra'", "1.5"],
+])("a load quarantines the row (%s, %s) with the stamp %s, and takes its neighbours", (app, region, stamp) => {
+  const { rib } = start();
+  for (const name of ["a", "web", "z"]) write(undefined, placement(name));
+  const db = new Database(join(dir, "state.db"));
+  const columns = "app, region, _patina_epoch, _patina_hlc";
+  db.exec(`INSERT INTO _patina_rows_placements (${columns}) VALUES (${app}, ${region}, 1, ${stamp})`).close();
+  rib.reload();
+  expect(["a", "web", "z"].flatMap((name) => classes(rib, name))).toEqual(Array(3).fill("iad serving"));
+  expect([rib.fib.size, rib.quarantine.size]).toEqual([3, 1]);
+});

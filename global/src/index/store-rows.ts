@@ -20,9 +20,21 @@ const CLOCK = `_patina_epoch, _patina_hlc, (SELECT origin FROM _patina_origins W
 const PLACEMENTS = `SELECT app, region, class, ${CLOCK} FROM _patina_rows_placements`;
 const REGIONS = `SELECT region, generation, heartbeat_ms, apis, location, apps, ${CLOCK} FROM _patina_rows_regions`;
 
+const SEPARATOR = "\x1f";
+const FIELDS = 6;
+const WHOLE = /^\d+$/;
+/**
+ * Rows as one text, since handing each value to JavaScript takes twice as long as finding its row. They come in the order of the key,
+ * whose index gives the range. The count leaves out rows with a blob for a name, or text for a number: both sort after the given bounds.
+ */
+const AS_TEXT = `SELECT count(*) FILTER (WHERE region < x'' AND _patina_epoch < 1e19 AND _patina_hlc < 1e19),
+  group_concat(concat_ws('${SEPARATOR}', app, region, class, _patina_epoch, _patina_hlc, _patina_origin), '${SEPARATOR}')
+  FROM _patina_rows_placements`;
+const ORIGIN = "SELECT origin FROM _patina_origins WHERE idx = ?";
+
 const NAMES = "SELECT rowid, app FROM _patina_rows_placements WHERE region = ? AND rowid > ? ORDER BY rowid LIMIT ?";
 
-/** Apps of all regions that one step passes in search of one region's rows. */
+/** Rows of all regions that one step passes in search of one region's rows. */
 const PASSED_PER_STEP = 5000;
 
 interface Bound {
@@ -51,8 +63,33 @@ export class StoreRows implements RibRows {
     const next = this.#endOf(from, appsMax);
     if (next === undefined) return { rows: [], next };
     const to = bound("<=", next);
-    const page = `${PLACEMENTS} WHERE ${from.sql} AND ${to.sql} ORDER BY app, region`;
-    return { rows: this.#store.read(page, [...from.params, ...to.params]).map(this.#placementOf), next };
+    const [range, params] = [`${from.sql} AND ${to.sql}`, [...from.params, ...to.params]];
+    const page = `${PLACEMENTS} WHERE ${range} ORDER BY app, region`;
+    const quick = next.isText ? this.#inOneText(range, params) : undefined;
+    return { rows: quick ?? this.#store.read(page, params).map(this.#placementOf), next };
+  }
+
+  /** Undefined if a row is so damaged that the text would not give it back. */
+  #inOneText(range: string, params: readonly SqlValue[]): StoredPlacement[] | undefined {
+    const [[count, text] = []] = this.#store.read(`${AS_TEXT} WHERE ${range}`, params);
+    const fields = String(text).split(SEPARATOR);
+    if (fields.length !== Number(count) * FIELDS) return undefined;
+    const origins = new Map<string, SqlValue>();
+    const rows: StoredPlacement[] = [];
+    for (let at = 0; at < fields.length; at += FIELDS) {
+      const [epoch = "", hlc = "", index = ""] = [fields[at + 3], fields[at + 4], fields[at + 5]];
+      if (!WHOLE.test(epoch) || !WHOLE.test(hlc)) return undefined;
+      if (!origins.has(index)) origins.set(index, this.#store.read(ORIGIN, [index])[0]?.[0] ?? null);
+      rows.push({
+        app: fields[at] ?? null,
+        region: this.#nameOf(fields[at + 1] ?? null),
+        class: fields[at + 2] ?? null,
+        epoch: BigInt(epoch),
+        hlc: BigInt(hlc),
+        origin: origins.get(index) ?? null,
+      });
+    }
+    return rows;
   }
 
   /**
@@ -110,11 +147,12 @@ export class StoreRows implements RibRows {
     return rows.map(regionOf);
   }
 
-  /** The last of the next `appsMax` apps; undefined if there is none. */
-  #endOf(from: Bound, appsMax: number): PageEnd | undefined {
-    const apps = `SELECT DISTINCT app FROM _patina_rows_placements WHERE ${from.sql} ORDER BY app LIMIT ${appsMax}`;
-    const lastApp = `SELECT typeof(app) = 'text', CAST(app AS BLOB) FROM (SELECT max(app) AS app FROM (${apps}))`;
-    const [[isText, name = null] = []] = this.#store.read(lastApp, from.params);
+  /** The app of the last of the next `rowsMax` rows; undefined if there is none. */
+  #endOf(from: Bound, rowsMax: number): PageEnd | undefined {
+    const apps = `FROM _patina_rows_placements WHERE ${from.sql}`;
+    const last = `coalesce((SELECT app ${apps} ORDER BY app LIMIT 1 OFFSET ${rowsMax - 1}), (SELECT max(app) ${apps}))`;
+    const lastApp = `SELECT typeof(app) = 'text', CAST(app AS BLOB) FROM (SELECT ${last} AS app)`;
+    const [[isText, name = null] = []] = this.#store.read(lastApp, [...from.params, ...from.params]);
     return name === null ? undefined : { name, isText: isText === 1n };
   }
 

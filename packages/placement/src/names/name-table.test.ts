@@ -30,3 +30,22 @@ test.each([1, 2, 3])("has what a map has, in order, while it grows and shrinks: 
     }
   }
 });
+
+test("names that come in their order are found, also with other edits between them", () => {
+  const rng = new Rng(4);
+  const names = [
+    ...new Set(Array.from({ length: 5000 }, () => Array.from({ length: 5 }, () => rng.pick(PIECES)).join(""))),
+  ].sort();
+  const [table, model] = [new NameTable(), new Set<string>()];
+  for (const [at, name] of names.entries()) {
+    const others = rng.below(20) === 0 ? [names[at - rng.below(3)] ?? name] : [];
+    table.set(name, { bytes: Uint8Array.of(1), length: 1 });
+    model.add(name);
+    for (const other of others) {
+      table.set(other, undefined);
+      model.delete(other);
+    }
+  }
+  expect(table.names("", Infinity)).toEqual([...model]);
+  expect(names.filter((name) => table.get(name) !== undefined)).toEqual([...model]);
+});

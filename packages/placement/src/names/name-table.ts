@@ -11,6 +11,7 @@ import { type Bytes, edit, emptyBytes, PageReader, reserve, split } from "./page
 const PAGE_BYTES_MAX = 4096;
 
 const key = emptyBytes();
+const lastKey = emptyBytes();
 const place = new PageReader();
 
 export class NameTable {
@@ -20,6 +21,8 @@ export class NameTable {
   /** Only the page that was edited last has room to grow. All others have their exact size. */
   #open: Bytes | undefined;
   #size = 0;
+  /** The last name of all, as long as names are only added after it. A load in their order then searches nothing. */
+  #last: string | undefined;
 
   get size(): number {
     return this.#size;
@@ -34,10 +37,15 @@ export class NameTable {
 
   /** Undefined removes the name. Returns the value before. */
   set(name: string, value: Bytes | undefined): Uint8Array | undefined {
-    const index = this.#indexOf(name);
+    const last = this.#last !== undefined && name > this.#last ? this.#last : undefined;
+    const index = last === undefined ? this.#indexOf(name) : this.#pages.length - 1;
     const page = this.#page(index);
     encodeName(name, key);
-    const isFound = place.seek(page, key);
+    if (last !== undefined) encodeName(last, lastKey);
+    const isFound = last === undefined ? place.seek(page, key) : place.toEnd(page, lastKey, key);
+    const isLast =
+      index === this.#pages.length - 1 && place.end === page.length && (isFound || place.at === page.length);
+    this.#last = isLast && value !== undefined ? name : undefined;
     const before = isFound ? page.bytes.slice(place.valueAt, place.end) : undefined;
     if (isSame(before, value)) return before;
     if (before?.length !== value?.length) this.#openPage(page);

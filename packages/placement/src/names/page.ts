@@ -57,6 +57,15 @@ export class PageReader {
     return false;
   }
 
+  /** Like `seek`, for a key that comes after `last`, the page's last name. */
+  toEnd({ length }: Bytes, last: Bytes, key: Bytes): false {
+    let matched = 0;
+    while (matched < last.length && last.bytes[matched] === key.bytes[matched]) matched++;
+    this.at = this.end = length;
+    this.sharedBefore = matched;
+    return false;
+  }
+
   /** Turns the name of the entry before into that of this one. */
   completeName(bytes: Uint8Array, name: Bytes): void {
     name.length = this.shared;

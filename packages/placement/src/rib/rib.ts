@@ -39,7 +39,7 @@ export interface RibRows {
   /** The rows of one app, ordered by region. */
   placements(app: string): readonly StoredPlacement[];
   /**
-   * The next apps with all their rows, ordered by app and region. `after` is the previous page's `next`; without it, the first
+   * At most `appsMax` next apps with all their rows, ordered by app and region. `after` is the previous page's `next`; without it, the first
    * page.
    */
   placementsPage(after: PageEnd | undefined, appsMax: number): PlacementsPage;
@@ -53,7 +53,7 @@ export interface TakingJournal {
   during(states: readonly string[], take: () => void): void;
 }
 
-/** Apps per step while the map is loaded. A load holds only these in memory beside the map. */
+/** Apps per step, at most, while the map is loaded. A load holds only these in memory beside the map. */
 const LOAD_APPS = 500;
 
 export interface RibOptions {

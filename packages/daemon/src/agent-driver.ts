@@ -8,11 +8,12 @@ import type { DataDir } from "@patina/data-dir";
 import type { Member } from "@patina/membership";
 import type { Security } from "@patina/security";
 import type { BucketRow, QuarantineCursor, Repaired, SqliteStore } from "@patina/store";
-import { everySeconds, newSeed, type Stop, syncAhead, systemNow } from "@patina/system";
+import { everySeconds, newSeed, type Stop, systemNow } from "@patina/system";
 import { type AgentDriverOptions, seedsOf, startMembership } from "./driver-options.js";
 import { diskRefusal } from "./disk/disk-watch.js";
 import { supersededError } from "./replaced-errors.js";
 import { GroupCommit } from "./io/group-commit.js";
+import { LogFlusher } from "./io/log-flusher.js";
 import { PausableQueue } from "./io/pausable-queue.js";
 import { BlackBox } from "./membership/black-box.js";
 import type { MembershipStatus } from "./membership/protocol.js";
@@ -42,6 +43,7 @@ export class AgentDriver {
   );
   #membership: MembershipThread | undefined;
   #streams: Streams | undefined;
+  #flusher: LogFlusher | undefined;
   #isStopped = false;
   readonly #dueRounds = new Set<"sync" | "marks">();
   /** The database had not caught up with any member when this process began. */
@@ -85,6 +87,7 @@ export class AgentDriver {
       await driver.#streams.stop();
       throw thrown;
     }
+    driver.#flusher = new LogFlusher(`${options.dataDir.databasePath}-wal`, options.store);
     driver.#step({ kind: "start" });
     driver.#beginChores();
     return driver;
@@ -255,6 +258,7 @@ export class AgentDriver {
     for (const stop of this.#chores) stop();
     await this.#membership?.leave();
     await this.#streams?.stop();
+    await this.#flusher?.close();
   }
 
   async #openStreams({ gossip, security, tellTime }: AgentDriverOptions): Promise<Streams> {
@@ -325,11 +329,10 @@ export class AgentDriver {
     for (const kind of due) this.#wake({ kind });
   }
 
-  /** A background thread flushes most of the log first, so that this thread waits only for the rest. */
   #wake(timer: AgentTimer): void {
-    const wake = (): void => this.#step({ kind: "wake", timer });
-    if (timer.kind !== "sync" || !this.#agent.syncsAt(systemNow())) wake();
-    else void syncAhead(`${this.#dataDir.databasePath}-wal`).then(wake);
+    const input = { kind: "wake", timer } as const;
+    if (timer.kind !== "sync" || !this.#agent.syncsAt(systemNow())) this.#step(input);
+    else void this.#flusher?.flushBefore(input, this.#inlet);
   }
 
   #noteStep(input: Input): void {

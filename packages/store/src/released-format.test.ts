@@ -67,3 +67,15 @@ test("knows which deletions were forgotten, and dates none later than the last s
   expect(store.deletions.horizon).toBeLessThanOrEqual(store.highWater());
   store.close();
 });
+
+test("keeps its larger pages, until they are changed as the manual says", () => {
+  const stateAt = (file: string): unknown[] => {
+    const store = openStore(file, 1, "");
+    const state = [store.read("PRAGMA page_size")[0]?.[0], store.digest()];
+    store.close();
+    return state;
+  };
+  expect([stateAt(path), stateAt(scratch.newPath())[0]]).toEqual([[4096n, facts.digest], 2048n]);
+  new Database(path).exec("PRAGMA journal_mode = DELETE; PRAGMA page_size = 2048; VACUUM").close();
+  expect([stateAt(path), scrubbed(path)]).toEqual([[2048n, facts.digest], ""]);
+});

@@ -66,6 +66,7 @@ import { readDrops, SCHEMAS_TABLE } from "./tables/schema-history.js";
 import { Schemas } from "./migration/schemas.js";
 import type { SnapshotPiece } from "./log/snapshot.js";
 import type { StoreOptions } from "./store-options.js";
+import { totalChanges } from "./sqlite/transactions.js";
 import { WriteGuard } from "./sqlite/write-guard.js";
 import { DroppedRows } from "./workers/dropped-rows.js";
 import { WorkerRows } from "./workers/worker-rows.js";
@@ -100,6 +101,7 @@ export class SqliteStore {
   readonly #active: ActiveSchema;
   /** Calls of `maintain` so far. */
   #turn = 0;
+  #flushedMark: number | undefined;
 
   /**
    * Opens or creates the file. Throws `data-dir-foreign` for another cluster's file, `schema-invalid` or
@@ -251,7 +253,20 @@ export class SqliteStore {
   makeDurable(): void {
     const { sync, plain } = this.#context;
     if (sync.isDurable) return;
-    this.#guard.write(() => this.#engine.transactions.run("FULL", () => countSync(plain)));
+    this.#guard.write(() => {
+      if (this.#flushedMark === this.writeMark) sync.isDurable = true;
+      else this.#engine.transactions.run("FULL", () => countSync(plain));
+    });
+  }
+
+  /** Changes with every write to the file. */
+  get writeMark(): number {
+    return totalChanges(this.#plain) + totalChanges(this.#sql);
+  }
+
+  /** Another thread has synced the write-ahead log, and began at this `writeMark`. Until the next write, `makeDurable` waits for no disk. */
+  noteFlushed(mark: number): void {
+    this.#flushedMark = mark;
   }
 
   get isDurable(): boolean {

@@ -1,5 +1,4 @@
 /** Replaces files so that a power loss leaves either the old content or the new, never a mixture or nothing. */
-import { open } from "node:fs/promises";
 import { closeSync, fchmodSync, fchownSync, fsyncSync, openSync, renameSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 
@@ -34,19 +33,5 @@ export function moveDurably(from: string, to: string): void {
     fsyncSync(directory);
   } finally {
     closeSync(directory);
-  }
-}
-
-/** Flushes a file from a background thread, so that this thread's next sync is quick. That sync also reports errors. */
-export async function syncAhead(path: string): Promise<void> {
-  try {
-    const file = await open(path);
-    try {
-      await file.datasync();
-    } finally {
-      await file.close();
-    }
-  } catch {
-    return;
   }
 }

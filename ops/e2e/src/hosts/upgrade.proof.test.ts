@@ -41,6 +41,33 @@ test(
   },
 );
 
+test.skipIf(!hasRelease(LAST_RELEASE))(
+  "the last release goes on with today's files after a crash, and restores today's checkpoint",
+  async () => {
+    const release = buildRelease(LAST_RELEASE);
+    const fleet = await startQuietFleet({ iad: 1 });
+    onTestFinished(async () => fleet.stop());
+    const [host, rows] = [fleet.host("iad-1"), idsOf("m", 2000)];
+    await put(host, rows);
+    await host.kill();
+    await host.downgrade(release);
+    await remove(host, rows.splice(0, 10));
+    await expectRows(fleet, rows);
+
+    await host.upgrade();
+    const known = async (): Promise<unknown[]> =>
+      (await host.client.request<{ machines: unknown[] }>("/v1/apps/rows/history/machines")).machines;
+    await expect.poll(known, { timeout: WITHIN_MS }).toHaveLength(rows.length);
+    await outputOf(fleet.patina("checkpoint", "create", "--region", "iad"));
+    await host.loseDisk();
+    await host.downgrade(release);
+    await expectRows(fleet, rows);
+    expect((await host.client.query("SELECT page_size FROM pragma_page_size")).rows).toEqual([[2048]]);
+    await outputOf(fleet.patina("verify", "--region", "iad", "--scrub"));
+  },
+  600_000,
+);
+
 test.skipIf(!hasRelease("b5eda3d"))(
   "a region of b5eda3d upgrades agent by agent under writes, and an old newcomer cannot empty it",
   async () => {

@@ -181,7 +181,7 @@ test("repeated integrity checks do not keep the log from being written back", { 
   const store = open(own);
   const rows = Array.from({ length: 5000 }, (_, i) => ({
     table: "t",
-    values: { id: `k${i}`, v: new Uint8Array(100) },
+    values: { id: `k${i}`, v: new Uint8Array(750) },
   }));
   expect(store.commit([{ kind: "rows", rows }], 1_790_000_000_000)[0]?.ok).toBe(true);
   const before = statSync(own).size;

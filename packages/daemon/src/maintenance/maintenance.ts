@@ -5,8 +5,8 @@ import type { Bucket, ScrubFinding } from "@patina/store";
 import { type everySeconds, everySecondsAlone, RpcWorker, type Stop } from "@patina/system";
 import type { MaintenanceData, MaintenanceRequest, WrittenBack } from "./protocol.js";
 
-/** Once writes pause, the log is written back if it has at least this many pages. */
-const QUIET_FROM_PAGES = 250;
+/** Once writes pause, the log is written back if it has this much. The next commit then starts it over, and waits for the disk. */
+const QUIET_FROM_BYTES = 4 << 20;
 /**
  * During constant writes, the log starts over when it reaches this share of `walLongBytes`: 32 MiB. Waiting that long saves disk writes,
  * since a page that changes often is written back once. A missed restart would enlarge the file, which shrinks only after writes stop.
@@ -15,7 +15,6 @@ const START_OVER_AT_SHARE = 1 / 8;
 /** A longer log is truncated as soon as possible, long before the store refuses writes (`walBytesMax`). */
 const WAL_LONG_BYTES = 256 << 20;
 
-const PAGE_BYTES = 4096;
 /** A long file is cut after so many seconds without a write. A short one stays, since commits into used space are faster. */
 const SHRINK = { afterSeconds: 60, fromBytes: 16 << 20 };
 
@@ -39,6 +38,7 @@ export class Maintenance {
   readonly #stopLooking: Stop;
   /** Reads the length of the log, so that the thread runs only when it has work. */
   #db: Database | undefined;
+  #pageBytes: number | undefined;
   #pagesBefore = 0;
   #quietSeconds = 0;
   #isClosed = false;
@@ -100,8 +100,9 @@ export class Maintenance {
     this.#pagesBefore = pages;
     this.#quietSeconds = isQuiet ? this.#quietSeconds + 1 : 0;
     if (this.#fileBytes() > this.#walLongBytes) return true;
-    if (isQuiet) return pages - checkpointed >= QUIET_FROM_PAGES;
-    return pages * PAGE_BYTES > this.#walLongBytes * START_OVER_AT_SHARE;
+    const pageBytes = (this.#pageBytes ??= this.#db.pragma("page_size", { simple: true }) as number);
+    if (isQuiet) return (pages - checkpointed) * pageBytes >= QUIET_FROM_BYTES;
+    return pages * pageBytes > this.#walLongBytes * START_OVER_AT_SHARE;
   }
 
   #fileBytes(): number {

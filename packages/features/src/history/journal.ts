@@ -19,6 +19,8 @@ const SCHEMA = `
 /** Earlier releases write to the journal without keeping its level, so a level counts only if the latest run has saved it. */
 const LEVEL = "SELECT fingerprint FROM level WHERE run = (SELECT max(rowid) FROM runs)";
 
+/** Holds the pages that a second of a bulk load changes. A smaller cache writes and reads a page again for each row. */
+const CACHE_KIB = 16 << 10;
 /** Changes deleted in one step. */
 const PRUNED_MAX = 2000;
 const RUNS_MAX = 100;
@@ -54,7 +56,9 @@ export class HistoryJournal {
     this.#db = new Database(path);
     try {
       // No write waits for the disk. A power failure may damage the file, and then a new one begins.
-      this.#db.exec(`PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF; PRAGMA cache_size = -2048; ${SCHEMA}`);
+      this.#db.exec(
+        `PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF; PRAGMA cache_size = -${CACHE_KIB}; ${SCHEMA}`,
+      );
       this.#sql("INSERT INTO complete SELECT ? WHERE NOT EXISTS (SELECT 1 FROM complete)").run(nowMs);
       this.level = this.#sql(LEVEL).pluck().get() as string | undefined;
       this.#sql("INSERT INTO runs VALUES (?, ?)").run(nowMs, nowMs);

@@ -5,9 +5,10 @@
 import { AppError, must, type SqlValue, type Statement } from "@patina/base";
 import type { Rehearsals } from "@patina/store";
 import { refuseSecrets, sqlError } from "@patina/store/threads";
-import { Database, type PreparedStatement } from "@patina/sqlite";
+import type { Database, PreparedStatement } from "@patina/sqlite";
 import { becomeExpendable } from "@patina/system";
 import type { ReaderReply, ReaderRequest, ReaderSettings } from "./protocol.js";
+import { openMapped } from "./mapped-database.js";
 
 /** Which SQL a listener accepts, and how it writes rows. */
 export interface Dialect {
@@ -63,7 +64,7 @@ class Connection {
   constructor(settings: ReaderSettings, dialect: Dialect) {
     this.#settings = settings;
     this.#dialect = dialect;
-    this.#db = new Database(settings.path, { readonly: true, fileMustExist: true });
+    this.#db = openMapped(settings.path);
     this.#refresh = this.#db.prepare("SELECT 1 FROM sqlite_schema LIMIT 1");
     dialect.open?.(this.#db);
   }

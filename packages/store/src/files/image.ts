@@ -33,8 +33,7 @@ export interface ImageFacts {
   readonly tables: Readonly<Record<string, { readonly rows: number | null; readonly digest: string }>>;
 }
 
-/** Pages per slice: one megabyte. */
-const SLICE_PAGES = 256;
+const SLICE_BYTES = 1 << 20;
 /** With a larger share of free pages, the copy is written anew without them. */
 const FREE_SHARE_MAX = 0.25;
 
@@ -101,10 +100,10 @@ async function copyDatabase(path: string, copyPath: string, afterSlice: AfterSli
       source.prepare("VACUUM INTO ?").run(copyPath);
       return;
     }
-    const sliceBytes = SLICE_PAGES * (source.pragma("page_size", { simple: true }) as number);
+    const slicePages = SLICE_BYTES / (source.pragma("page_size", { simple: true }) as number);
     const progress = (): number => {
-      afterSlice(sliceBytes);
-      return SLICE_PAGES;
+      afterSlice(SLICE_BYTES);
+      return slicePages;
     };
     await source.backup(copyPath, { progress });
   } finally {

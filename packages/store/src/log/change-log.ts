@@ -25,7 +25,7 @@ type Entry = [...Place, count: number, keys: Buffer];
 const DEAD_SHARE = 0.25;
 const DEAD_MIN = 2000;
 /** About the size of an entry's keys. In a table WITHOUT ROWID, SQLite would put a longer entry on an overflow page. */
-const ENTRY_BYTES_MAX = 900;
+const ENTRY_BYTES_MAX = 400;
 
 /** Numbers of parts from here on are for rows that were logged one by one, not with their whole version. */
 const MORE_FROM = 1 << 20;

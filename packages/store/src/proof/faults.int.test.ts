@@ -149,7 +149,7 @@ test.skipIf(!hasFiu).each([
 });
 
 describe("a damaged file", () => {
-  const PAGE = 4096;
+  const PAGE = 2048;
   const good = scratch.newPath();
   const made = openCrashStore(good, 1);
   for (let i = 0; i < 120; i++) made.commit([groupWrite(`w${i}`, new Rng(i))], CRASH_WALL_MS);
@@ -206,10 +206,12 @@ function contentOf(store: SqliteStore): string {
 /** Opens, reads and writes a damaged file. Every error must be a documented one, and checks must find wrong rows. */
 function verdict(path: string, expected: string): "failed" | "checked" | "harmless" {
   let content: string | undefined;
+  let isNoticed = false;
   let store: SqliteStore | undefined;
   try {
     store = openCrashStore(path, 1);
     content = contentOf(store);
+    isNoticed = content !== expected && !isSound(path); // Before the write, which may replace the damaged row.
     for (const [origin, { head }] of store.holdings())
       store.extract(origin, Ranges.of(1, Math.min(head, 1000)), 1 << 20);
     const [outcome] = store.commit([groupWrite("more", new Rng(5))], CRASH_WALL_MS);
@@ -222,7 +224,7 @@ function verdict(path: string, expected: string): "failed" | "checked" | "harmle
     store?.close();
   }
   if (content === expected) return "harmless";
-  if (!isSound(path)) return "checked";
+  if (isNoticed) return "checked";
   throw new Error(`damage that nothing notices: ${content.slice(0, 300)}`);
 }
 

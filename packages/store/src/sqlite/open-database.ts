@@ -4,6 +4,11 @@ import { AppError, messageOf } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import type { StoreLimits } from "./limits.js";
 
+/**
+ * For a new file; an existing one keeps its own, and every release reads any. A lone change writes four pages however little it changes in
+ * each, so their size decides what a worker's disk takes.
+ */
+const PAGE_BYTES = 2048;
 /** SQLite's page cache per connection. It holds all of a region with a hundred thousand rows. */
 const CACHE_KIB = 64 << 10;
 
@@ -13,6 +18,7 @@ function openDatabase(path: string, { pagesMax }: StoreLimits, walAutocheckpoint
   try {
     db = new Database(path);
     closeToOthers(path);
+    db.pragma(`page_size = ${PAGE_BYTES}`);
     db.pragma("journal_mode = WAL");
     db.pragma(`wal_autocheckpoint = ${walAutocheckpointPages}`);
     db.pragma(`max_page_count = ${pagesMax}`);

@@ -5,6 +5,7 @@
  * NORMAL transactions.
  */
 import type { Database, PreparedStatement } from "@patina/sqlite";
+import { SharedStatement } from "./shared-statement.js";
 import { isFatal, transactionError } from "./sqlite-error.js";
 
 /** `FULL` survives a power loss, `NORMAL` only a crash of the process. */
@@ -21,6 +22,13 @@ export interface SyncState {
   isDurable: boolean;
 }
 
+const TOTAL_CHANGES = new SharedStatement("SELECT total_changes()", (statement) => statement.pluck());
+
+/** The rows that this connection has written so far. */
+export function totalChanges(db: Database): number {
+  return TOTAL_CHANGES.on(db).get() as number;
+}
+
 /** A part failed that cannot be undone alone, because it has no savepoint. The whole work must run again. */
 class PartFailed extends Error {}
 
@@ -32,7 +40,6 @@ export class Transactions {
   readonly #commit: PreparedStatement;
   readonly #savepoint: PreparedStatement;
   readonly #release: PreparedStatement;
-  readonly #changes: PreparedStatement;
   readonly #sync: SyncState;
   #durability: Durability | undefined;
   #hasSavepoints = true;
@@ -46,7 +53,6 @@ export class Transactions {
     this.#commit = db.prepare("COMMIT");
     this.#savepoint = db.prepare("SAVEPOINT one");
     this.#release = db.prepare("RELEASE one");
-    this.#changes = db.prepare("SELECT total_changes()").pluck();
   }
 
   /** Whether this error ends the whole transaction, not just the part that threw it. */
@@ -61,10 +67,10 @@ export class Transactions {
       this.#begin.run();
       const isDurable = durability === "FULL";
       // A transaction that wrote nothing has synced nothing, so it leaves `isDurable` as it is.
-      const changesBefore = this.#sync.isDurable === isDurable ? undefined : (this.#changes.get() as number);
+      const changesBefore = this.#sync.isDurable === isDurable ? undefined : totalChanges(this.#db);
       const result = work(this.#db);
       for (const mirror of this.#mirrors) mirror.flush(this.#db);
-      const hasTurned = changesBefore !== undefined && (this.#changes.get() as number) > changesBefore;
+      const hasTurned = changesBefore !== undefined && totalChanges(this.#db) > changesBefore;
       this.#commit.run();
       if (hasTurned) this.#sync.isDurable = isDurable;
       return result;

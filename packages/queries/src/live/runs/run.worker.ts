@@ -1,8 +1,8 @@
 /** Runs one whole live query at a time. This is a process, because nothing can interrupt SQLite in a thread. */
 import { must } from "@patina/base";
-import { Database } from "@patina/sqlite";
 import { becomeExpendable } from "@patina/system";
 import { type RunOrder, WholeRuns } from "../../engine/whole-runs.js";
+import { openMapped } from "../../readers/mapped-database.js";
 import { failureOf } from "../protocol.js";
 import type { FromRun, ToRun } from "./run-process.js";
 
@@ -35,6 +35,6 @@ process.on("message", (message: ToRun) => {
     );
     return;
   }
-  runs = new WholeRuns(new Database(message.path, { readonly: true, fileMustExist: true }));
+  runs = new WholeRuns(openMapped(message.path));
   void send({ kind: "ready" });
 });

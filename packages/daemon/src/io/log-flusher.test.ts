@@ -1,0 +1,65 @@
+/** Received changes become durable without a sync in this thread, unless the background sync does not cover them. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
+import { SqliteStore } from "@patina/store";
+import { newDbId, newNodeId } from "@patina/system";
+import { expect, onTestFinished, test } from "vitest";
+import { LogFlusher } from "./log-flusher.js";
+import { PausableQueue } from "./pausable-queue.js";
+
+function start(flushedPath?: string) {
+  const dir = mkdtempSync(join(tmpdir(), "flusher-"));
+  const common = {
+    cluster: { name: "iad", generation: 1 },
+    newDbId,
+    schemaSql: "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY)",
+  };
+  const open = (name: string): SqliteStore => new SqliteStore({ ...common, path: join(dir, name), node: newNodeId() });
+  const [writer, store] = [open("writer.db"), open("state.db")];
+  const flusher = new LogFlusher(flushedPath ?? join(dir, "state.db-wal"), store);
+  onTestFinished(async () => {
+    await flusher.close();
+    for (const each of [writer, store]) each.close();
+    rmSync(dir, { recursive: true });
+  });
+  let written = 0;
+  const receive = (): void => {
+    const [outcome] = writer.commit([{ kind: "rows", rows: [{ table: "t", values: { id: `${++written}` } }] }], 1000);
+    expect(store.apply(outcome?.ok === true && outcome.change ? [outcome.change] : []).applied).toBe(1);
+  };
+  const rounds: { isDurable: boolean; ownSyncs: number }[] = [];
+  const sync = (): void => {
+    store.makeDurable();
+    const [[count] = []] = store.read("SELECT value FROM _patina_meta WHERE key = 'syncs'");
+    rounds.push({ isDurable: store.isDurable, ownSyncs: Number(count ?? 0) });
+  };
+  const inlet = new PausableQueue<() => void>(
+    (input) => input(),
+    () => 0,
+  );
+  receive();
+  return { flusher, inlet, receive, sync, rounds };
+}
+
+test("changes that keep arriving wait for the second pass, and this thread syncs nothing", async () => {
+  const { flusher, inlet, receive, sync, rounds } = start();
+  const flushed = flusher.flushBefore(sync, inlet);
+  for (; rounds.length === 0; await setImmediate()) inlet.give(receive);
+  await flushed;
+  expect([rounds, inlet.isHeld]).toEqual([[{ isDurable: true, ownSyncs: 0 }], false]);
+});
+
+test("a change after the background sync is synced by the store", async () => {
+  const { flusher, inlet, receive, sync, rounds } = start();
+  await flusher.flushBefore(receive, inlet);
+  sync();
+  expect(rounds).toEqual([{ isDurable: true, ownSyncs: 1 }]);
+});
+
+test.each(["/dev/null", "/no/such/file"])("the store syncs if %s cannot be synced", async (path) => {
+  const { flusher, inlet, sync, rounds } = start(path);
+  await flusher.flushBefore(sync, inlet);
+  expect(rounds).toEqual([{ isDurable: true, ownSyncs: 1 }]);
+});

@@ -39,3 +39,10 @@ export function memoryMibOf(pid: number): number {
     0,
   );
 }
+
+/** Of this process's children that have ended. */
+export function endedChildrenMs(): number {
+  return statOf(process.pid)
+    .slice(13, 15)
+    .reduce((sum, ticks) => sum + ticks * TICK_MS, 0);
+}

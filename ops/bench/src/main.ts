@@ -27,7 +27,6 @@ import type { Suite } from "./suites/suite.js";
 import { toolsSuite } from "./suites/tools.js";
 import { besideReleaseSuite } from "./suites/beside-release.js";
 import { storeBillSuite } from "./suites/store-bill.js";
-import { undoSuite } from "./suites/undo.js";
 import { xdsSuite } from "./suites/xds/suite.js";
 
 const SUITES: ReadonlyMap<string, Suite> = new Map([
@@ -40,7 +39,6 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["deploy", deploySuite],
   ["view-memory", viewMemorySuite],
   ["checkpoint-large", checkpointLargeSuite],
-  ["undo", undoSuite],
   ["store-bill", storeBillSuite],
   ["beside-release", besideReleaseSuite],
   ["restore", restoreSuite],
@@ -61,7 +59,6 @@ const ONLY_WHEN_NAMED = [
   "view-memory",
   "large-map",
   "checkpoint-large",
-  "undo",
   "store-bill",
   "beside-release",
   "restore",

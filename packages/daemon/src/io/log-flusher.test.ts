@@ -46,7 +46,10 @@ function start(flushedPath?: string) {
 test("changes that keep arriving wait for the second pass, and this thread syncs nothing", async () => {
   const { flusher, inlet, receive, sync, rounds } = start();
   const flushed = flusher.flushBefore(sync, inlet);
-  for (; rounds.length === 0; await setImmediate()) inlet.give(receive);
+  // Only a few wait, since a full queue would end the second pass.
+  for (let waiting = 0; rounds.length === 0; await setImmediate()) {
+    if (!inlet.isHeld || waiting++ < 3) inlet.give(receive);
+  }
   await flushed;
   expect([rounds, inlet.isHeld]).toEqual([[{ isDurable: true, ownSyncs: 0 }], false]);
 });

@@ -31,6 +31,7 @@ const ROWS_PER_WRITE = 1000;
 const FEW = 1000;
 const ROWS_PER_APP = 100;
 const SCANS = 40;
+const COMMANDS = 20;
 const IN_FLIGHT = 64;
 const CHANGES_A_SECOND = 50;
 const WRITE_BACK_MS = 6000;
@@ -102,6 +103,9 @@ class Run {
     yield count(`loading ${rows} rows`, async () => this.#send("PUT", rows));
     await worker.stop();
     yield count("a restart", async () => worker.start());
+    yield count(`${COMMANDS} runs of \`patina query\``, async () => {
+      for (let n = 0; n < COMMANDS; n++) await patina("query", "--region", "iad", "SELECT 1");
+    });
     yield count("a base", async () => patina("checkpoint", "create", "--region", "iad"));
     const file = join(dir, "exported.db");
     yield count("an export", async () => patina("checkpoint", "export", checkpoints, "--region", "iad", file));

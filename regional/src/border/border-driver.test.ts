@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import type { AgentEvent } from "@patina/agent";
+import { API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { SqliteStore } from "@patina/store";
 import { newDbId, newNodeId } from "@patina/system";
@@ -18,8 +19,8 @@ let dir: string;
 let store: SqliteStore;
 let global: Server;
 let api: string;
-/** The requests of the border, and its log lines. */
-let posts: string[];
+/** The refused and the accepted requests of the border, and its log lines. */
+let refused: string[];
 let bodies: string[];
 let isReplaced: boolean;
 let logged: string[];
@@ -30,13 +31,15 @@ beforeEach(async () => {
   const cluster = { name: "iad", generation: 1 };
   store = new SqliteStore({ path: join(dir, "state.db"), cluster, node: newNodeId(), newDbId, schemaSql });
   store.commit([{ kind: "rows", rows: [{ table: "machines", values: { id: "m", app: "app", state: "started" } }] }], 1);
-  [posts, bodies, logged, isReplaced] = [[], [], [], true];
+  [refused, bodies, logged, isReplaced] = [[], [], [], true];
   global = createServer((request, response) => {
     const { method, url = "" } = request;
     if (url.startsWith("/v1/placements/")) return void response.writeHead(404).end('{"code": "route-unknown"}');
     if (method === "GET") return void response.end('{"rows": [], "next": null}');
-    posts.push(url);
-    if (!isReplaced) return void text(request).then((body) => response.end(`{"written": ${bodies.push(body)}}`));
+    // Refusals begin with the first rows. A heartbeat that is refused before the first audit would leave no rows to send.
+    const isRefused = isReplaced && (refused.length > 0 || url === API.publish.path);
+    if (!isRefused) return void text(request).then((body) => response.end(`{"written": ${bodies.push(body)}}`));
+    refused.push(url);
     response.writeHead(409, { "content-type": "application/problem+json" });
     response.end('{"code": "region-replaced", "detail": "generation 2 publishes, this is 1"}');
   });
@@ -62,6 +65,7 @@ const processOf = (onEvent: Daemon["onEvent"]): Daemon => {
     members: () => [],
     onEvent,
     watchFault: () => undefined,
+    confirmTime: () => undefined,
     log: { info: note("info"), warn: note("warn"), error: note("error") },
     credentials: undefined,
   } as unknown as Daemon;
@@ -102,7 +106,7 @@ test("a replaced region logs one error, and stops sending", { timeout: 30_000 },
   driver.start();
   try {
     await vi.waitFor(() => expect(driver.counts.unanswered).toBeGreaterThanOrEqual(4), { timeout: 20_000 });
-    expect(posts.length).toBeLessThanOrEqual(2); // The heartbeat and the row were sent at the same time.
+    expect(refused.length).toBeLessThanOrEqual(2); // A heartbeat may have been sent at the same time as the row.
     expect(logged.filter((line) => /newer generation|published|arrive/.test(line))).toEqual([
       "error a newer generation of this region publishes, and this agent no longer does: restart it to join, or stop it",
     ]);

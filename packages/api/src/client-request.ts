@@ -46,7 +46,11 @@ export async function send(agent: Connections, url: string, sending: Sending): P
       (answer ?? sent).destroy();
     };
     signal?.addEventListener("abort", abort, { once: true });
-    sent.on("error", fail).once("close", () => signal?.removeEventListener("abort", abort));
+    sent.on("error", fail).once("close", () => {
+      signal?.removeEventListener("abort", abort);
+      // After status 101, Node reports neither an answer nor an error.
+      if (answer === undefined) fail(new Error("the connection closed without an answer"));
+    });
     if (body === undefined || body instanceof Uint8Array) sent.end(body);
     else pipeline(Readable.from(body), sent).catch(fail);
   });

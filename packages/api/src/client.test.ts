@@ -37,6 +37,13 @@ test("an incomplete answer is an error", async () => {
   await expect(client.query("SELECT 1")).rejects.toMatchObject({ code: "agent-unreachable" });
 });
 
+test("a change of protocol is an error, and no wait without an end", async () => {
+  const client = await clientOf((_request, response) =>
+    response.writeHead(101, { connection: "upgrade", upgrade: "other" }).end(),
+  );
+  await expect(client.request("/")).rejects.toMatchObject({ code: "agent-unreachable" });
+});
+
 test("an answer that is not JSON is an error, and the status of an error counts more than its text", async () => {
   const client = await clientOf((request, response) => {
     response.writeHead(request.url === "/error" ? 502 : 200).end("<html>hello</html>\n");

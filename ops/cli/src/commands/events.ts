@@ -1,7 +1,16 @@
 /** `patina events`: who did what, when and why, and whether it finished. */
+import { PatinaClient } from "@patina/api/client";
 import { asAppError, ERRORS, messageOf } from "@patina/base";
 import { type Answer, API, EVENTS_PAGE } from "@patina/contract";
-import { agentsOfCluster, findAgent, type Fleet, GLOBAL_CLUSTER, isDenied, isUnreachable } from "@patina/fleet";
+import {
+  agentsOfCluster,
+  findAgent,
+  type Fleet,
+  GLOBAL_CLUSTER,
+  isDenied,
+  isUnreachable,
+  mapLimited,
+} from "@patina/fleet";
 import { type Command, InvalidArgumentError } from "commander";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";
@@ -20,6 +29,7 @@ interface Flags extends CommonOptions {
 }
 
 const SHOWN = 50;
+const TIMEOUT_MS = 3000;
 
 export function addEvents(program: Command): void {
   withCommon(program.command("events").description("list who did what, when and why, the newest first"))
@@ -53,11 +63,16 @@ async function events(flags: Flags): Promise<void> {
 }
 
 async function eventsOf(fleet: Fleet, cluster: string, { since, action, limit }: Flags): Promise<Event[]> {
-  const client = await findAgent(agentsOfCluster(fleet, cluster), cluster);
-  const [answer, pending] = await Promise.all([
-    client.callIfThere(API.listEvents, { query: { since, action, limit } }),
-    pendingRestoreAt(client.url, cluster),
-  ]);
+  const agents = agentsOfCluster(fleet, cluster);
+  const client = await findAgent(agents, cluster);
+  const ask = async (agent: PatinaClient) => agent.callIfThere(API.listEvents, { query: { since, action, limit } });
+  const [first, pending] = await Promise.all([ask(client), pendingRestoreAt(client.url, cluster)]);
+  let answer = first;
+  // During an upgrade, any upgraded agent has the whole record.
+  await mapLimited(agents, async ({ api }) => {
+    const found = answer ?? (await ask(new PatinaClient(api, { timeoutMs: TIMEOUT_MS })).catch(() => undefined));
+    answer ??= found;
+  });
   if (answer === undefined) note(`left out ${cluster}: ${client.url} runs an earlier release`);
   if (pending !== undefined) note(`${pc.yellow("pending")} ${pending}`);
   return (answer?.events ?? []).map((event) => ({ cluster, ...event }));

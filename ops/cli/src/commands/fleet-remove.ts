@@ -54,7 +54,7 @@ async function revoke(dir: FleetDir, machine: Machine, node: string): Promise<vo
     const fleet = isEnrolling ? await withEnrolled(listed, cluster, apiOf(machine)) : listed;
     note(revokedText(`${name} (node ${node})`, await revokeHost(fleet, cluster, node, apiOf(machine))).trimEnd());
   } catch (thrown) {
-    const where = cluster === GLOBAL_CLUSTER ? "--global" : `--region ${cluster}`;
+    const where = cluster === GLOBAL_CLUSTER ? "--global" : `--region ${cluster} --keep-rows`;
     note(`${name} is NOT revoked in ${cluster}: ${messageOf(thrown)}`);
     note(`When an agent of this release runs there, run: patina workers remove ${node} --revoke ${where}`);
   }

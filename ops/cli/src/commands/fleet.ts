@@ -9,6 +9,7 @@ import { writeSecret } from "@patina/system";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { pc } from "../colours.js";
 import { destructive } from "../operations/destructive.js";
+import { recorded } from "../operations/operation.js";
 import { note, type OutputFormat, print, renderTable } from "../output.js";
 import { withDir, withLocations } from "./dir-option.js";
 import { duration } from "./draining.js";
@@ -47,7 +48,7 @@ export function addFleet(program: Command): void {
     .option("--signer", "let hosts enrol at this worker, with the token of `patina fleet token`")
     .option("--days <days>", "how long its certificates are valid (default: as long as the authority)", wholeDays)
     .action(inRegion(addHost));
-  withRegion(add("token", "make a token with which any number of hosts enrol in a region"))
+  recorded(withRegion(add("token", "make a token with which any number of hosts enrol in a region")))
     .addOption(
       new Option("--expires <time>", "how long hosts can enrol with it").argParser(duration).default(TOKEN_MS, "90d"),
     )

@@ -1,37 +1,23 @@
 /** `patina workers remove`: the one command that ends a host. It evicts the host, deletes its rows, and with `--revoke` shuts it out for good. */
-import type { PatinaClient } from "@patina/api/client";
-import { AppError, asAppError, printable } from "@patina/base";
+import { AppError, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { agentsOfCluster, findRouter, type Fleet, GLOBAL_CLUSTER, waitUntil } from "@patina/fleet";
-import type { FleetDir, Machine } from "@patina/provisioning";
+import { type Fleet, waitUntil } from "@patina/fleet";
+import type { FleetDir } from "@patina/provisioning";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { directoryOf } from "../contexts/fleet-dir.js";
 import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";
 import { counted, note, print } from "../output.js";
 import { withDir } from "./dir-option.js";
-import { findWorker } from "./find-worker.js";
+import { type Host, hostOf, isAlive } from "./host-to-remove.js";
 import { type CommonOptions, fleetOf } from "./options.js";
 import { globalOption } from "./region-option.js";
-import { findHost, revokedText, revokeHost } from "./revoking.js";
+import { revokedText, revokeHost } from "./revoking.js";
 
 type Flags = CommonOptions &
   DestructiveFlags & { readonly region?: string; readonly dir: string } & Partial<
     Readonly<Record<"former" | "revoke" | "keepRows" | "force", boolean>>
   >;
-
-interface Host {
-  readonly name: string;
-  readonly cluster: string;
-  readonly nodes: readonly { readonly node: string; readonly api: string | undefined }[];
-  /** Undefined for a host that only the fleet's directory knows. */
-  readonly client: PatinaClient | undefined;
-  readonly isRunning: boolean;
-  /** Undefined unless the region has a worker of this name. */
-  readonly machines: number | undefined;
-  readonly wasRemoved: boolean;
-  readonly listed: Machine | undefined;
-}
 
 type Removed = Answer<typeof API.removeWorker> | { readonly region: string; readonly worker: string; readonly rows: 0 };
 
@@ -96,65 +82,15 @@ async function remove(names: readonly string[], flags: Flags): Promise<void> {
     note(pc.dim("Its certificate stays valid. If the host is gone for good, run this again with --revoke."));
 }
 
-async function hostOf(fleet: Fleet, dir: FleetDir | undefined, name: string, flags: Flags): Promise<Host> {
-  const listedIn = (cluster: string | undefined): Machine[] =>
-    dir?.read().machines.filter((it) => it.name === name && it.cluster === (cluster ?? it.cluster)) ?? [];
-  try {
-    if (flags.region === GLOBAL_CLUSTER) throw new AppError("member-unknown", `there is no router ${name}`);
-    const { client, region: cluster, agent, out } = await findWorker(fleet, name, flags);
-    const { workers, details = [] } = await client.call(API.listWorkers, { query: { details: true } });
-    const nodes = workers.flatMap(({ worker, node, api }) => (worker === name ? { node, api: api ?? undefined } : []));
-    const machines = details.find(({ worker }) => worker === name)?.machines ?? 0;
-    const isRunning = agent === "running" && (await isAlive(client, nodes));
-    return {
-      name,
-      cluster,
-      nodes,
-      client,
-      isRunning,
-      machines,
-      wasRemoved: out === "removed",
-      listed: listedIn(cluster)[0],
-    };
-  } catch (thrown) {
-    const [listed, ...others] = listedIn(flags.region);
-    const cluster = flags.region ?? (others.length === 0 ? listed?.cluster : undefined);
-    const isUnknown = ["member-unknown", "region-unreachable", "region-unknown"].includes(asAppError(thrown).code);
-    if (!isUnknown || cluster === undefined || flags.former === true) throw thrown;
-    const known = { name, cluster, machines: undefined, wasRemoved: false, listed };
-    const node = listed && dir?.nodeOf(listed);
-    const member = await memberOf(fleet, cluster, node ?? name).catch((missing: unknown) => {
-      if (listed === undefined) throw cluster === GLOBAL_CLUSTER ? missing : thrown;
-    });
-    const nodes = node === undefined ? [] : [{ node, api: undefined }];
-    return { ...known, ...(member ?? { nodes, client: undefined, isRunning: false }) };
-  }
-}
-
-/** For routers, and for members that have named no worker. */
-async function memberOf(
-  fleet: Fleet,
-  cluster: string,
-  given: string,
-): Promise<Pick<Host, "nodes" | "client" | "isRunning">> {
-  const { node, api } = await findHost(fleet, cluster, given);
-  const others = agentsOfCluster(fleet, cluster).toSorted((a, b) => Number(a.api === api) - Number(b.api === api));
-  const client = await findRouter({ ...fleet, global: others });
-  return { nodes: [{ node, api }], client, isRunning: await isAlive(client, [{ node }]) };
-}
-
-async function isAlive(client: PatinaClient, nodes: readonly { readonly node: string }[]): Promise<boolean> {
-  const { self, members } = await client.call(API.listMembers);
-  return [self, ...members].some(({ nodeId, state }) => state === "alive" && nodes.some(({ node }) => node === nodeId));
-}
-
-function planOf({ name, cluster, client, machines, isRunning, listed }: Host, flags: Flags): string[] {
+function planOf({ name, cluster, nodes, client, machines, isRunning, listed }: Host, flags: Flags): string[] {
   if (flags.former === true) return [`evict the former hosts of ${name} from ${cluster}, and delete their rows`];
   const hasRows = machines !== undefined && flags.keepRows !== true;
+  const revoking =
+    nodes.length === 0 && listed === undefined
+      ? `revoke NOTHING, since no host has the name ${name}`
+      : `revoke the certificate of ${name} for good${isRunning ? ", while its agent RUNS" : ""}`;
   return [
-    ...(flags.revoke === true
-      ? [`revoke the certificate of ${name} for good${isRunning ? ", while its agent RUNS" : ""}`]
-      : []),
+    ...(flags.revoke === true ? [revoking] : []),
     ...(listed === undefined ? [] : [`take ${name} off the list in ${flags.dir}`]),
     ...(client === undefined ? [] : [`evict ${name} from ${cluster}`]),
     ...(hasRows ? [`delete all its rows, among them ${counted(machines, "machine")}`] : []),

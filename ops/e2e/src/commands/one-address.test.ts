@@ -1,6 +1,7 @@
 /** The command on a host outside the fleet's network, which reaches one agent through a tunnel. */
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
+import { API } from "@patina/contract";
 import { type CommandResult, type Fleet, type Host, outputOf, PATINA } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startQuietFleet, untilConsistent } from "../testing/fleets.js";
@@ -68,6 +69,14 @@ test("through a worker, the command does what that worker can, and says what it 
     4,
     expect.stringContaining("this host cannot reach the global tier, which may well run"),
   ]);
+});
+
+test("through a tunnel, a host that may run is not revoked without --force", LONG, async () => {
+  await outputOf(fleet.provision("list"));
+  const dir = fleet.env["PATINA_FLEET_DIR"] ?? "";
+  const refused = await through("iad-2", "workers", "remove", "global-1", "--global", "--revoke", "--dir", dir);
+  expect([refused.status, refused.stderr]).toEqual([4, expect.stringContaining("global-1 may well run")]);
+  expect((await fleet.client("iad-2").call(API.listRevocations)).revocations).toEqual([]);
 });
 
 test(

@@ -1,5 +1,6 @@
 /** Extended and kept tokens beside an agent of the release 84c443d, and the one step that ends such a fleet's yearly renewal. */
 import { X509Certificate } from "node:crypto";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { API } from "@patina/contract";
 import { expiryOf } from "@patina/security";
@@ -31,6 +32,10 @@ test.skipIf(!hasRelease("84c443d"))(
     ];
     const { stderr } = await fleet.patina("token", "extend", extended, "--expires", "365d", ...IAD);
     expect(stderr).toContain(`until they are upgraded: ${earlier.name}`);
+    const earlierFirst = join(fleet.dir, "earlier-first.json");
+    const agents = [earlier, today].map(({ name, api }) => ({ name, api }));
+    writeFileSync(earlierFirst, JSON.stringify({ regions: { iad: agents }, global: [] }));
+    expect(await outputOf(fleet.patina("events", "--fleet", earlierFirst))).toContain("extend token:");
     const path = { id: revoked.slice(7, 23) };
     await fleet.cutOff([earlier]);
     await earlier.client.call(API.revokeToken, { path });

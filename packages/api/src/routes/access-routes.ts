@@ -135,7 +135,7 @@ function addTokenRoutes(app: Hono, { tokens, joinTokens }: AccessPort, events: E
     await events.done(
       leaseOf(c),
       { action: "issue", subject: `token:${recorded.id}` },
-      `may join from ${recorded.networks.join(", ")} until ${document.expires}`,
+      `may join from ${recorded.networks.join(", ") || "any address"} until ${document.expires}`,
     );
     return document;
   });

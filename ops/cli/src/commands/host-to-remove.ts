@@ -1,0 +1,102 @@
+/** Finds out what `patina workers remove` was given: a worker, a router, or a host that only the fleet's directory knows. */
+import { PatinaClient } from "@patina/api/client";
+import { AppError, asAppError } from "@patina/base";
+import { API } from "@patina/contract";
+import { agentsOfCluster, entranceOf, findRouter, type Fleet, GLOBAL_CLUSTER, isUnreachable } from "@patina/fleet";
+import type { FleetDir, Machine } from "@patina/provisioning";
+import { findWorker } from "./find-worker.js";
+import { findHost } from "./revoking.js";
+
+type Flags = { readonly region?: string } & Partial<Readonly<Record<"former" | "keepRows" | "force", boolean>>>;
+
+export interface Host {
+  readonly name: string;
+  readonly cluster: string;
+  readonly nodes: readonly { readonly node: string; readonly api: string | undefined }[];
+  /** Undefined for a host that only the fleet's directory knows. */
+  readonly client: PatinaClient | undefined;
+  readonly isRunning: boolean;
+  /** Undefined unless the region has a worker of this name. */
+  readonly machines: number | undefined;
+  readonly wasRemoved: boolean;
+  readonly listed: Machine | undefined;
+}
+
+const PROBE_TIMEOUT_MS = 2000;
+
+/** Throws `member-unknown`, and `region-unreachable` if the host may run although no agent of its cluster answers. */
+export async function hostOf(fleet: Fleet, dir: FleetDir | undefined, name: string, flags: Flags): Promise<Host> {
+  const machines = dir?.read().machines ?? [];
+  const listedIn = (cluster: string | undefined): Machine[] =>
+    machines.filter((it) => it.name === name && it.cluster === (cluster ?? it.cluster));
+  try {
+    if (flags.region === GLOBAL_CLUSTER) throw new AppError("member-unknown", `there is no router ${name}`);
+    const worker = await workerOf(fleet, name, flags);
+    return { ...worker, listed: listedIn(worker.cluster)[0] };
+  } catch (thrown) {
+    const [listed, ...others] = listedIn(flags.region);
+    const cluster = flags.region ?? (others.length === 0 ? listed?.cluster : undefined);
+    const isUnknown = ["member-unknown", "region-unreachable", "region-unknown"].includes(asAppError(thrown).code);
+    if (!isUnknown || cluster === undefined || flags.former === true) throw thrown;
+    const known = { name, cluster, machines: undefined, wasRemoved: false, listed };
+    const node = listed && dir?.nodeOf(listed);
+    const member = await memberOf(fleet, cluster, node ?? name).catch(async (missing: unknown) => {
+      if (listed === undefined) throw cluster === GLOBAL_CLUSTER ? missing : thrown;
+      if (flags.force === true || !isUnreachable(missing) || !(await mayRunUnseen(fleet, cluster))) return undefined;
+      throw new AppError("region-unreachable", `this host cannot reach ${cluster}, so ${name} may well run`, {
+        hint: `Nothing was changed. Give --addr an agent of ${cluster}. If the host is gone or in other hands, add --force.`,
+      });
+    });
+    const nodes = node === undefined ? [] : [{ node, api: undefined }];
+    if (member === undefined) return { ...known, nodes, client: undefined, isRunning: false };
+    const { worker: workerName, ...found } = member;
+    const own = machines.find((it) => it.cluster === cluster && dir?.nodeOf(it) === found.nodes[0]?.node);
+    const worker =
+      workerName === undefined || flags.keepRows === true
+        ? undefined
+        : await workerOf(fleet, workerName, { region: cluster });
+    // A node that shares its name does not stand for the worker, whose rows may be another host's.
+    return { ...(worker?.nodes.length === 1 ? worker : { ...known, ...found }), listed: own };
+  }
+}
+
+async function workerOf(fleet: Fleet, name: string, flags: Flags): Promise<Omit<Host, "listed">> {
+  const { client, region: cluster, agent, out } = await findWorker(fleet, name, flags);
+  const { workers, details = [] } = await client.call(API.listWorkers, { query: { details: true } });
+  const nodes = workers.flatMap(({ worker, node, api }) => (worker === name ? { node, api: api ?? undefined } : []));
+  const machines = details.find(({ worker }) => worker === name)?.machines ?? 0;
+  const isRunning = agent === "running" && (await isAlive(client, nodes));
+  return { name, cluster, nodes, client, isRunning, machines, wasRemoved: out === "removed" };
+}
+
+/** For routers, and for an address or a node id. */
+async function memberOf(
+  fleet: Fleet,
+  cluster: string,
+  given: string,
+): Promise<Pick<Host, "nodes" | "client" | "isRunning"> & { readonly worker: string | undefined }> {
+  const { node, api, worker } = await findHost(fleet, cluster, given);
+  const others = agentsOfCluster(fleet, cluster).toSorted((a, b) => Number(a.api === api) - Number(b.api === api));
+  const client = await findRouter({ ...fleet, global: others });
+  return { nodes: [{ node, api }], client, isRunning: await isAlive(client, [{ node }]), worker };
+}
+
+/** For a cluster that does not answer. A revocation would still reach the other tier, and could not be taken back there. */
+async function mayRunUnseen(fleet: Fleet, cluster: string): Promise<boolean> {
+  const heard = await findRouter(fleet)
+    .then(async (router) => router.call(API.listRegions))
+    .catch(() => undefined);
+  if (heard === undefined) return entranceOf(fleet) !== undefined;
+  const region = heard.regions.find((it) => it.region === cluster);
+  if (region?.grade !== "fresh") return false;
+  // If these answer, the region is in reach, and only the agents that the fleet's directory lists are down.
+  const asked = region.apis.map(async (api) =>
+    new PatinaClient(api, { timeoutMs: PROBE_TIMEOUT_MS }).call(API.getLiveness),
+  );
+  return (await Promise.any(asked).catch(() => undefined)) === undefined;
+}
+
+export async function isAlive(client: PatinaClient, nodes: readonly { readonly node: string }[]): Promise<boolean> {
+  const { self, members } = await client.call(API.listMembers);
+  return [self, ...members].some(({ nodeId, state }) => state === "alive" && nodes.some(({ node }) => node === nodeId));
+}

@@ -12,7 +12,7 @@ export { openText, type TextStream } from "./text/text-stream.js";
 export { fileMark } from "./file-mark.js";
 export { everySeconds, everySecondsAlone, type Stop } from "./repeat.js";
 export { Closing } from "./closing.js";
-export { writePublic, writeSecret } from "./secret-files.js";
+export { undoGroupWrite, writePublic, writeSecret } from "./secret-files.js";
 export { becomeExpendable } from "./threads/expendable.js";
 export { answerOnce, OneShotProcess } from "./threads/one-shot-process.js";
 export { answer } from "./threads/rpc-server.js";

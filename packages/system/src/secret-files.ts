@@ -2,8 +2,18 @@
  * Writes certificates and secrets durably, since a key must survive a power failure if the data encrypted with it does. A
  * replaced file keeps its owner, its mode and its links, so that the agent's user can still read it.
  */
-import { existsSync, lstatSync, mkdirSync, readlinkSync, realpathSync, type Stats, statSync } from "node:fs";
-import { dirname, resolve } from "node:path";
+import {
+  chmodSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readlinkSync,
+  realpathSync,
+  type Stats,
+  statSync,
+} from "node:fs";
+import { dirname, join, resolve } from "node:path";
 import { printable } from "@patina/base";
 import { writeDurably } from "./durable-write.js";
 
@@ -11,6 +21,7 @@ const SECRET_MODE = 0o600;
 const PUBLIC_MODE = 0o644;
 /** Permissions that a secret must not have: write for its group, and any for other users. Agents check the same. */
 const TOO_OPEN = 0o027;
+const GROUP_WRITE = 0o020;
 
 /**
  * Only the owner can read the file, from the first byte on. A replaced secret that its group could read stays readable to the
@@ -22,6 +33,18 @@ export function writeSecret(path: string, text: string): void {
 
 export function writePublic(path: string, text: string): void {
   write(path, text, (before) => before, PUBLIC_MODE);
+}
+
+/**
+ * Kubernetes makes every file of a volume writable for the pod's group when it mounts it. This takes that back for the user's own
+ * files in a directory, which need not exist. Files that everybody may read stay so, since that is somebody's mistake.
+ */
+export function undoGroupWrite(dir: string): void {
+  for (const name of existsSync(dir) ? readdirSync(dir, { recursive: true, encoding: "utf8" }) : []) {
+    const stats = lstatSync(join(dir, name));
+    if (stats.isFile() && stats.uid === process.getuid?.() && (stats.mode & GROUP_WRITE) !== 0)
+      chmodSync(join(dir, name), stats.mode & 0o777 & ~GROUP_WRITE);
+  }
 }
 
 function write(path: string, text: string, kept: (mode: number) => number, fresh: number): void {

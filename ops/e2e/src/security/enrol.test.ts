@@ -1,6 +1,6 @@
 /** Hosts that enrol with a token at a region's signer, without a global tier. `enrol.proof.test.ts` follows them through time. */
 import { once } from "node:events";
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { join } from "node:path";
 import { createServer as createTlsServer } from "node:tls";
@@ -96,6 +96,15 @@ test("the same line keeps the node, also after the token has expired", async () 
   const late = await enrol(worker, signer, await tokenBy(root, { expiresMs: 1 }));
   expect([late.status, late.stderr]).toEqual([0, expect.stringContaining("has enrolled before")]);
   expect([nodeOf(worker), readFileSync(worker.config, "utf8")]).toEqual([node, config]);
+});
+
+test("keys that a volume's group may write, as after a mount by Kubernetes, are closed again", async () => {
+  const tls = join(worker.disk, worker.cluster, "tls");
+  for (const name of readdirSync(tls)) chmodSync(join(tls, name), statSync(join(tls, name)).mode | 0o060);
+  // No signer replaces the files, since the token has expired.
+  const joined = await enrol(worker, signer, await tokenBy(root, { expiresMs: 1 }));
+  expect(joined.status, joined.stderr).toBe(0);
+  expect(statSync(join(tls, "member.key")).mode & 0o777).toBe(0o640);
 });
 
 test("name and address have defaults, the token may be in a file or the environment, and a proxy may lead to the signer", async () => {

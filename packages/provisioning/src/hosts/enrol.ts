@@ -30,7 +30,7 @@ import {
   signApplication,
   validityProblem,
 } from "@patina/security";
-import { newSeed, systemNow, writeSecret } from "@patina/system";
+import { newSeed, systemNow, undoGroupWrite, writeSecret } from "@patina/system";
 import { z } from "zod";
 import { planSchema } from "./fleet-dir.js";
 import { type Directories, type Installed, installMachine } from "./install.js";
@@ -76,13 +76,14 @@ interface Applicant {
 
 type Accepted = z.infer<ReturnType<typeof enrolledDocument>> & { readonly address: string };
 
-/** A host that has enrolled before keeps its key, and so its node. A refusal changes no file. */
+/** A host that has enrolled before keeps its key, and so its node. A refusal replaces no file. */
 export async function enrol(enrolment: Enrolment): Promise<Installed & { readonly cluster: string }> {
   const token = await readJoinToken(enrolment.token);
   const { region: cluster } = token;
   const home = resolve(enrolment.data, cluster);
   const paths = enrolledPaths(join(home, "tls"));
   const config = resolve(enrolment.etc, `${cluster}.toml`);
+  undoGroupWrite(join(home, "tls"));
   const key = existsSync(paths.key) ? await readSecret(paths.key, "this host's key") : await createMemberKey();
   const node = nodeOf(key, paths.key);
   assertNoOtherNode(enrolment, cluster, node);

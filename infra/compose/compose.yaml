@@ -10,7 +10,6 @@ name: patina
 
 x-agent: &agent
   image: patina
-  init: true
   restart: unless-stopped
   stop_grace_period: 30s
   depends_on:

@@ -24,8 +24,17 @@ serviceAccountAnnotations: {}
 memoryMiB: 3072
 requests: { cpu: 250m, memory: 512Mi }
 storage: { size: 10Gi, className: "" }
+
+# Further volumes, and their places in the agents' containers. A Secret with a key needs `defaultMode: 0440`.
+extraVolumes: []
+extraVolumeMounts: []
+
+# For the pods of the agents and of the registrar.
+podAnnotations: {}
 nodeSelector: {}
 tolerations: []
+affinity: {}
+priorityClassName: ""
 
 xds:
   # Serves Envoy and gRPC clients on port 18000.

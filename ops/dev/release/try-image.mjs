@@ -1,76 +1,72 @@
-/** Runs the steps of the Dockerfile without Docker, with its paths below a directory, and then the image's command and health check. */
+/** Builds the image with Podman and runs it. The base is a bare Debian with Node, so that no registry of images is needed. */
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join, matchesGlob, relative } from "node:path";
-import { freePorts } from "@patina/security/testing";
+import { spawnSync } from "node:child_process";
+import { cpSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { until } from "@patina/testkit";
-import { prepareNode } from "./nodes.mjs";
-import { root, run, say } from "./run.mjs";
+import { run, say } from "./run.mjs";
 
-const DOCKERFILE = join(root, "infra/images/Dockerfile");
-const IMAGE_PATHS = /(?<=^|\s)\/(source|installed|app|var\/lib|etc)\b/g;
-/** These describe the image, and do nothing. */
-const DESCRIBING = new Set(["LABEL", "USER", "VOLUME", "EXPOSE", "STOPSIGNAL"]);
-
-export async function tryImage(dir) {
-  const image = { dir, cwd: dir, env: {}, commands: {} };
-  for (const line of linesOf(DOCKERFILE)) await perform(image, ...line.split(/ (.*)/s, 2));
-  const { cwd, env, commands } = image;
-  const port = await freePorts(2);
-  const config = `node_dir = "${dir}/var/lib/patina/node"
+const AUTHORITIES = "/etc/ssl/certs/ca-certificates.crt";
+const WITHIN_MS = 120_000;
+/** 128 and the number of the signal, as the init process reports it. */
+const ENDED_BY_SIGABRT = "134";
+const CONFIG = `node_dir = "/var/lib/patina/node"
 cluster = { name = "iad" }
-gossip = { address = "127.0.0.1:${port + 1}", seeds = [], insecure = true }
-api = { address = "127.0.0.1:${port}" }
+gossip = { address = "127.0.0.1:7946", seeds = [], insecure = true }
+api = { address = "127.0.0.1:8080" }
 `;
-  mkdirSync(join(dir, "etc/patina"), { recursive: true });
-  writeFileSync(join(dir, "etc/patina/patina.toml"), config);
-  const [program, ...args] = [...commands.ENTRYPOINT, ...commands.CMD].map((word) => below(dir, word));
-  const agent = spawn(program, args, { cwd, env: { ...process.env, ...env }, stdio: ["ignore", "ignore", "inherit"] });
-  const ended = once(agent, "exit");
+
+/** `debian` is the directory of a bare system, and `node` that of a release of Node. Podman keeps everything below `dir`. */
+export async function tryImage(debian, node, dir) {
+  const own = ["--root", join(dir, "images"), "--runroot", join(dir, "run")];
+  const podman = (...args) => run("podman", [...own, ...args]);
+  podman("import", "--change", `ENV NODE_EXTRA_CA_CERTS=${AUTHORITIES}`, packBase(debian, node, dir), "base");
+  const files = ["--file", "infra/images/Dockerfile", "--ignorefile", "infra/images/Dockerfile.dockerignore"];
+  podman(
+    "build",
+    "--format=docker",
+    "--network=host",
+    "--build-arg=BASE=localhost/base",
+    ...files,
+    "--tag=patina",
+    ".",
+  );
+
+  writeFileSync(join(dir, "patina.toml"), CONFIG, { mode: 0o644 });
+  const config = `--volume=${join(dir, "patina.toml")}:/etc/patina/patina.toml:ro`;
+  podman("run", "--detach", "--name=agent", "--network=none", "--read-only", "--ulimit=host", config, "patina");
+  const isHealthy = () => spawnSync("podman", [...own, "healthcheck", "run", "agent"]).status === 0;
+  const exec = (...command) => podman("exec", "agent", ...command);
+  const patina = (...args) => exec("patina", ...args, "--region=iad", "--addr=http://127.0.0.1:8080");
   try {
-    const [check, ...words] = commands.HEALTHCHECK.map((word) => word.replace(":8080", `:${port}`));
-    const isHealthy = async () =>
-      (await once(spawn(check, words, { env: { ...process.env, ...env } }), "exit"))[0] === 0;
-    await until("the image's health check passes", isHealthy, 120_000);
-    const rows = await fetch(`http://127.0.0.1:${port}/v1/queries`, { method: "POST", body: '"SELECT 6 * 7"' });
-    assert.match(await rows.text(), /\[42\]/);
+    await until("the image's health check passes", isHealthy, WITHIN_MS);
+    patina("exec", "INSERT INTO machines (id, app) VALUES ('kept', 'hello')");
+    // The watchdog ends a wedged agent with this signal.
+    podman("kill", "--signal=ABRT", "agent");
+    assert.equal(podman("wait", "agent"), ENDED_BY_SIGABRT);
+    podman("start", "agent");
+    await until("the agent is healthy again", isHealthy, WITHIN_MS);
+    assert.match(patina("query", "SELECT id FROM machines"), /kept/);
+    podman("stop", "--time=30", "agent");
+    assert.equal(podman("wait", "agent"), "0");
   } finally {
-    agent.kill();
-    await ended;
+    podman("rm", "--force", "--volumes", "agent");
+    podman("rmi", "--all", "--force");
   }
-  say("ok   the Dockerfile's steps install the package, and its agent is healthy and answers a query");
+  say("ok   Podman builds the image; its agent is healthy, keeps a row, and obeys SIGABRT and SIGTERM");
 }
 
-function linesOf(file) {
-  const lines = readFileSync(file, "utf8").replaceAll("\\\n", " ").split("\n");
-  return lines.filter((line) => line !== "" && !line.startsWith("#"));
-}
-
-const below = (dir, text) => text.replaceAll(IMAGE_PATHS, (path) => dir + path);
-
-async function perform(image, instruction, text) {
-  const { dir, cwd, env } = image;
-  if (instruction === "FROM") {
-    const ofNpm = Object.keys(process.env).filter((name) => /^npm_(?!config_(registry|cache)$)/.test(name));
-    const PATH = `${await prepareNode(/^node:(\d+)/.exec(text)[1])}/bin:${process.env["PATH"].replaceAll(root, "/nowhere/")}`;
-    image.env = { ...Object.fromEntries(ofNpm.map((name) => [name, undefined])), PATH };
-  } else if (instruction === "WORKDIR") mkdirSync((image.cwd = below(dir, text)), { recursive: true });
-  else if (instruction === "ENV") env[text.split("=")[0]] = text.split("=")[1];
-  else if (instruction === "RUN") {
-    const owner = `${process.getuid()}:${process.getgid()}`;
-    run("sh", ["-c", below(dir, text).replace("node:node", owner)], { cwd, env });
-  } else if (instruction === "COPY") copy(below(dir, text), cwd);
-  else if (/^(HEALTHCHECK|ENTRYPOINT|CMD)$/.test(instruction))
-    image.commands[instruction] = JSON.parse(text.slice(text.indexOf("[")));
-  else assert(DESCRIBING.has(instruction), `this check does not know the instruction ${instruction}`);
-}
-
-function copy(text, cwd) {
-  const [from, to] = text.split(" ").slice(-2);
-  if (text.startsWith("--from=")) return cpSync(from, join(cwd, to), { recursive: true, verbatimSymlinks: true });
-  const ignored = linesOf(`${DOCKERFILE}.dockerignore`);
-  const filter = (path) => !ignored.some((pattern) => matchesGlob(relative(root, path), pattern));
-  return cpSync(join(root, from), join(cwd, to), { recursive: true, filter });
+/** Has what the Dockerfile uses of Node's own image, and this computer's way to the registry of npm. */
+function packBase(debian, node, dir) {
+  const [tree, archive] = [join(dir, "base"), join(dir, "base.tar")];
+  mkdirSync(tree);
+  run("cp", ["-a", `${debian}/.`, tree]);
+  run("chroot", [tree, "useradd", "--uid=1000", "--create-home", "node"]);
+  cpSync(join(node, "bin/node"), join(tree, "usr/local/bin/node"));
+  cpSync(join(process.env["npm_execpath"] ?? "", "../.."), join(tree, "usr/local/lib/npm"), { recursive: true });
+  symlinkSync("../lib/npm/bin/npm-cli.js", join(tree, "usr/local/bin/npm"));
+  cpSync(AUTHORITIES, join(tree, AUTHORITIES), { dereference: true });
+  writeFileSync(join(tree, "root/.npmrc"), `registry=${run("npm", ["config", "get", "registry"])}\n`);
+  run("tar", ["-cf", archive, "-C", tree, "."]);
+  return archive;
 }

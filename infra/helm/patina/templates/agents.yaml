@@ -52,7 +52,7 @@ spec:
   podManagementPolicy: Parallel
   selector: { matchLabels: {{ $labels }} }
   template:
-    metadata: { labels: {{ $labels }} }
+    metadata: { labels: {{ $labels }}, annotations: {{ toJson (.Values.podAnnotations | default dict) }} }
     spec:
       {{- include "patina.pod" . | nindent 6 }}
       serviceAccountName: {{ $name }}
@@ -76,10 +76,12 @@ spec:
             # Only here, so that no agent can read the keys of another.
             - { name: files, mountPath: /run/patina, readOnly: true }
             - { name: tmp, mountPath: /tmp }
+            {{- include "patina.items" .Values.extraVolumeMounts | indent 12 }}
       containers:
         - name: agent
           {{- include "patina.agent" . | nindent 10 }}
-          command: [node, {{ ternary "global" "regional" (eq .Values.cluster "global") }}/bundle/main.js, --config, {{ $config }}]
+          # The image's entry point runs Node under an init process.
+          args: [{{ ternary "global" "regional" (eq .Values.cluster "global") }}/bundle/main.js, --config, {{ $config }}]
           ports:
             - { name: api, containerPort: 8080 }
             - { name: gossip, containerPort: 7946 }
@@ -92,9 +94,11 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /var/lib/patina }
             - { name: tmp, mountPath: /tmp }
+            {{- include "patina.items" .Values.extraVolumeMounts | indent 12 }}
       volumes:
         - { name: files, secret: { secretName: {{ .Values.secret | default $name | quote }}, defaultMode: 0440 } }
         - { name: tmp, emptyDir: {} }
+        {{- include "patina.items" .Values.extraVolumes | indent 8 }}
   volumeClaimTemplates:
     - metadata: { name: data }
       spec:

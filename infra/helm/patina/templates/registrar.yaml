@@ -32,7 +32,7 @@ spec:
   strategy: { type: Recreate }
   selector: { matchLabels: {{ $labels }} }
   template:
-    metadata: { labels: {{ $labels }} }
+    metadata: { labels: {{ $labels }}, annotations: {{ toJson ($.Values.podAnnotations | default dict) }} }
     spec:
       {{- include "patina.pod" $ | nindent 6 }}
       serviceAccountName: {{ $name }}
@@ -40,8 +40,9 @@ spec:
         - name: registrar
           {{- include "patina.container" $ | nindent 10 }}
           resources: {{ toJson $.Values.registrar.resources }}
-          command: [node, ops/cli/bin/patina.js, register]
           args:
+            - ops/cli/bin/patina.js
+            - register
             - --kubernetes={{ . }}
             - --agent={{ include "patina.firstPods" $ }}
             {{- with $only }}

@@ -18,6 +18,8 @@ import {
 
 const CORE = "/api/v1/namespaces/default";
 const WITHIN_MS = 180_000;
+/** That of the image, without its init process. */
+const ENTRYPOINT = ["node"];
 /** A user namespace has only one user. */
 const HAS_USERS = readFileSync("/proc/self/uid_map", "utf8").includes("4294967295");
 
@@ -25,7 +27,7 @@ type Probe = { readonly httpGet: { readonly path: string; readonly port: string 
 
 interface Container {
   readonly name: string;
-  readonly command: readonly string[];
+  readonly command?: readonly string[];
   readonly args?: readonly string[];
   readonly env?: readonly { name: string; value?: string; valueFrom?: { fieldRef: { fieldPath: string } } }[];
   readonly envFrom?: readonly { secretRef: { name: string } }[];
@@ -158,6 +160,8 @@ export class Kubelet {
     const dir = claim === undefined ? mkdtempSync(join(this.#dir, "volume-")) : join(this.#dir, claim.claimName);
     mkdirSync(dir, { recursive: true });
     run("chmod", [secret === undefined ? "2770" : "2750", dir]);
+    // Some drivers do this at every mount, whatever the pod's policy says.
+    if (claim !== undefined) run("chmod", ["-R", "g+rw", dir]);
     if (HAS_USERS) chownSync(dir, 0, spec.securityContext.fsGroup);
     for (const [name, bytes] of secret === undefined ? [] : await this.#secret(secret.secretName))
       writeFileSync(join(dir, name), bytes, { mode: secret?.defaultMode });
@@ -211,7 +215,7 @@ export class Kubelet {
     ].join("\n");
     const { runAsUser, fsGroup } = placed.pod.spec.securityContext;
     const user = HAS_USERS ? ["setpriv", `--reuid=${runAsUser}`, `--regid=${fsGroup}`, "--clear-groups"] : [];
-    const words = [...container.command, ...(container.args ?? [])].map((word) => expand(word, env));
+    const words = [...(container.command ?? ENTRYPOINT), ...(container.args ?? [])].map((word) => expand(word, env));
     const variables = [...env].map((pair) => pair.join("="));
     return [
       ...this.#network.within(placed.slot),

@@ -119,6 +119,11 @@ describe("infra names only things that exist", () => {
     }
   });
 
+  test("the image's Node, which the release check stands in for", () => {
+    const [, release] = /^ARG BASE=.*node:(\d+)-bookworm/m.exec(dockerfile) ?? [];
+    expect(read("ops/dev/release/main.mjs")).toContain(`DEBIAN_NODE = "${release}"`);
+  });
+
   test("files and npm scripts", () => {
     const text = [compose, dockerfile, ...units.map(read), ...examples.map(read)].join("\n");
     for (const path of new Set(text.match(/\binfra\/[\w./-]*\w/g) ?? [])) {
@@ -152,7 +157,7 @@ describe("systemd units", () => {
     expect(drain).not.toMatch(/^(Requires|Requisite|PartOf|BindsTo)=/m);
   });
 
-  test("pass systemd's verification", needs("systemd-analyze"), () => {
+  test("pass systemd's verification, and hold up no boot", needs("systemd-analyze"), () => {
     const directory = mkdtempSync(join(tmpdir(), "patina-units-"));
     try {
       const paths = units.map((path) => {
@@ -172,6 +177,16 @@ describe("systemd units", () => {
       // The target also brings in this machine's own units, whose faults do not count.
       expect(stderr.split("\n").filter((line) => /patina|cycle/.test(line))).toEqual([]);
       expect(status, stderr).toBe(0);
+
+      // At this level it prints every unit with all of its orders, also the implicit ones.
+      const { stdout } = spawnSync("systemd-analyze", ["verify", "--man=no", ...paths, "multi-user.target"], {
+        encoding: "utf8",
+        env: { ...process.env, SYSTEMD_LOG_LEVEL: "debug" },
+        maxBuffer: 1 << 26,
+      });
+      const target = stdout.split("-> Unit ").find((unit) => unit.startsWith("multi-user.target:")) ?? "";
+      expect(target).toContain("Wants: patina-regional@iad.service");
+      expect(target).not.toContain("After: patina-");
     } finally {
       rmSync(directory, { recursive: true });
     }

@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { isInstalled, needs } from "@patina/base/testing";
+import { packageFiles } from "@patina/testkit";
 import { describe, expect, test } from "vitest";
 
 const ROOT = fileURLToPath(new URL("../../", import.meta.url));
@@ -51,14 +52,6 @@ function namedInSource(): string[] {
   );
 }
 
-function packedFiles(): string[] {
-  const listed = execFileSync("npm", ["pack", "--dry-run", "--json", "--offline", "--silent"], {
-    cwd: ROOT,
-    encoding: "utf8",
-  });
-  return (JSON.parse(listed) as { files: { path: string }[] }[]).flatMap(({ files }) => files.map((file) => file.path));
-}
-
 /** The references of a page that do not exist, one sentence each. */
 function amiss(page: string, text: string): string[] {
   const spans = [...text.matchAll(/`([^`\n]+)`/g)].map(([, span = ""]) => span);
@@ -79,7 +72,7 @@ function amiss(page: string, text: string): string[] {
   ];
 }
 
-describe("documentation refers only to things that exist", needs("git", "npm"), () => {
+describe("documentation refers only to things that exist", needs("git"), () => {
   test.each(PAGES)("%s", (page) => {
     expect(amiss(page, read(page))).toEqual([]);
   });
@@ -91,10 +84,8 @@ describe("documentation refers only to things that exist", needs("git", "npm"), 
   });
 
   test("the package has those pages, and all that its own pages link to", () => {
-    const packed = packedFiles();
-    const linked = packed
-      .filter((file) => file.endsWith(".md") && !file.startsWith("node_modules/"))
-      .flatMap((page) => linksOf(page, read(page)));
+    const packed = packageFiles();
+    const linked = packed.filter((file) => file.endsWith(".md")).flatMap((page) => linksOf(page, read(page)));
     const isPacked = (target: string): boolean =>
       packed.some((file) => (target.endsWith("/") ? file.startsWith(target) : file === target.split("#")[0]));
     expect([...namedInSource(), ...linked].filter((target) => !isPacked(target))).toEqual([]);

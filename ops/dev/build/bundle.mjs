@@ -5,6 +5,7 @@
 import { existsSync, mkdirSync, readdirSync, realpathSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { describeLibraries } from "./libraries.mjs";
 import { root } from "./step.mjs";
 
 /** The entry of each workspace that has a bundle. */
@@ -15,6 +16,8 @@ const ALIAS = { "jsonc-parser": join(root, "node_modules/jsonc-parser/lib/esm/ma
 const ABSENT = ["kerberos"];
 /** Importing one of Patina's modules has no effect, so a command or thread loads only the part of a package that it uses. */
 const TREESHAKE = { moduleSideEffects: [{ test: /\.ts$/, sideEffects: false }] };
+/** Gets the notices and the list of the libraries. */
+const LIBRARIES = join(root, "ops/bundle");
 /** Has the time at which the last complete bundling began. */
 const STAMP = join(root, "node_modules/.patina-bundled");
 
@@ -22,8 +25,14 @@ const STAMP = join(root, "node_modules/.patina-bundled");
 export function isStale() {
   const isMissing = Object.entries(ENTRIES).some(([dir, name]) => !existsSync(join(root, dir, `bundle/${name}.js`)));
   const bundledMs = changedMs(STAMP);
-  const inputs = [fileURLToPath(import.meta.url), join(root, "node_modules/.package-lock.json"), ...sourcePaths()];
-  return isMissing || inputs.some((path) => changedMs(path) > bundledMs);
+  const scripts = ["bundle.mjs", "libraries.mjs"].map((name) => fileURLToPath(new URL(name, import.meta.url)));
+  const inputs = [
+    ...scripts,
+    join(root, "package.json"),
+    join(root, "node_modules/.package-lock.json"),
+    ...sourcePaths(),
+  ];
+  return isMissing || !existsSync(LIBRARIES) || inputs.some((path) => changedMs(path) > bundledMs);
 }
 
 async function bundle() {
@@ -38,11 +47,12 @@ async function bundle() {
     treeshake: TREESHAKE,
   };
   const built = new Map();
+  const modules = new Set();
   // Each worker is bundled alone. In a shared build, one worker's code may import another's entry, and so run both programs.
   const filesOf = async (name, source) => {
     if (built.has(source)) return built.get(source);
     const workers = new Map();
-    const plugins = [fromSource(), findWorkers(workers)];
+    const plugins = [fromSource(), findWorkers(workers), noteModules(modules)];
     const { output } = await build({ ...shared, input: { [name]: source }, platform: "node", plugins, write: false });
     const ofWorkers = await Promise.all([...workers].map(async (worker) => filesOf(...worker)));
     built.set(source, [...output, ...ofWorkers.flat()]);
@@ -54,8 +64,11 @@ async function bundle() {
   // A folder with further files to build, such as the web page, brings its own script.
   for (const script of sourcePaths().filter((path) => path.endsWith("/bundle.mjs"))) {
     const { bundleFiles } = await import(pathToFileURL(script).href);
-    await bundleFiles(root, async (options) => build({ ...shared, plugins: [fromSource()], ...options }));
+    const plugins = [fromSource(), noteModules(modules)];
+    const copied = await bundleFiles(root, async (options) => build({ ...shared, plugins, ...options }));
+    for (const path of copied) modules.add(path);
   }
+  replaceFiles(LIBRARIES, describeLibraries(modules));
   writeFileSync(STAMP, "");
   utimesSync(STAMP, began, began);
 }
@@ -67,6 +80,13 @@ function fromSource() {
     return realpathSync(compiled.replace(/^(.*)\/dist\/(.*)\.js$/, "$1/src/$2.ts"));
   };
   return { name: "from-source", resolveId: { filter: { id: /^@patina\// }, handler } };
+}
+
+function noteModules(paths) {
+  function generateBundle(_options, files) {
+    for (const { moduleIds = [] } of Object.values(files)) for (const id of moduleIds) paths.add(id);
+  }
+  return { name: "note-modules", generateBundle };
 }
 
 /** Threads and child processes are started by `new URL("./NAME.worker.js", import.meta.url)`, so the bundle has each at that name. */

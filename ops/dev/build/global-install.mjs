@@ -2,7 +2,7 @@
  * Makes `npm install -g git+URL` work. npm prepares its temporary clone with an inner `npm install`, which inherits `-g`. That installs no
  * dependencies in the clone, and replaces the package's global directory with a link to the clone, which npm deletes at the end.
  *
- * Dependencies that were already unpacked there would be lost too. So package.json bundles one: npm unpacks such a package before the others.
+ * Dependencies that were already unpacked there would be lost too. But package.json bundles them, and npm unpacks such a package itself first.
  */
 import { existsSync, mkdirSync, realpathSync, unlinkSync } from "node:fs";
 import { basename, join } from "node:path";

@@ -1,6 +1,6 @@
 /**
  * `npm run release [-- STEP…]` builds the packages into release/ and tries them. Without a step it does all of them, which needs root,
- * debootstrap and QEMU. A Node release, such as `26`, is a step that runs the tour on it.
+ * debootstrap, dpkg-dev, Podman and QEMU. A Node release, such as `26`, is a step that runs the tour on it.
  */
 import { cpSync, existsSync, mkdtempSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,24 +9,25 @@ import { NODES, prepareNode } from "./nodes.mjs";
 import { layOutDebian, packDebian, packNpm } from "./packages.mjs";
 import { out, root, run, say } from "./run.mjs";
 import { tryImage } from "./try-image.mjs";
-import { emptyProject, tryInstalled, withoutPrivileges } from "./try-npm.mjs";
+import { emptyProject, tryGlobal, tryInstalled, withoutPrivileges } from "./try-npm.mjs";
 import { BOOTABLE, trySystemd } from "./try-systemd.mjs";
 
-/** The release with long-term support that the Debian package brings. */
+/** The release with long-term support that the Debian package and the image bring. */
 const DEBIAN_NODE = "24";
 
 const STEPS = new Map([
   ...NODES.map((release) => [release, () => tour(release)]),
   ["npm", tryArchive],
+  ["npm-global", (dir) => tryGlobal(packNpm(), dir)],
   ["git", (dir) => tryInstalled(`git+file://${root}`, emptyProject(dir))],
-  ["git-global", tryGlobal],
+  ["git-global", (dir) => tryGlobal(`git+file://${root}`, dir)],
   ["deb", async () => say(`ok   ${packDebian(await debianTree(), 1, out)}`)],
   ["chroot", tryDebian],
   [
     "systemd",
     async (dir) => trySystemd(debian("bookworm-systemd", BOOTABLE), packDebian(await debianTree(), 1, dir), dir),
   ],
-  ["image", tryImage],
+  ["image", async (dir) => tryImage(debian("bookworm"), await prepareNode(DEBIAN_NODE), dir)],
 ]);
 
 async function tour(release) {
@@ -38,12 +39,6 @@ async function tour(release) {
 async function tryArchive(dir) {
   cpSync(packNpm(), join(dir, "patina.tgz"));
   await tryInstalled("../patina.tgz", emptyProject(join(dir, "project")), withoutPrivileges(dir));
-}
-
-function tryGlobal(dir) {
-  run("npm", ["install", "-g", "--prefix", dir, "--no-audit", "--no-fund", `git+file://${root}`], { cwd: dir });
-  run(join(dir, "bin/patina"), ["tour"], { cwd: dir });
-  say("ok   the tour, after a global install from a git URL");
 }
 
 async function debianTree() {

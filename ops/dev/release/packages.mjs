@@ -1,13 +1,16 @@
 /** Builds the npm package, and from it the Debian package, which brings its own Node because Debian 12 has only Node 18. */
-import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { out, root, run } from "./run.mjs";
 
 const HOME = "/usr/lib/patina/current";
 const { version, description } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 
+/** Returns the archive. The list of its libraries lies beside it, for scanners. */
 export function packNpm() {
-  return join(out, run("npm", ["pack", "--silent", "--pack-destination", out]));
+  const archive = join(out, run("npm", ["pack", "--silent", "--pack-destination", out]));
+  cpSync(join(root, "ops/bundle/sbom.cdx.json"), join(out, `patina-${version}.cdx.json`));
+  return archive;
 }
 
 /** Returns the directory with the files of the Debian package. `node` is the directory of a release of Node. */
@@ -15,17 +18,17 @@ export function layOutDebian(archive, node) {
   const tree = join(out, "debian");
   const [lib, units] = [join(tree, "usr/lib/patina"), join(tree, "lib/systemd/system")];
   rmSync(tree, { recursive: true, force: true });
-  for (const dir of [lib, units]) mkdirSync(dir, { recursive: true });
-  run(
-    "npm",
-    ["install", "--global", "--prefix", join(tree, "npm"), "--ignore-scripts", "--no-audit", "--no-fund", archive],
-    { cwd: out },
-  );
-  renameSync(join(tree, "npm/lib/node_modules/patina"), join(lib, "package"));
-  rmSync(join(tree, "npm"), { recursive: true });
+  for (const dir of [join(lib, "package"), units]) mkdirSync(dir, { recursive: true });
+  // Its Node loads the prebuilt SQLite, so it needs none that was compiled for this computer.
+  run("tar", ["-xzf", archive, "-C", join(lib, "package"), "--strip-components=1", "--exclude=package/native"]);
   cpSync(join(node, "bin/node"), join(lib, "package/node"));
   cpSync(join(node, "LICENSE"), join(tree, "usr/share/doc/patina/LICENSE.node"));
   cpSync(join(root, "LICENSE"), join(tree, "usr/share/doc/patina/copyright"));
+  cpSync(join(lib, "package/ops/bundle"), join(tree, "usr/share/doc/patina"), { recursive: true });
+  addNodeTo(
+    join(tree, "usr/share/doc/patina/sbom.cdx.json"),
+    run(join(node, "bin/node"), ["-p", "process.versions.node"]),
+  );
   cpSync(join(root, "infra/debian/patina"), join(tree, "usr/bin/patina"));
   for (const script of ["postinst", "prerm", "postrm"])
     cpSync(join(root, "infra/debian", script), join(tree, "DEBIAN", script));
@@ -36,6 +39,25 @@ export function layOutDebian(archive, node) {
   return tree;
 }
 
+function addNodeTo(list, release) {
+  const document = JSON.parse(readFileSync(list, "utf8"));
+  const purl = `pkg:generic/node@${release}`;
+  document.components.push({ type: "platform", "bom-ref": purl, name: "node", version: release, purl });
+  document.dependencies[0].dependsOn.push(purl);
+  writeFileSync(list, `${JSON.stringify(document, undefined, 2)}\n`);
+}
+
+/** The oldest versions that have the symbols which the binaries use. This computer's own may be newer. */
+function librariesNeededBy(installed) {
+  const binaries = ["node", `node_modules/better-sqlite3/prebuilds/linux-${process.arch}.node`];
+  // dpkg-shlibdeps works only in the directory of a source package.
+  const cwd = join(out, "shlibdeps");
+  mkdirSync(join(cwd, "debian"), { recursive: true });
+  writeFileSync(join(cwd, "debian/control"), "");
+  const paths = binaries.map((path) => join(installed, path));
+  return run("dpkg-shlibdeps", ["-O", ...paths], { cwd }).replace("shlibs:Depends=", "");
+}
+
 export function packDebian(tree, revision, dir) {
   const architecture = run("dpkg", ["--print-architecture"]);
   const fields = {
@@ -44,8 +66,7 @@ export function packDebian(tree, revision, dir) {
     Architecture: architecture,
     Maintainer: "Patina maintainers",
     "Installed-Size": run("du", ["-sk", tree]).split("\t")[0],
-    // The native module needs the C library of the machine that compiled it.
-    Depends: `libc6 (>= ${process.report.getReport().header.glibcVersionRuntime}), libstdc++6, passwd`,
+    Depends: `${librariesNeededBy(join(tree, "usr/lib/patina/package"))}, passwd`,
     Section: "net",
     Priority: "optional",
     Description: description,

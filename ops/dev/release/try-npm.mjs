@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, mkdirSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts } from "@patina/security/testing";
-import { run, say } from "./run.mjs";
+import { root, run, say } from "./run.mjs";
 
 const NOBODY = 65_534;
 const READY_WITHIN_MS = 180_000;
@@ -39,6 +39,8 @@ export async function tryInstalled(source, cwd, user = {}) {
   const options = { ...user, cwd, env: { ...process.env, ...user.env, NO_COLOR: "1" } };
   run("npm", ["install", "--no-audit", "--no-fund", source], options);
   const patina = join(cwd, "node_modules/.bin/patina");
+  assertTestedVersions(join(cwd, "node_modules/patina"));
+  run(patina, ["tour"], options);
   const port = await freePorts(40);
   const dev = spawn(patina, ["dev", "--base-port", String(port)], {
     ...options,
@@ -60,6 +62,23 @@ export async function tryInstalled(source, cwd, user = {}) {
     await ended;
   }
   say(
-    `ok   ${source}: ${run("du", ["-sm", "node_modules"], { cwd }).split("\t")[0]} MiB installed; a fleet runs, and the client resolves`,
+    `ok   ${source}: ${run("du", ["-sm", "node_modules"], { cwd }).split("\t")[0]} MiB installed; the tour passes, a fleet runs, and the client resolves`,
   );
+}
+
+export function tryGlobal(source, dir) {
+  run("npm", ["install", "-g", "--prefix", dir, "--no-audit", "--no-fund", source], { cwd: dir });
+  assertTestedVersions(join(dir, "lib/node_modules/patina"));
+  run(join(dir, "bin/patina"), ["tour"], { cwd: dir });
+  say(`ok   ${source}: the tour passes after a global install`);
+}
+
+/** Every installed library has the version of this checkout's lock file. */
+function assertTestedVersions(installed) {
+  const readJson = (...path) => JSON.parse(readFileSync(join(...path), "utf8"));
+  const { packages } = readJson(root, "package-lock.json");
+  const manifests = run("find", ["node_modules", "-name", "package.json"], { cwd: installed }).split("\n");
+  const dirs = manifests.flatMap((path) => /^(.*node_modules\/(@[^/]+\/)?[^/]+)\/package\.json$/.exec(path)?.[1] ?? []);
+  assert(dirs.includes("node_modules/@aws-sdk/client-s3"), "the package has its libraries");
+  for (const dir of dirs) assert.equal(readJson(installed, dir, "package.json").version, packages[dir]?.version, dir);
 }

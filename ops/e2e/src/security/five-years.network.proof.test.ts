@@ -6,9 +6,9 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
 import { expiryOf, memberNameOf } from "@patina/security";
-import { type CommandLine, type Host, outputOf, SteadyRequests, until } from "@patina/testkit";
+import { type CommandLine, type Host, needsRealNetwork, outputOf, SteadyRequests, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { AsPrinted, needsBareHosts } from "../testing/as-printed.js";
+import { AsPrinted } from "../testing/as-printed.js";
 import { certificateOf } from "../testing/enrolling.js";
 import { FIRST_HOSTS, followFirstSteps } from "../testing/first-steps.js";
 
@@ -78,7 +78,7 @@ function bootLine(host: Host, token: string): CommandLine {
   return site.on(host, ...site.program, "join", "https://iad-2.internal:8080", "--token", token, "--name", host.name);
 }
 
-const OPTIONS = { ...needsBareHosts("haproxy", "curl"), timeout: 1_500_000 };
+const OPTIONS = { ...needsRealNetwork("haproxy", "curl"), timeout: 1_500_000 };
 
 test("five years pass without a login and without a failed request", OPTIONS, async () => {
   site = await AsPrinted.start({ ...FIRST_HOSTS, iad: 6 });

@@ -3,9 +3,9 @@ import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PatinaClient } from "@patina/api/client";
 import { must } from "@patina/base";
-import { actAsOperator, type Host } from "@patina/testkit";
+import { actAsOperator, type Host, needsRealNetwork } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { AsPrinted, needsBareHosts } from "../testing/as-printed.js";
+import { AsPrinted } from "../testing/as-printed.js";
 import { configureExample } from "../testing/example-config.js";
 import { startOverHttp } from "../testing/fleets.js";
 import { WITHIN_MS } from "../testing/replicas.js";
@@ -51,7 +51,7 @@ async function install(site: AsPrinted, host: Host): Promise<void> {
 
 test(
   "the examples and units make a fleet without warnings, whose stopped clusters can be restored",
-  { ...needsBareHosts(), timeout: 360_000 },
+  { ...needsRealNetwork(), timeout: 360_000 },
   async () => {
     const site = await AsPrinted.start({ global: 2, fra: 2 });
     const { fleet } = site;

@@ -1,8 +1,8 @@
 /** The second half of the first steps, on hosts without peculiarities. */
 import { test } from "vitest";
-import { AsPrinted, needsBareHosts } from "../testing/as-printed.js";
+import { AsPrinted } from "../testing/as-printed.js";
 import { FIRST_HOSTS, followFirstSteps } from "../testing/first-steps.js";
 
-test("the first steps work as printed", needsBareHosts("haproxy", "curl"), async () => {
+test("the first steps work as printed", needsRealNetwork("haproxy", "curl"), async () => {
   await followFirstSteps(await AsPrinted.start(FIRST_HOSTS));
 });

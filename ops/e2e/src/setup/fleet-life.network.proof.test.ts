@@ -3,9 +3,9 @@ import { Resolver } from "node:dns/promises";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { PatinaClient } from "@patina/api/client";
-import { actAsOperator, manualBlocks } from "@patina/testkit";
+import { actAsOperator, manualBlocks, needsRealNetwork } from "@patina/testkit";
 import { expect, test } from "vitest";
-import { AsPrinted, needsBareHosts, STORE } from "../testing/as-printed.js";
+import { AsPrinted, STORE } from "../testing/as-printed.js";
 import { WITHIN_MS } from "../testing/replicas.js";
 
 const HELLO_HOST = "127.0.0.7";
@@ -17,7 +17,7 @@ let site: AsPrinted;
 
 test(
   "nine bare hosts become a fleet, which changes its regions and keys",
-  { ...needsBareHosts(), timeout: 900_000 },
+  { ...needsRealNetwork(), timeout: 900_000 },
   async () => {
     site = await AsPrinted.start({ global: 3, iad: 3, fra: 3, syd: 1 });
     for (const router of site.fleet.hosts("global")) router.env = { ...router.env, ...DNS };

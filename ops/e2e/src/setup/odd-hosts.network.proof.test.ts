@@ -2,9 +2,9 @@
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CEPH_PROGRAMS, startCephServer, startCompanyNetwork } from "@patina/checkpoint/testing";
-import { CHECKOUT, outputOf, until } from "@patina/testkit";
+import { CHECKOUT, needsRealNetwork, outputOf, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
-import { AsPrinted, needsBareHosts, STORE } from "../testing/as-printed.js";
+import { AsPrinted, STORE } from "../testing/as-printed.js";
 import { FIRST_HOSTS, followFirstSteps } from "../testing/first-steps.js";
 import { WITHIN_MS } from "../testing/replicas.js";
 
@@ -12,13 +12,13 @@ const PROGRAMS = ["haproxy", "curl"];
 /** A test packs Patina and runs twenty commands, which takes minutes on busy cores. */
 const SLOW = { timeout: 400_000 };
 
-test("on hosts with only IPv6", { ...needsBareHosts(...PROGRAMS), ...SLOW }, async () => {
+test("on hosts with only IPv6", { ...needsRealNetwork(...PROGRAMS), ...SLOW }, async () => {
   const site = await AsPrinted.start(FIRST_HOSTS, (fleet, host) => [fleet.addIpv6(host, "only")]);
   await followFirstSteps(site);
   expect(await outputOf(site.fleet.host("iad-1").run(["ip", "-4", "address", "show", "eth0"]))).toBe("");
 });
 
-test("with Debian's line for each host's own name", { ...needsBareHosts(...PROGRAMS), ...SLOW }, async () => {
+test("with Debian's line for each host's own name", { ...needsRealNetwork(...PROGRAMS), ...SLOW }, async () => {
   const site = await AsPrinted.start(FIRST_HOSTS);
   for (const { dir, ip, name } of site.fleet.hosts()) {
     const names = readFileSync(join(dir, "hosts"), "utf8");
@@ -30,12 +30,10 @@ test("with Debian's line for each host's own name", { ...needsBareHosts(...PROGR
 
 test(
   "with S3 behind a proxy, and a company's authority",
-  { ...needsBareHosts(...PROGRAMS, ...CEPH_PROGRAMS), ...SLOW },
+  { ...needsRealNetwork(...PROGRAMS, ...CEPH_PROGRAMS), ...SLOW },
   async () => {
     const site = await AsPrinted.start(FIRST_HOSTS);
     const { dir, operatorIp } = site.fleet;
-    // npm installs the SDK beside the package.
-    symlinkSync(join(CHECKOUT, "node_modules/@aws-sdk"), join(site.installed, "node_modules/@aws-sdk"));
     const ceph = await startCephServer(); // On the operator's loopback, which no host reaches.
     onTestFinished(ceph.stop, WITHIN_MS);
     const company = await startCompanyNetwork(ceph.endpoint, operatorIp);
@@ -54,7 +52,7 @@ test(
 
 test(
   "members of one family each join a host with both, all by name",
-  { ...needsBareHosts("curl"), ...SLOW },
+  { ...needsRealNetwork("curl"), ...SLOW },
   async () => {
     const site = await AsPrinted.start({ iad: 2, fra: 2 }, (fleet, host) => {
       if (host.name === "iad-2") return [fleet.addIpv6(host, "only")];

@@ -2,16 +2,14 @@
 import { lookup } from "node:dns/promises";
 import { appendFileSync, cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { needs, type SkipOptions } from "@patina/base/testing";
 import { formatAddress } from "@patina/endpoints";
 import {
-  CHECKOUT,
   type CommandLine,
   type CommandResult,
   expectThat,
   Fleet,
   type Host,
-  needsRealNetwork,
+  layOutPackage,
   outputOf,
   patinaIn,
   run,
@@ -29,12 +27,6 @@ const KEPT = ["ld.so.cache", "nsswitch.conf", "passwd", "group"];
 const WITH_USUAL_PATHS =
   'umask 077; mount --bind "$0" /etc && mount --bind "$1" /etc/patina && mount --bind "$2" /var/lib/patina && mount --bind "$3" /etc/hosts && shift 3 && exec "$@"';
 
-/** Skips a test by name where such hosts cannot be made, or one of these further programs is missing. */
-export function needsBareHosts(...programs: readonly string[]): SkipOptions {
-  const packing = needs("npm", "tar");
-  return packing.skip ? packing : needsRealNetwork(...programs);
-}
-
 /** Returns the IP addresses of a host's name. It may change the host's network first. */
 export type AddressesOf = (fleet: Fleet, host: Host) => readonly string[];
 
@@ -44,7 +36,7 @@ export class AsPrinted {
   readonly home: string;
   /** The operator's environment. */
   readonly env: Record<string, string>;
-  /** Patina's package, unpacked where it finds none of the checkout's modules. */
+  /** Patina's package, laid out where it finds none of the checkout's modules. */
   readonly installed: string;
   /** The command line of `patina`. */
   readonly program: CommandLine;
@@ -78,10 +70,7 @@ export class AsPrinted {
       mkdirSync(join(dir, path), { recursive: true });
     for (const file of KEPT) if (existsSync(`/etc/${file}`)) cpSync(`/etc/${file}`, join(dir, "etc", file));
     writeFileSync(join(dir, "etc/hosts"), "");
-    const archive = await outputOf(
-      runCommand("npm", ["pack", "--silent", "--offline", "--pack-destination", dir, CHECKOUT]),
-    );
-    run("tar", ["--no-same-owner", "-xzf", join(dir, archive.trim()), "-C", dir]);
+    layOutPackage(join(dir, "package"));
     run("mount", ["--bind", join(dir, "lib"), "/var/lib"]);
     onTestFinished(() => void run("umount", ["--lazy", "/var/lib"]));
     return new AsPrinted(fleet);

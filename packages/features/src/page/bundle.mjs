@@ -11,6 +11,11 @@ const here = fileURLToPath(new URL(".", import.meta.url));
 const [NORTH, SOUTH] = [76, -56];
 const UNITS_PER_DEGREE = 4;
 
+const require = createRequire(import.meta.url);
+/** The outlines are Natural Earth's, which are in the public domain. */
+const ATLAS = require.resolve("world-atlas/land-110m.json");
+
+/** Returns the files of libraries that it has used beside the bundler. */
 export async function bundleFiles(root, build) {
   const dir = join(root, "global/bundle/page");
   await build({
@@ -21,12 +26,11 @@ export async function bundleFiles(root, build) {
   });
   cpSync(join(here, "static"), dir, { recursive: true });
   writeFileSync(join(dir, "land.svg"), land());
+  return [ATLAS];
 }
 
-/** The outlines are Natural Earth's, which are in the public domain. */
 function land() {
-  const require = createRequire(import.meta.url);
-  const atlas = require("world-atlas/land-110m.json");
+  const atlas = require(ATLAS);
   const [width, height] = [360 * UNITS_PER_DEGREE, (NORTH - SOUTH) * UNITS_PER_DEGREE];
   const projection = geoEquirectangular()
     .scale(width / (2 * Math.PI))

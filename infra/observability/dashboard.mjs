@@ -8,6 +8,7 @@ const rate = (counter, by) => over("sum", `rate(${counter}[$__rate_interval])`, 
 const p99 = (buckets, by) => ({ expr: `histogram_quantile(0.99, ${rate(buckets, `le, ${by}`).expr})`, by });
 
 /** By row, the panels: title, unit, query. */
+/** @type {Record<string, [title: string, unit: string, query: { expr: string, by: string }][]>} */
 const ROWS = {
   Health: [
     ["Agents that have caught up", "none", over("sum", "patina_synced")],

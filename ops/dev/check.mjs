@@ -30,6 +30,11 @@ const CHECKS = [
     command: ["typescript/bin/tsc", "-p", "ops/dev/tsconfig.tests.json", "--pretty", "false"],
   },
   {
+    name: "scripts",
+    fix: "npx tsc -p ops/dev/tsconfig.scripts.json",
+    command: ["typescript/bin/tsc", "-p", "ops/dev/tsconfig.scripts.json", "--pretty", "false"],
+  },
+  {
     name: "page types",
     fix: "npx tsc -p packages/features/src/page/browser",
     command: ["typescript/bin/tsc", "-p", "packages/features/src/page/browser", "--pretty", "false"],

@@ -195,8 +195,8 @@ describe("systemd units", () => {
 
 test("shell scripts are executable and valid", () => {
   for (const path of [".ci/run", "ops/dev/debian-packages.sh", "infra/compose/certificates.sh"]) {
-    execFileSync("bash", ["-n", join(root, path)]);
-    execFileSync("test", ["-x", join(root, path)]);
+    expect(spawnSync("bash", ["-n", join(root, path)], { encoding: "utf8" })).toMatchObject({ status: 0, stderr: "" });
+    expect(spawnSync("test", ["-x", join(root, path)]).status, path).toBe(0);
   }
 });
 

@@ -39,6 +39,7 @@ async function bundle() {
   const { build } = await import("rolldown"); // Loaded on demand, since this file is imported before the install.
   const began = new Date();
   rmSync(STAMP, { force: true });
+  /** @type {import("rolldown").BuildOptions} */
   const shared = {
     tsconfig: false,
     logLevel: "warn",

@@ -15,8 +15,9 @@ import { BOOTABLE, trySystemd } from "./try-systemd.mjs";
 /** The release with long-term support that the Debian package and the image bring. */
 const DEBIAN_NODE = "24";
 
+/** @typedef {[name: string, run: (dir: string) => unknown]} Step */
 const STEPS = new Map([
-  ...NODES.map((release) => [release, () => tour(release)]),
+  ...NODES.map((release) => /** @type {Step} */ ([release, () => tour(release)])),
   ["npm", tryArchive],
   ["npm-global", (dir) => tryGlobal(packNpm(), dir)],
   ["git", (dir) => tryInstalled(`git+file://${root}`, emptyProject(dir))],

@@ -9,8 +9,12 @@ export const root = fileURLToPath(new URL("../../..", import.meta.url));
 export const out = join(root, "release");
 mkdirSync(out, { recursive: true });
 
-/** Returns the output. Throws with all output if the program fails. */
+/**
+ * Returns the output. Throws with all output if the program fails.
+ * @param {{ env?: NodeJS.ProcessEnv, cwd?: string, uid?: number, gid?: number }} options
+ */
 export function run(file, args, { env, ...options } = {}) {
+  /** @type {import("node:child_process").ExecFileSyncOptionsWithStringEncoding} */
   const usual = { cwd: root, stdio: ["ignore", "pipe", "pipe"], encoding: "utf8", maxBuffer: 1 << 28 };
   try {
     return execFileSync(file, args, { ...usual, env: { ...process.env, ...env }, ...options }).trim();

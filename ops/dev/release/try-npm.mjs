@@ -50,7 +50,7 @@ export async function tryInstalled(source, cwd, user = {}) {
   const ended = once(dev, "exit");
   let said = "";
   const ready = new Promise((resolve) =>
-    dev.stderr.on("data", (text) => /^ready in/m.test((said += text)) && resolve()),
+    dev.stderr.on("data", (text) => /^ready in/m.test((said += text)) && resolve(undefined)),
   );
   try {
     await Promise.race([ready, ended]);

@@ -11,13 +11,12 @@ export { S3_PROGRAMS } from "./fleet/s3-store.js";
 export { needsRealNetwork, whyNoRealNetwork } from "./network/real-network.js";
 export { NO_CREDENTIALS, type Settings, withSettings } from "./fleet/settings.js";
 export { hostNameOf } from "./loopback/names.js";
-export { type Finding, FLAWLESS, type Report, type Subject, type Verdict } from "./observer/findings.js";
+export { type Finding, FLAWLESS, type Subject, type Verdict } from "./observer/findings.js";
 export { Observer, type ObserverOptions } from "./observer/observer.js";
-export { Agent, type Digest, type Readiness } from "./processes/agent.js";
+export { Agent } from "./processes/agent.js";
 export { untilEqual, untilJoined } from "./processes/agreement.js";
 export {
   type CommandResult,
-  type Environment,
   outputOf,
   runAgent,
   runCommand,
@@ -26,15 +25,15 @@ export {
   startProgram,
 } from "./processes/commands.js";
 export { agentCommand, CHECKOUT, type CommandLine, PATINA, patinaIn } from "./processes/programs.js";
-export { type Logged, RESTART_AFTER_MS, Service } from "./processes/service.js";
+export { RESTART_AFTER_MS, Service } from "./processes/service.js";
 export { run } from "./sandbox/command.js";
 export { Network } from "./sandbox/network.js";
 export { playInSandbox } from "./sandbox/play-in-sandbox.js";
 export { runInSandbox, sandboxed, whyNoSandbox } from "./sandbox/sandbox.js";
 export { isFakeTimeInstalled, WrongClock } from "./sandbox/wrong-clock.js";
 export { startBrowser } from "./tools/browser.js";
-export { type RunningConsul, startConsul } from "./tools/consul.js";
-export { type RunningEnvoy, startEnvoy } from "./tools/envoy.js";
+export { startConsul } from "./tools/consul.js";
+export { startEnvoy } from "./tools/envoy.js";
 export { Kubernetes, KUBERNETES_PROGRAMS } from "./tools/kubernetes.js";
 export { manualBlocks, manualText } from "./tools/manual.js";
 export { needsPodman, startPodman } from "./tools/podman.js";

@@ -1,13 +1,5 @@
 /** The HTTP API: routes, error responses, server and client. */
-export {
-  ACCESS_MODES,
-  type ApiRequest,
-  type Asked,
-  Guard,
-  type GuardOptions,
-  type Operated,
-  rightMissing,
-} from "./access/guard.js";
+export { ACCESS_MODES, type ApiRequest, type Asked, Guard, rightMissing } from "./access/guard.js";
 export { hashOf, idInToken, newTokenText, type Used } from "./access/identify.js";
 export type { Held, Lease } from "./access/lease.js";
 export { assertOwnApp, leaseOf } from "./access/middleware.js";
@@ -28,22 +20,10 @@ export {
   termOf,
   type TokenOrigin,
   type TokenRules,
-  fingerprintOf,
 } from "./access/token-check.js";
 export { apiRequestOf, quickRequestOf } from "./access/node-request.js";
 export { foreignProblem, isSafeName, nameIn } from "./access/origin.js";
-export {
-  type Caller,
-  isLevel,
-  type Level,
-  LEVELS,
-  mayCall,
-  type Need,
-  type Right,
-  RIGHTS,
-  type RouteRight,
-  scopeText,
-} from "./rights.js";
+export { type Caller, type Level, LEVELS, mayCall, scopeText } from "./rights.js";
 export type {
   AccessPort,
   JoinTokensPort,
@@ -52,7 +32,7 @@ export type {
   Revocation,
   TokensPort,
 } from "./routes/access-routes.js";
-export { agentRoutes, type AgentRoutes, type ApiLimits, defaultApiLimits } from "./routes/agent-routes.js";
+export { agentRoutes, defaultApiLimits } from "./routes/agent-routes.js";
 export { changesIn } from "./routes/schema-routes.js";
 export { serve } from "./serve.js";
 export { socketOptions } from "./socket-options.js";
@@ -62,40 +42,26 @@ export { jsonBody } from "./bodies/json-body.js";
 export { bodyOf, LIST_ITEMS_MAX } from "./bodies/declared-body.js";
 export type { RewriteAnswer, RewriteBatch, SalvageFile, SalvagePort } from "./routes/rewrite-routes.js";
 export { toValues } from "./bodies/object-line.js";
-export { type Line, linesOf } from "./bodies/ndjson-lines.js";
+export { linesOf } from "./bodies/ndjson-lines.js";
 export { type Identity, useIdentity } from "./client-identity.js";
-export {
-  type LoadResult,
-  type RejectedLine,
-  PatinaClient,
-  type RequestOptions,
-  type Sign,
-  type TransactionResult,
-} from "./client.js";
+export { type LoadResult, type RejectedLine, PatinaClient, type Sign } from "./client.js";
 export type { Actor, Deed, DeedEnd, EventsPort } from "./events-port.js";
 export { deadlineSignal } from "./deadline.js";
 export type {
   AgentPort,
   Asker,
-  AttachOptions,
   BucketDocument,
   CheckpointsPort,
   CheckpointStorePort,
-  GenerationsPort,
-  DigestReport,
   FleetPort,
   IntegrityPort,
-  LiveQueriesPort,
-  LiveQuery,
   OwnersPort,
-  Params,
-  QueryRows,
   Readiness,
   RepairReport,
 } from "./ports.js";
-export { errorOf, type Problem, problemOf, problemResponse } from "./problem.js";
+export { errorOf, problemOf, problemResponse } from "./problem.js";
 export type { DirectAnswer, DirectRoute } from "./server/direct-route.js";
-export { type Certificate, openPort, type Port, type PortOptions, type Protocol } from "./server/port.js";
+export { type Certificate, openPort, type Port, type Protocol } from "./server/port.js";
 export { type ExtraHandlers, httpProtocol, serveApi } from "./server/server.js";
 export type { ApiSocket, SocketHandler } from "./server/sockets.js";
 export { defaultServerLimits } from "./server/server-limits.js";

@@ -2,7 +2,7 @@
 import { matchesApp } from "@patina/base";
 import { type Level, LEVELS, type RouteRight } from "@patina/contract";
 
-export { type Level, LEVELS, type Right, RIGHTS, type RouteRight } from "@patina/contract";
+export { type Level, LEVELS, type RouteRight } from "@patina/contract";
 
 export interface Caller {
   /** For the log; undefined without a credential. */

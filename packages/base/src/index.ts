@@ -1,6 +1,6 @@
 /** Foundations of all other packages: identities, clocks, ordering, bytes and randomness. No I/O of any kind. */
 export { APP_PATTERN, matchesApp } from "./app-patterns.js";
-export { AppError, type AppErrorOptions, asAppError, messageOf } from "./app-error.js";
+export { AppError, asAppError, messageOf } from "./app-error.js";
 export { type ErrorCode, ERRORS, EXIT } from "./error-codes.js";
 export { assert, must, unreachable } from "./assert.js";
 export { ByteReader, ByteWriter, MalformedError } from "./bytes.js";

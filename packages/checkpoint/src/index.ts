@@ -9,8 +9,7 @@
  *   proof/            records of test restores           moving/       copying to another store, and marking the former one
  */
 export { markDamaged } from "./gc/damage-marks.js";
-export { whilePinned } from "./gc/pin.js";
-export { type Prune, prune, type PruneReport } from "./gc/prune.js";
+export { prune, type PruneReport } from "./gc/prune.js";
 export { isFutureDated, newestAt } from "./manifest/future-dated.js";
 export { listCheckpoints, readChain, readManifest, timeOf } from "./manifest/catalog.js";
 export { type Branches, type Chain, ChainSearch, type Damaged } from "./manifest/chain-search.js";
@@ -19,13 +18,10 @@ export type { Examination, Probe } from "./doctor/examination.js";
 export { examineStore } from "./doctor/examine-store.js";
 export { findSettings } from "./doctor/find-settings.js";
 export { listedOnce } from "./manifest/listed-once.js";
-export { fetchContent } from "./restoring/fetch-content.js";
-export { FileObjectStore } from "./file/file-object-store.js";
 export {
   type GenerationRecord,
   keptGeneration,
   latestGeneration,
-  type OpenGeneration,
   openGeneration,
   recordedGeneration,
 } from "./manifest/generation.js";
@@ -43,16 +39,10 @@ export {
   probeKey,
   type Work,
 } from "./manifest/keys.js";
-export { type CheckpointLimits, DEFAULT_LIMITS } from "./limits.js";
-export {
-  type CheckpointFacts,
-  chunkKeyOf,
-  type Manifest,
-  manifestHoldings,
-  parseManifest,
-} from "./manifest/manifest.js";
+export { DEFAULT_LIMITS } from "./limits.js";
+export { type CheckpointFacts, chunkKeyOf, type Manifest, manifestHoldings } from "./manifest/manifest.js";
 export { MemoryObjectStore } from "./memory/memory-object-store.js";
-export type { ListRange, ObjectFacts, ObjectStore, StoredObject } from "./object-store.js";
+export type { ObjectStore } from "./object-store.js";
 export { type CheckpointStore, openCheckpointStore, openObjectStore } from "./open-object-store.js";
 export { type Proof, readProofs, recordProof } from "./proof/proof.js";
 export { RETENTION_POLICIES, type RetentionName } from "./retention/policy.js";
@@ -63,13 +53,11 @@ export {
   DATABASE_FILE,
   type FetchedDelta,
   restoreDataDir,
-  type RestoreDataDir,
-  type Restored,
   quarantineDataDir,
 } from "./restoring/restore.js";
 export { assertDiskSpace } from "./restoring/disk-space.js";
-export { type Claim, claimPeriod } from "./schedule/claim.js";
-export { DEFAULT_SCHEDULE, type Due, dueAt, type Newest, type ScheduleConfig } from "./schedule/due.js";
+export { claimPeriod } from "./schedule/claim.js";
+export { DEFAULT_SCHEDULE, type Due, dueAt, type ScheduleConfig } from "./schedule/due.js";
 export { turnOf } from "./schedule/turn.js";
 export {
   KEY_FILE_NAME,
@@ -94,8 +82,8 @@ export {
 export { type Copied, StoreCopy } from "./moving/store-copy.js";
 export { listAllCheckpoints } from "./manifest/whole-store.js";
 export { packInCallingThread, unpackInCallingThread } from "./taking/chunking.js";
-export { takeCheckpoint, type TakeCheckpoint } from "./taking/take.js";
-export { markUnrestorable, verifyCheckpoint, type VerifyOptions, type VerifyReport } from "./restoring/verify.js";
+export { takeCheckpoint } from "./taking/take.js";
+export { markUnrestorable, verifyCheckpoint, type VerifyReport } from "./restoring/verify.js";
 export { DEFAULT_S3_LIMITS, type S3Limits } from "./s3/s3-limits.js";
 export { UPLOAD_MS_MAX } from "./gc/gc-timing.js";
 export { type CatalogEntry, ifReadable, includes } from "./manifest/branches.js";

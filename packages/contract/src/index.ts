@@ -1,7 +1,7 @@
 /** The contract of the HTTP API. Each route is declared once, with its right, its schemas, and whether it may be repeated. */
 export { API, type Api, ROUTES_BY_TOPIC } from "./all-routes.js";
 export { openApiDocument } from "./openapi.js";
-export { type Level, LEVELS, type Right, RIGHTS, type RouteRight } from "./rights.js";
+export { type Level, LEVELS, type RouteRight } from "./rights.js";
 export {
   type Addressed,
   type Answer,

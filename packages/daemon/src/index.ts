@@ -10,11 +10,9 @@ export {
 } from "./config/config.js";
 export { Daemon } from "./daemon.js";
 export { Datagrams } from "./io/datagrams.js";
-export { type StreamEvents, Streams } from "./io/streams.js";
+export { Streams } from "./io/streams.js";
 export { SWEEP_ENTRIES, sweepPauseMs } from "./log-sweeping.js";
 export { Maintenance } from "./maintenance/maintenance.js";
-export { BlackBox } from "./membership/black-box.js";
-export { defaultWatchdogConfig } from "./membership/watchdog.js";
 export { readSchema, releaseVersion, runProgram } from "./program.js";
 export { enrolledPaths, type Issued, readSigners, storeIssued } from "./security/enrolled-files.js";
 export { deletion as recordDeletion, readRecords, record as recordRow } from "./access/token-rows.js";

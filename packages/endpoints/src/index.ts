@@ -70,7 +70,6 @@ export { type Absence, type AgentSeen, type NodeAbsence, WorkerHealth, type Work
 export { holderAt, hostOfRow, hostsOf, type NamedHost, withTakeover } from "./worker-hosts.js";
 export {
   isInTransfer,
-  type Order,
   orderedBar,
   type OrderKind,
   type Orders,
@@ -79,4 +78,4 @@ export {
   WHOLE_REGION,
 } from "./worker-orders.js";
 export { CONSUL_DOMAIN, type ConsulName, readConsulName } from "./consul-names.js";
-export { type RegionShare, SHARE_TEXTS, type Shares, sharesOf } from "./shares.js";
+export { SHARE_TEXTS, type Shares, sharesOf } from "./shares.js";

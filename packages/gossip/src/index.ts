@@ -19,7 +19,6 @@ export { groupCount, groupOf, type Interval, intervalOf } from "./groups.js";
 export { HeadGossip } from "./heads.js";
 export { Inbox, type SliceScope } from "./inbox.js";
 export { canHelp, needFrom } from "./need.js";
-export type { Arrival } from "./reorder-buffer.js";
 export {
   BRIEF_FROM,
   describeProtocol,
@@ -30,5 +29,5 @@ export {
 } from "./protocol-range.js";
 export { SeenCache } from "./seen-cache.js";
 export { Stability } from "./stability.js";
-export { type Relay, Topology } from "./topology.js";
+export { Topology } from "./topology.js";
 export { MARKS_MAX } from "./mark-codec.js";

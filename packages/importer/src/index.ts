@@ -2,7 +2,6 @@
 export { namedTwice, plainName } from "./column-names.js";
 export { copyCorrosion } from "./corrosion-database.js";
 export { csvNumber } from "./csv-number.js";
-export { LINE_BYTES_MAX } from "./csv-records.js";
 export { assertReadable, atOffset, csvTable } from "./csv-table.js";
 export { type LoadState, loadTable } from "./load-table.js";
 export { RejectsFile } from "./rejects-file.js";

@@ -1,13 +1,6 @@
 /** Finds where an app runs: the map of regions, the plan whom to ask, and the merged answer. */
-export { defaultRouterConfig, type RouterConfig, testRouterConfig } from "./config.js";
-export {
-  defaultAdmissionConfig,
-  Admission,
-  type AdmissionConfig,
-  type KnownRegion,
-  type Publication,
-  type Refusal,
-} from "./admission/admission.js";
+export { defaultRouterConfig, type RouterConfig } from "./config.js";
+export { defaultAdmissionConfig, Admission, type Publication, type Refusal } from "./admission/admission.js";
 export {
   heartbeatWrite,
   lastHeartbeat,
@@ -16,13 +9,12 @@ export {
   type RegionBeat,
 } from "./admission/index-writes.js";
 export { Fib, type PlacementClass, type Route } from "./fib.js";
-export { type Grade, type GradedAge, gradeOf, gradesOf, type RegionState } from "./grade.js";
+export { gradeOf, gradesOf, type RegionState } from "./grade.js";
 export {
   type Correction,
   correctionsOf,
   endpointsIn,
   type InstanceRow,
-  type LastAnswer,
   isWhole,
   mergeAnswers,
   mergeRegions,
@@ -36,23 +28,15 @@ export {
   type PageEnd,
   type PlacementsPage,
   Rib,
-  type RibOptions,
   type RibRows,
   type StoredPlacement,
   type StoredRegion,
   type TakingJournal,
 } from "./rib/rib.js";
 export { suspectsIn } from "./rib/row-state.js";
-export { Quarantine, type QuarantinedRow, type RowName } from "./rib/quarantine.js";
-export {
-  type Judged,
-  judgePlacement,
-  judgeRegion,
-  type PlacementRow,
-  REGION_NAME,
-  type RegionRow,
-} from "./rib/rows.js";
-export { type Feature, FEATURES, NOTHING_OFF, type Switches, SWITCHES_MAX, switchedOff } from "./rib/switches.js";
+export { Quarantine, type QuarantinedRow } from "./rib/quarantine.js";
+export { REGION_NAME } from "./rib/rows.js";
+export { type Feature, FEATURES, NOTHING_OFF, type Switches, SWITCHES_MAX } from "./rib/switches.js";
 export { type Location, type Near, nearestFirst, rttRank } from "./near.js";
 export {
   type Ask,

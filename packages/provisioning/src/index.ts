@@ -7,7 +7,7 @@
  */
 export { type Finding } from "./check/finding.js";
 export { apiOf, CLUSTER_NAME, FleetDir, type Machine } from "./hosts/fleet-dir.js";
-export { enrol, type Enrolment } from "./hosts/enrol.js";
+export { enrol } from "./hosts/enrol.js";
 export { onlyInShell, readEnvironmentFile } from "./hosts/environment-file.js";
 export { type Installed, installMachine } from "./hosts/install.js";
 export { machineFileOf, readMachineFile } from "./hosts/machine-file.js";

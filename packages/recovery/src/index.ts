@@ -26,7 +26,7 @@ export { readmitRegion, restoreCluster } from "./procedures/restore-cluster.js";
 export { storeStandingOf } from "./procedures/store-standing.js";
 export { GenerationWatch } from "./restoring/generation-watch.js";
 export { beginFrom, prepareDataDir } from "./restoring/prepare-data-dir.js";
-export { restoreAside, verifyByRestore, withRestoredState } from "./restoring/restore-aside.js";
+export { restoreAside, verifyByRestore } from "./restoring/restore-aside.js";
 export { CheckpointService } from "./service.js";
 export { factsOfCheckpoint } from "./taking/facts.js";
 export { removeUntaken } from "./taking/taking.js";

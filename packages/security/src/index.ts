@@ -20,7 +20,7 @@ export {
   parseCredentials,
   validityProblem,
 } from "./certificates/credentials.js";
-export { dialRefusalOf, MemberTls, refusalOf, type StreamRefusal } from "./certificates/member-tls.js";
+export { dialRefusalOf, MemberTls, refusalOf } from "./certificates/member-tls.js";
 export {
   authorityClusterOf,
   clientNameOf,
@@ -36,17 +36,10 @@ export {
 } from "./certificates/member-name.js";
 export { parseCertificate } from "./certificates/parse-certificate.js";
 export { PACKET_BYTES_MAX, SEAL_BYTES } from "./datagrams/packet.js";
-export { type DatagramRefusal, type OpenResult, Sealer, type SealerOptions } from "./datagrams/sealer.js";
+export { Sealer, type SealerOptions } from "./datagrams/sealer.js";
 export { type Application, nodeOfKey, readApplication, signApplication } from "./enrolment/application.js";
 export { canonicalHost, isInNetwork, isNetwork, MACHINE_NAME } from "./enrolment/host-names.js";
-export {
-  idInJoinToken,
-  type JoinGrant,
-  type JoinToken,
-  readJoinToken,
-  refuseExpired,
-  signJoinToken,
-} from "./enrolment/join-token.js";
+export { idInJoinToken, type JoinToken, readJoinToken, refuseExpired, signJoinToken } from "./enrolment/join-token.js";
 export {
   readSecret,
   readSecurity,
@@ -57,7 +50,6 @@ export {
 export {
   installKey,
   isEarlierRing,
-  KEY_BYTES,
   type Keyring,
   newestEpoch,
   newKeyring,
@@ -67,7 +59,7 @@ export {
 export { formatKeyring, parseKeyring } from "./keyring/keyring-text.js";
 export { type Authorities, type ReadAuthorities, readAuthorities } from "./requests/authorities.js";
 export { certificateId, CREDENTIAL_ID, hostId, hostOf, tokenId } from "./requests/credential-ids.js";
-export { extensionOf, type Grant, type Granted, grantedBy, keepingOf, signGrant } from "./requests/grant.js";
+export { extensionOf, type Grant, grantedBy, keepingOf, signGrant } from "./requests/grant.js";
 export {
   type AuthoritiesOf,
   type Certified,
@@ -76,5 +68,5 @@ export {
   signIdentity,
   verifyIdentity,
 } from "./requests/identity.js";
-export { leafOf, type SignedRequest, signRequest, type Verified, verifyRequest } from "./requests/signed-request.js";
+export { leafOf, type SignedRequest, signRequest, verifyRequest } from "./requests/signed-request.js";
 export { SigningClock } from "./requests/signing-clock.js";

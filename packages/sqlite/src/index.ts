@@ -14,7 +14,6 @@ export type PreparedStatement<Params extends unknown[] | object = unknown[], Row
   Params,
   Row
 >;
-export type ColumnDefinition = Sqlite.ColumnDefinition;
 
 const NODE_API_MIN = 10;
 /** Written by ops/dev/build/sqlite.mjs. */

@@ -1,24 +1,8 @@
 /** What a region publishes about its apps: only changes of presence or class, with slow and limited removals. */
-export { defaultSummaryConfig, type SummaryConfig, testSummaryConfig } from "./config.js";
-export {
-  type IndexRow,
-  type PlacementClass,
-  Summary,
-  type SummaryCounts,
-  type SummaryEffect,
-  type SummaryInput,
-  type SummaryTimer,
-} from "./summary.js";
-export { Border, type BorderOptions } from "./border/border.js";
-export type {
-  BorderCounts,
-  BorderEffect,
-  BorderInput,
-  BorderTimer,
-  Heartbeat,
-  IndexedRow,
-  IndexSums,
-} from "./border/messages.js";
+export { defaultSummaryConfig } from "./config.js";
+export { type PlacementClass } from "./summary.js";
+export { Border } from "./border/border.js";
+export type { BorderCounts, BorderEffect, BorderInput, Heartbeat, IndexedRow, IndexSums } from "./border/messages.js";
 export { type BorderConfig, defaultBorderConfig, testBorderConfig } from "./border/config.js";
 export type { AuditRequest } from "./border/audit-rounds.js";
 export type { SummaryRow } from "./border/outbox.js";

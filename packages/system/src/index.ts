@@ -1,8 +1,8 @@
 /** Time, randomness, addresses, text files and durable writes: the only package that reads a clock or draws real randomness. */
-export { type Address, addressIn, isLoopback, listenError, parseAddress, unmapped } from "./address.js";
+export { addressIn, isLoopback, listenError, parseAddress, unmapped } from "./address.js";
 export { bootId } from "./boot-id.js";
 export { hostNow, machineNs, monotonicMs, systemNow, useClock } from "./clock.js";
-export { moveDurably, type Owner, writeDurably } from "./durable-write.js";
+export { moveDurably, writeDurably } from "./durable-write.js";
 export { newBytes, newCounter, newDbId, newKey, newNodeId, newSeed } from "./entropy.js";
 export { JSON_HINT, jsonMistake, parseJsonText, readJsonFile } from "./text/json-file.js";
 export { decodePem } from "./text/pem.js";

@@ -5,7 +5,6 @@ export type { Cancel, Clock } from "./clock.js";
 export { defaultLinkConfig, defaultViewConfig, type LinkConfig, routerLinkConfig, type ViewConfig } from "./config.js";
 export { Feed } from "./feed/feed.js";
 export type { FeedReader } from "./feed/feed-reader.js";
-export type { FeedOutput, FeedSource } from "./feed/source.js";
 export { Link } from "./link/link.js";
 export type {
   AgentStatus,
@@ -29,7 +28,7 @@ export { aged } from "./sources/ages.js";
 export { type RegionLink, sizeOfRegionPart } from "./sources/region-answers.js";
 export { RegionLinks } from "./router/region-links.js";
 export type { Recalled, Resolved } from "./router/resolver.js";
-export { type Router, type RouterOptions, startRouter } from "./router/router.js";
+export { type Router, startRouter } from "./router/router.js";
 export { ALL_OTHERS, type OwnRegion, placedHere, WorkerSource } from "./worker/worker-source.js";
 export { type Need, Seen } from "./seen.js";
 export { View } from "./view.js";

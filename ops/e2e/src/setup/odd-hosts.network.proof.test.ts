@@ -1,8 +1,8 @@
 /** The first steps, as printed, on hosts whose network differs from the usual one. */
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CEPH_PROGRAMS, startCephServer, startCompanyNetwork } from "@patina/checkpoint/testing";
-import { CHECKOUT, needsRealNetwork, outputOf, until } from "@patina/testkit";
+import { needsRealNetwork, outputOf, until } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { AsPrinted, STORE } from "../testing/as-printed.js";
 import { FIRST_HOSTS, followFirstSteps } from "../testing/first-steps.js";

@@ -80,6 +80,7 @@ test("a client that never closes its side does not delay the server's stop", asy
   const socket = await dial(head("GET", "/nothing", WEBSOCKET));
   await once(socket, "data");
   await server.close();
+  expect(socket.writableEnded).toBe(false);
   socket.destroy();
 });
 

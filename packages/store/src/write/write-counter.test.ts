@@ -135,12 +135,27 @@ test("runaway statements never finish in the thread", () => {
     [of(`INSERT INTO m (id, tags) VALUES ('a', "zeroblob"(?))`, 900_000_000n)],
     [of(`UPDATE m SET tags = ? WHERE id IN (${list(100)})`, "x".repeat(1 << 20))],
     [of(`INSERT INTO m (id) VALUES ${Array(40).fill("('m1')").join()} ON CONFLICT DO UPDATE SET tags = tags || tags`)],
+    // An index answers this condition, before any term with a column that the index lacks.
+    [of(`${ADD} WHERE at < 100 AND lower(at || ?) = 'x'`, "x".repeat(1 << 20))],
     times(40, of(`UPDATE m SET tags = tags || tags ${one}`)),
     times(40, of(`UPDATE m SET tags = twice ${one}`)),
     times(40, of(`UPDATE m SET (tags, meta) = (meta || meta, tags || tags) ${one}`)),
   ];
   expect(runaways.filter((statements) => counted(store, statements) !== undefined).map(([it]) => it?.sql)).toEqual([]);
   expect(store.digest()).toBe(digest);
+});
+
+test("large stored values count in an index, and in a row that an update only writes again", () => {
+  const store = open();
+  const large = "x".repeat(400_000);
+  expect(commit(store, [of("UPDATE m SET worker = ?1, meta = ?1 WHERE id = 'm1'", large)])).toMatchObject({ ok: true });
+  const where = (statement: Statement): string => (counted(store, times(100, statement)) ? "thread" : "process");
+  expect([
+    where(of(`${ADD} WHERE worker >= 'x' AND lower(worker) = ''`)),
+    where(of(`${ADD} WHERE id = 'm1'`)),
+    where(of(`INSERT INTO m (id) VALUES ('m1') ${UPSERT}`)),
+    where(of(`${ADD} WHERE id = 'm1' AND n < 0`)),
+  ]).toEqual(["process", "process", "process", "thread"]);
 });
 
 test("a wrong statement gets the error that it gets without a counter", () => {

@@ -1,10 +1,11 @@
 /**
  * Counts the cost of users' writes while they run in the agent's own thread, and ends those that pass a limit. Nothing can interrupt
- * SQLite there, so each condition gets two functions before it, which throw:
+ * SQLite there, so each condition gets functions around it, which throw:
  *
- *   UPDATE t SET a = a || ? WHERE b = ?   →   … WHERE _patina_visit() AND _patina_weigh(1, octet_length(a), …) AND (b = ?)
+ *   UPDATE t SET a = a || ? WHERE b = ?   →   … WHERE _patina_visit() AND _patina_weigh(octet_length(a)) AND _patina_weigh(octet_length(b))
+ *                                               AND (b = ?) AND _patina_rewrite(octet_length(c), …)
  *
- * They are two, because SQLite first tests the terms that an index can answer, and a term with a column may not be among them.
+ * SQLite first tests the terms that an index can answer. So each column has its own term, which is among them whenever the user's is.
  */
 import { AppError, type Statement } from "@patina/base";
 import type { Database, PreparedStatement } from "@patina/sqlite";
@@ -16,7 +17,9 @@ import type { Table } from "../tables/layout.js";
 export const VISITS_MAX = 1000;
 
 const VISIT = "_patina_visit";
+const WEIGH_GIVEN = "_patina_weigh_given";
 const WEIGH = "_patina_weigh";
+const REWRITE = "_patina_rewrite";
 const GIVEN = ["parameter", "string", "blob"];
 
 /**
@@ -44,14 +47,18 @@ export class WriteCounter {
     this.#cheap = cheap;
     db.function(VISIT, () => {
       if (++this.#visits > VISITS_MAX) throw tooCostly(`visits more than ${VISITS_MAX} rows`);
-      return 1;
+      return this.#add(this.#copies * this.#givenBytes);
     });
-    db.function(WEIGH, { varargs: true }, (usesGiven: unknown, ...lengths: unknown[]) => {
-      const given = usesGiven === 1 ? this.#givenBytes : 0;
-      this.#bytes += this.#copies * lengths.reduce((sum: number, length) => sum + Number(length), given);
-      if (this.#bytes > COPIED_BYTES_MAX) throw tooCostly(`may copy more than ${COPIED_BYTES_MAX} bytes`);
-      return 1;
-    });
+    db.function(WEIGH_GIVEN, () => this.#add(this.#copies * this.#givenBytes));
+    db.function(WEIGH, (length: unknown) => this.#add(this.#copies * Number(length)));
+    db.function(REWRITE, { varargs: true }, (...lengths: unknown[]) =>
+      this.#add(lengths.reduce((sum: number, length) => sum + Number(length), 0)),
+    );
+  }
+
+  #add(bytes: number): 1 {
+    if ((this.#bytes += bytes) > COPIED_BYTES_MAX) throw tooCostly(`may copy more than ${COPIED_BYTES_MAX} bytes`);
+    return 1;
   }
 
   /** Bytes count for a whole transaction, since one statement may build on the values of another. */
@@ -92,7 +99,7 @@ export class WriteCounter {
 /** Gives every UPDATE and DELETE a WHERE that counts, also the UPDATE of an upsert. */
 function withCounts(sql: string, tokens: readonly Token[], table: Table): string {
   const outer = tokens.filter(({ depth }) => depth === 0);
-  const lengths = lengthsOf(tokens, table);
+  const { named, others } = lengthsOf(tokens, table);
   let [rewritten, from] = ["", 0];
   for (const [at, verb] of outer.entries()) {
     if (!isWord(verb, "UPDATE", "DELETE")) continue;
@@ -100,24 +107,30 @@ function withCounts(sql: string, tokens: readonly Token[], table: Table): string
     const clause = outer.slice(at, next === -1 ? undefined : next);
     const end = clause.at(-1)?.end ?? verb.end;
     // The text bounds the rows of an upsert, and each row copies only its own values, unless the UPDATE has further ones.
-    const usesGiven = at === 0 || tokens.some(({ kind, start }) => start > verb.start && GIVEN.includes(kind));
-    const counts = `${at === 0 ? `${VISIT}() AND ` : ""}${WEIGH}(${[Number(usesGiven), ...lengths].join()})`;
+    const usesGiven = tokens.some(({ kind, start }) => start > verb.start && GIVEN.includes(kind));
     const where = clause.find((token) => isWord(token, "WHERE"));
-    rewritten +=
-      where === undefined
-        ? `${sql.slice(from, end)} WHERE ${counts} `
-        : `${sql.slice(from, where.end)} ${counts} AND (${sql.slice(where.end, end)}) `;
+    const terms = [
+      ...(at === 0 ? [`${VISIT}()`] : usesGiven ? [`${WEIGH_GIVEN}()`] : []),
+      ...named.map((length) => `${WEIGH}(${length})`),
+      ...(where === undefined ? [] : [`(${sql.slice(where.end, end)})`]),
+      // An UPDATE writes the whole row again, also the columns that it does not name.
+      ...(isWord(verb, "UPDATE") ? [`${REWRITE}(${others.join()})`] : []),
+    ];
+    rewritten += `${sql.slice(from, where?.start ?? end)} WHERE ${terms.join(" AND ")} `;
     from = end;
   }
   return rewritten + sql.slice(from);
 }
 
 /** SQLite knows the length of a stored value without reading it. A generated column may be made of any other. */
-function lengthsOf(tokens: readonly Token[], table: Table): string[] {
+function lengthsOf(tokens: readonly Token[], table: Table): { named: string[]; others: string[] } {
   const names = new Set(tokens.map((token) => foldName(nameOf(token) ?? "")));
-  const hasGenerated = table.generated.some((name) => names.has(foldName(name)));
-  const columns = table.insertColumns.filter((name) => hasGenerated || names.has(foldName(name)));
-  return columns.map((name) => `octet_length(${quoteName(name)})`);
+  const isNamed = (name: string): boolean => names.has(foldName(name));
+  const generated = table.generated.filter(isNamed);
+  const named = new Set([...table.insertColumns.filter((name) => generated.length > 0 || isNamed(name)), ...generated]);
+  const others = [...table.key, ...table.values.map(({ column }) => column)].filter((name) => !named.has(name));
+  const lengthOf = (name: string): string => `octet_length(${quoteName(name)})`;
+  return { named: [...named].map(lengthOf), others: others.map(lengthOf) };
 }
 
 export function tooCostly(what: string): AppError {

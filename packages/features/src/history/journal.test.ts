@@ -1,6 +1,9 @@
 /** The journal gives back every past moment, and admits what it has forgotten. */
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import fc from "fast-check";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { machinesAt } from "./answers.js";
 import { HistoryJournal } from "./journal.js";
 
@@ -33,4 +36,16 @@ test("each moment is right, or reported as missing", async () => {
       journal.close();
     }),
   );
+});
+
+test("a saved level outlasts the agent, but not the host, since the file is never synced", () => {
+  const dir = mkdtempSync(join(tmpdir(), "history-"));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const levelIn = (boot: string): string | undefined => {
+    const journal = new HistoryJournal(join(dir, "history.db"), 0, boot);
+    journal.save(0, "rows");
+    journal.close();
+    return journal.level;
+  };
+  expect(["first", "first", "second", "second"].map(levelIn)).toEqual([undefined, "rows", undefined, "rows"]);
 });

@@ -6,6 +6,7 @@
  */
 import type { MachineState } from "@patina/endpoints";
 import { Database, type PreparedStatement } from "@patina/sqlite";
+import { bootId } from "@patina/system";
 
 const SCHEMA = `
   CREATE TABLE IF NOT EXISTS present (tbl TEXT, key BLOB, app TEXT, id TEXT, at INTEGER, value TEXT, PRIMARY KEY (tbl, key)) WITHOUT ROWID;
@@ -48,11 +49,14 @@ export interface Entry {
 
 export class HistoryJournal {
   readonly #db: Database;
+  readonly #boot: string;
   readonly #statements = new Map<string, PreparedStatement>();
   /** The fingerprint of the rows that the journal had when it was opened. No rows have this one if it may have lacked some. */
   readonly level: string | undefined;
 
-  constructor(path: string, nowMs: number) {
+  /** A level counts only until the host starts again: a power failure may have kept its page, and lost those of the rows. */
+  constructor(path: string, nowMs: number, boot = bootId() ?? "") {
+    this.#boot = boot;
     this.#db = new Database(path);
     try {
       // No write waits for the disk. A power failure may damage the file, and then a new one begins.
@@ -60,7 +64,8 @@ export class HistoryJournal {
         `PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF; PRAGMA cache_size = -${CACHE_KIB}; ${SCHEMA}`,
       );
       this.#sql("INSERT INTO complete SELECT ? WHERE NOT EXISTS (SELECT 1 FROM complete)").run(nowMs);
-      this.level = this.#sql(LEVEL).pluck().get() as string | undefined;
+      const saved = this.#sql(LEVEL).pluck().get() as string | undefined;
+      this.level = saved?.startsWith(boot) === true ? saved.slice(boot.length) : undefined;
       this.#sql("INSERT INTO runs VALUES (?, ?)").run(nowMs, nowMs);
     } catch (thrown) {
       this.#db.close();
@@ -96,7 +101,8 @@ export class HistoryJournal {
   save(nowMs: number, level: string | undefined): void {
     this.#begin();
     this.#sql("UPDATE runs SET ended = ? WHERE rowid = (SELECT max(rowid) FROM runs)").run(nowMs);
-    this.#sql("REPLACE INTO level (rowid, run, fingerprint) SELECT 1, max(rowid), ? FROM runs").run(level ?? "");
+    const saved = this.#boot + (level ?? "");
+    this.#sql("REPLACE INTO level (rowid, run, fingerprint) SELECT 1, max(rowid), ? FROM runs").run(saved);
     this.#sql("COMMIT").run();
   }
 

@@ -1,6 +1,6 @@
 /** The limits in the guide equal those in the code. */
 import { readFileSync } from "node:fs";
-import { defaultAgentConfig } from "@patina/agent";
+import { defaultAgentConfig } from "@patina/replication";
 import { defaultApiLimits, defaultBodyBudget, defaultServerLimits, JSON_DEPTH_MAX, LIST_ITEMS_MAX } from "@patina/api";
 import { APP_CHARS_MAX } from "@patina/base";
 import { DEFAULT_S3_LIMITS } from "@patina/checkpoint";
@@ -9,7 +9,7 @@ import { defaultConsulLimits } from "@patina/features/consul";
 import { defaultMembershipConfig } from "@patina/membership";
 import { defaultLiveQueriesConfig, defaultReaderPoolConfig } from "@patina/queries";
 import { defaultStoreLimits, EVENTS_MAX, schemaLimits } from "@patina/store";
-import { defaultBorderConfig, defaultSummaryConfig } from "@patina/summary";
+import { defaultBorderConfig, defaultSummaryConfig } from "@patina/border";
 import { logLimits } from "@patina/telemetry";
 import { defaultCatalogLimits, defaultViewConfig, defaultWatchConfig } from "@patina/view";
 import { defaultWatchLimits } from "@patina/view-io";

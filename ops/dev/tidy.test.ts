@@ -45,13 +45,16 @@ const HOUSE_RULES: readonly Held[] = [
       [GOSSIP, `import { a } from "@patina/membership";`],
       ["regional/src/main.ts", `import { a } from "@patina/global";`],
       ["packages/checkpoint/src/driver.ts", `export * from "@patina/sim";`],
-      [STORE, `const a = await import("@patina/agent");`],
+      [STORE, `const a = await import("@patina/replication");`],
       ["packages/base/src/ids.ts", `type A = import("@patina/store").Store;`],
       ["packages/api/src/routes.ts", `import { a } from "@patina/cli";`],
       [STORE, `import "@patina/nowhere";`],
     ],
     good: [
-      ["packages/agent/src/agent.ts", `import { a } from "@patina/gossip";\nimport { b } from "@patina/membership";`],
+      [
+        "packages/replication/src/agent.ts",
+        `import { a } from "@patina/gossip";\nimport { b } from "@patina/membership";`,
+      ],
       ["ops/cli/src/main.ts", `import { a } from "@patina/base";\nimport { b } from "@patina/regional";`],
     ],
   },
@@ -61,11 +64,11 @@ const HOUSE_RULES: readonly Held[] = [
     bad: [
       [GOSSIP, `import { createHash } from "node:crypto";`],
       [GOSSIP, `import { z } from "zod";`],
-      ["packages/agent/src/agent.ts", `import type { Store } from "@patina/store";`],
-      ["packages/agent/src/agent.test.ts", `import { openStore } from "@patina/store";`],
+      ["packages/replication/src/agent.ts", `import type { Store } from "@patina/store";`],
+      ["packages/replication/src/agent.test.ts", `import { openStore } from "@patina/store";`],
     ],
     good: [
-      ["packages/agent/src/agent.ts", `import { a } from "@patina/base";\nimport { b } from "./b.js";`],
+      ["packages/replication/src/agent.ts", `import { a } from "@patina/base";\nimport { b } from "./b.js";`],
       ["packages/gossip/src/need.test.ts", `import fc from "fast-check";\nimport { test } from "vitest";`],
     ],
   },

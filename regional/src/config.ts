@@ -1,6 +1,6 @@
 /** The configuration of a regional agent: that of every agent, and where its border publishes. */
 import { agentConfigSchema, endpointsConfigSchema, sectionsOf } from "@patina/daemon";
-import { defaultSummaryConfig } from "@patina/summary";
+import { defaultSummaryConfig } from "@patina/border";
 import { z } from "zod";
 import * as features from "./features.js";
 

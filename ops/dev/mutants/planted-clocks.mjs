@@ -5,7 +5,7 @@ const RULES = "packages/base/src/trusted-clock.test.ts";
 export const PLANTED_CLOCKS = [
   {
     name: "clocks: a stamp takes any wall time",
-    file: "packages/agent/src/replica/local-writes.ts",
+    file: "packages/replication/src/replica/local-writes.ts",
     from: "witnessedMsOf(now)",
     to: "now.wallMs",
     test: "ops/sim/src/explore/explore.test.ts",

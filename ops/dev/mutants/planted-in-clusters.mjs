@@ -1,15 +1,15 @@
 /** Planted bugs in gossip and the agent that show only in a cluster: the simulator or a test of several members must catch them. */
-const AGENT = "packages/agent/src";
+const AGENT = "packages/replication/src";
 const GOSSIP = "packages/gossip/src";
 const SEEDS = "ops/sim/src/run/few-seeds.test.ts";
 
 export const PLANTED_IN_CLUSTERS = [
   {
     name: "a repair of lost data waits until an unstable member is stable",
-    file: "packages/agent/src/peer-selection.ts",
+    file: "packages/replication/src/peer-selection.ts",
     from: "const fit = this.#store.isComplete ? reachable",
     to: "const fit = this.#store !== undefined ? reachable",
-    test: "packages/agent/src/agent.test.ts",
+    test: "packages/replication/src/agent.test.ts",
   },
   {
     name: "telemetry: streams that the agent refuses are not counted",

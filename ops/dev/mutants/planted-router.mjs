@@ -49,10 +49,10 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "a worker forgets its learned routers during an outage of the global tier",
-    file: "packages/summary/src/router-list.ts",
+    file: "packages/border/src/router-list.ts",
     from: "if (answers.size === 0) return { ...list, silent };",
     to: "",
-    test: "packages/summary/src/router-list.test.ts",
+    test: "packages/border/src/router-list.test.ts",
   },
   {
     name: "a restart takes the machines of its worker away",
@@ -77,7 +77,7 @@ export const PLANTED_ROUTER = [
   },
   {
     name: "an app with a name that cannot be published is sent all the same",
-    file: "packages/summary/src/border/pending-apps.ts",
+    file: "packages/border/src/border/pending-apps.ts",
     from: "if (problem === undefined) return cls;",
     to: "if (problem === undefined || cls !== undefined) return cls;",
     test: "regional/src/border/border.test.ts",

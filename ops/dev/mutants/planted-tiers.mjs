@@ -1,5 +1,5 @@
 /** Planted bugs between a region's border and a router's answer. Seeds of the simulation of all tiers must catch them. */
-const SUMMARY = "packages/summary/src";
+const SUMMARY = "packages/border/src";
 const ROUTER = "packages/placement/src";
 const STORE = "packages/store/src";
 const FLEETS = "ops/sim/src/tiers/run/few-tier-seeds.test.ts";

@@ -16,7 +16,7 @@ const DRIVERS = new Set([
   "system",
   "data-dir",
   "queries",
-  "fleet",
+  "operator",
   "importer",
   "view-io",
   "recovery",

@@ -10,10 +10,10 @@ const LAYERS: readonly (readonly string[])[] = [
   ["base", "client", "sqlite"],
   ["system", "endpoints"],
   ["moves"],
-  ["membership", "gossip", "summary", "placement", "store", "security", "consul-protocol"],
-  ["agent", "queries", "view", "contract"],
+  ["membership", "gossip", "border", "placement", "store", "security", "consul-protocol"],
+  ["replication", "queries", "view", "contract"],
   ["api", "checkpoint", "telemetry", "data-dir"],
-  ["fleet", "importer", "view-io"],
+  ["operator", "importer", "view-io"],
   ["recovery", "registrar"],
   ["daemon"],
   ["features"],
@@ -35,10 +35,10 @@ const PURE: ReadonlySet<string> = new Set([
   "view",
   "membership",
   "gossip",
-  "summary",
+  "border",
   "moves",
   "placement",
-  "agent",
+  "replication",
 ]);
 
 /** Modules that tests of a pure package may use as well. */

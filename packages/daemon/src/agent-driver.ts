@@ -2,7 +2,7 @@
  * Connects the pure agent to the world: streams, the membership thread, timers and the clock. Everything that happens becomes
  * an input, every effect is performed in order.
  */
-import { Agent, type AgentEvent, type AgentTimer, type Effect, type Input } from "@patina/agent";
+import { Agent, type AgentEvent, type AgentTimer, type Effect, type Input } from "@patina/replication";
 import { AppError, asAppError, must, Rng, type Write, type WriteOutcome } from "@patina/base";
 import type { DataDir } from "@patina/data-dir";
 import type { Member } from "@patina/membership";

@@ -1,6 +1,6 @@
 /** Opens the parts of an agent in one order: data directory, store, readers, gossip, checkpoints, metrics and access. */
 import { join } from "node:path";
-import { defaultAgentConfig } from "@patina/agent";
+import { defaultAgentConfig } from "@patina/replication";
 import type { FleetPort } from "@patina/api";
 import type { AppError } from "@patina/base";
 import { DataDir } from "@patina/data-dir";

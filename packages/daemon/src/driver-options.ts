@@ -1,5 +1,5 @@
 /** The options of an agent's driver, and what its membership thread gets of them. */
-import { type AgentConfig, memberOf } from "@patina/agent";
+import { type AgentConfig, memberOf } from "@patina/replication";
 import type { DataDir } from "@patina/data-dir";
 import type { SealerOptions, Security } from "@patina/security";
 import type { SqliteStore } from "@patina/store";

@@ -12,7 +12,7 @@
  */
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { isRemembered, type Remembered } from "@patina/agent";
+import { isRemembered, type Remembered } from "@patina/replication";
 import { AppError, isNodeId, messageOf, type NodeId } from "@patina/base";
 import { Database } from "@patina/sqlite";
 import { writeDurably, newNodeId } from "@patina/system";

@@ -1,6 +1,6 @@
 /** The finding of an agent whose database has stamps from the future. All its writes are stamped above them. */
 import { hlcToMs } from "@patina/base";
-import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { GLOBAL_CLUSTER } from "@patina/operator";
 import type { SqliteStore } from "@patina/store";
 import { isAhead } from "./restoring/admission.js";
 

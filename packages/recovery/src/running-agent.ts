@@ -1,5 +1,5 @@
 /** The parts of a running agent that checkpoints use. */
-import type { AgentEvent } from "@patina/agent";
+import type { AgentEvent } from "@patina/replication";
 import type { Write, WriteOutcome } from "@patina/base";
 import type { Member } from "@patina/membership";
 

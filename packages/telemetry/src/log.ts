@@ -1,5 +1,5 @@
 /** Logs the events that matter to an operator, one JSON line each. Routine events are only counted. */
-import type { AgentEvent } from "@patina/agent";
+import type { AgentEvent } from "@patina/replication";
 import { valueToJson } from "@patina/base";
 import { type Logger, pino } from "pino";
 import { writeLogLine } from "./log-output.js";

@@ -2,7 +2,7 @@
  * Prometheus metrics of one agent. Counters follow its inputs and effects; gauges are read when scraped. Labels have a fixed
  * set of values, never nodes, tables or SQL.
  */
-import type { Agent, AgentEvent, Effect, Input } from "@patina/agent";
+import type { Agent, AgentEvent, Effect, Input } from "@patina/replication";
 import { Counter, Gauge, Registry } from "prom-client";
 import { watchDisk, watchRequests } from "./load-metrics.js";
 import { LoopDelay } from "./loop-delay.js";

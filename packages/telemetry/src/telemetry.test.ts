@@ -1,7 +1,7 @@
 /** Metrics and log lines of an agent. */
-import { FRESH } from "@patina/agent";
+import { FRESH } from "@patina/replication";
 import { AppError, type Change, Ranges } from "@patina/base";
-import type { AgentEvent, Effect } from "@patina/agent";
+import type { AgentEvent, Effect } from "@patina/replication";
 import { Registry } from "prom-client";
 import { beforeEach, describe, expect, test } from "vitest";
 import { type Logger, logEvent } from "./log.js";

@@ -10,7 +10,7 @@ import {
   defaultBorderConfig,
   type IndexedRow,
   type PlacementClass,
-} from "@patina/summary";
+} from "@patina/border";
 import { expect, test } from "vitest";
 
 const { auditMs } = defaultBorderConfig;

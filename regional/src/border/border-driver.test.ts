@@ -5,7 +5,7 @@ import { createServer, type Server } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import type { AgentEvent } from "@patina/agent";
+import type { AgentEvent } from "@patina/replication";
 import { API } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { SqliteStore } from "@patina/store";

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { must, type RowWrite } from "@patina/base";
 import { SqliteStore } from "@patina/store";
-import { Border, type BorderEffect, type BorderInput, defaultBorderConfig, type RegionView } from "@patina/summary";
+import { Border, type BorderEffect, type BorderInput, defaultBorderConfig, type RegionView } from "@patina/border";
 import { newDbId, newNodeId } from "@patina/system";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { StoreView } from "./store-view.js";

@@ -5,7 +5,7 @@
 import { PatinaClient, type Sign } from "@patina/api";
 import { type IndexParts, must } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import type { Heartbeat, IndexedRow, IndexSums, PublishedHeartbeat, SummaryRow } from "@patina/summary";
+import type { Heartbeat, IndexedRow, IndexSums, PublishedHeartbeat, SummaryRow } from "@patina/border";
 import type { PlacementClass } from "../machines/detail.js";
 import type { RevokedHosts } from "./revoked-hosts.js";
 import { BORDER } from "../tier.js";

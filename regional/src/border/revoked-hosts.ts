@@ -3,7 +3,7 @@ import { PatinaClient } from "@patina/api";
 import { messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { type Daemon, revokedDigest } from "@patina/daemon";
-import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { GLOBAL_CLUSTER } from "@patina/operator";
 import { BORDER } from "../tier.js";
 
 export class RevokedHosts {

@@ -1,7 +1,7 @@
 /** The border's view of its region, read from this agent's store and membership. */
 import type { Hlc } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
-import type { RegionMember, RegionView } from "@patina/summary";
+import type { RegionMember, RegionView } from "@patina/border";
 import { Detail, type PlacementClass } from "../machines/detail.js";
 
 /** The parts of a daemon that the view reads. */

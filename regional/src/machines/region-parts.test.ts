@@ -1,6 +1,6 @@
 /** A region reads only what has changed, counts bytes while it reads, and judges machines before it leaves any out. */
 import { FRESH } from "@patina/daemon/testing";
-import type { AgentEvent } from "@patina/agent";
+import type { AgentEvent } from "@patina/replication";
 import { must, type RowWrite, Rng, type SqlValue } from "@patina/base";
 import { defaultEndpointRules as rules, endpointsToUse, type MachineRow, type Out } from "@patina/endpoints";
 import { systemNow } from "@patina/system";

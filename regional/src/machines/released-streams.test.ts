@@ -1,6 +1,6 @@
 /** What routers of earlier releases receive, also from an agent that has not caught up. */
 import { FRESH } from "@patina/daemon/testing";
-import type { AgentEvent } from "@patina/agent";
+import type { AgentEvent } from "@patina/replication";
 import { defaultEndpointRules as rules } from "@patina/endpoints";
 import { systemClock } from "@patina/view-io";
 import { Feed } from "@patina/view";

@@ -1,5 +1,5 @@
 /** Which workers run, and what an app's readers hear of it. */
-import type { AgentEvent } from "@patina/agent";
+import type { AgentEvent } from "@patina/replication";
 import { must, type RowWrite, type Write } from "@patina/base";
 import type { Member } from "@patina/membership";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";

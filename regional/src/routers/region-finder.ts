@@ -7,7 +7,7 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, Rng, usableApi } from "@patina/base";
 import { API, type Route } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { type KnownHere, OtherAgents, type RegionAtRouter } from "@patina/summary";
+import { type KnownHere, OtherAgents, type RegionAtRouter } from "@patina/border";
 import { newSeed, systemNow } from "@patina/system";
 import { z } from "zod";
 import type { Routers } from "./routers.js";

@@ -8,7 +8,7 @@ import { PatinaClient } from "@patina/api";
 import { Rng } from "@patina/base";
 import { API, type Route } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { afterAnswers, type RouterAnswers, type RouterList, routersInOrder, withRouters } from "@patina/summary";
+import { afterAnswers, type RouterAnswers, type RouterList, routersInOrder, withRouters } from "@patina/border";
 import { everySecondsAlone, newSeed, readJsonFile, systemNow, writeDurably } from "@patina/system";
 import { z } from "zod";
 

@@ -5,7 +5,7 @@ import { appNameProblem, asAppError } from "@patina/base";
 import { API, urlOf } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
 import { type Endpoint, WHOLE_REGION } from "@patina/endpoints";
-import { mapLimited } from "@patina/fleet";
+import { mapLimited } from "@patina/operator";
 import { monotonicMs } from "@patina/system";
 
 export interface DrainProgress {

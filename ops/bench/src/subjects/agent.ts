@@ -1,6 +1,6 @@
 /** An agent in this thread with everything that production uses: data directory, store, maintenance thread and gossip. */
 import { mkdirSync } from "node:fs";
-import { type AgentConfig, defaultAgentConfig } from "@patina/agent";
+import { type AgentConfig, defaultAgentConfig } from "@patina/replication";
 import { AppError } from "@patina/base";
 import { AgentDriver, Maintenance } from "@patina/daemon";
 import { DataDir } from "@patina/data-dir";

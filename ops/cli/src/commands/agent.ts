@@ -5,7 +5,7 @@ import { Writable } from "node:stream";
 import { pathToFileURL } from "node:url";
 import { EXIT } from "@patina/base";
 import { agentConfigSchema, loadConfig } from "@patina/daemon";
-import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { GLOBAL_CLUSTER } from "@patina/operator";
 import { PROGRAMS } from "@patina/provisioning";
 import type { Command } from "commander";
 import { z } from "zod";

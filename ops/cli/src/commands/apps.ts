@@ -20,7 +20,7 @@ import {
   type Fleet,
   type FleetAgent,
   GLOBAL_CLUSTER,
-} from "@patina/fleet";
+} from "@patina/operator";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";

@@ -1,7 +1,7 @@
 /** Sends one request to several agents at once. */
 import { PatinaClient } from "@patina/api/client";
 import { asAppError, ERRORS } from "@patina/base";
-import type { FleetAgent } from "@patina/fleet";
+import type { FleetAgent } from "@patina/operator";
 import { note } from "../output.js";
 
 /** Returns the answers. An agent that fails is named on stderr and left out, and its error sets the exit status. */

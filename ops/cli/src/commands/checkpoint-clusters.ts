@@ -2,7 +2,7 @@
 import type { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
-import { agentsOf, findRegionAgent, findRouter, type Fleet } from "@patina/fleet";
+import { agentsOf, findRegionAgent, findRouter, type Fleet } from "@patina/operator";
 import type { Command } from "commander";
 import { type CommonOptions, withCommon } from "./options.js";
 

@@ -1,7 +1,7 @@
 /** `patina checkpoint verify --drill` and `info`: test restores, the age of checkpoints, and how long a restore takes. */
 import { listCheckpoints, type Manifest, type Proof, readProofs, verifyCheckpoint } from "@patina/checkpoint";
 import { API } from "@patina/contract";
-import type { Fleet } from "@patina/fleet";
+import type { Fleet } from "@patina/operator";
 import { checkpointStoreOf } from "@patina/recovery";
 import type { Command } from "commander";
 import { pc } from "../colours.js";

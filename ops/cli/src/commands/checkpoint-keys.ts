@@ -14,7 +14,7 @@ import {
   textOfKeyRing,
   withNewKey,
 } from "@patina/checkpoint";
-import { type Fleet, GLOBAL_CLUSTER } from "@patina/fleet";
+import { type Fleet, GLOBAL_CLUSTER } from "@patina/operator";
 import { keyUsers, surveyFleet } from "@patina/recovery";
 import { newBytes, writeSecret } from "@patina/system";
 import type { Command } from "commander";

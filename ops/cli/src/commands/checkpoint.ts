@@ -18,7 +18,7 @@ import {
   UPLOAD_MS_MAX,
 } from "@patina/checkpoint";
 import { API } from "@patina/contract";
-import type { Fleet } from "@patina/fleet";
+import type { Fleet } from "@patina/operator";
 import { checkpointStoreOf, openStore, restoreAside, testRestorePrefix, verifyByRestore } from "@patina/recovery";
 import { systemNow } from "@patina/system";
 import { type Command, Option } from "commander";

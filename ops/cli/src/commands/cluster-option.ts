@@ -1,6 +1,6 @@
 /** `--region` and `--global`, for commands that work on exactly one cluster. */
 import { AppError } from "@patina/base";
-import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { GLOBAL_CLUSTER } from "@patina/operator";
 import type { Command } from "commander";
 import { type CommonOptions, withCommon } from "./options.js";
 

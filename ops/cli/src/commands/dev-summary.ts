@@ -1,7 +1,7 @@
 /** The summary that `patina dev` prints when the fleet is ready: regions, apps, addresses and commands to try. */
 import { must } from "@patina/base";
 import { API } from "@patina/contract";
-import { findRouter } from "@patina/fleet";
+import { findRouter } from "@patina/operator";
 import { pc } from "../colours.js";
 import type { Layout } from "../dev/layout.js";
 import { renderTable } from "../output.js";

@@ -1,6 +1,6 @@
 /** `patina dev`: runs a two-tier fleet with sample data on this host until Ctrl-C. */
 import { AppError, EXIT } from "@patina/base";
-import { DEFAULT_DIR, findRouter, waitUntilConsistent } from "@patina/fleet";
+import { DEFAULT_DIR, findRouter, waitUntilConsistent } from "@patina/operator";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";

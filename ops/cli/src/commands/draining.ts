@@ -4,7 +4,7 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError, appNameProblem, durationMs, messageOf } from "@patina/base";
 import { type Answer, API, DRAIN_WAIT_MS_MAX } from "@patina/contract";
 import type { Endpoint } from "@patina/endpoints";
-import { agentsOf, findRegionAgent, findRouter, type Fleet, isUnreachable, mapLimited } from "@patina/fleet";
+import { agentsOf, findRegionAgent, findRouter, type Fleet, isUnreachable, mapLimited } from "@patina/operator";
 import { monotonicMs } from "@patina/system";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { pc } from "../colours.js";

@@ -1,7 +1,7 @@
 /** Finds the agents of a region that the fleet's directory does not list, because their hosts have enrolled. */
 import { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
-import { type Fleet, type FleetAgent, learnApi, mapLimited } from "@patina/fleet";
+import { type Fleet, type FleetAgent, learnApi, mapLimited } from "@patina/operator";
 import { contextUrl } from "../contexts/contexts.js";
 import { rememberedFleet } from "../contexts/remembered-fleets.js";
 

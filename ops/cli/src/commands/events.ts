@@ -10,7 +10,7 @@ import {
   isDenied,
   isUnreachable,
   mapLimited,
-} from "@patina/fleet";
+} from "@patina/operator";
 import { type Command, InvalidArgumentError } from "commander";
 import { pc } from "../colours.js";
 import { note, print, renderTable } from "../output.js";

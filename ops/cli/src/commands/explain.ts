@@ -3,7 +3,7 @@
  */
 import { appNameProblem, EXIT, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { findRouter } from "@patina/fleet";
+import { findRouter } from "@patina/operator";
 import type { Command, CommandOptions } from "commander";
 import { pc } from "../colours.js";
 import { print, renderTable } from "../output.js";

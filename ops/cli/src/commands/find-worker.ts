@@ -2,7 +2,7 @@
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
-import { type Fleet, isUnreachable } from "@patina/fleet";
+import { type Fleet, isUnreachable } from "@patina/operator";
 import { note } from "../output.js";
 import { orderingAgent } from "./draining.js";
 

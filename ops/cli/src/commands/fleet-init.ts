@@ -2,7 +2,7 @@
 import { resolve } from "node:path";
 import { AppError } from "@patina/base";
 import { type KeyRing, openObjectStore, type RetentionName } from "@patina/checkpoint";
-import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { GLOBAL_CLUSTER } from "@patina/operator";
 import { CLUSTER_NAME, FleetDir } from "@patina/provisioning";
 import { pc } from "../colours.js";
 import { note } from "../output.js";

@@ -1,7 +1,7 @@
 /** `patina fleet renew|rotate`: change the keys of many hosts, and write a file for each, which `patina join` installs. */
 import { join } from "node:path";
 import { AppError } from "@patina/base";
-import { GLOBAL_CLUSTER, useCaller } from "@patina/fleet";
+import { GLOBAL_CLUSTER, useCaller } from "@patina/operator";
 import {
   beginRound,
   FleetDir,

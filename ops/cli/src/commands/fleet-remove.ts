@@ -1,6 +1,6 @@
 /** Takes a host off the operator's list, and shuts it out. `patina fleet remove` does only that, and `workers remove --revoke` also the rest. */
 import { AppError, messageOf } from "@patina/base";
-import { GLOBAL_CLUSTER, useCaller } from "@patina/fleet";
+import { GLOBAL_CLUSTER, useCaller } from "@patina/operator";
 import { apiOf, FleetDir, type Machine, signersAuthorityIn } from "@patina/provisioning";
 import { confirmed, type DestructiveFlags } from "../operations/destructive.js";
 import { note } from "../output.js";

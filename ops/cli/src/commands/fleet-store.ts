@@ -1,7 +1,7 @@
 /** `patina fleet move-store`, and the options by which it and `fleet init` choose the store's key. */
 import { AppError, EXIT } from "@patina/base";
 import { type Copied, type KeyRing, newKeyRing, openObjectStore, readKeyRing } from "@patina/checkpoint";
-import { GLOBAL_CLUSTER, useCaller } from "@patina/fleet";
+import { GLOBAL_CLUSTER, useCaller } from "@patina/operator";
 import { FleetDir } from "@patina/provisioning";
 import { fillNewStore, switchAgents } from "@patina/recovery";
 import { newBytes } from "@patina/system";

@@ -2,7 +2,7 @@
 import { dirname, join } from "node:path";
 import { AppError } from "@patina/base";
 import { RETENTION_POLICIES } from "@patina/checkpoint";
-import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { GLOBAL_CLUSTER } from "@patina/operator";
 import { apiOf, createJoinToken, FleetDir, type Machine, machineFileOf, prepareSigner } from "@patina/provisioning";
 import { canonicalHost, MACHINE_NAME } from "@patina/security";
 import { writeSecret } from "@patina/system";

@@ -1,6 +1,6 @@
 /** Tells the operator how to remove apps that only the index has. A region does not withdraw many at once on its own. */
 import { AppError } from "@patina/base";
-import { agentsOf, checkIndex, findRouter, type Fleet, type IndexCheck, regionOfEntry } from "@patina/fleet";
+import { agentsOf, checkIndex, findRouter, type Fleet, type IndexCheck, regionOfEntry } from "@patina/operator";
 import { counted, note } from "../output.js";
 
 /** A border removes this many apps without confirmation. */

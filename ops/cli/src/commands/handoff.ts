@@ -2,7 +2,7 @@
 import { PatinaClient } from "@patina/api/client";
 import { AppError, messageOf, printable } from "@patina/base";
 import { type Answer, API, type Arguments } from "@patina/contract";
-import { agentsOf, findAgent, type Fleet, type FleetAgent } from "@patina/fleet";
+import { agentsOf, findAgent, type Fleet, type FleetAgent } from "@patina/operator";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { askEach } from "./ask-each.js";

@@ -2,7 +2,7 @@
 import { EXIT } from "@patina/base";
 import { API } from "@patina/contract";
 import type { HistoryChange, HistoryEnd } from "@patina/endpoints";
-import { findRegionAgent, findRouter } from "@patina/fleet";
+import { findRegionAgent, findRouter } from "@patina/operator";
 import type { Command, CommandOptions } from "commander";
 import { note, print, renderTable } from "../output.js";
 import { type CommonOptions, fleetOf, withCommon } from "./options.js";

@@ -2,7 +2,7 @@
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
 import { API } from "@patina/contract";
-import { agentsOfCluster, entranceOf, findRouter, type Fleet, GLOBAL_CLUSTER, isUnreachable } from "@patina/fleet";
+import { agentsOfCluster, entranceOf, findRouter, type Fleet, GLOBAL_CLUSTER, isUnreachable } from "@patina/operator";
 import type { FleetDir, Machine } from "@patina/provisioning";
 import { findWorker } from "./find-worker.js";
 import { findHost } from "./revoking.js";

@@ -4,7 +4,7 @@ import type { Readable } from "node:stream";
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, messageOf, EXIT } from "@patina/base";
 import { API } from "@patina/contract";
-import { agentsOf, findRegionAgent, findRouter, type Fleet, GLOBAL_CLUSTER } from "@patina/fleet";
+import { agentsOf, findRegionAgent, findRouter, type Fleet, GLOBAL_CLUSTER } from "@patina/operator";
 import {
   copyCorrosion,
   IMPORT_FORMATS,

@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { AppError, printable } from "@patina/base";
 import { type Answer, API, type Arguments } from "@patina/contract";
-import { agentsOfCluster, certificateFor, findAgent, type Fleet } from "@patina/fleet";
+import { agentsOfCluster, certificateFor, findAgent, type Fleet } from "@patina/operator";
 import { certificateId, keepingOf, signGrant, tokenId } from "@patina/security";
 import { systemNow } from "@patina/system";
 import { extendToken } from "./token-extend.js";

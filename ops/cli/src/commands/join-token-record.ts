@@ -1,7 +1,7 @@
 /** Tells a region of a new join token, so that it lists the token and warns of its end before any host has used it. */
 import { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
-import { useCaller } from "@patina/fleet";
+import { useCaller } from "@patina/operator";
 import type { FleetDir } from "@patina/provisioning";
 import { nodeOfKey, readJoinToken } from "@patina/security";
 import { note } from "../output.js";

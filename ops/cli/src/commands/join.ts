@@ -6,7 +6,7 @@ import { text as textOf } from "node:stream/consumers";
 import { AppError, asAppError, messageOf } from "@patina/base";
 import { localConfigOf } from "@patina/daemon";
 import { DataDir } from "@patina/data-dir";
-import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { GLOBAL_CLUSTER } from "@patina/operator";
 import {
   checkAgent,
   enrol,

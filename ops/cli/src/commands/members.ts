@@ -1,7 +1,7 @@
 /** `patina members` lists the members of a cluster as one of its agents sees them; `members evict` is the former spelling of `workers remove --keep-rows`. */
 import { AppError, messageOf, EXIT } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { findRegionAgent, findRouter, type Fleet, isUnreachable } from "@patina/fleet";
+import { findRegionAgent, findRouter, type Fleet, isUnreachable } from "@patina/operator";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { confirmed, destructive, type DestructiveFlags } from "../operations/destructive.js";

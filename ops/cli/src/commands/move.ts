@@ -1,6 +1,6 @@
 /** `patina move` gives a machine to another worker, also in another region, and settles moves that were left open. */
 import { AppError, EXIT } from "@patina/base";
-import { GLOBAL_CLUSTER, moveMachine, settleMoves } from "@patina/fleet";
+import { GLOBAL_CLUSTER, moveMachine, settleMoves } from "@patina/operator";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";
 import { destructive, type DestructiveFlags, planned } from "../operations/destructive.js";

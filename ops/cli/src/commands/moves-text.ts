@@ -1,6 +1,6 @@
 /** Moves that were settled, and those that are left, for people. */
 import { printable } from "@patina/base";
-import type { MovesFound } from "@patina/fleet";
+import type { MovesFound } from "@patina/operator";
 import { pc } from "../colours.js";
 
 /** Of each kind. JSON has all of them. */

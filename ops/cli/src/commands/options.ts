@@ -1,5 +1,5 @@
 /** Options that several commands share. */
-import { type Fleet, hasLocalFleet, noteEntrance, useCaller } from "@patina/fleet";
+import { type Fleet, hasLocalFleet, noteEntrance, useCaller } from "@patina/operator";
 import { type Command, Option } from "commander";
 import { contextUrl } from "../contexts/contexts.js";
 import { discoverFleet } from "../contexts/discover.js";

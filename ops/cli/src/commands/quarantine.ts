@@ -5,7 +5,7 @@
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, EXIT } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { agentsOf, type Fleet, type FleetAgent } from "@patina/fleet";
+import { agentsOf, type Fleet, type FleetAgent } from "@patina/operator";
 import type { Command } from "commander";
 import { pc } from "../colours.js";
 import { askEach } from "./ask-each.js";

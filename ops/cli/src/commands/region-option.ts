@@ -2,7 +2,7 @@
 import { AppError } from "@patina/base";
 import { type Command, InvalidArgumentError, Option } from "commander";
 
-/** Not imported from @patina/fleet, which every command would then load. */
+/** Not imported from @patina/operator, which every command would then load. */
 const GLOBAL = "global";
 
 interface RegionFlags {

@@ -5,7 +5,7 @@
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
 import { API } from "@patina/contract";
-import { findRouter, type Fleet, GLOBAL_CLUSTER, mapLimited, useCaller, waitUntil } from "@patina/fleet";
+import { findRouter, type Fleet, GLOBAL_CLUSTER, mapLimited, useCaller, waitUntil } from "@patina/operator";
 import type { FleetDir } from "@patina/provisioning";
 import type { Command } from "commander";
 import { pc } from "../colours.js";

@@ -1,6 +1,6 @@
 /** `patina region restore|rollback|readmit`: start a new generation of a cluster from a checkpoint, or the global index from the regions. */
 import { MOVE_NOTES_FOR_MS } from "@patina/moves";
-import { agentsOf, callerName, GLOBAL_CLUSTER, type MovesFound, settleMoves } from "@patina/fleet";
+import { agentsOf, callerName, GLOBAL_CLUSTER, type MovesFound, settleMoves } from "@patina/operator";
 import { openSource, readmitRegion, type RestoreCluster, restoreCluster, type RestoredCluster } from "@patina/recovery";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";

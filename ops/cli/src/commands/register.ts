@@ -3,7 +3,7 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
 import { formatAddress, parseAddress, sourceOfCluster } from "@patina/endpoints";
-import { learnApi, useCaller } from "@patina/fleet";
+import { learnApi, useCaller } from "@patina/operator";
 import { keepClusterRegistered, keepRegistered, leave, leaveCluster, type Worker } from "@patina/registrar";
 import { Command, Option } from "commander";
 import { configDir } from "../contexts/contexts.js";

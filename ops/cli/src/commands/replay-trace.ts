@@ -4,7 +4,7 @@
  */
 import { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
-import { findRegionAgent, findRouter, type Fleet, waitUntilConsistent } from "@patina/fleet";
+import { findRegionAgent, findRouter, type Fleet, waitUntilConsistent } from "@patina/operator";
 import { systemNow } from "@patina/system";
 import { pc } from "../colours.js";
 import { note } from "../output.js";

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { idInToken } from "@patina/api";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
-import { agentsOfCluster, certificateFor, findAgent, type Fleet, GLOBAL_CLUSTER } from "@patina/fleet";
+import { agentsOfCluster, certificateFor, findAgent, type Fleet, GLOBAL_CLUSTER } from "@patina/operator";
 import { replacedSerials, showFile } from "@patina/provisioning";
 import { certificateId, idInJoinToken, readJoinToken, tokenId } from "@patina/security";
 import { systemNow } from "@patina/system";

@@ -10,7 +10,7 @@ import {
   type FleetAgent,
   GLOBAL_CLUSTER,
   mapLimited,
-} from "@patina/fleet";
+} from "@patina/operator";
 import { hostId } from "@patina/security";
 import { note } from "../output.js";
 import type { Kept } from "./issued-tokens.js";

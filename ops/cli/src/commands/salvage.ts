@@ -2,7 +2,7 @@
 import { statSync } from "node:fs";
 import { AppError, EXIT, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
-import { agentsOfCluster, findAgent, type Fleet } from "@patina/fleet";
+import { agentsOfCluster, findAgent, type Fleet } from "@patina/operator";
 import {
   countSalvage,
   dismissFile,

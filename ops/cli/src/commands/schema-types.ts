@@ -1,7 +1,7 @@
 /** `patina schema show --types`: prints a region's tables as a TypeScript type for `connect<Schema>()`. */
 import type { PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
-import { findRegionAgent } from "@patina/fleet";
+import { findRegionAgent } from "@patina/operator";
 import { type Column, parseSchema } from "@patina/store";
 import type { Command } from "commander";
 import { printText } from "../output.js";

@@ -2,7 +2,7 @@
 import { PatinaClient } from "@patina/api/client";
 import { AppError, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { agentsOf, entranceOf, findAgent, type Fleet, type FleetAgent, waitUntil } from "@patina/fleet";
+import { agentsOf, entranceOf, findAgent, type Fleet, type FleetAgent, waitUntil } from "@patina/operator";
 import { readSqlFiles } from "@patina/system";
 import type { Command } from "commander";
 import { pc } from "../colours.js";

@@ -15,7 +15,7 @@ import {
   type FleetAgent,
   GLOBAL_CLUSTER,
   isUnreachable,
-} from "@patina/fleet";
+} from "@patina/operator";
 import type { Command } from "commander";
 import { recorded } from "../operations/operation.js";
 import { counted, note, print, renderTable, seconds } from "../output.js";

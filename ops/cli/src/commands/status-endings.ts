@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { endingText, isEnding } from "@patina/api";
 import { messageOf } from "@patina/base";
-import { certificateFor, type Fleet } from "@patina/fleet";
+import { certificateFor, type Fleet } from "@patina/operator";
 import { clientNameOf, clientUri, expiryOf } from "@patina/security";
 import { systemNow } from "@patina/system";
 

@@ -2,7 +2,7 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { type Answer, API } from "@patina/contract";
-import { type entranceOf, GLOBAL_CLUSTER } from "@patina/fleet";
+import { type entranceOf, GLOBAL_CLUSTER } from "@patina/operator";
 import { seconds } from "../output.js";
 
 type Entrance = NonNullable<ReturnType<typeof entranceOf>>;

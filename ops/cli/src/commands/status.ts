@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { isUntrusted, PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, EXIT } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { entranceOf, type Fleet, type FleetAgent, GLOBAL_CLUSTER, isDenied, mapLimited } from "@patina/fleet";
+import { entranceOf, type Fleet, type FleetAgent, GLOBAL_CLUSTER, isDenied, mapLimited } from "@patina/operator";
 import { hostId } from "@patina/security";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";

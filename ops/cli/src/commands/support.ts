@@ -6,7 +6,7 @@ import { writeFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, messageOf } from "@patina/base";
-import { agentsOfCluster, type FleetAgent, GLOBAL_CLUSTER, isUnreachable, mapLimited } from "@patina/fleet";
+import { agentsOfCluster, type FleetAgent, GLOBAL_CLUSTER, isUnreachable, mapLimited } from "@patina/operator";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";
 import { counted, print } from "../output.js";

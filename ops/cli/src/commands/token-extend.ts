@@ -2,7 +2,7 @@
 import { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { agentsOfCluster, certificateFor, type Fleet, mapLimited } from "@patina/fleet";
+import { agentsOfCluster, certificateFor, type Fleet, mapLimited } from "@patina/operator";
 import { extensionOf, signGrant } from "@patina/security";
 import { systemNow } from "@patina/system";
 import { note } from "../output.js";

@@ -3,7 +3,7 @@ import { hashOf, idInToken, LEVELS, newTokenText } from "@patina/api";
 import type { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, durationMs } from "@patina/base";
 import { type Answer, API, type Arguments, type Level } from "@patina/contract";
-import { agentsOfCluster, certificateFor, findAgent, type Fleet } from "@patina/fleet";
+import { agentsOfCluster, certificateFor, findAgent, type Fleet } from "@patina/operator";
 import { idInJoinToken, type KeyPair, signGrant } from "@patina/security";
 import { newBytes, systemNow } from "@patina/system";
 import { type Command, Option } from "commander";

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, must } from "@patina/base";
 import { API } from "@patina/contract";
-import { digestsOf, findRegionAgent, findRouter, isEqual, waitUntilConsistent } from "@patina/fleet";
+import { digestsOf, findRegionAgent, findRouter, isEqual, waitUntilConsistent } from "@patina/operator";
 import { restoreCluster } from "@patina/recovery";
 import { systemNow } from "@patina/system";
 import type { Command } from "commander";

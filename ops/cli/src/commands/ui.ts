@@ -4,7 +4,7 @@ import { problemResponse, serveApi } from "@patina/api";
 import { authorizedFetch } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { API } from "@patina/contract";
-import { findRouter } from "@patina/fleet";
+import { findRouter } from "@patina/operator";
 import { listenError, newKey } from "@patina/system";
 import type { Command } from "commander";
 import { Hono } from "hono";

@@ -23,7 +23,7 @@ import {
   lastingIndexErrors,
   lastingOpenMoves,
   type MovesFound,
-} from "@patina/fleet";
+} from "@patina/operator";
 import type { ScrubFinding } from "@patina/store";
 import { type Command, InvalidArgumentError } from "commander";
 import { pc } from "../colours.js";

@@ -1,7 +1,7 @@
 /** `patina workers remove`: the one command that ends a host. It evicts the host, deletes its rows, and with `--revoke` shuts it out for good. */
 import { AppError, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { type Fleet, waitUntil } from "@patina/fleet";
+import { type Fleet, waitUntil } from "@patina/operator";
 import type { FleetDir } from "@patina/provisioning";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";

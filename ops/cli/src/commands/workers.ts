@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, durationMs, ERRORS, EXIT, printable } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { isUnreachable, learnApi, useCaller } from "@patina/fleet";
+import { isUnreachable, learnApi, useCaller } from "@patina/operator";
 import { monotonicMs } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";

@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Claimant } from "@patina/checkpoint";
-import { agentsOfCluster, type Fleet } from "@patina/fleet";
+import { agentsOfCluster, type Fleet } from "@patina/operator";
 import { fingerprintsOf, memberNameOf } from "@patina/security";
 import { decodePem } from "@patina/system";
 

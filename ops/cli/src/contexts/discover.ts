@@ -14,7 +14,7 @@ import {
   learnApi,
   mapLimited,
   useCaller,
-} from "@patina/fleet";
+} from "@patina/operator";
 import { note } from "../output.js";
 import { rememberedFleet, rememberFleet } from "./remembered-fleets.js";
 import { namesBehind } from "./tunnel-names.js";

@@ -1,5 +1,5 @@
 /** Finds the directory of `patina fleet init` for a command that works on a running fleet. */
-import type { Fleet } from "@patina/fleet";
+import type { Fleet } from "@patina/operator";
 import type { FleetDir } from "@patina/provisioning";
 
 /** Undefined if there is none, or if it is another fleet's: staging and production often have the same names. */

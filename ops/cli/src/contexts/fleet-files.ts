@@ -1,7 +1,7 @@
 /** Reads a fleet from files: a list of its agents, or the directory of `patina fleet init`. Neither needs a running agent. */
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { type Fleet, readFleet } from "@patina/fleet";
+import { type Fleet, readFleet } from "@patina/operator";
 import { readJsonFile } from "@patina/system";
 
 /** Without `path`: the fleet of `npm start`. Throws like `readFleet`. */

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { AppError } from "@patina/base";
-import { hasLocalFleet, readFleet } from "@patina/fleet";
+import { hasLocalFleet, readFleet } from "@patina/operator";
 import { USUAL } from "@patina/provisioning";
 
 /** Never that of a context, which may be another worker's. */

@@ -1,7 +1,7 @@
 /** Keeps the last fleet that each address led to, so that commands work while that agent, or the whole global tier, is down. */
 import { createHash } from "node:crypto";
 import { join } from "node:path";
-import { type Fleet, readFleet } from "@patina/fleet";
+import { type Fleet, readFleet } from "@patina/operator";
 import { writePublic } from "@patina/system";
 import { configDir } from "./contexts.js";
 

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { isIP } from "node:net";
 import { connect } from "node:tls";
-import { authoritiesOfCaller } from "@patina/fleet";
+import { authoritiesOfCaller } from "@patina/operator";
 import { hostNamesOf, memberNameOf, sharedNameOf } from "@patina/security";
 
 const CONNECTED_WITHIN_MS = 5000;

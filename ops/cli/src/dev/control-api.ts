@@ -1,6 +1,6 @@
 /** The supervisor's HTTP API on loopback, with which other commands stop and start the agents of a local fleet. */
 import { type Port, problemResponse, serveApi } from "@patina/api";
-import { agentsOfCluster, type Fleet } from "@patina/fleet";
+import { agentsOfCluster, type Fleet } from "@patina/operator";
 import { Hono } from "hono";
 import type { Supervisor } from "./supervisor.js";
 

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { must } from "@patina/base";
-import type { Fleet, FleetAgent } from "@patina/fleet";
+import type { Fleet, FleetAgent } from "@patina/operator";
 import { featureSections, memberPathsIn } from "@patina/provisioning";
 import { stringify } from "smol-toml";
 

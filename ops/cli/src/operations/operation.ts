@@ -3,7 +3,7 @@ import { hostname, userInfo } from "node:os";
 import { PatinaClient, useOperation } from "@patina/api/client";
 import { messageOf } from "@patina/base";
 import { API, type ReportedAction } from "@patina/contract";
-import { agentsOfCluster, type Fleet } from "@patina/fleet";
+import { agentsOfCluster, type Fleet } from "@patina/operator";
 import { newDbId } from "@patina/system";
 import { type Command, Option } from "commander";
 import { pc } from "../colours.js";

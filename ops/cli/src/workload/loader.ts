@@ -4,7 +4,7 @@
  */
 import { PatinaClient } from "@patina/api/client";
 import { hash32, must } from "@patina/base";
-import type { Fleet } from "@patina/fleet";
+import type { Fleet } from "@patina/operator";
 import { type Instance, insertStatement, regionOfInstance } from "./instance.js";
 
 const STATEMENTS_PER_TRANSACTION = 200;

@@ -2,7 +2,7 @@
  * Replays a trace into a fleet faster than it was recorded. Events that fall into one tick of real time are written together.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import type { Fleet } from "@patina/fleet";
+import type { Fleet } from "@patina/operator";
 import { insertStatement } from "./instance.js";
 import { type Job, Loader } from "./loader.js";
 import type { TraceEvent } from "./trace.js";

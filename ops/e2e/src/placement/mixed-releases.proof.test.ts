@@ -1,6 +1,6 @@
 /** Routers and workers of earlier releases resolve apps beside those of this checkout, in both directions, also after moves between them. */
 import { must } from "@patina/base";
-import { lastingOpenMoves, moveMachine } from "@patina/fleet";
+import { lastingOpenMoves, moveMachine } from "@patina/operator";
 import { buildRelease, DEFAULT_APP, type Host, hasRelease, Observer } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { agentsIn, startQuietFleet, untilConsistent } from "../testing/fleets.js";

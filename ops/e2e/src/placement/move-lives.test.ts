@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
-import { lastingOpenMoves, moveMachine, settleMoves } from "@patina/fleet";
+import { lastingOpenMoves, moveMachine, settleMoves } from "@patina/operator";
 import { type Fleet, type Machine, Observer, outputOf, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { agentsIn, startQuietFleet } from "../testing/fleets.js";

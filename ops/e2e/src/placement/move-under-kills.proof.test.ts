@@ -1,6 +1,6 @@
 /** Machines move between workers and regions while agents are killed. A client always finds each of them once. */
 import { must } from "@patina/base";
-import { moveMachine } from "@patina/fleet";
+import { moveMachine } from "@patina/operator";
 import { type Fleet, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { agentsIn, startQuietFleet } from "../testing/fleets.js";

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { moveMachine, settleMoves } from "@patina/fleet";
+import { moveMachine, settleMoves } from "@patina/operator";
 import { type Fleet, outputOf, PATINA, runCommand, until, withoutTls } from "@patina/testkit";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { agentsIn, startQuietFleet } from "../testing/fleets.js";

@@ -2,7 +2,7 @@
 import { PatinaClient } from "@patina/api";
 import { must } from "@patina/base";
 import { API } from "@patina/contract";
-import { checkIndex, findRouter } from "@patina/fleet";
+import { checkIndex, findRouter } from "@patina/operator";
 import { type Fleet, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { agentsIn, startQuietFleet, untilConsistent } from "../testing/fleets.js";

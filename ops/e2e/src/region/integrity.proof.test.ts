@@ -5,7 +5,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must } from "@patina/base";
-import { digestsOf, isEqual } from "@patina/fleet";
+import { digestsOf, isEqual } from "@patina/operator";
 import { Database } from "@patina/sqlite";
 import { CHECKOUT, type Fleet, type Host, until, untilEqual } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";

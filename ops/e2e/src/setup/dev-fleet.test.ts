@@ -6,7 +6,7 @@ import { PatinaClient } from "@patina/api";
 import { must } from "@patina/base";
 import { needs } from "@patina/base/testing";
 import { API } from "@patina/contract";
-import { digestsOf, isEqual, readFleet, waitUntilConsistent } from "@patina/fleet";
+import { digestsOf, isEqual, readFleet, waitUntilConsistent } from "@patina/operator";
 import { CHECKOUT, DevFleet, Runbook, type Started, succeeds, Terminal, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { callOf } from "../testing/callers.js";

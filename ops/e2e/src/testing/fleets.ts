@@ -1,7 +1,7 @@
 /** The kit's fleet for tests that bring their own rows, and count what is written. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { findRouter, type Fleet as FleetFile, waitUntilConsistent } from "@patina/fleet";
+import { findRouter, type Fleet as FleetFile, waitUntilConsistent } from "@patina/operator";
 import {
   type CommandLine,
   ExpectationFailed,

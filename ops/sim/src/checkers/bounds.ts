@@ -1,5 +1,5 @@
 /** B2: queues stay within their limits, however slow a member is. */
-import { testAgentConfig } from "@patina/agent";
+import { testAgentConfig } from "@patina/replication";
 import type { Machine } from "../machine/machine.js";
 import type { World } from "../world/world.js";
 

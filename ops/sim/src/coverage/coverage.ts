@@ -1,5 +1,5 @@
 /** Detects which rare paths a run takes, from the inputs and effects of each step. The agents themselves count nothing. */
-import type { AgentEvent, NodeEffect, NodeInput, SingleThread } from "@patina/agent";
+import type { AgentEvent, NodeEffect, NodeInput, SingleThread } from "@patina/replication";
 import { frameKind } from "@patina/gossip";
 import type { MembershipConfig, MembershipTimer } from "@patina/membership";
 import { isOptionalFrame } from "./newer-release.js";

@@ -3,7 +3,7 @@
  * were seen.
  */
 import type { NodeId } from "@patina/base";
-import type { NodeEffect, NodeInput } from "@patina/agent";
+import type { NodeEffect, NodeInput } from "@patina/replication";
 import { decodeDatagram, type Message, type TextLimits } from "@patina/membership";
 import { SIM_CLUSTER } from "../cluster.js";
 import type { PathName } from "./paths.js";

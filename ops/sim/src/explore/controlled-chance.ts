@@ -1,5 +1,5 @@
 /** Controls everything that is random or depends on time for an agent: the explorer either chooses it or keeps it fixed. */
-import { testAgentConfig } from "@patina/agent";
+import { testAgentConfig } from "@patina/replication";
 import { type NodeId, type Now, Rng } from "@patina/base";
 import { AntiEntropy } from "@patina/gossip";
 

@@ -1,6 +1,6 @@
 /** A store that the explorer can inspect, copy and reset to an earlier disk. */
-import type { StorePort } from "@patina/agent";
-import { type ModelDisk, ModelStore } from "@patina/agent/testing";
+import type { StorePort } from "@patina/replication";
+import { type ModelDisk, ModelStore } from "@patina/replication/testing";
 import { type OriginId, type Ranges, type Stamp } from "@patina/base";
 
 /** Without `text`, the row is deleted and its tombstone is kept. */

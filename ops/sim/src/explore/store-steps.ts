@@ -2,7 +2,7 @@
  * Steps that need the production store: owned rows, users' SQL, conditions, and schemas that a member cannot apply. Histories
  * with them can be replayed on SQLite, but are not searched.
  */
-import type { StorePort } from "@patina/agent";
+import type { StorePort } from "@patina/replication";
 import { must, type RowWrite, type SqlValue, type Write } from "@patina/base";
 import { SqliteStore } from "@patina/store";
 import { acknowledge } from "./acknowledged.js";

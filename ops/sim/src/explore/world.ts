@@ -2,7 +2,7 @@
  * A few real agents with their disks, connected by queues. Only actions that take no time happen on their own. All others are
  * steps that the explorer chooses (`steps.ts`). `check.ts` has the checks of the healed world.
  */
-import { Agent, type Effect, type Input } from "@patina/agent";
+import { Agent, type Effect, type Input } from "@patina/replication";
 import { must, type NodeId, type Now, TrustedClock, type Write, type WriteOutcome } from "@patina/base";
 import type { Member, MemberState } from "@patina/membership";
 import { type AcknowledgedWrite, acknowledge, markLate, type WrittenText } from "./acknowledged.js";

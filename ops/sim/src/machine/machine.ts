@@ -3,7 +3,7 @@
  * another machine. `process.ts` has the process.
  */
 import type { ClusterId, NodeId, Now, Rng } from "@patina/base";
-import type { NodeEffect, NodeInput, SingleThread } from "@patina/agent";
+import type { NodeEffect, NodeInput, SingleThread } from "@patina/replication";
 import type { Member } from "@patina/membership";
 import type { SqliteStore } from "@patina/store";
 import type { StallScope } from "../plan/fault.js";

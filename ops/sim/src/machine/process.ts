@@ -7,7 +7,7 @@ import {
   SingleThread,
   type StorePort,
   testAgentConfig,
-} from "@patina/agent";
+} from "@patina/replication";
 import type { Member } from "@patina/membership";
 import { defaultStoreLimits, SqliteStore } from "@patina/store";
 import { SIM_SCHEMA } from "./schema.js";

@@ -2,8 +2,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { StorePort } from "@patina/agent";
-import { COPY_CASES, ModelStore, ROW_CASES, type StoreSubject } from "@patina/agent/testing";
+import type { StorePort } from "@patina/replication";
+import { COPY_CASES, ModelStore, ROW_CASES, type StoreSubject } from "@patina/replication/testing";
 import {
   type Change,
   type EmptyVersions,

@@ -2,7 +2,7 @@
  * Sits between agent and store, passes every call on, and reports commits, their effect on rows, and changes that were applied
  * out of order. The checkers judge by these reports, which agent and store do not know of.
  */
-import type { StorePort } from "@patina/agent";
+import type { StorePort } from "@patina/replication";
 import {
   AppError,
   type ApplyOutcome,

@@ -2,7 +2,7 @@
  * Streams over the virtual network. They deliver in order, take time to open, may be read slowly, and can break. Frames on
  * their way are lost then, and each end notices the break in its own time.
  */
-import type { NodeInput } from "@patina/agent";
+import type { NodeInput } from "@patina/replication";
 import type { VirtualNetwork } from "./virtual-network.js";
 
 /** One end of a stream, as the process that uses it names it. */

@@ -1,5 +1,5 @@
 /** Runs are repeatable, bugs between agent and store are found, and failing plans are reduced. */
-import type { StorePort } from "@patina/agent";
+import type { StorePort } from "@patina/replication";
 import {
   type Change,
   type EmptyVersions,

@@ -2,7 +2,7 @@
  * How fast changes spread in large clusters, where relays pass them on, and at what cost. `npm run sim -- --spread` measures
  * clusters of up to a thousand members.
  */
-import { type AgentConfig, defaultAgentConfig } from "@patina/agent";
+import { type AgentConfig, defaultAgentConfig } from "@patina/replication";
 import { expect, test } from "vitest";
 import { LargeCluster } from "./large-cluster.js";
 import { ROUGH_SPREAD } from "./report.js";

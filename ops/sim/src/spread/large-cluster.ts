@@ -3,8 +3,15 @@
  * and the store is a model. Streams have delays, and stall now and then, as TCP does after a lost packet. Some members are dead
  * but not yet detected: streams to them open and swallow everything.
  */
-import { Agent, type AgentConfig, defaultAgentConfig, type Effect, type Freshness, type Input } from "@patina/agent";
-import { cluster, idOf, ModelStore } from "@patina/agent/testing";
+import {
+  Agent,
+  type AgentConfig,
+  defaultAgentConfig,
+  type Effect,
+  type Freshness,
+  type Input,
+} from "@patina/replication";
+import { cluster, idOf, ModelStore } from "@patina/replication/testing";
 import { type NodeId, type Now, Rng, type Write } from "@patina/base";
 import { decodeFrame } from "@patina/gossip";
 import { EventQueue } from "../world/event-queue.js";

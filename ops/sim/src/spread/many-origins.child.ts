@@ -13,7 +13,7 @@ await session.post("Profiler.startPreciseCoverage", { callCount: true, detailed:
 /** Blocks of Patina's code that have run since the last call. */
 async function blocksRun(): Promise<number> {
   const { result } = await session.post("Profiler.takePreciseCoverage");
-  const own = result.filter(({ url }) => /\/packages\/(agent|base|gossip|store)\/(?!.*\/testing\/)/.test(url));
+  const own = result.filter(({ url }) => /\/packages\/(replication|base|gossip|store)\/(?!.*\/testing\/)/.test(url));
   const ranges = own.flatMap(({ functions }) => functions.flatMap((it) => it.ranges));
   return ranges.reduce((sum, { count }) => sum + count, 0);
 }

@@ -1,6 +1,6 @@
 /** Agents on real databases that know many origins, on a network in virtual time. */
-import { type AgentConfig, defaultAgentConfig } from "@patina/agent";
-import { cluster, idOf, type ModelStore, Net, originOf } from "@patina/agent/testing";
+import { type AgentConfig, defaultAgentConfig } from "@patina/replication";
+import { cluster, idOf, type ModelStore, Net, originOf } from "@patina/replication/testing";
 import { Ranges } from "@patina/base";
 import { encodeFrame } from "@patina/gossip";
 import { SqliteStore } from "@patina/store";

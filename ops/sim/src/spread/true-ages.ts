@@ -1,5 +1,5 @@
 /** Plays a silent fault under steady writes among many agents, and compares what each says about its copy with what it holds. */
-import { idOf } from "@patina/agent/testing";
+import { idOf } from "@patina/replication/testing";
 import { LargeCluster } from "./large-cluster.js";
 
 /** Datagrams are not simulated. A drop of UDP alone changes no stream, and one of everything also has members declared dead. */

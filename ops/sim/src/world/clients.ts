@@ -1,6 +1,6 @@
 /** The clients of a simulated cluster. They write to nodes that have caught up, and record which writes were acknowledged. */
 import { AppError, type Rng } from "@patina/base";
-import type { NodeEffect } from "@patina/agent";
+import type { NodeEffect } from "@patina/replication";
 import type { Machine } from "../machine/machine.js";
 import { isOn } from "../plan/fault-classes.js";
 import { type ClientWrite, randomWrite } from "./workload.js";

@@ -3,7 +3,7 @@
  * running node is declared dead.
  */
 import type { NodeId } from "@patina/base";
-import { testAgentConfig } from "@patina/agent";
+import { testAgentConfig } from "@patina/replication";
 import { compareMembers, type Member } from "@patina/membership";
 import type { Machine } from "../machine/machine.js";
 import type { FaultClass } from "../plan/fault-classes.js";

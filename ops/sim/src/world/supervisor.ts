@@ -2,7 +2,7 @@
  * Does what a host does for an agent: starts its process, restarts it after a stop, and reacts to its events. It also reports
  * events that must not happen.
  */
-import { type AgentEvent, type NodeEffect, testAgentConfig } from "@patina/agent";
+import { type AgentEvent, type NodeEffect, testAgentConfig } from "@patina/replication";
 import { AppError } from "@patina/base";
 import type { Machine } from "../machine/machine.js";
 import { isOn } from "../plan/fault-classes.js";

@@ -6,7 +6,7 @@
  *                                                  └► coverage, checkers
  */
 import { hash32, must, type Now, Rng } from "@patina/base";
-import { type NodeEffect, type NodeInput, testAgentConfig } from "@patina/agent";
+import { type NodeEffect, type NodeInput, testAgentConfig } from "@patina/replication";
 import { frameKind } from "@patina/gossip";
 import { History } from "./history.js";
 import { MemberWatch } from "./members.js";

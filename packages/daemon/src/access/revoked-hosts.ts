@@ -3,7 +3,7 @@
  * lists, and the border exchanges the lists when its own digest differs. No cluster can revoke a host of another one in this way.
  */
 import { hashOf } from "@patina/api";
-import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { GLOBAL_CLUSTER } from "@patina/operator";
 import type { Revocations } from "./revocations.js";
 
 export function revokedDigest(revocations: Pick<Revocations, "hostsOf">, region: string): string {

@@ -1,5 +1,5 @@
 /** Gathers the writes of one turn of the event loop into groups that share a transaction, and gives each caller its outcome. */
-import type { Ticketed } from "@patina/agent";
+import type { Ticketed } from "@patina/replication";
 import { AppError, type Write, type WriteOutcome } from "@patina/base";
 
 /** Further writes are refused: the disk is slower than the callers. */

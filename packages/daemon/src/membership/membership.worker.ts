@@ -3,7 +3,7 @@
  * thread also watches the main thread, and ends the process when that stays blocked.
  */
 import { parentPort, workerData } from "node:worker_threads";
-import type { MemberInput } from "@patina/agent";
+import type { MemberInput } from "@patina/replication";
 import { asAppError, must, Rng } from "@patina/base";
 import { Membership, type MembershipEffect, type MembershipInput, type MembershipTimer } from "@patina/membership";
 import { systemNow } from "@patina/system";

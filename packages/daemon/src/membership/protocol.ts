@@ -1,5 +1,5 @@
 /** Messages between the main thread and the membership thread. Each survives a structured clone. */
-import type { AgentEvent, MemberInput, RefusedInput } from "@patina/agent";
+import type { AgentEvent, MemberInput, RefusedInput } from "@patina/replication";
 import type { ClusterId, NodeId } from "@patina/base";
 import type { Member, MembershipConfig, MembershipOptions } from "@patina/membership";
 import type { Keyring, SealerOptions } from "@patina/security";

@@ -2,7 +2,7 @@
  * Counts refused datagrams by reason. It runs in the membership thread and reports to the main thread ten times a second at most,
  * so that a flood of datagrams does not become a flood of messages.
  */
-import type { RefusedInput } from "@patina/agent";
+import type { RefusedInput } from "@patina/replication";
 
 const REPORT_EVERY_MS = 100;
 

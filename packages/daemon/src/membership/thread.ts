@@ -1,6 +1,6 @@
 /** The main thread's side of the membership thread. */
 import { Worker } from "node:worker_threads";
-import type { AgentEvent, MemberInput, RefusedInput } from "@patina/agent";
+import type { AgentEvent, MemberInput, RefusedInput } from "@patina/replication";
 import { AppError, type NodeId } from "@patina/base";
 import type { Keyring } from "@patina/security";
 import { everySeconds, type Stop } from "@patina/system";

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type AgentConfig, type AgentEvent, defaultAgentConfig } from "@patina/agent";
+import { type AgentConfig, type AgentEvent, defaultAgentConfig } from "@patina/replication";
 import { must } from "@patina/base";
 import { DataDir } from "@patina/data-dir";
 import { newKeyring } from "@patina/security";

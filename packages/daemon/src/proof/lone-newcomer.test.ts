@@ -1,5 +1,5 @@
 /** Real agents that are alone: a region of one forgets deletions, and a newcomer that has not reached its region does not. */
-import { type AgentConfig, defaultAgentConfig } from "@patina/agent";
+import { type AgentConfig, defaultAgentConfig } from "@patina/replication";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { expectEverywhere, type Member, QUICK_ROUNDS, Region, write } from "../testing/region.js";
 

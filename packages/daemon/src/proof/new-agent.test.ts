@@ -1,5 +1,5 @@
 /** A new agent joins a region that has already forgotten deletions. */
-import { defaultAgentConfig } from "@patina/agent";
+import { defaultAgentConfig } from "@patina/replication";
 import { must } from "@patina/base";
 import { sized } from "@patina/base/testing";
 import { afterEach, expect, test, vi } from "vitest";

@@ -1,5 +1,5 @@
 /** An agent starts with an old copy of its disk: no acknowledged write is lost, and all copies stay equal. */
-import { defaultAgentConfig } from "@patina/agent";
+import { defaultAgentConfig } from "@patina/replication";
 import { must } from "@patina/base";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { expectEverywhere, QUICK_ROUNDS, Region, write } from "../testing/region.js";

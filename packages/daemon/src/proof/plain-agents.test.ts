@@ -3,7 +3,7 @@ import { createSocket } from "node:dgram";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { defaultAgentConfig, type RefusedInput } from "@patina/agent";
+import { defaultAgentConfig, type RefusedInput } from "@patina/replication";
 import { DataDir } from "@patina/data-dir";
 import { freePorts } from "@patina/security/testing";
 import { SqliteStore } from "@patina/store";

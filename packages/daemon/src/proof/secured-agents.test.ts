@@ -6,7 +6,7 @@ import { createSocket, type Socket } from "node:dgram";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type AgentConfig, type AgentEvent, defaultAgentConfig, type Input } from "@patina/agent";
+import { type AgentConfig, type AgentEvent, defaultAgentConfig, type Input } from "@patina/replication";
 import { DataDir } from "@patina/data-dir";
 import { encodeFrame, PROTOCOL } from "@patina/gossip";
 import {

@@ -1,5 +1,5 @@
 /** What an agent says when changes do not arrive. */
-import { FRESH } from "@patina/agent";
+import { FRESH } from "@patina/replication";
 import type { Member } from "@patina/membership";
 import { expect, test } from "vitest";
 import { datagramFault, stalledFault, type Ways, whyCutOff, whyUnbelieved } from "./lag.js";

@@ -1,5 +1,5 @@
 /** Says in words why changes do not arrive at this agent: as a finding, and in the two cases that make it unready. */
-import type { Freshness } from "@patina/agent";
+import type { Freshness } from "@patina/replication";
 import type { NodeId, Now } from "@patina/base";
 import { defaultMembershipConfig, type Member } from "@patina/membership";
 

@@ -1,5 +1,5 @@
 /** A real agent whose timers are late says so. */
-import { defaultAgentConfig } from "@patina/agent";
+import { defaultAgentConfig } from "@patina/replication";
 import { afterEach, expect, test, vi } from "vitest";
 import { Region } from "../testing/region.js";
 import { watchSetup } from "./setup-faults.js";

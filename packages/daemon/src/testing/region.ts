@@ -2,7 +2,7 @@
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type AgentConfig, type AgentEvent, defaultAgentConfig } from "@patina/agent";
+import { type AgentConfig, type AgentEvent, defaultAgentConfig } from "@patina/replication";
 import { must, type RowWrite } from "@patina/base";
 import { DataDir } from "@patina/data-dir";
 import { freePorts } from "@patina/security/testing";

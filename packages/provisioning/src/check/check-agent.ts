@@ -5,7 +5,7 @@
 import { useIdentity } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import { agentConfigSchema, loadConfig } from "@patina/daemon";
-import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { GLOBAL_CLUSTER } from "@patina/operator";
 import { globalConfigSchema } from "@patina/global";
 import { claimantOf } from "@patina/recovery";
 import { regionalConfigSchema } from "@patina/regional";

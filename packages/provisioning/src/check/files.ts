@@ -6,7 +6,7 @@ import { dirname } from "node:path";
 import { messageOf } from "@patina/base";
 import { type DaemonConfig, withoutDroppedIndexes } from "@patina/daemon";
 import { DataDir } from "@patina/data-dir";
-import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { GLOBAL_CLUSTER } from "@patina/operator";
 import {
   authorityClusterOf,
   type Credentials,

@@ -11,7 +11,7 @@ import { existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { AppError, messageOf } from "@patina/base";
 import { formatAddress } from "@patina/endpoints";
-import { type Fleet, type FleetAgent, GLOBAL_CLUSTER } from "@patina/fleet";
+import { type Fleet, type FleetAgent, GLOBAL_CLUSTER } from "@patina/operator";
 import { checkpointConfigSchema } from "@patina/recovery";
 import { memberNameOf } from "@patina/security";
 import { readJsonFile, writePublic } from "@patina/system";

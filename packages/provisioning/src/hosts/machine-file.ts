@@ -6,7 +6,7 @@ import { AppError, messageOf, must } from "@patina/base";
 import { keyFileNameOf, textOfKeyRing } from "@patina/checkpoint";
 import { enrolledPaths } from "@patina/daemon";
 import { formatAddress } from "@patina/endpoints";
-import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { GLOBAL_CLUSTER } from "@patina/operator";
 import { readSecret } from "@patina/security";
 import { writeSecret } from "@patina/system";
 import { stringify } from "smol-toml";

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { PatinaClient, useIdentity } from "@patina/api/client";
 import { asAppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
-import { GLOBAL_CLUSTER, mapLimited } from "@patina/fleet";
+import { GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
 import {
   formatKeyring,
   installKey,

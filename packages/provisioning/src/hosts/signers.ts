@@ -1,7 +1,7 @@
 /** The operator's side of enrolment: a region's signers, and the tokens with which hosts join it. */
 import { X509Certificate } from "node:crypto";
 import { AppError } from "@patina/base";
-import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { GLOBAL_CLUSTER } from "@patina/operator";
 import { expiryOf, isNetwork, signJoinToken } from "@patina/security";
 import { newBytes, systemNow } from "@patina/system";
 import { createSignersAuthority, signersAuthorityIn } from "../tls/authority-dir.js";

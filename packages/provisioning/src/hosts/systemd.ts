@@ -4,7 +4,7 @@ import { chmodSync, chownSync, existsSync, readdirSync, readFileSync, statSync }
 import { dirname, join, resolve } from "node:path";
 import { AppError, messageOf } from "@patina/base";
 import { loadConfig } from "@patina/daemon";
-import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { GLOBAL_CLUSTER } from "@patina/operator";
 import { writePublic, writeSecret } from "@patina/system";
 import { home } from "../programs.js";
 import type { Directories } from "./install.js";

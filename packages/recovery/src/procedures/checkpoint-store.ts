@@ -12,7 +12,7 @@ import {
   openCheckpointStore,
   openObjectStore,
 } from "@patina/checkpoint";
-import type { Fleet } from "@patina/fleet";
+import type { Fleet } from "@patina/operator";
 import { newBytes, systemNow } from "@patina/system";
 
 /** Throws `config-invalid` if the fleet has no store. */

@@ -1,7 +1,7 @@
 /** Builds the global index from what the regions say now. An index that started empty would hide running apps until they publish again. */
 import { appNameProblem, messageOf, type RowWrite } from "@patina/base";
 import { API } from "@patina/contract";
-import { agentsOf, findRegionAgent, findRouter, type Fleet, GLOBAL_CLUSTER, mapLimited } from "@patina/fleet";
+import { agentsOf, findRegionAgent, findRouter, type Fleet, GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
 import { heartbeatWrite, placementWrites } from "@patina/placement";
 import { createImage } from "@patina/store";
 import { newNodeId } from "@patina/system";

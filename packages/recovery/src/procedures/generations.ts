@@ -9,7 +9,7 @@ import {
   type ObjectStore,
   openGeneration,
 } from "@patina/checkpoint";
-import { findRouter, GLOBAL_CLUSTER } from "@patina/fleet";
+import { findRouter, GLOBAL_CLUSTER } from "@patina/operator";
 import { z } from "zod";
 import { floorOf } from "../restoring/adopt-chain.js";
 import type { AskedAgent } from "./agents.js";

@@ -4,7 +4,7 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError } from "@patina/base";
 import type { ObjectStore } from "@patina/checkpoint";
 import { DataDir } from "@patina/data-dir";
-import { agentsOfCluster, type Fleet, type FleetAgent } from "@patina/fleet";
+import { agentsOfCluster, type Fleet, type FleetAgent } from "@patina/operator";
 import { prepareDataDir, quarantineName } from "../restoring/prepare-data-dir.js";
 import type { RestoreCluster, RestorePlan } from "./request.js";
 

@@ -18,7 +18,7 @@ import {
   OPENING,
   takeCheckpoint,
 } from "@patina/checkpoint";
-import { mapLimited } from "@patina/fleet";
+import { mapLimited } from "@patina/operator";
 import { becomeImage, createImage, eventEndRow, eventStartRow, prepareSuccession, takeDelta } from "@patina/store";
 import { newNodeId } from "@patina/system";
 import { tipOf } from "../restoring/guarded-search.js";

@@ -3,7 +3,7 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError, messageOf, type RowWrite } from "@patina/base";
 import { type Chain, type ObjectStore, timeOf, UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { API } from "@patina/contract";
-import { mapLimited } from "@patina/fleet";
+import { mapLimited } from "@patina/operator";
 import { deletionsBeatenIn, restampImage } from "@patina/store";
 import { newNodeId, systemNow } from "@patina/system";
 import { isAhead } from "../restoring/admission.js";

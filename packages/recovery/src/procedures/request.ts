@@ -1,6 +1,6 @@
 /** What an operator asks of a restore or a rollback, and what it answers. */
 import type { Claimant, ObjectStore, Progress } from "@patina/checkpoint";
-import type { Fleet } from "@patina/fleet";
+import type { Fleet } from "@patina/operator";
 import type { EventStart } from "@patina/store";
 import { z } from "zod";
 

@@ -4,7 +4,7 @@
  */
 import { keepRecords, listedOnce, UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { API } from "@patina/contract";
-import { findRegionAgent } from "@patina/fleet";
+import { findRegionAgent } from "@patina/operator";
 import { askAgents, type AskedAgent, refuseForeignStore, refuseUnfit, tellAgents } from "./agents.js";
 import { checkpointStoreOf, readOnly } from "./checkpoint-store.js";
 import { interruptedPlan, markFinished, nextGeneration, openNextGeneration } from "./generations.js";

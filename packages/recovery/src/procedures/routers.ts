@@ -12,7 +12,7 @@ import {
   isIndexCorrect,
   isUnreachable,
   mapLimited,
-} from "@patina/fleet";
+} from "@patina/operator";
 import { systemNow } from "@patina/system";
 import type { RestorePlan } from "./request.js";
 

@@ -6,7 +6,7 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError } from "@patina/base";
 import { foreignStore, manifestKey, type ObjectStore, standingOf } from "@patina/checkpoint";
 import { API } from "@patina/contract";
-import { type FleetAgent, isUnreachable, mapLimited } from "@patina/fleet";
+import { type FleetAgent, isUnreachable, mapLimited } from "@patina/operator";
 import type { AskedAgent } from "./agents.js";
 import type { RestoreCluster } from "./request.js";
 

@@ -8,7 +8,7 @@ import {
   openCheckpointStore,
   readWaiting,
 } from "@patina/checkpoint";
-import type { Fleet } from "@patina/fleet";
+import type { Fleet } from "@patina/operator";
 import { newBytes, systemNow } from "@patina/system";
 import { remedyForLoss } from "../restoring/refused-loss.js";
 

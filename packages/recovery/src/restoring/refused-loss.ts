@@ -1,7 +1,7 @@
 /** The error of an agent that could start only with less than the store shows, and the remedy that `patina status` repeats. */
 import { AppError } from "@patina/base";
 import type { Damaged } from "@patina/checkpoint";
-import { GLOBAL_CLUSTER } from "@patina/fleet";
+import { GLOBAL_CLUSTER } from "@patina/operator";
 
 /** Throws `checkpoint-damaged` unless there are no losses. */
 export function refuseLoss(cluster: string, losses: readonly Damaged[]): void {

@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { PatinaClient } from "@patina/api/client";
 import { AppError, type Hlc, must } from "@patina/base";
 import { type Answer, API } from "@patina/contract";
-import { agentsOfCluster, type Fleet, type FleetAgent, isUnreachable, mapLimited } from "@patina/fleet";
+import { agentsOfCluster, type Fleet, type FleetAgent, isUnreachable, mapLimited } from "@patina/operator";
 import { parseSchema, type Schema } from "@patina/store";
 
 export interface LiveCluster {

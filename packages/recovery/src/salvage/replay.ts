@@ -3,7 +3,7 @@ import { toValues } from "@patina/api";
 import { AppError, originNode } from "@patina/base";
 import type { MoveNote } from "@patina/endpoints";
 import { MOVE_NOTES_FOR_MS } from "@patina/moves";
-import type { Fleet } from "@patina/fleet";
+import type { Fleet } from "@patina/operator";
 import { Database } from "@patina/sqlite";
 import type { SalvagedRow, TableSchema } from "@patina/store";
 import type { WantedRow, WantedTable } from "../rewrite/compare.js";

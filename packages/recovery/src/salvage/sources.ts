@@ -4,7 +4,7 @@ import { deadlineSignal, errorOf, linesOf, type SalvageFile } from "@patina/api"
 import { authorizedFetch, PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, messageOf } from "@patina/base";
 import { API } from "@patina/contract";
-import { type FleetAgent, isUnreachable, mapLimited } from "@patina/fleet";
+import { type FleetAgent, isUnreachable, mapLimited } from "@patina/operator";
 import type { SalvagedRow } from "@patina/store";
 import { openText } from "@patina/system";
 import { z } from "zod";

@@ -25,7 +25,7 @@ import {
   verifyCheckpoint,
 } from "@patina/checkpoint";
 import { API } from "@patina/contract";
-import { type Fleet, GLOBAL_CLUSTER, mapLimited } from "@patina/fleet";
+import { type Fleet, GLOBAL_CLUSTER, mapLimited } from "@patina/operator";
 import { newBytes, systemNow } from "@patina/system";
 import { whyNotReady, whyUnfit } from "./move-readiness.js";
 import { type RunningHost, surveyFleet } from "./survey.js";

@@ -10,7 +10,7 @@ import {
   isUnreachable,
   learnApi,
   mapLimited,
-} from "@patina/fleet";
+} from "@patina/operator";
 
 const ANSWER_WITHIN_MS = 10_000;
 

@@ -1,5 +1,5 @@
 /** When checkpoints are taken while copies differ, and afterwards. */
-import type { AgentEvent } from "@patina/agent";
+import type { AgentEvent } from "@patina/replication";
 import { beforeEach, expect, test } from "vitest";
 import { Divergence } from "./divergence.js";
 

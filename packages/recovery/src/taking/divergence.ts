@@ -3,7 +3,7 @@
  * nobody knows which. A checkpoint of a wrong copy restores wrong rows, and a delta that one copy adds to a checkpoint of the other cannot
  * be restored at all.
  */
-import type { AgentEvent } from "@patina/agent";
+import type { AgentEvent } from "@patina/replication";
 import { AppError, type NodeId } from "@patina/base";
 import { isFutureDated } from "@patina/checkpoint";
 import type { RunningAgent } from "../running-agent.js";

@@ -2,7 +2,7 @@
 import { AppError, type Hlc, hlcToMs } from "@patina/base";
 import { type Damaged, listedOnce, type Manifest, readManifest } from "@patina/checkpoint";
 import { MOVE_NOTES_FOR_MS } from "@patina/moves";
-import { agentsOf, type Fleet } from "@patina/fleet";
+import { agentsOf, type Fleet } from "@patina/operator";
 import type { Database } from "@patina/sqlite";
 import { rowsTable, type TableSchema } from "@patina/store";
 import { checkpointStoreOf } from "../procedures/checkpoint-store.js";

@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import { json } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
 import { messageOf } from "@patina/base";
-import { mapLimited } from "@patina/fleet";
+import { mapLimited } from "@patina/operator";
 import { systemNow } from "@patina/system";
 import type { Listing, Source } from "../listing.js";
 import { type Container, type ContainerSettings, shortId } from "./container.js";

@@ -5,7 +5,7 @@
 import { Database } from "@patina/sqlite";
 import { setImmediate } from "node:timers/promises";
 import { join } from "node:path";
-import { defaultAgentConfig } from "@patina/agent";
+import { defaultAgentConfig } from "@patina/replication";
 import { type Hlc, hlcFromMs, type RowWrite } from "@patina/base";
 import type { SqliteStore } from "@patina/store";
 import { AgentStore, commitOne, unlessBusy } from "../../subjects/databases.js";

@@ -14,7 +14,7 @@ import {
   type Refusal,
   Rib,
 } from "@patina/placement";
-import type { Heartbeat, PublishedHeartbeat, SummaryRow } from "@patina/summary";
+import type { Heartbeat, PublishedHeartbeat, SummaryRow } from "@patina/border";
 import { TIER_ROUTER_CONFIG } from "../../tiers/global/global-agent.js";
 import { changedRowOf, type IndexState, IndexTable } from "../../tiers/global/index-table.js";
 import { judgePublication, type Publication } from "../../tiers/global/judge-publication.js";

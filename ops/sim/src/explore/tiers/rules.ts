@@ -3,7 +3,7 @@
  * and the tiers had time to agree.
  */
 import { gradeOf } from "@patina/placement";
-import type { PlacementClass } from "@patina/summary";
+import type { PlacementClass } from "@patina/border";
 import { TIER_ROUTER_CONFIG } from "../../tiers/global/global-agent.js";
 import { SETTLED_AFTER_MS } from "../../tiers/checkers/truth.js";
 import type { Core } from "./core.js";

@@ -1,6 +1,6 @@
 /** Performs the steps of a history between the tiers. A step is a short text, so that a history can be kept in a test. */
 import { must } from "@patina/base";
-import type { PlacementClass } from "@patina/summary";
+import type { PlacementClass } from "@patina/border";
 import { disagreements, forgetRunning, watch } from "./rules.js";
 import type { Agent, Trap, TwoTiers } from "./two-tiers.js";
 

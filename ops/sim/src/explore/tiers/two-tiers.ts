@@ -6,7 +6,7 @@
  *                                     └ a trap may hold, lose or repeat it
  */
 import { type Hlc, HlcClock, hlcFromMs, must, type Now, rendezvous, unreachable } from "@patina/base";
-import { Border, type BorderEffect, type BorderInput, testBorderConfig } from "@patina/summary";
+import { Border, type BorderEffect, type BorderInput, testBorderConfig } from "@patina/border";
 import { answerAudit } from "../../tiers/global/answer-audit.js";
 import type { IndexState } from "../../tiers/global/index-table.js";
 import { Core } from "./core.js";

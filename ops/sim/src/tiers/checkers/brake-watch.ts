@@ -1,5 +1,5 @@
 /** T9: a border that loses sight of its region may remove only a few rows from the index. */
-import { testBorderConfig } from "@patina/summary";
+import { testBorderConfig } from "@patina/border";
 import type { RegionAgent } from "../region/region-agent.js";
 import type { RegionSite } from "../region/region-site.js";
 import type { TierWorld } from "../world/tier-world.js";

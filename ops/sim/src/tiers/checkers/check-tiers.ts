@@ -16,7 +16,7 @@
  *   T13 an answer of a view has every change that is older than its age                  every answer (view-watch.ts)
  */
 import { compareStamps, type Stamp } from "@patina/base";
-import { testBorderConfig } from "@patina/summary";
+import { testBorderConfig } from "@patina/border";
 import type { GlobalAgent } from "../global/global-agent.js";
 import { idOf, type IndexTable } from "../global/index-table.js";
 import type { RegionSite } from "../region/region-site.js";

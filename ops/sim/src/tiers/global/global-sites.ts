@@ -3,7 +3,7 @@
  * other changed rows at once, and regularly compare all rows.
  */
 import { must, rendezvous } from "@patina/base";
-import type { AuditRequest, BorderInput, Heartbeat, PublishedHeartbeat, SummaryRow } from "@patina/summary";
+import type { AuditRequest, BorderInput, Heartbeat, PublishedHeartbeat, SummaryRow } from "@patina/border";
 import { gradeOf, type Refusal } from "@patina/placement";
 import type { Connect, RegionPart } from "@patina/view";
 import { connect } from "../links/connection.js";

@@ -3,7 +3,7 @@
  */
 import { type Hlc, HlcClock } from "@patina/base";
 import type { PlacementClass } from "@patina/placement";
-import { Border, type RegionMember, type RegionView, testBorderConfig } from "@patina/summary";
+import { Border, type RegionMember, type RegionView, testBorderConfig } from "@patina/border";
 import { type AppReply, type Clock, Feed, type RegionPart, type View } from "@patina/view";
 import { Detail } from "./detail.js";
 

@@ -3,7 +3,7 @@
  * border runs as in production.
  */
 import { must, unreachable } from "@patina/base";
-import type { BorderEffect, BorderInput } from "@patina/summary";
+import type { BorderEffect, BorderInput } from "@patina/border";
 import type { Publication } from "../global/judge-publication.js";
 import { processClock } from "../links/process-clock.js";
 import type { DiskFate } from "../plan/tier-fault.js";

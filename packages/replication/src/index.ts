@@ -1,4 +1,4 @@
-/** One member of one cluster, as a pure step function. `runtime` drives it in production, `sim` in simulations. */
+/** One member of one cluster, as a pure step function. `daemon` drives it in production, `sim` in simulations. */
 export { Agent } from "./agent.js";
 export { type AgentConfig, defaultAgentConfig, testAgentConfig } from "./config.js";
 export type { StorePort } from "./ports.js";

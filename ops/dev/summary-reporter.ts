@@ -2,7 +2,8 @@
  * Ends a test run with the reasons for skipped tests, one line each, and always the same last line: `N passed, M failed, K
  * skipped`. Also ends a run that hangs: a test's own timeout cannot stop a loop that never returns.
  */
-import { readFileSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
 import type { Reporter, TestCase, TestModule } from "vitest/node";
 
 /** The proof of a long run takes this long, if it is asked for. */
@@ -65,7 +66,8 @@ function whySkipped(test: TestCase): string | undefined {
 function endHungRun(moduleId: string): never {
   process.stdout.write(`\n${moduleId} has run for ${FILE_MS_MAX / 60_000} minutes, so the run was ended\n`);
   // A process in an endless loop would not notice that its parent has ended.
-  const children = readFileSync(`/proc/self/task/${process.pid}/children`, "utf8").split(" ").filter(Boolean);
-  for (const pid of children) process.kill(Number(pid), "SIGKILL");
+  const list = `/proc/self/task/${process.pid}/children`;
+  const children = existsSync(list) ? readFileSync(list) : spawnSync("pgrep", ["-P", String(process.pid)]).stdout;
+  for (const pid of String(children).match(/\d+/g) ?? []) process.kill(Number(pid), "SIGKILL");
   process.exit(1);
 }

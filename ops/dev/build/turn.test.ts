@@ -2,9 +2,10 @@
 import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
+import { needsLinux } from "@patina/base/testing";
 import { expect, test } from "vitest";
 
-test("a second process waits until the first has ended, even by a kill", async () => {
+test("a second process waits until the first has ended, even by a kill", needsLinux("abstract sockets"), async () => {
   const said: string[] = [];
   const script = `const { takeTurn } = await import("${new URL("turn.mjs", import.meta.url).href}");
     const turn = takeTurn(process.argv[1]).then(() => console.log("has the turn"));

@@ -9,6 +9,7 @@ import { NODES, prepareNode } from "./nodes.mjs";
 import { layOutDebian, packDebian, packNpm } from "./packages.mjs";
 import { out, root, run, say } from "./run.mjs";
 import { tryImage } from "./try-image.mjs";
+import { tryLikeMacos } from "./try-macos.mjs";
 import { emptyProject, tryGlobal, tryInstalled, withoutPrivileges } from "./try-npm.mjs";
 import { BOOTABLE, trySystemd } from "./try-systemd.mjs";
 
@@ -22,6 +23,7 @@ const STEPS = new Map([
   ["npm-global", (dir) => tryGlobal(packNpm(), dir)],
   ["git", (dir) => tryInstalled(`git+file://${root}`, emptyProject(dir))],
   ["git-global", (dir) => tryGlobal(`git+file://${root}`, dir)],
+  ["macos", (dir) => tryLikeMacos(dir)],
   ["deb", async () => say(`ok   ${packDebian(await debianTree(), 1, out)}`)],
   ["chroot", tryDebian],
   [

@@ -3,6 +3,7 @@ import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync } from "node:fs";
 import { text } from "node:stream/consumers";
+import { needsLinux } from "@patina/base/testing";
 import { expect, test } from "vitest";
 
 function program(code: string): string[] {
@@ -10,7 +11,7 @@ function program(code: string): string[] {
   return ["--input-type=module", "-e", start + code];
 }
 
-test("a full disk does not end the process", () => {
+test("a full disk does not end the process", needsLinux("/dev/full"), () => {
   const full = openSync("/dev/full", "w");
   const args = program(`log.info("a"); setImmediate(() => { log.info("b"); process.stdout.write("alive"); })`);
   const { status, stdout } = spawnSync(process.execPath, args, { stdio: ["ignore", "pipe", full], encoding: "utf8" });

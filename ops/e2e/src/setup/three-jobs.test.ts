@@ -1,6 +1,10 @@
 /** Patina's three jobs, each once, on a secured fleet that needs no program but Node. */
+import { needsLinux } from "@patina/base/testing";
 import { FLAWLESS, Fleet, Observer, outputOf } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
+
+/** Elsewhere, dev-fleet.test.ts does the three jobs. The hooks do not run if all tests are skipped. */
+const LINUX = needsLinux("loopback addresses beside 127.0.0.1");
 
 let fleet: Fleet;
 
@@ -11,7 +15,7 @@ afterAll(async () => fleet.stop());
 
 const patina = async (...args: string[]): Promise<string> => outputOf(fleet.patina(...args));
 
-test("a region is operated: a write reaches an agent that was down, and no other region", async () => {
+test("a region is operated: a write reaches an agent that was down, and no other region", LINUX, async () => {
   await fleet.host("iad-2").stop();
   await fleet.machines.start([{ app: "shop", id: "shop-1", worker: fleet.host("iad-1") }]);
   await fleet.host("iad-2").start();
@@ -21,7 +25,7 @@ test("a region is operated: a write reaches an agent that was down, and no other
   expect(await patina("query", "--region", "fra", select)).not.toContain("shop-1");
 });
 
-test("an app is resolved at every interface of every host, while it moves to another region", async () => {
+test("an app is resolved at every interface of every host, while it moves to another region", LINUX, async () => {
   const before = await fleet.machines.spread("api", 2, fleet.hosts("iad"));
   const observer = await Observer.start(fleet, { apps: ["api"], lagMs: 5000 });
   await fleet.machines.spread("api", 1, fleet.hosts("fra"));
@@ -31,7 +35,7 @@ test("an app is resolved at every interface of every host, while it moves to ano
   expect(await observer.stop()).toEqual(FLAWLESS);
 });
 
-test("a region that has lost its disks is restored from its checkpoint", async () => {
+test("a region that has lost its disks is restored from its checkpoint", LINUX, async () => {
   await fleet.untilEqual("iad");
   const { digest } = await fleet.host("iad-1").digest();
   await patina("checkpoint", "create", "--region", "iad");

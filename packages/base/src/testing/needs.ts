@@ -22,6 +22,11 @@ export function needs(...programs: readonly string[]): SkipOptions {
   return { ...skipBecause(reason), tags: ["needs-program"] };
 }
 
+/** `what` names the part of Linux that the test uses, such as "/proc". */
+export function needsLinux(what: string): SkipOptions {
+  return skipBecause(process.platform === "linux" ? undefined : `needs Linux, for ${what}`);
+}
+
 /** Skips the test if there is a reason. */
 export function skipBecause(reason: string | undefined): SkipOptions {
   return { skip: reason !== undefined, meta: reason === undefined ? {} : { skipReason: reason }, tags: [] };

@@ -3,6 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { AppError } from "@patina/base";
+import { needsLinux } from "@patina/base/testing";
 import { Database } from "@patina/sqlite";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import type * as Built from "./pool.js";
@@ -123,7 +124,7 @@ test("closing ends a query that would never finish", async () => {
   expect(await endless).toBe("not-ready");
 });
 
-test("a caller that waits for a dying process gets another one", async () => {
+test("a caller that waits for a dying process gets another one", needsLinux("/proc"), async () => {
   open({ workers: 1 });
   const first = codeOf((await pool.query(ENDLESS, [], 60_000)).batches.next());
   const waiting = rows("SELECT id FROM t WHERE id = 1");
@@ -139,14 +140,18 @@ test("large rows get batches of their own, since the length of a string is limit
   expect(lengths.filter((length) => length > 0)).toHaveLength(30);
 });
 
-test("a query that needs 2 GiB fails alone, and the queries beside and after it succeed", async () => {
-  open({ deadlineMs: 60_000 });
-  const parts = Array.from({ length: 8 }, (_, i) => `length(group_concat(hex(zeroblob(${70_000 + i}))))`);
-  const greedy = codeOf(rows(`SELECT ${parts.join(", ")} FROM t`));
-  expect(await rows("SELECT count(*) FROM t")).toEqual([[1, [2000]]]);
-  expect(await greedy).toBe("sql-memory");
-  expect(await Promise.all([rows("SELECT 1"), rows("SELECT 2")])).toEqual([[[1, [1]]], [[1, [2]]]]);
-});
+test(
+  "a query that needs 2 GiB fails alone, and the queries beside and after it succeed",
+  needsLinux("/proc"),
+  async () => {
+    open({ deadlineMs: 60_000 });
+    const parts = Array.from({ length: 8 }, (_, i) => `length(group_concat(hex(zeroblob(${70_000 + i}))))`);
+    const greedy = codeOf(rows(`SELECT ${parts.join(", ")} FROM t`));
+    expect(await rows("SELECT count(*) FROM t")).toEqual([[1, [2000]]]);
+    expect(await greedy).toBe("sql-memory");
+    expect(await Promise.all([rows("SELECT 1"), rows("SELECT 2")])).toEqual([[[1, [1]]], [[1, [2]]]]);
+  },
+);
 
 test("the rows before a row that is too large are delivered", async () => {
   const { batches } = await open({ rowBytesMax: 100 }).query("VALUES ('a'), (hex(zeroblob(100)))", []);

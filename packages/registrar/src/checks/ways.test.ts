@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TLSSocket } from "node:tls";
 import { must } from "@patina/base";
+import { needsLinux } from "@patina/base/testing";
 import { readService } from "@patina/consul-protocol";
 import { Issuer } from "@patina/security/testing";
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
@@ -58,9 +59,13 @@ test("a check reaches the inner address, and its output and Host have the worker
   expect(await run({ http: "/" }, plainPort)).toContain("host worker.invalid:PORT,");
 });
 
-test("a check that names the worker dials only the address of that name", async () => {
-  expect(await run({ tcp: `${WORKER.host}:${plainPort}` }, plainPort, false)).toContain("ECONNREFUSED 127.0.0.2");
-});
+test(
+  "a check that names the worker dials only the address of that name",
+  needsLinux("loopback addresses beside 127.0.0.1"),
+  async () => {
+    expect(await run({ tcp: `${WORKER.host}:${plainPort}` }, plainPort, false)).toContain("ECONNREFUSED 127.0.0.2");
+  },
+);
 
 test("other hosts are left to the resolver", () => {
   expect(waysAt(WORKER, true)("db.invalid")).toEqual([]);

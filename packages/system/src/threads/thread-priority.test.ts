@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import { getPriority } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { needsLinux } from "@patina/base/testing";
 import { expect, test } from "vitest";
 
 const compiled = pathToFileURL(join(import.meta.dirname, "../../dist/threads/thread-priority.js")).href;
@@ -24,7 +25,7 @@ function prioritiesAfter(call: string, niceness: number): { main: number; others
 const atFirst = getPriority();
 const nicest = (niceness: number): number => Math.min(niceness, 19);
 
-test.skipIf(process.platform !== "linux")("V8's helpers go second, however nice the process is", () => {
+test("V8's helpers go second, however nice the process is", needsLinux("the priorities of threads"), () => {
   for (const niceness of [0, 18]) {
     const { main, others } = prioritiesAfter("lowerHelperThreadPriority", niceness);
     expect(main).toBe(nicest(atFirst + niceness));
@@ -33,7 +34,7 @@ test.skipIf(process.platform !== "linux")("V8's helpers go second, however nice 
   }
 });
 
-test.skipIf(process.platform !== "linux")("a thread that steps back never takes priority for it", () => {
+test("a thread that steps back never takes priority for it", needsLinux("the priorities of threads"), () => {
   for (const niceness of [0, 17]) {
     expect(prioritiesAfter("lowerThreadPriority", niceness).main).toBe(Math.max(15, nicest(atFirst + niceness)));
   }

@@ -1,0 +1,37 @@
+/** Preloaded into every Node process, this hides Linux from Patina's own code. Libraries still see it, since they load native modules. */
+const fs = require("node:fs");
+const { syncBuiltinESMExports } = require("node:module");
+
+const ONLY_ON_LINUX = /^\/(proc|sys|dev\/(shm|full))(\/|$)/;
+const READERS = [
+  "access",
+  "exists",
+  "lstat",
+  "mkdtemp",
+  "open",
+  "readdir",
+  "readFile",
+  "readlink",
+  "stat",
+  "writeFile",
+];
+/** The build and packages/sqlite look for native modules by the platform's name. */
+const SEES_LINUX = /node_modules|node:|sqlite/;
+
+for (const [module, ending] of [
+  [fs, "Sync"],
+  [fs.promises, ""],
+]) {
+  for (const name of READERS.map((reader) => `${reader}${String(ending)}`).filter((it) => it in Object(module))) {
+    const real = module[name];
+    module[name] = (path, ...rest) => real(ONLY_ON_LINUX.test(path) ? `/missing${path}` : path, ...rest);
+  }
+}
+syncBuiltinESMExports();
+
+Object.defineProperty(process, "platform", {
+  get() {
+    const caller = String(new Error("who asks").stack).split("\n")[2] ?? "";
+    return SEES_LINUX.test(caller) ? "linux" : "darwin";
+  },
+});

@@ -1,0 +1,31 @@
+/** Runs the tour and the quick tests on a Linux that lacks what macOS lacks. The programs that remain are still GNU's, not BSD's. */
+import { existsSync, mkdirSync, symlinkSync } from "node:fs";
+import { delimiter, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { root, run, say } from "./run.mjs";
+
+const PROGRAMS = "bash cat cp curl env git id ls mkdir nice node npm pgrep ps rm sed sh tar test zsh".split(" ");
+/** Paths of sockets are short, and a Mac's directory for temporary files takes half of that. It also lies behind a link. */
+const TMPDIR_CHARACTERS = 49;
+const ONE_ADDRESS =
+  'ip link set lo up && ip address del 127.0.0.1/8 dev lo && ip address add 127.0.0.1/32 dev lo && exec "$@"';
+
+export function tryLikeMacos(dir) {
+  const [bin, real, tmp] = [
+    join(dir, "bin"),
+    join(dir, "private".padEnd(TMPDIR_CHARACTERS + 7 - dir.length, "x")),
+    join(dir, "T".padEnd(TMPDIR_CHARACTERS - dir.length - 1, "x")),
+  ];
+  for (const path of [bin, real]) mkdirSync(path);
+  symlinkSync(real, tmp);
+  for (const program of PROGRAMS) {
+    const found = process.env["PATH"].split(delimiter).find((it) => existsSync(join(it, program)));
+    if (found !== undefined) symlinkSync(join(found, program), join(bin, program));
+  }
+  const preload = fileURLToPath(new URL("like-macos.cjs", import.meta.url));
+  const env = [`PATH=${bin}`, `TMPDIR=${tmp}`, `NODE_OPTIONS=--require=${preload}`, "PATINA_SUITE=quick", "NO_COLOR=1"];
+  const like = (...args) => run("unshare", ["--net", "sh", "-c", ONE_ADDRESS, "sh", "env", ...env, "node", ...args]);
+  like(join(root, "ops/cli/bin/patina.js"), "tour");
+  const printed = like("node_modules/vitest/vitest.mjs", "run", "--config", "ops/dev/vitest.config.ts");
+  say(`ok   the tour and the quick tests, as on macOS: ${printed.split("\n").at(-1)}`);
+}

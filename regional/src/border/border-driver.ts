@@ -117,6 +117,7 @@ export class BorderDriver {
     // A region without routers may be a plain replicated database.
     const hasRouters = (): boolean => this.#routers.inOrder(this.#daemon.store.cluster.name).length > 0;
     this.#daemon.watchFault("schema-without-apps", () => (hasRouters() ? this.#view.schemaFault : undefined));
+    this.#daemon.watchFault("unpublished-tables", () => (hasRouters() ? this.#view.unpublishedTables : undefined));
     this.#daemon.onEvent((event) => {
       if (mayChangeRole(event)) this.#step({ kind: "region-changed" });
       if (event.kind !== "changed" || !this.#border.keepsSummary) return;

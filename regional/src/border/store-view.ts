@@ -43,6 +43,10 @@ export class StoreView implements RegionView {
     return this.#detail.schemaFault;
   }
 
+  get unpublishedTables(): string | undefined {
+    return this.#detail.unpublishedTables;
+  }
+
   voters(): readonly string[] {
     return this.#daemon.store.members.voters();
   }

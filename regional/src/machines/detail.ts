@@ -50,6 +50,16 @@ export class Detail {
     return `this region publishes no apps, because the view ${PLACEMENT_VIEW} does not give the columns app and class: correct or remove it with \`patina schema apply\``;
   }
 
+  /** Names the tables whose machines have addresses, and which the schema's own view does not read. Undefined without any. */
+  get unpublishedTables(): string | undefined {
+    if (this.#source !== PLACEMENT_VIEW) return undefined;
+    const hasAddress = (table: string): boolean =>
+      this.#store.columns(table).some((it) => it.toLowerCase() === "address");
+    const unread = this.#store.apps.machineTables().filter((it) => hasAddress(it) && !this.#definition.reads(it));
+    if (unread.length === 0) return undefined;
+    return `apps that have machines only in ${unread.join(", ")} are not published, because the view ${PLACEMENT_VIEW} does not read there: extend or remove the view with \`patina schema apply\`, or mark the tables of machines with \`-- @machines\``;
+  }
+
   get allAppsQuery(): string {
     return `SELECT app, class FROM ${this.#source} ORDER BY app`;
   }

@@ -20,6 +20,7 @@ export class ViewDefinition {
   #schemaSql: string | undefined;
   #text: string | undefined;
   #version = 0;
+  #tables: ReadonlySet<string> = new Set();
 
   constructor(store: SqliteStore) {
     this.#store = store;
@@ -37,6 +38,11 @@ export class ViewDefinition {
       this.#text = text;
     }
     return this.#text === undefined ? undefined : this.#version;
+  }
+
+  /** True if the view names this table, also through other views. */
+  reads(table: string): boolean {
+    return this.version !== undefined && this.#tables.has(table.toLowerCase());
   }
 
   #read(): string | undefined {
@@ -61,6 +67,7 @@ export class ViewDefinition {
       texts.push(sql);
       for (const [found] of sql.matchAll(WORDS)) words.add(found.toLowerCase());
     }
+    this.#tables = tables;
     const usesAll = texts.some((sql) => ALL_COLUMNS.test(sql));
     const columns = [...tables].sort().flatMap((table) => {
       const all = this.#store.read(`PRAGMA table_xinfo(${quoteName(table)})`);

@@ -31,4 +31,12 @@ test("status fails while no table names apps, and a table with @app is published
     );
   }
   await until("status passes", async () => (await fleet.patina("status")).status === 0);
+
+  const view = "CREATE VIEW app_placement AS SELECT DISTINCT app, 'serving' AS class FROM pods;";
+  writeFileSync(file, `-- @app app\n${TABLE}\n-- @app app\n${TABLE.replace("pods", "vms")}\n${view}`);
+  await outputOf(fleet.patina("schema", "apply", file, "--region", "iad"));
+  await until("status names the table that the view leaves out", async () => {
+    const later = await fleet.patina("status");
+    return (later.stdout + later.stderr).includes("only in vms are not published");
+  });
 }, 120_000);

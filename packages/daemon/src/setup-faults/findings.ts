@@ -36,6 +36,7 @@ export const FINDINGS = {
   "unusable-switches": "problem",
   "open-api": "warning",
   "open-listener": "warning",
+  "unpublished-tables": "warning",
   "schema-file": "warning",
   "expiring-certificate": "problem",
   "expiring-authority": "warning",

@@ -81,7 +81,7 @@ const LIMITS = {
   "machines of followed apps": count(defaultViewConfig.machinesMax),
   "machines of one app in one region": count(defaultViewConfig.appMachinesMax),
   "followed names that no region has": count(defaultViewConfig.unknownNamesMax),
-  "questions that wait for a region": count(defaultViewConfig.waitingMax),
+  "requests that wait for a region": count(defaultViewConfig.waitingMax),
   "machines listed for Prometheus and Consul": count(defaultCatalogLimits.machinesMax),
   "targets in one answer to Prometheus": count(defaultCatalogLimits.targetsMax),
   "services in Consul's list": count(defaultConsulLimits.servicesMax),

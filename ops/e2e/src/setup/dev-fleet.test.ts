@@ -125,6 +125,14 @@ describe("the guide's examples run as printed", () => {
     expect(page.left).toEqual([]);
   });
 
+  test("your own schema", needs("cat"), async () => {
+    const { page, terminal } = open("use/schema");
+    for (const command of ["cat", "echo", "echo"]) await terminal.next(command);
+    for (const command of ["schema apply", "exec", "verify"]) await terminal.next(`npx patina ${command}`);
+    expect(await terminal.next("npx patina apps resolve")).toMatch(/syd +t-1 +started/);
+    expect(page.left).toEqual([]);
+  });
+
   async function readAndWrite(terminal: Terminal): Promise<void> {
     await terminal.next("npx patina exec");
     await equal("iad");

@@ -166,6 +166,18 @@ test("the signer refuses tokens that have expired, are for other networks, or ar
     await expect(apply({ token: wrong })).rejects.toMatchObject(refusal("join-token-refused", text));
 });
 
+test("a token that the region first sees after its end can be extended, as its refusal says", async () => {
+  const id = "00000000000000aa";
+  const unlisted = { token: await tokenBy(root, { id, expiresMs: 1 }), name: signer.name };
+  await expect(apply(unlisted)).rejects.toMatchObject(refusal("join-token-refused", "has expired"));
+  const isListed = async (): Promise<boolean> =>
+    (await signer.client.call(API.listTokens)).join_tokens?.some((it) => it.id === id) === true;
+  await until("the token is listed", isListed);
+  await outputOf(fleet.patina("token", "extend", id, "--region", "iad"));
+  // The name is checked last, and keeps this applicant from holding the address of the other tests.
+  await expect(apply(unlisted)).rejects.toMatchObject({ code: "name-taken" });
+});
+
 test("a host gets no name and no address that is another's", async () => {
   const wide = await tokenBy(root, { networks: ["127.0.0.0/8"] });
   for (const { name, address } of [signer, worker]) {

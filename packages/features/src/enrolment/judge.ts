@@ -10,7 +10,6 @@ import {
   isSignersAuthority,
   type JoinToken,
   memberNameOf,
-  refuseExpired,
   tokenId,
 } from "@patina/security";
 
@@ -30,8 +29,8 @@ export interface Holder {
   readonly address: string | undefined;
 }
 
-/** `from` is the address that the request came from. Throws `join-token-refused`. */
-export function checkToken(token: JoinToken, from: string, { region, authorities, isRevoked, nowMs }: Trust): void {
+/** `from` is the address that the request came from. The token may have expired. Throws `join-token-refused`. */
+export function checkToken(token: JoinToken, from: string, { region, authorities, isRevoked }: Trust): void {
   const refuse = (why: string): AppError =>
     new AppError("join-token-refused", `the join token ${token.id} ${why}`, {
       hint: `Make another: patina fleet token --region ${region}`,
@@ -40,7 +39,6 @@ export function checkToken(token: JoinToken, from: string, { region, authorities
     (each) => !isSignersAuthority(each) && each.publicKey.equals(token.authorityKey),
   );
   if (!isOperators || token.region !== region) throw refuse(`was not signed by the authority of ${region}`);
-  refuseExpired(token, nowMs);
   if (isRevoked(tokenId(token.id))) throw refuse("was revoked");
   if (token.networks.length > 0 && !token.networks.some((network) => isInNetwork(from, network)))
     throw refuse(`is for ${token.networks.join(", ")}, and this host calls from ${from}`);

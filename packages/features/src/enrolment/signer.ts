@@ -22,6 +22,7 @@ import {
   readApplication,
   readJoinToken,
   readSecret,
+  refuseExpired,
 } from "@patina/security";
 import { newNodeId, systemNow } from "@patina/system";
 import type { Context } from "hono";
@@ -101,14 +102,15 @@ export class Signer {
     const { node, name, address, publicKey } = application;
     const token = await readJoinToken(application.token);
     const trust = this.#trust();
-    checkToken({ ...token, expiresMs: this.#daemon.access.joinTokens.endOf(token) }, from, trust);
+    checkToken(token, from, trust);
+    this.#record(token);
+    refuseExpired({ ...token, expiresMs: this.#daemon.access.joinTokens.endOf(token) }, trust.nowMs);
     checkNotRevoked(node, trust);
     checkAddress(address, await ipsOf(address), from, token.networks);
     const { authority, fleet, keys } = await this.#read();
     this.#reserve(application, fleet);
     const certificate = await certify(authority, node, [address], publicKey);
     this.#daemon.log.info({ audit: { token: token.id, from, node, name, address } }, "a host has enrolled");
-    this.#record(token);
     const actor = { from, caller: { name: `join token ${token.id}` } };
     void this.#daemon.events.done(actor, { action: "enrol", subject: name }, `node ${node} at ${address}`);
     return { ...keys, certificate, fleet };
@@ -138,7 +140,7 @@ export class Signer {
     return trustOf(this.#daemon);
   }
 
-  /** Lists a token that was made while no signer answered. The host does not wait for that. */
+  /** Lists a token that was made while no signer answered, also an expired one, since only a listed one can be extended. The host does not wait. */
   #record({ id, expiresMs, networks, authorityKey }: JoinToken): void {
     const { access, log } = this.#daemon;
     access.joinTokens

@@ -77,7 +77,9 @@ export function addAccessRoutes(app: Hono, access: AccessPort, events: EventsPor
     audit(c, keep === undefined ? id : `${id}, keeping ${keep.length} of its tokens`);
     const ended = await access.revoke(id, leaseOf(c).caller, keep);
     const kept = keep?.length ? `kept the tokens ${keep.map((it) => it.id).join(", ")}` : undefined;
-    const detail = [endedText(ended), kept].filter((it) => it !== undefined).join("; ");
+    const detail = [endedText(ended.filter((it) => `token:${it.id}` !== id)), kept]
+      .filter((it) => it !== undefined)
+      .join("; ");
     await events.done(leaseOf(c), { action: "revoke", subject: id }, detail || undefined);
     return { revoked: id, tokens: ended.map((it) => documentOf(it, access.tokens.check(it))) };
   });

@@ -2,7 +2,7 @@
 import { AppError, asAppError, messageOf } from "@patina/base";
 import { isUntrusted, PatinaClient } from "@patina/api/client";
 import { API } from "@patina/contract";
-import { agentsOf, entranceOf, type Fleet, type FleetAgent } from "./fleet-file.js";
+import { agentsOf, entranceOf, type Fleet, type FleetAgent, outOfReach } from "./fleet-file.js";
 
 const PROBE_TIMEOUT_MS = 2000;
 /** Agents that one call may try. */
@@ -28,12 +28,7 @@ export async function findAgent(agents: readonly FleetAgent[], what: string): Pr
       tried.push(`${name}: ${messageOf(thrown)}`);
     }
   }
-  if (entrance !== undefined && !agents.some(({ through }) => through !== undefined)) {
-    const { name, cluster, through } = entrance;
-    throw new AppError("region-unreachable", `this host cannot reach ${what}, which may well run`, {
-      hint: `It reaches only ${name} of ${cluster}, through ${through}. Give --addr a tunnel or a port that leads to ${what}.`,
-    });
-  }
+  if (entrance !== undefined && !agents.some(({ through }) => through !== undefined)) throw outOfReach(entrance, what);
   throw new AppError("region-unreachable", `no agent of ${what} answers\n  ${tried.join("\n  ")}`, { hint });
 }
 

@@ -60,10 +60,14 @@ export function readFleet(path: string = join(DEFAULT_DIR, "fleet.json")): Fleet
   throw new AppError("config-invalid", `${file} is not a valid fleet file: ${z.prettifyError(parsed.error)}`);
 }
 
-/** The agents of a region. Throws `region-unknown`, with the known regions as a hint. */
+/** The agents of a region. Throws `region-unknown` with the known regions as a hint, or `region-unreachable` if this host cannot know them. */
 export function agentsOf(fleet: Fleet, region: string): FleetAgent[] {
   const agents = Object.hasOwn(fleet.regions, region) ? fleet.regions[region] : undefined;
   if (agents !== undefined) return must(agents, "agents");
+  // Only the routers know the other regions.
+  const entrance = entranceOf(fleet);
+  if (entrance !== undefined && entrance.cluster !== GLOBAL_CLUSTER && fleet.global.length > 0)
+    throw outOfReach(entrance, `region ${region}`);
   const known = Object.keys(fleet.regions).join(", ");
   throw new AppError("region-unknown", `there is no region ${region}`, {
     hint:
@@ -78,9 +82,19 @@ export function agentsOfCluster(fleet: Fleet, cluster: string): FleetAgent[] {
   return cluster === GLOBAL_CLUSTER ? fleet.global : agentsOf(fleet, cluster);
 }
 
+type Entrance = FleetAgent & { readonly cluster: string };
+
 /** The one agent that this host reaches, if it is outside the fleet's network. */
-export function entranceOf({ regions, global }: Fleet): (FleetAgent & { readonly cluster: string }) | undefined {
+export function entranceOf({ regions, global }: Fleet): Entrance | undefined {
   const clusters = [...Object.entries(regions), [GLOBAL_CLUSTER, global] as const];
   const agents = clusters.flatMap(([cluster, own]) => own.map((it) => ({ ...it, cluster })));
   return agents.find(({ through }) => through !== undefined);
+}
+
+/** For a cluster whose silence says nothing, because it is not the entrance's. `more` ends the hint. */
+export function outOfReach({ name, cluster, through }: Entrance, what: string, more = ""): AppError {
+  const hint = `It reaches only ${name} of ${cluster}, through ${through}. Give --addr a tunnel or a port that leads to ${what}. ${more}`;
+  return new AppError("region-unreachable", `this host cannot reach ${what}, which may well run`, {
+    hint: hint.trim(),
+  });
 }

@@ -23,6 +23,7 @@ export {
   type FleetAgent,
   GLOBAL_CLUSTER,
   hasLocalFleet,
+  outOfReach,
   readFleet,
 } from "./fleet-file.js";
 export { mapLimited } from "./map-limited.js";

@@ -23,6 +23,7 @@ export { askAgents, refuseForeignStore } from "./procedures/agents.js";
 export { checkpointStoreOf, openSource, openStore, testRestorePrefix } from "./procedures/checkpoint-store.js";
 export type { RestoreCluster, RestoredCluster } from "./procedures/request.js";
 export { readmitRegion, restoreCluster } from "./procedures/restore-cluster.js";
+export { answersRouters } from "./procedures/routers.js";
 export { storeStandingOf } from "./procedures/store-standing.js";
 export { GenerationWatch } from "./restoring/generation-watch.js";
 export { beginFrom, prepareDataDir } from "./restoring/prepare-data-dir.js";

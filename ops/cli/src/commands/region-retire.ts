@@ -52,9 +52,11 @@ async function retire(region: string, flags: CommonOptions & ForgetFlags): Promi
   // A router that was told by hand needs no files.
   if ((await findRouter(fleet).then(async (router) => isTrusted(router, region))) === false)
     return removeApps(fleet, region, flags, false);
+  const isHeard = await (await import("@patina/recovery")).answersRouters(fleet, region);
   const running = await runningIn(dir, region, fleet);
-  if (running.length > 0) {
-    throw new AppError("bad-request", `region ${region} may still publish: ${running.join(", ")} run`, {
+  if (running.length > 0 || isHeard === true) {
+    const who = running.length > 0 ? `${running.join(", ")} run` : "it answers the routers, though not this host";
+    throw new AppError("bad-request", `region ${region} may still publish: ${who}`, {
       hint: "Nothing was changed. Stop its agents first: ops/guide/operate/regions.md#retiring-a-region.",
     });
   }

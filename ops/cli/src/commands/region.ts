@@ -101,7 +101,9 @@ async function restore(cluster: string, options: RestoreFlags): Promise<void> {
       : restoredText(result, took) + (moves ? movesText(moves) : ""),
   );
   if (dryRun !== true && !result.started)
-    note("No agent answers. Each one restores itself when it starts (`npm start`, or your service manager).");
+    note(
+      "No agent answers. Each one restores itself when it starts (`npm start`, or your service manager), or within a minute if it runs out of this host's reach.",
+    );
   if (dryRun !== true && !result.started && cluster !== GLOBAL_CLUSTER)
     note("Once they run, `patina move --settle` ends the moves that came after the checkpoint.");
 }
@@ -151,7 +153,7 @@ async function run(
     asked: { action, by: callerName(fleet, cluster, process.env), user: userAtHost(), reason },
     confirm: async (plan) => {
       progress.end();
-      if (!isConfirmed) await planned(options, intentOf(plan));
+      if (!isConfirmed) await planned(options, intentOf(plan, fleet));
       onInterrupt(`${cluster} stays as it is.`);
     },
     onStage: (stage, generation) => onInterrupt(interruptedText(cluster, stage, generation)),
@@ -162,7 +164,7 @@ async function run(
       note(pc.dim(message));
     },
   }).finally(() => progress.end());
-  if (dryRun === true) await planned(options, intentOf(result));
+  if (dryRun === true) await planned(options, intentOf(result, fleet));
   if (result.routersBehind.length > 0) {
     note(
       `These routers have not followed yet: ${result.routersBehind.join(", ")}. \`patina verify --all\` shows what they lack.`,

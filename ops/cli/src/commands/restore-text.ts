@@ -1,11 +1,17 @@
 /** The plan and the result of a restore or a rollback, for people. */
+import { agentsOfCluster, entranceOf, type Fleet } from "@patina/operator";
 import type { RestoredCluster, RestorePlan } from "@patina/recovery";
 import { counted, renderTable } from "../output.js";
 
-/** What an operator has to know before the restore begins. */
-export function intentOf(plan: RestorePlan): string[] {
+/** What an operator has to know before the restore begins. From outside the fleet's network, a silent agent may well run. */
+export function intentOf(plan: RestorePlan, fleet: Fleet): string[] {
   const { cluster, checkpoint, takenAt, lostSeconds, rows, changed, running, damaged } = plan;
   const restart = running.length === 0 ? [] : [`restart its ${counted(running.length, "running agent")}`];
+  const silent = agentsOfCluster(fleet, cluster).filter(({ api }) => !running.includes(api));
+  if (silent.length > 0 && entranceOf(fleet) !== undefined)
+    restart.push(
+      `restart ${counted(silent.length, "agent")} that this host cannot reach and that may RUN, and take back later writes there`,
+    );
   if (checkpoint === null) return [`discard the index, and build it from the regions`, ...restart];
   return [
     `reset ${cluster} to ${checkpoint}, taken ${takenAt ?? ""}, ${lostSeconds} s ago`,

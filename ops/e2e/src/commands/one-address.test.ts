@@ -2,7 +2,8 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { API } from "@patina/contract";
-import { type CommandResult, type Fleet, type Host, outputOf, PATINA } from "@patina/testkit";
+import { MEMBERS_TABLE_NAME, rowsTable } from "@patina/store";
+import { type CommandResult, type Fleet, type Host, outputOf, PATINA, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startQuietFleet, untilConsistent } from "../testing/fleets.js";
 
@@ -79,6 +80,28 @@ test("through a tunnel, a host that may run is not revoked without --force", LON
   expect((await fleet.client("iad-2").call(API.listRevocations)).revocations).toEqual([]);
 });
 
+test("through a tunnel, a cluster that runs out of reach is neither restored nor retired", LONG, async () => {
+  await outputOf(fleet.provision("list"));
+  for (const name of ["global-1", "fra-1"]) await fleet.client(name).call(API.createCheckpoint);
+  const files = ["--dir", fleet.env["PATINA_FLEET_DIR"] ?? "", "--out", laptop.dir];
+  const FRA = ["--region", "fra"];
+  const results = await Promise.all([
+    through("iad-2", "region", "restore", "--global", "--from", "latest"),
+    through("iad-2", "members", ...FRA),
+    through("global-1", "region", "retire", ...FRA, ...files),
+    through("global-1", "region", "rollback", ...FRA, "--to", "latest"),
+    through("global-1", "region", "restore", ...FRA, "--from", "latest", "--replace", "--dry-run"),
+  ]);
+  expect(results.map(({ status, stderr }) => [status, stderr])).toEqual([
+    [4, expect.stringContaining("cannot reach global, which may well run")],
+    [4, expect.stringContaining("cannot reach region fra, which may well run")],
+    [2, expect.stringContaining("it answers the routers")],
+    [4, expect.stringContaining("cannot reach fra, which may well run")],
+    [0, expect.stringContaining("restart 1 agent that this host cannot reach and that may RUN")],
+  ]);
+  expect(await fleet.client("global-1").call(API.getPendingRestore)).toEqual({ pending: null });
+});
+
 test(
   "through a router, it queries the regions, and tells an agent that is down from one that it cannot reach",
   LONG,
@@ -103,4 +126,15 @@ test("a tunnel gives no credential to a server that the fleet's authorities have
   const args = [process.execPath, PATINA, "members", "--addr", tunnels.get("iad-2") ?? ""] as const;
   const other = { PATINA_CA: `${fleet.authority("fra")}/ca.crt`, PATINA_TOKEN: "secret", XDG_CONFIG_HOME: laptop.dir };
   expect(await laptop.run(args, other)).toMatchObject({ status: 4, stderr: expect.stringContaining("authority") });
+});
+
+test("a rollback through one worker keeps the others as members, so their machines stay listed", LONG, async () => {
+  await fleet.host("iad-1").restart();
+  const isAlive = async (): Promise<boolean> =>
+    (await fleet.client("iad-2").call(API.listMembers)).members.some(({ state }) => state === "alive");
+  await until("iad-1 is back", isAlive, 60_000);
+  await fleet.client("iad-2").call(API.createCheckpoint);
+  await outputOf(through("iad-2", "region", "rollback", "--region", "iad", "--to", "latest"));
+  const { rows } = await fleet.client("iad-2").query(`SELECT node FROM ${rowsTable(MEMBERS_TABLE_NAME)}`);
+  expect(rows.join()).not.toContain("/dropped");
 });

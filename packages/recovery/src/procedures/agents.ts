@@ -4,7 +4,15 @@ import { PatinaClient } from "@patina/api/client";
 import { AppError, asAppError, messageOf } from "@patina/base";
 import { claimStore, foreignStore, newestGeneration, type ObjectStore, standingOf } from "@patina/checkpoint";
 import { API } from "@patina/contract";
-import { agentsOfCluster, type Fleet, type FleetAgent, isUnreachable, mapLimited } from "@patina/operator";
+import {
+  agentsOfCluster,
+  entranceOf,
+  type Fleet,
+  type FleetAgent,
+  isUnreachable,
+  mapLimited,
+  outOfReach,
+} from "@patina/operator";
 import { MEMBERS_TABLE_NAME, ORDERS, TOKENS } from "@patina/store";
 import { systemNow } from "@patina/system";
 import { quarantineOf, refuseLocalData } from "./local-agents.js";
@@ -49,6 +57,15 @@ async function ask(agent: FleetAgent, name: string): Promise<AskedAgent | undefi
   }
 }
 
+/** The nodes that run. Through a tunnel, only the agent behind it can tell that of the others. */
+export async function runningNodes(running: readonly AskedAgent[]): Promise<Set<string>> {
+  const entrance = running.find(({ through }) => through !== undefined);
+  const seen =
+    entrance && (await new PatinaClient(entrance.api, { timeoutMs: ANSWER_WITHIN_MS }).call(API.listMembers));
+  const alive = seen?.members.flatMap(({ nodeId, state }) => (state === "alive" ? nodeId : [])) ?? [];
+  return new Set([...running.map(({ node }) => node), ...alive]);
+}
+
 /** The agent reads the generation in its store, and restarts if that is not its own. */
 async function checkGeneration({ api }: FleetAgent): Promise<number> {
   const client = new PatinaClient(api, { timeoutMs: CHECK_WITHIN_MS });
@@ -74,13 +91,18 @@ export async function refuseForeignStore(
 /** Throws unless the cluster is in the state that the request expects. */
 export async function refuseUnfit(restore: RestoreCluster, running: readonly AskedAgent[]): Promise<void> {
   const { fleet, cluster, mode, isDryRun, from } = restore;
+  const entrance = entranceOf(fleet);
   if (mode === "rollback" && running.length === 0 && (isDryRun !== true || from !== undefined)) {
+    if (entrance !== undefined && entrance.cluster !== cluster) throw outOfReach(entrance, cluster);
     throw new AppError("region-unreachable", `no agent of ${cluster} answers`, {
       hint: "Are they running, and is the port open? `restore` works without them.",
     });
   }
   if (isDryRun === true || mode === "rollback") return;
-  if (mode === "restore" && (running.length > 0 || (await answersRouters(fleet, cluster)))) {
+  const isRunning = mode === "restore" && (running.length > 0 || (await answersRouters(fleet, cluster)));
+  if (isRunning === undefined && entrance !== undefined)
+    throw outOfReach(entrance, cluster, "Nothing was changed. --replace restores it whether it runs or not.");
+  if (isRunning === true) {
     const who = namesOf(running) || "it answers the routers, though not this host";
     throw new AppError("data-dir-not-empty", `${cluster} is running (${who}), so nothing was changed`, {
       hint: "Agents with empty disks restore themselves. --replace takes a running cluster back to the checkpoint; --dry-run shows what that changes.",

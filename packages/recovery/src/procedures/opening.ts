@@ -25,7 +25,7 @@ import { tipOf } from "../restoring/guarded-search.js";
 import { withRestoredState } from "../restoring/restore-aside.js";
 import { keyOfGeneration } from "../restoring/restore-event.js";
 import { factsOfCheckpoint } from "../taking/facts.js";
-import type { AskedAgent } from "./agents.js";
+import { type AskedAgent, runningNodes } from "./agents.js";
 import { readOnly, testRestorePrefix } from "./checkpoint-store.js";
 import { createFreshIndex } from "./fresh-index.js";
 import { bringToPresent, presentMs } from "./present-stamps.js";
@@ -75,7 +75,7 @@ export async function withOpening<T>(
       ? [validTokens(witnesses), presentOrders(witnesses, await presentMs(objects))]
       : [];
     // Running agents are back in seconds, and their machines must not count as down meanwhile.
-    const members = new Set(running.map(({ node }) => node));
+    const members = await runningNodes(running);
     const atMs = Math.floor(await objects.now());
     const origin = prepareSuccession(data.database, {
       members,

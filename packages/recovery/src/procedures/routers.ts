@@ -32,17 +32,22 @@ export async function regionsAt(router: PatinaClient): Promise<readonly KnownReg
   return (await router.call(API.listRegions)).regions;
 }
 
-/** Whether a router gets an answer from the region. A firewall or an outdated list of hosts may hide its agents from the operator. */
-export async function answersRouters(fleet: Fleet, region: string): Promise<boolean> {
+/**
+ * Whether a router gets an answer from the region; undefined if no router answers. A tunnel, a firewall or an outdated list of hosts may
+ * hide its agents from the operator.
+ */
+export async function answersRouters(fleet: Fleet, region: string): Promise<boolean | undefined> {
+  let router: PatinaClient | undefined;
   try {
+    router = await findRouter(fleet);
     const path = `/v1/queries?scope=region:${region}&timeout=${ANSWER_WITHIN_MS / 1000}`;
-    for await (const event of (await findRouter(fleet)).events(path, { method: "POST", body: "SELECT 1" })) {
+    for await (const event of router.events(path, { method: "POST", body: "SELECT 1" })) {
       if ("row" in event) return true;
     }
   } catch (thrown) {
     if (!(thrown instanceof AppError)) throw thrown; // A restore must work without the global tier.
   }
-  return false;
+  return router === undefined ? undefined : false;
 }
 
 /** Returns the names of the routers that run, and have not followed in time. That is no error: a region works without them. */

@@ -64,6 +64,28 @@ test("a worker with 997 of 1,000 machines goes to a new region, and no list miss
   await until("all is well", async () => (await fleet.patina("status")).status === 0, 60_000);
 });
 
+test("a region is not retired while it runs, and its retirement can be taken back", LONG, async () => {
+  const early = await fleet.patina("region", "retire", "--region", "syd");
+  expect([early.status, early.stderr]).toEqual([2, expect.stringContaining("syd-1 run")]);
+  const last = fleet.machines.running().filter(({ worker }) => worker.cluster === "syd");
+  fleet.machines.die(last);
+  await follow(linesOf("Retiring a region").slice(0, 2));
+  const lines = linesOf("Retiring a region").slice(2);
+  await follow(lines.slice(0, lines.indexOf("patina status") + 1));
+  const observer = await observe();
+  expect(await observer.stop()).toMatchObject({ missing: 0, dead: 0 });
+  // Observers get tokens, which are events too.
+  const events = (await eventsOf(fleet, "global")).filter(({ subject }) => subject === "region syd");
+  expect(events).toMatchObject([{ action: "retire" }, { action: "forget" }]);
+
+  await follow(linesOf("Taking a retirement back"));
+  await fleet.host("syd-1").start();
+  fleet.machines.revive(last);
+  await (await observe()).stop();
+  expect(await outputOf(fleet.patina("fleet", "list"))).toMatch(/syd +syd-1/);
+});
+
+// This comes last: TLS does not see a skip, and would refuse certificates that are made after it.
 test("a worker's machines stay listed although its way to the new region takes ten minutes", LONG, async () => {
   const [worker, lines] = [fleet.host("iad-2"), linesOf("Splitting a region")];
   const own = lines.slice(lines.findIndex((line) => line.includes("--worker")));
@@ -83,23 +105,4 @@ test("a worker's machines stay listed although its way to the new region takes t
   await observer?.untilRight();
   expect(await observer?.stop()).toMatchObject({ missing: 0, dead: 0 });
   expect(await machinesIn("ewr")).toMatch(/ewr +998\n/);
-});
-
-test("a region is not retired while it runs, and its retirement can be taken back", LONG, async () => {
-  const early = await fleet.patina("region", "retire", "--region", "syd");
-  expect([early.status, early.stderr]).toEqual([2, expect.stringContaining("syd-1 run")]);
-  const last = fleet.machines.running().filter(({ worker }) => worker.cluster === "syd");
-  fleet.machines.die(last);
-  await follow(linesOf("Retiring a region").slice(0, 2));
-  const lines = linesOf("Retiring a region").slice(2);
-  await follow(lines.slice(0, lines.indexOf("patina status") + 1));
-  const observer = await observe();
-  expect(await observer.stop()).toMatchObject({ missing: 0, dead: 0 });
-  expect((await eventsOf(fleet, "global")).slice(0, 2)).toMatchObject([{ action: "retire" }, { action: "forget" }]);
-
-  await follow(linesOf("Taking a retirement back"));
-  await fleet.host("syd-1").start();
-  fleet.machines.revive(last);
-  await (await observe()).stop();
-  expect(await outputOf(fleet.patina("fleet", "list"))).toMatch(/syd +syd-1/);
 });

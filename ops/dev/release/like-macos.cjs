@@ -18,14 +18,14 @@ const READERS = [
 /** The build and packages/sqlite look for native modules by the platform's name. */
 const SEES_LINUX = /node_modules|node:|sqlite/;
 
-for (const [module, ending] of [
-  [fs, "Sync"],
-  [fs.promises, ""],
-]) {
-  for (const name of READERS.map((reader) => `${reader}${String(ending)}`).filter((it) => it in Object(module))) {
-    const real = module[name];
+function hideLinuxFrom(module, name) {
+  const real = module[name];
+  if (real !== undefined)
     module[name] = (path, ...rest) => real(ONLY_ON_LINUX.test(path) ? `/missing${path}` : path, ...rest);
-  }
+}
+for (const name of READERS) {
+  hideLinuxFrom(fs, `${name}Sync`);
+  hideLinuxFrom(fs.promises, name);
 }
 syncBuiltinESMExports();
 

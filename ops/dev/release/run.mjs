@@ -11,6 +11,8 @@ mkdirSync(out, { recursive: true });
 
 /**
  * Returns the output. Throws with all output if the program fails.
+ * @param {string} file
+ * @param {string[]} args
  * @param {{ env?: NodeJS.ProcessEnv, cwd?: string, uid?: number, gid?: number }} options
  */
 export function run(file, args, { env, ...options } = {}) {

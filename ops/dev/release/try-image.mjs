@@ -7,6 +7,8 @@ import { until } from "@patina/testkit";
 import { run, say } from "./run.mjs";
 
 const AUTHORITIES = "/etc/ssl/certs/ca-certificates.crt";
+/** Podman's defaults exceed what some hosts allow. */
+const LIMITS = ["--ulimit=nofile=4096:4096", "--ulimit=nproc=4096:4096"];
 const WITHIN_MS = 120_000;
 /** 128 and the number of the signal, as the init process reports it. */
 const ENDED_BY_SIGABRT = "134";
@@ -34,7 +36,7 @@ export async function tryImage(debian, node, dir) {
 
   writeFileSync(join(dir, "patina.toml"), CONFIG, { mode: 0o644 });
   const config = `--volume=${join(dir, "patina.toml")}:/etc/patina/patina.toml:ro`;
-  podman("run", "--detach", "--name=agent", "--network=none", "--read-only", "--ulimit=host", config, "patina");
+  podman("run", "--detach", "--name=agent", "--network=none", "--read-only", ...LIMITS, config, "patina");
   const isHealthy = () => spawnSync("podman", [...own, "healthcheck", "run", "agent"]).status === 0;
   const exec = (...command) => podman("exec", "agent", ...command);
   const patina = (...args) => exec("patina", ...args, "--region=iad", "--addr=http://127.0.0.1:8080");

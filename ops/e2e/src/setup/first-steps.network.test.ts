@@ -1,4 +1,5 @@
 /** The second half of the first steps, on hosts without peculiarities. */
+import { needsRealNetwork } from "@patina/testkit";
 import { test } from "vitest";
 import { AsPrinted } from "../testing/as-printed.js";
 import { FIRST_HOSTS, followFirstSteps } from "../testing/first-steps.js";

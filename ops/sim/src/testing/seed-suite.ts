@@ -18,7 +18,7 @@ export function testSeeds(from: number, last: number): void {
       for (let seed = first; seed < first + SEEDS_PER_TEST && seed <= last; seed++) {
         const result = runSeed(seed);
         tally.add(result.paths);
-        if (result.problems.length > 0) expect.fail(failureText(result));
+        expect(result.problems, result.problems.length > 0 ? failureText(result) : "").toEqual([]);
       }
     });
   });

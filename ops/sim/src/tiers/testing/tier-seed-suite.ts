@@ -17,7 +17,7 @@ export function testTierSeeds(from: number, count: number): void {
       for (let seed = first; seed < first + SEEDS_PER_TEST; seed++) {
         const result = runTierSeed(seed);
         tally.add(result.paths);
-        if (result.problems.length > 0) expect.fail(tierFailureText(result));
+        expect(result.problems, result.problems.length > 0 ? tierFailureText(result) : "").toEqual([]);
       }
     });
   });

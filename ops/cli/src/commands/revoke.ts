@@ -46,8 +46,12 @@ export function addRevoke(program: Command): void {
 }
 
 async function token(given: string, options: Flags & { join?: boolean; keepIssued?: boolean }): Promise<void> {
-  if (options.keepIssued === true && idInJoinToken(given) === undefined) return revokeToken(given, options);
   const [fleet, cluster] = [await fleetOf(options), clusterOf(options)];
+  if (options.keepIssued === true && idInJoinToken(given) === undefined) {
+    // In a real run, the agents report an unknown id.
+    if (options.dryRun === true) await assertKnown(fleet, cluster, idInToken(given) ?? given);
+    return revokeToken(given, options);
+  }
   const joining = idInJoinToken(given) === undefined ? undefined : await readJoinToken(given);
   const id = joining?.id ?? idInToken(given) ?? given;
   if (joining === undefined && options.join !== true) await assertKnown(fleet, cluster, id);

@@ -24,6 +24,8 @@ export interface AskedAgent extends FleetAgent {
   readonly generation: number;
   /** Equal at agents with the same tokens, drains and events. */
   readonly lastingDigest: string;
+  /** The same for tokens, revocations and drains alone. */
+  readonly ordersDigest: string;
 }
 
 const ANSWER_WITHIN_MS = 5000;
@@ -45,11 +47,13 @@ async function ask(agent: FleetAgent, name: string): Promise<AskedAgent | undefi
     const client = new PatinaClient(agent.api, { timeoutMs: ANSWER_WITHIN_MS });
     const { node, cluster, tables } = await client.call(API.getDigest);
     if (cluster.name !== name) return undefined;
+    const ordersDigest = [tables[TOKENS.table], tables[ORDERS.table]].join();
     return {
       ...agent,
       node,
       generation: cluster.generation,
-      lastingDigest: [tables[TOKENS.table], tables[ORDERS.table], tables[MEMBERS_TABLE_NAME]].join(),
+      lastingDigest: [ordersDigest, tables[MEMBERS_TABLE_NAME]].join(),
+      ordersDigest,
     };
   } catch (thrown) {
     if (isUnreachable(thrown)) return undefined;

@@ -2,7 +2,7 @@
  * The procedure behind `restore`, `rollback`, `rebuild` and `readmit`. One write decides: the record of the next generation. Before it
  * nothing has changed. After it every agent restores itself, even if this command is killed.
  */
-import { keepRecords, listedOnce, UPLOAD_MS_MAX } from "@patina/checkpoint";
+import { keepRecords, listedOnce, type ObjectStore, UPLOAD_MS_MAX } from "@patina/checkpoint";
 import { API } from "@patina/contract";
 import { findRegionAgent } from "@patina/operator";
 import { askAgents, type AskedAgent, refuseForeignStore, refuseUnfit, tellAgents } from "./agents.js";
@@ -40,17 +40,7 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
     const wantsLatest = restore.mode === "replace" && restore.from === "latest" && restore.source === undefined;
     if (wantsLatest && !isDryRun) await storeIfAhead(running, await presentMs(objects), say);
     say("building and checking the new state on this host");
-    plan = await withOpening(restore, listedOnce(objects, cluster), { running, generation }, async (opening) => {
-      const planned = await planOf(restore, opening, running, generation);
-      if (isDryRun) return planned;
-      await restore.confirm?.(planned);
-      say(`storing it in ${objects.url}`);
-      const manifest = await storeOpening(objects, opening);
-      say(`opening generation ${generation}`);
-      restore.onStage?.("opening", generation);
-      await openNextGeneration(restore, objects, manifest, planned);
-      return planned;
-    });
+    plan = await buildAndOpen(restore, objects, running, generation);
   } else {
     say(`an earlier run has opened generation ${plan.generation}, and did not finish`);
   }
@@ -68,6 +58,37 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
   const routersBehind = started ? await waitForRouters(fleet, plan) : [];
   await markFinished(objects, plan);
   return { ...plan, ...resumed, agents, started, routersBehind };
+}
+
+/** A revocation or a drain during the build or the countdown would be missing from the opening, so then it is built once more. */
+async function buildAndOpen(
+  restore: RestoreCluster,
+  objects: ObjectStore,
+  running: readonly AskedAgent[],
+  generation: number,
+  isConfirmed = false,
+): Promise<RestorePlan> {
+  const { fleet, cluster, say } = restore;
+  const known = new Set(running.map(({ ordersDigest }) => ordersDigest));
+  let now = running;
+  const plan = await withOpening(restore, listedOnce(objects, cluster), { running, generation }, async (opening) => {
+    const planned = await planOf(restore, opening, running, generation);
+    if (restore.isDryRun === true) return planned;
+    if (!isConfirmed) {
+      await restore.confirm?.(planned);
+      if (running.length > 0) now = await askAgents(fleet, cluster);
+      if (now.some(({ ordersDigest }) => !known.has(ordersDigest))) return undefined;
+    }
+    say(`storing it in ${objects.url}`);
+    const manifest = await storeOpening(objects, opening);
+    say(`opening generation ${generation}`);
+    restore.onStage?.("opening", generation);
+    await openNextGeneration(restore, objects, manifest, planned);
+    return planned;
+  });
+  if (plan !== undefined) return plan;
+  say("tokens or drains have changed meanwhile: building the new state again");
+  return buildAndOpen(restore, objects, now, generation, true);
 }
 
 /** Agents follow a generation by themselves. Once they have, the plan's counts are the earlier run's, and later writes stay. */

@@ -13,7 +13,7 @@ mkdirSync(out, { recursive: true });
  * Returns the output. Throws with all output if the program fails.
  * @param {string} file
  * @param {string[]} args
- * @param {{ env?: NodeJS.ProcessEnv, cwd?: string, uid?: number, gid?: number }} options
+ * @param {{ env?: NodeJS.ProcessEnv, cwd?: string, uid?: number, gid?: number, timeout?: number }} options
  */
 export function run(file, args, { env, ...options } = {}) {
   /** @type {import("node:child_process").ExecFileSyncOptionsWithStringEncoding} */

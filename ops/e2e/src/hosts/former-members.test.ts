@@ -31,4 +31,4 @@ test("members and status show them, evict takes their names, and their machines 
   await host.restart();
   await observer.untilRight();
   expect(await observer.stop()).toMatchObject({ dead: 0, missing: 0 });
-}, 120_000);
+});

@@ -206,10 +206,16 @@ function standingOf({ row, hosts }: PlacedMachine, out: Out | undefined, rules: 
   const column = columns.find((name) => typeof row[name] === "string" && row[name] !== "");
   const worker = column === undefined ? undefined : String(row[column]);
   const isWorkerDown = column !== undefined && worker !== undefined && Object.hasOwn(hosts?.[column] ?? {}, worker);
-  const { id: key } = row;
-  const hasId = typeof key === "string" || typeof key === "number" || typeof key === "bigint";
-  const id = String(hasId ? key : row[rules.addressColumn]);
+  const id = machineIdOf(row, rules);
   return { id, worker, reason: reasonOf({ id, worker, isWorkerDown }, out) };
+}
+
+/** A user's table may have no column `id`. Then the address names the machine, and a row with neither is no endpoint. */
+export function machineIdOf(row: MachineRow, { addressColumn }: EndpointRules): string {
+  const { id } = row;
+  if (typeof id === "string" || typeof id === "number" || typeof id === "bigint") return String(id);
+  const address = valueOf(row, addressColumn);
+  return typeof address === "string" && address !== "" ? address : "(no id)";
 }
 
 /** The first column without the value that the rules ask for. */

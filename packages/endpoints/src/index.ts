@@ -25,6 +25,7 @@ export {
   isRanked,
   type ListedMachine,
   listMachines,
+  machineIdOf,
   type MachineRow,
   type RegionMachines,
   reasonFor,

@@ -1,6 +1,12 @@
 /** Which machines are the last resort, and which are in no list. */
 import { expect, test } from "vitest";
-import { defaultEndpointRules as rules, endpointsToUse, type RegionMachines, whyOut } from "./endpoint-list.js";
+import {
+  defaultEndpointRules as rules,
+  endpointsToUse,
+  machineIdOf,
+  type RegionMachines,
+  whyOut,
+} from "./endpoint-list.js";
 import type { Out } from "./out.js";
 
 const row = { id: "w/file/a", worker: "w", state: "started", address: "10.0.0.1:80" };
@@ -47,4 +53,10 @@ test("each machine that does not pass has a reason", () => {
     "GET /health: 503",
     "its address is empty or invalid",
   ]);
+});
+
+test("a machine without the column id is named by its address, in any case of that column", () => {
+  const instances = [{ Address: "10.0.0.1:80" }, { Address: "10.0.0.2:80" }];
+  expect(used({ region: "iad", instances })).toEqual(["10.0.0.1:80 passing", "10.0.0.2:80 passing"]);
+  expect(machineIdOf({ key: "a", hostport: "10.0.0.1:80" }, rules)).toBe("(no id)");
 });

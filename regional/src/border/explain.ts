@@ -1,7 +1,7 @@
 /** What this agent knows about an app, and how reliable that is, for `patina apps explain`. */
 import type { Api, GivenAnswer } from "@patina/contract";
 import type { Daemon } from "@patina/daemon";
-import { type EndpointRules, whyOut } from "@patina/endpoints";
+import { type EndpointRules, machineIdOf, whyOut } from "@patina/endpoints";
 import type { BorderDriver } from "./border-driver.js";
 import type { Detail } from "../machines/detail.js";
 import { machinesOf } from "../machines/machines.js";
@@ -31,7 +31,7 @@ export function explainApp(
   const out = machines.flatMap((row) => {
     const why =
       row["state"] === "destroyed" ? undefined : whyOut({ ...about, region, instances: machines }, row, endpointRules);
-    return why === undefined ? [] : [{ id: String(row["id"] ?? row[endpointRules.addressColumn]), why }];
+    return why === undefined ? [] : [{ id: machineIdOf(row, endpointRules), why }];
   });
   let gaps = 0;
   for (const holding of store.holdings().values()) gaps += holding.gaps.size;

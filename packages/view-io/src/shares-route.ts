@@ -9,6 +9,7 @@ import { endpointsQuery, type ListParts } from "./endpoint-list.js";
 import { settled } from "./settled.js";
 
 const NAMED_MAX = 100;
+const NONE_TAGGED = "none of its passing machines has this tag";
 
 export function addSharesRoute(
   app: Hono,
@@ -20,11 +21,12 @@ export function addSharesRoute(
     const { regions, machines } = steer(placement, { near, tags, places: view.regions, rules });
     const all = [...machines].map(([{ id, region, row }, share]) => ({ id, region, weight: weightOf(row), share }));
     const oneOfEach = new Map(all.map((it) => [`${it.region} ${it.weight}`, it]));
+    const texts = tags.length === 0 ? SHARE_TEXTS : { ...SHARE_TEXTS, "none-passes": NONE_TAGGED };
     return {
       app: placement.app,
       result: placement.result,
       complete: placement.complete,
-      regions: regions.map(({ reason, ...counts }) => ({ ...counts, why: SHARE_TEXTS[reason] })),
+      regions: regions.map(({ reason, ...counts }) => ({ ...counts, why: texts[reason] })),
       machines: [...new Set([...oneOfEach.values(), ...all])].slice(0, NAMED_MAX),
     };
   });

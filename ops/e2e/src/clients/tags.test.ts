@@ -95,4 +95,7 @@ test("`/endpoints` and `apps explain` show weights and shares", async () => {
     /iad +2 of 2 +2 +100 % +it is the nearest region[^]*w0 +1 +25 %\n.*w1 +3 +75 %/,
   );
   expect(await outputOf(fleet.patina("apps", "explain", "web", "--tag", "blue"))).toMatch(/w1 +3 +100 %/);
+  expect(await outputOf(fleet.patina("apps", "explain", "web", "--tag", "red"))).toContain(
+    "none of its passing machines has this tag",
+  );
 });

@@ -6,6 +6,14 @@ import { expect, onTestFinished, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 
 const TABLE = "CREATE TABLE pods (id TEXT NOT NULL PRIMARY KEY, app TEXT, state TEXT, address TEXT);";
+/** The manual's example for other column names. */
+const ALLOCS = `-- @app job
+CREATE TABLE allocs (
+  alloc_id TEXT NOT NULL PRIMARY KEY, job TEXT, status TEXT, ip TEXT, port INTEGER,
+  id TEXT AS (alloc_id),
+  state TEXT AS (iif(status = 'running', 'started', 'stopped')),
+  address TEXT AS (ip || ':' || port)
+);`;
 
 test("status fails while no table names apps, and a table with @app is published without a view", async () => {
   const fleet = await startQuietFleet({ global: 1, iad: 0 });
@@ -32,9 +40,29 @@ test("status fails while no table names apps, and a table with @app is published
   }
   await until("status passes", async () => (await fleet.patina("status")).status === 0);
 
+  writeFileSync(file, `-- @app app\n${TABLE}\n${ALLOCS}`);
+  await outputOf(fleet.patina("schema", "apply", file, "--region", "iad"));
+  for (const [sql, id, port] of [
+    [
+      "INSERT INTO allocs VALUES ('a', 'job', 'running', '10.0.0.1', 80), ('b', 'job', 'dead', '10.0.0.1', 81)",
+      "a",
+      80,
+    ],
+    ["UPDATE allocs SET status = iif(alloc_id = 'b', 'running', 'dead')", "b", 81],
+  ] as const) {
+    await outputOf(fleet.patina("exec", "--region", "iad", sql));
+    for (const host of fleet.hosts()) {
+      await until(`${host.name} lists only ${id}, by generated columns`, async () =>
+        (await (await host.fetch("/v1/apps/job/endpoints")).text()).includes(
+          JSON.stringify([{ id, region: "iad", host: "10.0.0.1", port, health: "passing" }]),
+        ),
+      );
+    }
+  }
+
   const view = "CREATE VIEW app_placement AS SELECT DISTINCT app, 'serving' AS class FROM pods;";
   writeFileSync(file, `-- @app app\n${TABLE}\n-- @app app\n${TABLE.replace("pods", "vms")}\n${view}`);
-  await outputOf(fleet.patina("schema", "apply", file, "--region", "iad"));
+  await outputOf(fleet.patina("schema", "apply", file, "--region", "iad", "--ignore", "allocs"));
   await until("status names the table that the view leaves out", async () => {
     const later = await fleet.patina("status");
     return (later.stdout + later.stderr).includes("only in vms are not published");

@@ -38,19 +38,20 @@ export async function tryImage(debian, node, dir) {
   const config = `--volume=${join(dir, "patina.toml")}:/etc/patina/patina.toml:ro`;
   podman("run", "--detach", "--name=agent", "--network=none", "--read-only", ...LIMITS, config, "patina");
   const isHealthy = () => spawnSync("podman", [...own, "healthcheck", "run", "agent"]).status === 0;
+  const exitStatus = () => run("podman", [...own, "wait", "agent"], { timeout: WITHIN_MS });
   const exec = (...command) => podman("exec", "agent", ...command);
   const patina = (...args) => exec("patina", ...args, "--region=iad", "--addr=http://127.0.0.1:8080");
   try {
     await until("the image's health check passes", isHealthy, WITHIN_MS);
     patina("exec", "INSERT INTO machines (id, app) VALUES ('kept', 'hello')");
-    // The watchdog ends a wedged agent with this signal.
-    podman("kill", "--signal=ABRT", "agent");
-    assert.equal(podman("wait", "agent"), ENDED_BY_SIGABRT);
+    // The watchdog sends this signal to a wedged agent's own process. The command may end with the container.
+    spawnSync("podman", [...own, "exec", "agent", "sh", "-c", "kill -ABRT $(cat /proc/1/task/1/children)"]);
+    assert.equal(exitStatus(), ENDED_BY_SIGABRT);
     podman("start", "agent");
     await until("the agent is healthy again", isHealthy, WITHIN_MS);
     assert.match(patina("query", "SELECT id FROM machines"), /kept/);
     podman("stop", "--time=30", "agent");
-    assert.equal(podman("wait", "agent"), "0");
+    assert.equal(exitStatus(), "0");
   } finally {
     podman("rm", "--force", "--volumes", "agent");
     podman("rmi", "--all", "--force");

@@ -121,9 +121,17 @@ class Tour {
 
   async #resolve(fleet: LocalFleet, app: string, what: string): Promise<Placement> {
     const router = await findRouter(fleet.layout.fleet);
-    const placement = await this.#timed(what, () =>
-      router.call(API.getPlacement, { path: { app }, query: { near: REGION } }),
-    );
+    const ask = async (): Promise<Placement> =>
+      router.call(API.getPlacement, { path: { app }, query: { near: REGION } });
+    const placement = await this.#timed(what, async () => {
+      let last: Placement | undefined;
+      // On a busy computer a region may answer late, or from an agent that is still catching up.
+      await until(`every region of ${app} answers`, async () => {
+        last = await ask();
+        return last.regions.every(({ grade }) => grade === "live");
+      });
+      return must(last, "a placement");
+    });
     check(placement.result === "found", `${app} is found`);
     this.#say(`${app}: ${regionsText(placement)}`);
     return placement;

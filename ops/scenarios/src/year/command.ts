@@ -2,13 +2,15 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { hasRelease } from "@patina/testkit";
+import { fileURLToPath } from "node:url";
+import { buildRelease, hasRelease, runInSandbox, whyNoRealNetwork } from "@patina/testkit";
 import { playSeeds, type SeededCommand } from "../runner/command.js";
 import { chosen } from "../runner/plan.js";
-import { Report } from "../runner/report.js";
-import { installPackage } from "./package.js";
+import { copyPackage, installPackage } from "./package.js";
 import { type Episode, OPERATIONS, planShortYear, planYear } from "./plan.js";
-import { playYear } from "./year.js";
+import type { YearOrder } from "./year.js";
+
+const SANDBOXED = fileURLToPath(new URL("./sandboxed.js", import.meta.url));
 
 export const YEAR_COMMAND: SeededCommand<{ readonly isShort: boolean; readonly installed: string | undefined }> = {
   name: "year",
@@ -16,22 +18,28 @@ export const YEAR_COMMAND: SeededCommand<{ readonly isShort: boolean; readonly i
   kinds: OPERATIONS,
   options: { short: { type: "boolean" }, installed: { type: "string" } },
   usage: `[--short] [--installed DIR]
-  --short plays four fixed episodes. DIR has an installed package; by default this checkout is packed and installed.`,
+  --short plays four fixed episodes. DIR has an installed package; by default this checkout is packed and installed,
+  and for --short only copied.`,
   parse: ({ short, installed }) => ({
     isShort: short === true,
     installed: typeof installed === "string" ? resolve(installed) : undefined,
   }),
   async run(order) {
+    const reason = whyNoRealNetwork();
+    if (reason !== undefined) {
+      process.stdout.write(`year: skipped: ${reason}\n`);
+      return 0;
+    }
     if (order.isKept) process.env["PATINA_KEEP"] = "1";
     const dir = mkdtempSync(join(tmpdir(), "patina-package-"));
     try {
-      const installed = order.installed ?? (await installPackage(dir));
+      const installed = order.installed ?? (await (order.isShort ? copyPackage : installPackage)(dir));
       return await playSeeds(order.seeds, async (seed) => {
-        const episodes = playable(chosen(order.isShort ? planShortYear() : planYear(seed), order));
-        const { say } = new Report();
-        const breaks = await playYear({ seed, episodes, installed, say });
-        for (const line of breaks) say(`FAILED  ${line}`);
-        return breaks.length === 0 ? 0 : 1;
+        const episodes = chosen(order.isShort ? planShortYear() : planYear(seed), order).filter(isPlayable);
+        const from = episodes[0]?.from;
+        // A build needs the registry, which the sandbox does not reach.
+        const year: YearOrder = { seed, episodes, installed, ...(from && { release: buildRelease(from) }) };
+        return runInSandbox(SANDBOXED, [JSON.stringify(year)], order.isKept);
       });
     } finally {
       rmSync(dir, { recursive: true, force: true });
@@ -39,8 +47,8 @@ export const YEAR_COMMAND: SeededCommand<{ readonly isShort: boolean; readonly i
   },
 };
 
-function playable(episodes: Episode[]): Episode[] {
-  if (hasRelease("b5eda3d")) return episodes;
-  process.stdout.write("this copy of the source lacks the history with b5eda3d, so no year upgrades from it\n");
-  return chosen(episodes, { without: ["upgrade"] });
+function isPlayable({ from }: Episode): boolean {
+  if (from === undefined || hasRelease(from)) return true;
+  process.stdout.write(`this copy of the source lacks the history with ${from}, so the year does not upgrade from it\n`);
+  return false;
 }

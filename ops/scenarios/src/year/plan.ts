@@ -1,5 +1,6 @@
 /** Draws a year from its seed, before it starts: what operators do, which accidents meet them, and how many days lie between. */
 import { must, Rng } from "@patina/base";
+import type { Release } from "@patina/testkit";
 import type { Planned } from "../runner/plan.js";
 
 export const OPERATIONS = [
@@ -19,7 +20,10 @@ export const OPERATIONS = [
   "renew",
 ] as const;
 
-export const ACCIDENTS = [
+/** An episode has at most one of these. Two would leave a region without a majority, of which the guarantees say little. */
+const OF_NETWORK = ["cut-host", "cut-region", "drop-all", "drop-mtu", "drop-tcp", "drop-udp"] as const;
+/** Earlier releases promise to outlast these. */
+const PLAIN = [
   "crash",
   "freeze",
   "power-loss",
@@ -30,9 +34,24 @@ export const ACCIDENTS = [
   "store-down",
   "registrar-down",
 ] as const;
+/** Days pass while these last. Years take them in turn, so that any three seeds in a row have them all. */
+export const LASTING = [
+  "cut-host",
+  "drop-mtu",
+  "wrong-clock",
+  "store-damage",
+  "drop-all",
+  "full-disk",
+  "resolver-down",
+  "drop-tcp",
+  "clone",
+  "drop-udp",
+] as const;
 
 export type Operation = (typeof OPERATIONS)[number];
-export type Accident = (typeof ACCIDENTS)[number];
+export type Accident = (typeof PLAIN | typeof LASTING)[number];
+
+export const ACCIDENTS: readonly Accident[] = [...new Set([...PLAIN, ...LASTING])];
 
 export interface PlannedAccident extends Planned<Accident> {
   readonly seed: number;
@@ -44,17 +63,26 @@ export interface Episode {
   readonly day: number;
   readonly kind: Operation;
   readonly accidents: readonly PlannedAccident[];
-  /** A worker is cut off during the days before. */
-  readonly hasAbsence?: boolean;
+  /** Begins before the days since the last episode, and ends `lastsMs` after them. */
+  readonly lasting?: PlannedAccident;
+  /** The release that an upgrade begins on. */
+  readonly from?: Release;
   /** For the operation's choice of hosts and rows. */
   readonly seed: number;
 }
 
 /** The yearly certificates of an earlier release are renewed in their last two weeks. Until `green`, `status` has no reason to mention them. */
 export const DAYS = { green: 345, renewal: 358, all: 360 } as const;
-const DRAWN_OPERATIONS = 7;
+const DRAWN_OPERATIONS = 6;
 const ACCIDENT_COUNTS = [0, 1, 1, 2, 2];
-const ABSENCE_EVERY = 3;
+/** Years take these in turn, too. */
+const BEGINNINGS = [undefined, "84c443d", "b5eda3d"] as const;
+const LASTING_PER_YEAR = 4;
+/** A third of this outlasts the three days after which a removed worker's rows are deleted. */
+const DAYS_BETWEEN_MIN = 12;
+const AFTER_DAYS_MS = 4000;
+/** A region needs a day to notice changed bytes, and a restore before then is a loss that the operator has to choose. */
+const BESIDE_OPERATIONS = ACCIDENTS.filter((kind) => kind !== "store-damage");
 const AFTER_MS_MAX = 2000;
 const LASTS_MS = { from: 2000, to: 16_000 };
 
@@ -62,39 +90,46 @@ export function planYear(seed: number): Episode[] {
   const rng = new Rng(seed);
   const others = OPERATIONS.filter((name) => name !== "upgrade" && name !== "renew");
   const drawn = rng.shuffle(others).slice(0, DRAWN_OPERATIONS);
-  const days = drawn.map(() => 2 + rng.below(DAYS.green - 2)).sort((a, b) => a - b);
-  const dated = drawn.map((operation, at): [Operation, number] => [operation, must(days[at], "a day")]);
-  if (rng.chance(0.5)) dated.unshift(["upgrade", 1]);
-  dated.push(["renew", DAYS.renewal]);
-  return dated.map(([operation, day], at) => {
-    const accidents = operation === "renew" ? [] : drawAccidents(rng);
-    return {
-      number: at + 1,
-      day,
-      kind: operation,
-      accidents,
-      hasAbsence: at % ABSENCE_EVERY === ABSENCE_EVERY - 1,
-      seed: rng.u32(),
-    };
+  const free = DAYS.green - 1 - DAYS_BETWEEN_MIN * drawn.length;
+  const days = drawn.map(() => rng.below(free)).sort((a, b) => a - b);
+  const withLasting = rng.shuffle(drawn).slice(0, LASTING_PER_YEAR);
+  const episodes = drawn.map((kind, at): Omit<Episode, "number"> => {
+    const day = 1 + DAYS_BETWEEN_MIN * (at + 1) + must(days[at], "a day");
+    const turn = withLasting.indexOf(kind);
+    const lasting = turn < 0 ? {} : { lasting: lastingOf(inTurn(LASTING, seed * LASTING_PER_YEAR + turn), rng.u32()) };
+    return { day, kind, accidents: drawAccidents(rng, BESIDE_OPERATIONS), ...lasting, seed: rng.u32() };
   });
+  const from = inTurn(BEGINNINGS, seed);
+  if (from !== undefined)
+    episodes.unshift({ day: 1, kind: "upgrade", from, accidents: drawAccidents(rng, PLAIN), seed: rng.u32() });
+  episodes.push({ day: DAYS.renewal, kind: "renew", accidents: [], seed: rng.u32() });
+  return episodes.map((episode, at) => ({ number: at + 1, ...episode }));
 }
 
-/** Reaches each of the four checks in about three minutes. */
+/** Reaches each check in about four minutes. */
 export function planShortYear(): Episode[] {
   const cut: PlannedAccident = { kind: "cut-host", afterMs: 0, lastsMs: 25_000, seed: 1 };
   const crash: PlannedAccident = { kind: "crash", afterMs: 500, lastsMs: 2000, seed: 1 };
   return [
     { number: 1, day: 30, kind: "revoke", accidents: [crash], seed: 1 },
     { number: 2, day: 90, kind: "deploy", accidents: [cut], seed: 1 },
-    { number: 3, day: 150, kind: "undo", accidents: [], hasAbsence: true, seed: 1 },
+    { number: 3, day: 150, kind: "undo", accidents: [], lasting: lastingOf("cut-host", 1), seed: 1 },
     { number: 4, day: 200, kind: "restore", accidents: [], seed: 1 },
   ];
 }
 
-function drawAccidents(rng: Rng): PlannedAccident[] {
-  // The kit ends all cuts at once, so an episode has at most one.
-  const otherCut = rng.pick(["cut-host", "cut-region"]);
-  const kinds = rng.shuffle(ACCIDENTS.filter((kind) => kind !== otherCut));
+function inTurn<T>(all: readonly T[], turn: number): T {
+  return all.at(turn % all.length) as T;
+}
+
+function lastingOf(kind: Accident, seed: number): PlannedAccident {
+  return { kind, afterMs: 0, lastsMs: AFTER_DAYS_MS, seed };
+}
+
+function drawAccidents(rng: Rng, among: readonly Accident[]): PlannedAccident[] {
+  const isOfNetwork = (kind: Accident): boolean => OF_NETWORK.some((it) => it === kind);
+  const shuffled = rng.shuffle(among);
+  const kinds = shuffled.filter((kind) => !isOfNetwork(kind) || kind === shuffled.find(isOfNetwork));
   return kinds.slice(0, rng.pick(ACCIDENT_COUNTS)).map((kind) => ({
     kind,
     afterMs: rng.below(AFTER_MS_MAX),

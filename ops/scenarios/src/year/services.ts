@@ -1,49 +1,53 @@
 /** The app behind the proxy: on each worker a small server, and the registrar that keeps its row. */
-import { once } from "node:events";
 import { mkdirSync, writeFileSync } from "node:fs";
-import { createServer, type Server } from "node:http";
 import { join } from "node:path";
 import { must } from "@patina/base";
-import { type Fleet, type Host, patinaIn, Service, until } from "@patina/testkit";
+import { type Fleet, type Host, patinaIn, Service, succeeds, until } from "@patina/testkit";
 import { WITHIN_MS } from "./delays.js";
 
 /** The app of the guide's configurations for proxies. */
 export const SERVED_APP = "hello";
+export const SERVED_PORT = 9000;
+
+/** Answers with its argument. */
+const SERVER = `require("node:http")
+  .createServer((_, response) => response.writeHead(200, { connection: "close" }).end(process.argv[1]))
+  .listen(${SERVED_PORT})`;
 
 interface Served {
-  readonly server: Server;
+  readonly server: Service;
   readonly registrar: Service;
 }
 
 export class Services {
-  readonly port: number;
   readonly #fleet: Fleet;
   readonly #served = new Map<Host, Served>();
 
-  constructor(fleet: Fleet, port: number) {
+  constructor(fleet: Fleet) {
     this.#fleet = fleet;
-    this.port = port;
   }
 
   /** Resolves once the worker's agent has the row. */
   async add(worker: Host): Promise<void> {
     const dir = join(worker.etc, "services");
     mkdirSync(dir);
-    const file = { name: SERVED_APP, address: worker.ip, port: this.port, check: { tcp: true, interval: "1s" } };
+    const file = { name: SERVED_APP, address: worker.ip, port: SERVED_PORT, check: { tcp: true, interval: "1s" } };
     writeFileSync(join(dir, "hello.json"), JSON.stringify(file));
     const flags = ["--agent", `unix:${worker.socket}`, "--services", dir, "--state", join(worker.etc, "registrar")];
     const registrar = new Service({
       name: `the registrar of ${worker.name}`,
       command: [process.execPath, patinaIn(this.#fleet.installed), "register", ...flags],
-      log: join(worker.etc, "../registrar.log"),
+      log: join(worker.dir, "registrar.log"),
       env: worker.env,
+      within: worker.within,
     });
-    const address = `${worker.ip}:${this.port}`;
+    const address = `${worker.ip}:${SERVED_PORT}`;
     const machine = { id: `${worker.name}/file/${SERVED_APP}`, app: SERVED_APP, worker, ip: worker.ip, address };
-    // The proxy would hide a refused connection by trying the next machine, so an ended machine says so.
-    const server = createServer((_request, response) => {
-      const isRunning = this.#fleet.machines.running(SERVED_APP).includes(machine);
-      response.writeHead(isRunning ? 200 : 410, { connection: "close" }).end(worker.name);
+    const server = new Service({
+      name: `the server of ${worker.name}`,
+      command: [process.execPath, "-e", SERVER, worker.name],
+      log: join(worker.dir, "server.log"),
+      within: worker.within,
     });
     this.#served.set(worker, { server, registrar });
     await this.#fleet.machines.adopt(machine, async () => this.start(worker));
@@ -59,7 +63,9 @@ export class Services {
 
   async start(worker: Host): Promise<void> {
     const { server, registrar } = must(this.#served.get(worker), `services on ${worker.name}`);
-    await once(server.listen(this.port, worker.ip), "listening");
+    server.launch();
+    const answers = async (): Promise<boolean> => succeeds(fetch(`http://${worker.ip}:${SERVED_PORT}`));
+    await until(() => `${server.name} answers: ${server.lastWords()}`, answers, WITHIN_MS);
     registrar.launch();
     const sql = "SELECT 1 FROM machines WHERE app = ? AND worker = ? AND state = 'started'";
     const isRegistered = async (): Promise<boolean> =>
@@ -74,7 +80,7 @@ export class Services {
   async kill(worker: Host): Promise<void> {
     const served = this.#served.get(worker);
     await served?.registrar.kill();
-    served?.server.close().closeAllConnections();
+    await served?.server.kill();
   }
 
   async stop(): Promise<void> {

@@ -2,16 +2,23 @@
 import { readFileSync } from "node:fs";
 import { EXIT } from "@patina/base";
 import { monotonicMs } from "@patina/system";
-import { type CommandResult, expectThat, type Fleet, type Host, seconds, until } from "@patina/testkit";
+import { type CommandResult, expectThat, type Fleet, type Host, type Release, seconds, until } from "@patina/testkit";
 import type { Credentials } from "./checks/credentials.js";
 import type { Ledger } from "./checks/ledger.js";
 import type { Proxy } from "./checks/proxy.js";
 import type { Allowance, Verdicts } from "./checks/verdicts.js";
 import { DELAYS_MS, WITHIN_MS } from "./delays.js";
+import type { Accident } from "./plan.js";
 import type { Services } from "./services.js";
 
+/** The regions that operations and accidents hit. */
 export const REGIONS = ["iad", "fra"] as const;
 export const GLOBAL = "global";
+/** Its only worker runs the bystander, and no accident hits it. */
+export const BYSTANDERS_REGION = "ord";
+export const LARGE_APP = "large";
+
+const FAR = { region: "fra", roundTripMs: 100 };
 
 export interface World {
   readonly fleet: Fleet;
@@ -23,6 +30,8 @@ export interface World {
   readonly verdicts: Verdicts;
   readonly ledger: Ledger;
   readonly credentials: Credentials;
+  /** The release that the fleet has begun on, if that is not today's. */
+  readonly earlier: Release | undefined;
   readonly say: (line: string) => void;
 }
 
@@ -37,8 +46,19 @@ export interface Scene extends World {
   readonly blank: Set<Host>;
   /** By cluster, since when writes may not have reached it whole. */
   readonly disturbedMs: Map<string, number>;
+  readonly accidents: readonly Accident[];
   /** Resolves when the episode's accidents have ended. */
   readonly calm: () => Promise<unknown>;
+}
+
+/** The workers of `REGIONS`. */
+export function workersOf(fleet: Fleet): Host[] {
+  return fleet.workers.filter(({ cluster }) => cluster !== BYSTANDERS_REGION);
+}
+
+/** Puts the far region behind its round trip. Call it again for each new host. */
+export async function keepDistance(fleet: Fleet): Promise<void> {
+  await fleet.delay(fleet.hosts(FAR.region), FAR.roundTripMs);
 }
 
 export function disturb({ disturbedMs }: Scene, what: string): void {

@@ -1,24 +1,25 @@
 /** One year of one fleet: sets it up, plays its episodes, and audits it after each. */
+import { setTimeout as delay } from "node:timers/promises";
 import { messageOf, Rng } from "@patina/base";
 import { isInstalled } from "@patina/base/testing";
-import { freePorts } from "@patina/security/testing";
-import { buildRelease, Fleet, type Observer, S3_PROGRAMS } from "@patina/testkit";
-import { playAbsence, playAccident } from "./accidents.js";
+import { DEFAULT_APP, Fleet, S3_PROGRAMS } from "@patina/testkit";
+import { playAccident } from "./accidents/play.js";
 import { Credentials } from "./checks/credentials.js";
-import { EARLIER_INTERFACES, observe } from "./checks/endpoints.js";
+import { Observers } from "./checks/endpoints.js";
 import { Ledger, LEDGER_TABLE } from "./checks/ledger.js";
 import { auditMachines } from "./checks/machine-rows.js";
 import { Proxy } from "./checks/proxy.js";
 import { StatusCheck } from "./checks/status.js";
 import { Verdicts } from "./checks/verdicts.js";
-import { WITHIN_MS } from "./delays.js";
+import { passDuring, passQuietly } from "./days.js";
+import { DELAYS_MS, WITHIN_MS } from "./delays.js";
 import { changeSchema, deploy, editSchema, move } from "./operations/apps.js";
 import { autoscale, drain, drainRegion, replaceRouters, upgrade } from "./operations/hosts.js";
 import { renew, revoke, rotateKeys } from "./operations/keys.js";
 import { restore, rollBack, undo } from "./operations/recovery.js";
-import { DAYS, type Episode, type Operation } from "./plan.js";
-import { Services } from "./services.js";
-import { patina, REGIONS, type Scene, type World } from "./world.js";
+import { DAYS, type Episode, type Operation, type PlannedAccident } from "./plan.js";
+import { SERVED_PORT, Services } from "./services.js";
+import { BYSTANDERS_REGION, GLOBAL, keepDistance, LARGE_APP, patina, REGIONS, type Scene, workersOf, type World } from "./world.js";
 
 const PLAY: Readonly<Record<Operation, (scene: Scene, rng: Rng) => Promise<void>>> = {
   upgrade,
@@ -39,73 +40,91 @@ const PLAY: Readonly<Record<Operation, (scene: Scene, rng: Rng) => Promise<void>
 
 const NOTES_TABLE = "CREATE TABLE notes (id INTEGER NOT NULL PRIMARY KEY, note TEXT NOT NULL DEFAULT '');";
 
+const HOSTS = { [GLOBAL]: 2, iad: 3, fra: 2, [BYSTANDERS_REGION]: 1 };
+const MACHINES = { small: 40, large: 2000 };
+const REMOVED_AFTER = "10m";
+
 export interface YearOrder {
   readonly seed: number;
   readonly episodes: readonly Episode[];
   /** The directory of the installed package. */
   readonly installed: string;
-  readonly say: (line: string) => void;
+  /** The directory of the release that the first episode upgrades from. */
+  readonly release?: string;
 }
 
+type Say = World["say"];
+type Ends = (() => Promise<unknown>)[];
+
 /** Returns the broken promises. The year ends early only if an operation fails, or the fleet does not recover. */
-export async function playYear(order: YearOrder): Promise<string[]> {
-  const verdicts = new Verdicts(order.say);
-  const ends: (() => Promise<unknown>)[] = [];
+export async function playYear(order: YearOrder, under: string, say: Say): Promise<string[]> {
+  const verdicts = new Verdicts(say);
+  const ends: Ends = [];
   try {
-    const world = await setUp(order, verdicts, ends);
-    await new Year(world, ends).play(order.episodes);
+    const fleet = await startFleet(order, under, say);
+    ends.push(async () => fleet.stop());
+    await new Year(worldOf(order, { fleet, verdicts, say }, ends), ends).play(order.episodes);
   } catch (thrown) {
     verdicts.fail("operations", messageOf(thrown));
   }
   const { breaks } = verdicts; // The end of the fleet breaks further promises.
-  if (breaks.length > 0 && process.env["PATINA_KEEP"] !== "1") order.say("--keep leaves the hosts' logs");
+  if (breaks.length > 0 && process.env["PATINA_KEEP"] !== "1") say("--keep leaves the hosts' logs");
   for (const end of ends.toReversed()) await end();
   return breaks;
 }
 
-async function setUp(order: YearOrder, verdicts: Verdicts, ends: (() => Promise<unknown>)[]): Promise<World> {
-  const { seed, episodes, installed, say } = order;
+async function startFleet({ installed, release }: YearOrder, under: string, say: Say): Promise<Fleet> {
   const hasS3 = S3_PROGRAMS.every(isInstalled);
-  if (!hasS3) say("Ceph or libfaketime is missing, so the checkpoints are in a directory");
-  const release = episodes[0]?.kind === "upgrade" ? buildRelease("b5eda3d") : undefined;
+  if (!hasS3) say("Ceph is missing, so the checkpoints are in a directory");
   const fleet = await Fleet.start({
+    network: "real",
+    hosts: HOSTS,
+    machines: 0,
+    under,
     installed,
     daysAgo: DAYS.all,
     ...(hasS3 ? { checkpoints: "s3" } : {}),
     ...(release === undefined ? {} : { release, madeBy: release }),
   });
-  ends.push(async () => fleet.stop());
   say(`the fleet runs in ${fleet.dir}`);
-  const services = new Services(fleet, await freePorts(1));
-  const proxy = isInstalled("haproxy") ? new Proxy(fleet, verdicts, services.port) : undefined;
+  return fleet;
+}
+
+function worldOf({ seed, episodes }: YearOrder, parts: Pick<World, "fleet" | "verdicts" | "say">, ends: Ends): World {
+  const { fleet, verdicts, say } = parts;
+  const services = new Services(fleet);
+  const proxy = isInstalled("haproxy") ? new Proxy(fleet, verdicts, SERVED_PORT) : undefined;
   if (proxy === undefined) say("HAProxy is missing, so no proxy runs");
   const [ledger, credentials] = [new Ledger(fleet, new Rng(seed)), new Credentials(fleet, verdicts)];
   ends.push(
     async () => services.stop(),
     async () => Promise.all([proxy?.stop(), ledger.pause(), credentials.stop()]),
   );
-  return { fleet, store: hasS3 ? fleet.store : undefined, services, proxy, verdicts, ledger, credentials, say };
+  const store = fleet.checkpoints.startsWith("s3:") ? fleet.store : undefined;
+  return { ...parts, store, services, proxy, ledger, credentials, earlier: episodes[0]?.from };
 }
 
 class Year {
   readonly #world: World;
   readonly #status: StatusCheck;
-  #observer: Observer | undefined;
+  readonly #observers: Observers;
   #day = 0;
 
-  constructor(world: World, ends: (() => Promise<unknown>)[]) {
+  constructor(world: World, ends: Ends) {
     this.#world = world;
     this.#status = new StatusCheck(world.fleet, world.verdicts);
-    ends.push(async () => Promise.all([this.#status.stop(), this.#observer?.stop()]));
+    this.#observers = new Observers(world.fleet, world.verdicts);
+    ends.push(async () => Promise.all([this.#status.stop(), this.#observers.stop()]));
   }
 
   async play(episodes: readonly Episode[]): Promise<void> {
     const world = this.#world;
-    const { fleet, verdicts, ledger, credentials, proxy, say } = world;
+    const { fleet, ledger, credentials, proxy, say } = world;
+    await keepDistance(fleet);
+    await fleet.machines.spread(DEFAULT_APP, MACHINES.small, workersOf(fleet));
     for (const region of REGIONS) await editSchema(world, region, (sql) => `${sql}\n${LEDGER_TABLE}\n${NOTES_TABLE}\n`);
     ledger.resume();
-    if (episodes[0]?.kind === "upgrade") this.#observer = await observe(fleet, verdicts, EARLIER_INTERFACES);
-    else await this.#startServing();
+    await (world.earlier === undefined ? this.#startServing() : this.#observers.start("earlier"));
     say("the fleet serves");
     await this.#audit();
     for (const episode of episodes) {
@@ -114,6 +133,7 @@ class Year {
       if (episode.kind === "upgrade") await this.#startServing();
       await this.#audit();
     }
+    await this.#observers.stop(); // The bystander would change the index while it is compared.
     await patina(world, "verify", "--all", "--within", "60");
     const counts = [
       `${ledger.acknowledged} acknowledged writes`,
@@ -124,12 +144,16 @@ class Year {
     say(counts.join(", "));
   }
 
-  /** Registrars, the proxy, and the observer of all interfaces. */
+  /** What only today's release promises to bear: registrars, the proxy, the large app, automatic removal and all observers. */
   async #startServing(): Promise<void> {
-    const { fleet, services, proxy, verdicts } = this.#world;
-    await this.#observer?.stop();
-    await Promise.all(fleet.workers.map(async (worker) => services.add(worker)));
-    this.#observer = await observe(fleet, verdicts);
+    const { fleet, services, proxy } = this.#world;
+    await this.#observers.stop();
+    await Promise.all([
+      ...workersOf(fleet).map(async (worker) => services.add(worker)),
+      ...REGIONS.map(async (it) => patina(this.#world, "workers", "auto-remove", REMOVED_AFTER, "--region", it)),
+      fleet.machines.spread(LARGE_APP, MACHINES.large, workersOf(fleet)),
+    ]);
+    await this.#observers.start("today");
     await proxy?.reload();
     await patina(this.#world, "checkpoint", "create"); // The tables and the observer's tokens must outlast an early loss.
   }
@@ -137,29 +161,27 @@ class Year {
   async #playEpisode({ number, day, kind: operation, accidents, seed }: Episode): Promise<void> {
     this.#world.say(`day ${day}, episode ${number}: ${operation}`);
     const happening: Promise<void>[] = [];
-    const scene = this.#scene(happening);
+    const scene = this.#scene(accidents, happening);
     happening.push(...accidents.map(async (accident) => playAccident(scene, accident)));
     const all = [PLAY[operation](scene, new Rng(seed)), ...happening];
     await Promise.allSettled(all); // After a failure, nothing may start an agent behind the fleet's stop.
     await Promise.all(all);
   }
 
-  #scene(happening: readonly Promise<void>[]): Scene {
+  #scene(planned: readonly PlannedAccident[], happening: readonly Promise<void>[] = []): Scene {
     const calm = async (): Promise<unknown> => Promise.all(happening);
-    return { ...this.#world, claimed: new Set(), blank: new Set(), disturbedMs: new Map(), calm };
+    const accidents = planned.map(({ kind }) => kind);
+    return { ...this.#world, accidents, claimed: new Set(), blank: new Set(), disturbedMs: new Map(), calm };
   }
 
-  /** Leases and followed apps run out in a jump of the clocks, as they never would in days that really pass. */
-  async #skipTo({ day, hasAbsence = false, seed }: Episode): Promise<void> {
-    const { fleet, verdicts } = this.#world;
-    if (day === this.#day) return;
-    const end = verdicts.allow({ endpoints: ({ kind }) => kind === "missing" });
-    const hours = (day - this.#day) * 24;
-    await (hasAbsence ? playAbsence(this.#scene([]), seed, hours) : fleet.skip({ hours }));
+  async #skipTo({ day, kind, lasting }: Episode): Promise<void> {
+    const days = day - this.#day;
     this.#day = day;
-    await this.#observer?.untilRight(WITHIN_MS);
-    end(0);
-    if (hasAbsence) await this.#audit();
+    if (lasting === undefined) return passQuietly(this.#world, days, async () => this.#observers.untilRight());
+    await passDuring(this.#scene([lasting]), days, lasting);
+    await this.#audit();
+    // A worker that was removed has just written its rows again, and a lost region may lack the newest writes.
+    if (kind === "restore") await delay(DELAYS_MS.checkpoint);
   }
 
   /** Everything must be right again, and `status` must say so. */
@@ -170,7 +192,7 @@ class Year {
     await ledger.audit(verdicts);
     await auditMachines(fleet, verdicts);
     ledger.resume();
-    await Promise.all([this.#observer?.untilRight(WITHIN_MS), patina(this.#world, "status")]);
+    await Promise.all([this.#observers.untilRight(), patina(this.#world, "status")]);
     verdicts.endAllowances();
   }
 }

@@ -281,6 +281,15 @@ export class Fleet {
     return host;
   }
 
+  /** A stopped host with a snapshot of this one's files, and an address of its own. The fleet does not list it: the caller ends it. */
+  clone(original: Host): Host {
+    const copy = this.#newHost(original.cluster);
+    this.#hosts.delete(copy);
+    forgetAgent(copy.api);
+    copy.takeSnapshotOf(original);
+    return copy;
+  }
+
   /** Takes the files that a `patina fleet` command has printed to their hosts, and uses the operator's present certificates. */
   async deliver(printed: string): Promise<void> {
     await this.#provisioning.deliver(printed);

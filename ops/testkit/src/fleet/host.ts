@@ -1,5 +1,5 @@
 /** A host of a fleet: its address, the files that `patina join` has written there, and its agent. */
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { authorizedFetch } from "@patina/api/client";
 import type { Role } from "@patina/security";
@@ -217,6 +217,16 @@ export class Host extends Agent {
   override async restart(settings?: Settings): Promise<void> {
     if (settings !== undefined) this.configure(settings);
     await super.restart();
+  }
+
+  /** Copies the configuration, the keys and the data of another host, whose agent stands still meanwhile. */
+  takeSnapshotOf(original: Host): void {
+    original.freeze();
+    for (const dir of ["etc", "nodeDir"] as const) cpSync(original[dir], this[dir], { recursive: true });
+    original.thaw();
+    let config = readFileSync(this.config, "utf8").replaceAll(original.dir, this.dir);
+    for (const it of ["address", "ip"] as const) config = config.replaceAll(`${original[it]}:`, `${this[it]}:`);
+    writeFileSync(this.config, config);
   }
 
   /** Kills the agent, and deletes all its data. Configuration and keys stay. */

@@ -15,7 +15,7 @@ export class S3Store {
 
   private constructor(url: string, server: CephServer, clock: WrongClock) {
     this.url = url;
-    this.objects = openObjectStore(url, { wallMs: Date.now });
+    this.objects = openObjectStore(url, { wallMs: clock.nowMs });
     this.clock = clock;
     this.server = server;
   }

@@ -17,6 +17,7 @@ export class WrongClock {
   /** Environment variables for the process. */
   readonly env: Readonly<Record<string, string>>;
   readonly #file: string;
+  #aheadMs = 0;
 
   /** Keeps the offset in a file of this directory. The clock is right until `set` is called. */
   constructor(dir: string) {
@@ -32,7 +33,11 @@ export class WrongClock {
     };
   }
 
+  /** The time that it shows, in Unix ms. */
+  readonly nowMs = (): number => Date.now() + this.#aheadMs;
+
   set(aheadMs: number): void {
+    this.#aheadMs = aheadMs;
     writeFileSync(`${this.#file}.new`, `${aheadMs < 0 ? "" : "+"}${aheadMs / 1000}\n`);
     renameSync(`${this.#file}.new`, this.#file);
   }

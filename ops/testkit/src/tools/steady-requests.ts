@@ -22,16 +22,16 @@ export class SteadyRequests {
   /** By machine, when the last request that it answered was sent, by `performance.now`. */
   readonly lastSentMs = new Map<string, number>();
   readonly #entrance: Entrance;
-  readonly #onOutcome: ((text: string) => void) | undefined;
+  readonly #onOutcome: ((text: string, sentMs: number) => void) | undefined;
   readonly #agent = new Agent({ keepAlive: true, timeout: IDLE_MAX_MS });
   readonly #open = new Set<Promise<void>>();
   readonly #timer: NodeJS.Timeout;
   #sent = 0;
 
-  /** `onOutcome` gets each answer's text, or `failed` with the reason. */
+  /** `onOutcome` gets each answer's text, or `failed` with the reason, and when the request was sent. */
   constructor(
     entrance: Entrance,
-    onOutcome?: (text: string) => void,
+    onOutcome?: (text: string, sentMs: number) => void,
     everyMs = EVERY_MS,
     answerWithinMs = ANSWER_WITHIN_MS,
   ) {
@@ -61,17 +61,17 @@ export class SteadyRequests {
       const sent = request(url, { method, headers, signal, agent: this.#agent }).end();
       const [response] = (await once(sent, "response")) as [IncomingMessage];
       const body = await text(response);
-      if (response.statusCode !== 200) return this.#fail(`${method}: ${response.statusCode} ${body}`);
+      if (response.statusCode !== 200) return this.#fail(`${method}: ${response.statusCode} ${body}`, sentMs);
       this.answered++;
-      this.#onOutcome?.(body);
+      this.#onOutcome?.(body, sentMs);
       this.lastSentMs.set(body, Math.max(sentMs, this.lastSentMs.get(body) ?? 0));
     } catch (thrown) {
-      this.#fail(`${method}: ${messageOf(thrown)}`);
+      this.#fail(`${method}: ${messageOf(thrown)}`, sentMs);
     }
   }
 
-  #fail(why: string): void {
-    this.#onOutcome?.(`failed ${why}`);
+  #fail(why: string, sentMs: number): void {
+    this.#onOutcome?.(`failed ${why}`, sentMs);
     if (this.failed++ < FAILURES_KEPT_MAX) this.failures.push(`${new Date().toISOString()} ${why}`);
   }
 }

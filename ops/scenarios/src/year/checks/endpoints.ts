@@ -1,4 +1,4 @@
-/** Judges each answer that the observer gets: a wrong endpoint needs an allowance that names it. */
+/** Judges each answer that the observers get: a wrong endpoint needs an allowance that names it, and its age must still be true. */
 import {
   DEFAULT_APP,
   type Fleet,
@@ -10,62 +10,147 @@ import {
 } from "@patina/testkit";
 import { DELAYS_MS, WITHIN_MS } from "../delays.js";
 import { SERVED_APP } from "../services.js";
-import type { Verdicts, WrongEndpoint } from "./verdicts.js";
+import { BYSTANDERS_REGION, LARGE_APP } from "../world.js";
+import type { Allowance, Check, Verdicts, WrongEndpoint } from "./verdicts.js";
 
 const ASK_EVERY_MS = 3000;
 /** A worker that reaches no router names this gap, since it does not know the other regions. */
 const ALL_OTHERS = "(all others)";
+const IDS_NAMED_MAX = 4;
 
-/** `b5eda3d` has only these at every host. */
-export const EARLIER_INTERFACES: Partial<ObserverOptions> = { interfaces: ["placement", "everywhere", "consul"] };
-
-export async function observe(
-  fleet: Fleet,
-  verdicts: Verdicts,
-  only: Partial<ObserverOptions> = {},
-): Promise<Observer> {
-  let hasBegun = false;
-  const observer = await Observer.start(fleet, {
-    apps: [DEFAULT_APP, SERVED_APP],
-    lagMs: DELAYS_MS.change,
-    everyMs: ASK_EVERY_MS,
-    onAnswer: (...answer) => (hasBegun ? judge(fleet, verdicts, ...answer) : undefined),
-    ...only,
-  });
-  await observer.untilRight(WITHIN_MS);
-  hasBegun = true;
-  return observer;
+interface Watch extends Partial<ObserverOptions> {
+  /** The check that a wrong list fails. */
+  readonly check: Check;
+  readonly judgesAges: boolean;
 }
 
-function judge(fleet: Fleet, verdicts: Verdicts, subject: Subject, verdict: Verdict, askedMs: number): void {
-  const question = `${subject.interface} of ${subject.app} at ${subject.host}`;
-  const allowances = verdicts.allowancesAt(askedMs);
-  const drainedIds = allowances.flatMap(({ drained = [] }) => drained.map(({ id }) => id));
-  const wrongIds = { dead: verdict.dead, missing: verdict.missing.filter((id) => !drainedIds.includes(id)) };
-  const allWrong = [...wrongIds.dead, ...wrongIds.missing];
-  verdicts.note(question, allWrong.length > 0, askedMs, allWrong);
-  const at = fleet.host(subject.host);
-  const { gaps = [] } = verdict;
-  const reasons = gaps.map(({ region, reason }) => ` (${region}: ${reason})`).join("");
-  for (const kind of ["dead", "missing"] as const) {
-    const unexcused = wrongIds[kind].filter((id) => {
-      // A machine that has moved has a life on each of its workers.
-      const lives = fleet.machines.lives(subject.app).filter(({ machine }) => machine.id === id);
-      return !lives.some(({ machine, registeredMs, endedMs }) => {
-        const changedMs = endedMs === Infinity ? registeredMs : endedMs;
-        const wrong: WrongEndpoint = {
-          at,
-          through: subject.interface,
-          kind,
-          machine,
-          changedMs,
-          isAdmitted: gaps.some(({ region }) => isGapOf(region, machine.worker, at)),
-        };
-        return allowances.some(({ endpoints }) => endpoints?.(wrong) === true);
-      });
-    });
-    if (unexcused.length > 0) verdicts.fail("endpoints", `${question}: ${kind} ${unexcused.join(" ")}${reasons}`);
+/** `b5eda3d` has only these interfaces at every host, and no earlier release promises true ages. */
+const OF_EARLIER: readonly Watch[] = [
+  {
+    check: "endpoints",
+    judgesAges: false,
+    apps: [DEFAULT_APP, SERVED_APP],
+    interfaces: ["placement", "everywhere", "consul"],
+  },
+];
+
+function watchesOfToday(fleet: Fleet): Watch[] {
+  const bystander = fleet.host(`${BYSTANDERS_REGION}-1`);
+  return [
+    { check: "endpoints", judgesAges: true, apps: [DEFAULT_APP, SERVED_APP] },
+    // A placement has only a part of a large app, and the DNS would need thousands of questions.
+    { check: "endpoints", judgesAges: true, apps: [LARGE_APP], interfaces: ["endpoints"] },
+    { check: "bystanders", judgesAges: true, apps: [], bystander, interfaces: ["endpoints", "watch", "dns"] },
+  ];
+}
+
+export class Observers {
+  readonly #fleet: Fleet;
+  readonly #verdicts: Verdicts;
+  #running: Observer[] = [];
+  /** By question about the bystander, since when it has had neither an answer nor an excuse. */
+  readonly #silentSinceMs = new Map<string, number>();
+
+  constructor(fleet: Fleet, verdicts: Verdicts) {
+    this.#fleet = fleet;
+    this.#verdicts = verdicts;
   }
+
+  /** Replaces the running observers by those for a fleet of this release. */
+  async start(release: "earlier" | "today"): Promise<void> {
+    await this.stop();
+    const starting = (release === "today" ? watchesOfToday(this.#fleet) : OF_EARLIER).map(async (watch) => {
+      let hasBegun = false;
+      const observer = await Observer.start(this.#fleet, {
+        lagMs: DELAYS_MS.change,
+        everyMs: ASK_EVERY_MS,
+        onAnswer: (...answer) => (hasBegun ? this.#judge(watch, ...answer) : undefined),
+        ...watch,
+      });
+      this.#running.push(observer);
+      hasBegun = true;
+    });
+    await Promise.all(starting);
+  }
+
+  async untilRight(): Promise<void> {
+    await Promise.all(this.#running.map(async (observer) => observer.untilRight(WITHIN_MS)));
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.#running.map(async (observer) => observer.stop()));
+    this.#running = [];
+  }
+
+  #judge({ check, judgesAges }: Watch, subject: Subject, verdict: Verdict, askedMs: number): void {
+    const question = questionOf(subject);
+    const allowances = this.#verdicts.allowancesAt(askedMs);
+    const drained = new Set(allowances.flatMap((it) => it.drained?.map(({ id }) => id) ?? []));
+    const wrongIds = { dead: verdict.dead, missing: verdict.missing.filter((id) => !drained.has(id)) };
+    const reasons = (verdict.gaps ?? []).map(({ region, reason }) => ` (${region}: ${reason})`).join("");
+    const olderThanAge = new Set(judgesAges ? verdict.olderThanAge : []);
+    const allWrong = [...wrongIds.dead, ...wrongIds.missing];
+    this.#verdicts.note(question, allWrong.length > 0, askedMs, allWrong.slice(0, IDS_NAMED_MAX));
+    for (const kind of ["dead", "missing"] as const) {
+      if (wrongIds[kind].length === 0) continue;
+      const wrongById = new Map(wrongIds[kind].map((id): [string, WrongEndpoint[]] => [id, []]));
+      for (const wrong of this.#asWrong(subject, verdict, kind)) wrongById.get(wrong.machine.id)?.push(wrong);
+      const without = (excuse: Excuse): string[] =>
+        // A machine that has moved has a life on each of its workers.
+        wrongIds[kind].filter((id) => !wrongById.get(id)?.some((wrong) => allowances.some((it) => excuse(it, wrong))));
+      const fail = (failed: Check, ids: readonly string[], why = ""): void => {
+        if (ids.length > 0) this.#verdicts.fail(failed, `${question}: ${kind} ${listOf(ids)}${why}${reasons}`);
+      };
+      fail(check, without(excusesEndpoint));
+      const falselyAged = without(excusesAge).filter((id) => olderThanAge.has(id));
+      fail("ages", falselyAged, ", although that change is older than the answer's age");
+    }
+    if (check === "bystanders") this.#judgeSilence(subject, verdict, askedMs);
+  }
+
+  /** No answer is as late as one that lacks the newest change, and needs the same excuse. */
+  #judgeSilence(subject: Subject, verdict: Verdict, askedMs: number): void {
+    const question = questionOf(subject);
+    const isExcused = (): boolean => {
+      const [steady] = this.#asWrong(subject, verdict, "missing");
+      const allowances = this.#verdicts.allowancesAt(askedMs);
+      return allowances.some((it) => steady !== undefined && excusesEndpoint(it, { ...steady, changedMs: askedMs }));
+    };
+    if (verdict.error === undefined || isExcused()) return void this.#silentSinceMs.delete(question);
+    const sinceMs = this.#silentSinceMs.get(question) ?? askedMs;
+    this.#silentSinceMs.set(question, sinceMs);
+    if (askedMs - sinceMs > DELAYS_MS.change)
+      this.#verdicts.fail("bystanders", `${question} has no answer: ${verdict.error}`);
+  }
+
+  /** Each life of the app's machines, as it would count if the answer had it wrong. */
+  #asWrong(subject: Subject, { gaps = [] }: Verdict, kind: WrongEndpoint["kind"]): WrongEndpoint[] {
+    const at = this.#fleet.host(subject.host);
+    return this.#fleet.machines.lives(subject.app).map(({ machine, registeredMs, endedMs }) => ({
+      at,
+      through: subject.interface,
+      kind,
+      machine,
+      changedMs: endedMs === Infinity || kind === "missing" ? registeredMs : endedMs,
+      isAdmitted: gaps.some(({ region }) => isGapOf(region, machine.worker, at)),
+    }));
+  }
+}
+
+type Excuse = (allowance: Allowance, wrong: WrongEndpoint) => boolean;
+
+const excusesAge: Excuse = ({ ageless }, wrong) => ageless?.(wrong) === true;
+
+const excusesEndpoint: Excuse = (allowance, wrong) =>
+  allowance.endpoints?.(wrong) === true || excusesAge(allowance, wrong);
+
+function questionOf(subject: Subject): string {
+  return `${subject.interface} of ${subject.app} at ${subject.host}`;
+}
+
+function listOf(ids: readonly string[]): string {
+  const more = ids.length - IDS_NAMED_MAX;
+  return ids.slice(0, IDS_NAMED_MAX).join(" ") + (more > 0 ? ` and ${more} more` : "");
 }
 
 function isGapOf(region: string, worker: Host, asked: Host): boolean {

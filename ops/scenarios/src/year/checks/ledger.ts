@@ -3,6 +3,7 @@ import { must, type Rng } from "@patina/base";
 import { monotonicMs } from "@patina/system";
 import { type Fleet, type Host, succeeds } from "@patina/testkit";
 import { Repeating } from "../repeating.js";
+import { workersOf } from "../world.js";
 import type { Verdicts } from "./verdicts.js";
 
 export const LEDGER_TABLE = "CREATE TABLE ledger (id INTEGER NOT NULL PRIMARY KEY, note TEXT NOT NULL DEFAULT '');";
@@ -68,7 +69,7 @@ export class Ledger {
 
   /** Call it while paused, and after the copies have become equal. */
   async audit(verdicts: Verdicts): Promise<void> {
-    for (const host of this.#fleet.workers) {
+    for (const host of workersOf(this.#fleet)) {
       const held = new Set((await host.client.query("SELECT id FROM ledger")).rows.map(([id]) => Number(id)));
       for (const entry of this.#entries.filter((each) => each.host.cluster === host.cluster)) {
         const found = held.delete(entry.id) ? "present" : "absent";
@@ -86,7 +87,7 @@ export class Ledger {
   }
 
   #writeOne(): void {
-    const host = must(this.#rng.pick(this.#fleet.workers), "a worker");
+    const host = must(this.#rng.pick(workersOf(this.#fleet)), "a worker");
     if ([...this.#open.values()].filter((each) => each === host).length >= OPEN_PER_HOST_MAX) return;
     const writing: Promise<void> = this.#write(host).finally(() => this.#open.delete(writing));
     this.#open.set(writing, host);

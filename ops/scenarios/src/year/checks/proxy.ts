@@ -1,7 +1,7 @@
 /** HAProxy with the guide's configuration, and users who send it requests all year. */
-import { monotonicMs } from "@patina/system";
 import { type Fleet, type RunningTool, startTool, SteadyRequests, until } from "@patina/testkit";
 import { WITHIN_MS } from "../delays.js";
+import { SERVED_APP } from "../services.js";
 import type { Verdicts } from "./verdicts.js";
 
 const REQUEST_EVERY_MS = 200;
@@ -30,7 +30,7 @@ export class Proxy {
       throw thrown;
     }
     await this.stop();
-    const requests = new SteadyRequests(tool.entrance, (text) => this.#judge(text), REQUEST_EVERY_MS);
+    const requests = new SteadyRequests(tool.entrance, (...outcome) => this.#judge(...outcome), REQUEST_EVERY_MS);
     this.#running = { tool, requests };
   }
 
@@ -40,11 +40,15 @@ export class Proxy {
     this.#running = undefined;
   }
 
-  #judge(outcome: string): void {
-    const [nowMs, hasFailed] = [monotonicMs(), outcome.startsWith("failed")];
-    this.#verdicts.note("requests through the proxy", hasFailed, nowMs);
+  /** The proxy would hide a refused connection by trying the next machine, so a drained machine answers on, and that counts as a failure. */
+  #judge(text: string, sentMs: number): void {
+    const lives = this.#fleet.machines.lives(SERVED_APP);
+    const hasEnded = lives.some(({ machine, endedMs }) => machine.worker.name === text && endedMs < sentMs);
+    const outcome = hasEnded ? `failed at the ended machine of ${text}` : text;
+    const hasFailed = outcome.startsWith("failed");
+    this.#verdicts.note("requests through the proxy", hasFailed, sentMs);
     if (!hasFailed) this.answered++;
-    else if (!this.#verdicts.allowancesAt(nowMs).some(({ requests }) => requests))
+    else if (!this.#verdicts.allowancesAt(sentMs).some(({ requests }) => requests))
       this.#verdicts.fail("endpoints", `a request through the proxy ${outcome.split("<")[0]}`);
   }
 }

@@ -26,7 +26,8 @@ export class StatusCheck {
     const lasting = verdicts.wrong.filter(({ firstMs, lastMs }) => lastMs - firstMs > DELAYS_MS.notice);
     // An answer may become right while the command runs, so it must be wrong once more afterwards.
     for (const { question, firstMs, lastMs, machines } of lasting) {
-      if (firstMs + DELAYS_MS.notice <= this.#green.fromMs && lastMs > this.#green.toMs)
+      const isLate = verdicts.allowancesAt(this.#green.fromMs).some(({ isNoticedLate }) => isNoticedLate);
+      if (firstMs + (isLate ? DELAYS_MS.stall : DELAYS_MS.notice) <= this.#green.fromMs && lastMs > this.#green.toMs)
         verdicts.fail("status", `it is green while this is wrong: ${[question, ...machines].join(" ")}`);
     }
     const fromMs = monotonicMs();

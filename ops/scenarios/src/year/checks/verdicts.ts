@@ -2,7 +2,7 @@
 import { monotonicMs } from "@patina/system";
 import type { Host, Machine, Subject } from "@patina/testkit";
 
-export type Check = "rows" | "endpoints" | "credentials" | "status" | "operations";
+export type Check = "rows" | "endpoints" | "ages" | "bystanders" | "credentials" | "status" | "operations";
 
 export interface WrongEndpoint {
   /** The host that was asked. */
@@ -18,7 +18,12 @@ export interface WrongEndpoint {
 
 /** The wrong answers that the guide expects during a fault. */
 export interface Allowance {
+  /** These may be wrong, but only in an answer whose age admits it. */
   readonly endpoints?: (wrong: WrongEndpoint) => boolean;
+  /** These may be wrong at any age, since no change is under way: a guess hides the machine, or a loss has taken its row. */
+  readonly ageless?: (wrong: WrongEndpoint) => boolean;
+  /** Whether only the lack of progress shows the fault, so that `status` needs longer. */
+  readonly isNoticedLate?: boolean;
   /** Machines that an operator drains. An answer without them is right, so `status` need not fail. */
   readonly drained?: readonly Machine[];
   /** Whether this host may not have heard of a revocation at that time yet. */

@@ -2,8 +2,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { must, type Rng } from "@patina/base";
-import { DEFAULT_APP } from "@patina/testkit";
-import { patina, REGIONS, type Scene, type World } from "../world.js";
+import { DEFAULT_APP, type Host } from "@patina/testkit";
+import { LARGE_APP, patina, REGIONS, type Scene, workersOf, type World } from "../world.js";
 
 const DEPLOYED_WORKERS = 3;
 const MOVES = 2;
@@ -11,7 +11,7 @@ const MOVES = 2;
 /** Each chosen worker starts new machines, and then stops its old ones. */
 export async function deploy(scene: Scene, rng: Rng): Promise<void> {
   const { fleet, claimed, say } = scene;
-  const workers = rng.shuffle(fleet.workers).slice(0, DEPLOYED_WORKERS);
+  const workers = rng.shuffle(workersOf(fleet)).slice(0, DEPLOYED_WORKERS);
   for (const worker of workers) claimed.add(worker);
   for (const worker of workers) {
     const old = fleet.machines.running(DEFAULT_APP).filter((machine) => machine.worker === worker);
@@ -19,18 +19,29 @@ export async function deploy(scene: Scene, rng: Rng): Promise<void> {
     await fleet.machines.spread(DEFAULT_APP, Math.max(1, old.length), [worker]);
     await patina(scene, "apps", "resolve", DEFAULT_APP);
     await fleet.machines.stop(old);
+    await replaceMachines(scene, worker, LARGE_APP);
   }
+}
+
+/** Replaces a worker's machines of an app, or so many of them. */
+export async function replaceMachines({ fleet }: World, worker: Host, app: string, count = Infinity): Promise<void> {
+  const old = fleet.machines
+    .running(app)
+    .filter((machine) => machine.worker === worker)
+    .slice(0, count);
+  await fleet.machines.spread(app, old.length, [worker]);
+  await fleet.machines.stop(old);
 }
 
 export async function move(scene: Scene, rng: Rng): Promise<void> {
   const { fleet, claimed, verdicts } = scene;
-  const [from, to] = rng.shuffle(fleet.workers);
+  const [from, to] = rng.shuffle(workersOf(fleet));
   const worker = must(to, "a second worker");
   claimed.add(must(from, "a worker")).add(worker);
   const machines = fleet.machines.running(DEFAULT_APP).filter((machine) => machine.worker === from);
   for (const machine of machines.slice(0, MOVES)) {
     // The machine runs at both addresses during the command, and clients find it at one of them.
-    const end = verdicts.allow({ endpoints: (wrong) => wrong.machine === machine && wrong.kind === "missing" });
+    const end = verdicts.allow({ ageless: (wrong) => wrong.machine === machine && wrong.kind === "missing" });
     await fleet.machines.move(machine, worker, async ({ address }) =>
       patina(scene, "move", machine.id, "--to", worker.name, "--set", `address=${address}`),
     );

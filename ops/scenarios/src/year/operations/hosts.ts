@@ -2,20 +2,22 @@
 import { join } from "node:path";
 import { must, type Rng } from "@patina/base";
 import { DEFAULT_APP, DNS_DOMAIN, type Host, type Machine, until } from "@patina/testkit";
-import { whileAway } from "../accidents.js";
+import { whileAway } from "../accidents/happening.js";
 import { DELAYS_MS, WITHIN_MS } from "../delays.js";
-import { GLOBAL, patina, REGIONS, type Scene, startBlank, whereIs } from "../world.js";
+import { GLOBAL, keepDistance, LARGE_APP, patina, REGIONS, type Scene, startBlank, whereIs, workersOf } from "../world.js";
 
 const MACHINES_PER_WORKER = 8;
 
 /** A new worker joins a region, and an old one leaves it for good. */
 export async function autoscale(scene: Scene, rng: Rng): Promise<void> {
   const { fleet, claimed, services } = scene;
-  const old = must(rng.pick(fleet.workers), "a worker");
+  const old = must(rng.pick(workersOf(fleet)), "a worker");
   claimed.add(old);
   const fresh = await addHost(scene, old.cluster);
   await services.add(fresh);
   await fleet.machines.spread(DEFAULT_APP, MACHINES_PER_WORKER, [fresh]);
+  const large = fleet.machines.running(LARGE_APP).filter(({ worker }) => worker === old);
+  await fleet.machines.spread(LARGE_APP, large.length, [fresh]);
   await takeOut(scene, [old], "workers", "drain", old.name);
   await services.kill(old);
   await scene.calm(); // A disk that is thrown away behind a cut takes its last writes along.
@@ -26,7 +28,7 @@ export async function autoscale(scene: Scene, rng: Rng): Promise<void> {
 /** A worker is drained, rebooted and resumed. */
 export async function drain(scene: Scene, rng: Rng): Promise<void> {
   const { fleet, claimed, services, verdicts } = scene;
-  const host = must(rng.pick(fleet.workers), "a worker");
+  const host = must(rng.pick(workersOf(fleet)), "a worker");
   claimed.add(host);
   const machines = await takeOut(scene, [host], "workers", "drain", host.name);
   const end = verdicts.allow(whileAway(host));
@@ -62,12 +64,12 @@ export async function replaceRouters(scene: Scene): Promise<void> {
   }
 }
 
-/** All hosts run `b5eda3d`, and go to today's release one after the other, in any order. */
+/** All hosts run an earlier release, and go to today's release one after the other, in any order. */
 export async function upgrade(scene: Scene, rng: Rng): Promise<void> {
   const { fleet, claimed, verdicts } = scene;
   const hosts = rng.shuffle(fleet.hosts());
-  const earlier = new Set(hosts);
-  // That release keeps no machines of other regions. A placement through it lacks them when a router or a region is silent, and says so.
+  const earlier = new Set(scene.earlier === "b5eda3d" ? hosts : []);
+  // `b5eda3d` keeps no machines of other regions. A placement through it lacks them when a router or a region is silent, and says so.
   const isThroughEarlier = (at: Host): boolean => [at, ...fleet.hosts(GLOBAL)].some((host) => earlier.has(host));
   const endGaps = verdicts.allow({
     endpoints: ({ at, kind, isAdmitted }) => kind === "missing" && isAdmitted && isThroughEarlier(at),
@@ -90,6 +92,7 @@ async function addHost(scene: Scene, cluster: string): Promise<Host> {
   const { fleet, claimed, say } = scene;
   const host = await fleet.install(cluster);
   claimed.add(host);
+  await keepDistance(fleet);
   await startBlank(scene, [host], async () => host.start());
   say(`${host.name} has joined`);
   return host;

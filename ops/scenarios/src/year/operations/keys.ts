@@ -38,5 +38,7 @@ export async function renew(scene: Scene): Promise<void> {
 
 async function deliver(scene: Scene, ...args: readonly string[]): Promise<void> {
   const { fleet } = scene;
-  await fleet.deliver(await patina(scene, "fleet", ...args, "--out", join(fleet.dir, "host-files")));
+  const printed = await patina(scene, "fleet", ...args, "--out", join(fleet.dir, "host-files"));
+  if (scene.accidents.includes("power-loss")) await scene.calm(); // A host without power takes no file.
+  await fleet.deliver(printed);
 }

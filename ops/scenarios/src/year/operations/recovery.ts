@@ -2,9 +2,10 @@
 import { must, type Rng } from "@patina/base";
 import { monotonicMs } from "@patina/system";
 import { DEFAULT_APP, expectThat, type Host } from "@patina/testkit";
+import { fromNowOn } from "../accidents/happening.js";
 import type { Allowance } from "../checks/verdicts.js";
 import { DELAYS_MS } from "../delays.js";
-import { disturb, patina, REGIONS, type Scene, startBlank } from "../world.js";
+import { disturb, LARGE_APP, patina, REGIONS, type Scene, startBlank } from "../world.js";
 
 const DELETED_BY_MISTAKE = 20;
 
@@ -70,7 +71,7 @@ export async function restore(scene: Scene, rng: Rng): Promise<void> {
   const isLost = (changedMs: number): boolean => changedMs > sinceMs;
   const ends = [
     verdicts.allow(whileRestarting(hosts)),
-    verdicts.allow({ endpoints: ({ machine, changedMs }) => hosts.includes(machine.worker) && isLost(changedMs) }),
+    verdicts.allow({ ageless: ({ machine, changedMs }) => hosts.includes(machine.worker) && isLost(changedMs) }),
   ];
   await fleet.loseDisks(region);
   ledger.mayLose(({ cluster }) => cluster === region, sinceMs);
@@ -85,7 +86,7 @@ export async function restore(scene: Scene, rng: Rng): Promise<void> {
 
 /** Workers write their own latest changes again after a loss. */
 async function writeAgain({ fleet }: Scene, hosts: readonly Host[], isLost: (ms: number) => boolean): Promise<void> {
-  const lives = fleet.machines.lives(DEFAULT_APP).filter(({ machine }) => hosts.includes(machine.worker));
+  const lives = [DEFAULT_APP, LARGE_APP].flatMap((app) => fleet.machines.lives(app)).filter(({ machine }) => hosts.includes(machine.worker));
   const running = new Set(fleet.machines.running().map(({ id }) => id));
   const started = lives.filter(({ registeredMs, endedMs }) => endedMs === Infinity && isLost(registeredMs));
   const ended = lives.filter(({ machine, endedMs }) => !running.has(machine.id) && isLost(endedMs));
@@ -93,9 +94,13 @@ async function writeAgain({ fleet }: Scene, hosts: readonly Host[], isLost: (ms:
   await fleet.machines.stop(ended.map(({ machine }) => machine));
 }
 
-/** The agents restart one after the other, and the machines of those that have not enlisted yet get no traffic. */
+/** The agents restart one after the other, and the machines of those that have not enlisted yet get no traffic. Each begins with its last known lists. */
 function whileRestarting(hosts: readonly Host[]): Allowance {
-  return { endpoints: ({ kind, machine }) => kind === "missing" && hosts.includes(machine.worker) };
+  const isRecent = fromNowOn();
+  return {
+    ageless: ({ kind, machine }) => kind === "missing" && hosts.includes(machine.worker),
+    endpoints: ({ at, changedMs }) => hosts.includes(at) && isRecent(changedMs),
+  };
 }
 
 async function takeCheckpoint(scene: Scene, region: string): Promise<string> {

@@ -1,0 +1,53 @@
+/** What all accidents share: how one chooses its host, and the wrong answers that the guide expects around a silent one. */
+import type { Rng } from "@patina/base";
+import { monotonicMs } from "@patina/system";
+import type { Host } from "@patina/testkit";
+import type { Fault } from "../../runner/plan.js";
+import type { Allowance } from "../checks/verdicts.js";
+import { DELAYS_MS } from "../delays.js";
+import { BYSTANDERS_REGION, disturb, GLOBAL, type Scene } from "../world.js";
+
+export interface Happening extends Required<Fault> {
+  readonly allowance: Allowance;
+}
+
+/** Undefined if the accident finds nothing to hit. */
+export type Prepare = (scene: Scene, rng: Rng) => Happening | undefined;
+
+/** By default, the host counts as away. */
+export type AtHost = Pick<Happening, "begin" | "end"> & Partial<Pick<Happening, "allowance">>;
+
+/** Hits a running host that nothing else controls. The last router is left to `routers-down`. */
+export function atHost(prepare: (scene: Scene, host: Host, rng: Rng) => AtHost, only?: "workers"): Prepare {
+  return (scene, rng) => {
+    const { fleet, claimed } = scene;
+    const sparesRouters = only === "workers" || fleet.hosts(GLOBAL).some((router) => claimed.has(router));
+    const spared = [BYSTANDERS_REGION, ...(sparesRouters ? [GLOBAL] : [])];
+    const host = rng.pick(fleet.hosts().filter((it) => !claimed.has(it) && it.isWanted && !spared.includes(it.cluster)));
+    if (host === undefined) return undefined;
+    claimed.add(host);
+    const { begin, end, allowance = whileAway(host) } = prepare(scene, host, rng);
+    const beginAndNote = async (): Promise<void> => {
+      const beginning = begin(); // A lost disk asks for earlier disturbances.
+      disturb(scene, host.cluster);
+      await beginning;
+    };
+    return { to: host.name, allowance, begin: beginAndNote, end };
+  };
+}
+
+/** The machines of a silent worker leave the lists, and its agent lacks what has changed meanwhile until it has caught up. */
+export function whileAway(host: Host): Allowance {
+  const isRecent = fromNowOn();
+  return {
+    ageless: ({ kind, machine }) => machine.worker === host && kind === "missing",
+    endpoints: ({ at, changedMs }) => at === host && isRecent(changedMs),
+    revocations: (at, revokedMs) => at === host && isRecent(revokedMs),
+  };
+}
+
+/** Tells whether a change may not have spread before a fault that begins now. */
+export function fromNowOn(): (changedMs: number) => boolean {
+  const beganMs = monotonicMs();
+  return (changedMs) => changedMs > beganMs - DELAYS_MS.change;
+}

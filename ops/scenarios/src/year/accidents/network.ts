@@ -1,0 +1,84 @@
+/** Accidents in which packets vanish without a word to either end. */
+import { must, type Rng } from "@patina/base";
+import { monotonicMs } from "@patina/system";
+import type { Fleet, Host } from "@patina/testkit";
+import type { Allowance, WrongEndpoint } from "../checks/verdicts.js";
+import { DELAYS_MS } from "../delays.js";
+import { disturb, REGIONS, type Scene, workersOf } from "../world.js";
+import { fromNowOn, type Happening, type Prepare } from "./happening.js";
+
+type Packets = NonNullable<Parameters<Fleet["drop"]>[1]>;
+
+/** A worker reaches no other host. */
+export function cutHost(scene: Scene, rng: Rng): Happening {
+  const host = must(rng.pick(workersOf(scene.fleet)), "a worker");
+  const isRecent = fromNowOn();
+  const lostMs = monotonicMs() + DELAYS_MS.loss;
+  const allowance: Allowance = {
+    ageless: ({ at, kind, machine }) => kind === "missing" && machine.worker === host && at !== host,
+    endpoints: ({ at, through, kind, machine, changedMs }) => {
+      // A host that reaches no other member ranks its region last, with its own machines.
+      if (at === host && kind === "missing" && monotonicMs() > lostMs) return true;
+      // A placement everywhere comes from a router, which asks the other side about this host's own machines, too.
+      const isAcross = (at === host) !== (machine.worker === host) || (at === host && through === "placement");
+      return isAcross && (kind === "missing" || isRecent(changedMs));
+    },
+    revocations: (_, revokedMs) => isRecent(revokedMs),
+  };
+  disturb(scene, host.cluster);
+  return { to: host.name, allowance, ...dropping(scene.fleet, [host], {}) };
+}
+
+/** Both sides keep the other's machines as last known, until the routers count the region as lost. */
+export function cutRegion({ fleet, blank }: Scene, rng: Rng): Happening {
+  const region = must(rng.pick(REGIONS), "a region");
+  const isRecent = fromNowOn();
+  const others = fleet.hosts().filter(({ cluster }) => cluster !== region);
+  const lostMs = monotonicMs() + DELAYS_MS.loss;
+  const allowance: Allowance = {
+    endpoints: ({ at, kind, machine, changedMs }) => {
+      const isAcross = (at.cluster === region) !== (machine.worker.cluster === region);
+      const isLost = kind === "missing" && machine.worker.cluster === region && monotonicMs() > lostMs;
+      return isAcross && (isLost || isRecent(changedMs) || blank.has(at));
+    },
+  };
+  return { to: region, allowance, ...dropping(fleet, fleet.hosts(region), { to: others }) };
+}
+
+/**
+ * A worker loses these packets to and from the rest of its region, while routers reach both sides. Lag hides no machine: only a side
+ * that hears no probes may take the other for dead. Other regions' machines stay right everywhere.
+ */
+export function dropInRegion(packets: Packets): Prepare {
+  return (scene, rng) => {
+    const { fleet } = scene;
+    const host = must(rng.pick(workersOf(fleet)), "a worker");
+    const peers = fleet.peersOf(host);
+    const isRecent = fromNowOn();
+    const stopsProbes = packets.aboveBytes === undefined && packets.protocol !== "tcp";
+    const isAcross = ({ at, machine: { worker } }: WrongEndpoint): boolean => {
+      if (worker.cluster !== host.cluster) return false;
+      if (at.cluster === host.cluster) return (at === host) !== (worker === host);
+      // Routers turn to the majority. In an even split, each stays with one side.
+      return worker === host || peers.length === 1;
+    };
+    const allowance: Allowance = {
+      ageless: (wrong) => stopsProbes && wrong.kind === "missing" && isAcross(wrong),
+      endpoints: (wrong) => {
+        const { at, kind, machine, changedMs } = wrong;
+        // A worker that hears a router, but less than half of its region, ranks that region last.
+        const isLost = stopsProbes && at === host && machine.worker === host && kind === "missing";
+        return isLost || (isAcross(wrong) && isRecent(changedMs));
+      },
+      revocations: (at, revokedMs) => at.cluster === host.cluster && isRecent(revokedMs),
+      isNoticedLate: true,
+    };
+    disturb(scene, host.cluster);
+    return { to: host.name, allowance, ...dropping(fleet, [host], { ...packets, to: peers }) };
+  };
+}
+
+function dropping(fleet: Fleet, hosts: readonly Host[], packets: Packets): Pick<Happening, "begin" | "end"> {
+  let end: (() => void) | undefined;
+  return { begin: () => (end = fleet.drop(hosts, packets)), end: () => end?.() };
+}

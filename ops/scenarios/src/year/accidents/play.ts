@@ -1,0 +1,53 @@
+/** Plays an accident, and lets its allowance hold until the fleet has had time to recover. */
+import { Rng } from "@patina/base";
+import { type Fault, playFault } from "../../runner/plan.js";
+import { DELAYS_MS } from "../delays.js";
+import type { Accident, PlannedAccident } from "../plan.js";
+import type { Scene } from "../world.js";
+import { atHost, type Prepare } from "./happening.js";
+import { clone, crash, diskLoss, freeze, fullDisk, powerLoss, registrarDown, wrongClock } from "./hosts.js";
+import { cutHost, cutRegion, dropInRegion } from "./network.js";
+import { resolverDown, routersDown, storeDamage, storeDown } from "./shared.js";
+
+const PREPARE: Readonly<Record<Accident, Prepare>> = {
+  crash: atHost(crash),
+  freeze: atHost(freeze),
+  "disk-loss": atHost(diskLoss),
+  "power-loss": atHost(powerLoss),
+  "full-disk": atHost(fullDisk),
+  "wrong-clock": atHost(wrongClock),
+  clone: atHost(clone, "workers"),
+  "registrar-down": registrarDown,
+  "cut-host": cutHost,
+  "cut-region": cutRegion,
+  "drop-all": dropInRegion({}),
+  "drop-mtu": dropInRegion({ aboveBytes: 1420 }),
+  "drop-tcp": dropInRegion({ protocol: "tcp" }),
+  "drop-udp": dropInRegion({ protocol: "udp" }),
+  "routers-down": routersDown,
+  "resolver-down": resolverDown,
+  "store-down": storeDown,
+  "store-damage": storeDamage,
+};
+
+/** `meanwhile` runs once the accident has begun, or has found nothing to hit. The accident does not end before it. */
+export async function playAccident(
+  scene: Scene,
+  planned: PlannedAccident,
+  meanwhile?: () => Promise<void>,
+): Promise<void> {
+  let endAllowance: ((afterMs: number) => void) | undefined;
+  const prepare = (): Fault | undefined => {
+    const happening = PREPARE[planned.kind](scene, new Rng(planned.seed));
+    if (happening === undefined) return undefined;
+    endAllowance = scene.verdicts.allow(happening.allowance);
+    const begin = async (): Promise<void> => {
+      await happening.begin();
+      await meanwhile?.();
+    };
+    return { ...happening, begin };
+  };
+  await playFault(planned, prepare, scene.say);
+  if (endAllowance === undefined) await meanwhile?.();
+  endAllowance?.(DELAYS_MS.recovery);
+}

@@ -1,0 +1,42 @@
+/** Lets the days before an episode pass, in peace or while an accident lasts. */
+import { setTimeout as delay } from "node:timers/promises";
+import { playAccident } from "./accidents/play.js";
+import type { Allowance } from "./checks/verdicts.js";
+import { DELAYS_MS } from "./delays.js";
+import { replaceMachines } from "./operations/apps.js";
+import type { PlannedAccident } from "./plan.js";
+import { LARGE_APP, type Scene, workersOf, type World } from "./world.js";
+
+/** Removal, the deletion of rows and forgetting each need a jump, and some seconds after it. */
+const JUMPS = 3;
+/** Longer than any lag, so that ages are judged before a jump makes them all huge. */
+const BEFORE_JUMPS_MS = 10_000;
+/** So many rows do not fit into one packet. */
+const REPLACED_PER_WORKER = 60;
+
+/** Leases, followed apps and contacts run out in a jump of the clocks, as they never would in days that really pass. */
+const AFTER_JUMP: Allowance = { ageless: ({ kind }) => kind === "missing" };
+
+export async function passQuietly({ fleet, verdicts }: World, days: number, untilRight: () => Promise<void>): Promise<void> {
+  const end = verdicts.allow({ ...AFTER_JUMP });
+  await fleet.skip({ hours: 24 * days });
+  await untilRight();
+  end(0);
+}
+
+/** Workers on all sides of the accident replace machines first, so that lists have something to lack. */
+export async function passDuring(scene: Scene, days: number, accident: PlannedAccident): Promise<void> {
+  const { fleet, verdicts, claimed, say } = scene;
+  await playAccident(scene, accident, async () => {
+    const writers = workersOf(fleet).filter((worker) => !claimed.has(worker));
+    await Promise.all(writers.map(async (worker) => replaceMachines(scene, worker, LARGE_APP, REPLACED_PER_WORKER)));
+    await delay(BEFORE_JUMPS_MS);
+    for (let jump = 0; jump < JUMPS; jump++) {
+      say(`${(days / JUMPS).toFixed(1)} days pass`);
+      const end = verdicts.allow({ ...AFTER_JUMP });
+      await fleet.skip({ hours: (24 * days) / JUMPS });
+      await delay(DELAYS_MS.jump);
+      end(0);
+    }
+  });
+}

@@ -29,12 +29,12 @@ function readCompilerOptions() {
 }
 
 /** Runs tests and returns the first error; undefined if they pass. A test that hangs has caught the bug as well. */
-async function complaintOf(home, ...tests) {
+async function complaintOf(home, tests, env = {}) {
   const config = ["--config", "ops/dev/vitest.config.ts", "--reporter", "default", "--bail", "1"];
   const args = ["node_modules/vitest/vitest.mjs", "run", ...config, ...tests];
   const child = spawn(process.execPath, args, {
     cwd: home,
-    env: { ...process.env, NO_COLOR: "1", PATINA_SHRINK: "0" },
+    env: { ...process.env, NO_COLOR: "1", PATINA_SHRINK: "0", ...env },
     stdio: "pipe",
   });
   let output = "";
@@ -56,13 +56,13 @@ async function run(mutants) {
   try {
     // In a broken copy every test would fail, so all of them must pass first.
     for (const { file } of mutants) write(home, file, readFileSync(join(root, file), "utf8"));
-    const broken = await complaintOf(home, ...new Set(mutants.map(({ test }) => test)));
+    const broken = await complaintOf(home, [...new Set(mutants.map(({ test }) => test))]);
     if (broken !== undefined) throw new Error(`a test fails without any bug planted; \`npm test\` shows it: ${broken}`);
     for (const mutant of mutants) {
       const original = readFileSync(join(root, mutant.file), "utf8");
       const startedAt = performance.now();
       write(home, mutant.file, patch(original, mutant));
-      const complaint = await complaintOf(home, mutant.test);
+      const complaint = await complaintOf(home, [mutant.test], mutant.env);
       write(home, mutant.file, original);
       const isCaught = complaint !== undefined && (mutant.complaint?.test(complaint) ?? true);
       if (!isCaught) survived++;

@@ -1,5 +1,7 @@
-/** Planted bugs for the four checks of a year. Each must fail the check that `complaint` names. */
+/** Planted bugs for the checks of a year. Each must fail the check that `complaint` names. */
 const YEAR = "ops/scenarios/src/year/year.proof.test.ts";
+/** A deploy, also of the large app, while a worker is cut off. */
+const ONE_EPISODE = { PATINA_YEAR_ONLY: "deploy" };
 
 export const PLANTED_YEAR = [
   {
@@ -33,5 +35,28 @@ export const PLANTED_YEAR = [
     to: 'problems.some((text) => text.includes("does not answer")))) process.exitCode',
     test: YEAR,
     complaint: /status: it is green/,
+  },
+  {
+    name: "year: a list behind a silent link claims to be new",
+    file: "packages/view/src/link/mirror.ts",
+    from: "return Math.max(1, Math.ceil(nowMs - this.currentAtOf(held)));",
+    to: "return Math.min(1000, Math.max(1, Math.ceil(nowMs - this.currentAtOf(held))));",
+    test: YEAR,
+    env: ONE_EPISODE,
+    complaint: /ages: endpoints of \w+ at \S+: (dead|missing)/,
+  },
+  {
+    name: "year: all apps rest after a change of a large one",
+    file: "packages/view/src/feed/topics.ts",
+    from: "const wasResting = this.#resting.has(app);",
+    to: `for (const other of topics.some(({ machines }) => machines >= 1000) ? this.#byApp.keys() : []) {
+      if (other === app || this.#resting.has(other)) continue;
+      this.#resting.set(other, undefined);
+      this.#options.clock.after(12_000, () => this.#endRest(other));
+    }
+    const wasResting = this.#resting.has(app);`,
+    test: YEAR,
+    env: ONE_EPISODE,
+    complaint: /bystanders: \w+ of bystander at \S+: (dead|missing)/,
   },
 ];

@@ -49,6 +49,8 @@ export const YEAR_COMMAND: SeededCommand<{ readonly isShort: boolean; readonly i
 
 function isPlayable({ from }: Episode): boolean {
   if (from === undefined || hasRelease(from)) return true;
-  process.stdout.write(`this copy of the source lacks the history with ${from}, so the year does not upgrade from it\n`);
+  process.stdout.write(
+    `this copy of the source lacks the history with ${from}, so the year does not upgrade from it\n`,
+  );
   return false;
 }

@@ -17,7 +17,11 @@ const REPLACED_PER_WORKER = 60;
 /** Leases, followed apps and contacts run out in a jump of the clocks, as they never would in days that really pass. */
 const AFTER_JUMP: Allowance = { ageless: ({ kind }) => kind === "missing" };
 
-export async function passQuietly({ fleet, verdicts }: World, days: number, untilRight: () => Promise<void>): Promise<void> {
+export async function passQuietly(
+  { fleet, verdicts }: World,
+  days: number,
+  untilRight: () => Promise<void>,
+): Promise<void> {
   const end = verdicts.allow({ ...AFTER_JUMP });
   await fleet.skip({ hours: 24 * days });
   await untilRight();
@@ -27,6 +31,7 @@ export async function passQuietly({ fleet, verdicts }: World, days: number, unti
 /** Workers on all sides of the accident replace machines first, so that lists have something to lack. */
 export async function passDuring(scene: Scene, days: number, accident: PlannedAccident): Promise<void> {
   const { fleet, verdicts, claimed, say } = scene;
+  say(`${days} days will pass during the next accident, which ends some seconds after them`);
   await playAccident(scene, accident, async () => {
     const writers = workersOf(fleet).filter((worker) => !claimed.has(worker));
     await Promise.all(writers.map(async (worker) => replaceMachines(scene, worker, LARGE_APP, REPLACED_PER_WORKER)));

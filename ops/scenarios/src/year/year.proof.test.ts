@@ -1,12 +1,15 @@
-/** Plays the short year through the command that users run, on the packed and installed package. */
+/** Plays the short year through the command that users run, on the files of the package. */
 import { fileURLToPath } from "node:url";
-import { runCommand } from "@patina/testkit";
+import { needsRealNetwork, runCommand } from "@patina/testkit";
 import { expect, test } from "vitest";
 
 const MAIN = fileURLToPath(new URL("../../dist/main.js", import.meta.url));
 
-test("a short year loses no row, and shows no wrong endpoint, revoked credential or green status", async () => {
-  const { status, stdout, stderr } = await runCommand(process.execPath, [MAIN, "year", "--short"]);
+/** Some planted bugs have to show in one episode. */
+const ONLY = process.env["PATINA_YEAR_ONLY"] ?? "";
+
+test("a short year breaks no promise", { ...needsRealNetwork(), timeout: 600_000 }, async () => {
+  const { status, stdout, stderr } = await runCommand(process.execPath, [MAIN, "year", "--short", "--only", ONLY]);
   const verdict = stdout
     .slice(stdout.search(/FAILED|seed 1:/))
     .replaceAll("\n", " ")
@@ -14,7 +17,7 @@ test("a short year loses no row, and shows no wrong endpoint, revoked credential
   expect(verdict, `${verdict}\n${stdout}${stderr}`).toBe("seed 1: ok");
   expect(stdout).toMatch(/[1-9]\d* tries of revoked credentials, [1-9]\d* alarms of status/);
   expect(status).toBe(0);
-}, 600_000);
+});
 
 test("an unknown operation is refused with the usage", async () => {
   const { status, stderr } = await runCommand(process.execPath, [MAIN, "year", "--only", "holiday"]);

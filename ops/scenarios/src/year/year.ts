@@ -19,7 +19,17 @@ import { renew, revoke, rotateKeys } from "./operations/keys.js";
 import { restore, rollBack, undo } from "./operations/recovery.js";
 import { DAYS, type Episode, type Operation, type PlannedAccident } from "./plan.js";
 import { SERVED_PORT, Services } from "./services.js";
-import { BYSTANDERS_REGION, GLOBAL, keepDistance, LARGE_APP, patina, REGIONS, type Scene, workersOf, type World } from "./world.js";
+import {
+  BYSTANDERS_REGION,
+  GLOBAL,
+  keepDistance,
+  LARGE_APP,
+  patina,
+  REGIONS,
+  type Scene,
+  workersOf,
+  type World,
+} from "./world.js";
 
 const PLAY: Readonly<Record<Operation, (scene: Scene, rng: Rng) => Promise<void>>> = {
   upgrade,

@@ -23,7 +23,9 @@ export function atHost(prepare: (scene: Scene, host: Host, rng: Rng) => AtHost, 
     const { fleet, claimed } = scene;
     const sparesRouters = only === "workers" || fleet.hosts(GLOBAL).some((router) => claimed.has(router));
     const spared = [BYSTANDERS_REGION, ...(sparesRouters ? [GLOBAL] : [])];
-    const host = rng.pick(fleet.hosts().filter((it) => !claimed.has(it) && it.isWanted && !spared.includes(it.cluster)));
+    const host = rng.pick(
+      fleet.hosts().filter((it) => !claimed.has(it) && it.isWanted && !spared.includes(it.cluster)),
+    );
     if (host === undefined) return undefined;
     claimed.add(host);
     const { begin, end, allowance = whileAway(host) } = prepare(scene, host, rng);

@@ -30,7 +30,7 @@ const PREPARE: Readonly<Record<Accident, Prepare>> = {
   "store-damage": storeDamage,
 };
 
-/** `meanwhile` runs once the accident has begun, or has found nothing to hit. The accident does not end before it. */
+/** `meanwhile` runs once the accident has begun, or has found nothing to hit. `lastsMs` counts from its end. */
 export async function playAccident(
   scene: Scene,
   planned: PlannedAccident,

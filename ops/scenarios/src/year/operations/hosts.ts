@@ -4,7 +4,17 @@ import { must, type Rng } from "@patina/base";
 import { DEFAULT_APP, DNS_DOMAIN, type Host, type Machine, until } from "@patina/testkit";
 import { whileAway } from "../accidents/happening.js";
 import { DELAYS_MS, WITHIN_MS } from "../delays.js";
-import { GLOBAL, keepDistance, LARGE_APP, patina, REGIONS, type Scene, startBlank, whereIs, workersOf } from "../world.js";
+import {
+  GLOBAL,
+  keepDistance,
+  LARGE_APP,
+  patina,
+  REGIONS,
+  type Scene,
+  startBlank,
+  whereIs,
+  workersOf,
+} from "../world.js";
 
 const MACHINES_PER_WORKER = 8;
 

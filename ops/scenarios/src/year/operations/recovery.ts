@@ -86,7 +86,9 @@ export async function restore(scene: Scene, rng: Rng): Promise<void> {
 
 /** Workers write their own latest changes again after a loss. */
 async function writeAgain({ fleet }: Scene, hosts: readonly Host[], isLost: (ms: number) => boolean): Promise<void> {
-  const lives = [DEFAULT_APP, LARGE_APP].flatMap((app) => fleet.machines.lives(app)).filter(({ machine }) => hosts.includes(machine.worker));
+  const lives = [DEFAULT_APP, LARGE_APP]
+    .flatMap((app) => fleet.machines.lives(app))
+    .filter(({ machine }) => hosts.includes(machine.worker));
   const running = new Set(fleet.machines.running().map(({ id }) => id));
   const started = lives.filter(({ registeredMs, endedMs }) => endedMs === Infinity && isLost(registeredMs));
   const ended = lives.filter(({ machine, endedMs }) => !running.has(machine.id) && isLost(endedMs));

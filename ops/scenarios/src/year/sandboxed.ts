@@ -1,5 +1,5 @@
 /** Plays one year in the sandbox that the real network needs. */
-import { expectThat, playInSandbox } from "@patina/testkit";
+import { playInSandbox } from "@patina/testkit";
 import { Report } from "../runner/report.js";
 import { playYear, type YearOrder } from "./year.js";
 
@@ -9,5 +9,5 @@ await playInSandbox(`year ${order.seed}: ${order.episodes.length} episodes`, asy
   const { say } = new Report();
   const breaks = await playYear(order, under, say);
   for (const line of breaks) say(`FAILED  ${line}`);
-  expectThat(breaks.length === 0, "the year has broken promises");
+  if (breaks.length > 0) process.exit(1);
 });

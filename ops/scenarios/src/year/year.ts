@@ -123,7 +123,7 @@ class Year {
   constructor(world: World, ends: Ends) {
     this.#world = world;
     this.#status = new StatusCheck(world.fleet, world.verdicts);
-    this.#observers = new Observers(world.fleet, world.verdicts);
+    this.#observers = new Observers(world);
     ends.push(async () => Promise.all([this.#status.stop(), this.#observers.stop()]));
   }
 

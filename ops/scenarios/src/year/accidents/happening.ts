@@ -9,6 +9,8 @@ import { BYSTANDERS_REGION, disturb, GLOBAL, type Scene } from "../world.js";
 
 export interface Happening extends Required<Fault> {
   readonly allowance: Allowance;
+  /** Holds from its end until the recovery, if days have passed meanwhile. */
+  readonly afterDays?: Allowance;
 }
 
 /** Undefined if the accident finds nothing to hit. */

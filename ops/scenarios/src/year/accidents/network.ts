@@ -26,7 +26,7 @@ export function cutHost(scene: Scene, rng: Rng): Happening {
     revocations: (_, revokedMs) => isRecent(revokedMs),
   };
   disturb(scene, host.cluster);
-  return { to: host.name, allowance, ...dropping(scene.fleet, [host], {}) };
+  return { to: host.name, allowance, afterDays: whileMerging(scene, host), ...dropping(scene.fleet, [host], {}) };
 }
 
 /** Both sides keep the other's machines as last known, until the routers count the region as lost. */
@@ -74,8 +74,15 @@ export function dropInRegion(packets: Packets): Prepare {
       isNoticedLate: true,
     };
     disturb(scene, host.cluster);
-    return { to: host.name, allowance, ...dropping(fleet, [host], { ...packets, to: peers }) };
+    const afterDays = stopsProbes ? whileMerging(scene, host) : {};
+    return { to: host.name, allowance, afterDays, ...dropping(fleet, [host], { ...packets, to: peers }) };
   };
+}
+
+/** The halves of an even split remove each other. When they meet, each lacks its own rows until it has written them again (decision 58). */
+function whileMerging({ fleet }: Scene, host: Host): Allowance {
+  if (fleet.peersOf(host).length > 1) return {};
+  return { ageless: ({ kind, machine }) => kind === "missing" && machine.worker.cluster === host.cluster };
 }
 
 function dropping(fleet: Fleet, hosts: readonly Host[], packets: Packets): Pick<Happening, "begin" | "end"> {

@@ -45,7 +45,11 @@ export async function playAccident(
       await happening.begin();
       await meanwhile?.();
     };
-    return { ...happening, begin };
+    const end = async (): Promise<void> => {
+      if (meanwhile && happening.afterDays) scene.verdicts.allow(happening.afterDays)(DELAYS_MS.recovery);
+      await happening.end();
+    };
+    return { to: happening.to, begin, end };
   };
   await playFault(planned, prepare, scene.say);
   if (endAllowance === undefined) await meanwhile?.();

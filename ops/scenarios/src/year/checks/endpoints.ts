@@ -10,7 +10,8 @@ import {
 } from "@patina/testkit";
 import { DELAYS_MS, WITHIN_MS } from "../delays.js";
 import { SERVED_APP } from "../services.js";
-import { BYSTANDERS_REGION, LARGE_APP } from "../world.js";
+import { BYSTANDERS_REGION, LARGE_APP, type World } from "../world.js";
+import { Stalls } from "./stalls.js";
 import type { Allowance, Check, Verdicts, WrongEndpoint } from "./verdicts.js";
 
 const ASK_EVERY_MS = 3000;
@@ -47,11 +48,13 @@ function watchesOfToday(fleet: Fleet): Watch[] {
 export class Observers {
   readonly #fleet: Fleet;
   readonly #verdicts: Verdicts;
+  readonly #stalls: Stalls;
   #running: Observer[] = [];
   /** By question about the bystander, since when it has had neither an answer nor an excuse. */
   readonly #silentSinceMs = new Map<string, number>();
 
-  constructor(fleet: Fleet, verdicts: Verdicts) {
+  constructor({ fleet, verdicts, say }: World) {
+    this.#stalls = new Stalls(say);
     this.#fleet = fleet;
     this.#verdicts = verdicts;
   }
@@ -83,6 +86,9 @@ export class Observers {
   }
 
   #judge({ check, judgesAges }: Watch, subject: Subject, verdict: Verdict, askedMs: number): void {
+    const { lateMs = 0 } = verdict;
+    const stalledMs = this.#stalls.msBetween(askedMs - lateMs, askedMs);
+    if (stalledMs > 0 && lateMs - stalledMs <= DELAYS_MS.change) return;
     const question = questionOf(subject);
     const allowances = this.#verdicts.allowancesAt(askedMs);
     const drained = new Set(allowances.flatMap((it) => it.drained?.map(({ id }) => id) ?? []));

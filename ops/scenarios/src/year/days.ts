@@ -1,5 +1,6 @@
 /** Lets the days before an episode pass, in peace or while an accident lasts. */
 import { setTimeout as delay } from "node:timers/promises";
+import { fromNowOn } from "./accidents/happening.js";
 import { playAccident } from "./accidents/play.js";
 import type { Allowance } from "./checks/verdicts.js";
 import { DELAYS_MS } from "./delays.js";
@@ -14,15 +15,21 @@ const BEFORE_JUMPS_MS = 10_000;
 /** So many rows do not fit into one packet. */
 const REPLACED_PER_WORKER = 60;
 
-/** Leases, followed apps and contacts run out in a jump of the clocks, as they never would in days that really pass. */
-const AFTER_JUMP: Allowance = { ageless: ({ kind }) => kind === "missing" };
+/**
+ * In a jump of the clocks, leases and followed apps run out, and every link has been silent for days, as never in days that really pass.
+ * So machines are hidden, and changes wait until the links are open again.
+ */
+function afterJump(): Allowance {
+  const isRecent = fromNowOn();
+  return { ageless: ({ kind }) => kind === "missing", endpoints: ({ changedMs }) => isRecent(changedMs) };
+}
 
 export async function passQuietly(
   { fleet, verdicts }: World,
   days: number,
   untilRight: () => Promise<void>,
 ): Promise<void> {
-  const end = verdicts.allow({ ...AFTER_JUMP });
+  const end = verdicts.allow(afterJump());
   await fleet.skip({ hours: 24 * days });
   await untilRight();
   end(0);
@@ -38,7 +45,7 @@ export async function passDuring(scene: Scene, days: number, accident: PlannedAc
     await delay(BEFORE_JUMPS_MS);
     for (let jump = 0; jump < JUMPS; jump++) {
       say(`${(days / JUMPS).toFixed(1)} days pass`);
-      const end = verdicts.allow({ ...AFTER_JUMP });
+      const end = verdicts.allow(afterJump());
       await fleet.skip({ hours: (24 * days) / JUMPS });
       await delay(DELAYS_MS.jump);
       end(0);

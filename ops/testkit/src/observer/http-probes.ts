@@ -10,7 +10,8 @@ export function askPlacement(question: Question): Ask {
     const placement = await patina.resolve(question.app);
     const { regions, complete, missing = [] } = placement;
     const isOwn = regions.every(({ region }) => region === question.host.cluster);
-    return { ...answerOfPlacement(placement), isOfOneRegion: isOwn && complete === false && missing.length === 0 };
+    const isOnlyOwn = isOwn && complete === false && missing.length === 0;
+    return { ...answerOfPlacement(placement), ...(isOnlyOwn && { onlyRegion: question.host.cluster }) };
   };
 }
 

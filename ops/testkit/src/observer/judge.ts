@@ -47,12 +47,13 @@ export function judge(answer: Answer, truth: Truth, asked: Span, lagMs: number):
 
 /** The regions whose machines the answer must have. An empty answer leaves its caller with nothing, so it lacks those of all regions. */
 function dueIn(
-  { isOfOneRegion, omitsLost }: Answer,
+  { isOfOneRegion, onlyRegion, omitsLost }: Answer,
   listed: readonly Life[],
   lost: readonly string[],
 ): (region: string) => boolean {
   const regions = new Set(listed.map(regionOf));
   if (regions.size === 0) return () => true;
+  if (onlyRegion !== undefined) return (region) => region === onlyRegion;
   return (region) => regions.has(region) || !(isOfOneRegion === true || (omitsLost === true && lost.includes(region)));
 }
 

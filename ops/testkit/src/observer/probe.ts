@@ -28,6 +28,8 @@ export interface Answer {
   readonly isAbsent?: boolean;
   /** The interface gives only the nearest region that has endpoints. */
   readonly isOfOneRegion?: boolean;
+  /** The answer names this region as its only one. It may also have a machine that has just moved from there. */
+  readonly onlyRegion?: string;
   /** The interface leaves a lost region out while another has endpoints. */
   readonly omitsLost?: boolean;
   /** The age that the answer states for a region; undefined if it promises nothing about that region. */

@@ -40,5 +40,6 @@ async function deliver(scene: Scene, ...args: readonly string[]): Promise<void> 
   const { fleet } = scene;
   const printed = await patina(scene, "fleet", ...args, "--out", join(fleet.dir, "host-files"));
   if (scene.accidents.includes("power-loss")) await scene.calm(); // A host without power takes no file.
-  await fleet.deliver(printed);
+  // Host by host: eight commands at once would starve the agents, with which they share the cores here.
+  for (const line of printed.trim().split("\n")) await fleet.deliver(line);
 }

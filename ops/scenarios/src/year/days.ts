@@ -10,6 +10,7 @@ import { LARGE_APP, type Scene, workersOf, type World } from "./world.js";
 
 /** Removal, the deletion of rows and forgetting each need a jump, and some seconds after it. */
 const JUMPS = 3;
+const AFTER_JUMP_MS = 8000;
 /** Longer than any lag, so that ages are judged before a jump makes them all huge. */
 const BEFORE_JUMPS_MS = 10_000;
 /** So many rows do not fit into one packet. */
@@ -47,8 +48,8 @@ export async function passDuring(scene: Scene, days: number, accident: PlannedAc
       say(`${(days / JUMPS).toFixed(1)} days pass`);
       const end = verdicts.allow(afterJump());
       await fleet.skip({ hours: (24 * days) / JUMPS });
-      await delay(DELAYS_MS.jump);
-      end(0);
+      end(DELAYS_MS.recovery);
+      await delay(AFTER_JUMP_MS);
     }
   });
 }

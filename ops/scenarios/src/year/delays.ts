@@ -6,14 +6,12 @@ export const DELAYS_MS = {
   death: 15_000,
   /** Until a silent region may count as lost. */
   loss: 9000,
-  /** Until answers are right again after an accident has ended. */
+  /** Until answers are right again after an accident has ended, or the clocks have jumped. */
   recovery: 15_000,
   /** Until `patina status` fails while an answer is wrong. */
   notice: 10_000,
   /** The same for changes that do not arrive, which count as stalled after 25 s, and for a clone. */
   stall: 30_000,
-  /** Until what has run out in a jump of the clocks is back. */
-  jump: 8000,
   /** A lost disk may take the writes that it has acknowledged so lately. */
   replication: 2000,
   /** The same for a lost region. */

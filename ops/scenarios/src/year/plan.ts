@@ -80,7 +80,8 @@ const BEGINNINGS = [undefined, "84c443d", "b5eda3d"] as const;
 const LASTING_PER_YEAR = 4;
 /** A third of this outlasts the three days after which a removed worker's rows are deleted. */
 const DAYS_BETWEEN_MIN = 12;
-const AFTER_DAYS_MS = 4000;
+/** Outlasts the recovery from the last jump, so that only the accident excuses anything in the end. */
+const AFTER_DAYS_MS = 11_000;
 /** A region needs a day to notice changed bytes, and a restore before then is a loss that the operator has to choose. */
 const BESIDE_OPERATIONS = ACCIDENTS.filter((kind) => kind !== "store-damage");
 const AFTER_MS_MAX = 2000;

@@ -6,7 +6,7 @@ import { type CommandResult, expectThat, type Fleet, type Host, type Release, se
 import type { Credentials } from "./checks/credentials.js";
 import type { Ledger } from "./checks/ledger.js";
 import type { Proxy } from "./checks/proxy.js";
-import type { Allowance, Verdicts } from "./checks/verdicts.js";
+import type { Allowance, Verdicts, WrongEndpoint } from "./checks/verdicts.js";
 import { DELAYS_MS, WITHIN_MS } from "./delays.js";
 import type { Accident } from "./plan.js";
 import type { Services } from "./services.js";
@@ -66,21 +66,25 @@ export function disturb({ disturbedMs }: Scene, what: string): void {
 }
 
 /**
- * Starts the agents of blank hosts. They lack the other regions if their first questions go to a router that is away, and until they
- * have learned the successors of their configured routers.
+ * Starts the agents of blank hosts. They lack the other regions until a router has first answered, and say so where an interface can. That
+ * takes longer if their first questions go to a router that is away, or they have to learn the successors of their configured routers.
  */
 export async function startBlank(scene: Scene, hosts: readonly Host[], start: () => Promise<unknown>): Promise<void> {
   const { fleet, blank, claimed, verdicts } = scene;
   for (const host of hosts) blank.add(host);
   const routers = (): Host[] => fleet.hosts(GLOBAL);
-  const lackOtherRegions = (isCause: (at: Host) => boolean): Allowance => ({
-    endpoints: ({ at, kind, machine }) =>
-      kind === "missing" && hosts.includes(at) && machine.worker.cluster !== at.cluster && isCause(at),
+  const lackOtherRegions = (isCause: (wrong: WrongEndpoint) => boolean): Allowance => ({
+    endpoints: (wrong) => {
+      const { at, kind, machine } = wrong;
+      return kind === "missing" && hosts.includes(at) && machine.worker.cluster !== at.cluster && isCause(wrong);
+    },
   });
   const isRouterAway = (): boolean => routers().some((router) => claimed.has(router));
-  const namesNoRouter = (at: Host): boolean =>
+  const isWaiting = ({ isAdmitted, through }: WrongEndpoint): boolean =>
+    isAdmitted || through.startsWith("dns") || isRouterAway();
+  const namesNoRouter = ({ at }: WrongEndpoint): boolean =>
     at.cluster !== GLOBAL && !routers().some(({ api }) => readFileSync(at.config, "utf8").includes(api));
-  const endAway = verdicts.allow(lackOtherRegions(isRouterAway));
+  const endAway = verdicts.allow(lackOtherRegions(isWaiting));
   const endLearning = verdicts.allow(lackOtherRegions(namesNoRouter));
   await start();
   endAway(DELAYS_MS.change);

@@ -9,6 +9,8 @@ import { BYSTANDERS_REGION, disturb, GLOBAL, type Scene } from "../world.js";
 
 export interface Happening extends Required<Fault> {
   readonly allowance: Allowance;
+  /** Is added to the allowance if days pass meanwhile. */
+  readonly duringDays?: Allowance;
   /** Holds from its end until the recovery, if days have passed meanwhile. */
   readonly afterDays?: Allowance;
 }

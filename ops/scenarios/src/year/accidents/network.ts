@@ -26,7 +26,8 @@ export function cutHost(scene: Scene, rng: Rng): Happening {
     revocations: (_, revokedMs) => isRecent(revokedMs),
   };
   disturb(scene, host.cluster);
-  return { to: host.name, allowance, afterDays: whileMerging(scene, host), ...dropping(scene.fleet, [host], {}) };
+  const days = { duringDays: { removed: host }, afterDays: whileMerging(scene, host) };
+  return { to: host.name, allowance, ...days, ...dropping(scene.fleet, [host], {}) };
 }
 
 /** Both sides keep the other's machines as last known, until the routers count the region as lost. */

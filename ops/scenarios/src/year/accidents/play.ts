@@ -40,7 +40,7 @@ export async function playAccident(
   const prepare = (): Fault | undefined => {
     const happening = PREPARE[planned.kind](scene, new Rng(planned.seed));
     if (happening === undefined) return undefined;
-    endAllowance = scene.verdicts.allow(happening.allowance);
+    endAllowance = scene.verdicts.allow({ ...happening.allowance, ...(meanwhile && happening.duringDays) });
     const begin = async (): Promise<void> => {
       await happening.begin();
       await meanwhile?.();

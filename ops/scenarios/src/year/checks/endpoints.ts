@@ -95,8 +95,8 @@ export class Observers {
     const wrongIds = { dead: verdict.dead, missing: verdict.missing.filter((id) => !drained.has(id)) };
     const reasons = (verdict.gaps ?? []).map(({ region, reason }) => ` (${region}: ${reason})`).join("");
     const olderThanAge = new Set(judgesAges ? verdict.olderThanAge : []);
-    const allWrong = [...wrongIds.dead, ...wrongIds.missing];
-    this.#verdicts.note(question, allWrong.length > 0, askedMs, allWrong.slice(0, IDS_NAMED_MAX));
+    const alarming = this.#alarming(subject, [...wrongIds.dead, ...wrongIds.missing], allowances);
+    this.#verdicts.note(question, alarming.length > 0, askedMs, alarming.slice(0, IDS_NAMED_MAX));
     for (const kind of ["dead", "missing"] as const) {
       if (wrongIds[kind].length === 0) continue;
       const wrongById = new Map(wrongIds[kind].map((id): [string, WrongEndpoint[]] => [id, []]));
@@ -112,6 +112,15 @@ export class Observers {
       fail("ages", falselyAged, ", although that change is older than the answer's age");
     }
     if (check === "bystanders") this.#judgeSilence(subject, verdict, askedMs);
+  }
+
+  /** Those of the wrong machines for which `status` has to fail. */
+  #alarming({ host, app }: Subject, ids: readonly string[], allowances: readonly Allowance[]): readonly string[] {
+    const removed = allowances.find((it) => it.removed !== undefined)?.removed;
+    if (removed === undefined) return ids;
+    const lives = this.#fleet.machines.lives(app).filter(({ machine }) => machine.worker === removed);
+    const own = new Set(lives.map(({ machine }) => machine.id));
+    return host === removed.name ? [] : ids.filter((id) => !own.has(id));
   }
 
   /** No answer is as late as one that lacks the newest change, and needs the same excuse. */

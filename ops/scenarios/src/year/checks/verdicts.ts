@@ -22,6 +22,8 @@ export interface Allowance {
   readonly endpoints?: (wrong: WrongEndpoint) => boolean;
   /** These may be wrong at any age, since no change is under way: a guess hides the machine, or a loss has taken its row. */
   readonly ageless?: (wrong: WrongEndpoint) => boolean;
+  /** A worker that its region removes automatically. It looks like one that was scaled away, so `status` need not fail for it. */
+  readonly removed?: Host;
   /** Whether only the lack of progress shows the fault, so that `status` needs longer. */
   readonly isNoticedLate?: boolean;
   /** Machines that an operator drains. An answer without them is right, so `status` need not fail. */

@@ -26,7 +26,7 @@ export function cutHost(scene: Scene, rng: Rng): Happening {
     revocations: (_, revokedMs) => isRecent(revokedMs),
   };
   disturb(scene, host.cluster);
-  const days = { duringDays: { removed: host }, afterDays: whileMerging(scene, host) };
+  const days = { duringDays: { removed: host }, afterDays: whileMerging(host) };
   return { to: host.name, allowance, ...days, ...dropping(scene.fleet, [host], {}) };
 }
 
@@ -75,15 +75,21 @@ export function dropInRegion(packets: Packets): Prepare {
       isNoticedLate: true,
     };
     disturb(scene, host.cluster);
-    const afterDays = stopsProbes ? whileMerging(scene, host) : {};
+    const afterDays = stopsProbes ? whileMerging(host) : {};
     return { to: host.name, allowance, afterDays, ...dropping(fleet, [host], { ...packets, to: peers }) };
   };
 }
 
-/** The halves of an even split remove each other. When they meet, each lacks its own rows until it has written them again (decision 58). */
-function whileMerging({ fleet }: Scene, host: Host): Allowance {
-  if (fleet.peersOf(host).length > 1) return {};
-  return { ageless: ({ kind, machine }) => kind === "missing" && machine.worker.cluster === host.cluster };
+/**
+ * Either side may have taken the other for gone, and dropped its rows. When they meet, those are missing until their workers have
+ * written them again (decision 58). Meanwhile a router may follow the side that lacks the other's changes.
+ */
+function whileMerging({ cluster }: Host): Allowance {
+  const isRecent = fromNowOn();
+  return {
+    ageless: ({ kind, machine }) => kind === "missing" && machine.worker.cluster === cluster,
+    endpoints: ({ machine, changedMs }) => machine.worker.cluster === cluster && isRecent(changedMs),
+  };
 }
 
 function dropping(fleet: Fleet, hosts: readonly Host[], packets: Packets): Pick<Happening, "begin" | "end"> {

@@ -29,6 +29,8 @@ const REQUESTS_MAX = 8;
 /** Apps that are read after each question of the link. Further ones wait for the next. */
 const POLLED_MAX = 128;
 const POLL_EVERY_MS = 250;
+/** A link asks its agent more often. An unused channel has no socket whose end would tell it that the agent has been upgraded. */
+const UNUSED_MAX_MS = 5000;
 
 export class PollingChannel<Part> implements Channel {
   readonly #agent: PolledAgent<Part>;
@@ -40,6 +42,7 @@ export class PollingChannel<Part> implements Channel {
   #all: { readonly over: AbortController; heardMs: number } | undefined;
   #without: string | undefined;
   #isClosed = false;
+  readonly #unused = setTimeout(() => this.#end("it was polled, and may have a link by now"), UNUSED_MAX_MS).unref();
 
   constructor(agent: PolledAgent<Part>, events: ChannelEvents<Part>) {
     this.#agent = agent;
@@ -47,6 +50,7 @@ export class PollingChannel<Part> implements Channel {
   }
 
   send(request: LinkRequest): void {
+    if (!this.#isClosed) this.#unused.refresh();
     // It sends whole rows, and no marks. So it has no use for the other requests.
     if ("ask" in request) this.#guard(this.#answer(request));
     else if ("follow" in request) {
@@ -59,16 +63,19 @@ export class PollingChannel<Part> implements Channel {
 
   close(): void {
     this.#isClosed = true;
+    clearTimeout(this.#unused);
     this.#all?.over.abort();
     for (const limit of [this.#asking, this.#polling]) limit.clearQueue();
   }
 
   #guard(work: Promise<unknown>): void {
-    work.catch((thrown: unknown) => {
-      if (this.#isClosed) return;
-      this.close();
-      this.#events.onClosed(messageOf(thrown));
-    });
+    work.catch((thrown: unknown) => this.#end(messageOf(thrown)));
+  }
+
+  #end(reason: string): void {
+    if (this.#isClosed) return;
+    this.close();
+    this.#events.onClosed(reason);
   }
 
   #reply(reply: LinkReply<Part>): void {

@@ -38,9 +38,9 @@ export const PLANTED_YEAR = [
   },
   {
     name: "year: a list behind a silent link claims to be new",
-    file: "packages/view/src/link/mirror.ts",
-    from: "return Math.max(1, Math.ceil(nowMs - this.currentAtOf(held)));",
-    to: "return Math.min(1000, Math.max(1, Math.ceil(nowMs - this.currentAtOf(held))));",
+    file: "packages/view/src/sources/ages.ts",
+    from: "return oldestMs;",
+    to: "return Math.min(oldestMs, 1000);",
     test: YEAR,
     env: ONE_EPISODE,
     complaint: /ages: endpoints of \w+ at \S+: (dead|missing)/,

@@ -85,21 +85,19 @@ async function holding({ driver }: BenchAgent, origin: string, version: number):
 function figuresOf(mode: SenderOrder["mode"], rows: number, delays: readonly Delays[]): Figure[] {
   const what = mode === "flood" ? "a peer writes" : "it catches up on";
   const name = `loop delay while ${what} ${rows.toLocaleString("en-US")} rows`;
-  const compared = (key: keyof typeof GOAL_MS): Figure => {
+  const compared = (key: keyof typeof GOAL_MS): Figure[] => {
     const of = (what: string, delayOf: (it: Delays) => LoopDelays): Measured => {
       return { name: `${what}, ${key}`, unit: "ms", values: delays.map((it) => delayOf(it)[key]) };
     };
     const versus = of("an idle thread's meanwhile", ({ idle }) => idle);
     const goal = { of: "value", atMost: GOAL_MS[key] } as const;
-    return figure(
-      of(name, (it) => it),
-      { versus, better: "less", goal },
-    );
+    const own = of(name, (it) => it);
+    return [figure(own, { versus, better: "less", goal }), figure(versus)];
   };
   const rowsPerSecond = delays.map((it) => it.rowsPerSecond);
   return [
-    compared("p99"),
-    compared("max"),
+    ...compared("p99"),
+    ...compared("max"),
     figure({ name: "  rows applied meanwhile", unit: "rows/s", values: rowsPerSecond }),
   ];
 }

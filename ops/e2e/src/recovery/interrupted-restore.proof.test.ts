@@ -35,7 +35,7 @@ test("a restore that is killed at each step is finished by the same command, in 
   for (const step of ["storing it", "opening generation", "telling the agents", "restarts", "waiting for the routers"])
     await killAt(step, env);
   await fleet.machines.spread("web", 2, fleet.workers); // A second restore would take these back.
-  expect(await outputOf(runPatina(RESTORE, env))).toContain("as generation 2");
+  expect(await outputOf(runPatina(RESTORE, env))).toContain("already in generation 2");
   await expectRows(fleet, "iad");
   expect(readdirSync(env.TMPDIR).filter((name) => name.startsWith("patina-restore"))).toEqual([]);
 }, 180_000);

@@ -219,7 +219,7 @@ describe("with checkpoints in S3", { ...needs(...CEPH_PROGRAMS), timeout: 240_00
     proxy.set(undefined);
     await fleet.machines.spread("web", 1, fleet.hosts("iad"));
     await untilCheckpointed(fleet.host("iad-1"));
-    for (const command of ["create", "drill"]) await page.next(`checkpoint ${command}`, IAD);
+    for (const command of ["create", "verify --drill"]) await page.next(`checkpoint ${command}`, IAD);
     expect(await page.next("checkpoint info", IAD)).toMatch(/\bnothing\b/);
     await page.next("checkpoint verify", IAD);
     await judge({});

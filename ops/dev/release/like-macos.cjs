@@ -15,8 +15,7 @@ const READERS = [
   "stat",
   "writeFile",
 ];
-/** The build and packages/sqlite look for native modules by the platform's name. */
-const SEES_LINUX = /node_modules|node:|sqlite/;
+const SEES_LINUX = /node_modules|node:/;
 
 function hideLinuxFrom(module, name) {
   const real = module[name];

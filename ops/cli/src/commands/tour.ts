@@ -119,7 +119,7 @@ class Tour {
     return must(machines[0], "a machine").app;
   }
 
-  async #resolve(fleet: LocalFleet, app: string, what: string): Promise<Placement> {
+  async #resolve(fleet: LocalFleet, app: string, what: string, gone?: string): Promise<Placement> {
     const router = await findRouter(fleet.layout.fleet);
     const ask = async (): Promise<Placement> =>
       router.call(API.getPlacement, { path: { app }, query: { near: REGION } });
@@ -128,7 +128,7 @@ class Tour {
       // On a busy computer a region may answer late, or from an agent that is still catching up.
       await until(`every region of ${app} answers`, async () => {
         last = await ask();
-        return last.regions.every(({ grade }) => grade === "live");
+        return last.regions.every(({ region, grade }) => grade === "live" || region === gone);
       });
       return must(last, "a placement");
     });
@@ -169,7 +169,12 @@ class Tour {
   }
 
   async #resolveWithout(fleet: LocalFleet, app: string): Promise<void> {
-    const placement = await this.#resolve(fleet, app, `resolve it with ${REGION} gone: the other regions answer`);
+    const placement = await this.#resolve(
+      fleet,
+      app,
+      `resolve it with ${REGION} gone: the other regions answer`,
+      REGION,
+    );
     const others = placement.regions.filter(({ region }) => region !== REGION);
     check(
       others.every(({ grade }) => grade === "live"),

@@ -23,9 +23,11 @@ test("after a merge, history has each machine's present state", async () => {
   await put(member, ["new"]);
   await fleet.skip({ hours: 3 });
   await untilForgotten([member]);
+  await member.restart(); // No queue in its memory may still have the deletion.
 
   away.launch();
   await expectRows(fleet, ["kept", "new"]);
-  await expect.poll(() => away.logged().some(({ removed }) => removed === 1), { timeout: WITHIN_MS }).toBe(true);
+  // A merge that is interrupted after its removals does not log their number, so this looks for its start.
+  await expect.poll(() => away.log(), { timeout: WITHIN_MS }).toMatch(/"reason":"outdated".*snapshot: begun/);
   await expectHistory(away, ["kept", "new"]);
 }, 240_000);

@@ -93,6 +93,9 @@ test("the same after both have dropped the rows, and have forgotten that", async
   await fleet.heal();
   await expectWhole();
   expect(await machineIds(first)).toHaveLength(8);
+  // Rows are equal before the evicted members have enlisted again, and only a member's departure is recorded.
+  await expect.poll(async () => fleet.patina("status"), { ...SOON, interval: 2000 }).toMatchObject({ status: 0 });
+  await fleet.untilEqual("iad", SOON.timeout);
 });
 
 test("a new host that restores the lone host's branch takes no machine away", async () => {

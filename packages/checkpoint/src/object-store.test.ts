@@ -119,14 +119,14 @@ async function killedWriter(root: string, delayMs: number): Promise<void> {
       if (i === 0) setTimeout(() => process.kill(process.pid, "SIGKILL"), ${delayMs});
     }`;
   const signal = await new Promise((done) => {
-    execFile(process.execPath, ["--input-type=module", "-e", script], (error) => done(error?.signal));
+    execFile(process.execPath, ["--input-type=module", "-e", script], (error) => done(error?.signal ?? error?.message));
   });
   expect(signal).toBe("SIGKILL");
 }
 
 /** Uses the built package, since the child process runs no TypeScript. */
 function moduleUrl(): string {
-  return pathToFileURL(join(import.meta.dirname, "../dist/index.js")).href;
+  return pathToFileURL(join(import.meta.dirname, "../dist/file/file-object-store.js")).href;
 }
 
 test("a file store deletes abandoned files in `.tmp` after a day, and keeps those being written", async () => {

@@ -24,7 +24,8 @@ const built = pathToFileURL(join(import.meta.dirname, "../../dist/index.js")).hr
 
 /** A process that kills itself during the given deletion. */
 const childKilledAt = (deletion: number, directory: string): string => `
-  import { FileObjectStore, prune } from ${JSON.stringify(built)};
+  import { prune } from ${JSON.stringify(built)};
+  import { FileObjectStore } from ${JSON.stringify(new URL("file/file-object-store.js", built))};
   const objects = new FileObjectStore(${JSON.stringify(directory)});
   const remove = objects.delete.bind(objects);
   let deletions = 0;

@@ -37,7 +37,8 @@ interface Kill {
 /** Takes a checkpoint in a process that dies at the given request. True if the process finished before. */
 async function take(seed: number, { at, moment }: Kill, takenAtMs: number): Promise<boolean> {
   const script = `
-    const { FileObjectStore, takeCheckpoint } = await import(${JSON.stringify(built("index.js"))});
+    const { FileObjectStore } = await import(${JSON.stringify(built("file/file-object-store.js"))});
+    const { takeCheckpoint } = await import(${JSON.stringify(built("index.js"))});
     const { sampleFacts } = await import(${JSON.stringify(built("testing/sample.js"))});
     const inner = new FileObjectStore(${JSON.stringify(join(home, "objects"))});
     let requests = 0;

@@ -19,7 +19,9 @@ const AGENT = `
 import { mkdirSync } from "node:fs";
 import { createInterface } from "node:readline";
 const [, , daemon, system, store, agent, dirs, path, address, seed] = process.argv;
-const { AgentDriver, BlackBox, defaultWatchdogConfig } = await import(daemon);
+const { AgentDriver } = await import(daemon);
+const { BlackBox } = await import(new URL("membership/black-box.js", daemon));
+const { defaultWatchdogConfig } = await import(new URL("membership/watchdog.js", daemon));
 const { DataDir } = await import(dirs);
 const { newDbId } = await import(system);
 const { SqliteStore } = await import(store);
@@ -77,7 +79,7 @@ async function start(name: string, address: string, seed?: string): Promise<Runn
   const built = (of: string): string => pathToFileURL(join(import.meta.dirname, `../../../${of}/dist/index.js`)).href;
   const path = join(dir, name);
   const args = [
-    ...["daemon", "system", "store", "agent", "data-dir"].map(built),
+    ...["daemon", "system", "store", "replication", "data-dir"].map(built),
     path,
     address,
     ...(seed === undefined ? [] : [seed]),

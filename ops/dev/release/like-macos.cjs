@@ -2,7 +2,7 @@
 const fs = require("node:fs");
 const { syncBuiltinESMExports } = require("node:module");
 
-const ONLY_ON_LINUX = /^\/(proc|sys|dev\/(shm|full))(\/|$)/;
+const ONLY_ON_LINUX = /^\/(proc|sys|usr\/lib\/postgresql|dev\/(shm|full))(\/|$)/;
 const READERS = [
   "access",
   "exists",

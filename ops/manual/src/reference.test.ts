@@ -1,10 +1,14 @@
 /** The committed reference pages say what the code says, and leave nothing out. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { needsLinux } from "@patina/base/testing";
 import { API } from "@patina/contract";
 import { CHECKOUT } from "@patina/testkit";
 import { beforeAll, expect, test } from "vitest";
 import { REFERENCE, referencePages } from "./pages.js";
+
+/** The pages come from agents of the test kit. */
+const LINUX = needsLinux("loopback addresses beside 127.0.0.1");
 
 let pages: Record<string, string>;
 
@@ -12,17 +16,17 @@ beforeAll(async () => {
   pages = await referencePages();
 });
 
-test("the committed pages are current", () => {
+test("the committed pages are current", LINUX, () => {
   for (const [name, text] of Object.entries(pages))
     expect.soft(readFileSync(join(REFERENCE, name), "utf8"), `${name} differs: run \`npm run reference\``).toBe(text);
 });
 
-test("every route of the contract is listed", () => {
+test("every route of the contract is listed", LINUX, () => {
   expect(Object.values(API).filter(({ at }) => !pages["routes.md"]?.includes(`### \`${at}\``))).toEqual([]);
 });
 
 // An agent with other settings might have metrics that the asked agents lack.
-test("every metric in the source is listed", () => {
+test("every metric in the source is listed", LINUX, () => {
   const named = ["packages/telemetry/src", "packages/features/src"]
     .flatMap((dir) => readdirSync(join(CHECKOUT, dir), { recursive: true }).map((file) => join(dir, String(file))))
     .filter((path) => /(metrics|feature)\.ts$/.test(path))

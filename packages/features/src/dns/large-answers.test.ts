@@ -2,7 +2,7 @@
 import { execFile } from "node:child_process";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { promisify } from "node:util";
-import { needs } from "@patina/base/testing";
+import { needs, needsLinux } from "@patina/base/testing";
 import type * as dns from "dns-packet";
 import { expect, test } from "vitest";
 import type { DnsOptions } from "./dns-server.js";
@@ -48,12 +48,16 @@ test.each([512, 1232])("a client gets the same SRV records in %i bytes from ever
   expect(new Set(answers.map(([first]) => first))).toEqual(subset);
 });
 
-test("many clients together get the SRV records of all machines", async () => {
-  const served = await serve(machines(40));
-  const clients = machines(20, (n) => `127.0.0.${n}`);
-  const replies = await Promise.all(clients.map(async (from) => served.ask(NAME, "SRV", { ...EDNS, from })));
-  expect(new Set(replies.flatMap(targetsOf)).size).toBe(40);
-});
+test(
+  "many clients together get the SRV records of all machines",
+  needsLinux("loopback addresses beside 127.0.0.1"),
+  async () => {
+    const served = await serve(machines(40));
+    const clients = machines(20, (n) => `127.0.0.${n}`);
+    const replies = await Promise.all(clients.map(async (from) => served.ask(NAME, "SRV", { ...EDNS, from })));
+    expect(new Set(replies.flatMap(targetsOf)).size).toBe(40);
+  },
+);
 
 test("each machine is the first one in turn, whatever else is asked and changes in between", async () => {
   const tiers = new Tiers().run("hello", "iad", machines(40));

@@ -6,6 +6,7 @@ import { copyFileSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "no
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { needsLinux } from "@patina/base/testing";
 import { SqliteStore } from "@patina/store";
 import { Database } from "@patina/sqlite";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
@@ -126,7 +127,7 @@ test("an idle stream gets spaces, after which the next line is still JSON", asyn
   expect(JSON.parse(text)).toEqual({ change: ["insert", 1, ["a"], 1] });
 });
 
-test("a query that needs too much memory ends alone", async () => {
+test("a query that needs too much memory ends alone", needsLinux("/proc"), async () => {
   await host.close();
   host = new Host(join(dir, "state.db"), {
     config: { ...defaultLiveQueriesConfig, runBytesMax: 128 << 20, deadlineMs: 50_000 },

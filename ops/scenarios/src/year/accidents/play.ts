@@ -7,7 +7,7 @@ import type { Scene } from "../world.js";
 import { atHost, type Prepare } from "./happening.js";
 import { clone, crash, diskLoss, freeze, fullDisk, powerLoss, registrarDown, wrongClock } from "./hosts.js";
 import { cutHost, cutRegion, dropInRegion } from "./network.js";
-import { resolverDown, routersDown, storeDamage, storeDown } from "./shared.js";
+import { resolverDown, routersDown, storeDamage, storeDown } from "./dependencies.js";
 
 const PREPARE: Readonly<Record<Accident, Prepare>> = {
   crash: atHost(crash),

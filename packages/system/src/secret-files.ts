@@ -37,7 +37,7 @@ export function writePublic(path: string, text: string): void {
 
 /**
  * Kubernetes makes every file of a volume writable for the pod's group when it mounts it. This takes that back for the user's own
- * files in a directory, which need not exist. Files that everybody may read stay so, since that is somebody's mistake.
+ * files in a directory, which need not exist. Permissions for other users stay, so a key that has them is still refused.
  */
 export function undoGroupWrite(dir: string): void {
   for (const name of existsSync(dir) ? readdirSync(dir, { recursive: true, encoding: "utf8" }) : []) {

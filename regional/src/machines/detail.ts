@@ -57,7 +57,7 @@ export class Detail {
       this.#store.columns(table).some((it) => it.toLowerCase() === "address");
     const unread = this.#store.apps.machineTables().filter((it) => hasAddress(it) && !this.#definition.reads(it));
     if (unread.length === 0) return undefined;
-    return `apps that have machines only in ${unread.join(", ")} are not published, because the view ${PLACEMENT_VIEW} does not read there: extend or remove the view with \`patina schema apply\`, or mark the tables of machines with \`-- @machines\``;
+    return `apps that have machines only in ${unread.join(", ")} are not published, because the view ${PLACEMENT_VIEW} does not read these tables: extend or remove the view with \`patina schema apply\`, or mark the tables of machines with \`-- @machines\``;
   }
 
   get allAppsQuery(): string {

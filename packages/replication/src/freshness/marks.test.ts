@@ -95,6 +95,21 @@ test("a process that stood still is stale until the others have answered", () =>
   expect(agent.freshness.stalled).toEqual([]);
 });
 
+test("a process that often stands still reports a stall once it has waited long enough in all", () => {
+  net.loses = (from, frame) => from === address(3) && isChange(frame);
+  writeFor(15, 3);
+  const { agent } = must(net.hosts.get(address(1)), "a host");
+  let monotonicMs = net.nowMs;
+  const stalledAfter = (...pausesMs: number[]): unknown => {
+    for (const ms of pausesMs)
+      agent.handle({ kind: "wake", timer: { kind: "marks" } }, { monotonicMs: (monotonicMs += ms), wallMs: 0 });
+    return agent.freshness.stalled;
+  };
+  const seconds = Array.from({ length: 6 }, () => 1000);
+  expect(stalledAfter(60_000, ...seconds)).toEqual([]);
+  expect(stalledAfter(60_000, ...seconds)).toEqual([idOf(3)]);
+});
+
 test.each([
   ["one of two is silent", 2, ["silent"], true],
   ["one of two has ended", 2, ["ended"], false],

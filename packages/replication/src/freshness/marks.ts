@@ -83,7 +83,8 @@ export class Marks {
       this.#noteRefusal(node, watermark);
       if (watermark.isStale) this.#doubted.add(node);
       watermark.advance(this.#parts.store.held, nowMs);
-      if (hasStoodStill) watermark.progressMs = nowMs;
+      // The time before still counts, or a host that often stands still would never report a stall.
+      if (hasStoodStill) watermark.progressMs = Math.min(nowMs, watermark.progressMs + nowMs - dueMs);
     }
     const open = this.#counted.filter((node) => this.#watermarks.get(node)?.openSinceMs !== undefined);
     // One new silence may be the first sign of a cut, so all members are asked at once.

@@ -14,7 +14,7 @@ export { hostNameOf } from "./loopback/names.js";
 export { type Finding, FLAWLESS, type Subject, type Verdict } from "./observer/findings.js";
 export { Observer, type ObserverOptions } from "./observer/observer.js";
 export { Agent } from "./processes/agent.js";
-export { untilEqual, untilJoined } from "./processes/agreement.js";
+export { untilEqual, untilJoined, untilNamed } from "./processes/agreement.js";
 export {
   type CommandResult,
   outputOf,

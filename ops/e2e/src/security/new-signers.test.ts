@@ -5,7 +5,7 @@ import { must } from "@patina/base";
 import { API } from "@patina/contract";
 import { certifyKey, expiryOf, hostId, memberNameOf, openAuthorityFile } from "@patina/security";
 import { newNodeId } from "@patina/system";
-import { type Fleet, type Host, outputOf, until, untilJoined } from "@patina/testkit";
+import { type Fleet, type Host, outputOf, until, untilJoined, untilNamed } from "@patina/testkit";
 import { expect, onTestFinished, test } from "vitest";
 import { certificateOf, enrol, joinToken } from "../testing/enrolling.js";
 import { startQuietFleet } from "../testing/fleets.js";
@@ -37,15 +37,16 @@ test("all signers are replaced at once, and enrolled hosts renew", { timeout: 40
     await host.start();
   }
   await untilJoined(fleet.hosts("iad"));
+  await untilNamed(fleet.hosts("iad"));
   await fleet.untilEqual("iad");
   await outputOf(fleet.patina("members")); // The operator has seen this fleet.
   for (const host of [sleeper, removed]) {
     await host.stop();
     await age(fleet, host, -1000);
   }
-  const remove = async (): Promise<boolean> =>
-    (await fleet.patina("workers", "remove", removed.name, "--region", "iad")).status === 0;
-  await until("the region knows that the host has left", remove, WITHIN_MS);
+  await expect
+    .poll(async () => fleet.patina("workers", "remove", removed.name, "--region", "iad"), { timeout: WITHIN_MS })
+    .toMatchObject({ status: 0, stderr: expect.stringContaining("stays valid") as unknown });
   await fleet.untilEqual("iad");
 
   const nodes = await Promise.all(former.map(async (signer) => (await signer.digest()).node));

@@ -173,6 +173,10 @@ describe("a worker", { timeout: 150_000 }, () => {
     await staysRight([], async () => {
       await Promise.all([fleet.host("iad-1").restart(), host.start()]);
       await fleet.untilEqual("iad");
+      // A removed host deletes its rows once, a moment after it has heard of its removal.
+      const clearing =
+        "SELECT 1 FROM _patina_rows__patina_orders WHERE active AND worker = 'iad-2' AND kind LIKE 'clearing/%'";
+      await until("the host has obeyed", async () => (await host.client.query(clearing)).rows.length === 0);
       await fleet.machines.register(removed);
     });
     await expectProblem(host, "removed-worker", "this worker was removed");

@@ -34,7 +34,7 @@ await runProgram({
       holdDownMs: config.summary.hold_down_ms,
       location: config.location,
     });
-    const workers = new WorkerParts(daemon, config.endpoints.address_column);
+    const workers = new WorkerParts(daemon, config.endpoints.address_column, () => finder.isUndivided);
     try {
       const { address_column: addressColumn, only, keep, spill: spills } = config.endpoints;
       const endpointRules = { addressColumn, only, spills };

@@ -28,3 +28,29 @@ test("a missing publisher is a rival only while its heartbeats go on, and never 
   others.look({ apis: ["self"], ageMs: 0 }, ALONE, 35_000);
   expect([others.rival(35_000), others.rival(100_000), others.isDoubted]).toEqual(["other", undefined, false]);
 });
+
+const DAY_MS = 86_400_000;
+const OWN = { apis: ["self"], ageMs: 0 };
+
+test("a region counts as undivided only while routers answer", () => {
+  const others = new OtherAgents(false);
+  expect(others.isUndivided(0)).toBe(false);
+  others.noteAnswer(0);
+  expect([others.isUndivided(DAY_MS - 1), others.isUndivided(DAY_MS)]).toEqual([true, false]);
+});
+
+test.each([
+  ["it is a member again", 1, { ...ALONE, apis: new Set(OTHERS.apis) }],
+  ["the answers of a day have not named it", DAY_MS / 5000, ALONE],
+])("a rival divides the region until %s", (_, looks, known) => {
+  const others = new OtherAgents(false);
+  let nowMs = 0;
+  const isUndividedAfter = (region: typeof OWN, here = ALONE, afterMs = 5000): boolean => {
+    others.noteAnswer((nowMs += afterMs));
+    others.look(region, here, nowMs);
+    return others.isUndivided(nowMs);
+  };
+  expect([OTHERS, OTHERS, OTHERS].map((it) => isUndividedAfter(it))).toEqual([true, true, false]);
+  expect(isUndividedAfter(OWN, ALONE, 7 * DAY_MS)).toBe(false);
+  expect(Array.from({ length: looks }, () => isUndividedAfter(OWN, known)).at(-1)).toBe(true);
+});

@@ -7,7 +7,12 @@ const LIMIT_MS = 600_000;
 const DROP_MS = LIMIT_MS + ABSENCE_MS.rowsKept;
 
 function next(nowMs: number, more: Partial<MissedHost> = {}, count = new AbsenceCount(1)): AbsenceRecord | undefined {
-  return count.due([{ id: "a", sinceMs: 0, isDeparted: true, record: undefined, ...more }], LIMIT_MS, nowMs)[0]?.[1];
+  return count.due(
+    [{ id: "a", sinceMs: 0, isDeparted: true, record: undefined, ...more }],
+    LIMIT_MS,
+    nowMs,
+    true,
+  )[0]?.[1];
 }
 
 test("a host is removed at the limit, and its rows are dropped three days later, once in each generation", () => {
@@ -18,6 +23,13 @@ test("a host is removed at the limit, and its rows are dropped three days later,
   expect(dropped?.droppedIn).toBe(1);
   expect(next(2 * DROP_MS, { record: dropped })).toBeUndefined();
   expect(next(60_000, { record: dropped }, new AbsenceCount(2))?.droppedIn).toBe(2);
+});
+
+test("a side of a partition removes a host, and keeps its rows", () => {
+  const due = (record?: AbsenceRecord): unknown =>
+    new AbsenceCount(1).due([{ id: "a", sinceMs: 0, isDeparted: true, record }], LIMIT_MS, DROP_MS, false)[0]?.[1];
+  const removed = { awayMs: DROP_MS, isRemoved: true };
+  expect([due(), due({ awayMs: LIMIT_MS, isRemoved: true })]).toEqual([removed, removed]);
 });
 
 test("half of a region waits a day longer", () => {

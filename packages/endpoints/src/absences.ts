@@ -56,8 +56,16 @@ export class AbsenceCount {
     this.#generation = generation;
   }
 
-  /** `missed` are all hosts that count now. Returns the records to write. */
-  due<T extends MissedHost>(missed: readonly T[], limitMs: number, nowMs: number): [T, AbsenceRecord][] {
+  /**
+   * `missed` are all hosts that count now. Returns the records to write. Rows are dropped only if `isUndivided`: the two sides of a
+   * partition would drop each other's, and all machines would be missing for a moment when they meet.
+   */
+  due<T extends MissedHost>(
+    missed: readonly T[],
+    limitMs: number,
+    nowMs: number,
+    isUndivided: boolean,
+  ): [T, AbsenceRecord][] {
     const before = this.#counts;
     this.#counts = new Map();
     return missed.flatMap((host): [T, AbsenceRecord][] => {
@@ -70,15 +78,21 @@ export class AbsenceCount {
       const wasLifted = record === undefined && (last?.recordedMs ?? 0) > 0;
       const beganMs = wasLifted ? nowMs : Math.min(last?.beganMs ?? sinceMs, nowMs - recordedMs);
       this.#counts.set(id, { sinceMs, recordedMs, beganMs });
-      const next = this.#next(host, Math.floor(nowMs - beganMs), limitMs);
+      const next = this.#next(host, Math.floor(nowMs - beganMs), limitMs, isUndivided);
       return next === undefined || nowMs - sinceMs < ABSENCE_MS.missedMin ? [] : [[host, next]];
     });
   }
 
-  #next({ record, isDeparted }: MissedHost, awayMs: number, limitMs: number): AbsenceRecord | undefined {
+  #next(
+    { record, isDeparted }: MissedHost,
+    awayMs: number,
+    limitMs: number,
+    mayDrop: boolean,
+  ): AbsenceRecord | undefined {
     if (record?.isRemoved !== true) {
       if (awayMs >= limitMs + (isDeparted ? 0 : ABSENCE_MS.withoutDeparture)) return { awayMs, isRemoved: true };
-    } else if (awayMs >= limitMs + ABSENCE_MS.rowsKept) return { awayMs, isRemoved: true, droppedIn: this.#generation };
+    } else if (mayDrop && awayMs >= limitMs + ABSENCE_MS.rowsKept)
+      return { awayMs, isRemoved: true, droppedIn: this.#generation };
     return awayMs - (record?.awayMs ?? 0) >= ABSENCE_MS.recordEvery ? { ...record, awayMs } : undefined;
   }
 }

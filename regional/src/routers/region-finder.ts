@@ -59,6 +59,12 @@ export class RegionFinder {
     throw failure ?? new AppError("not-ready", "this agent is empty, and the routers know other agents of its region");
   }
 
+  /** Whether the routers confirm that no other side of this region runs. A region without routers has nobody to ask. */
+  get isUndivided(): boolean {
+    const hasRouters = this.#routers.inOrder(this.#daemon.store.cluster.name).length > 0;
+    return !hasRouters || this.#others.isUndivided(systemNow().monotonicMs);
+  }
+
   async #follow(): Promise<void> {
     const { signal } = this.#stopped;
     let lookedMs = -Infinity;
@@ -85,6 +91,7 @@ export class RegionFinder {
       this.#judgeAgain();
       return answer;
     }
+    this.#others.noteAnswer(systemNow().monotonicMs);
     this.#judge(answer.regions.find((it) => it.region === name && it.generation === generation));
     return undefined;
   }

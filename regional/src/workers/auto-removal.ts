@@ -26,15 +26,17 @@ const RETRY_AFTER_MS = 30_000;
 export class AutoRemoval {
   readonly #daemon: Daemon;
   readonly #workers: Workers;
+  readonly #isUndivided: () => boolean;
   readonly #count: AbsenceCount;
   readonly #failedMs = new Map<string, number>();
   /** An agent that is cut off is no witness of anybody's absence. */
   #cutOffUntilMs = -Infinity;
   #isWriting = false;
 
-  constructor(daemon: Daemon, workers: Workers) {
+  constructor(daemon: Daemon, workers: Workers, isUndivided: () => boolean) {
     this.#daemon = daemon;
     this.#workers = workers;
+    this.#isUndivided = isUndivided;
     this.#count = new AbsenceCount(daemon.store.cluster.generation);
     workers.onCutOff(() => (this.#cutOffUntilMs = systemNow().monotonicMs));
   }
@@ -46,7 +48,7 @@ export class AutoRemoval {
     const nowMs = systemNow().monotonicMs;
     for (const [id, atMs] of this.#failedMs) if (nowMs - atMs > RETRY_AFTER_MS) this.#failedMs.delete(id);
     const due = this.#count
-      .due(this.#missed(), Number(seconds) * 1000, nowMs)
+      .due(this.#missed(), Number(seconds) * 1000, nowMs, this.#isUndivided())
       .filter(([{ id }]) => !this.#failedMs.has(id));
     this.#isWriting = true;
     void this.#writeAll(due.slice(0, HOSTS_AT_ONCE_MAX)).finally(() => (this.#isWriting = false));

@@ -20,7 +20,7 @@ export class WorkerParts {
   readonly #autoRemoval: AutoRemoval;
   #stopTicking: Stop | undefined;
 
-  constructor(daemon: Daemon, addressColumn: string) {
+  constructor(daemon: Daemon, addressColumn: string, isUndivided: () => boolean) {
     this.workers = new Workers(daemon);
     this.vouching = new Vouching(daemon, this.workers, addressColumn);
     this.lifeCycle = new LifeCycle(daemon, this.workers, this.vouching);
@@ -30,7 +30,7 @@ export class WorkerParts {
     });
     this.ownName = new OwnName(daemon, this.workers);
     this.#ownReturn = new OwnReturn(daemon);
-    this.#autoRemoval = new AutoRemoval(daemon, this.workers);
+    this.#autoRemoval = new AutoRemoval(daemon, this.workers, isUndivided);
     this.vouching.onChanged(() => queueMicrotask(() => this.ownName.tick()));
     daemon.guardWrites((write) => this.ownName.assertMayWrite(write));
     watchOwnHost(daemon, this.vouching, this.ownName, this.#ownReturn);

@@ -50,6 +50,11 @@ async function skipUntil(seconds: number, isDone: () => Promise<boolean>): Promi
     .toBe(true);
 }
 
+/** A host that has routers drops nothing while it reaches none. */
+async function setRouters(apis: readonly string[]): Promise<void> {
+  await lone.restart({ "global.apis": apis });
+}
+
 async function expectWhole(): Promise<void> {
   for (const host of fleet.hosts()) await expectPassing(host, running(...fleet.workers));
   await fleet.untilEqual("iad", SOON.timeout);
@@ -74,8 +79,26 @@ test("a lone host and its region remove each other, and all is back after the cu
   await expect.poll(async () => fleet.patina("status"), { ...SOON, interval: 2000 }).toMatchObject({ status: 0 });
 });
 
-test("the same after both have dropped the rows, and have forgotten that", async () => {
+test("a host that reaches no router drops no rows, so the others' machines stay when it returns", async () => {
   await divide();
+  await skipUntil(3 * 86_400, async () => (await machineIds(first)).length === 6);
+  const isOverdue = async (): Promise<boolean> =>
+    (await count(
+      lone,
+      `_patina_rows__patina_orders WHERE active AND kind LIKE 'absence/%' AND detail ->> 'awayMs' > 3e8`,
+    )) === 2;
+  await skipUntil(86_400, isOverdue);
+  expect(await machineIds(lone)).toHaveLength(9);
+  await fleet.heal();
+  await expectWhole();
+  for (const host of [first, second]) expect(host.log()).not.toContain("wrote this worker's rows again");
+  await expect.poll(async () => fleet.patina("status"), { ...SOON, interval: 2000 }).toMatchObject({ status: 0 });
+  await fleet.untilEqual("iad", SOON.timeout);
+});
+
+test("all is back after both have dropped the rows, and have forgotten that", async () => {
+  await divide();
+  await setRouters([]);
   await fleet.machines.stop(
     fleet.machines
       .running()
@@ -90,6 +113,7 @@ test("the same after both have dropped the rows, and have forgotten that", async
     3 * 3600,
     async () => (await count(first, "_patina_tombstones")) === 0 && (await count(lone, "_patina_tombstones")) === 0,
   );
+  await setRouters([fleet.host("global-1").api]);
   await fleet.heal();
   await expectWhole();
   expect(await machineIds(first)).toHaveLength(8);
@@ -100,6 +124,7 @@ test("the same after both have dropped the rows, and have forgotten that", async
 
 test("a new host that restores the lone host's branch takes no machine away", async () => {
   await divide();
+  await setRouters([]);
   await skipUntil(3 * 86_400, async () => (await machineIds(lone)).length === 2);
   await lone.client.request("/v1/checkpoints", { method: "POST", timeoutMs: SOON.timeout });
   await fleet.remove(lone, "kill");

@@ -60,21 +60,25 @@ export async function restoreCluster(restore: RestoreCluster): Promise<RestoredC
   return { ...plan, ...resumed, agents, started, routersBehind };
 }
 
-/** A revocation or a drain during the build or the countdown would be missing from the opening, so then it is built once more. */
+/**
+ * A revocation or a drain during the build or the countdown would be missing from the opening, so then it is built once more. `confirmed`
+ * is the store as the first build has listed it, so that `latest` stays the checkpoint of the plan.
+ */
 async function buildAndOpen(
   restore: RestoreCluster,
   objects: ObjectStore,
   running: readonly AskedAgent[],
   generation: number,
-  isConfirmed = false,
+  confirmed?: ObjectStore,
 ): Promise<RestorePlan> {
   const { fleet, cluster, say } = restore;
   const known = new Set(running.map(({ ordersDigest }) => ordersDigest));
   let now = running;
-  const plan = await withOpening(restore, listedOnce(objects, cluster), { running, generation }, async (opening) => {
+  const listed = confirmed ?? listedOnce(objects, cluster);
+  const plan = await withOpening(restore, listed, { running, generation }, async (opening) => {
     const planned = await planOf(restore, opening, running, generation);
     if (restore.isDryRun === true) return planned;
-    if (!isConfirmed) {
+    if (confirmed === undefined) {
       await restore.confirm?.(planned);
       if (running.length > 0) now = await askAgents(fleet, cluster);
       if (now.some(({ ordersDigest }) => !known.has(ordersDigest))) return undefined;
@@ -88,7 +92,7 @@ async function buildAndOpen(
   });
   if (plan !== undefined) return plan;
   say("tokens or drains have changed meanwhile: building the new state again");
-  return buildAndOpen(restore, objects, now, generation, true);
+  return buildAndOpen(restore, objects, now, generation, listed);
 }
 
 /** Agents follow a generation by themselves. Once they have, the plan's counts are the earlier run's, and later writes stay. */

@@ -70,7 +70,7 @@ await runProgram({
       throw thrown;
     }
     routers.start(daemon);
-    border.start();
+    border.start(config.endpoints.address_column);
     return {
       stop: async () => {
         workers.stop();

@@ -2,6 +2,7 @@
 import type { Sign } from "@patina/api";
 import { appNameProblem, unreachable } from "@patina/base";
 import type { Daemon } from "@patina/daemon";
+import { defaultEndpointRules } from "@patina/endpoints";
 import { signRequest, SigningClock } from "@patina/security";
 import { SCHEMAS_TABLE_NAME } from "@patina/store";
 import { Border, type BorderCounts, type BorderEffect, type BorderInput, defaultBorderConfig } from "@patina/border";
@@ -112,12 +113,14 @@ export class BorderDriver {
     return problem === undefined || this.#view.classOf(app) === undefined ? undefined : problem;
   }
 
-  start(): void {
+  start(addressColumn = defaultEndpointRules.addressColumn): void {
     this.#daemon.watchFault("unpublishable-apps", () => unpublishableText(this.#border.unpublishable));
     // A region without routers may be a plain replicated database.
     const hasRouters = (): boolean => this.#routers.inOrder(this.#daemon.store.cluster.name).length > 0;
     this.#daemon.watchFault("schema-without-apps", () => (hasRouters() ? this.#view.schemaFault : undefined));
-    this.#daemon.watchFault("unpublished-tables", () => (hasRouters() ? this.#view.unpublishedTables : undefined));
+    this.#daemon.watchFault("unpublished-tables", () =>
+      hasRouters() ? this.#view.unpublishedTables(addressColumn) : undefined,
+    );
     this.#daemon.onEvent((event) => {
       if (mayChangeRole(event)) this.#step({ kind: "region-changed" });
       if (event.kind !== "changed" || !this.#border.keepsSummary) return;

@@ -43,8 +43,8 @@ export class StoreView implements RegionView {
     return this.#detail.schemaFault;
   }
 
-  get unpublishedTables(): string | undefined {
-    return this.#detail.unpublishedTables;
+  unpublishedTables(addressColumn: string): string | undefined {
+    return this.#detail.unpublishedTables(addressColumn);
   }
 
   voters(): readonly string[] {

@@ -115,3 +115,12 @@ test("without a view, apps may be numbers, and columns may have capitals", () =>
   const detail = detailOf(PODS + jobs, "INSERT INTO jobs VALUES ('1', 42, 'started'), ('2', 7, 'stopped')");
   expect(["42", "7"].map((app) => detail.classOf(app))).toEqual(["serving", "standby"]);
 });
+
+test("a table that the view skips is named if it has the configured column of addresses", () => {
+  const vms = "-- @app app\nCREATE TABLE vms (id TEXT NOT NULL PRIMARY KEY, app TEXT, state TEXT, Endpoint TEXT);\n";
+  const detail = detailOf(
+    `${PODS}${vms}CREATE VIEW app_placement AS SELECT service AS app, 'serving' AS class FROM pods;`,
+  );
+  expect(detail.unpublishedTables("endpoint")).toContain("only in vms are not published");
+  expect(detail.unpublishedTables("address")).toBeUndefined();
+});

@@ -51,10 +51,10 @@ export class Detail {
   }
 
   /** Names the tables whose machines have addresses, and which the schema's own view does not read. Undefined without any. */
-  get unpublishedTables(): string | undefined {
+  unpublishedTables(addressColumn: string): string | undefined {
     if (this.#source !== PLACEMENT_VIEW) return undefined;
     const hasAddress = (table: string): boolean =>
-      this.#store.columns(table).some((it) => it.toLowerCase() === "address");
+      this.#store.columns(table).some((it) => it.toLowerCase() === addressColumn.toLowerCase());
     const unread = this.#store.apps.machineTables().filter((it) => hasAddress(it) && !this.#definition.reads(it));
     if (unread.length === 0) return undefined;
     return `apps that have machines only in ${unread.join(", ")} are not published, because the view ${PLACEMENT_VIEW} does not read these tables: extend or remove the view with \`patina schema apply\`, or mark the tables of machines with \`-- @machines\``;

@@ -89,7 +89,8 @@ test("a base that an operator takes in place of a failing repair is verified at 
 test("a test restore that fails without damage is a fault, and is repeated without a new base", async () => {
   member.before = () => Promise.reject(new AppError("disk-full", "no room"));
   await expect(member.upkeep.drill("latest")).rejects.toMatchObject({ code: "disk-full" });
-  await member.maintain(1000);
+  // However long the disk was full, the fault ends within a minute.
+  for (let minutes = 0; minutes < 20; minutes++) await member.maintain(MINUTE);
   expect(member.upkeep.fault).toContain("no room");
   member.before = () => undefined;
   await member.maintain(MINUTE);

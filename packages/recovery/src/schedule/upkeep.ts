@@ -217,6 +217,8 @@ export class Upkeep {
     } catch (thrown) {
       this.#options.onFailed("drill", thrown);
       if (isDamage(thrown)) this.#blame(thrown.message, base, nowMs);
+      // A lack of space is found before any data moves, so each check may try again.
+      if (asAppError(thrown).code === "disk-full") return;
       // Damage that is new gets its base at once.
       if (this.#damage === undefined || this.#damage.base !== base) this.#workAgain.holdOff(nowMs);
     }

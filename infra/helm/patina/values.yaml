@@ -30,11 +30,12 @@ extraVolumes: []
 extraVolumeMounts: []
 
 # For the pods of the agents and of the registrar.
-podAnnotations: {}
 nodeSelector: {}
 tolerations: []
-affinity: {}
 priorityClassName: ""
+# Only for the agents' pods. The registrar has its own, so that a rule which spreads the agents leaves it a node.
+podAnnotations: {}
+affinity: {}
 
 xds:
   # Serves Envoy and gRPC clients on port 18000.
@@ -49,6 +50,8 @@ registrar:
   secret: ""
   # Follows only this namespace, and has rights only there. Default: all.
   namespace: ""
+  podAnnotations: {}
+  affinity: {}
   resources:
     requests: { cpu: 50m, memory: 128Mi }
     limits: { memory: 512Mi }

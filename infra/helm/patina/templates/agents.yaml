@@ -55,6 +55,9 @@ spec:
     metadata: { labels: {{ $labels }}, annotations: {{ toJson (.Values.podAnnotations | default dict) }} }
     spec:
       {{- include "patina.pod" . | nindent 6 }}
+      {{- with .Values.affinity }}
+      affinity: {{ toJson . }}
+      {{- end }}
       serviceAccountName: {{ $name }}
       topologySpreadConstraints:
         - { topologyKey: kubernetes.io/hostname, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway, labelSelector: { matchLabels: {{ $labels }} } }

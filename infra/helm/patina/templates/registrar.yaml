@@ -32,9 +32,12 @@ spec:
   strategy: { type: Recreate }
   selector: { matchLabels: {{ $labels }} }
   template:
-    metadata: { labels: {{ $labels }}, annotations: {{ toJson ($.Values.podAnnotations | default dict) }} }
+    metadata: { labels: {{ $labels }}, annotations: {{ toJson ($.Values.registrar.podAnnotations | default dict) }} }
     spec:
       {{- include "patina.pod" $ | nindent 6 }}
+      {{- with $.Values.registrar.affinity }}
+      affinity: {{ toJson . }}
+      {{- end }}
       serviceAccountName: {{ $name }}
       containers:
         - name: registrar

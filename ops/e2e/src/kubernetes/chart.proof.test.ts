@@ -23,8 +23,14 @@ test.each([
   ["xds.enabled=true", /name: iad-api,[^]*kind: Service\nmetadata: \{ name: patina-iad,[^]*port: 18000/],
   ["registrar.name=east", /resources: \[services\], verbs: \[list, watch\]/],
   ["priorityClassName=high,registrar.name=east", /(priorityClassName: "high"[^]*){2}/],
-  ["affinity.podAntiAffinity.x=1", /affinity: \{"podAntiAffinity"/],
-  ["podAnnotations.team=net", /annotations: \{"team":"net"\}/],
+  [
+    "affinity.podAntiAffinity.x=1,registrar.name=east,registrar.affinity.nodeAffinity.x=1",
+    /kind: Deployment(?:(?!\n---)[^])*affinity: \{"nodeAffinity"[^]*kind: StatefulSet[^]*affinity: \{"podAntiAffinity"/,
+  ],
+  [
+    "podAnnotations.team=net,registrar.name=east,registrar.podAnnotations.team=apps",
+    /kind: Deployment(?:(?!\n---)[^])*annotations: \{"team":"apps"\}[^]*annotations: \{"team":"net"\}/,
+  ],
   [
     "extraVolumes[0].name=key,extraVolumeMounts[0].name=key,extraVolumeMounts[0].mountPath=/run/key",
     /(\/run\/key[^]*){2}\{"name":"key"\}/,

@@ -95,6 +95,15 @@ test("a process that stood still is stale until the others have answered", () =>
   expect(agent.freshness.stalled).toEqual([]);
 });
 
+test("a process that stood still reports no stall of a member that has long been dead", () => {
+  const { agent, store } = must(net.hosts.get(address(1)), "a host");
+  store.members = { ...store.members, voters: () => [1, 2, 3].map(idOf) };
+  net.remove(3);
+  net.run(60_000);
+  agent.handle({ kind: "wake", timer: { kind: "marks" } }, { monotonicMs: net.nowMs + 4000, wallMs: 0 });
+  expect([[...agent.freshness.late.keys()].sort(), agent.freshness.stalled]).toEqual([[2, 3].map(idOf), []]);
+});
+
 test("a process that often stands still reports a stall once it has waited long enough in all", () => {
   net.loses = (from, frame) => from === address(3) && isChange(frame);
   writeFor(15, 3);

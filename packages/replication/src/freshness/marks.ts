@@ -83,8 +83,7 @@ export class Marks {
       this.#noteRefusal(node, watermark);
       if (watermark.isStale) this.#doubted.add(node);
       watermark.advance(this.#parts.store.held, nowMs);
-      // The time before still counts, or a host that often stands still would never report a stall.
-      if (hasStoodStill) watermark.progressMs = Math.min(nowMs, watermark.progressMs + nowMs - dueMs);
+      if (hasStoodStill) this.#excuse(node, watermark, nowMs - dueMs, nowMs);
     }
     const open = this.#counted.filter((node) => this.#watermarks.get(node)?.openSinceMs !== undefined);
     // One new silence may be the first sign of a cut, so all members are asked at once.
@@ -159,6 +158,14 @@ export class Marks {
   /** A merge holds no version until it has ended, so its pieces show the progress. */
   noteCopied({ monotonicMs }: Now): void {
     this.#copiedMs = monotonicMs;
+  }
+
+  /**
+   * The wait for a running member goes on after this process has stood still, or a host that often does so would never report a stall.
+   * The wait for a dead one begins anew, since it would count as a stall until the others have answered.
+   */
+  #excuse(node: NodeId, watermark: Watermark, pauseMs: number, nowMs: number): void {
+    watermark.progressMs = this.#askable.has(node) ? Math.min(nowMs, watermark.progressMs + pauseMs) : nowMs;
   }
 
   #headOf(origin: OriginId): number {

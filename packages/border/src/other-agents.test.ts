@@ -30,27 +30,18 @@ test("a missing publisher is a rival only while its heartbeats go on, and never 
 });
 
 const DAY_MS = 86_400_000;
-const OWN = { apis: ["self"], ageMs: 0 };
-
-test("a region counts as undivided only while routers answer", () => {
-  const others = new OtherAgents(false);
-  expect(others.isUndivided(0)).toBe(false);
-  others.noteAnswer(0);
-  expect([others.isUndivided(DAY_MS - 1), others.isUndivided(DAY_MS)]).toEqual([true, false]);
-});
+const OWN = { apis: ["self"], ageMs: 0, solePublisherMs: 60_000 };
 
 test.each([
-  ["it is a member again", 1, { ...ALONE, apis: new Set(OTHERS.apis) }],
-  ["the answers of a day have not named it", DAY_MS / 5000, ALONE],
-])("a rival divides the region until %s", (_, looks, known) => {
+  ["its own side has long been the only publisher", OWN, true],
+  ["a router of an earlier release names its own side", { ...OWN, solePublisherMs: undefined }, true],
+  ["another agent has just published", { ...OWN, solePublisherMs: 59_999 }, false],
+  ["only the other side publishes", { ...OWN, apis: ["other"] }, false],
+  ["the router does not know the region", undefined, false],
+])("whether a region is undivided if %s", (_, region, wanted) => {
   const others = new OtherAgents(false);
-  let nowMs = 0;
-  const isUndividedAfter = (region: typeof OWN, here = ALONE, afterMs = 5000): boolean => {
-    others.noteAnswer((nowMs += afterMs));
-    others.look(region, here, nowMs);
-    return others.isUndivided(nowMs);
-  };
-  expect([OTHERS, OTHERS, OTHERS].map((it) => isUndividedAfter(it))).toEqual([true, true, false]);
-  expect(isUndividedAfter(OWN, ALONE, 7 * DAY_MS)).toBe(false);
-  expect(Array.from({ length: looks }, () => isUndividedAfter(OWN, known)).at(-1)).toBe(true);
+  expect(others.isUndivided(0)).toBe(false);
+  others.look(OWN, ALONE, 0);
+  others.look(region, ALONE, 1);
+  expect([others.isUndivided(DAY_MS), others.isUndivided(DAY_MS + 1)]).toEqual([wanted, false]);
 });

@@ -4,6 +4,8 @@ export interface RegionAtRouter {
   /** The publisher first, then the agents that it saw. */
   readonly apis: readonly string[];
   readonly ageMs: number;
+  /** For how long the router has heard only that publisher. Earlier releases do not say. */
+  readonly solePublisherMs?: number | undefined;
 }
 
 export interface KnownHere {
@@ -19,10 +21,10 @@ const LOST_AFTER_MS = 300_000;
 const REMEMBERED_MS = 60_000;
 /** A heartbeat's age is only as exact as two hosts' clocks. */
 const MARGIN_MS = 5000;
+/** The other side of a partition replaces its publisher, or restarts it, within this time. */
+const SOLE_PUBLISHER_MS_MIN = 60_000;
 /** A router's answer counts for this long. One agent of a large region asks only every few hours. */
 const WITNESSED_MS = 86_400_000;
-/** A rival counts as gone after so many answers without it, which take a day or more. */
-const RIVAL_LOOKS = 17_280;
 
 export class OtherAgents {
   /** The agents of the last heartbeat that are no live members here. */
@@ -31,8 +33,7 @@ export class OtherAgents {
   isDoubted = false;
   #isUnproven: boolean;
   #rival: { readonly api: string; readonly sinceMs: number; beatMs: number } | undefined;
-  #answeredMs = -Infinity;
-  #looksSinceRival = 0;
+  #undividedAtMs = -Infinity;
 
   constructor(beganEmpty: boolean) {
     this.#isUnproven = beganEmpty;
@@ -50,30 +51,22 @@ export class OtherAgents {
     this.isDoubted = this.#isUnproven;
     if (this.#rival !== undefined && apis.has(this.#rival.api)) this.#rival = undefined;
     const api = region?.apis[0];
+    const isSole = api !== undefined && apis.has(api) && (region?.solePublisherMs ?? Infinity) >= SOLE_PUBLISHER_MS_MIN;
+    this.#undividedAtMs = isSole ? nowMs : -Infinity;
     if (api === undefined || apis.has(api)) return;
     if (this.#rival?.api !== api) this.#rival = { api, sinceMs: nowMs, beatMs: 0 };
     this.#rival.beatMs = nowMs - ageMs;
-    this.#looksSinceRival = 0;
   }
 
-  /** A router has answered. Call it before `look`, which also runs without one. */
-  noteAnswer(nowMs: number): void {
-    this.#answeredMs = nowMs;
-    this.#looksSinceRival++;
-  }
-
-  /** Whether a router has lately answered, and knows of no other side of this region. */
+  /** Whether a router has lately confirmed that only this side of the region publishes. */
   isUndivided(nowMs: number): boolean {
-    const isRivalled = this.#hasGoneOn && this.#looksSinceRival < RIVAL_LOOKS;
-    return nowMs - this.#answeredMs < WITNESSED_MS && !isRivalled;
+    return nowMs - this.#undividedAtMs < WITNESSED_MS;
   }
 
   /** An agent that went on publishing for this region after it was missed here. A publisher that has died is none. */
   rival(nowMs: number): string | undefined {
-    return this.#hasGoneOn && nowMs - (this.#rival?.beatMs ?? 0) < REMEMBERED_MS ? this.#rival?.api : undefined;
-  }
-
-  get #hasGoneOn(): boolean {
-    return this.#rival !== undefined && this.#rival.beatMs > this.#rival.sinceMs + MARGIN_MS;
+    if (this.#rival === undefined) return undefined;
+    const { api, sinceMs, beatMs } = this.#rival;
+    return beatMs > sinceMs + MARGIN_MS && nowMs - beatMs < REMEMBERED_MS ? api : undefined;
   }
 }

@@ -19,7 +19,13 @@ const TIMEOUT_MS = 2000;
 
 const regionsDocument = z.object({
   regions: z.array(
-    z.object({ region: z.string(), generation: z.number(), ageMs: z.number(), apis: z.array(z.string()) }),
+    z.object({
+      region: z.string(),
+      generation: z.number(),
+      ageMs: z.number(),
+      apis: z.array(z.string()),
+      solePublisherMs: z.number().optional(),
+    }),
   ),
 });
 const membersDocument = z.object({ cluster: z.object({ name: z.string() }), self: z.object({ address: z.string() }) });
@@ -91,14 +97,13 @@ export class RegionFinder {
       this.#judgeAgain();
       return answer;
     }
-    this.#others.noteAnswer(systemNow().monotonicMs);
     this.#judge(answer.regions.find((it) => it.region === name && it.generation === generation));
     return undefined;
   }
 
   /** Meeting the agents that the routers named last ends the wait at once, and also while the routers are down. */
   #judgeAgain(): void {
-    if (this.#others.isDoubted) this.#judge({ apis: this.#others.strangers, ageMs: 0 });
+    if (this.#others.isDoubted) this.#judge({ apis: this.#others.strangers, ageMs: 0, solePublisherMs: 0 });
   }
 
   #judge(region: RegionAtRouter | undefined): void {

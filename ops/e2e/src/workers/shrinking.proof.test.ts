@@ -47,5 +47,6 @@ test("the machines of a dead worker leave all lists, and no restart brings any b
   await fleet.powerOff(second);
   await expectPassing(first, ["web-1"]);
   await fleet.skip({ hours: 73 });
-  await expect.poll(left, SOON).toBe("iad-1");
-}, 300_000);
+  // A new publisher has to be the only one for a minute.
+  await expect.poll(left, { ...SOON, timeout: 120_000 }).toBe("iad-1");
+}, 400_000);

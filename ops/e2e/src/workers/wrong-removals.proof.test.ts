@@ -1,4 +1,5 @@
 /** Automatic removals that turn out to be wrong cost no row and no traffic. */
+import { API } from "@patina/contract";
 import { Fleet, type Host, outputOf, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { expectPassing, machineIds, outOf, SOON } from "../testing/workers.js";
@@ -32,9 +33,10 @@ async function stopInTurn(): Promise<void> {
   await lone.stop();
 }
 
-async function divide(): Promise<void> {
+/** The lone host loses its way to these hosts, by default to all. */
+async function divide(from?: readonly Host[]): Promise<void> {
   await stopInTurn();
-  await fleet.cutOff([lone]);
+  await fleet.cutOff([lone], from);
   for (const host of [first, second, lone]) host.launch();
   await Promise.all([first, second, lone].map(async (host) => host.ready()));
   await skipUntil(
@@ -76,24 +78,40 @@ test("a lone host and its region remove each other, and all is back after the cu
   for (const host of [first, lone]) expect(await machineIds(host)).toHaveLength(9);
   await fleet.heal();
   await expectWhole();
+  await expectCalm();
+});
+
+/** Whether the agent has counted the absence of so many hosts beyond the day on which their rows are due. */
+async function isOverdue(at: Host, hosts: number): Promise<boolean> {
+  const absences = "_patina_rows__patina_orders WHERE active AND kind LIKE 'absence/%' AND detail ->> 'awayMs' > 3e8";
+  return (await count(at, absences)) === hosts;
+}
+
+async function expectCalm(): Promise<void> {
   await expect.poll(async () => fleet.patina("status"), { ...SOON, interval: 2000 }).toMatchObject({ status: 0 });
+  await fleet.untilEqual("iad", SOON.timeout);
+}
+
+test("neither side of a partition drops rows while both reach the router", async () => {
+  await divide([first, second]);
+  const soleMs = async (): Promise<number | undefined> =>
+    (await fleet.client("global-1").call(API.listRegions)).regions[0]?.solePublisherMs;
+  await expect.poll(soleMs, SOON).toBe(0);
+  await skipUntil(4 * 86_400, async () => (await isOverdue(lone, 2)) && (await isOverdue(first, 1)));
+  for (const host of [first, lone]) expect(await machineIds(host)).toHaveLength(9);
+  await fleet.heal();
+  await expectWhole();
+  await expectCalm();
 });
 
 test("a host that reaches no router drops no rows, so the others' machines stay when it returns", async () => {
   await divide();
-  await skipUntil(3 * 86_400, async () => (await machineIds(first)).length === 6);
-  const isOverdue = async (): Promise<boolean> =>
-    (await count(
-      lone,
-      `_patina_rows__patina_orders WHERE active AND kind LIKE 'absence/%' AND detail ->> 'awayMs' > 3e8`,
-    )) === 2;
-  await skipUntil(86_400, isOverdue);
+  await skipUntil(4 * 86_400, async () => (await machineIds(first)).length === 6 && (await isOverdue(lone, 2)));
   expect(await machineIds(lone)).toHaveLength(9);
   await fleet.heal();
   await expectWhole();
   for (const host of [first, second]) expect(host.log()).not.toContain("wrote this worker's rows again");
-  await expect.poll(async () => fleet.patina("status"), { ...SOON, interval: 2000 }).toMatchObject({ status: 0 });
-  await fleet.untilEqual("iad", SOON.timeout);
+  await expectCalm();
 });
 
 test("all is back after both have dropped the rows, and have forgotten that", async () => {
@@ -118,8 +136,7 @@ test("all is back after both have dropped the rows, and have forgotten that", as
   await expectWhole();
   expect(await machineIds(first)).toHaveLength(8);
   // Rows are equal before the evicted members have enlisted again, and only a member's departure is recorded.
-  await expect.poll(async () => fleet.patina("status"), { ...SOON, interval: 2000 }).toMatchObject({ status: 0 });
-  await fleet.untilEqual("iad", SOON.timeout);
+  await expectCalm();
 });
 
 test("a new host that restores the lone host's branch takes no machine away", async () => {

@@ -11,8 +11,8 @@ import { LARGE_APP, type Scene, workersOf, type World } from "./world.js";
 /** Removal, the deletion of rows and forgetting each need a jump, and some seconds after it. */
 const JUMPS = 3;
 const AFTER_JUMP_MS = 8000;
-/** Longer than any lag, so that ages are judged before a jump makes them all huge. */
-const BEFORE_JUMPS_MS = 10_000;
+/** Ages are judged before a jump makes them all huge, and the other side of a partition has begun to publish. */
+const BEFORE_JUMPS_MS = 15_000;
 /** So many rows do not fit into one packet. */
 const REPLACED_PER_WORKER = 60;
 

@@ -268,6 +268,7 @@ export const tierRoutes = declare({
         heartbeatMs: z.number(),
         apps: z.int(),
         apis: strings().describe("Some of its agents, the publishing one first."),
+        solePublisherMs: z.int().optional().describe("For how long this router has heard only that publisher."),
         location: location().optional(),
         trusted: z.boolean().optional().describe("This router has the region's authority."),
         ...regionHealth(),

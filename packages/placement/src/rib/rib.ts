@@ -80,7 +80,7 @@ export class Rib {
   readonly quarantine: Quarantine;
   readonly #options: RibOptions;
   readonly #followers = new Set<(app: string) => void>();
-  readonly #regionFollowers = new Set<() => void>();
+  readonly #regionFollowers = new Set<(region: string) => void>();
   /** By region, the parts with rows that the map has not taken, and that the quarantine does not list. A reload finds them anew. */
   #ignored = new Map<string, Set<number>>();
 
@@ -96,7 +96,7 @@ export class Rib {
   }
 
   /** Calls `listener` after a region's own row was taken. */
-  followRegions(listener: () => void): void {
+  followRegions(listener: (region: string) => void): void {
     this.#regionFollowers.add(listener);
   }
 
@@ -244,7 +244,7 @@ export class Rib {
     const state = this.#admit(told, () => this.regions.get(region));
     this.#options.journal.during([stateOf(told)], () => {
       if (state !== undefined) this.regions.set(region, state);
-      for (const listener of this.#regionFollowers) listener();
+      for (const listener of this.#regionFollowers) listener(region);
     });
   }
 

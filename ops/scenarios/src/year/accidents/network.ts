@@ -26,7 +26,7 @@ export function cutHost(scene: Scene, rng: Rng): Happening {
     revocations: (_, revokedMs) => isRecent(revokedMs),
   };
   disturb(scene, host.cluster);
-  const days = { duringDays: { removed: host }, afterDays: whileMerging([host]) };
+  const days = { duringDays: { removed: host }, afterDays: whileMerging(host) };
   return { to: host.name, allowance, ...days, ...dropping(scene.fleet, [host], {}) };
 }
 
@@ -75,21 +75,18 @@ export function dropInRegion(packets: Packets): Prepare {
       isNoticedLate: true,
     };
     disturb(scene, host.cluster);
-    const afterDays = stopsProbes ? whileMerging([host, ...(peers.length === 1 ? peers : [])]) : {};
+    const afterDays = stopsProbes ? whileMerging(host) : {};
     return { to: host.name, allowance, afterDays, ...dropping(fleet, [host], { ...packets, to: peers }) };
   };
 }
 
-/**
- * The region has taken these workers for gone, and may have dropped their rows, which are missing until the workers have written them
- * again (decision 58). In an even split that may hit both sides, because the days pass before each has noticed the other at the routers.
- */
-function whileMerging(workers: readonly Host[]): Allowance {
+/** The region may have dropped this worker's rows, which are missing until it has written them again (decision 58). */
+function whileMerging(host: Host): Allowance {
   const isRecent = fromNowOn();
   return {
-    ageless: ({ kind, machine }) => kind === "missing" && workers.includes(machine.worker),
+    ageless: ({ kind, machine }) => kind === "missing" && machine.worker === host,
     // A router may still follow the side that lacks the other's changes.
-    endpoints: ({ machine, changedMs }) => machine.worker.cluster === workers[0]?.cluster && isRecent(changedMs),
+    endpoints: ({ machine, changedMs }) => machine.worker.cluster === host.cluster && isRecent(changedMs),
   };
 }
 

@@ -2,7 +2,7 @@
 import { type DirectRoute, serve } from "@patina/api";
 import { API } from "@patina/contract";
 import { addEndpointsRoute } from "@patina/view-io";
-import { gradeOf, type Placement, SolePublishers } from "@patina/placement";
+import { gradeOf, type Placement, Publishers } from "@patina/placement";
 import { systemNow } from "@patina/system";
 import type { Hono } from "hono";
 import { explainApp, type ExplainParts } from "./explain.js";
@@ -20,7 +20,7 @@ export interface RouterParts extends ExplainParts {
 export function addRouterRoutes(app: Hono, parts: RouterParts): DirectRoute {
   const { rib, resolving, reloads } = parts;
   serve(app, API.explain, async (c) => explainApp(parts, c.req.param("app")));
-  const publishers = new SolePublishers();
+  const publishers = new Publishers();
   rib.followRegions((region) => publishers.note(region, rib.regions.get(region)?.apis[0], systemNow().monotonicMs));
   serve(app, API.listRegions, () => {
     const now = systemNow();
@@ -28,7 +28,7 @@ export function addRouterRoutes(app: Hono, parts: RouterParts): DirectRoute {
       ...region,
       ...gradeOf(region, now, resolving.config),
       ...resolving.healthOf(region.region),
-      solePublisherMs: publishers.forMs(region.region),
+      ...publishers.of(region.region),
       trusted: parts.borders.regions.includes(region.region),
     }));
     return { regions: regions.sort((a, b) => (a.region < b.region ? -1 : 1)) };

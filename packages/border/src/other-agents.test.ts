@@ -23,10 +23,23 @@ test("a missing publisher is a rival only while its heartbeats go on, and never 
   const others = new OtherAgents(false);
   others.look(OTHERS, ALONE, 0);
   others.look({ ...OTHERS, ageMs: 21_000 }, ALONE, 20_000);
-  expect(others.rival(20_000)).toBeUndefined();
+  expect(others.rival).toBeUndefined();
   others.look(OTHERS, ALONE, 30_000);
   others.look({ apis: ["self"], ageMs: 0 }, ALONE, 35_000);
-  expect([others.rival(35_000), others.rival(100_000), others.isDoubted]).toEqual(["other", undefined, false]);
+  expect([others.rival, others.isDoubted]).toEqual(["other", false]);
+  others.look({ apis: ["self"], ageMs: 0 }, ALONE, 100_000);
+  expect(others.rival).toBeUndefined();
+});
+
+test.each([
+  ["self", "other"],
+  ["other", "self"],
+])("a rival that the router names counts at once, if %s has sent the last heartbeat", (last, rival) => {
+  const others = new OtherAgents(false);
+  others.look({ apis: [last], ageMs: 0, rival }, ALONE, 0);
+  expect(others.rival).toBe("other");
+  others.look({ apis: [last], ageMs: 0, rival }, { ...ALONE, apis: new Set(OTHERS.apis) }, 1);
+  expect(others.rival).toBeUndefined();
 });
 
 const DAY_MS = 86_400_000;

@@ -6,6 +6,8 @@ export interface RegionAtRouter {
   readonly ageMs: number;
   /** For how long the router has heard only that publisher. Earlier releases do not say. */
   readonly solePublisherMs?: number | undefined;
+  /** An agent that takes turns with that publisher. */
+  readonly rival?: string | undefined;
 }
 
 export interface KnownHere {
@@ -17,7 +19,7 @@ export interface KnownHere {
 
 /** Empty agents take a region for lost after this silence, and found it anew. */
 const LOST_AFTER_MS = 300_000;
-/** Two publishers overwrite each other's heartbeat, so the other is not seen at every look. */
+/** Two publishers overwrite each other's heartbeat, so a router of an earlier release does not show the other at every look. */
 const REMEMBERED_MS = 60_000;
 /** A heartbeat's age is only as exact as two hosts' clocks. */
 const MARGIN_MS = 5000;
@@ -33,6 +35,7 @@ export class OtherAgents {
   isDoubted = false;
   #isUnproven: boolean;
   #rival: { readonly api: string; readonly sinceMs: number; beatMs: number } | undefined;
+  #lookedMs = 0;
   #undividedAtMs = -Infinity;
 
   constructor(beganEmpty: boolean) {
@@ -53,7 +56,10 @@ export class OtherAgents {
     const api = region?.apis[0];
     const isSole = api !== undefined && apis.has(api) && (region?.solePublisherMs ?? Infinity) >= SOLE_PUBLISHER_MS_MIN;
     this.#undividedAtMs = isSole ? nowMs : -Infinity;
-    if (api === undefined || apis.has(api)) return;
+    this.#lookedMs = nowMs;
+    const named = region?.rival === undefined ? undefined : [region.rival, api].find((it) => !apis.has(it ?? ""));
+    if (named !== undefined) this.#rival = { api: named, sinceMs: -Infinity, beatMs: nowMs - ageMs };
+    if (named !== undefined || api === undefined || apis.has(api)) return;
     if (this.#rival?.api !== api) this.#rival = { api, sinceMs: nowMs, beatMs: 0 };
     this.#rival.beatMs = nowMs - ageMs;
   }
@@ -64,9 +70,9 @@ export class OtherAgents {
   }
 
   /** An agent that went on publishing for this region after it was missed here. A publisher that has died is none. */
-  rival(nowMs: number): string | undefined {
+  get rival(): string | undefined {
     if (this.#rival === undefined) return undefined;
     const { api, sinceMs, beatMs } = this.#rival;
-    return beatMs > sinceMs + MARGIN_MS && nowMs - beatMs < REMEMBERED_MS ? api : undefined;
+    return beatMs > sinceMs + MARGIN_MS && this.#lookedMs - beatMs < REMEMBERED_MS ? api : undefined;
   }
 }

@@ -50,4 +50,4 @@ export {
 } from "./plan.js";
 export { appNamed, AppNames, joinSpellings, relatedNames, type Spellings } from "./app-names.js";
 export { type Caller, steer, type Steering } from "./steer.js";
-export { SolePublishers } from "./sole-publishers.js";
+export { Publishers } from "./publishers.js";

@@ -25,6 +25,7 @@ const regionsDocument = z.object({
       ageMs: z.number(),
       apis: z.array(z.string()),
       solePublisherMs: z.number().optional(),
+      rival: z.string().optional(),
     }),
   ),
 });
@@ -140,7 +141,7 @@ export class RegionFinder {
     const remedy = "Check that the gossip port is open between them";
     if (isDoubted)
       return `this agent is empty, and waits for ${strangers[0]}, which the routers know for its region. ${remedy}. If those hosts are gone, the wait ends five minutes after their last heartbeat`;
-    const rival = this.#others.rival(systemNow().monotonicMs);
+    const rival = this.#others.rival;
     if (rival === undefined || this.#known().apis.has(rival)) return undefined;
     return `the region is divided: ${rival} publishes for it, and does not reach this agent. ${remedy}`;
   }

@@ -1,5 +1,4 @@
 /** Automatic removals that turn out to be wrong cost no row and no traffic. */
-import { API } from "@patina/contract";
 import { Fleet, type Host, outputOf, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { expectPassing, machineIds, outOf, SOON } from "../testing/workers.js";
@@ -94,9 +93,12 @@ async function expectCalm(): Promise<void> {
 
 test("neither side of a partition drops rows while both reach the router", async () => {
   await divide([first, second]);
-  const soleMs = async (): Promise<number | undefined> =>
-    (await fleet.client("global-1").call(API.listRegions)).regions[0]?.solePublisherMs;
-  await expect.poll(soleMs, SOON).toBe(0);
+  // Each side has removed the other, so no member is missed any more.
+  for (const host of [first, lone]) {
+    await expect
+      .poll(async () => host.client.text("/metrics"), SOON)
+      .toContain('patina_findings{fault="divided-region",level="problem"} 1');
+  }
   await skipUntil(4 * 86_400, async () => (await isOverdue(lone, 2)) && (await isOverdue(first, 1)));
   for (const host of [first, lone]) expect(await machineIds(host)).toHaveLength(9);
   await fleet.heal();

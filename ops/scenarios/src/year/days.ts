@@ -11,8 +11,8 @@ import { LARGE_APP, type Scene, workersOf, type World } from "./world.js";
 /** Removal, the deletion of rows and forgetting each need a jump, and some seconds after it. */
 const JUMPS = 3;
 const AFTER_JUMP_MS = 8000;
-/** Ages are judged before a jump makes them all huge, and the other side of a partition has begun to publish. */
-const BEFORE_JUMPS_MS = 15_000;
+/** Ages are judged before a jump makes them all huge, and the routers have heard both sides of a partition. */
+const BEFORE_JUMPS_MS = 20_000;
 /** So many rows do not fit into one packet. */
 const REPLACED_PER_WORKER = 60;
 

@@ -269,6 +269,7 @@ export const tierRoutes = declare({
         apps: z.int(),
         apis: strings().describe("Some of its agents, the publishing one first."),
         solePublisherMs: z.int().optional().describe("For how long this router has heard only that publisher."),
+        rival: z.string().optional().describe("An agent that takes turns with that publisher, as in a partition."),
         location: location().optional(),
         trusted: z.boolean().optional().describe("This router has the region's authority."),
         ...regionHealth(),

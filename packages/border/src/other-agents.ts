@@ -58,7 +58,7 @@ export class OtherAgents {
     this.#undividedAtMs = isSole ? nowMs : -Infinity;
     this.#lookedMs = nowMs;
     const named = region?.rival === undefined ? undefined : [region.rival, api].find((it) => !apis.has(it ?? ""));
-    if (named !== undefined) this.#rival = { api: named, sinceMs: -Infinity, beatMs: nowMs - ageMs };
+    if (named !== undefined) this.#rival = { api: named, sinceMs: -Infinity, beatMs: nowMs };
     if (named !== undefined || api === undefined || apis.has(api)) return;
     if (this.#rival?.api !== api) this.#rival = { api, sinceMs: nowMs, beatMs: 0 };
     this.#rival.beatMs = nowMs - ageMs;

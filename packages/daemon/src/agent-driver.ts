@@ -116,6 +116,7 @@ export class AgentDriver {
     | "overdue"
     | "parkedBytes"
     | "stableRounds"
+    | "hasCaughtUpWith"
   > {
     return this.#agent;
   }

@@ -93,6 +93,11 @@ export class Daemon {
     return this.#driver.agent.freshness;
   }
 
+  /** Whether the changes that a member made before it joined, or returned, have arrived. */
+  hasCaughtUpWith(node: string): boolean {
+    return this.#driver.agent.hasCaughtUpWith(node);
+  }
+
   members(): ReturnType<AgentDriver["members"]> {
     return this.#driver.members();
   }

@@ -69,6 +69,18 @@ test("an evicted agent's worker is down at once, also for an agent that has just
   expect(downAt(0, evicted)).toEqual(["B left", "C dead"]);
 });
 
+test("an evicted worker that returns stays down until its changes have arrived, and its host is not missed", () => {
+  const b = (more: Partial<AgentSeen>): AgentSeen[] => [
+    ...seen("alive"),
+    { node: "b", worker: "B", state: "alive", isEnlisted: false, isBehind: true, ...more },
+  ];
+  expect(downAt(0, b({}))).toEqual([]); // A new host has no old rows.
+  expect(downAt(1, b({ state: "dead" }))).toEqual(["B dead"]);
+  expect([downAt(2, b({})), downAt(3, b({ isEnlisted: true }))]).toEqual([["B dead"], ["B dead"]]);
+  expect([health.isWaiting, health.absenceOf("b")]).toEqual([true, undefined]);
+  expect([downAt(4, b({ isBehind: false })), downAt(5, b({}))]).toEqual([[], []]);
+});
+
 test("a death is noticed after most of the region has left in order", () => {
   expect(downAt(0, seen("left", "left", "left", "alive", "alive", "dead"))).toEqual(["F dead"]);
 });

@@ -15,6 +15,8 @@ export interface AgentSeen {
   readonly isEnlisted: boolean;
   /** It was dead when this agent last ran. */
   readonly wasDead?: boolean;
+  /** This copy may lack changes that the agent has made while it was away. */
+  readonly isBehind?: boolean;
   /** A restore has dropped it, and its host is expected back: the time since the first host returned. */
   readonly awaitedForMs?: number | undefined;
   /** An operator takes its host to another region, and its machines run on meanwhile. */
@@ -57,6 +59,7 @@ export type WorkersDown = ReadonlyMap<string, Absence>;
 const LIKELIEST_FIRST: readonly Absence["bar"][] = [undefined, "left", "renamed", "evicted"];
 
 const LONG_GONE_MS = 3_600_000;
+const CATCHING_UP: Absence = { state: "dead", bar: "evicted", isRecorded: true };
 
 export class WorkerHealth {
   readonly #config: WorkerHealthConfig;
@@ -65,6 +68,8 @@ export class WorkerHealth {
   readonly #missedSince = new Map<string, number>();
   readonly #absent = new Map<string, NodeAbsence>();
   readonly #overdue = new Set<string>();
+  /** Agents that were evicted while they were away, until their changes have arrived. */
+  readonly #evicted = new Set<string>();
   #isWaiting = false;
 
   constructor(config: WorkerHealthConfig = defaultWorkerHealthConfig) {
@@ -104,12 +109,25 @@ export class WorkerHealth {
       else this.#overdue.add(agent.node);
       const isUp = absence === undefined || (isInDoubt && !absence.isRecorded);
       this.#note(agent, isUp ? undefined : absence, nowMs);
+      const hiding = this.#isCatchingUp(agent, absence) ? CATCHING_UP : isUp ? undefined : absence;
       if (worker === undefined) continue;
-      if (isUp) up.add(worker);
-      else if (isLikelier(absence, down.get(worker))) down.set(worker, absence);
+      if (hiding === undefined) up.add(worker);
+      else if (isLikelier(hiding, down.get(worker))) down.set(worker, hiding);
     }
     for (const worker of up) down.delete(worker);
     return down;
+  }
+
+  /**
+   * The rows of an evicted worker may be days old, and no list's age has counted them since. So its machines stay hidden after its
+   * return, until its changes have arrived. Its host counts as up meanwhile, since lag removes nothing.
+   */
+  #isCatchingUp({ node, isBehind, awaitedForMs }: AgentSeen, absence: Absence | undefined): boolean {
+    if (absence?.bar === "evicted" && awaitedForMs === undefined) this.#evicted.add(node);
+    if (absence !== undefined) return false;
+    if (isBehind !== true) this.#evicted.delete(node);
+    this.#isWaiting ||= this.#evicted.has(node);
+    return this.#evicted.has(node);
   }
 
   #note(agent: AgentSeen, absence: Absence | undefined, nowMs: number): void {

@@ -137,6 +137,10 @@ export class Agent {
     return this.#marks.freshness;
   }
 
+  hasCaughtUpWith(node: NodeId): boolean {
+    return this.#marks.hasCaughtUpWith(node);
+  }
+
   /** Whether this is a newcomer that has not caught up with any member yet. */
   get isJoining(): boolean {
     return this.#joining.isWaiting;

@@ -29,6 +29,7 @@ beforeEach(() => {
     store,
     log,
     deadAtLastStop: new Set(),
+    hasCaughtUpWith: () => true,
     members: () => members,
     onEvent: (listener) => void (onEvent = listener),
   });

@@ -16,7 +16,10 @@ import { MEMBERS_TABLE_NAME, ORDERS, WORKERS_TABLE_NAME } from "@patina/store";
 import { systemNow } from "@patina/system";
 
 /** The parts of a daemon that this reads. */
-export interface WorkersInputs extends Pick<Daemon, "nodeId" | "members" | "onEvent" | "deadAtLastStop"> {
+export interface WorkersInputs extends Pick<
+  Daemon,
+  "nodeId" | "members" | "onEvent" | "deadAtLastStop" | "hasCaughtUpWith"
+> {
   readonly store: Pick<Daemon["store"], "members" | "workers" | "orders"> & {
     readonly owners: { readonly self: { readonly worker: string } };
   };
@@ -225,7 +228,8 @@ export class Workers {
       const worker = replaced.has(node) ? undefined : workers.get(node);
       const isAwaited = store.members.wasDropped(node) && !store.members.isNodeEvicted(node);
       const awaitedForMs = isAwaited ? restoredForMs : undefined;
-      const seen = { node, worker, state, departure, wasDead, awaitedForMs, isEnlisted: enlisted.has(node) };
+      const isBehind = node !== nodeId && !this.#daemon.hasCaughtUpWith(node);
+      const seen = { node, worker, state, departure, wasDead, awaitedForMs, isBehind, isEnlisted: enlisted.has(node) };
       return isInTransfer(store.orders.of(worker ?? ""), node, wallMs) ? { ...seen, isInTransfer: true } : seen;
     });
     const former = formerNames.map(({ node, worker }): AgentSeen => {

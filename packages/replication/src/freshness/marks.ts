@@ -155,6 +155,14 @@ export class Marks {
     return isAwaited ? this.#judge(nowMs, true) : [];
   }
 
+  /** Whether this copy has had all of a member's changes since that member began to count. One that is never asked needs no proof. */
+  hasCaughtUpWith(node: NodeId): boolean {
+    const { delivery } = this.#parts;
+    return (
+      this.#watermarks.get(node)?.currentAtMs !== undefined || (delivery.isRelayed && !delivery.keepsStreamTo(node))
+    );
+  }
+
   /** A merge holds no version until it has ended, so its pieces show the progress. */
   noteCopied({ monotonicMs }: Now): void {
     this.#copiedMs = monotonicMs;

@@ -23,7 +23,7 @@ const LOST_AFTER_MS = 300_000;
 const REMEMBERED_MS = 60_000;
 /** A heartbeat's age is only as exact as two hosts' clocks. */
 const MARGIN_MS = 5000;
-/** The other side of a partition replaces its publisher, or restarts it, within this time. */
+/** Longer than the other side of a partition needs to restart or replace its publisher. */
 const SOLE_PUBLISHER_MS_MIN = 60_000;
 /** A router's answer counts for this long. One agent of a large region asks only every few hours. */
 const WITNESSED_MS = 86_400_000;

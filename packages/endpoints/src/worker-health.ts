@@ -108,8 +108,9 @@ export class WorkerHealth {
       if (absence === undefined) this.#overdue.delete(agent.node);
       else this.#overdue.add(agent.node);
       const isUp = absence === undefined || (isInDoubt && !absence.isRecorded);
-      this.#note(agent, isUp ? undefined : absence, nowMs);
-      const hiding = this.#isCatchingUp(agent, absence) ? CATCHING_UP : isUp ? undefined : absence;
+      const counted = isUp ? undefined : absence;
+      this.#note(agent, counted, nowMs);
+      const hiding = this.#isCatchingUp(agent, absence) ? CATCHING_UP : counted;
       if (worker === undefined) continue;
       if (hiding === undefined) up.add(worker);
       else if (isLikelier(hiding, down.get(worker))) down.set(worker, hiding);

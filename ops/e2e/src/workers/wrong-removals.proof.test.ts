@@ -51,7 +51,7 @@ async function skipUntil(seconds: number, isDone: () => Promise<boolean>): Promi
     .toBe(true);
 }
 
-/** A host that has routers drops nothing while it reaches none. */
+/** Behind its cut, the lone host drops rows only if its configuration names no router. */
 async function setRouters(apis: readonly string[]): Promise<void> {
   await lone.restart({ "global.apis": apis });
 }

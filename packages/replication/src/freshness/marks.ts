@@ -155,7 +155,10 @@ export class Marks {
     return isAwaited ? this.#judge(nowMs, true) : [];
   }
 
-  /** Whether this copy has had all of a member's changes since that member began to count. One that is never asked needs no proof. */
+  /**
+   * Whether this copy has been current with a member at least once since that member joined or returned. In a large cluster, a member
+   * that this one never asks counts as caught up.
+   */
   hasCaughtUpWith(node: NodeId): boolean {
     const { delivery } = this.#parts;
     return (

@@ -44,5 +44,5 @@ export { SteadyRequests } from "./tools/steady-requests.js";
 export { Terminal } from "./tools/terminal.js";
 export { XdsClient, type XdsOptions } from "./tools/xds-client.js";
 export { ExpectationFailed, expectThat, seconds, succeeds, until } from "./until.js";
-export { buildRelease, hasRelease, type Release } from "./processes/releases.js";
+export { buildRelease, hasRelease, LAST_RELEASE, type Release } from "./processes/releases.js";
 export { layOutPackage, packageFiles } from "./processes/package-files.js";

@@ -163,7 +163,7 @@ describe("versions", () => {
     expect(all(store)).toEqual([]);
   });
 
-  test("a list of rows is counted before any is read, and the work ends at the first row beyond a limit", () => {
+  test("only the rows that change count for a list, and the work ends at the first row beyond a limit", () => {
     const limits = { ...defaultStoreLimits, touchesMax: 5, transactionRowsMax: 2, transactionBytesMax: 1000 };
     const store = node(1, { limits });
     const put = (...all: Record<string, SqlValue>[]): string | undefined => {
@@ -171,13 +171,12 @@ describe("versions", () => {
       const [outcome] = store.commit([{ kind: "rows", rows }], WALL);
       return outcome?.ok === false ? outcome.error.code : undefined;
     };
-    // Whoever reaches these rows reports another error.
-    const [withoutKey, notUnicode] = [{}, { id: "z", note: "\ud800" }];
+    // Whoever reaches this row reports another error.
+    const notUnicode = { id: "z", note: "\ud800" };
     const [a, b, c] = [{ id: "a" }, { id: "b" }, { id: "c" }];
-    expect(put(withoutKey, a, a, a, a, a)).toBe("transaction-too-large");
     expect(put(a, b, c, notUnicode)).toBe("transaction-too-large");
     expect(put({ id: "a", note: "x".repeat(1000) }, notUnicode)).toBe("transaction-too-large");
-    expect([put(a, b), put(a, b, c)]).toEqual([undefined, undefined]); // Unchanged rows do not count.
+    expect([put(a, b), put(a, b, a, b, a, b, c)]).toEqual([undefined, undefined]);
   });
 
   test("the clock never goes back, neither with the wall clock nor after a restart", () => {

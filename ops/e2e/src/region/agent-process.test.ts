@@ -6,8 +6,9 @@ import { must } from "@patina/base";
 import { needs } from "@patina/base/testing";
 import { freePorts } from "@patina/security/testing";
 import { type Fleet, type Host, runAgent, runCommand, runPatina, until } from "@patina/testkit";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
+import { lines, send, STREAM } from "../testing/rows.js";
 
 let fleet: Fleet;
 
@@ -36,6 +37,17 @@ async function curl(path: string, body?: unknown): Promise<{ status: number; tex
   const lines = stdout.split("\n");
   return { status: Number(lines.pop()), text: lines.join("\n") };
 }
+
+test("a program may send its whole table in one list, since only the rows that change count", async () => {
+  const own = await startQuietFleet({ iad: 1 });
+  onTestFinished(async () => own.stop());
+  const [host, count] = [own.host("iad-1"), 50_400];
+  await send(host, "PUT", lines("whole", count), STREAM);
+  const withCpus = (changed: number): object[] =>
+    Array.from({ length: count }, (_, n) => ({ id: `whole-${n}`, app: "whole", ...(n < changed && { cpus: 7 }) }));
+  expect(await send(host, "PUT", withCpus(1))).toMatchObject({ status: 200, rows_changed: 1 });
+  expect(await send(host, "PUT", withCpus(10_002))).toMatchObject({ status: 413, code: "transaction-too-large" });
+});
 
 describe("the HTTP API", { timeout: 30_000 }, () => {
   test("answers a transaction in Corrosion's format, and streams a query as NDJSON", needs("curl"), async () => {

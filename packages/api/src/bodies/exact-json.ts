@@ -37,8 +37,8 @@ const NUMBERS = /-?(?:\d{1,15}[.eE]|\d{16})[\d.eE+-]*/g;
 /** The length of a list is judged on the text, before any of its items costs anything. */
 export interface ListLimit {
   readonly itemsMax: number;
-  /** Lists in deeper places have no limit, since a value may be a list. */
-  readonly depthMax: number;
+  /** Whether the limit holds for a list at this depth. The body itself has depth 1. */
+  readonly appliesAt: (depth: number) => boolean;
   readonly refusal: () => AppError;
 }
 
@@ -78,7 +78,7 @@ function assertShallow(text: string, lists?: ListLimit): void {
     if (character === '"') at = endOfString(text, at) - 1;
     else if (character === ":" && (names[depth] = (names[depth] ?? 0) + 1) > NAMES_MAX)
       throw tooManyParts("names in one object", NAMES_MAX);
-    else if (character === "," && lists !== undefined && depth <= lists.depthMax) {
+    else if (character === "," && lists?.appliesAt(depth) === true) {
       if ((items[depth] = (items[depth] ?? 0) + 1) > lists.itemsMax) throw lists.refusal();
     } else if (character === "]" || character === "}") depth--;
     else if (character === "[" || character === "{") {

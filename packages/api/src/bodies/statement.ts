@@ -12,7 +12,7 @@ const STATEMENTS_MAX = 100_000;
 
 export const STATEMENT_LIST: ListLimit = {
   itemsMax: STATEMENTS_MAX,
-  depthMax: 1,
+  appliesAt: (depth) => depth === 1, // A parameter may be a longer list.
   refusal: () =>
     new AppError("transaction-too-large", `the transaction has more than ${STATEMENTS_MAX} statements`, {
       hint: "Split it into smaller transactions.",

@@ -82,6 +82,10 @@ test("conflicts are listed with names, and without an owner as null", async () =
   });
 });
 
-test("too many rows are refused before any of them is checked", async () => {
-  expect((await post(Array(50_001).fill(0))).json).toMatchObject({ code: "transaction-too-large" });
+test("a list of hand-overs may have any length, but a key may not", async () => {
+  const handoff = { table: "t", key: "m", to: "w" };
+  expect((await post(Array(50_400).fill(handoff))).status).toBe(200);
+  expect((await post(Array(50_400).fill(0))).json).toMatchObject({ code: "bad-request" });
+  const withLongKey = await post([{ ...handoff, key: Array(50_001).fill(null) }]);
+  expect(withLongKey.json).toMatchObject({ detail: "a list in the body has more than 50000 items" });
 });

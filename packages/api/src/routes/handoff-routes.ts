@@ -3,7 +3,8 @@ import { type Handoff, type SqlValue, valueToJson } from "@patina/base";
 import { API, type Body, type GivenAnswer } from "@patina/contract";
 import type { Hono } from "hono";
 import { leaseOf } from "../access/middleware.js";
-import { bodyOf, ROW_LIST } from "../bodies/declared-body.js";
+import { checkedItems, INNER_LISTS } from "../bodies/declared-body.js";
+import { jsonBody } from "../bodies/json-body.js";
 import type { AgentPort, OwnersPort } from "../ports.js";
 import { toSqlValue } from "../bodies/statement.js";
 import { serve } from "../serve.js";
@@ -17,7 +18,7 @@ export function addHandoffRoutes(
 ): void {
   serve(app, API.listHandoffs, () => reportOf(owners));
   serve(app, API.handOff, async (c) => {
-    const handoffs = (await bodyOf(c, API.handOff, { ...ROW_LIST, depthMax: Infinity })).map(toHandoff);
+    const handoffs = checkedItems(API.handOff, await jsonBody(c, INNER_LISTS)).map(toHandoff);
     const outcome = await agent.write({ kind: "handoffs", handoffs });
     if (!outcome.ok) throw outcome.error;
     const claimed = handoffs.find(({ to }) => to === undefined);

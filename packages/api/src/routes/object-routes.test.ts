@@ -100,11 +100,13 @@ test("with on_error=continue the answer lists the invalid lines, up to a limit, 
   expect(await send("continue", '{"id":1}', {})).toMatchObject({ status: 400, code: "bad-request" });
 });
 
-test("a list that is too long is refused before it is parsed, but a value may be a longer list", async () => {
-  const send = async (body: string): Promise<unknown> =>
-    (await routes({}).request(URL, { method: "PUT", body })).json();
-  const rows = (count: number): string => Array(count).fill('{"id":1,"a":","}').join();
-  expect(await send(`[${rows(50_001)} and no JSON`)).toMatchObject({ code: "transaction-too-large" });
-  expect(await send(`[${rows(50_000)}]`)).toMatchObject({ version: null });
-  expect(await send(JSON.stringify({ id: 1, blob: Array(60_000).fill(0) }))).toMatchObject({ version: null });
-}, 30_000);
+test("a list is limited only by its bytes, and only its first wrong item is described", async () => {
+  const send = async (body: unknown): Promise<{ detail?: string }> =>
+    (await routes({}).request(URL, { method: "PUT", body: JSON.stringify(body) })).json() as Promise<object>;
+  const rows = Array.from({ length: 50_400 }, (_, id) => ({ id }));
+  expect(await send(rows)).toMatchObject({ version: null });
+  expect(await send({ id: 1, blob: Array(60_000).fill(0) })).toMatchObject({ version: null });
+  const refused = await send([...rows, ...Array<number>(1_000_000).fill(0)]);
+  expect(refused).toMatchObject({ code: "bad-request" });
+  expect(refused.detail?.length).toBeLessThan(500);
+});

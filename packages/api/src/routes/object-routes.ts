@@ -11,7 +11,7 @@ import { rightMissing } from "../access/guard.js";
 import { assertOwnApp, leaseOf } from "../access/middleware.js";
 import { BulkLoad, type BulkLimits, type OnError } from "../bodies/bulk-load.js";
 import { conditionOf, etagOf, refuseTagsOfMany } from "../bodies/condition.js";
-import { checked, ROW_LIST } from "../bodies/declared-body.js";
+import { checkedItems } from "../bodies/declared-body.js";
 import { jsonBody } from "../bodies/json-body.js";
 import { toValues } from "../bodies/object-line.js";
 import type { AgentPort } from "../ports.js";
@@ -73,10 +73,7 @@ async function writeObjects(c: Context, agent: ObjectsPort, deleted: boolean): P
       hint: "Send one object a line, with the content type application/x-ndjson.",
     });
   }
-  const body = await jsonBody(c, ROW_LIST);
-  // Only up to the first item that is no object, since zod would describe every mistake.
-  const wrongAt = Array.isArray(body) ? body.findIndex((it) => !API.getObject.answer().safeParse(it).success) : -1;
-  const objects = checked(API.putObjects, Array.isArray(body) && wrongAt !== -1 ? body.slice(0, wrongAt + 1) : body);
+  const objects = checkedItems(API.putObjects, await jsonBody(c));
   if (objects.length > 1) refuseTagsOfMany(condition);
   const row = rowPart(c, deleted, condition);
   const rows = objects.map((values): RowWrite => ({ table, values: toValues(values), ...row }));

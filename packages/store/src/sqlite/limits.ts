@@ -2,7 +2,7 @@
 export interface StoreLimits {
   /** Rows per transaction. Larger loads must be split, because peers apply a version in one go and must not stall. */
   readonly transactionRowsMax: number;
-  /** How often a transaction's SQL may touch rows, and how many it may list. Each time takes memory until the transaction ends. */
+  /** How often a transaction's SQL may touch rows. Each time takes memory until the transaction ends. */
   readonly touchesMax: number;
   /** Encoded bytes of a transaction's rows, which must fit into one frame. */
   readonly transactionBytesMax: number;

@@ -72,14 +72,14 @@ export class LocalWriter {
    * `store-failed` if the transaction could not be committed: then no write was kept.
    */
   commit(writes: readonly Write[], wallMs: number): WriteOutcome[] {
-    const { origins, self, captured, plain } = this.#parts;
+    const { origins, self, captured, plain, limits } = this.#parts;
     const connection = writes.every(({ kind }) => kind !== "statements") ? plain : captured;
     if (connection === captured) this.#parts.statements.prepare();
     const work = (db: Database): WriteOutcome[] => {
       origins.indexOf(self, db); // Before any savepoint: a rollback must not take the number back.
       return writes.map((write) => this.#outcome(connection, write, wallMs));
     };
-    return writes.every(hardlyEverFails)
+    return writes.every((write) => hardlyEverFails(write, limits))
       ? connection.transactions.runOptimistically("FULL", work)
       : connection.transactions.run("FULL", work);
   }
@@ -101,14 +101,10 @@ export class LocalWriter {
       return this.#finish(db, pending, rowsAffected, wallMs);
     }
     if (write.kind === "handoffs") {
-      const pending = withinLimits(
-        write.handoffs.length,
-        handoffs.pending(db, write.handoffs, connection.rows),
-        limits,
-      );
+      const pending = withinLimits(handoffs.pending(db, write.handoffs, connection.rows), limits);
       return this.#finish(db, pending, [pending.length], wallMs);
     }
-    const pending = withinLimits(write.rows.length, objects.pending(write.rows, connection.rows), limits);
+    const pending = withinLimits(objects.pending(write.rows, connection.rows), limits);
     if (write.apps !== undefined) checkApps(pending, write.apps);
     const outcome = this.#finish(db, pending, [pending.length], wallMs);
     const [only, more] = write.rows;
@@ -190,9 +186,10 @@ function claimForOther(owners: Owners, db: Database, row: PendingRow): PendingRo
   return { ...owners.authorize(db, { ...row, values: asOwn }), values: row.values };
 }
 
-/** Users' SQL may fail, and conditions are meant to fail at times. Other writes hardly ever do. */
-function hardlyEverFails(write: Write): boolean {
-  return write.kind === "rows" && write.rows.every(({ condition }) => condition === undefined);
+/** Users' SQL may fail, conditions are meant to fail at times, and a long list may change too many rows. Other writes hardly ever fail. */
+function hardlyEverFails(write: Write, { transactionRowsMax }: StoreLimits): boolean {
+  if (write.kind !== "rows" || write.rows.length > transactionRowsMax) return false;
+  return write.rows.every(({ condition }) => condition === undefined);
 }
 
 function checkApps(pending: readonly PendingRow[], patterns: readonly string[]): void {
@@ -214,12 +211,11 @@ function tooLarge(what: string): AppError {
 }
 
 /**
- * Takes the rows that a list of `listed` writes changes, and gives up at the first one beyond a limit, before the others cost anything.
+ * Takes the rows that a list of writes changes, and gives up at the first one beyond a limit, before the others cost anything.
  * Throws `transaction-too-large` and `row-too-large`.
  */
-function withinLimits(listed: number, changed: Iterable<PendingRow>, limits: StoreLimits): PendingRow[] {
-  const { touchesMax, transactionRowsMax, transactionBytesMax, rowBytesMax } = limits;
-  if (listed > touchesMax) throw tooLarge(`lists ${listed} rows; at most ${touchesMax} are allowed`);
+function withinLimits(changed: Iterable<PendingRow>, limits: StoreLimits): PendingRow[] {
+  const { transactionRowsMax, transactionBytesMax, rowBytesMax } = limits;
   const pending: PendingRow[] = [];
   let bytes = 0;
   for (const row of changed) {

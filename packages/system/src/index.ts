@@ -23,3 +23,4 @@ export { hostAuthorities } from "./host-authorities.js";
 export { type HostSettings, hostSettings } from "./host-settings.js";
 export { addressesOfName, interfaceAddresses, OwnAddresses, sourceTowards } from "./own-addresses.js";
 export { whyUnreachable } from "./reachable.js";
+export { inSlices } from "./slices.js";

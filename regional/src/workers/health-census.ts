@@ -1,6 +1,6 @@
 /**
  * Counts the region's passing, failing and silent machines, and finds the apps that checks have emptied. Only the agent in charge counts,
- * and only for a moment in each second, so that no change waits for it.
+ * and only in short slices, so that no change waits for it.
  */
 import type { Daemon } from "@patina/daemon";
 import {
@@ -13,15 +13,15 @@ import {
   NO_MACHINES,
 } from "@patina/endpoints";
 import { SCHEMAS_TABLE_NAME } from "@patina/store";
-import { everySeconds, monotonicMs } from "@patina/system";
+import { everySecondsAlone, inSlices, monotonicMs } from "@patina/system";
 import { watchMachines } from "@patina/telemetry";
 import { appsOn, machinesOf } from "../machines/machines.js";
 import type { Vouching } from "../machines/vouching.js";
 import { named } from "./findings.js";
 
-/** In each second. The page that exceeds it is still finished. */
-const WORK_MS = 20;
-const PAGE_ROWS = 1000;
+const IN_EACH_SECOND = { workMs: 20, sliceMs: 1, pauseMs: 20 };
+/** One step of the count. */
+const PAGE_ROWS = 100;
 /** With more changed apps or workers waiting, all apps are counted again instead. */
 const WAITING_MAX = { apps: 50_000, workers: 1000 };
 /** A new app fails until its first check has passed. */
@@ -49,17 +49,20 @@ export function watchHealth(inputs: CensusInputs): void {
       census.noteApp(appBefore);
     }
   });
-  daemon.onStop(
-    everySeconds(1, () => {
+  const stop = everySecondsAlone(1, async () => {
+    try {
       census = isInCharge() ? (census ?? new Census(inputs)) : undefined;
-      try {
-        census?.work();
-      } catch (err) {
-        daemon.log.debug({ err }, "cannot count the machines, and begins again");
-        census = undefined;
-      }
-    }),
-  );
+      census?.plan();
+      await inSlices(() => census?.step() === true, IN_EACH_SECOND);
+    } catch (err) {
+      daemon.log.debug({ err }, "cannot count the machines, and begins again");
+      census = undefined;
+    }
+  });
+  daemon.onStop(() => {
+    stop();
+    census = undefined;
+  });
   watchMachines(daemon.metrics.registry, {
     machines: () => census?.totals,
     failingApps: () => census?.failingApps().length ?? 0,
@@ -113,16 +116,17 @@ class Census {
     else for (const worker of workers) this.#workers.add(worker);
   }
 
-  /** Call it every second. */
-  work(): void {
-    const endMs = monotonicMs() + WORK_MS;
+  /** Finds the apps that must be counted again. Call it every second. */
+  plan(): void {
     if (this.#isRoundDue && !this.#isListing && this.#round.length === 0) void this.#beginRound();
     if (this.#workers.size > 0)
       for (const app of appsOn(this.#inputs.daemon.store, [...this.#workers])) this.noteApp(app);
     this.#workers.clear();
-    let isBusy = true;
-    do isBusy = this.#steps.next().value;
-    while (isBusy && monotonicMs() < endMs);
+  }
+
+  /** Counts one page. Returns false if there is nothing to count. */
+  step(): boolean {
+    return this.#steps.next().value;
   }
 
   async #beginRound(): Promise<void> {

@@ -48,6 +48,7 @@ export class Daemon {
   readonly #parts: DaemonParts;
   readonly #closing: Closing;
   #assertTierAllows: (write: Write) => void = () => undefined;
+  #tierReasons: () => readonly string[] = () => [];
 
   private constructor(parts: DaemonParts) {
     this.#parts = parts;
@@ -144,6 +145,11 @@ export class Daemon {
   /** `assert` throws for a write that the tier does not allow this agent. */
   guardWrites(assert: (write: Write) => void): void {
     this.#assertTierAllows = assert;
+  }
+
+  /** The agent is not ready while `reasons` returns any. */
+  guardReadiness(reasons: () => readonly string[]): void {
+    this.#tierReasons = reasons;
   }
 
   /** For reads that would hold up the main thread; see `ReaderPool.query`. */
@@ -290,7 +296,10 @@ export class Daemon {
         return store.members.roster().map((nodeId) => ({ nodeId, worker: workers.get(nodeId) ?? null }));
       },
       eviction: (node) => store.members.eviction(node),
-      readiness: () => readinessOf(driver, store, lag, setupFaults, this.#parts.shutOut(), this.#parts.security?.ended),
+      readiness: () => {
+        const others = [...lag.reasons(), ...this.#tierReasons()];
+        return readinessOf(driver, store, others, setupFaults, this.#parts.shutOut(), this.#parts.security?.ended);
+      },
       metrics: () => metrics.text(),
     };
   }

@@ -39,18 +39,32 @@ afterEach(() => {
   region.close();
 });
 
-test("an agent names its own worker once", async () => {
+test("an agent names its own worker once, and is not ready before", async () => {
   const { store } = region;
   const write = async (one: Write) => must(store.commit([one], 1)[0], "an outcome");
   const ownName = new OwnName(
     { store, log, write, nodeId: store.owners.self.node, credentials: undefined, hasSynced: true },
     workers,
   );
+  expect(ownName.unreadyReasons).toEqual([expect.stringContaining("recording its worker's name")]);
   ownName.tick();
   await vi.waitFor(() => expect([...store.workers.all().values()]).toEqual([store.owners.self.worker]), 20_000);
   const { head } = store.holdings().get(store.origin) ?? { head: 0 };
   for (let second = 0; second < 3; second++) ownName.tick();
   expect(store.holdings().get(store.origin)?.head).toBe(head);
+  expect(ownName.unreadyReasons).toEqual([]);
+});
+
+test("an agent that cannot record its worker's name becomes ready all the same", async () => {
+  const { store } = region;
+  const write = async (): Promise<never> => Promise.reject(new Error("the disk is full"));
+  const ownName = new OwnName(
+    { store, log, write, nodeId: store.owners.self.node, credentials: undefined, hasSynced: true },
+    workers,
+  );
+  ownName.tick();
+  await expect.poll(() => ownName.unreadyReasons).toEqual([]);
+  expect(store.workers.all().size).toBe(0);
 });
 
 test("machines of a worker that goes down are named until it returns, and only readers of their apps are told", () => {

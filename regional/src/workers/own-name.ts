@@ -18,6 +18,7 @@ export class OwnName {
   readonly #workers: Workers;
   readonly #worker: string;
   #isWriting = false;
+  #hasTriedNaming = false;
 
   constructor(daemon: Inputs, workers: Workers) {
     this.#daemon = daemon;
@@ -31,6 +32,17 @@ export class OwnName {
     return this.#workers
       .agentsOf(this.#worker)
       .flatMap(({ node, state }) => (node !== nodeId && state === "alive" ? node : []));
+  }
+
+  /**
+   * A script that drains or removes a worker right after `/readyz` must find its name. Only the first attempt is awaited, so an
+   * agent that cannot write becomes ready all the same.
+   */
+  get unreadyReasons(): string[] {
+    const { store, nodeId, hasSynced } = this.#daemon;
+    if (this.#hasTriedNaming || !hasSynced) return [];
+    this.#hasTriedNaming = store.workers.naming(nodeId, this.#worker).length === 0;
+    return this.#hasTriedNaming ? [] : [`this agent is recording its worker's name, ${this.#worker}`];
   }
 
   /** Why this agent may not act for its worker; undefined if the name is its own. */
@@ -62,7 +74,7 @@ export class OwnName {
     this.#isWriting = true;
     void writeRows(this.#daemon, rows)
       .catch((err: unknown) => this.#daemon.log.debug({ err }, "cannot name this agent's worker yet"))
-      .finally(() => (this.#isWriting = false));
+      .finally(() => ([this.#isWriting, this.#hasTriedNaming] = [false, true]));
   }
 
   #elders(): string[] {

@@ -32,6 +32,10 @@ export class WorkerParts {
     this.#ownReturn = new OwnReturn(daemon);
     this.#autoRemoval = new AutoRemoval(daemon, this.workers, isUndivided);
     this.vouching.onChanged(() => queueMicrotask(() => this.ownName.tick()));
+    daemon.onEvent(({ kind }) => {
+      if (kind === "synced") queueMicrotask(() => this.ownName.tick());
+    });
+    daemon.guardReadiness(() => this.ownName.unreadyReasons);
     daemon.guardWrites((write) => this.ownName.assertMayWrite(write));
     watchOwnHost(daemon, this.vouching, this.ownName, this.#ownReturn);
     watchWorkers(daemon, this.workers, this.vouching, this.lifeCycle);

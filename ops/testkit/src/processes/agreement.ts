@@ -13,7 +13,7 @@ export async function untilJoined(agents: readonly Agent[], withinMs = WITHIN_MS
   return until("everyone knows everyone alive", isJoined, withinMs);
 }
 
-/** Waits until each agent of a region knows all of them as workers. An agent records its name a moment after it is ready. */
+/** Waits until each agent of a region knows all of them as workers. A ready agent has recorded only its own name. */
 export async function untilNamed(agents: readonly Agent[]): Promise<void> {
   const knowsAll = async ({ client }: Agent): Promise<boolean> => {
     // The first release has no workers, and lacks the route.

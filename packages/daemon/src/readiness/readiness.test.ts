@@ -8,7 +8,7 @@ let setup: Parameters<typeof readinessOf>[3] = { found: new Map() };
 function readiness(hasSynced: boolean, unadopted?: Error, doubled?: AppError): unknown {
   const agent = { hasSynced } as Parameters<typeof readinessOf>[0]["agent"];
   const schemas = { unadopted } as Parameters<typeof readinessOf>[1]["schemas"];
-  return readinessOf({ agent, doubled }, { schemas }, { reasons: () => (hasSynced ? [] : ["it lags"]) }, setup);
+  return readinessOf({ agent, doubled }, { schemas }, hasSynced ? [] : ["it lags"], setup);
 }
 
 test("an agent is ready without reasons against it, and lists all of them otherwise", () => {
@@ -42,9 +42,7 @@ test("a change in quarantine is a problem for `patina status`, and leaves the ag
   const driver = { agent: { hasSynced: true }, doubled: undefined } as Parameters<typeof readinessOf>[0];
   const store = { schemas: { unadopted: undefined } };
   const named = ["2 changes"];
-  expect(
-    readinessOf(driver, store, { reasons: () => [] }, { found: new Map([["quarantined-changes", "2 changes"]]) }),
-  ).toMatchObject({
+  expect(readinessOf(driver, store, [], { found: new Map([["quarantined-changes", "2 changes"]]) })).toMatchObject({
     ready: true,
     warnings: named,
     problems: named,

@@ -12,7 +12,7 @@ const JOINING =
 export function readinessOf(
   driver: Pick<AgentDriver, "agent" | "doubled">,
   store: { readonly schemas: Pick<SqliteStore["schemas"], "unadopted"> },
-  lag: { readonly reasons: () => readonly string[] },
+  otherReasons: readonly string[],
   setup: Pick<SetupFaults, "found">,
   revoked?: AppError,
   certificateEnded?: string,
@@ -31,7 +31,7 @@ export function readinessOf(
     certificateEnded === undefined
       ? []
       : [`its certificate has expired at ${certificateEnded}, so other agents and HTTPS clients refuse it`];
-  const reasons = [...expired, ...unsynced, ...joining, ...behind, ...lag.reasons()];
+  const reasons = [...expired, ...unsynced, ...joining, ...behind, ...otherReasons];
   const isUnconfirmed = driver.agent.isUnconfirmed;
   const warnings = [...setup.found.values()];
   const problems = [...setup.found].flatMap(([fault, text]) => (FINDINGS[fault] === "problem" ? text : []));

@@ -23,6 +23,7 @@ import {
 import { testsNeedTheirPrograms } from "./tidy/programs.js";
 import { missingReferences } from "./tidy/references.js";
 import { parse, readSources, type Rule, type Source } from "./tidy/source.js";
+import { waitsArePatient } from "./tidy/waits.js";
 
 interface Held {
   readonly sentence: string;
@@ -37,7 +38,24 @@ const STORE = "packages/store/src/commit.ts";
 const GOSSIP = "packages/gossip/src/need.ts";
 const line = "let a;\n";
 
+const TEST = "packages/store/src/commit.test.ts";
+
 const HOUSE_RULES: readonly Held[] = [
+  {
+    sentence: "a test waits for a condition for at least twenty seconds",
+    rule: waitsArePatient,
+    bad: [
+      [TEST, `await until("it arrives", hasArrived, 1000);`],
+      [TEST, `await expect.poll(count, { timeout: 5_000 }).toBe(1);`],
+      [TEST, `await vi.waitFor(check);`],
+      [TEST, `await vi.waitFor(check, { interval: 5 });`],
+    ],
+    good: [
+      [TEST, `expectWithin(1000, await until("it arrives", hasArrived));`],
+      [TEST, `await expect.poll(count).toBe(1);`],
+      [TEST, `await vi.waitFor(check, 20_000);`],
+    ],
+  },
   {
     sentence: "imports point down the layers, never up or sideways",
     rule: importsPointDown,

@@ -1,31 +1,37 @@
 /** The one loop that waits for other processes, and the error of an expectation that they did not meet. */
 import { setTimeout as delay } from "node:timers/promises";
 
-const WITHIN_MS = 20_000;
+const PATIENCE_MS = 20_000;
 /** Pauses grow with the wait, since the awaited processes need the same cores. A measured time is too long by at most one pause. */
 const PAUSE = { minMs: 25, maxMs: 250, shareOfWait: 0.02 } as const;
 
 export class ExpectationFailed extends Error {}
 
 /**
- * Returns how long it took until the condition was met, in ms. Throws `ExpectationFailed` if that takes too long. `what` names the
- * condition; as a function it can also tell what was seen last.
+ * Waits for a condition, and returns how long that took, in ms. It judges no latency: `expectWithin` does. It throws
+ * `ExpectationFailed` only if a look that began after `patienceMs` finds the condition unmet, so a test that was itself held up
+ * looks once more. `what` names the condition; as a function it can also tell what was seen last.
  */
 export async function until(
   what: string | (() => string),
   isMet: () => boolean | Promise<boolean>,
-  withinMs = WITHIN_MS,
+  patienceMs = PATIENCE_MS,
 ): Promise<number> {
   const startMs = performance.now();
   for (;;) {
+    const isLastLook = performance.now() - startMs > patienceMs;
     const isDone = await isMet();
     const tookMs = performance.now() - startMs;
-    if (tookMs > withinMs) {
-      throw new ExpectationFailed(`not within ${seconds(withinMs)}: ${typeof what === "string" ? what : what()}`);
-    }
     if (isDone) return tookMs;
+    if (isLastLook)
+      throw new ExpectationFailed(`not within ${seconds(patienceMs)}: ${typeof what === "string" ? what : what()}`);
     await delay(Math.min(PAUSE.maxMs, Math.max(PAUSE.minMs, tookMs * PAUSE.shareOfWait)));
   }
+}
+
+/** For a delay that Patina promises. `tookMs` is what `until` has returned. */
+export function expectWithin(promisedMs: number, tookMs: number): void {
+  expectThat(tookMs <= promisedMs, `it took ${seconds(tookMs)}, and ${seconds(promisedMs)} are promised`);
 }
 
 /** Makes a condition of work that throws until it can be done. */

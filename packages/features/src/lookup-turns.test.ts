@@ -18,7 +18,7 @@ test("apps whose lookups time out have one place together, and take turns at it"
   };
   const timeOut = async (name: string, ...left: string[]): Promise<void> => {
     running.get(name)?.();
-    await expect.poll(() => [...running.keys()], { timeout: 10_000 }).toEqual(left);
+    await expect.poll(() => [...running.keys()]).toEqual(left);
   };
   for (const app of ["a", "b"]) for (const n of [1, 2, 3]) add(app, `${app}${n}`);
   await timeOut("a1", "b1", "a2");

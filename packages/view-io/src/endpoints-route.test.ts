@@ -96,7 +96,7 @@ test("an absent app is 404, and one without a word of its region 503, with no li
     503,
     expect.not.objectContaining({ endpoints: expect.anything() }),
   ]);
-  await vi.waitFor(async () => expect((await get("web/endpoints?max_age=0.5")).status).toBe(503), 5000);
+  await vi.waitFor(async () => expect((await get("web/endpoints?max_age=0.5")).status).toBe(503), 20_000);
   expect(await (await get("web/endpoints")).json()).toMatchObject({
     complete: false,
     endpoints: [{}, {}, {}],

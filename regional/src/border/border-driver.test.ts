@@ -90,9 +90,9 @@ test("held removals are sent once an operator confirms them", { timeout: 30_000 
     write(false);
     await vi.waitFor(() => expect(driver.counts.published).toBe(21), { timeout: 20_000 });
     write(true);
-    await vi.waitFor(() => expect(driver.counts.held).toBe(20), { timeout: 5000 });
+    await vi.waitFor(() => expect(driver.counts.held).toBe(20), { timeout: 20_000 });
     expect(driver.confirmWithdrawals()).toBe(20);
-    await vi.waitFor(() => expect(driver.counts.published).toBe(41), { timeout: 5000 });
+    await vi.waitFor(() => expect(driver.counts.published).toBe(41), { timeout: 20_000 });
     expect(bodies.at(-1)).toContain('"app":"app-19","class":null');
     expect(driver.counts.held).toBe(0);
   } finally {

@@ -14,6 +14,7 @@ import {
   type Service,
   startTool,
   SteadyRequests,
+  expectWithin,
   until,
 } from "@patina/testkit";
 import { beforeAll, describe, expect, test } from "vitest";
@@ -51,7 +52,7 @@ async function expectServedFor(ms: number): Promise<void> {
   for (const endMs = performance.now() + ms; performance.now() < endMs;) {
     const fromMs = performance.now();
     const isServed = (): boolean => [own, other].every(({ name }) => (requests.lastSentMs.get(name) ?? 0) > fromMs);
-    await until(() => `both machines answer: ${requests.failures.join()}`, isServed, AFTERWARDS_MS);
+    expectWithin(AFTERWARDS_MS, await until(() => `both machines answer: ${requests.failures.join()}`, isServed));
   }
   expect(requests.failures).toEqual([]);
 }

@@ -1,6 +1,6 @@
 /** Each thing that the kit does to a host, judged by what the agents then see. */
 import { existsSync } from "node:fs";
-import { Fleet, type Host, Observer, outputOf, until, untilJoined } from "@patina/testkit";
+import { Fleet, type Host, Observer, outputOf, expectWithin, until, untilJoined } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { expectOwnClock } from "../testing/clocks.js";
 
@@ -92,7 +92,10 @@ test("rows take half of a delay's round trip, and do not wait for each other", a
   await until("the first row arrives", async () => (await countAt(near, "late")) === 1);
   expect(performance.now() - startMs).toBeGreaterThan(roundTripMs / 2);
   for (let n = 1; n < writes; n++) await fleet.machines.spread("late", 1, [far]);
-  await until("all rows arrive", async () => (await countAt(near, "late")) === writes, (writes * roundTripMs) / 4);
+  expectWithin(
+    (writes * roundTripMs) / 4,
+    await until("all rows arrive", async () => (await countAt(near, "late")) === writes),
+  );
   await fleet.delay([far], 0);
 });
 

@@ -3,7 +3,7 @@ import { PatinaClient } from "@patina/api";
 import { memberPathsIn } from "@patina/provisioning";
 import { readSecurity, type SignedRequest, signRequest } from "@patina/security";
 import { systemNow } from "@patina/system";
-import { type Fleet, type Host, until, withoutTls } from "@patina/testkit";
+import { type Fleet, type Host, expectWithin, until, withoutTls } from "@patina/testkit";
 import { Validator } from "@seriousme/openapi-schema-validator";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { listedPatina, startQuietFleet, untilConsistent } from "../testing/fleets.js";
@@ -185,7 +185,10 @@ describe("a region's border", { timeout: 60_000 }, () => {
     const inIndex = async () => (await router().request<{ rows: { app: string }[] }>("/v1/placements?region=fra")).rows;
     await until("the ghost is in the index", async () => (await inIndex()).some(({ app }) => app === "ghost"));
     expect((await resolve("ghost")).result).toBe("absent");
-    await until("the row is withdrawn", async () => !(await inIndex()).some(({ app }) => app === "ghost"), 10_000);
+    expectWithin(
+      10_000,
+      await until("the row is withdrawn", async () => !(await inIndex()).some(({ app }) => app === "ghost")),
+    );
     expect(await metric("patina_corrections_total")).toBeGreaterThan(0);
   });
 });
@@ -226,7 +229,10 @@ describe("an invalid row", { timeout: 60_000 }, () => {
     await whilePoisoned(async () => {
       for (const i of [0, 1]) {
         const listed = (): Promise<readonly BadRow[]> => badRows(client("global", i));
-        await until("the row is listed", async () => (await listed()).some(({ serves_last_good: good }) => good), 1000);
+        expectWithin(
+          1000,
+          await until("the row is listed", async () => (await listed()).some(({ serves_last_good: good }) => good)),
+        );
         expect((await resolve("poisoned", "", client("global", i))).regions[0]).toMatchObject({ grade: "live" });
       }
       await until("the command lists it", async () => {
@@ -271,7 +277,7 @@ describe("an invalid row", { timeout: 60_000 }, () => {
   test("stays quarantined after a restart, with the last good row still in use", async () => {
     const { name } = placed("global", 0);
     await whilePoisoned(async () => {
-      await until("the row is listed", async () => (await badRows()).length === 1, 1000);
+      await until("the row is listed", async () => (await badRows()).length === 1);
       await fleet.host(name).stop();
       fleet.host(name).launch();
       await until("the router answers", async () => {

@@ -1,6 +1,6 @@
 /** Ages stay true, and `status` fails, while a real network drops some packets in silence. The simulator plays the other cases. */
 import { must } from "@patina/base";
-import { Fleet, type Host, needsRealNetwork, Observer, until } from "@patina/testkit";
+import { Fleet, type Host, needsRealNetwork, Observer, expectWithin, until } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 
 type Packets = NonNullable<Parameters<Fleet["drop"]>[1]>;
@@ -55,7 +55,10 @@ describe("a region of four workers, a far worker and a router", { ...needsRealNe
         const { status: exit, stdout } = await status();
         return exit !== 0 && (said = stdout).includes(cause);
       };
-      await until(() => `status fails with "${cause}", and has said:\n${said}`, hasFailed, 60_000 - shownMs);
+      expectWithin(
+        60_000 - shownMs,
+        await until(() => `status fails with "${cause}", and has said:\n${said}`, hasFailed, 60_000),
+      );
       const [shown, failed] = [shownMs, performance.now() - beganMs].map((ms) => (ms / 1000).toFixed(1));
       console.log(`${expect.getState().currentTestName}: ages after ${shown} s, status after ${failed} s`);
       // A fault that `status` shows at once has to last long enough for a false age to count.

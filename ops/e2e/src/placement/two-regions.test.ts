@@ -120,14 +120,14 @@ describe("the placement of an app", { timeout: 60_000 }, () => {
     await client("iad", 0).transact([insert("q1", "quiet"), insert("q2", "quiet")]);
     await until("the app is indexed", async () => (await resolve("quiet")).result === "found");
     // Two borders may report one change to two global agents before these have replicated it.
-    await untilConsistent(fleet, 10_000);
+    await untilConsistent(fleet);
     const before = await rowsWritten();
     for (let i = 0; i < 50; i++) {
       await client("iad", i % 3).transact([["UPDATE machines SET cpus = ? WHERE app = 'quiet'", [i + 1]]]);
     }
     await client("iad", 0).transact(["DELETE FROM machines WHERE id = 'q2'"]);
     await fleet.untilEqual("iad");
-    await untilConsistent(fleet, 10_000);
+    await untilConsistent(fleet);
     expect(await rowsWritten()).toBe(before);
     await client("iad", 2).transact(["DELETE FROM machines WHERE app = 'quiet'"]);
     await until("the region denies the app", async () => (await resolve("quiet")).result === "absent");

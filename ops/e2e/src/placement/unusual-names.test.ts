@@ -1,6 +1,6 @@
 /** App names and agent addresses that the global tier cannot use are left out, reported, and hold up nothing else. */
 import { appNameProblem, Rng } from "@patina/base";
-import { type Fleet, until } from "@patina/testkit";
+import { type Fleet, expectWithin, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 
@@ -69,14 +69,10 @@ test(
       );
     const publishable = apps.filter((app) => appNameProblem(app) === undefined);
     expect([publishable.length > 50, publishable.length < apps.length - 10]).toEqual([true, true]);
-    await until(
-      "the index has them",
-      async () => {
-        const found = await indexed();
-        return publishable.every((app) => found.has(app));
-      },
-      5000,
-    );
+    await until("the index has them", async () => {
+      const found = await indexed();
+      return publishable.every((app) => found.has(app));
+    });
     expect([...(await indexed())].toSorted()).toEqual(publishable.toSorted());
     await until("the others are reported", async () => (await warnings()).includes("these apps cannot be published"));
     const explained = await fleet.patina("explain", "x".repeat(300), "-o", "json");
@@ -90,7 +86,7 @@ test(
     await fleet
       .client("iad-1")
       .transact([["INSERT INTO machines (id, app, state) VALUES ('next', 'next', 'started')", []]]);
-    await until("the next app is published", async () => (await indexed()).has("next"), 5000);
+    expectWithin(5000, await until("the next app is published", async () => (await indexed()).has("next")));
   },
 );
 

@@ -1,6 +1,6 @@
 /** Machines of a worker that does not answer leave all answers, and return with it. Restarts take no machine away. */
 import { Resolver } from "node:dns/promises";
-import { type Fleet, until } from "@patina/testkit";
+import { type Fleet, expectWithin, until } from "@patina/testkit";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { startQuietFleet } from "../testing/fleets.js";
 
@@ -68,12 +68,12 @@ test(
       watched === expected && (await placed()) === expected && (await inDns()) === expected;
     fleet.host("iad-4").freeze();
     try {
-      await until("its machine is gone", async () => isEverywhere("1,2,3,5"), 15_000);
+      expectWithin(15_000, await until("its machine is gone", async () => isEverywhere("1,2,3,5")));
     } finally {
       fleet.host("iad-4").thaw();
     }
     // The DNS may repeat an answer for the five seconds that resolvers may cache it, too.
-    await until("its machine is back", async () => watched === all && (await placed()) === all, 2000);
+    expectWithin(2000, await until("its machine is back", async () => watched === all && (await placed()) === all));
     await until("the DNS has it", async () => (await inDns()) === all);
     over.abort();
     await following;

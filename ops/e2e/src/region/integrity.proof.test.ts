@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { must } from "@patina/base";
 import { digestsOf, isEqual } from "@patina/operator";
 import { Database } from "@patina/sqlite";
-import { CHECKOUT, type Fleet, type Host, until, untilEqual } from "@patina/testkit";
+import { CHECKOUT, type Fleet, type Host, expectWithin, until, untilEqual } from "@patina/testkit";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { listedPatina, startQuietFleet } from "../testing/fleets.js";
 
@@ -74,11 +74,14 @@ describe("a change that cannot be applied", { timeout: 60_000 }, () => {
     const { version } = await peer.client.transact(["UPDATE machines SET state = 'flying' WHERE id = 'p1'"]);
     await peer.client.transact(["INSERT INTO machines (id, app, state) VALUES ('p2', 'poison', 'started')"]);
     for (const i of [0, 1, 2]) {
-      await until("the change is quarantined", async () => (await quarantineOf(i)).changes.length === 1, 1000);
+      expectWithin(
+        1000,
+        await until("the change is quarantined", async () => (await quarantineOf(i)).changes.length === 1),
+      );
       const [change] = (await quarantineOf(i)).changes;
       expect(change).toMatchObject({ version, tables: ["machines"] });
       expect(change?.reason).toContain("CHECK constraint failed: state IN");
-      await until("the next change is applied", async () => (await stateOf("p2", i)) === "started", 1000);
+      expectWithin(1000, await until("the next change is applied", async () => (await stateOf("p2", i)) === "started"));
       expect(await stateOf("p1", i)).toBe("started");
       await until("it is reported", async () => (await warningsOf(i)).includes("1 change of another agent cannot be"));
     }
@@ -86,7 +89,10 @@ describe("a change that cannot be applied", { timeout: 60_000 }, () => {
     expect(stdout).toContain("quarantined change of poison in iad: CHECK constraint failed: state IN");
     expect((await patina("explain", "another")).stdout).not.toContain("quarantined change");
     await client(1).transact(["INSERT INTO machines (id, app, state) VALUES ('p3', 'poison', 'started')"]);
-    await until("writes of other members are applied", async () => (await stateOf("p3", 2)) === "started", 1000);
+    expectWithin(
+      1000,
+      await until("writes of other members are applied", async () => (await stateOf("p3", 2)) === "started"),
+    );
   });
 
   test("is listed also if its bytes are invalid, and later changes are still applied", async () => {

@@ -48,7 +48,7 @@ describe("real agents", needsRealNetwork(), () => {
     child.kill("SIGINT");
     await once(child, "exit");
     expect(readdirSync(dir)).toEqual([]);
-    await expect.poll(agents, { timeout: 5000 }).toBe(0);
+    await expect.poll(agents).toBe(0);
   });
 });
 

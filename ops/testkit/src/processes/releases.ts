@@ -19,12 +19,20 @@ export function hasRelease(commit: Release): boolean {
   return spawnSync("git", ["-C", CHECKOUT, "cat-file", "-e", commit]).status === 0;
 }
 
-/** Returns its directory. Needs git and an npm registry. */
-export function buildRelease(commit: Release): string {
+/** The short hash of a branch, a tag or a hash. A build is kept under it, since a branch moves on. Throws if git knows none. */
+export function commitNamed(name: string): string {
+  const args = ["-C", CHECKOUT, "rev-parse", "--verify", "--short=7", "--end-of-options", `${name}^{commit}`];
+  const { status, stdout } = spawnSync("git", args, { encoding: "utf8" });
+  if (status !== 0) throw new Error(`there is no commit ${name}`);
+  return stdout.trim();
+}
+
+/** Returns its directory. `commit` is a release or any other hash. Needs git and an npm registry. */
+export function buildRelease(commit: string): string {
   const dir = join(CHECKOUT, "release", commit);
   const isBuilt = (): boolean => existsSync(join(dir, "ops/cli/bundle/main.js"));
   if (isBuilt()) return dir;
-  process.stdout.write(`building ${commit} in ${dir}\n`);
+  process.stderr.write(`building ${commit} in ${dir}\n`);
   mkdirSync(join(CHECKOUT, "release"), { recursive: true });
   // Two tests may want the release at once. Each builds its own, and the first whole one gets the name.
   const own = mkdtempSync(`${dir}-`);
@@ -39,11 +47,11 @@ export function buildRelease(commit: Release): string {
   return dir;
 }
 
-function buildIn(dir: string, commit: Release): void {
+function buildIn(dir: string, commit: string): void {
   const inDir = { cwd: dir, stdio: "inherit" } as const;
   execFileSync("git", ["-C", CHECKOUT, "archive", "--output", join(dir, "source.tar"), commit], inDir);
   execFileSync("tar", ["-xf", "source.tar"], inDir);
-  const isEarly = EARLY.includes(commit);
+  const isEarly = EARLY.some((release) => commit.startsWith(release));
   if (isEarly) execFileSync("npm", ["ci", "--ignore-scripts", "--no-audit", "--no-fund", "--loglevel=error"], inDir);
   // Saves minutes. Its build compiles the module if this one is missing.
   if (existsSync(join(CHECKOUT, COMPILED))) cpSync(join(CHECKOUT, COMPILED), join(dir, isEarly ? SQLITE : COMPILED));

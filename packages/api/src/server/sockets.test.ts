@@ -112,7 +112,7 @@ test.each([
   const socket = await dial(plain("/later") + plain("/livez") + upgrade);
   let answers = "";
   socket.on("data", (bytes) => (answers += String(bytes)));
-  await expect.poll(() => answers, { timeout: 5000 }).toMatch(new RegExp(`later.*aliveHTTP/1.1 ${status} `, "s"));
+  await expect.poll(() => answers).toMatch(new RegExp(`later.*aliveHTTP/1.1 ${status} `, "s"));
   socket.destroy();
 });
 

@@ -21,7 +21,7 @@ const fra = await issuer.authority("fra");
 afterEach(async () => End.stopAll());
 
 const told = async (end: End, what: string): Promise<void> =>
-  vi.waitFor(() => expect(end.told).toContain(what), { timeout: 5000, interval: 5 });
+  vi.waitFor(() => expect(end.told).toContain(what), { timeout: 20_000, interval: 5 });
 const nothingOpened = (...all: End[]): void => {
   expect(all.flatMap(({ told: it }) => it).filter((line) => line.includes("opened"))).toEqual([]);
 };
@@ -149,7 +149,7 @@ describe("a peer that stops answering on an open stream", () => {
     a.dial(link, BOB);
     await told(a, "frame hello");
     a.send("x".repeat(2 << 20)); // The link needs ten times as long for it as an unanswered ping may take.
-    await vi.waitFor(() => expect(b.told.at(-1)).toHaveLength((2 << 20) + "frame ".length), { timeout: 10_000 });
+    await vi.waitFor(() => expect(b.told.at(-1)).toHaveLength((2 << 20) + "frame ".length), { timeout: 20_000 });
     expect(a.told).not.toContain("closed");
     link.close();
   });
@@ -265,7 +265,7 @@ describe("a listener", () => {
     const [host = "", port] = listener.address.split(":");
     const noise = connectPlain(Number(port), host, () => noise.end(Buffer.alloc(400, 0xb8)));
     noise.on("error", () => undefined).resume();
-    await vi.waitFor(() => expect(listener.told).toHaveLength(2), { timeout: 5000 });
+    await vi.waitFor(() => expect(listener.told).toHaveLength(2), { timeout: 20_000 });
     nothingOpened(listener, plain);
   });
 

@@ -63,7 +63,7 @@ test(
       expect(() => store.apply([])).toThrow(expect.objectContaining({ code: "store-busy" }));
       expect(walBytes()).toBeLessThan(WAL_MAX + 10 * WRITE_BYTES);
       reader.exec("COMMIT");
-      await vi.waitFor(() => expect(put(store, written)).toBe("ok"), { timeout: 15_000 });
+      await vi.waitFor(() => expect(put(store, written)).toBe("ok"), { timeout: 20_000 });
       expect(walBytes()).toBeLessThan(WAL_MAX);
       expect(store.read("SELECT count(*) FROM t")).toEqual([[7n]]);
     } finally {

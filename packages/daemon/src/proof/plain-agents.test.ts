@@ -38,7 +38,7 @@ test(
       });
       for (let i = 0; i < NOISE; i++) socket.send("noise", port, "127.0.0.1");
       await vi.waitFor(() => expect(refused.reduce((sum, { times }) => sum + times, 0)).toBe(NOISE), {
-        timeout: 15_000,
+        timeout: 20_000,
       });
       expect(new Set(refused.map(({ transport, reason }) => `${transport} ${reason}`))).toEqual(
         new Set(["datagram malformed"]),

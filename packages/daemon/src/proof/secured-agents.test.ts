@@ -173,7 +173,7 @@ async function startThree(): Promise<[Member, Member, Member]> {
   return all;
 }
 
-const eventually = async (check: () => void): Promise<void> => vi.waitFor(check, { timeout: 15_000, interval: 10 });
+const eventually = async (check: () => void): Promise<void> => vi.waitFor(check, { timeout: 20_000, interval: 10 });
 
 test("membership leaves room for the seal in each datagram", () => {
   expect(defaultAgentConfig.membership.datagramBytesMax + SEAL_BYTES).toBe(PACKET_BYTES_MAX);

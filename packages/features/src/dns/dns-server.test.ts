@@ -91,7 +91,7 @@ test("a client that does not read its answers is paused until it does", async ()
   const head = Buffer.alloc(2);
   head.writeUInt16BE(message.length);
   client.write(Buffer.concat(Array<Buffer[]>(questions).fill([head, message]).flat()));
-  await expect.poll(() => inside.connections[0]?.isPaused(), { timeout: 15_000 }).toBe(true);
+  await expect.poll(() => inside.connections[0]?.isPaused()).toBe(true);
   const askedUnread = asked;
   expect(askedUnread).toBeLessThan(questions / 2);
   client.resume();

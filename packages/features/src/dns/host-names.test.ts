@@ -23,9 +23,9 @@ test("a name has all its addresses, follows them, and keeps them while the resol
   const served = await serve(lookup, { db: ["Db:80", "10.9.9.9"] });
   expect([await served.find("db"), await served.find("db", "AAAA")]).toEqual(["10.0.0.1 10.9.9.9", "fdaa::1"]);
   addresses = ["10.0.0.2"];
-  await expect.poll(async () => served.find("db"), { timeout: 10_000 }).toBe("10.0.0.2 10.9.9.9");
+  await expect.poll(async () => served.find("db")).toBe("10.0.0.2 10.9.9.9");
   addresses = undefined;
-  await expect.poll(async () => [await served.find("db"), failures > 0], { timeout: 10_000 }).toContain(true);
+  await expect.poll(async () => [await served.find("db"), failures > 0]).toContain(true);
   expect(await served.find("db")).toBe("10.0.0.2 10.9.9.9");
 });
 
@@ -47,7 +47,7 @@ test("many names that hang hold up no other app, not even one that shares a name
   const hanging = Array.from({ length: 100 }, (_, n) => `hangs-${n}:80`);
   const served = await serve(lookup, { far: [...hanging, "db:80"], db: ["db:80"] });
   await served.find("far");
-  await expect.poll(async () => served.find("db"), { timeout: 10_000 }).toBe("10.0.0.1");
+  await expect.poll(async () => served.find("db")).toBe("10.0.0.1");
 });
 
 test("names of the server's own domain are not looked up", async () => {

@@ -96,7 +96,7 @@ describe("a worker", () => {
     const worker = await tiers.atWorker();
     expect([await worker.find("far"), await worker.find("gone")]).toEqual(["10.0.1.2", "NXDOMAIN"]);
     tiers.isRouterFrozen = true;
-    await expect.poll(async () => worker.find("gone"), { timeout: 10_000 }).toBe("SERVFAIL");
+    await expect.poll(async () => worker.find("gone")).toBe("SERVFAIL");
     tiers.run("web", "iad", ["10.9.0.1"]);
     const findAll = async (...names: string[]): Promise<string[]> =>
       Promise.all(names.map(async (it) => worker.find(it)));

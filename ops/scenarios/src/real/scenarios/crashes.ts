@@ -1,7 +1,7 @@
 /** Members that are killed during their work, or restarted in order. */
 import { must } from "@patina/base";
 import { systemNow } from "@patina/system";
-import { expectThat, type Host, seconds, until, untilEqual } from "@patina/testkit";
+import { expectThat, type Host, seconds, expectWithin, until, untilEqual } from "@patina/testkit";
 import type { Scenario } from "../scenario.js";
 import { deathMs, isDeadForAll } from "./deaths.js";
 
@@ -24,10 +24,11 @@ export const crash: Scenario = {
       await until(
         `all others know that ${victim.name} is dead`,
         () => isDeadForAll(others, victim, killedMs),
-        size(DETECTED_WITHIN_MS),
+        2 * size(DETECTED_WITHIN_MS),
       );
       const detectedMs = others.map((member) => must(deathMs(member, victim, killedMs), "a death") - killedMs);
       const [first, last] = [Math.min(...detectedMs), Math.max(...detectedMs)];
+      expectWithin(size(DETECTED_WITHIN_MS), last);
       say(`${victim.name} is killed: the first knows after ${seconds(first)}, the last after ${seconds(last)}`);
       await victim.start();
     });

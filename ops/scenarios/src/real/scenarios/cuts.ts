@@ -2,7 +2,7 @@
 import { availableParallelism } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import { systemNow } from "@patina/system";
-import { expectThat, type Host, seconds, until, untilEqual } from "@patina/testkit";
+import { expectThat, type Host, seconds, expectWithin, until, untilEqual } from "@patina/testkit";
 import type { Scenario } from "../scenario.js";
 import { expectNoDeaths, isDeadForAll } from "./deaths.js";
 
@@ -60,8 +60,8 @@ export const oneWayCut: Scenario = {
     const tookMs = await until(
       `${deaf.name} has what ${unheard.name} wrote`,
       async () => (await writer.missingAt(deaf)).length === 0,
-      PASSED_ON_WITHIN_MS,
     );
+    expectWithin(PASSED_ON_WITHIN_MS, tookMs);
     say(`${deaf.name} has all that ${unheard.name} wrote ${seconds(tookMs)} after the last write, by way of others`);
     expectNoDeaths(members, wallMs);
     say("nobody was taken for dead");

@@ -59,7 +59,7 @@ test("every line of JSON is a figure, and says whether a goal was reached", { ti
 });
 
 test("unknown arguments are refused with the usage", async () => {
-  for (const args of [["stores"], ["--fast"], ["store", "-o", "xml"]]) {
+  for (const args of [["stores"], ["--fast"], ["beside-release", "--beside", "no-commit"], ["store", "-o", "xml"]]) {
     const { code, out, err } = await bench(...args);
     expect({ code, out }).toEqual({ code: 2, out: "" });
     expect(err).toContain("usage: npm run bench");

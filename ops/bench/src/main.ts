@@ -5,6 +5,7 @@
 import { parseArgs } from "node:util";
 import { messageOf, Rng } from "@patina/base";
 import { newSeed } from "@patina/system";
+import { commitNamed, LAST_RELEASE } from "@patina/testkit";
 import { jsonLine, table } from "./report.js";
 import { removeScratch, withScratch } from "./scratch.js";
 import { checkpointLargeSuite } from "./suites/checkpoint-large.js";
@@ -26,6 +27,7 @@ import { storeSuite } from "./suites/store/suite.js";
 import type { Suite } from "./suites/suite.js";
 import { toolsSuite } from "./suites/tools.js";
 import { besideReleaseSuite } from "./suites/beside-release.js";
+import { latencyBesideSuite } from "./suites/beside-release-latency.js";
 import { storeBillSuite } from "./suites/store-bill.js";
 import { xdsSuite } from "./suites/xds/suite.js";
 
@@ -41,6 +43,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["checkpoint-large", checkpointLargeSuite],
   ["store-bill", storeBillSuite],
   ["beside-release", besideReleaseSuite],
+  ["beside-release-latency", latencyBesideSuite],
   ["restore", restoreSuite],
   ["tools", toolsSuite],
   ["drain", drainSuite],
@@ -61,6 +64,7 @@ const ONLY_WHEN_NAMED = [
   "checkpoint-large",
   "store-bill",
   "beside-release",
+  "beside-release-latency",
   "restore",
   "merge",
   "tools",
@@ -72,10 +76,11 @@ const ONLY_WHEN_NAMED = [
   ...scaleParts.keys(),
 ];
 
-const USAGE = `usage: npm run bench -- [SUITE...] [--quick] [-o table|json]
+const USAGE = `usage: npm run bench -- [SUITE...] [--quick] [--beside COMMIT] [-o table|json]
 
   SUITE     ${[...SUITES.keys()].join(", ")}; when none is named, all but ${ONLY_WHEN_NAMED.join(", ")}
   --quick   small and short: to see that it runs, not to quote from
+  --beside  the commit that beside-release compares with; by default the last release, ${LAST_RELEASE}
   -o json   a line of JSON for each figure
 
 Every figure is a median over rounds, beside its peer measured in the same rounds; a ratio says how many times as good
@@ -85,6 +90,7 @@ as the peer it is. TMPDIR names the disk that is measured.
 interface Order {
   readonly suites: readonly string[];
   readonly isQuick: boolean;
+  readonly beside: string;
   readonly isJson: boolean;
   readonly isHelp: boolean;
 }
@@ -96,6 +102,7 @@ function parseOrder(args: readonly string[]): Order {
     allowPositionals: true,
     options: {
       quick: { type: "boolean", default: false },
+      beside: { type: "string" },
       output: { type: "string", short: "o", default: "table" },
       help: { type: "boolean", short: "h", default: false },
     },
@@ -103,19 +110,20 @@ function parseOrder(args: readonly string[]): Order {
   const unknown = positionals.find((name) => !SUITES.has(name));
   if (unknown !== undefined) throw new Error(`there is no suite ${unknown}`);
   if (values.output !== "table" && values.output !== "json") throw new Error(`there is no output ${values.output}`);
+  const beside = values.beside === undefined ? LAST_RELEASE : commitNamed(values.beside);
   const suites =
     positionals.length > 0
       ? [...new Set(positionals)]
       : [...SUITES.keys()].filter((name) => !ONLY_WHEN_NAMED.includes(name));
-  return { suites, isQuick: values.quick, isJson: values.output === "json", isHelp: values.help };
+  return { suites, isQuick: values.quick, beside, isJson: values.output === "json", isHelp: values.help };
 }
 
-async function run({ suites, isQuick, isJson }: Order): Promise<void> {
+async function run({ suites, isQuick, beside, isJson }: Order): Promise<void> {
   for (const name of suites) {
     const suite = SUITES.get(name);
     if (suite === undefined) continue;
     if (process.stderr.isTTY) process.stderr.write(`measuring ${name}…\r`);
-    const figures = await withScratch((dir) => suite({ isQuick, dir, rng: new Rng(newSeed()) }));
+    const figures = await withScratch((dir) => suite({ isQuick, beside, dir, rng: new Rng(newSeed()) }));
     if (isJson) for (const each of figures) process.stdout.write(`${jsonLine(name, each)}\n`);
     else process.stdout.write(`${table(name, figures)}\n`);
   }

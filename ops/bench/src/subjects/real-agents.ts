@@ -21,9 +21,13 @@ export class RealAgents {
     this.#puts = new MachinePuts(fleet.host("iad-1").plainApi);
   }
 
-  /** Resolves once the agents see each other and the subscription is active. On failure, stops everything and throws. */
-  static async start(size: number, valueBytes: number): Promise<RealAgents> {
-    const agents = new RealAgents(await Fleet.start(usersRegion(size, NO_CHECKPOINTS)), valueBytes);
+  /**
+   * Resolves once the agents see each other and the subscription is active. On failure, stops everything and throws. `release` is
+   * the directory of an earlier release.
+   */
+  static async start(size: number, valueBytes: number, release?: string): Promise<RealAgents> {
+    const of = release === undefined ? {} : { release, madeBy: release };
+    const agents = new RealAgents(await Fleet.start({ ...usersRegion(size, NO_CHECKPOINTS), ...of }), valueBytes);
     try {
       await subscribe(agents.#fleet.host("iad-2").plainApi, agents.#arrivals, agents.#ended.signal);
       return agents;

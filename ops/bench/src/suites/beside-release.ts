@@ -1,4 +1,4 @@
-/** Processor time and disk bytes of bulk work and of writes: today's programs beside those of the last release, each in its own fleet. */
+/** Processor time and disk bytes of bulk work and of writes: today's programs beside those of an earlier commit, each in its own fleet. */
 import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -20,9 +20,9 @@ import { cpuMsOf, endedChildrenMs } from "../meters/process-tree.js";
 import { type Figure, figure } from "../report.js";
 import { configText } from "../subjects/machines.js";
 import { AS_ADDED } from "../subjects/users-region.js";
+import { latencyBesideSuite } from "./beside-release-latency.js";
 import type { Suite, SuiteOptions } from "./suite.js";
 
-const LAST_RELEASE = "84c443d";
 const FULL = { rows: 100_000, writes: 4000, changes: 2000, apps: 300_000 };
 const QUICK = { rows: 20_000, writes: 500, changes: 250, apps: 60_000 };
 const WITHIN_MS = 600_000;
@@ -41,7 +41,7 @@ const [BY_KEY, BY_INDEX] = ["a write by key", "a write by an index"];
 type Results = Map<string, readonly [value: number, unit: string]>;
 
 export const besideReleaseSuite: Suite = async (options) => {
-  const [before, today] = await withRun(buildRelease(LAST_RELEASE), options, async (first) =>
+  const [before, today] = await withRun(buildRelease(options.beside), options, async (first) =>
     withRun(undefined, options, async (second) => {
       // The two take turns after each work, so that both meet the same load of the computer.
       const turns = [first.works(), second.works()];
@@ -56,9 +56,10 @@ export const besideReleaseSuite: Suite = async (options) => {
   return [
     ...[...today].flatMap(([work, [value, unit]]) => [
       one(work, unit, value),
-      one(`${work}: times that of ${LAST_RELEASE}`, "×", value / valueOf(before, work)),
+      one(`${work}: times that of ${options.beside}`, "×", value / valueOf(before, work)),
     ]),
     one(`${BY_INDEX}: times ${BY_KEY}`, "×", valueOf(today, BY_INDEX) / valueOf(today, BY_KEY)),
+    ...(await latencyBesideSuite(options)),
   ];
 };
 

@@ -8,6 +8,8 @@ export interface SuiteOptions {
   /** An empty directory on the disk to be measured. The caller removes it. */
   readonly dir: string;
   readonly rng: Rng;
+  /** The commit whose programs `beside-release` runs beside today's. */
+  readonly beside: string;
 }
 
 export type Suite = (options: SuiteOptions) => Promise<Figure[]>;

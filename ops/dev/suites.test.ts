@@ -1,8 +1,11 @@
-/** No test file is left out of CI for good. */
+/** No test file is left out of CI for good, and a failure hides no other. */
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { inTurn, runWhile } from "./ci/rotation.mjs";
-import { filesOf } from "./suites.js";
+import { proofsOf, runWhile, turnAt, TURNS } from "./ci/rotation.mjs";
+import { filesOf, runsAlone } from "./suites.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const filesIn = (...suites: string[]): Set<string> => new Set(suites.flatMap((suite) => filesOf(suite, ROOT).include));
@@ -17,8 +20,31 @@ test("`npm test` has the three jobs, and CI always has the upgrade", () => {
   expect(filesIn("fleets")).toContain("ops/e2e/src/hosts/upgrade.proof.test.ts");
 });
 
-test("every proof is the first for some commit", () => {
-  expect(["0", "1", "b"].map((commit) => inTurn(["a", "b", "c"], commit).join(""))).toEqual(["abc", "bca", "cab"]);
+test("a file that starts a fleet runs alone", () => {
+  const startsFleet = (path: string): boolean =>
+    /\b(Fleet\.(start|with)|startQuietFleet)\(/.test(readFileSync(join(ROOT, path), "utf8"));
+  const files = [...filesIn("all")].filter((path) => startsFleet(path));
+  expect(files.length).toBeGreaterThan(100);
+  expect(files.filter((path) => !runsAlone(path))).toEqual([]);
+});
+
+test("all commits of a day have the same long proofs, and the days of a week have each proof once", () => {
+  const turnOn = (day: number, time: string): number => turnAt(Date.parse(`2027-03-1${day}T${time}Z`) / 1000);
+  expect(turnOn(0, "00:00:00")).toBe(turnOn(0, "23:59:59"));
+  const proofs = [...filesIn("long")];
+  const ofWeek = Array.from({ length: TURNS }, (_, day) => proofsOf(turnOn(day, "12:00:00"), proofs));
+  expect(ofWeek.flat().toSorted()).toEqual(proofs.toSorted());
+});
+
+test("CI runs the stages after a failed one, and ends with what has failed", () => {
+  const run = (stages: string) =>
+    spawnSync("bash", ["-c", `source ops/dev/ci/stages.sh; ${stages}; report`], { cwd: ROOT, encoding: "utf8" });
+  const failed = run(
+    "stage one sh -c 'echo FAILED: a test; exit 3'; stage two echo has run; stage three sh -c 'exit 1'",
+  );
+  expect(failed.stdout).toContain("has run");
+  expect(failed.stdout).toMatch(/== failed\none ended with status 3\n {2}FAILED: a test\nthree ended with status 1\n$/);
+  expect([failed.status, run("stage one echo FAILED is only a word here").status]).toEqual([1, 0]);
 });
 
 test("a failure stops no other proof, and those that come too late are named", () => {

@@ -6,6 +6,8 @@ const HOMES = ["packages", "regional", "global", "ops"];
 const GENERATED = ["dist", "node_modules"];
 /** Tests that start fleets, simulate them, or kill processes take most of the time. */
 const FLEET_TEST = /^ops\/(e2e|scenarios)\/|^ops\/sim\/src\/(?!explore\/)|\/src\/proof\/|\.(network|int)\./;
+/** These run real agents, and judge them by seconds. The other fleet tests run in virtual time, or have no deadline. */
+const REAL_TIME_TEST = /^ops\/(e2e|scenarios|bench)\/|^packages\/daemon\/src\/proof\/|\.network\.|\/wedge\.int\./;
 /** The fleet tests of `npm test`: the three jobs, and the README's commands. */
 const QUICK_FLEET_TESTS = ["ops/e2e/src/setup/three-jobs.test.ts", "ops/e2e/src/setup/dev-fleet.test.ts"];
 /** CI runs the upgrade from the last release for every commit. */
@@ -34,6 +36,11 @@ export function filesOf(suite: string | undefined, root: string): { include: str
   const isIn = SUITES[suite ?? ""] ?? (() => true);
   const include = HOMES.flatMap((home) => testsIn(root, home)).filter((path) => isIn(path, root));
   return { include, exclude: GENERATED.map((name) => `**/${name}/**`) };
+}
+
+/** Two fleets on two cores make each other late, so nothing runs beside such a file. */
+export function runsAlone(path: string): boolean {
+  return REAL_TIME_TEST.test(path);
 }
 
 function testsIn(root: string, folder: string): string[] {

@@ -1,6 +1,6 @@
 /**
- * Ends a test run with the reasons for skipped tests, one line each, and always the same last line: `N passed, M failed, K
- * skipped`. Also ends a run that hangs: a test's own timeout cannot stop a loop that never returns.
+ * Ends a test run with the reasons for skipped tests and the names of failed ones, one line each, and always the same last line:
+ * `N passed, M failed, K skipped`. Also ends a run that hangs: a test's own timeout cannot stop a loop that never returns.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
@@ -35,25 +35,32 @@ export default class SummaryReporter implements Reporter {
 
   onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly unknown[]): void {
     const [checksPassed = 0, checksFailed = 0] = (process.env["PATINA_CHECKS"] ?? "0,0").split(",").map(Number);
-    const counts = { passed: checksPassed, failed: checksFailed + unhandledErrors.length, skipped: 0, pending: 0 };
+    const counts = { passed: checksPassed, failed: 0, skipped: 0, pending: 0 };
+    const failures = [...modules.flatMap(failuresIn), ...unhandledErrors.map(() => "an error outside every test")];
     const reasons = new Map<string, number>();
     for (const module of modules) {
       const tests = [...module.children.allTests()];
       for (const test of tests) counts[test.result().state]++;
       for (const reason of tests.flatMap((test) => whySkipped(test) ?? []))
         reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
-      if (tests.length === 0 && module.state() !== "failed") {
-        process.stdout.write(`\n${module.relativeModuleId} has no test: give it one that is skipped with a reason\n`);
-        counts.failed++;
-        process.exitCode = 1;
-      }
-      // A file that fails to load, or a failing hook, fails the run without failing a test.
-      if (module.state() === "failed" && !tests.some((test) => test.result().state === "failed")) counts.failed++;
     }
-    const lines = [...reasons].sort(([, a], [, b]) => b - a).map(([reason, tests]) => `skipped ${tests}: ${reason}\n`);
-    const skipped = counts.skipped + counts.pending;
-    process.stdout.write(`\n${lines.join("")}${counts.passed} passed, ${counts.failed} failed, ${skipped} skipped\n`);
+    if (failures.length > 0) process.exitCode = 1;
+    const lines = [
+      ...[...reasons].sort(([, a], [, b]) => b - a).map(([reason, tests]) => `skipped ${tests}: ${reason}\n`),
+      ...failures.map((failure) => `FAILED: ${failure}\n`),
+    ];
+    const [failed, skipped] = [checksFailed + failures.length, counts.skipped + counts.pending];
+    process.stdout.write(`\n${lines.join("")}${counts.passed} passed, ${failed} failed, ${skipped} skipped\n`);
   }
+}
+
+function failuresIn(module: TestModule): string[] {
+  const [file, tests] = [module.relativeModuleId, [...module.children.allTests()]];
+  const failed = tests.filter((test) => test.result().state === "failed");
+  if (failed.length > 0) return failed.map((test) => `${file} > ${test.fullName}`);
+  // A file that fails to load, or a failing hook, fails the run without failing a test.
+  if (module.state() === "failed") return [file];
+  return tests.length === 0 ? [`${file} has no test: give it one that is skipped with a reason`] : [];
 }
 
 /** A test that gives no reason is named by its file, so that no skip goes unseen. */
@@ -64,7 +71,7 @@ function whySkipped(test: TestCase): string | undefined {
 }
 
 function endHungRun(moduleId: string): never {
-  process.stdout.write(`\n${moduleId} has run for ${FILE_MS_MAX / 60_000} minutes, so the run was ended\n`);
+  process.stdout.write(`\nFAILED: ${moduleId} has run for ${FILE_MS_MAX / 60_000} minutes, so the run was ended\n`);
   // A process in an endless loop would not notice that its parent has ended.
   const list = `/proc/self/task/${process.pid}/children`;
   const children = existsSync(list) ? readFileSync(list) : spawnSync("pgrep", ["-P", String(process.pid)]).stdout;

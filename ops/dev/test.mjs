@@ -2,8 +2,8 @@
  * `npm test` runs the checks and the quick tests. `npm test -- packages/store`, or any arguments of vitest, runs only those tests
  * without the checks. The last line is the count, in which each check is one test.
  *
- * `npm run proof` runs all other files, and tests with two sizes at their full one. `--fleets` is the part of it that CI always runs.
- * suites.ts sorts the files.
+ * `npm run proof` runs all other files, and tests with two sizes at their full one. `npm run proof:fleets` is the part of it that CI
+ * always runs. suites.ts sorts the files.
  */
 import { spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";

@@ -1,15 +1,12 @@
-/** Runs the tests from the repository's root, in two processes that each take one file after another. */
+/** Runs the tests from the repository's root, first two files at a time, and then one by one those that judge by seconds. */
 import { fileURLToPath } from "node:url";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { BaseSequencer, type ProjectConfig, type TestSpecification } from "vitest/node";
 import { sandboxPool } from "./sandbox-pool.js";
-import { filesOf } from "./suites.js";
+import { filesOf, runsAlone } from "./suites.js";
 
-/**
- * Starts long simulations first, since they would otherwise run last on one core. Scenarios with real agents have deadlines in
- * seconds, so they run beside a simulation, and not beside tests that start a dozen agents.
- */
-const FIRST = ["/seeds.", "/real.proof.", "/faults.proof.", "/fleet-life.", "/tier-seeds."];
+/** Starts long simulations first, since they would otherwise run last on one core. */
+const FIRST = ["/seeds.", "/tier-seeds."];
 
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -25,12 +22,13 @@ const root = fileURLToPath(new URL("../..", import.meta.url));
 const { include, exclude } = filesOf(process.env["PATINA_SUITE"], root); // test.mjs sets it.
 
 /** Files with `.network.` in their name run in a sandbox. */
-const IN_SANDBOX = "**/*.network.*";
-const OUTSIDE = "**/!(*.network.*).ts";
+const inSandbox = include.filter((path) => path.includes(".network."));
+const alone = include.filter((path) => runsAlone(path) && !inSandbox.includes(path));
+const inPairs = include.filter((path) => !runsAlone(path));
 
 const cacheDir = "node_modules/.cache/vitest";
 const SHARED: ProjectConfig = {
-  include,
+  exclude,
   // Built files are not transformed, because simulations would be a sixth slower.
   server: { deps: { external: [/\/dist\//] } },
   // Simulations create much garbage, and two of them use both cores. Concurrent garbage collection would take a tenth of the
@@ -47,20 +45,23 @@ const SHARED: ProjectConfig = {
   expect: { poll: { timeout: 20_000 } },
 };
 
-function project(test: ProjectConfig): TestProjectInlineConfiguration {
-  return { root, cacheDir, test: { ...SHARED, ...test } };
+/** Separate processes and modules for each file would take a tenth longer. */
+const FORKS: ProjectConfig = { pool: "forks", isolate: false };
+
+/** The projects run one after the other. */
+function inOrder(...projects: ProjectConfig[]): TestProjectInlineConfiguration[] {
+  return projects.map((test, n) => ({ root, cacheDir, test: { ...SHARED, ...test, sequence: { groupOrder: n + 1 } } }));
 }
 
 export default defineConfig({
   root,
   cacheDir,
   test: {
-    projects: [
-      // Separate processes and modules for each file would take a tenth longer.
-      project({ name: "plain", exclude: [...exclude, IN_SANDBOX], pool: "forks", isolate: false }),
-      project({ name: "network", exclude: [...exclude, OUTSIDE], pool: sandboxPool }),
-    ],
-    maxWorkers: 2,
+    projects: inOrder(
+      { name: "pairs", include: inPairs, maxWorkers: 2, ...FORKS },
+      { name: "alone", include: alone, maxWorkers: 1, ...FORKS },
+      { name: "network", include: inSandbox, maxWorkers: 1, pool: sandboxPool },
+    ),
     sequence: { sequencer: LongFirst },
     reporters: ["default", "./ops/dev/summary-reporter.ts"],
   },

@@ -1,12 +1,19 @@
 /**
- * `long-proofs.mjs SECONDS [COMMIT]` runs the long proofs in the order of a commit, and starts none after so many seconds. They run one
- * at a time: an observer judges fleets by seconds, and two fleets on two cores make each other late.
+ * `npm run proof:turn` runs the long proofs that CI runs for the last commit. They run one at a time: an observer judges fleets by
+ * seconds, and two fleets on two cores make each other late.
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { relative } from "node:path";
+import { parseArgs } from "node:util";
 import { root } from "../build/step.mjs";
-import { inTurn, runWhile } from "./rotation.mjs";
+import { proofsOf, runWhile, turnAt, TURNS } from "./rotation.mjs";
 
+const USAGE = `usage: npm run proof:turn -- [--list] [--turn 1-${TURNS} | --commit COMMIT] [--minutes N]
+
+  --list       only prints the proofs
+  --turn       the turn to run; by default that of the day on which HEAD, or COMMIT, was written
+  --minutes    starts no proof after so many minutes
+`;
 const VITEST = "node_modules/vitest/vitest.mjs";
 const CONFIG = ["--config", "ops/dev/vitest.config.ts"];
 const RELEASE = {
@@ -15,24 +22,48 @@ const RELEASE = {
 };
 
 const options = { cwd: root, env: { ...process.env, NO_COLOR: "1", PATINA_SUITE: "long" } };
-const outputOf = (program, ...args) => execFileSync(program, args, { ...options, encoding: "utf8" });
+const outputOf = (program, ...args) => execFileSync(program, args, { ...options, encoding: "utf8", stdio: "pipe" });
+const say = (line) => process.stdout.write(`${line}\n`);
 
-const [seconds = "Infinity", commit = outputOf("git", "rev-parse", "HEAD")] = process.argv.slice(2);
-const files = JSON.parse(outputOf(process.execPath, VITEST, "list", ...CONFIG, "--filesOnly", "--json"));
-const proofs = files
-  .map(({ file }) => relative(root, file))
-  .sort((a, b) => a.localeCompare(b))
-  .map((name) => ({ name, command: [process.execPath, VITEST, "run", ...CONFIG, name] }));
+function readArguments() {
+  try {
+    const { values } = parseArgs({
+      options: {
+        list: { type: "boolean" },
+        turn: { type: "string" },
+        commit: { type: "string" },
+        minutes: { type: "string" },
+      },
+    });
+    const writtenAt = () => outputOf("git", "log", "-1", "--format=%at", values.commit ?? "HEAD", "--");
+    const [turn, minutes] = [Number(values.turn ?? turnAt(Number(writtenAt()))), Number(values.minutes ?? Infinity)];
+    if (!Number.isInteger(turn) || turn < 1 || turn > TURNS) throw new Error(`there is no turn ${values.turn}`);
+    if (!(minutes > 0)) throw new Error(`${values.minutes} is not a number of minutes`);
+    return { turn, minutes, isList: values.list === true };
+  } catch (thrown) {
+    process.stderr.write(`${thrown.message}\n\n${USAGE}`);
+    return process.exit(2);
+  }
+}
 
-const { passed, failed, unreached } = runWhile(
-  inTurn([...proofs, RELEASE], commit),
-  () => process.uptime() < Number(seconds),
-  ({ name, command: [program, ...args] }) => {
-    process.stdout.write(`\nproof: ${name}\n`);
-    return spawnSync(program, args, { ...options, stdio: "inherit" }).status === 0;
-  },
-);
-for (const { name } of unreached) process.stdout.write(`not reached: ${name}\n`);
-for (const { name } of failed) process.stdout.write(`FAILED: ${name}\n`);
-process.stdout.write(`proofs: ${passed.length} passed, ${failed.length} failed, ${unreached.length} skipped\n`);
-process.exitCode = failed.length === 0 ? 0 : 1;
+function allProofs() {
+  const files = JSON.parse(outputOf(process.execPath, VITEST, "list", ...CONFIG, "--filesOnly", "--json"));
+  const names = files.map(({ file }) => relative(root, file)).sort((a, b) => (a < b ? -1 : 1));
+  return [...names.map((name) => ({ name, command: [process.execPath, VITEST, "run", ...CONFIG, name] })), RELEASE];
+}
+
+function passes({ name, command: [program, ...args] }) {
+  say(`\nproof: ${name}`);
+  return spawnSync(program, args, { ...options, stdio: "inherit" }).status === 0;
+}
+
+const { turn, minutes, isList } = readArguments();
+const proofs = proofsOf(turn, allProofs());
+say(`turn ${turn} of ${TURNS}:${proofs.map(({ name }) => `\n  ${name}`).join("")}`);
+if (!isList) {
+  const { passed, failed, unreached } = runWhile(proofs, () => process.uptime() < minutes * 60, passes);
+  for (const { name } of unreached) say(`not reached: ${name}`);
+  for (const { name } of failed) say(`FAILED: ${name}`);
+  say(`proofs: ${passed.length} passed, ${failed.length} failed, ${unreached.length} skipped`);
+  process.exitCode = failed.length === 0 ? 0 : 1;
+}

@@ -1,5 +1,9 @@
 /** The types of `rotation.mjs`, which Node runs without a build. */
-export function inTurn<Proof>(proofs: readonly Proof[], commit: string): Proof[];
+export const TURNS: number;
+
+export function turnAt(unixSeconds: number): number;
+
+export function proofsOf<Proof>(turn: number, proofs: readonly Proof[]): Proof[];
 
 export function runWhile<Proof>(
   proofs: readonly Proof[],

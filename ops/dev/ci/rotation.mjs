@@ -1,9 +1,20 @@
-/** The order in which one run of CI takes the long proofs, and where it stops. */
+/** Which long proofs one run of CI takes, and where it stops. */
 
-/** Each commit begins at another proof, so every proof is among the first for some commits. */
-export function inTurn(proofs, commit) {
-  const first = Number.parseInt(commit.slice(0, 8), 16) % proofs.length;
-  return [...proofs.slice(first), ...proofs.slice(0, first)];
+/** All long proofs take about two hours, and CI has a quarter of an hour to spare. */
+export const TURNS = 7;
+const DAY_SECONDS = 86_400;
+
+/**
+ * Counts from 1. All commits of one day in UTC have the same turn, so a contributor knows it before committing, and the commit that
+ * mends a failure meets the same proofs again.
+ */
+export function turnAt(unixSeconds) {
+  return (Math.floor(unixSeconds / DAY_SECONDS) % TURNS) + 1;
+}
+
+/** Neighbours go to different turns, since the longest proofs share a few folders. */
+export function proofsOf(turn, proofs) {
+  return proofs.filter((_, n) => (n % TURNS) + 1 === turn);
 }
 
 /** Runs one proof after the other, also after a failure, for as long as `mayStart` allows. */

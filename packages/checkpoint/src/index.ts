@@ -2,6 +2,7 @@
  * Checkpoints of a cluster in an object store: full images (bases), the deltas after them, and generations.
  *
  *   object-store.ts   the interface of a store. file/, s3/ and memory/ implement it, sealing/ signs or encrypts, doctor/ examines
+ *   store-failure.ts  what an error of a store says: outage, refusal, absence or damage
  *   manifest/         what a store holds: manifests, chains, generations, and their keys
  *   schedule/         when a checkpoint is due, and whose turn it is
  *   taking/           uploading a checkpoint             restoring/    downloading, restoring and verifying one
@@ -13,7 +14,8 @@ export { prune, type PruneReport } from "./gc/prune.js";
 export { isFutureDated, newestAt } from "./manifest/future-dated.js";
 export { listCheckpoints, readChain, readManifest, timeOf } from "./manifest/catalog.js";
 export { type Branches, type Chain, ChainSearch, type Damaged } from "./manifest/chain-search.js";
-export { damagedCheckpoint, damageIn, type Finding, isDamage } from "./manifest/damage.js";
+export { damagedCheckpoint, damageIn, type Finding } from "./manifest/damage.js";
+export { isDamage, isOutage, isUnreadable, isWrongStore } from "./store-failure.js";
 export type { Examination, Probe } from "./doctor/examination.js";
 export { examineStore } from "./doctor/examine-store.js";
 export { findSettings } from "./doctor/find-settings.js";

@@ -22,7 +22,7 @@ async function start(habits: Habits): Promise<ImitatedProvider> {
 }
 
 test.each<[string, Habits]>([
-  ["Google's", { conditions: "ignored", writeGapMs: 1000 }],
+  ["Google's", { conditions: "ignored", writeGapMs: 1000, deletesOnlyPresent: true }],
   ["B2", { conditions: "refused" }],
 ])("a store like %s is usable with the setting that is found", async (_, habits) => {
   const { url, objects } = await start(habits);
@@ -35,6 +35,11 @@ test.each<[string, Habits]>([
 test("a store like R2 is fully usable, although it takes one write of a key each second", async () => {
   const { url } = await start({ writeGapMs: 1000 });
   expect((await examineStore(open(url), options)).level).toBe("create-only");
+});
+
+test("deleting an absent object succeeds at a store like Google's", async () => {
+  const { url } = await start({ deletesOnlyPresent: true });
+  await expect(open(url).delete("a")).resolves.toBeUndefined();
 });
 
 test("an object that appears between a HEAD and its LIST exists", async () => {

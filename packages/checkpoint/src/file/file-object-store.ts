@@ -40,6 +40,8 @@ const CODES: Readonly<Record<string, ErrorCode>> = {
   EIO: "object-store-unreachable",
   ESTALE: "object-store-unreachable",
   ENOTCONN: "object-store-unreachable",
+  EHOSTDOWN: "object-store-unreachable",
+  ETIMEDOUT: "object-store-timeout",
 };
 
 export class FileObjectStore implements ObjectStore {

@@ -2,11 +2,11 @@
 import type { AppError } from "@patina/base";
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import { listCheckpoints } from "../manifest/catalog.js";
-import { isDamage } from "../manifest/damage.js";
 import { latestGeneration } from "../manifest/generation.js";
 import { manifestKey, OPENING } from "../manifest/keys.js";
 import { chunkKeyOf, type Manifest, parseManifest } from "../manifest/manifest.js";
 import type { ObjectStore } from "../object-store.js";
+import { isDamage } from "../store-failure.js";
 import { listProofs, type Proof, readProofs } from "../proof/proof.js";
 import type { StoredCheckpoint, RetentionFacts } from "../retention/retention.js";
 import { readPins } from "./pin.js";

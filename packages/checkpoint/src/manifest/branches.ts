@@ -2,9 +2,10 @@
  * Finds the most complete checkpoints. Dates cannot tell: an agent that is cut off, or that started empty, takes new checkpoints of
  * an old state. So the held versions are compared. A checkpoint that no other one includes is the tip of a branch.
  */
-import { AppError, Ranges } from "@patina/base";
+import { Ranges } from "@patina/base";
 import { forEachConcurrent } from "../for-each-concurrent.js";
 import type { ObjectStore } from "../object-store.js";
+import { isUnreadable } from "../store-failure.js";
 import { openedBy } from "./generation.js";
 import { type IdParts, manifestKey } from "./keys.js";
 import { type Manifest, parseManifest } from "./manifest.js";
@@ -85,7 +86,7 @@ export async function ifReadable(objects: ObjectStore, cluster: string, id: stri
     const bytes = await objects.get(manifestKey(cluster, id));
     return bytes && parseManifest(cluster, id, bytes);
   } catch (thrown) {
-    if (thrown instanceof AppError && /^checkpoint-|-archived$/.test(thrown.code)) return undefined;
+    if (isUnreadable(thrown)) return undefined;
     throw thrown;
   }
 }

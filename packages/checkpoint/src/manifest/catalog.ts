@@ -15,6 +15,7 @@ import {
 } from "./keys.js";
 import { type Manifest, parseManifest } from "./manifest.js";
 import type { ObjectStore } from "../object-store.js";
+import { isUnreadable } from "../store-failure.js";
 
 const NAMED_MAX = 5;
 
@@ -144,7 +145,9 @@ async function withoutLaterWrites(
 ): Promise<CatalogEntry[]> {
   const later = new Set<string>();
   for (const { id } of all.filter(({ takenAtMs }) => takenAtMs === atMs - (atMs % 1000))) {
-    const manifest = await readManifest(objects, cluster, id).catch(() => undefined); // A restore reports its damage.
+    const manifest = await readManifest(objects, cluster, id).catch((thrown: unknown) => {
+      if (!isUnreadable(thrown)) throw thrown; // A restore reports the damage.
+    });
     if (manifest !== undefined && hlcToMs(BigInt(manifest.hlc)) > atMs) later.add(id);
   }
   return all.filter(({ id }) => !later.has(id));

@@ -3,10 +3,9 @@
  * emptied or damaged, the members continue in their generation and fill the store again.
  */
 import { listCheckpoints, readManifest } from "./catalog.js";
-import { findingOf } from "./damage.js";
 import { type GenerationRecord, keptGeneration, latestGeneration, recordedGeneration } from "./generation.js";
-import { generationKey } from "./keys.js";
 import type { ObjectStore } from "../object-store.js";
+import { isDamage } from "../store-failure.js";
 
 /** More than one, since a stranger's file may lie among the manifests. */
 const LOOKED_AT_MAX = 10;
@@ -43,7 +42,7 @@ export async function generationAfter(
   const recorded = await recordedGeneration(objects, cluster);
   const generation = await newestFrom(objects, cluster, Math.max(known, recorded));
   if (generation <= known) return undefined;
-  const opened = generation === recorded ? await unlessDamaged(objects, cluster, recorded) : undefined;
+  const opened = generation === recorded ? await unlessDamaged(objects, cluster) : undefined;
   if (opened !== undefined) return { generation, opened };
   const newest = (await listCheckpoints(objects, cluster, { generation })).at(-1);
   if (newest === undefined) return { generation: recorded, opened: await latestGeneration(objects, cluster) };
@@ -51,15 +50,11 @@ export async function generationAfter(
   return { generation: (await readManifest(objects, cluster, newest.id)).generation, opened };
 }
 
-async function unlessDamaged(
-  objects: ObjectStore,
-  cluster: string,
-  generation: number,
-): Promise<GenerationRecord | undefined> {
+async function unlessDamaged(objects: ObjectStore, cluster: string): Promise<GenerationRecord | undefined> {
   try {
     return await latestGeneration(objects, cluster);
   } catch (thrown) {
-    findingOf(thrown, generationKey(cluster, generation));
+    if (!isDamage(thrown)) throw thrown;
     return undefined;
   }
 }

@@ -1,5 +1,6 @@
 /** Describes a damaged or missing object: its key, what was expected and what was found. */
-import { AppError, type ErrorCode } from "@patina/base";
+import { AppError } from "@patina/base";
+import { isDamage } from "../store-failure.js";
 
 export interface Finding {
   /** The object's key. */
@@ -19,24 +20,10 @@ export function damaged(object: string, expected: string, got: string): Finding 
 
 /** The finding that an error describes. Rethrows errors that are not about damage. */
 export function findingOf(error: unknown, object: string): Finding {
-  if (!(error instanceof AppError)) throw error;
-  if (!DAMAGE.has(error.code)) throw error;
+  if (!isDamage(error)) throw error;
   const { object: named = object, problem, expected = "the whole object", got = error.message } = error.details;
   if (problem === "missing") return missing(String(named), String(expected));
   return damaged(String(named), String(expected), String(got));
-}
-
-/** Errors that report damage to one object, from this package, the store or the sealing. */
-const DAMAGE = new Set<ErrorCode>(["checkpoint-damaged", "object-store-corrupt", "checkpoint-forged"]);
-
-/** Whether a checkpoint is damaged, so that another one can be tried. In a sealed store, a damaged manifest looks forged. */
-export function isDamage(thrown: unknown): thrown is AppError {
-  return thrown instanceof AppError && (thrown.code === "checkpoint-damaged" || thrown.code === "checkpoint-forged");
-}
-
-/** Whether a copy has to take a record's place. A lifecycle rule may archive records, which are written only once. */
-export function isUnreadable(thrown: unknown): thrown is AppError {
-  return isDamage(thrown) || (thrown instanceof AppError && thrown.code === "object-store-archived");
 }
 
 /** Names the checkpoint that an error of a restore is about, since a restore reads a chain of them. */

@@ -4,10 +4,11 @@
  */
 import { AppError } from "@patina/base";
 import { z } from "zod";
-import { damaged, damageError, type Finding, isDamage, isUnreadable, missing } from "./damage.js";
+import { damaged, damageError, type Finding, missing } from "./damage.js";
 import { generationKey, generationOfKey, generationPrefix } from "./keys.js";
 import { checksumOf, jsonOf, readSpare, type Spare, textsOf, withChecksum } from "./spare.js";
 import type { ObjectStore } from "../object-store.js";
+import { isDamage, isUnreadable } from "../store-failure.js";
 
 const generationSchema = z.object({
   fmt: z.literal(1),

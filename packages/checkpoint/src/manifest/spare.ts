@@ -4,8 +4,8 @@
  */
 import { z } from "zod";
 import type { ObjectStore } from "../object-store.js";
+import { isUnreadable } from "../store-failure.js";
 import { canonicalBytes, canonicalJson, type Json, sha256Hex } from "./canonical-json.js";
-import { isUnreadable } from "./damage.js";
 import { SPARE_NUMBER_MAX, spareKey, sparePrefix } from "./keys.js";
 
 /** A copy of a record. */

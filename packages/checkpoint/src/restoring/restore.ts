@@ -22,6 +22,7 @@ import type { Unpack } from "../taking/chunking.js";
 import { isManifestId } from "../manifest/keys.js";
 import type { Manifest } from "../manifest/manifest.js";
 import type { ObjectStore } from "../object-store.js";
+import { isDamage } from "../store-failure.js";
 import { ignoreProgress, type OnProgress } from "../progress.js";
 
 /** The database's name in a data directory. */
@@ -184,7 +185,7 @@ async function build(
     await syncTree(building);
   } catch (thrown) {
     const error = asAppError(thrown, "store-failed");
-    const isToContinue = error.code !== "checkpoint-damaged" && !(await exists(join(building, ALTERED)));
+    const isToContinue = !isDamage(error) && !(await exists(join(building, ALTERED)));
     if (!isToContinue) await removeTree(building);
     throw error;
   }

@@ -127,7 +127,12 @@ export class S3Bucket {
   }
 
   async delete(key: string, abortSignal: AbortSignal): Promise<void> {
-    await this.#client.send(new this.#sdk.DeleteObjectCommand(this.#named(key)), { abortSignal });
+    try {
+      await this.#client.send(new this.#sdk.DeleteObjectCommand(this.#named(key)), { abortSignal });
+    } catch (error) {
+      // Google answers so where S3 reports success, as after an attempt whose answer was lost.
+      if (nameOf(error) !== "NoSuchKey") throw error;
+    }
   }
 
   async #readBody(reply: GetObjectCommandOutput, signal: AbortSignal): Promise<Uint8Array> {

@@ -7,6 +7,7 @@ import { buffer } from "node:stream/consumers";
 import { afterEach, expect, test, vi } from "vitest";
 import type { ObjectStore } from "../object-store.js";
 import { openObjectStore } from "../open-object-store.js";
+import { failureOf, type StoreFailure } from "../store-failure.js";
 import type { S3Limits } from "./s3-limits.js";
 
 type Step = (answer: ServerResponse, asked: IncomingMessage, body: Buffer) => unknown;
@@ -87,6 +88,30 @@ test("an outage beyond the limit ends the request", async () => {
   const store = await storeThat([page(false, ""), reset], { attempts: 1, outageMs: 200 });
   await store.list("");
   await expect(store.list("")).rejects.toMatchObject({ code: "object-store-unreachable" });
+});
+
+let flips = 0;
+const changed =
+  (bytes: () => string): Step =>
+  (answer) =>
+    answer.setHeader("etag", tagOf(Buffer.from("right"))).end(bytes());
+
+test.each<[string, Step, string, StoreFailure]>([
+  ["500", refusal(500, "InternalError"), "object-store", "outage"],
+  ["a gateway's 520", (answer) => answer.writeHead(520).end("origin error"), "object-store", "outage"],
+  ["a conflict that lasts", refusal(409, "OperationAborted"), "object-store", "outage"],
+  ["503", refusal(503, "SlowDown"), "object-store-throttled", "outage"],
+  ["408", (answer) => answer.writeHead(408).end(), "object-store-timeout", "outage"],
+  ["a reset", reset, "object-store-unreachable", "outage"],
+  ["other wrong bytes each time", changed(() => `wrong ${flips++}`), "object-store-corrupt", "outage"],
+  ["the same wrong bytes", changed(() => "wrong"), "object-store-corrupt", "damage"],
+  ["403", refusal(403, "AccessDenied"), "object-store-access-denied", "refusal"],
+  ["an unknown 400", refusal(400, "InvalidArgument"), "object-store", "refusal"],
+  ["a missing bucket", refusal(404, "NoSuchBucket"), "object-store-bucket-absent", "refusal"],
+  ["an archive", refusal(403, "InvalidObjectState"), "object-store-archived", "absence"],
+])("a read that meets %s keeps its code, and has its kind", async (_, step, code, failure) => {
+  const thrown: unknown = await (await storeThat([step], { attempts: 2 })).get("a").catch((error: unknown) => error);
+  expect([thrown, failureOf(thrown)]).toMatchObject([{ code }, failure]);
 });
 
 test("a write whose answer was lost counts as created, also after a conflict", async () => {

@@ -6,7 +6,9 @@
  * probably restarting, and is waited for.
  */
 import { setTimeout as delay } from "node:timers/promises";
-import { prospectOf } from "./s3-error.js";
+import type { AppError } from "@patina/base";
+import { isOutage } from "../store-failure.js";
+import { isMishap } from "./s3-error.js";
 import type { S3Limits } from "./s3-limits.js";
 
 const FIRST_PAUSE_MS = 100;
@@ -14,6 +16,9 @@ const PAUSE_MS_MAX = 3000;
 
 /** `isRepeat`: an earlier attempt may have reached the store. */
 export type Attempt<T> = (signal: AbortSignal, isRepeat: boolean) => Promise<T>;
+
+/** Gives an error of the SDK its code. `earlier` is that of the attempt before. */
+type Explain = (thrown: unknown, earlier: unknown) => AppError;
 
 export class Retries {
   readonly #limits: S3Limits;
@@ -24,21 +29,24 @@ export class Retries {
   }
 
   /** Throws the error of the last attempt. */
-  async run<T>(attempt: Attempt<T>, attemptMs = this.#limits.attemptMs): Promise<T> {
+  async run<T>(attempt: Attempt<T>, explain: Explain, attemptMs = this.#limits.attemptMs): Promise<T> {
     const { attempts, outageMs } = this.#limits;
     let patience: AbortSignal | undefined;
+    let earlier: unknown;
     for (let count = 1; ; count++) {
       try {
         const result = await attempt(AbortSignal.timeout(attemptMs), count > 1);
         this.#hasWorked = true;
         return result;
       } catch (thrown) {
-        const prospect = prospectOf(thrown);
-        if (prospect === "lasting") throw thrown;
+        const error = explain(thrown, earlier);
+        earlier = thrown;
+        const isDown = isOutage(error) && !isMishap(thrown);
+        if (!isDown && !isMishap(thrown)) throw error;
         patience ??= AbortSignal.timeout(outageMs);
         // Requests that follow a given-up outage, such as those that clean up, must not wait for it again.
-        if (prospect === "outage" && patience.aborted) this.#hasWorked = false;
-        if (count >= attempts && !(prospect === "outage" && this.#hasWorked)) throw thrown;
+        if (isDown && patience.aborted) this.#hasWorked = false;
+        if (count >= attempts && !(isDown && this.#hasWorked)) throw error;
       }
       await delay(Math.min(PAUSE_MS_MAX, FIRST_PAUSE_MS * 2 ** (count - 1)));
     }

@@ -3,6 +3,7 @@
  * codes.
  */
 import { AppError, type ErrorCode, messageOf } from "@patina/base";
+import type { StoreFailure } from "../store-failure.js";
 
 /** A reply that no S3 server gives: from a captive portal, a wrong proxy or a wrong port. */
 export class NotS3Error extends Error {
@@ -37,12 +38,16 @@ export interface S3Context {
   readonly bucket: string;
   /** This host's clock minus the server's, if both are known. */
   readonly skewMs: number | undefined;
+  /** What the attempt before has thrown. */
+  readonly earlier: unknown;
 }
 
 interface Remedy {
   readonly code: ErrorCode;
   readonly what: string;
   readonly hint: string;
+  /** Only where the code alone would say another kind. */
+  readonly failure?: StoreFailure;
 }
 
 const DENIED: Remedy = {
@@ -84,11 +89,13 @@ const PROXY_REFUSED: Remedy = {
   code: "object-store-unreachable",
   what: "the proxy refuses the connection to the store",
   hint: "Allow the store at the proxy, write HTTPS_PROXY=http://USER:PASSWORD@HOST:PORT, or add the store's host to NO_PROXY.",
+  failure: "refusal",
 };
 const CERTIFICATE: Remedy = {
   code: "object-store-unreachable",
   what: "the store's certificate is not trusted",
   hint: "Correct the endpoint, or add the authority that signed it to /etc/ssl/certs or NODE_EXTRA_CA_CERTS, and restart the agent.",
+  failure: "refusal",
 };
 const NOT_S3: Remedy = {
   code: "object-store-not-s3",
@@ -188,6 +195,10 @@ const REMEDIES: Readonly<Record<string, Remedy>> = {
   ENETUNREACH: UNREACHABLE,
   ETIMEDOUT: TIMEOUT,
   EPROTO: UNREACHABLE,
+  EHOSTDOWN: UNREACHABLE,
+  ENETDOWN: UNREACHABLE,
+  EADDRNOTAVAIL: UNREACHABLE,
+  ECONNABORTED: UNREACHABLE,
   CERT_HAS_EXPIRED: CERTIFICATE,
   DEPTH_ZERO_SELF_SIGNED_CERT: CERTIFICATE,
   ERR_TLS_CERT_ALTNAME_INVALID: CERTIFICATE,
@@ -206,6 +217,7 @@ const REMEDIES_BY_STATUS: Readonly<Record<number, Remedy>> = {
   307: REGION,
   308: REGION,
   403: DENIED,
+  408: TIMEOUT,
   429: THROTTLED,
   501: UNSUPPORTED,
   502: UNREACHABLE,
@@ -215,7 +227,7 @@ const REMEDIES_BY_STATUS: Readonly<Record<number, Remedy>> = {
 };
 
 /** Never throws. Errors without a specific remedy become `object-store`. */
-export function s3Error(thrown: unknown, { verb, key, url, bucket, skewMs }: S3Context): AppError {
+export function s3Error(thrown: unknown, { verb, key, url, bucket, skewMs, earlier }: S3Context): AppError {
   if (thrown instanceof AppError) return thrown;
   const remedy = remedyOf(thrown);
   const skew = remedy?.code === "object-store-clock" ? skewMs : undefined;
@@ -223,28 +235,38 @@ export function s3Error(thrown: unknown, { verb, key, url, bucket, skewMs }: S3C
   const { Endpoint: host } = (thrown ?? {}) as { Endpoint?: unknown };
   const elsewhere = typeof host === "string" ? `; the store names ${host}` : "";
   const by = skew === undefined ? elsewhere : `, by ${(skew / 1000).toFixed(0)} s`;
+  const failure = remedy?.failure ?? failureBehind(thrown, remedy, verb === "read" ? earlier : undefined);
   return new AppError(
     remedy?.code ?? "object-store",
     `cannot ${verb} ${key || "the objects"} in ${url}: ${what}${by}`,
     {
       cause: thrown,
       hint: remedy?.hint ?? "Run `patina checkpoint doctor` on the store.",
-      details: { object: key, store: url, bucket, ...(skew === undefined ? {} : { skewMs: skew }) },
+      details: {
+        object: key,
+        store: url,
+        bucket,
+        ...(skew === undefined ? {} : { skewMs: skew }),
+        ...(failure && { failure }),
+      },
     },
   );
 }
 
-/** `outage`: the store is down or overloaded. `mishap`: the next attempt may succeed at once. `lasting`: a person has to act. */
-export function prospectOf(thrown: unknown): "outage" | "mishap" | "lasting" {
-  if (thrown instanceof AppError) return "lasting";
-  const [remedy, status = 0] = [remedyOf(thrown), statusOf(thrown)];
-  if (remedy === UNREACHABLE || remedy === TIMEOUT || remedy === THROTTLED) return "outage";
-  if (remedy === PROXY_UNREACHABLE) return "outage";
-  if (thrown instanceof TruncatedError || (remedy === undefined && status >= 500)) return "outage";
+function failureBehind(thrown: unknown, remedy: Remedy | undefined, earlierRead: unknown): StoreFailure | undefined {
+  // A faulty link changes other bytes each time, so the same wrong digest twice comes from the store's disk.
+  if (thrown instanceof CorruptError && messageOf(earlierRead) === thrown.message) return "damage";
+  const status = statusOf(thrown) ?? 0;
+  return remedy === undefined && (status >= 500 || status === 409) ? "outage" : undefined;
+}
+
+/** Whether the next attempt may succeed at once, although the store is not down. */
+export function isMishap(thrown: unknown): boolean {
+  const [remedy, status] = [remedyOf(thrown), statusOf(thrown)];
   // The SDK signs the next request with the store's time. AWS answers 409 to one of two concurrent writes.
   const { $metadata: metadata } = (thrown ?? {}) as { $metadata?: { clockSkewCorrected?: boolean } };
   const isClock = metadata?.clockSkewCorrected === true || remedy?.code === "object-store-clock";
-  return isClock || status === 409 || remedy === CORRUPT ? "mishap" : "lasting";
+  return isClock || status === 409 || remedy === CORRUPT;
 }
 
 export function statusOf(thrown: unknown): number | undefined {

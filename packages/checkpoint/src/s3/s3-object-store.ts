@@ -124,14 +124,10 @@ export class S3ObjectStore implements ObjectStore {
 
   /** Runs `work` within the limits on concurrency and time, and converts its errors to `AppError`. */
   async #operation<T>(verb: string, key: string, work: Attempt<T>, attemptMs?: number): Promise<T> {
-    return this.#concurrency.run(async () => {
-      try {
-        return await this.#retries.run(work, attemptMs);
-      } catch (error) {
-        const { url, bucket } = this.place;
-        throw s3Error(error, { verb, key, url, bucket, skewMs: this.#skewMs });
-      }
-    });
+    const { url, bucket } = this.place;
+    const explain = (thrown: unknown, earlier: unknown): AppError =>
+      s3Error(thrown, { verb, key, url, bucket, skewMs: this.#skewMs, earlier });
+    return this.#concurrency.run(async () => this.#retries.run(work, explain, attemptMs));
   }
 
   /** Costs each process one request, or two for a new store. */

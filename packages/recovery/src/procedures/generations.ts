@@ -1,7 +1,8 @@
 /** Opens the next generation of a cluster, and finds one that an interrupted command has opened. */
-import { AppError, messageOf } from "@patina/base";
+import { messageOf } from "@patina/base";
 import {
   finishedKey,
+  isUnreadable,
   latestGeneration,
   listCheckpoints,
   type Manifest,
@@ -95,8 +96,7 @@ export async function interruptedPlan(restore: RestoreCluster, objects: ObjectSt
     return (await objects.head(finishedKey(restore.cluster, opened.generation))) === undefined ? begun.plan : undefined;
   } catch (thrown) {
     // The next generation is the cure for a damaged record.
-    if (thrown instanceof SyntaxError || (thrown instanceof AppError && thrown.code.startsWith("checkpoint-")))
-      return undefined;
+    if (thrown instanceof SyntaxError || isUnreadable(thrown)) return undefined;
     throw thrown;
   }
 }

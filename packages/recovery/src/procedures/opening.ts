@@ -11,6 +11,7 @@ import {
   type Damaged,
   DATABASE_FILE,
   includes,
+  isUnreadable,
   type Manifest,
   manifestHoldings,
   newestGeneration,
@@ -157,7 +158,7 @@ async function tokenWitnesses(
     const latest = { objects, cluster, which: "latest", prefix: testRestorePrefix() };
     witnesses.push(...(await withRestoredState(latest, ({ database }) => witnessIn(database))));
   } catch (thrown) {
-    if (!(thrown instanceof AppError && thrown.code.startsWith("checkpoint-"))) throw thrown;
+    if (!isUnreadable(thrown)) throw thrown;
     say(`the latest checkpoint does not tell its tokens, so check \`patina token list\` afterwards: ${thrown.message}`);
   }
   return witnesses;

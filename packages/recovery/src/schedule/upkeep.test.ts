@@ -1,7 +1,17 @@
 /** When a member checks the backup, what that costs, and how long it reports a fault. */
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { AppError } from "@patina/base";
-import { guardWrites, manifestKey, noteWaiting, type ObjectStore, readManifest } from "@patina/checkpoint";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import {
+  guardWrites,
+  manifestKey,
+  noteWaiting,
+  type ObjectStore,
+  openObjectStore,
+  readManifest,
+} from "@patina/checkpoint";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { CLUSTER, LoneRegion, type Member, MINUTE } from "../testing/lone-region.js";
 
 const HOUR = 60 * MINUTE;
@@ -157,6 +167,23 @@ test("a store that a new host cannot open is a fault, and an outage is none", as
   expect(member.upkeep.fault).toContain("another key");
   error = undefined;
   await member.maintain(MINUTE);
+  expect(member.upkeep.fault).toBeUndefined();
+});
+
+test("a run of 500s is no fault of the backup, in a check or in a test restore", async () => {
+  for (const name of ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"]) vi.stubEnv(name, "test");
+  vi.stubEnv("AWS_PROFILE", undefined);
+  const server = createServer((_, answer) => answer.writeHead(500).end("<Error><Code>InternalError</Code></Error>"));
+  onTestFinished(() => void (vi.unstubAllEnvs(), server.close().closeAllConnections()));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const url = `s3://bucket?endpoint=http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const failing = openObjectStore(url, { s3Limits: { attempts: 1 } });
+  const failed: unknown[] = [];
+  member = await region.start({ openAfresh: async () => failing, onFailed: (_, error) => failed.push(error) });
+  await member.maintain(5 * MINUTE);
+  expect([member.upkeep.fault, failed]).toMatchObject([undefined, [{ code: "object-store" }]]);
+  member.before = async () => void (await failing.get("a"));
+  await expect(member.upkeep.drill("latest")).rejects.toMatchObject({ code: "object-store" });
   expect(member.upkeep.fault).toBeUndefined();
 });
 

@@ -2,10 +2,11 @@
  * Keeps the backup restorable. Every five minutes one member looks at the newest checkpoint as a new host would, and keeps the cluster's
  * records. A member that meets damage, there or in a test restore, takes a new base, and has a fault until that base is verified.
  */
-import { asAppError, type ErrorCode } from "@patina/base";
+import { asAppError } from "@patina/base";
 import {
   claimPeriod,
   isDamage,
+  isOutage,
   keepRecords,
   type KeptRecords,
   type LostWrites,
@@ -63,8 +64,6 @@ const FOLLOWED_WITHIN_MS = 60_000;
 const CLAIM_TTL_MS = 10 * 60_000;
 /** An object store that damages everything must not be filled with bases. So a replacement that fails its test is replaced this late. */
 const UNVERIFIED_CLAIM_TTL_MS = 6 * 3_600_000;
-/** These say nothing about the store's content, and `failing-checkpoints` reports them if they last. */
-const OUTAGES = new Set<ErrorCode>(["object-store-unreachable", "object-store-throttled", "object-store-timeout"]);
 
 interface Damage {
   readonly reason: string;
@@ -114,7 +113,8 @@ export class Upkeep {
       this.#failedDrill = undefined;
       return proof;
     } catch (thrown) {
-      if (!isRefusal(thrown)) this.#failedDrill = { reason: asAppError(thrown).message, verified: this.#verified };
+      if (!isRefusal(thrown) && !isOutage(thrown))
+        this.#failedDrill = { reason: asAppError(thrown).message, verified: this.#verified };
       throw thrown;
     }
   }
@@ -129,8 +129,8 @@ export class Upkeep {
       await this.#attend(noted, nowMs);
       this.#failedCheck = undefined;
     } catch (thrown) {
-      const { code, message } = asAppError(thrown);
-      if (!OUTAGES.has(code)) this.#failedCheck = message;
+      // An outage says nothing about the store's content, and `failing-checkpoints` reports it if it lasts.
+      if (!isOutage(thrown)) this.#failedCheck = asAppError(thrown).message;
       onFailed("check", thrown);
     }
     if (this.fault !== undefined) return this.#checkAgain.holdOff(nowMs);
@@ -168,7 +168,7 @@ export class Upkeep {
   async #isWhole({ newest = "", base }: Noted, nowMs: number): Promise<boolean> {
     const { objects, cluster } = this.#options;
     const damage = await this.#damageIn(newest).catch(async (thrown: unknown) => {
-      if (OUTAGES.has(asAppError(thrown).code)) throw thrown;
+      if (isOutage(thrown)) throw thrown;
       // A write makes this agent record the store's key again.
       await objects.putIfAbsent(probeKey(cluster.name, "upkeep"), Buffer.from('{"fmt":1}'));
       return this.#damageIn(newest);

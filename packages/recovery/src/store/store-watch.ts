@@ -1,6 +1,6 @@
 /** Looks at the store as a new process would, now and then, and keeps the records of its key. A write alone would not notice most faults. */
-import { asAppError, type ErrorCode } from "@patina/base";
-import type { CheckpointStore } from "@patina/checkpoint";
+import { asAppError } from "@patina/base";
+import { type CheckpointStore, isDamage, isWrongStore } from "@patina/checkpoint";
 import { everySecondsAlone, type Stop, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 
@@ -11,15 +11,6 @@ const PAUSE_MAX_MS = 6 * 3_600_000;
 const DOUBT_PAUSE_MS = 5000;
 /** After another error, such as an outage, which has findings of its own. */
 const FAILED_PAUSE_MS = 60_000;
-
-const FAULTS: ReadonlySet<ErrorCode> = new Set([
-  "object-store-moved",
-  "sealing-key-missing",
-  "sealing-key-wrong",
-  "sealing-mismatch",
-  "sealing-record-lost",
-  "checkpoint-forged",
-]);
 
 export class StoreWatch {
   readonly #objects: Pick<CheckpointStore, "keepKey">;
@@ -64,10 +55,11 @@ export class StoreWatch {
         this.#log.warn({ written, damaged }, "the store had too few intact records of its key, and has got new ones");
     } catch (thrown) {
       if (look !== this.#looks) return; // The agent may have switched stores meanwhile.
-      const { code, message, hint = "" } = asAppError(thrown);
-      if (FAULTS.has(code)) this.#fault = `this agent cannot open the checkpoint store anew: ${message}. ${hint}`;
+      const { message, hint = "" } = asAppError(thrown);
+      const isFault = isWrongStore(thrown) || isDamage(thrown);
+      if (isFault) this.#fault = `this agent cannot open the checkpoint store anew: ${message}. ${hint}`;
       else this.#log.warn({ err: thrown }, "cannot check or renew the records of the store's key");
-      this.#soonMs = FAULTS.has(code) ? DOUBT_PAUSE_MS : FAILED_PAUSE_MS;
+      this.#soonMs = isFault ? DOUBT_PAUSE_MS : FAILED_PAUSE_MS;
     }
   }
 

@@ -9,19 +9,20 @@ export type ThreadReply =
       readonly code: ErrorCode;
       readonly message: string;
       readonly hint: string | undefined;
+      readonly details?: AppError["details"];
     };
 
 export async function replyTo(ticket: number, work: () => unknown): Promise<ThreadReply> {
   try {
     return { ticket, ok: true, result: await work() };
   } catch (thrown) {
-    const { code, message, hint } = asAppError(thrown, "store-failed");
-    return { ticket, ok: false, code, message, hint };
+    const { code, message, hint, details } = asAppError(thrown, "store-failed");
+    return { ticket, ok: false, code, message, hint, details };
   }
 }
 
-export function errorOf({ code, message, hint }: ThreadReply & { ok: false }): AppError {
-  return new AppError(code, message, hint === undefined ? {} : { hint });
+export function errorOf({ code, message, hint, details = {} }: ThreadReply & { ok: false }): AppError {
+  return new AppError(code, message, hint === undefined ? { details } : { hint, details });
 }
 
 export function workFailed(what: string, why: string): AppError {

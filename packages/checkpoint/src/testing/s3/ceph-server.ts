@@ -10,6 +10,7 @@ import { promisify } from "node:util";
 import { CreateBucketCommand } from "@aws-sdk/client-s3";
 import { freePorts } from "@patina/security/testing";
 import { createS3Client } from "../../s3/s3-client.js";
+import { s3Error } from "../../s3/s3-error.js";
 import { DEFAULT_S3_LIMITS } from "../../s3/s3-limits.js";
 import { parseS3Url } from "../../s3/s3-url.js";
 import { Retries } from "../../s3/retries.js";
@@ -198,7 +199,11 @@ async function writeCredentials(dir: string): Promise<Record<string, string>> {
 
 async function createBucket(endpoint: string, bucket: string): Promise<void> {
   const client = createS3Client(parseS3Url(`s3://${bucket}?endpoint=${endpoint}`), DEFAULT_S3_LIMITS, () => undefined);
-  await new Retries(DEFAULT_S3_LIMITS).run(async () => client.send(new CreateBucketCommand({ Bucket: bucket })));
+  await new Retries(DEFAULT_S3_LIMITS).run(
+    async () => client.send(new CreateBucketCommand({ Bucket: bucket })),
+    (thrown, earlier) =>
+      s3Error(thrown, { verb: "create", key: bucket, url: endpoint, bucket, skewMs: undefined, earlier }),
+  );
   client.destroy();
 }
 

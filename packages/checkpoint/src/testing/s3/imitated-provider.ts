@@ -13,6 +13,8 @@ export interface Habits {
   readonly conditions?: "ignored" | "refused";
   /** A second write of a key within this time gets 429, before any other check. */
   readonly writeGapMs?: number;
+  /** A DELETE of an absent object gets 404. */
+  readonly deletesOnlyPresent?: boolean;
   /** The content of the bucket's `LifecycleConfiguration`. */
   readonly lifecycle?: string;
 }
@@ -79,7 +81,8 @@ export class ImitatedProvider {
 
   #ofObject(asked: IncomingMessage, key: string, sent: Buffer): Reply {
     if (asked.method === "PUT") return this.#put(asked, key, sent);
-    if (asked.method === "DELETE") return (this.objects.delete(key), { status: 204 });
+    if (asked.method === "DELETE" && (this.objects.delete(key) || this.#habits.deletesOnlyPresent !== true))
+      return { status: 204 };
     const found = this.objects.get(key);
     if (found === undefined) return refusal(404, "NoSuchKey");
     const headers = { etag: tagOf(found.bytes), "last-modified": new Date(found.atMs).toUTCString() };

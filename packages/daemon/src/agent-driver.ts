@@ -262,7 +262,7 @@ export class AgentDriver {
     await this.#flusher?.close();
   }
 
-  async #openStreams({ gossip, security, tellTime }: AgentDriverOptions): Promise<Streams> {
+  async #openStreams({ gossip, security, tellTime, store }: AgentDriverOptions): Promise<Streams> {
     const events: StreamEvents = {
       onOpened: (stream, direction, node) => {
         this.#step({ kind: "stream-opened", stream, direction, ...(node === undefined ? {} : { node }) });
@@ -272,6 +272,7 @@ export class AgentDriver {
       onClosed: (stream, reason, isRefused) => this.#step({ kind: "stream-closed", stream, reason, isRefused }),
       onRefused: (from, reason) => this.#step({ kind: "refused", transport: "stream", from, reason, times: 1 }),
       tellTime,
+      cluster: store.cluster,
     };
     return Streams.open(gossip.address, events, security?.credentials);
   }

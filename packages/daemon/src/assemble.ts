@@ -9,6 +9,7 @@ import {
   type AgentStore,
   Checkpoints,
   eventOfRestore,
+  confirmByStore,
   type GenerationWatch,
   keepFleetMark,
   type Restored,
@@ -94,13 +95,12 @@ export async function assemble(options: DaemonOptions, closing: Closing): Promis
   const log = createLogger(config.log.level, `${tier.role}/${name}`);
   const security = await openTransport(config, tier.role);
   const time = await openTime(config, security, closing);
-  const { agentStore, objects, generation, atStart, dataDir, standIn } = await openData(
-    { config, log, closing },
-    security,
-  );
+  const opened = await openData({ config, log, closing }, security);
+  const { agentStore, objects, generation, atStart, dataDir, standIn } = opened;
   const blackBox = new BlackBox();
   const store = openStore({ config, tier, dataDir, blackBox, generation });
   closing.add(() => store.close());
+  if (objects !== undefined) await confirmByStore(store, objects, atStart.whyUnread);
   prepareForWrites(store, standIn);
   const readers = openReaders({ config, dataDir, closing });
   const liveQueries = openLiveQueries({ config, dataDir, closing, log });

@@ -48,3 +48,4 @@ export { fillNewStore, switchAgents } from "./store/move-store.js";
 export { keyFileNameIn, storeLocationOf } from "./store/store-setting.js";
 export { eventOfRestore, type Restored } from "./restoring/restore-event.js";
 export type { RestorePlan } from "./procedures/request.js";
+export { confirmByStore } from "./lost-writes/store-witness.js";

@@ -9,6 +9,7 @@ import type { Logger } from "@patina/telemetry";
 import { claimantOf } from "./claimant.js";
 import type { RunningAgent } from "./running-agent.js";
 import type { CheckpointConfig, RecoveryConfig } from "./config.js";
+import type { Start } from "./restoring/prepare-data-dir.js";
 import type { Restored } from "./restoring/restore-event.js";
 import { prepareOrWait } from "./restoring/wait-for-restorable.js";
 import { CheckpointService, type StoreAtStart } from "./service.js";
@@ -34,12 +35,12 @@ async function openCheckpoints(
   });
 }
 
-/** Restores the data directory if necessary. See `Start` for `databasePath`. */
+/** Restores the data directory if necessary. */
 export async function restoreIfNecessary(
   config: RecoveryConfig & { readonly gossip: { readonly seeds: readonly string[] } },
   credentials: Credentials | undefined,
   log: Logger,
-  databasePath?: string,
+  asked: Pick<Start, "databasePath" | "generationAtSeeds">,
 ): Promise<StoreAtStart & { generation: number; restored: Restored | undefined }> {
   let restored: Restored | undefined;
   let damageAtStart: string | undefined;
@@ -50,7 +51,7 @@ export async function restoreIfNecessary(
     claimant: claimantOf(credentials),
     seeds: config.gossip.seeds,
     nodeDir: config.node_dir,
-    databasePath,
+    ...asked,
     bootstrap: config.checkpoint?.bootstrap ?? true,
     wallMs: () => systemNow().wallMs,
     lookWithinMs: LOOK_WITHIN_MS,

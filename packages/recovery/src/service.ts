@@ -13,7 +13,7 @@ import {
   readManifest,
 } from "@patina/checkpoint";
 import type { CheckpointNote, SqliteStore } from "@patina/store";
-import { OneShotProcess, systemNow } from "@patina/system";
+import { everySecondsAlone, OneShotProcess, type Stop, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import type { RunningAgent } from "./running-agent.js";
 import { DeltaThread } from "./taking/delta-thread.js";
@@ -22,7 +22,7 @@ import { watchDivergence } from "./taking/divergence.js";
 import { DueCheckpoints } from "./taking/due-checkpoints.js";
 import type { BaseRequest } from "./taking/base.js";
 import { Checkpoints } from "./checkpoints.js";
-import { holdsWrites } from "./schedule/held-writes.js";
+import { LostWritesWatch } from "./lost-writes/lost-writes-watch.js";
 import { CheckpointMaintenance } from "./schedule/maintenance.js";
 import { Upkeep, type UpkeepOptions } from "./schedule/upkeep.js";
 import { DrillRunner } from "./drill/drill-runner.js";
@@ -63,6 +63,9 @@ export interface CheckpointServiceOptions extends StoreAtStart {
   readonly onFatal: (error: AppError) => void;
 }
 
+/** Shorter than the period of deltas, so that the watch sees the note of each one, and need not read its manifest. */
+const COMPARE_EVERY_SECONDS = 5;
+
 const FAILED = {
   take: "cannot take a new full checkpoint in place of a damaged one",
   drill: "cannot verify the newest checkpoint by a test restore",
@@ -79,6 +82,8 @@ export class CheckpointService {
   readonly shutOut: ShutOutWatch;
   readonly clock: StoreClock;
   readonly upkeep: Upkeep;
+  readonly lostWrites: LostWritesWatch;
+  readonly #stopComparing: Stop;
   readonly #drills: DrillRunner;
   readonly #deltas: DeltaThread;
   readonly #bases = new OneShotProcess<BaseRequest>(
@@ -133,6 +138,7 @@ export class CheckpointService {
     this.checkpoints = new Checkpoints({ objects, cluster, takeBase, deltas, drill, notes, onFailed: onRequestFailed });
     const work = { objects, cluster: store.cluster, self: nodeId, others, notes, onFailed: this.#reporter(log) };
     this.upkeep = this.#openUpkeep({ ...work, takeBase }, options);
+    [this.lostWrites, this.#stopComparing] = this.#watchLostWrites({ ...options, objects }, others);
     const maintenance = new CheckpointMaintenance({
       ...work,
       retention: options.retention,
@@ -154,6 +160,26 @@ export class CheckpointService {
     this.#scheduler = schedule === undefined ? undefined : this.#start(schedule, options, maintain);
   }
 
+  get #isEntitled(): boolean {
+    return this.shutOut.fault === undefined && this.ownership.fault === undefined;
+  }
+
+  /** It has a timer of its own, since it also runs without a schedule, and on a full disk. */
+  #watchLostWrites(options: CheckpointServiceOptions, others: () => string[]): [LostWritesWatch, Stop] {
+    const watch = new LostWritesWatch({
+      ...options,
+      clock: this.clock,
+      self: options.nodeId,
+      others,
+      takesTurns: options.schedule !== undefined,
+      hasSynced: () => options.driver.agent.hasSynced,
+      isEntitled: () => this.#isEntitled,
+      onFailed: (err) => options.log.warn({ err }, "cannot compare this agent's data with the newest checkpoints"),
+    });
+    void watch.doWhatIsDue();
+    return [watch, everySecondsAlone(COMPARE_EVERY_SECONDS, async () => watch.doWhatIsDue())];
+  }
+
   #reporter(log: Logger): (work: keyof typeof FAILED, err: unknown) => void {
     return (work, err) => {
       this.status.onFailed(work);
@@ -170,9 +196,8 @@ export class CheckpointService {
       ...work,
       openAfresh,
       damageAtStart,
-      holds: (writes) => holdsWrites(store, writes),
       revoked: () => revokedNodesIn(store),
-      isEntitled: () => this.shutOut.fault === undefined && this.ownership.fault === undefined,
+      isEntitled: () => this.#isEntitled,
       drill: async (id) => this.#drill(id, options),
       onRecords: (kept) =>
         log.warn(kept, "records in the checkpoint store were missing or are damaged; copies replace them"),
@@ -190,6 +215,7 @@ export class CheckpointService {
         await this.ownership.permit("afresh");
         return this.status.watchBase(this.#bases.run({ ...request, ...location, databasePath }) as Promise<string>);
       },
+      beforeTaking: async () => this.lostWrites.untilLooked(),
       heartbeatMs: DEFAULT_SCHEDULE.heartbeatMs,
       onVanished: (checkpoint) =>
         log.error(
@@ -235,6 +261,7 @@ export class CheckpointService {
     this.generations.close();
     this.ownership.close();
     this.shutOut.close();
+    this.#stopComparing();
     this.#due.close();
     await this.#scheduler?.close();
     await this.#drills.close();

@@ -98,6 +98,8 @@ export interface ChainsPort {
 export interface LineagePort {
   /** The present id was given at another address or in another directory, where a copy may still use it. */
   readonly hasMoved: boolean;
+  /** At this start, the checkpoint store had later versions of the present id, or did not answer. */
+  readonly storeDoubt?: "old-copy" | "unconfirmed" | undefined;
   /** Per earlier id of this database, the version after which peers may hold other content under its numbers. */
   readonly forks: Heads;
   /** The next durable commit puts them on disk. */

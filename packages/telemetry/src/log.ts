@@ -13,10 +13,11 @@ export function createLogger(level: string, name: string): Logger {
 /** Why a database continues under a new origin id. */
 const RENEWED = {
   "old-copy":
-    "this database is an old copy: new versions use a new id, and the missing ones come from the other members",
+    "this database is an old copy: new versions use a new id, and the missing ones come from the other members or a restore",
   moved:
     "this database last ran at another address or in another directory: new versions use a new id, in case it is a copy",
-  unconfirmed: "not every member has confirmed that this database is the latest of its node: new versions use a new id",
+  unconfirmed:
+    "a member, or the store of a region's only host, has not confirmed that this database is the latest of its node: new versions use a new id",
   forked:
     "another copy of this database has used the same version numbers: new versions use a new id, and the members merge their rows",
   evicted: "the other members had evicted this agent: it enlists again under a new id, and keeps its rows",

@@ -88,7 +88,7 @@ async function join(sources: readonly string[], flags: JoinFlags): Promise<void>
     );
   }
   const doubts = useAgentsEnvironment(resolve(etc, `${cluster}.env`), hasSystemd() || !start);
-  const findings = [...doubts, ...(await checkAgent(config, process.env))];
+  const findings = [...doubts, ...(await checkAgent(config, process.env, "join"))];
   note(findingsText(config, findings).trimEnd());
   if (findings.some(({ level }) => level === "problem")) {
     process.exitCode = EXIT_CONFIG;

@@ -1,9 +1,11 @@
 /** Everything in a store that decides what may be deleted, read at one moment. */
 import type { AppError } from "@patina/base";
 import { forEachConcurrent } from "../for-each-concurrent.js";
+import { ifReadable, includes } from "../manifest/branches.js";
 import { listCheckpoints } from "../manifest/catalog.js";
 import { latestGeneration } from "../manifest/generation.js";
-import { manifestKey, OPENING } from "../manifest/keys.js";
+import { manifestKey, OPENING, partsOfId } from "../manifest/keys.js";
+import { readLostWrites } from "../manifest/lost-writes.js";
 import { chunkKeyOf, type Manifest, parseManifest } from "../manifest/manifest.js";
 import type { ObjectStore } from "../object-store.js";
 import { isDamage } from "../store-failure.js";
@@ -43,6 +45,8 @@ export async function readInventory(objects: ObjectStore, cluster: string): Prom
   } else if (opened !== undefined && opened.manifestId !== null) {
     pinned.set(opened.manifestId, `generation ${opened.generation} began with it`);
   }
+  for (const id of await aheadOf(objects, cluster, listed.at(-1)?.id))
+    pinned.set(id, "it has writes that the newest checkpoint lacks");
   const stored: StoredCheckpoint[] = [];
   const chunks = new Map<string, readonly string[]>();
   const unreadable: { readonly id: string; readonly takenAtMs: number; readonly error: AppError }[] = [];
@@ -60,6 +64,15 @@ export async function readInventory(objects: ObjectStore, cluster: string): Prom
   const blocking = unreadable.find(({ takenAtMs }) => takenAtMs >= verifiedMs);
   if (blocking !== undefined) throw blocking.error;
   return { nowMs, trashLists, pinned, proofs, verified, stored, chunks };
+}
+
+/** The checkpoints that members have noted as ahead of their data, until the newest one has their writes. */
+async function aheadOf(objects: ObjectStore, cluster: string, newestId = ""): Promise<string[]> {
+  const generation = partsOfId(newestId)?.generation;
+  const notes = generation === undefined ? [] : await readLostWrites(objects, cluster, generation);
+  if (notes.length === 0) return [];
+  const newest = (await ifReadable(objects, cluster, newestId)) ?? { holdings: {} };
+  return notes.flatMap((note) => (note.cause === "ahead" && !includes(newest, note) ? note.id : []));
 }
 
 async function manifestOf(objects: ObjectStore, cluster: string, id: string): Promise<Manifest | undefined> {

@@ -8,6 +8,7 @@ import type { ObjectStore } from "../object-store.js";
 import { isUnreadable } from "../store-failure.js";
 import { openedBy } from "./generation.js";
 import { type IdParts, manifestKey } from "./keys.js";
+import { readLostWrites } from "./lost-writes.js";
 import { type Manifest, parseManifest } from "./manifest.js";
 
 export interface CatalogEntry extends IdParts {
@@ -35,7 +36,7 @@ export function includes(whole: Held, part: Held): boolean {
 }
 
 /** The states that no other one includes, the one with the most versions first. Of equal ones, the newest counts. */
-function tipsOf<State extends Held>(newestFirst: readonly State[]): State[] {
+export function tipsOf<State extends Held>(newestFirst: readonly State[]): State[] {
   let tips: State[] = [];
   for (const state of newestFirst) {
     if (!tips.some((tip) => includes(tip, state))) tips = [...tips.filter((tip) => !includes(state, tip)), state];
@@ -58,7 +59,7 @@ export async function findTips(
   newestFirst: readonly CatalogEntry[],
   isUsable: (id: string) => Promise<boolean> = async () => true,
 ): Promise<string[]> {
-  const ids = comparedOf(newestFirst).map(({ id }) => id);
+  const ids = (await comparedOf(objects, cluster, newestFirst)).map(({ id }) => id);
   const generation = newestFirst[0]?.generation ?? 0;
   const opening = generation > 1 ? await openedBy(objects, cluster, generation) : undefined;
   if (opening !== undefined && (await isUsable(opening))) ids.push(opening);
@@ -69,14 +70,21 @@ export async function findTips(
   return manifests[0]?.id === ids[0] ? tipsOf(manifests).map(({ id }) => id) : ids.slice(0, 1);
 }
 
-function comparedOf(newestFirst: readonly CatalogEntry[]): CatalogEntry[] {
+async function comparedOf(
+  objects: ObjectStore,
+  cluster: string,
+  newestFirst: readonly CatalogEntry[],
+): Promise<CatalogEntry[]> {
   const own = newestFirst.filter(({ generation }) => generation === newestFirst[0]?.generation);
   const beforeBases = new Set(own.filter((_, at) => own[at - 1]?.level === "base").slice(0, BASES_MAX));
+  // The members of a busy region take a thousand checkpoints before an operator acts on their finding.
+  const notes = own[0] === undefined ? [] : await readLostWrites(objects, cluster, own[0].generation);
+  const noted = new Set(notes.flatMap(({ id, cause }) => (cause === "ahead" ? id : [])));
   let bytes = 0;
   return own.filter((entry, at) => {
     const isRecent = at < COMPARED_MAX && bytes <= COMPARED_BYTES_MAX;
     bytes += entry.manifestBytes;
-    return isRecent || beforeBases.has(entry);
+    return isRecent || beforeBases.has(entry) || noted.has(entry.id);
   });
 }
 

@@ -16,7 +16,7 @@
  *     v1/<cluster>/claims/waiting/<generation>/<minute>.json   says why agents without data wait; pruned like a claim
  *     v1/<cluster>/damaged/m/<id>.json             marks a checkpoint whose intact objects do not give its rows
  *     v1/<cluster>/v/<id of a base>/<time>-<node>.json   a proof: the record of a test restore
- *     v1/<cluster>/lost/<generation>/<id>.json     the versions of a checkpoint that a starting agent could not restore
+ *     v1/<cluster>/lost/<generation>/<id>.json     the versions of a checkpoint with writes that the members may lack
  *     v1/<cluster>/pins/<id>/<n>.json              marks a checkpoint that is being restored
  *     v1/<cluster>/trash/<time>-<by>.json          a trash list: what is deleted a day later
  */

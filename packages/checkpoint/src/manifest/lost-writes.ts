@@ -1,6 +1,7 @@
 /**
- * Notes of the writes in checkpoints that a starting agent could not restore. The member that it copies from may lack them too, and the next
- * base would then hide that loss. So a note counts until the members hold its writes, or an operator's restore opens the next generation.
+ * Notes of checkpoints with writes that the members may lack: a starting agent could not restore one, or a member has found one that is
+ * ahead of its own data. Later checkpoints would hide that loss. So a note counts until the members hold its writes, or an operator's
+ * restore opens the next generation. Until then a restore compares the noted checkpoint, and pruning keeps it, whatever its age.
  */
 import { z } from "zod";
 import type { ObjectStore } from "../object-store.js";
@@ -9,25 +10,33 @@ import { lostPrefix } from "./keys.js";
 import { holdingsSchema, type Manifest } from "./manifest.js";
 import { jsonOf, textAt } from "./spare.js";
 
-export type LostWrites = Pick<Manifest, "id" | "holdings">;
-
 /** The newest notes that are read. */
 const READ_MAX = 10;
 
-const noteSchema = z.object({ id: z.string(), holdings: holdingsSchema });
+/** Version 0.3.0 notes only damaged checkpoints, and names no cause. */
+const noteSchema = z.object({
+  id: z.string(),
+  holdings: holdingsSchema,
+  cause: z.enum(["damaged", "ahead"]).catch("damaged"),
+});
+
+export type LostWrites = z.infer<typeof noteSchema>;
 
 export async function noteLostWrites(
   objects: ObjectStore,
   { cluster, generation, id, holdings }: Manifest,
+  cause: LostWrites["cause"],
 ): Promise<void> {
-  await objects.putIfAbsent(`${lostPrefix(cluster, generation)}${id}.json`, canonicalBytes({ fmt: 1, id, holdings }));
+  const note = canonicalBytes({ fmt: 1, id, holdings, cause });
+  await objects.putIfAbsent(`${lostPrefix(cluster, generation)}${id}.json`, note);
 }
 
+/** Newest first. */
 export async function readLostWrites(objects: ObjectStore, cluster: string, generation: number): Promise<LostWrites[]> {
   const notes: LostWrites[] = [];
   for (const { key } of (await objects.list(lostPrefix(cluster, generation))).slice(-READ_MAX)) {
     const { data } = noteSchema.safeParse(jsonOf((await textAt(objects, key)) ?? ""));
-    if (data !== undefined) notes.push(data);
+    if (data !== undefined) notes.unshift(data);
   }
   return notes;
 }

@@ -13,6 +13,7 @@ import { generationIn, type SqliteStore } from "@patina/store";
 import { type Closing, systemNow } from "@patina/system";
 import type { Logger } from "@patina/telemetry";
 import type { DaemonConfig } from "../config/config.js";
+import { askGeneration } from "../io/generation-question.js";
 
 export async function openData(
   { config, log, closing }: { readonly config: DaemonConfig; readonly log: Logger; readonly closing: Closing },
@@ -27,7 +28,10 @@ export async function openData(
   closing.add(async () => copy?.remove());
   const { store = "", keyFile } = agentStore?.location ?? {};
   const present = { ...config, checkpoint: checkpoint && { ...checkpoint, store, key_file: keyFile } };
-  const { generation, ...atStart } = await restoreIfNecessary(present, credentials, log, copy?.databasePath);
+  const { generation, ...atStart } = await restoreIfNecessary(present, credentials, log, {
+    databasePath: copy?.databasePath,
+    generationAtSeeds: async () => askGeneration(config.gossip.seeds, config.cluster.name, credentials),
+  });
   // A restore that has succeeded shows that the disk works again, and that the copy's generation has ended.
   const standIn = copy !== undefined && generationIn(copy.databasePath) === generation ? copy : undefined;
   await refuseForeignDatabase(config, credentials, objects, standIn?.databasePath);

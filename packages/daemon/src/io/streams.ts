@@ -5,10 +5,11 @@ import { connect, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { X509Certificate } from "node:crypto";
 import { TLSSocket } from "node:tls";
-import { messageOf, type NodeId } from "@patina/base";
+import { type ClusterId, messageOf, type NodeId } from "@patina/base";
 import { type Credentials, dialRefusalOf, MemberTls, refusalOf } from "@patina/security";
 import { type ClientOptions, type RawData, WebSocket, WebSocketServer } from "ws";
 import { everySeconds, listenError, parseAddress, type Stop, unmapped } from "@patina/system";
+import { GENERATION_HEADER, GENERATION_PATH, generationHeaderOf } from "./generation-question.js";
 import { Silence, type SilenceLimits } from "./silence.js";
 import { TIME_HEADER } from "./time-question.js";
 
@@ -59,6 +60,8 @@ export interface StreamEvents {
   readonly onRefused: (from: string, reason: string) => void;
   /** The value of `TIME_HEADER`. */
   readonly tellTime?: (() => string) | undefined;
+  /** The cluster whose generation a new agent is told. */
+  readonly cluster?: ClusterId;
 }
 
 export class Streams {
@@ -105,7 +108,7 @@ export class Streams {
   ): Promise<Streams> {
     const { host, port } = parseAddress(address);
     const memberTls = credentials === undefined ? undefined : new MemberTls(credentials);
-    const listener = createListener(memberTls, events.tellTime);
+    const listener = createListener(memberTls, events);
     listener.maxConnections = CONNECTIONS_MAX;
     await new Promise<void>((resolve, reject) => {
       listener.once("error", (thrown) => reject(listenError(thrown, "gossip", address)));
@@ -270,11 +273,13 @@ function memberAt(memberTls: MemberTls, socket: TLSSocket | undefined): NodeId |
   return admitted !== undefined && "node" in admitted ? admitted.node : undefined;
 }
 
-function createListener(memberTls: MemberTls | undefined, tellTime: StreamEvents["tellTime"]): Server | SecureServer {
-  /** This port serves only streams, and the time. */
+function createListener(memberTls: MemberTls | undefined, { tellTime, cluster }: StreamEvents): Server | SecureServer {
+  /** This port serves only streams, the time and the generation. */
   const answer: RequestListener = ({ url }, response) => {
     if (url === "/time" && tellTime !== undefined)
       response.writeHead(204, { connection: "close", [TIME_HEADER]: tellTime() }).end();
+    else if (url === GENERATION_PATH && cluster !== undefined)
+      response.writeHead(204, { connection: "close", [GENERATION_HEADER]: generationHeaderOf(cluster) }).end();
     else response.writeHead(426, { connection: "close" }).end();
   };
   const limits = { headersTimeout: HANDSHAKE_TIMEOUT_MS, requestTimeout: HANDSHAKE_TIMEOUT_MS };

@@ -116,7 +116,10 @@ export function watchSetup(
   }: { gossip: Pick<DaemonConfig["gossip"], "address" | "advertise">; api: { advertise?: string | undefined } },
   driver: Pick<AgentDriver, "accepts" | "agent" | "members" | "membership" | "slowdown" | "store">,
   checkpoints:
-    | Pick<CheckpointService, "separateStore" | "ownership" | "status" | "generations" | "clock" | "shutOut" | "upkeep">
+    | Pick<
+        CheckpointService,
+        "separateStore" | "ownership" | "status" | "generations" | "clock" | "shutOut" | "upkeep" | "lostWrites"
+      >
     | undefined,
   log: SetupFaultsOptions["log"],
   agentStore?: AgentStore,
@@ -134,7 +137,7 @@ export function watchSetup(
       "unreadable-store": () => checkpoints?.generations.fault ?? agentStore?.watch.fault,
       "failing-checkpoints": () => checkpoints?.status.fault,
       "former-store": () => agentStore?.outdatedSetting,
-      "unrestorable-backup": () => checkpoints?.upkeep.fault,
+      "unrestorable-backup": () => checkpoints?.lostWrites.fault ?? checkpoints?.upkeep.fault,
       "unusable-api": () => apiFault(api.advertise),
       "stalled-replication": () => stalledFault(waysOf(driver)),
       "overdue-changes": () => overdueFault(driver.agent.overdue(systemNow())),

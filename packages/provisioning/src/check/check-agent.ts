@@ -3,22 +3,28 @@
  * that a mistake in one hides no other.
  */
 import { useIdentity } from "@patina/api/client";
-import { AppError } from "@patina/base";
+import { AppError, messageOf } from "@patina/base";
+import { isOutage } from "@patina/checkpoint";
 import { agentConfigSchema, loadConfig } from "@patina/daemon";
 import { GLOBAL_CLUSTER } from "@patina/operator";
 import { globalConfigSchema } from "@patina/global";
 import { claimantOf } from "@patina/recovery";
 import { regionalConfigSchema } from "@patina/regional";
 import { type Credentials, signIdentity } from "@patina/security";
-import { systemNow } from "@patina/system";
+import { systemNow, whyUnreachable } from "@patina/system";
 import { z } from "zod";
-import { attempt, type Finding } from "./finding.js";
-import { checkAddress, checkOwnName, checkSeeds, checkStore } from "./surroundings.js";
+import { attempt, type Finding, note } from "./finding.js";
+import { checkAddress, checkOwnName, checkSeeds, checkStore, otherSeeds } from "./surroundings.js";
 import { checkAuthorities, checkCertificate, checkDataDir, checkSchema, readCredentials } from "./files.js";
 
 const { shape } = agentConfigSchema;
 
-export async function checkAgent(file: string, env: NodeJS.ProcessEnv): Promise<readonly Finding[]> {
+/** For `join`, an outage of the store is only a note while a seed runs, since the agent then copies from the members. */
+export async function checkAgent(
+  file: string,
+  env: NodeJS.ProcessEnv,
+  purpose: "check" | "join" = "check",
+): Promise<readonly Finding[]> {
   /** Undefined if these parts have mistakes, which the check of the whole file reports. */
   const parts = <T>(schema: z.ZodType<T>): T | undefined => {
     try {
@@ -63,12 +69,22 @@ export async function checkAgent(file: string, env: NodeJS.ProcessEnv): Promise<
   if (store !== undefined) {
     const release = actAs(credentials);
     const isKnown = members !== undefined && (members.gossip.tls === undefined || credentials !== undefined);
+    const seeds = purpose === "join" && members !== undefined ? otherSeeds(members.gossip) : [];
     await add("checkpoint store", async () =>
-      checkStore({ ...store, ...data }, members, isKnown ? claimantOf(credentials) : undefined),
+      checkStore({ ...store, ...data }, members, isKnown ? claimantOf(credentials) : undefined).catch(
+        async (thrown: unknown) => noteOutage(thrown, seeds),
+      ),
     );
     release();
   }
   return findings;
+}
+
+/** Rethrows any other error, and an outage that would keep the agent waiting. */
+async function noteOutage(thrown: unknown, seeds: readonly string[]): Promise<Finding[]> {
+  if (!isOutage(thrown) || !(await Promise.all(seeds.map(whyUnreachable))).includes(undefined)) throw thrown;
+  const effect = "The agent copies from the members, and `patina status` fails until it can read the store";
+  return [note("checkpoint store", `${messageOf(thrown)}. ${effect}`)];
 }
 
 /** The key of a feature's listener ends in `address`. */

@@ -44,9 +44,13 @@ export async function checkOwnName({ gossip }: Pick<DaemonConfig, "gossip">): Pr
   return [note("addresses", `${host} is ${addresses.join(" and ")} here, as /etc/hosts may say, ${effect}`)];
 }
 
+export function otherSeeds({ seeds, advertise, address }: DaemonConfig["gossip"]): string[] {
+  return seeds.filter((seed) => seed !== (advertise ?? address));
+}
+
 /** The first agent of a cluster has no peers yet, so silence is only noted. A name without an address is a problem, unless another seed answers: its host may have been retired. */
 export async function checkSeeds({ gossip }: Pick<DaemonConfig, "gossip">): Promise<readonly Finding[]> {
-  const others = gossip.seeds.filter((seed) => seed !== (gossip.advertise ?? gossip.address));
+  const others = otherSeeds(gossip);
   const tried = await Promise.all(others.map(async (seed) => [seed, await whyUnreachable(seed)] as const));
   const unknown = tried.filter(([, reason]) => reason?.startsWith("ENOTFOUND") === true);
   const report = tried.some(([, reason]) => reason === undefined) ? note : problem;
@@ -101,8 +105,7 @@ async function checkRights(objects: ObjectStore, cluster: string, retention: str
 
 async function checkShared(objects: ObjectStore, { cluster, gossip, api }: Members): Promise<readonly Finding[]> {
   const scheme = api.advertise?.startsWith("https:") === true ? "https" : "http";
-  const self = gossip.advertise ?? gossip.address;
-  for (const seed of gossip.seeds.filter((each) => each !== self)) {
+  for (const seed of otherSeeds(gossip)) {
     // Agents of a cluster have the same ports, unless somebody has chosen others.
     const url = `${scheme}://${seed.slice(0, seed.lastIndexOf(":"))}:${parseAddress(api.address).port}`;
     const client = new PatinaClient(url, { timeoutMs: PEER_TIMEOUT_MS });

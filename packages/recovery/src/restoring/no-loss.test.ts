@@ -84,29 +84,28 @@ test("a member that lacks the damaged writes reports them, also after a new base
   await member.close();
   cpSync(own, stale, { recursive: true });
   member = await region.start();
-  // The stale copy stands in for another member, but goes on with the same versions. Its few notes must not reach these.
   for (let n = 0; n < 20; n++) member.write(`d${n}`);
   const last = await member.take("d0");
   await harm(last);
   expect(await region.newHost()).toMatchObject({ code: "checkpoint-damaged" });
   const holder = await region.start();
-  await holder.maintain(5 * MINUTE);
-  expect(holder.upkeep.fault ?? "").not.toContain("this agent lacks");
+  await holder.lostWrites.doWhatIsDue();
+  expect(holder.lostWrites.fault).toBeUndefined();
 
   await holder.close();
   rmSync(own, { recursive: true });
   renameSync(stale, own);
   await (await region.start()).take("base");
   await (await region.start()).maintain(5 * MINUTE);
-  expect(region.member.upkeep.fault).toContain(`${last.id} has writes that this agent lacks`);
+  expect(region.member.lostWrites.fault).toContain(`damaged checkpoint ${last.id} has writes that this agent lacks`);
   await region.restore("latest");
   await (await region.start()).tick(5 * MINUTE);
-  expect(region.member.upkeep.fault).toBeUndefined();
+  expect(region.member.lostWrites.fault ?? region.member.upkeep.fault).toBeUndefined();
 });
 
 test("an empty agent waits at a store that has moved, although a seed runs", async () => {
   await markMoved(region.bucket, "memory:next");
-  const start = { ...(await region.startOf()), seeds: [await runningSeed()] };
+  const start = { ...(await region.startOf()), generationAtSeeds: async () => 1 };
   const say = (message: string): never => expect.unreachable(message);
   await expect(prepareDataDir({ ...start, say })).rejects.toThrow("waits for the store");
 });

@@ -16,7 +16,7 @@ import { SqliteStore, takeDelta, takeImage } from "@patina/store";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { floorOf } from "./adopt-chain.js";
 import { GenerationWatch } from "./generation-watch.js";
-import { prepareDataDir } from "./prepare-data-dir.js";
+import { prepareDataDir, type Start } from "./prepare-data-dir.js";
 
 const SCHEMA = "CREATE TABLE t (id TEXT NOT NULL PRIMARY KEY);";
 const HOUR = 3_600_000;
@@ -128,7 +128,7 @@ async function open(generation: number, manifest: Manifest | undefined): Promise
 
 const start = async (
   node: string,
-  more: { bootstrap?: boolean; store?: ObjectStore; lookWithinMs?: number } = {},
+  more: { bootstrap?: boolean; store?: ObjectStore; lookWithinMs?: number } & Pick<Start, "generationAtSeeds"> = {},
 ): Promise<number> =>
   prepareDataDir({
     ...more,
@@ -254,13 +254,13 @@ describe("a node without data", () => {
   });
 
   /** A store with a checkpoint, whose first two reads fail. */
-  async function failingStore(code: ErrorCode): Promise<ObjectStore> {
+  async function failingStore(code: ErrorCode, read: "get" | "list" = "get"): Promise<ObjectStore> {
     write("live", 1, put("a"));
     await checkpointOf("live");
     let failures = 2;
     return new Proxy<ObjectStore>(objects, {
       get: (target, name: keyof ObjectStore) => {
-        if (name === "get" && failures-- > 0) throw new AppError(code, "no");
+        if (name === read && failures-- > 0) throw new AppError(code, "no");
         const found = target[name];
         return typeof found === "function" ? found.bind(target) : found;
       },
@@ -271,6 +271,25 @@ describe("a node without data", () => {
     await start("lost", { store: await failingStore("object-store-unreachable") });
     expect(write("lost", 1)).toEqual(["a"]);
     expect(said.filter((message) => message.includes("waits for the store"))).toHaveLength(2);
+  });
+
+  test.each([{ bootstrap: true }, { bootstrap: false }])(
+    "starts empty in its seeds' generation while the store is out of reach: $bootstrap",
+    async ({ bootstrap }) => {
+      const store = await failingStore("object-store-unreachable", "list");
+      expect(await start("new", { store, bootstrap, generationAtSeeds: async () => 7 })).toBe(7);
+      expect(existsSync(databaseOf("new"))).toBe(false);
+    },
+  );
+
+  test("takes its seeds' generation from an emptied store or without one, but not from a store with checkpoints", async () => {
+    const generationAtSeeds = async (): Promise<number> => 7;
+    expect(await start("new", { generationAtSeeds })).toBe(7);
+    const withoutStore = { objects: undefined, cluster: "iad", nodeDir: dirOf("new"), bootstrap: true };
+    expect(await prepareDataDir({ ...withoutStore, generationAtSeeds, say: () => undefined })).toBe(7);
+    write("live", 1, put("a"));
+    await open(2, await checkpointOf("live"));
+    expect(await start("new", { generationAtSeeds: async () => 1 })).toBe(2);
   });
 
   test.each<ErrorCode>(["sealing-key-wrong", "sealing-mismatch", "disk-full"])(

@@ -65,8 +65,10 @@ export interface Start {
   readonly bootstrap: boolean;
   /** Left out by a caller that has made sure that the store is this fleet's. */
   readonly claimant?: Claimant;
-  /** While the store is down, a node without data copies it from one of these, if that runs. */
+  /** If the newest checkpoint is damaged, a node without data copies from one of these, if that runs. */
   readonly seeds?: readonly string[];
+  /** The generation of the seeds that run; undefined if none tells it. A node without data needs it if the store names none. */
+  readonly generationAtSeeds?: () => Promise<number | undefined>;
   /** For a caller that keeps asking the store: a node with data starts with it after this time, or after any error of the store or its key. */
   readonly lookWithinMs?: number;
   /** The time that the agent believes. It counts if the store's clock is behind it. */
@@ -93,15 +95,19 @@ const FIRST_GENERATION = 1;
 /**
  * Returns the generation for a node without data. Throws `data-dir-in-use`, `disk-full`, `checkpoint-damaged`, `store-foreign`, and
  * other errors that need a person. While the store is out of reach, a node with usable data starts with it. Any other node waits for as
- * long as it takes, unless a seed runs: it cannot tell a lost region from a new one.
+ * long as it takes, unless a seed tells it the generation: it cannot tell a lost region from a new one.
  */
 export async function prepareDataDir(start: Start): Promise<number> {
   const { objects, nodeDir, bootstrap, say } = start;
   await completeRestore(nodeDir); // Finishes a restore that was killed between its two renames.
-  if (objects === undefined) return FIRST_GENERATION;
+  if (objects === undefined) {
+    const isEmpty = !existsSync(join(nodeDir, DATABASE_FILE));
+    return (isEmpty ? await start.generationAtSeeds?.() : undefined) ?? FIRST_GENERATION;
+  }
   DataDir.assertUnused(nodeDir);
   const present = generationIn(start.databasePath ?? join(nodeDir, DATABASE_FILE));
   let needsStore = present === undefined && bootstrap;
+  let named = FIRST_GENERATION;
   const lookWithinMs = present === undefined ? undefined : start.lookWithinMs;
   const isEnded = takeEndedMark(nodeDir);
   for (let pauseMs = RETRY_MIN_MS; ; pauseMs = Math.min(2 * pauseMs, RETRY_MAX_MS)) {
@@ -109,7 +115,9 @@ export async function prepareDataDir(start: Start): Promise<number> {
       const withinMs = isEnded || needsStore ? undefined : lookWithinMs;
       const current = await answerWithin(generationToBegin(start, objects, present), withinMs, objects);
       if (current === undefined) return present ?? FIRST_GENERATION;
-      needsStore = true;
+      const beyond = current.generation === FIRST_GENERATION ? await generationBeyond(start, objects) : undefined;
+      if (beyond !== undefined) return beyond;
+      [needsStore, named] = [true, current.generation];
       await (present === undefined
         ? beginFromCheckpoint(start, objects, current)
         : beginAnew(start, objects, current, present));
@@ -119,15 +127,17 @@ export async function prepareDataDir(start: Start): Promise<number> {
       const canServe = lookWithinMs !== undefined && !needsStore;
       if (!canServe && !code.startsWith("object-store")) throw thrown;
       const details = { code, reason };
-      // A store that has moved will never tell the generation, and a guess would divide the region.
-      const mayGuess = present === undefined && code !== "object-store-moved";
-      if (!needsStore || (mayGuess && (await isAnyRunning(start.seeds ?? [])))) {
-        return beginUnread(start, present, details);
-      }
+      // A seed may have missed a rollback. The store corrects that once it answers, but one that has moved never will.
+      const mayAsk = present === undefined && (code !== "object-store-moved" || !needsStore);
+      const atSeeds = mayAsk ? await start.generationAtSeeds?.() : undefined;
+      // A generation that the store has named during this start is not given up for an earlier one.
+      if (atSeeds !== undefined && atSeeds >= named) return beginUnread(start, atSeeds, "empty", details);
+      if (!needsStore)
+        return beginUnread(start, present ?? FIRST_GENERATION, present === undefined ? "empty" : "as it is", details);
       const hint =
         code === "object-store-moved"
           ? (asAppError(thrown).hint ?? "")
-          : "If members run that are not among gossip.seeds, checkpoint.bootstrap = false lets an empty node copy their data instead.";
+          : "No seed has told this node the region's generation. If a member runs, add it to gossip.seeds: the node then copies its data instead.";
       say("cannot read checkpoints: this node has no usable data, and waits for the store", { ...details, hint });
       await delay(pauseMs);
     }
@@ -147,6 +157,17 @@ async function generationToBegin(
     return undefined; // Another fleet's restore does not concern this node.
   }
   return now ?? { generation: FIRST_GENERATION, opened: undefined };
+}
+
+/** A store that was emptied names no generation until the members have filled it again. Undefined unless they are in a later one. */
+async function generationBeyond(start: Start, objects: ObjectStore): Promise<number | undefined> {
+  const { cluster, generationAtSeeds, say } = start;
+  if (generationAtSeeds === undefined || (await listCheckpoints(objects, cluster, undefined, 1)).length > 0)
+    return undefined;
+  const generation = (await generationAtSeeds()) ?? FIRST_GENERATION;
+  if (generation === FIRST_GENERATION) return undefined;
+  say("the store has no checkpoint: this node starts empty, in the generation of its seeds", { generation });
+  return generation;
 }
 
 /** Like `generationAfter`, but also finds a record of which only the copy is left. */
@@ -177,13 +198,15 @@ export async function answerWithin<T>(answer: Promise<T>, ms: number | undefined
 
 function beginUnread(
   { say, onUnread }: Start,
-  present: number | undefined,
+  generation: number,
+  how: "empty" | "as it is",
   why: { code: string; reason: string },
 ): number {
-  const begins = present === undefined ? "starts empty" : `starts with generation ${present}, as it is`;
+  const begins =
+    how === "empty" ? `starts empty in generation ${generation}` : `starts with generation ${generation}, as it is`;
   say(`cannot read checkpoints: this node ${begins}`, why);
   onUnread?.(why.reason);
-  return present ?? FIRST_GENERATION;
+  return generation;
 }
 
 /** An agent that waits for the store opens no port, so the agents of a lost region do not take each other for members. */
@@ -242,7 +265,7 @@ async function assertNoLoss(
 ): Promise<void> {
   const losses = await search.lossesOf(restored);
   for (const tip of search.lostTips) {
-    await noteLostWrites(objects, tip).catch((thrown: unknown) =>
+    await noteLostWrites(objects, tip, "damaged").catch((thrown: unknown) =>
       say("cannot note in the store which writes cannot be restored", { reason: messageOf(thrown) }),
     );
   }

@@ -22,3 +22,8 @@ export function notedIn(notes: readonly CheckpointNote[], generation: number, no
     verified: own.find(({ level }) => level === "verified"),
   };
 }
+
+/** When the newest of these checkpoints was taken; 0 without any. */
+export function newestNotedMs(notes: readonly CheckpointNote[], generation: number, nowMs: number): number {
+  return partsOfId(notedIn(notes, generation, nowMs).newest ?? "")?.takenAtMs ?? 0;
+}

@@ -9,21 +9,19 @@ import {
   isOutage,
   keepRecords,
   type KeptRecords,
-  type LostWrites,
   manifestKey,
   type ObjectStore,
   partsOfId,
   probeKey,
   type Proof,
-  readLostWrites,
   readProofs,
   readWaiting,
-  turnOf,
   verifyCheckpoint,
 } from "@patina/checkpoint";
 import type { CheckpointNote } from "@patina/store";
 import { isRefusal } from "../checkpoints.js";
 import type { StoreClock } from "../store-clock.js";
+import { CheckTurns } from "./check-turns.js";
 import { type Noted, notedIn } from "./noted.js";
 
 export interface UpkeepOptions {
@@ -35,8 +33,6 @@ export interface UpkeepOptions {
   /** The other live members. */
   readonly others: () => readonly string[];
   readonly notes: () => readonly CheckpointNote[];
-  /** Whether this member has all these versions. */
-  readonly holds: (writes: LostWrites) => boolean;
   /** The nodes that are revoked. */
   readonly revoked: () => readonly string[];
   /** False at a host that is shut out, and with another fleet's store. */
@@ -51,7 +47,6 @@ export interface UpkeepOptions {
   readonly onFailed: (work: "take" | "drill" | "check", error: unknown) => void;
 }
 
-const CHECK_EVERY_MS = 5 * 60_000;
 /** Reading so small an object costs no more than asking for its size, and most deltas are that small. */
 const READ_UP_TO_BYTES = 16 * 1024;
 /** While a fault lasts, the pause between two checks doubles from the first value to the second. */
@@ -79,24 +74,21 @@ export class Upkeep {
   readonly #options: UpkeepOptions;
   readonly #checkAgain = new Backoff(CHECK_AGAIN_MS);
   readonly #workAgain = new Backoff(WORK_AGAIN_MS);
-  #period: number | undefined;
+  readonly #turns: CheckTurns;
   #damage: Damage | undefined;
   #damageAtStart: string | undefined;
   /** With the note of the last test restore that had passed by then. */
   #failedDrill: { readonly reason: string; readonly verified: string } | undefined;
   #failedCheck: string | undefined;
-  /** A damaged checkpoint with writes that this member lacks. No base repairs that. */
-  #lost: string | undefined;
 
   constructor(options: UpkeepOptions) {
     this.#options = options;
+    this.#turns = new CheckTurns(options.cluster.name, options.self, options.others);
     this.#damageAtStart = options.damageAtStart;
   }
 
   /** The fault in words; undefined without one. */
   get fault(): string | undefined {
-    if (this.#lost !== undefined)
-      return `the damaged checkpoint ${this.#lost} has writes that this agent lacks, perhaps revocations. Start the other members, or put its objects back. Then \`patina region restore --from latest --replace\` takes all that can be read, and accepts the loss of the rest`;
     const damage = this.#damage?.reason;
     if (damage !== undefined)
       return `the newest checkpoint cannot be restored: ${damage}. A member replaces it; if this lasts, run \`patina checkpoint create\` and see ops/runbooks/damaged-checkpoint.md`;
@@ -142,21 +134,15 @@ export class Upkeep {
     return JSON.stringify(this.#options.notes().filter(({ level }) => level === "verified"));
   }
 
-  /** No claim is needed: members agree on the turn, and a second check only costs requests. */
   #isDue(nowMs: number): boolean {
-    const { self, others, cluster } = this.#options;
     if (this.fault !== undefined || this.#damageAtStart !== undefined) return this.#checkAgain.isOver(nowMs);
-    const period = Math.floor(nowMs / CHECK_EVERY_MS);
-    if (period === this.#period) return false;
-    this.#period = period;
-    return turnOf(self, [self, ...others()], cluster.name, { work: "check", period }) === 0;
+    return this.#turns.take(nowMs);
   }
 
   async #attend(noted: () => Noted, nowMs: number): Promise<void> {
     if (this.#damageAtStart !== undefined) this.#damage = { reason: this.#damageAtStart, base: noted().base };
     this.#damageAtStart = undefined;
-    const { objects, cluster, revoked, holds, onRecords } = this.#options;
-    this.#lost = (await readLostWrites(objects, cluster.name, cluster.generation)).find((it) => !holds(it))?.id;
+    const { objects, cluster, revoked, onRecords } = this.#options;
     if (await this.#isWhole(noted(), nowMs)) await this.#prove(noted(), nowMs);
     if ((await this.#replace(noted(), nowMs)) && (await this.#isWhole(noted(), nowMs)))
       await this.#prove(noted(), nowMs);

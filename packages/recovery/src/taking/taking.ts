@@ -46,6 +46,8 @@ export interface TakingOptions {
   readonly heartbeatMs: number;
   /** Whether copies differ, or did since a base was taken. */
   readonly divergence: Pick<Divergence, "refuse" | "isSound">;
+  /** Awaited before each checkpoint. */
+  readonly beforeTaking?: () => Promise<void>;
   /** Members know this checkpoint, but the object store lacks its manifest, or has damaged it. */
   readonly onVanished: (id: string) => void;
 }
@@ -82,7 +84,8 @@ export class Taking {
   }
 
   async #takeBase(): Promise<Manifest> {
-    const { nodeDir, takeBase, objects, store } = this.#options;
+    const { nodeDir, takeBase, objects, store, beforeTaking } = this.#options;
+    await beforeTaking?.();
     return withoutTrace(join(nodeDir, IMAGE_FILE), async (imagePath) => {
       await assertDiskSpace(nodeDir, this.#liveBytes());
       const id = await takeBase({ imagePath, taker: this.#taker });
@@ -105,6 +108,7 @@ export class Taking {
    */
   async delta(level: Level): Promise<Manifest | Untaken> {
     this.#options.divergence.refuse();
+    await this.#options.beforeTaking?.();
     return withoutTrace(join(this.#options.nodeDir, DELTA_FILE), async (path) => {
       const { deltas, objects, heartbeatMs, nodeDir } = this.#options;
       await assertDiskSpace(nodeDir, 0);

@@ -28,7 +28,8 @@ import { drill } from "../drill/drill.js";
 import { restoreCluster } from "../procedures/restore-cluster.js";
 import type { RestoreCluster, RestoredCluster } from "../procedures/request.js";
 import { prepareDataDir, type Start } from "../restoring/prepare-data-dir.js";
-import { holdsWrites } from "../schedule/held-writes.js";
+import { LostWritesWatch } from "../lost-writes/lost-writes-watch.js";
+import { confirmByStore } from "../lost-writes/store-witness.js";
 import { CheckpointMaintenance } from "../schedule/maintenance.js";
 import { Upkeep, type UpkeepOptions } from "../schedule/upkeep.js";
 import { StoreClock } from "../store-clock.js";
@@ -97,7 +98,15 @@ export class LoneRegion {
     await this.#member?.close();
     const start = await this.startOf(join(this.dir, "member"));
     const generation = await prepareDataDir(start);
-    return (this.#member = new Member(this, await this.open(), start.nodeDir, generation, more));
+    this.#member = new Member(this, await this.open(), { nodeDir: start.nodeDir, node: NODE, generation }, more);
+    return this.#member.confirm();
+  }
+
+  /** Another node, which starts from the store and then reaches only the store. The caller closes it. */
+  async startCutOff(node: string): Promise<Member> {
+    const start = await this.startOf(join(this.dir, node));
+    const generation = await prepareDataDir(start);
+    return new Member(this, await this.open(), { nodeDir: start.nodeDir, node, generation }, {}).confirm();
   }
 
   async startOf(nodeDir = join(this.dir, `host-${this.#hosts++}`)): Promise<Start> {
@@ -154,9 +163,16 @@ export function rowsIn(nodeDir: string): string[] {
   return queryImage(join(nodeDir, "state.db"), "SELECT id FROM t ORDER BY id").map(String);
 }
 
+interface Host {
+  readonly nodeDir: string;
+  readonly node: string;
+  readonly generation: number;
+}
+
 /** The checkpoint work of an agent, put together as in `service.ts`, but without further processes. */
 export class Member {
   readonly upkeep: Upkeep;
+  readonly lostWrites: LostWritesWatch;
   /** The fault at the moment of each base that `upkeep` took. */
   readonly repairs: (string | undefined)[] = [];
   /** The keys of the records that were found missing or damaged. */
@@ -166,33 +182,38 @@ export class Member {
   before: (work: "drill" | "base") => Promise<void> | void = ignore;
   readonly #region: LoneRegion;
   readonly #objects: Opened;
-  readonly #store: SqliteStore;
+  readonly store: SqliteStore;
   readonly #deltas: Built.DeltaThread;
   readonly #taking: Taking;
   readonly #due: DueCheckpoints;
   readonly #maintenance: CheckpointMaintenance;
   readonly #clock: StoreClock;
 
-  constructor(region: LoneRegion, objects: Opened, nodeDir: string, generation: number, more: Partial<UpkeepOptions>) {
+  constructor(region: LoneRegion, objects: Opened, { nodeDir, node, generation }: Host, more: Partial<UpkeepOptions>) {
     mkdirSync(nodeDir, { recursive: true });
     const [databasePath, cluster] = [join(nodeDir, "state.db"), { name: CLUSTER, generation }];
-    const store = new SqliteStore({ path: databasePath, cluster, node: NODE, newDbId, schemaSql: SCHEMA });
+    const store = new SqliteStore({ path: databasePath, cluster, node, newDbId, schemaSql: SCHEMA });
     const deltas = new DeltaThread(databasePath);
     const clock = new StoreClock(objects, () => region.nowMs);
     const taking = new Taking({
-      ...{ objects, store, deltas, nodeDir, databasePath, nodeId: NODE, version: "0", heartbeatMs: 5 * MINUTE },
+      ...{ objects, store, deltas, nodeDir, databasePath, nodeId: node, version: "0", heartbeatMs: 5 * MINUTE },
       takeBase: async (request) => takeBase(objects, { ...request, databasePath, store: "", keyFile: undefined }),
       divergence: new Divergence(() => region.nowMs),
+      beforeTaking: async () => this.lostWrites.untilLooked(),
       onVanished: ignore,
     });
-    [this.#region, this.#store, this.#deltas, this.#taking, this.#clock] = [region, store, deltas, taking, clock];
+    [this.#region, this.store, this.#deltas, this.#taking, this.#clock] = [region, store, deltas, taking, clock];
     this.#objects = objects;
     const notes = (): CheckpointNote[] => store.checkpoints.list();
-    const work = { objects, cluster, self: NODE, others: () => [], notes, onFailed: ignore };
+    const work = { objects, cluster, self: node, others: () => [], notes, onFailed: ignore };
+    const always = (): boolean => true;
+    this.lostWrites = new LostWritesWatch({
+      ...{ ...work, store, clock, nodeDir },
+      ...{ takesTurns: true, hasSynced: always, isEntitled: always },
+    });
     this.upkeep = new Upkeep({
       ...work,
       openAfresh: async () => region.open(),
-      holds: (writes) => holdsWrites(store, writes),
       revoked: () => [REVOKED],
       isEntitled: () => true,
       drill: async (which) => this.#drill(which, nodeDir),
@@ -208,16 +229,23 @@ export class Member {
       ...work,
       retention: undefined,
       drill: async (id) => this.upkeep.drill(id),
-      takerOf: async () => NODE,
+      takerOf: async () => node,
       onPruned: ignore,
     });
     this.#due = new DueCheckpoints({ ...work, store, taking, clock, onTaken: async (taken) => this.#noteTaken(taken) });
   }
 
+  /** Takes a new database id if the store does not confirm the present one, as a starting agent does. */
+  async confirm(): Promise<this> {
+    await confirmByStore(this.store, this.#objects);
+    if (this.store.lineage.storeDoubt !== undefined) this.store.renew();
+    return this;
+  }
+
   /** `bytes` of the row do not compress. */
   write(id: string, bytes = 0): void {
     const body = createHash("shake256", { outputLength: bytes }).update(id).digest("base64");
-    this.#commit({ table: "t", values: { id, body } });
+    this.commit({ table: "t", values: { id, body } });
   }
 
   async take(level: Level): Promise<Manifest> {
@@ -231,6 +259,7 @@ export class Member {
   /** After that time, tests and checks the backup if that is due. */
   async maintain(afterMs: number): Promise<void> {
     this.#region.nowMs += afterMs;
+    await this.lostWrites.doWhatIsDue();
     await this.#maintenance.doWhatIsDue(this.#clock);
     await this.upkeep.doWhatIsDue(this.#clock);
     await this.#objects.keepKey(); // As `StoreWatch` does.
@@ -247,7 +276,7 @@ export class Member {
 
   async close(): Promise<void> {
     await this.#deltas.close();
-    this.#store.close();
+    this.store.close();
   }
 
   async #drill(which: string, nodeDir: string): Promise<Proof> {
@@ -255,16 +284,16 @@ export class Member {
     await this.before("drill");
     const where = { cluster: CLUSTER, nodeDir, nodeId: NODE, livePath: join(nodeDir, "state.db") };
     const proof = await drill({ ...where, objects: await this.#region.open(), which, monotonicMs: () => 0 });
-    this.#commit(this.#store.checkpoints.note({ level: "verified", manifest: proof.base, atMs: proof.atMs }));
+    this.commit(this.store.checkpoints.note({ level: "verified", manifest: proof.base, atMs: proof.atMs }));
     return proof;
   }
 
   #noteTaken({ id, level, takenAtMs: atMs }: Manifest): void {
-    this.#commit(this.#store.checkpoints.note({ level, manifest: id, atMs }));
+    this.commit(this.store.checkpoints.note({ level, manifest: id, atMs }));
   }
 
-  #commit(row: RowWrite): void {
-    const [outcome] = this.#store.commit([{ kind: "rows", rows: [row] }], this.#region.nowMs);
+  commit(row: RowWrite): void {
+    const [outcome] = this.store.commit([{ kind: "rows", rows: [row] }], this.#region.nowMs);
     if (outcome?.ok === false) throw outcome.error;
   }
 }

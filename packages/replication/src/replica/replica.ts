@@ -162,7 +162,7 @@ export class Replica {
   start(now: Now): ReplicaEffect[] {
     const enlist = (): ReplicaEffect[] => {
       this.#diskCheck.replaceUnusedId();
-      return [...this.#diskCheck.renewIfMoved(now), ...this.#writes.writeOwn(this.#store.members.enlistment(), now)];
+      return [...this.#diskCheck.renewIfDoubted(now), ...this.#writes.writeOwn(this.#store.members.enlistment(), now)];
     };
     return [this.#reconciliation.wakeForRound(), ...orStoreEvents(enlist)];
   }

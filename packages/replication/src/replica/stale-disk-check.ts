@@ -8,6 +8,7 @@
  * safe. The missing versions of the old id are fetched like those of any member.
  *
  * A clone would be confirmed like its original, so a database that starts in another place takes a new id at once.
+ * The checkpoint store is a witness, too, and the only one of a member that has never had others.
  * If numbers were issued twice all the same, the database gets a new id, too, and the members merge their rows.
  *
  *   start ──► checking ──all members have confirmed──► writing
@@ -63,8 +64,12 @@ export class StaleDiskCheck {
   }
 
   /** Throws `store-failed`. */
-  renewIfMoved(now: Now): ReplicaEffect[] {
-    return this.#store.lineage.hasMoved ? this.renew("moved", now) : [];
+  renewIfDoubted(now: Now): ReplicaEffect[] {
+    const { hasMoved, storeDoubt } = this.#store.lineage;
+    if (hasMoved) return this.renew("moved", now);
+    // A silent store matters only if no member has to confirm this database.
+    const isDoubted = storeDoubt === "old-copy" || (storeDoubt === "unconfirmed" && this.#isOpen);
+    return isDoubted ? this.renew(storeDoubt, now) : [];
   }
 
   /** Whether this database may issue versions. */

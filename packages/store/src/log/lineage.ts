@@ -13,6 +13,7 @@ export class Lineage {
   readonly #guard: WriteGuard;
   readonly #place: string | undefined;
   #forks: Heads;
+  storeDoubt: "old-copy" | "unconfirmed" | undefined;
 
   constructor(db: Database, guard: WriteGuard, place: string | undefined) {
     this.#db = db;

@@ -141,6 +141,12 @@ export class Members {
     return this.#byNode.get(node)?.isEvicted === true;
   }
 
+  /** Undefined unless the node is evicted. */
+  evictedAtMs(node: NodeId): number | undefined {
+    const known = this.#byNode.get(node);
+    return known?.isEvicted === true ? hlcToMs(known.hlc) : undefined;
+  }
+
   /** How long the node had been dead when it was evicted; undefined unless it is both. */
   deadBeforeEvictionMs(node: NodeId): number | undefined {
     const [known, departure] = [this.#byNode.get(node), this.departure(node)];
